@@ -33,10 +33,7 @@ export type OutOf<S extends SchemaOrNone> = "~standard" extends keyof S
 
 /**
  * A schema that gives JSON values a type and checks nothing.
- *
- * ```ts
- * const mails = queue("mails", { schema: json<{ to: string }>() });
- * ```
+ * @example const emailQueue = queue("emails", { schema: json<{ to: string }>() });
  */
 export function json<T = unknown>(): StandardSchemaV1<T, T> {
   const validate = (value: unknown) => ({ value: value as T });
@@ -48,25 +45,28 @@ export interface QueueOptions<
   S extends SchemaOrNone = undefined,
   R extends SchemaOrNone = undefined,
 > {
-  /** The schema of tasks. Without it, push bytes, text or JSON, and `value` is the bytes. */
+  /** The schema of tasks. Default: bytes. */
   readonly schema?: S;
-  /** The schema of results. Workers then store return values, and `keep` defaults to 1 h. */
+  /** The schema of results. Workers then store their return values. Default: bytes. */
   readonly result?: R;
-  /** Allowed priorities: none (default; strict FIFO), any signed 64-bit number, or a range. */
+  /** The allowed priorities: any signed 64-bit number, or a range. Default: none, so FIFO. */
   readonly priorities?: "any" | { readonly min: Int64; readonly max: Int64 };
-  /** Which priority goes first. Default lowest. Tasks of equal priority go in push order. */
+  /**
+   * Whether the `"lowest"` or `"highest"` priority goes first. Tasks of equal priority go in push
+   * order. Default `"lowest"`.
+   */
   readonly order?: QueueOrder;
   /** The maximum number of waiting, delayed and leased tasks (QUEUEFULL). Default: no limit. */
   readonly maxSize?: number;
-  /** The maximum size of a task, in bytes (PAYLOADTOOLARGE). */
+  /** The maximum size of a task, in bytes (PAYLOADTOOLARGE). Default 1 MiB. */
   readonly maxPayload?: number;
-  /** How long a consumer may hold a task. Default 30 s, at least 100 ms. */
+  /** How long a consumer may hold a task, at least 100 ms. Default 30 s. */
   readonly lease?: Duration;
   /** The number of deliveries after which a task is dead; 0 = unlimited. Default 20. */
   readonly maxDeliveries?: number;
   /**
    * The queue that dead tasks move to, in the same log entry. `true` = `{name}.dead`, on the same
-   * partition. Without it, dead tasks stay here.
+   * partition. Default: dead tasks stay.
    */
   readonly deadLetter?: string | true;
   /** How long the dedup id of a push is remembered. Default 5 min. */
@@ -75,7 +75,7 @@ export interface QueueOptions<
   readonly concurrency?: number;
   /** The maximum number of deliveries per period, across all consumers. Default: no limit. */
   readonly rate?: Rate;
-  /** How long events and results are kept, 1 s to 30 days. Without it the queue has no events. */
+  /** How long events and results are kept, 1 s to 30 days. Default: none; 1 h with `result`. */
   readonly keep?: Duration;
 }
 
@@ -96,15 +96,12 @@ export interface QueueDefinition<In, Out, Result = unknown> {
 }
 
 /**
- * Defines a queue. To create it in the database, call `db.queue(definition).create()`.
- *
- * ```ts
- * const schema = z.object({ to: z.email() });
- * const emails = queue("emails", { schema, lease: "1m", deadLetter: true });
- * await db.queue(emails).push({ to: "ann@example.org" });
- * ```
+ * Defines a queue. Its name has 1 to 255 printable ASCII characters.
  *
  * Throws TrubaError BADVALUE for an invalid duration, or if no dead-letter name can be derived.
+ * @example
+ * const emailQueue = queue("emails", { schema: z.object({ to: z.email() }), lease: "1m" });
+ * await db.queue(emailQueue).create({ alter: true });
  */
 export function queue<S extends SchemaOrNone = undefined, R extends SchemaOrNone = undefined>(
   name: string,
@@ -122,7 +119,7 @@ export function queue<S extends SchemaOrNone = undefined, R extends SchemaOrNone
  * or through the option `sessions` of `open`.
  */
 export interface SessionOptions<S extends SchemaOrNone = undefined> {
-  /** The schema of its records. Without it they are bytes. */
+  /** The schema of its records. Default: bytes. */
   readonly record?: S;
   /**
    * A unique number, 0 to 4,294,967,295. Sessions store it instead of the name, so the kind can be
@@ -137,10 +134,7 @@ export interface SessionOptions<S extends SchemaOrNone = undefined> {
   readonly repeats?: number;
   /** The maximum total size of a session's records, in bytes (SESSIONTOOLONG). Default 1 MiB. */
   readonly maxBytes?: number;
-  /**
-   * How long an owner may go without a write or heartbeat before it loses the session. Default 30
-   * s.
-   */
+  /** How long an owner may be silent before it loses the session. Default 30 s. */
   readonly silence?: Duration;
 }
 
@@ -174,12 +168,10 @@ export interface SessionDefinition<In, Out> {
 /**
  * Defines a session kind.
  *
- * ```ts
- * const checkout = session("checkout", { record: z.object({ step: z.string() }), silence: "15s" });
- * await db.sessions(checkout).create();
- * ```
- *
  * Throws TrubaError BADVALUE for an invalid duration.
+ * @example
+ * const checkout = session("checkout", { record: json<{ step: string }>(), silence: "15s" });
+ * await db.sessions(checkout).create({ alter: true });
  */
 export function session<S extends SchemaOrNone = undefined>(
   kind: string,
@@ -206,11 +198,7 @@ export interface RecordDefinition<In, Out> {
 
 /**
  * Defines records: values under keys of 1 to 512 bytes.
- *
- * ```ts
- * const orders = records({ schema: z.object({ total: z.number() }) });
- * await db.records(orders).set(crypto.randomUUID(), { total: 12 });
- * ```
+ * @example const stock = db.records(records({ schema: z.int().min(0) }));
  */
 export function records<S extends SchemaOrNone = undefined>(options?: {
   readonly schema?: S;

@@ -79,7 +79,10 @@ export class GroupQueue<In> {
     this.#record = record;
   }
 
-  /** Adds a task, like `Queue.push`. */
+  /**
+   * Adds a task, like `Queue.push`.
+   * @example group.queue(emailQueue).push({ to: "ann" }, { delay: "5m" });
+   */
   push(value: In, options?: TaskOptions): Later<Pushed> {
     const given = optionsOf(options, taskNames, "push in a group");
     const { name, values } = this.#definition;
@@ -98,7 +101,10 @@ export class GroupRecords<In> {
     this.#record = record;
   }
 
-  /** Sets a record. The result has its new version. */
+  /**
+   * Sets a record. The result has its new version.
+   * @example group.records().set("{order-7}.state", "new", { ifAbsent: true });
+   */
   set(key: string, value: In, options?: SetOptions): Later<{ readonly version: number }> {
     const given = optionsOf(options, conditionNames, "set in a group");
     const encoded = this.#definition.values.encode(value);
@@ -106,7 +112,10 @@ export class GroupRecords<In> {
     return this.#record({ verb: "record.set", request, key: recordKey(key) });
   }
 
-  /** Deletes a record. The result is true if it existed. */
+  /**
+   * Deletes a record. The result is true if it existed.
+   * @example group.records().delete("{order-7}.cart");
+   */
   delete(key: string, options?: DeleteOptions): Later<boolean> {
     return this.#record({
       verb: "record.delete",
@@ -116,7 +125,10 @@ export class GroupRecords<In> {
     });
   }
 
-  /** Aborts the group unless the record has this version; 0 = the record must not exist. */
+  /**
+   * Aborts the group unless the record has this version; 0 = the record must not exist.
+   * @example group.records().check("{order-7}.refund", 0);
+   */
   check(key: string, version: number): void {
     const request = { key, ifVersion: version };
     this.#record({ verb: "record.check", request, key: recordKey(key) });
@@ -135,7 +147,10 @@ export class GroupSessions<In, Out> {
     this.#record = record;
   }
 
-  /** Opens a session, on the group's partition unless a tag is named. */
+  /**
+   * Opens a session, on the group's partition unless a tag is named.
+   * @example const opened = group.sessions(checkout).new({ step: "reserved" });
+   */
   new(data?: In, options?: SessionPlace): Later<Session<In, Out>> {
     const { kind, values } = this.#definition;
     const { tag, detached = false } = optionsOf(options, placeNames, "new in a group");
@@ -155,7 +170,10 @@ export class GroupSessions<In, Out> {
     });
   }
 
-  /** Opens a session and hands it to its handler. The result is its id. */
+  /**
+   * Opens a session and hands it to its handler. The result is its id.
+   * @example group.sessions(checkout).start({ step: "reserved" }, { after: "10m" });
+   */
   start(data?: In, options?: StartOptions): Later<string> {
     const given = optionsOf(options, startNames, "start in a group");
     return this.#record({
@@ -166,7 +184,10 @@ export class GroupSessions<In, Out> {
     });
   }
 
-  /** Wakes a session. The group is not applied if the session is gone or dead. */
+  /**
+   * Wakes a session. The group is not applied if the session is gone or dead.
+   * @example group.sessions(checkout).signal(sessionId, { step: "cancel" });
+   */
   signal(id: string, data?: In): void {
     const target = signalRequest(this.#keeper.caller, this.#definition.kind, id);
     const request = withData(target, this.#encode(data));
@@ -188,34 +209,52 @@ export class GroupSession<In, Out> {
     this.#record = record;
   }
 
-  /** Adds a record. */
+  /**
+   * Adds a record.
+   * @example group.session(session).append({ step: "charged" });
+   */
   append(record: In): void {
     this.#write("session.append", record);
   }
 
-  /** Replaces all records with this one. */
+  /**
+   * Replaces all records with this one.
+   * @example group.session(session).replace({ step: "shipped" });
+   */
   replace(record: In): void {
     this.#write("session.replace", record);
   }
 
-  /** Aborts the group unless you still own the session. */
+  /**
+   * Aborts the group unless you still own the session.
+   * @example group.session(session).touch();
+   */
   touch(): void {
     this.#record({ verb: "session.touch", ...this.#owned() });
   }
 
-  /** Deletes the finished session. */
+  /**
+   * Deletes the finished session.
+   * @example group.session(session).delete();
+   */
   delete(): void {
     this.#end({ verb: "session.delete", ...this.#owned() }, "deleted");
   }
 
-  /** Hands the session to its handler after a delay, like `Session.store`. */
+  /**
+   * Hands the session to its handler after a delay, like `Session.store`.
+   * @example group.session(session).store("30s");
+   */
   store(after?: Duration): Later<StoredResponse> {
     const owned = this.#owned();
     const request = { ...owned.request, ...present({ afterMs: optionalDelayMs(after, "after") }) };
     return this.#end({ verb: "session.store", ...owned, request }, "stored");
   }
 
-  /** Puts the session to sleep, like `Session.sleep`. */
+  /**
+   * Puts the session to sleep, like `Session.sleep`.
+   * @example group.session(session).sleep("1d");
+   */
   sleep(duration: Duration): void {
     const owned = this.#owned();
     const turn = { next: "sleep", afterMs: delayMsOf(duration, "sleep") } as const;

@@ -82,7 +82,10 @@ export class Group {
     this.#sessions = sessions;
   }
 
-  /** Pushes tasks to a queue. */
+  /**
+   * Pushes tasks to a queue.
+   * @example group.queue(emailQueue).push({ to: "ann" });
+   */
   queue<In, Out>(definition: QueueDefinition<In, Out>): GroupQueue<In>;
   queue(name: string): GroupQueue<RawIn>;
   queue(definition: QueueDefinition<unknown, unknown> | string): GroupQueue<never> {
@@ -93,6 +96,7 @@ export class Group {
   /**
    * Acknowledges a task. Aborts the group if the lease is lost. Like `task.ack`, the group then
    * waits while the node's disk or memory is full.
+   * @example group.ack(task, { result: "sent" });
    */
   ack(task: Task<unknown>, options?: AckOptions): void {
     const { result } = optionsOf(options, ackNames, "ack");
@@ -106,26 +110,36 @@ export class Group {
 
   /**
    * Returns a task to its queue, after an optional delay. Aborts the group if the lease is lost.
+   * @example group.nack(task, { delay: "1m" });
    */
   nack(task: Task<unknown>, options?: NackOptions): void {
     const manner = nackFields(options);
     this.#settle(task, "queue.nack", { ...leasesOf(task), ...manner });
   }
 
-  /** Aborts the group if the task's lease is lost. */
+  /**
+   * Aborts the group if the task's lease is lost.
+   * @example group.check(task);
+   */
   check(task: Task<unknown>): void {
     const request = leasesOf(task);
     this.#record({ verb: "queue.check", request, key: { text: request.queue, of: "queue" } });
   }
 
-  /** Sets, deletes and checks records. */
+  /**
+   * Sets, deletes and checks records.
+   * @example group.records().set("{order-7}.state", "paid");
+   */
   records<In, Out>(definition: RecordDefinition<In, Out>): GroupRecords<In>;
   records(): GroupRecords<RawIn>;
   records(definition: RecordDefinition<unknown, unknown> = records()): GroupRecords<never> {
     return new GroupRecords(definition, this.#record);
   }
 
-  /** Opens sessions. */
+  /**
+   * Opens sessions.
+   * @example group.sessions(checkout).start({ step: "reserved" });
+   */
   sessions<In, Out>(definition: SessionDefinition<In, Out>): GroupSessions<In, Out>;
   sessions(kind: string): GroupSessions<RawIn, Uint8Array>;
   sessions(
@@ -135,14 +149,20 @@ export class Group {
     return new GroupSessions(defined, this.#sessions, this.#record);
   }
 
-  /** Starts and signals the runs of a workflow. */
+  /**
+   * Starts and signals the runs of a workflow.
+   * @example group.workflows(order).start({ sku: "pear" });
+   */
   workflows<Types extends WorkflowTypes = WorkflowTypes>(
     definition: WorkflowDefinition<Types> | string,
   ): GroupWorkflows<Types> {
     return new GroupWorkflows(workflowGiven(definition), this.#record);
   }
 
-  /** Writes to a session that you own. Aborts the group if you have lost the session. */
+  /**
+   * Writes to a session that you own. Aborts the group if you have lost the session.
+   * @example group.session(session).append({ step: "charged" });
+   */
   session<In, Out>(owned: Session<In, Out>): GroupSession<In, Out> {
     return new GroupSession(owned, this.#record);
   }

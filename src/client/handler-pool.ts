@@ -44,13 +44,19 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
     this.#timeoutMs = optionalMs(options.timeout, "timeout");
   }
 
-  /** Stops taking work and waits for running handlers. Rejects if an error stopped the worker. */
+  /**
+   * Stops taking work and waits for running handlers. Rejects if an error stopped the worker.
+   * @example process.once("SIGTERM", () => worker.stop());
+   */
   stop(): Promise<void> {
     this.#stopTaking();
     return this.finished();
   }
 
-  /** Resolves when the worker has stopped; rejects if an error stopped it. */
+  /**
+   * Resolves when the worker has stopped; rejects if an error stopped it.
+   * @example worker.finished().catch((error) => console.error("the worker failed", error));
+   */
   async finished(): Promise<void> {
     await new Promise<void>((resolve) => {
       this.#waiters.push(resolve);
@@ -60,7 +66,10 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
     if (this.#failure !== undefined) throw this.#failure;
   }
 
-  /** Stops immediately and aborts the signals of running handlers. */
+  /**
+   * Stops immediately and aborts the signals of running handlers.
+   * @example worker.close();
+   */
   close(): void {
     this.#stopTaking();
     this.#closed.abort(new TrubaError("CLOSED", "the database was closed"));

@@ -73,11 +73,9 @@ export class Records<In, Out> {
   /**
    * Sets a record. If the condition fails, nothing changes and the call rejects with TrubaError
    * EXISTS, NOTFOUND or VERSIONCONFLICT.
-   *
-   * ```ts
-   * const seen = await orders.get(key);
-   * await orders.set(key, { total: 12 }, { ifVersion: seen?.version ?? 0 });
-   * ```
+   * @example
+   * const seen = await stock.get("pear");
+   * await stock.set("pear", (seen?.value ?? 0) + 1, { ifVersion: seen?.version ?? 0 });
    */
   async set(key: string, value: In, options?: SetOptions & WriteOptions): Promise<SetResult> {
     const given = optionsOf(options, setNames, "set");
@@ -91,7 +89,10 @@ export class Records<In, Out> {
     return { created: response.status === "created", version: response.version };
   }
 
-  /** The record, or `undefined`. Rejects with BADVALUE if it does not fit the schema. */
+  /**
+   * Reads a record's `value` and `version`. Rejects with BADVALUE if it does not fit the schema.
+   * @example const pears = (await stock.get("pear"))?.value ?? 0;
+   */
   async get(key: string, options?: CallLimits): Promise<RecordValue<Out> | undefined> {
     const request = { key: nameGiven(key, "the key of a record") };
     const limited = optionsOf(options, limitNames, "get");
@@ -100,7 +101,11 @@ export class Records<In, Out> {
     return readable({ value: await this.#definition.values.decode(value), version }, value);
   }
 
-  /** True if the record existed. A failed condition rejects with VERSIONCONFLICT or NOTFOUND. */
+  /**
+   * Deletes a record; true if it existed. A failed `ifVersion` rejects with VERSIONCONFLICT or
+   * NOTFOUND.
+   * @example await stock.delete("pear");
+   */
   async delete(key: string, options?: DeleteOptions & WriteOptions): Promise<boolean> {
     const given = optionsOf(options, deleteNames, "delete");
     const response = await this.#caller.call("record.delete", deleteRequest(key, given), given);

@@ -77,10 +77,7 @@ export class Schedules<In, Out> {
   /**
    * Creates a schedule (true) or replaces it (false). Every instance of a program may call it at
    * each start: a schedule whose timing stays the same keeps its next due time.
-   *
-   * ```ts
-   * await db.queue(reports).schedules.create("nightly", { full: true }, { cron: "0 3 * * *" });
-   * ```
+   * @example await emails.schedules.create("digest", { to: "ann" }, { cron: "0 8 * * MON" });
    */
   async create(name: string, value: In, options: ScheduleOptions): Promise<boolean> {
     const given = optionsOf(options, createNames, "create");
@@ -102,6 +99,7 @@ export class Schedules<In, Out> {
 
   /**
    * Reads a schedule. Rejects with NOSCHEDULE if it is missing, as do `pause`, `resume` and `run`.
+   * @example const { cron, value } = await emails.schedules.get("digest");
    */
   async get(name: string, options?: CallLimits): Promise<SeenSchedule<Out>> {
     const given = optionsOf(options, limitNames, "get");
@@ -109,32 +107,49 @@ export class Schedules<In, Out> {
     return withValue(info, "value", () => this.#values.decode(payload));
   }
 
-  /** Lists the schedules, sorted by name. */
+  /**
+   * Lists the schedules, sorted by name.
+   * @example const names = (await emails.schedules.list()).map(({ name }) => name);
+   */
   async list(options?: ListOptions): Promise<readonly ScheduleInfo[]> {
     const { signal, ...page } = optionsOf(options, listNames, "list");
     const request = { ...page, ...this.#target };
     return (await this.#caller.call("schedule.list", request, { signal })).schedules;
   }
 
-  /** Stops firing. False if it was paused already. */
+  /**
+   * Stops firing. False if it was paused already.
+   * @example await emails.schedules.pause("digest");
+   */
   async pause(name: string, options?: WriteOptions): Promise<boolean> {
     const given = optionsOf(options, writeNames, "pause");
     return (await this.#caller.call("schedule.pause", this.#named(name), given)).changed;
   }
 
-  /** Resumes firing; a cron schedule continues from now. False if it was not paused. */
+  /**
+   * Resumes firing; false if it was not paused. A cron schedule continues from now, and a single
+   * due time in the past counts as missed.
+   * @example await emails.schedules.resume("digest");
+   */
   async resume(name: string, options?: WriteOptions): Promise<boolean> {
     const given = optionsOf(options, writeNames, "resume");
     return (await this.#caller.call("schedule.resume", this.#named(name), given)).changed;
   }
 
-  /** Fires once now, even if paused. Resolves with the `task`, the `session` or the run's `id`. */
+  /**
+   * Fires once now, even if paused, without changing the due times. Resolves with the `task`, the
+   * `session` or the run's `id`.
+   * @example const { task } = await emails.schedules.run("digest");
+   */
   async run(name: string, options?: WriteOptions): Promise<ResponseOf<"schedule.run">> {
     const given = optionsOf(options, writeNames, "run");
     return this.#caller.call("schedule.run", this.#named(name), given);
   }
 
-  /** Deletes a schedule. Resolves with true if it existed. */
+  /**
+   * Deletes a schedule, but not its tasks, sessions or runs. True if it existed.
+   * @example await emails.schedules.delete("digest");
+   */
   async delete(name: string, options?: WriteOptions): Promise<boolean> {
     const given = optionsOf(options, writeNames, "delete");
     return (await this.#caller.call("schedule.delete", this.#named(name), given)).deleted;

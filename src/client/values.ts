@@ -17,9 +17,15 @@ export interface ValueCodec<In, Out> {
 
 /** A stored value, read without a schema. Both methods throw TrubaError BADVALUE. */
 export interface ReadableValue {
-  /** The value as UTF-8 text. */
+  /**
+   * The value as UTF-8 text.
+   * @example const greeting = (await db.records().get("greeting"))?.text();
+   */
   text(): string;
-  /** The value parsed as JSON, without a check of its type. */
+  /**
+   * The value parsed as JSON, without a check of its type.
+   * @example const settings = (await db.records().get("settings"))?.json();
+   */
   json(): unknown;
 }
 

@@ -42,12 +42,7 @@ const trustNames: NamesOf<TlsTrust> = {
  * `addresses` is an array or a comma-separated string of HOST, HOST:PORT or [IPV6]:PORT. The
  * default port is 8765. Rejects with TrubaError NOCONNECTION (no node responded within `timeout`),
  * NOAUTH or WRONGPASS (missing or wrong token), or BADVALUE (invalid address or option).
- *
- * @example
- * ```ts
- * await using db = await connect("127.0.0.1:8765");
- * await db.queue("default").push("hello");
- * ```
+ * @example await using db = await connect("127.0.0.1:8765");
  */
 export async function connect(
   addresses: string | readonly string[],

@@ -5,13 +5,13 @@ import { Truba, type TrubaOptions } from "../client/truba.ts";
 
 /** Options of `listen`. */
 export interface ListenOptions {
-  /** The port for HTTP and the console. Default 8080; 0 picks a free port. */
+  /** The port for HTTP and the console; 0 picks a free port. Default 8080. */
   readonly port?: number;
   /** The port for `connect`, the CLI and Redis clients; 0 picks a free port. Default: none. */
   readonly clientPort?: number;
-  /** The address to listen on. Default `127.0.0.1`. A non-loopback address requires `tokens`. */
+  /** The address to listen on. A non-loopback address requires `tokens`. Default `127.0.0.1`. */
   readonly host?: string;
-  /** The accepted tokens. Default: every client that reaches the ports has full access. */
+  /** The accepted tokens, as `truba token` prints them. Default: all clients have full access. */
   readonly tokens?: readonly ListenToken[];
   /** Other web origins that may call the HTTP API, such as `https://app.example`. */
   readonly httpOrigins?: readonly string[];
@@ -35,7 +35,10 @@ export interface Listening extends AsyncDisposable {
   readonly port: number;
   /** `HOST:PORT` for `connect`; `undefined` without `clientPort`. */
   readonly clientAddress: string | undefined;
-  /** Finishes pending requests and closes the ports. The database stays open. */
+  /**
+   * Finishes pending requests and closes the ports. The database stays open.
+   * @example await listening.close();
+   */
   close(): Promise<void>;
 }
 
@@ -75,18 +78,18 @@ export class EmbeddedTruba extends Truba {
    * `connect`, the command line and Redis clients. The ports are reachable only from this machine
    * unless `host` is set. Closing the database closes them.
    *
-   * ```ts
-   * const { url } = await db.listen({ port: 8080 }); // http://127.0.0.1:8080
-   * ```
-   *
    * Rejects with the system's error if a port is in use (EADDRINUSE), or with TrubaError BADCONFIG
    * (invalid options) or CLOSED.
+   * @example const { url } = await db.listen({ port: 8080 }); // http://127.0.0.1:8080
    */
   listen(options?: ListenOptions): Promise<Listening> {
     return this.#administration.listen(options);
   }
 
-  /** Returns the metrics in Prometheus text format, for your own `/metrics`. Opens no port. */
+  /**
+   * Returns the metrics in Prometheus text format, for your own `/metrics`. Opens no port.
+   * @example const server = createServer(async (_, response) => response.end(await db.metrics()));
+   */
   metrics(): Promise<string> {
     return this.#administration.metrics();
   }
@@ -97,14 +100,12 @@ export class EmbeddedTruba extends Truba {
    * `file:` URL, it writes that file, which appears only when complete. Without an argument it
    * returns a stream, and the backup starts on the first read.
    *
-   * ```ts
-   * const { bytes } = await db.backup("./nightly.backup");
-   * await pipeline(db.backup(), createGzip(), upload);
-   * ```
-   *
    * Rejects with TrubaError OVERLOADED (another backup is running), DOCUMENTDAMAGED, NOQUORUM or
    * STOPPED (the database was closed, or the stream was not read for a minute). File system errors
    * are passed through.
+   * @example
+   * const { bytes } = await db.backup("./nightly.backup");
+   * await pipeline(db.backup(), createGzip(), createWriteStream("./nightly.backup.gz"));
    */
   backup(file: string | URL): Promise<BackupResult>;
   backup(): AsyncIterable<Uint8Array>;
@@ -119,11 +120,8 @@ export class EmbeddedTruba extends Truba {
    * Older versions cannot open the log afterwards. Calling it again has no effect. `without` names
    * dead instances to skip. Resolves with the new feature level.
    *
-   * ```ts
-   * const { level } = await db.finishUpgrade();
-   * ```
-   *
    * Rejects with TrubaError BADCHANGE if an instance runs an older version.
+   * @example const { level } = await db.finishUpgrade();
    */
   finishUpgrade(options?: { readonly without?: readonly string[] }): Promise<{ level: number }> {
     return this.#administration.finishUpgrade(options);

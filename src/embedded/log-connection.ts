@@ -3,10 +3,7 @@
 /**
  * How to connect to PostgreSQL: the options of a `pg` client. Pool options are accepted too, but
  * pool sizes, statement timeouts and type parsers are ignored.
- *
- * ```ts
- * await open("./data", { log: { host, user, database, ssl: { ca }, password: () => token() } });
- * ```
+ * @example await open("./data", { log: { host: "db.example", ssl: true, password: newToken } });
  */
 export interface LogConnection {
   /** A connection URL, which may list several hosts. As in `pg`, it overrides the other options. */

@@ -46,15 +46,16 @@ export interface SessionKind {
 export interface OpenOptions extends TrubaOptions {
   /**
    * The session kinds to configure, from `session()`. A previously configured kind that is omitted
-   * stops accepting new sessions, unless a client created it. Without this option the kinds are
-   * left unchanged.
+   * stops accepting new sessions, unless a client created it. Default: unchanged.
    */
   readonly sessions?: readonly SessionKind[];
   /**
-   * Where the log is stored. `"own"` (default) keeps it in the data directory. For PostgreSQL,
-   * install the `pg` package and pass `postgres://USER@HOST[,HOST]/DATABASE` or the connection
-   * options of `pg`. Instances on the same database share their state, and the directory is only a
-   * cache. An explicit `undefined`, as from an unset variable, means `"own"` and logs a warning.
+   * Where the log is stored: `"own"` for the data directory, or
+   * `postgres://USER@HOST[,HOST]/DATABASE` or the connection options of `pg`. An explicit
+   * `undefined`, as from an unset variable, logs a warning. Default `"own"`.
+   *
+   * PostgreSQL requires the `pg` package. Instances on the same database share their state, and the
+   * directory is only a cache.
    */
   readonly log?: string | LogConnection | undefined;
   /** The schema that holds a PostgreSQL log. Default `truba`. */
@@ -63,27 +64,25 @@ export interface OpenOptions extends TrubaOptions {
   readonly logDurableStorage?: boolean;
   /**
    * With a PostgreSQL log: an instance that is silent this long counts as dead, and its leases and
-   * sessions are released. 1 s to 1 day; default 10 s.
+   * sessions are released. 1 s to 1 day. Default 10 s.
    */
   readonly deadAfter?: Duration;
   /** Enables documents with a PostgreSQL log. They are stored in this instance's directory. */
   readonly documents?: { readonly keep: "disk" };
-  /** The number of partitions, 1 to 1,024; default 4. It cannot change for an existing database. */
+  /** The number of partitions, 1 to 1,024. It cannot change for an existing database. Default 4. */
   readonly partitions?: number;
-  /** The size of a log segment in bytes, from 16 MiB (default) to 1 GiB. */
+  /** The size of a log segment in bytes, from 16 MiB to 1 GiB. Default 16 MiB. */
   readonly segmentBytes?: number;
   /**
    * The disk space in bytes that new data must leave free, so that a full disk can still be
    * drained. Default 256 MiB, or an eighth of a small disk.
    */
   readonly diskReserveBytes?: number;
-  /**
-   * How long to wait if the directory is locked, as in a rolling update. Default 0: do not wait.
-   */
+  /** How long to wait if the directory is locked, as in a rolling update. Default 0. */
   readonly waitForData?: Duration;
   /**
-   * The memory in bytes for the request ids of the last ten minutes, 1 MiB to 64 GiB. Default 512
-   * MiB. When it is full, writes with a new id wait, and get OVERLOADED after 5 s.
+   * The memory in bytes for the request ids of the last ten minutes, 1 MiB to 64 GiB. When it is
+   * full, writes with a new id wait, and get OVERLOADED after 5 s. Default 512 MiB.
    */
   readonly requestIdsBytes?: number;
   /**
@@ -134,21 +133,12 @@ const openNames: NamesOf<MemoryOptions> = {
  * Rejects with TrubaError DATALOCKED (another process is using the directory), DATADAMAGED or
  * DATAVERSION (unreadable data), BADCONFIG (invalid options), or NOQUORUM (PostgreSQL is
  * unreachable).
- *
- * @example
- * ```ts
- * await using db = await open("./data");
- * await db.queue("default").push("hello");
- * ```
+ * @example await using db = await open("./data");
  */
 export function open(directory: string | URL, options?: OpenOptions): Promise<EmbeddedTruba>;
 /**
  * Opens a database that lives only in memory, for tests. Rejects with TrubaError BADCONFIG.
- *
- * @example
- * ```ts
- * await using db = await open({ memory: true, clock: new VirtualClock() });
- * ```
+ * @example await using db = await open({ memory: true, clock: new VirtualClock() });
  */
 export function open(options: MemoryOptions): Promise<EmbeddedTruba>;
 export async function open(

@@ -45,29 +45,42 @@ export class VirtualClock implements Clock {
     this.#startMs = startMs;
   }
 
-  /** The wall time, in milliseconds since 1970. */
+  /**
+   * The wall time, in milliseconds since 1970.
+   * @example const now = new Date(clock.wallMs());
+   */
   wallMs(): number {
     return Math.floor(this.#startMs + this.#shiftMs + this.#elapsedMs);
   }
 
-  /** The total time by which the clock has been advanced, in milliseconds. */
+  /**
+   * The total time by which the clock has been advanced, in milliseconds.
+   * @example const elapsedMs = clock.monotonicMs();
+   */
   monotonicMs(): number {
     return this.#elapsedMs;
   }
 
-  /** Runs `task` once, when the clock has advanced by `delayMs`. */
+  /**
+   * Runs `task` once, when the clock has advanced by `delayMs`.
+   * @example const timer = clock.after(60_000, () => console.log("a minute has passed"));
+   */
   after(delayMs: number, task: () => void): Timer {
     return this.#set(delayMs, task, delayMs);
   }
 
   /**
    * Like {@link after}, but `task` may be postponed during idle time, up to `latestMs` from now.
+   * @example clock.afterOrLater(1000, () => console.log("still idle"), 60_000);
    */
   afterOrLater(delayMs: number, task: () => void, latestMs: number): Timer {
     return latestMs > delayMs ? this.#set(delayMs, task, latestMs) : this.after(delayMs, task);
   }
 
-  /** Runs `task` in the next event loop turn, without advancing the clock. */
+  /**
+   * Runs `task` in the next event loop turn, without advancing the clock.
+   * @example await new Promise<void>((resolve) => clock.soon(resolve));
+   */
   soon(task: () => void): void {
     this.#soon++;
     setImmediate(() => {
@@ -80,6 +93,7 @@ export class VirtualClock implements Clock {
    * Advances the clock by a number of milliseconds, or by a duration such as `"3d"`. Runs each due
    * timer at its scheduled time, and waits for the work that it starts. Rejects with TrubaError
    * BADVALUE for an invalid duration.
+   * @example await clock.advance("3d");
    */
   async advance(duration: number | string): Promise<void> {
     const end = this.#elapsedMs + advanceMs(duration);
@@ -98,6 +112,7 @@ export class VirtualClock implements Clock {
 
   /**
    * Shifts only the wall time by `ms`, like a system clock change. Nothing runs until `advance`.
+   * @example clock.shiftWall(-3_600_000); // the system clock is set back by an hour
    */
   shiftWall(ms: number): void {
     this.#shiftMs += ms;

@@ -66,20 +66,29 @@ export class DocumentSubscription<Out>
     return this;
   }
 
-  /** Waits for the next update. */
+  /**
+   * Waits for the next update.
+   * @example const { value: snapshot } = await subscription.next();
+   */
   next(): Promise<IteratorResult<DocumentUpdate<Out>, undefined>> {
     const step = this.#last.then(() => this.#next());
     this.#last = step.catch(() => {});
     return step;
   }
 
-  /** Ends the iteration. A loop calls it on early exit. */
+  /**
+   * Ends the iteration. A loop calls it on early exit.
+   * @example await subscription.return();
+   */
   return(): Promise<IteratorResult<DocumentUpdate<Out>, undefined>> {
     this.close();
     return Promise.resolve({ done: true, value: undefined });
   }
 
-  /** Ends the iteration. */
+  /**
+   * Ends the iteration.
+   * @example process.once("SIGTERM", () => subscription.close());
+   */
   close(): void {
     this.#reader.close();
   }

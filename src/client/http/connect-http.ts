@@ -29,13 +29,9 @@ const connectNames: NamesOf<HttpConnectOptions> = {
  * Connects to a node over HTTP; the node must allow the page's origin. Pass several URLs as an
  * array or a comma-separated string. The client discovers the other nodes and fails over to them.
  *
- * ```ts
- * await using db = await connect("https://node.example:8080", { token });
- * await db.queue("default").push("hello");
- * ```
- *
  * Rejects with TrubaError NOCONNECTION (no response), NOAUTH or WRONGPASS (missing or wrong token),
  * or BADVALUE (invalid URL). A consumer keeps one connection open for its stream.
+ * @example await using db = await connect("http://127.0.0.1:8080", { timeout: "10s" });
  */
 export async function connect(
   urls: string | URL | readonly (string | URL)[],

@@ -60,7 +60,10 @@ export class Consumer<Out> implements AsyncIterableIterator<Task<Out>>, AsyncDis
     return this;
   }
 
-  /** Waits for the next task. */
+  /**
+   * Waits for the next task.
+   * @example const { value: task } = await consumer.next();
+   */
   async next(): Promise<IteratorResult<Task<Out>, undefined>> {
     do {
       // A loop that does not await its acknowledgements must pause too while the node is full.
@@ -73,14 +76,20 @@ export class Consumer<Out> implements AsyncIterableIterator<Task<Out>>, AsyncDis
     return { done: true, value: undefined };
   }
 
-  /** Ends the iteration. A loop calls it on early exit. */
+  /**
+   * Ends the iteration. A loop calls it on early exit.
+   * @example await consumer.return();
+   */
   async return(): Promise<IteratorResult<Task<Out>, undefined>> {
     if (this.#reader.isOpen && this.#last !== undefined) this.#last.abandoned = true;
     await this[Symbol.asyncDispose]();
     return { done: true, value: undefined };
   }
 
-  /** Ends the iteration. Prefetched tasks go back. */
+  /**
+   * Ends the iteration. Prefetched tasks go back.
+   * @example process.once("SIGTERM", () => consumer.close());
+   */
   close(): void {
     this.#reader.close();
   }

@@ -7,11 +7,14 @@ import type { InTransaction } from "./transaction.ts";
 
 /** Options of `push`. */
 export interface PushOptions extends WriteOptions {
-  /** Default 0, the only value that a queue without priorities accepts (PRIORITYOUTOFRANGE). */
+  /** A queue without priorities accepts only 0 (else PRIORITYOUTOFRANGE). Default 0. */
   readonly priority?: Int64;
   /** How long to wait before the task can be delivered. */
   readonly delay?: Duration;
-  /** An absolute time instead of `delay`: a Date, RFC 3339 text or milliseconds since 1970. */
+  /**
+   * A time instead of `delay`: a Date, RFC 3339 text or milliseconds since 1970. A time in the past
+   * is due immediately.
+   */
   readonly at?: Date | string | number;
   /** The task is dropped after this time, unless a consumer holds it then. */
   readonly expiry?: Duration;
@@ -64,7 +67,7 @@ export const popNames: NamesOf<PopOptions> = { wait: true, lease: true, ...limit
 
 /** Options of `create`. */
 export interface CreateOptions extends WriteOptions {
-  /** Default true. If false, an existing queue always causes QUEUEEXISTS. */
+  /** If false, an existing queue always causes QUEUEEXISTS. Default true. */
   readonly ifAbsent?: boolean;
   /**
    * Updates an existing queue to match the definition, including defaults. Tasks are kept. Default

@@ -89,10 +89,7 @@ export class Queue<In, Out, Result = unknown> {
    * Creates the queue unless it exists; true if it was created. With `alter: true` an existing
    * queue takes the definition's settings. Rejects with QUEUEEXISTS if its type or priorities
    * differ.
-   *
-   * ```ts
-   * await db.queue(emails).create({ alter: true });   // at each start of the program
-   * ```
+   * @example await emails.create({ alter: true }); // at each start of the program
    */
   async create(options?: CreateOptions): Promise<boolean> {
     const given = optionsOf(options, createNames, "create");
@@ -107,7 +104,10 @@ export class Queue<In, Out, Result = unknown> {
     return false;
   }
 
-  /** Changes the queue's settings; its tasks stay. True if anything changed. */
+  /**
+   * Changes the queue's settings; its tasks stay. True if anything changed.
+   * @example await emails.alter({ rate: { max: 100, per: "1m" }, maxSize: null });
+   */
   async alter(changes: QueueChanges, options?: WriteOptions): Promise<boolean> {
     const policies = policiesOf(optionsOf(changes, policyOptionNames, "alter"), this.name);
     const request = { queue: this.name, ...policies };
@@ -115,23 +115,26 @@ export class Queue<In, Out, Result = unknown> {
     return (await this.#caller.call("queue.alter", request, limited)).altered;
   }
 
-  /** Deletes the queue with all its tasks. Resolves with true if it existed. */
+  /**
+   * Deletes the queue with all its tasks. Resolves with true if it existed.
+   * @example await emails.delete();
+   */
   async delete(options?: WriteOptions): Promise<boolean> {
     const limited = optionsOf(options, writeNames, "delete");
     return (await this.#caller.call("queue.delete", { queue: this.name }, limited)).deleted;
   }
 
-  /** Adds a task when the SQL transaction `tx` commits: see {@link InTransaction}. */
+  /**
+   * Adds a task when the SQL transaction `tx` commits: see {@link InTransaction}.
+   * @example await emails.push({ to: "ann" }, { tx: client });
+   */
   push<Tx extends SqlTransaction | undefined>(
     value: In,
     options: PushOptions & InTransaction<Tx>,
   ): Promise<ResultIn<Tx, Pushed>>;
   /**
    * Adds a task exactly once, even if the request is resent. Resolves when it is durable.
-   *
-   * ```ts
-   * const { task } = await db.queue(emails).push({ to: "ann@example.org" }, { delay: "5m" });
-   * ```
+   * @example const { task } = await emails.push({ to: "ann" }, { delay: "5m" });
    */
   push(value: In, options?: PushOptions): Promise<Pushed>;
   async push(
@@ -147,12 +150,19 @@ export class Queue<In, Out, Result = unknown> {
     return await this.#caller.call("queue.push", request, given);
   }
 
-  /** Adds the tasks when `tx` commits. They share one row of the inbox, and so one receipt. */
+  /**
+   * Adds the tasks when `tx` commits. They share one row of the inbox, and so one receipt.
+   * @example await emails.pushMany([{ to: "ann" }, { to: "bob" }], { tx: client });
+   */
   pushMany<Tx extends SqlTransaction | undefined>(
     values: readonly In[],
     options: PushOptions & InTransaction<Tx>,
   ): Promise<ResultIn<Tx, Pushed>[]>;
-  /** Atomically adds up to 5,000 tasks (4 MiB) with the same options. A dedup id covers all. */
+  /**
+   * Atomically adds up to 5,000 tasks (4 MiB), with consecutive numbers and the same options. A
+   * dedup id covers all. For different options, use an atomic group.
+   * @example await emails.pushMany([{ to: "ann" }, { to: "bob" }]);
+   */
   pushMany(values: readonly In[], options?: PushOptions): Promise<Pushed[]>;
   async pushMany(
     values: readonly In[],
@@ -186,7 +196,10 @@ export class Queue<In, Out, Result = unknown> {
     return payloads.map((_, i) => ({ task: task + i, duplicate }));
   }
 
-  /** Removes a task in any state; true if it existed. Its consumer loses the lease. */
+  /**
+   * Removes a task in any state; true if it existed. Its consumer loses the lease.
+   * @example await emails.cancel(pushed.task);
+   */
   async cancel(task: number, options?: WriteOptions): Promise<boolean> {
     const limited = optionsOf(options, writeNames, "cancel");
     return (await this.#caller.call("queue.cancel", this.#taskRequest(task), limited)).cancelled;
@@ -195,6 +208,7 @@ export class Queue<In, Out, Result = unknown> {
   /**
    * Changes a task's time, priority or queue, and revives it if dead. Rejects with NOTASK or
    * TASKLEASED.
+   * @example await emails.move(pushed.task, { delay: "1h" });
    */
   async move(task: number, options: MoveOptions): Promise<void> {
     const given = optionsOf(options, moveNames, "move");
@@ -207,7 +221,10 @@ export class Queue<In, Out, Result = unknown> {
     );
   }
 
-  /** State, progress, failures and result of a task; `undefined` if the number is unknown. */
+  /**
+   * Reads a task's state, progress, result and each `TaskFailure`.
+   * @example console.log((await emails.task(pushed.task))?.state);
+   */
   async task(task: number, options?: CallLimits): Promise<TaskStatus<Out, Result> | undefined> {
     const limited = optionsOf(options, limitNames, "task");
     try {
@@ -223,6 +240,7 @@ export class Queue<In, Out, Result = unknown> {
    * Waits until any consumer completes the task, and resolves with its result. Rejects with
    * TASKFAILED if it ends in another way, NOTASK if it is unknown, and NOEVENTS if the queue has no
    * `keep`.
+   * @example const receipt = await emails.result(pushed.task, { onProgress: console.log });
    */
   async result(task: number, options?: ResultOptions): Promise<Result> {
     const given = optionsOf(options, { onProgress: true, ...limitNames }, "result");
@@ -234,22 +252,25 @@ export class Queue<In, Out, Result = unknown> {
 
   /**
    * Yields the queue's events in order, starting now or after `after`. Requires `keep`.
-   *
-   * ```ts
-   * for await (const event of db.queue(emails).events()) if (event.type === "dead") alarm(event);
-   * ```
+   * @example for await (const { type, task } of emails.events()) console.log(type, task);
    */
   events(options?: EventsOptions): AsyncIterableIterator<SeenEvent<Result>> {
     const given = optionsOf(options, { after: true, ...limitNames }, "events");
     return eventsOf(this.#caller, this.#definition, given);
   }
 
-  /** Takes the next task; `undefined` if none is available within `wait`. */
+  /**
+   * Takes the next task; `undefined` if none is available within `wait`.
+   * @example await using task = await emails.pop({ wait: "5s" });
+   */
   async pop(options?: PopOptions): Promise<Task<Out> | undefined> {
     return (await this.popMany(1, options))[0];
   }
 
-  /** Takes up to `count` tasks, at most 1,024; waits for the first only. */
+  /**
+   * Takes up to `count` tasks, at most 1,024; waits for the first only.
+   * @example const tasks = await emails.popMany(100, { lease: "5m" });
+   */
   async popMany(count: number, options?: PopOptions): Promise<Task<Out>[]> {
     const given = optionsOf(options, popNames, "pop");
     const leaseMs = optionalMs(given.lease, "lease");
@@ -272,13 +293,11 @@ export class Queue<In, Out, Result = unknown> {
 
   /**
    * Yields tasks as they arrive, holding up to `prefetch` of them at a time.
-   *
-   * ```ts
-   * for await (const task of db.queue(emails).consume({ prefetch: 32 })) {
+   * @example
+   * for await (const task of emails.consume({ prefetch: 32 })) {
    *   await send(task.value, { signal: task.signal });
    *   await task.ack();
    * }
-   * ```
    */
   consume(options?: ConsumeOptions): Consumer<Out> {
     return new Consumer(this.#parts, optionsOf(options, consumeNames, "consume"));
@@ -287,14 +306,7 @@ export class Queue<In, Out, Result = unknown> {
   /**
    * Runs a handler for each task: returning acknowledges it, throwing gives it back with back-off.
    * The lease is extended while the handler runs.
-   *
-   * ```ts
-   * await using worker = db.queue(emails).work({ concurrency: 32 }, async (task, { signal }) => {
-   *   await send(task.value, { signal });
-   * });
-   * ```
-   *
-   * The options may be left out.
+   * @example await using worker = emails.work({ concurrency: 32 }, (task) => send(task.value));
    */
   work(handler: TaskHandler<Out>): Worker<Out>;
   work(options: WorkOptions, handler: TaskHandler<Out>): Worker<Out>;
@@ -303,7 +315,10 @@ export class Queue<In, Out, Result = unknown> {
     return new Worker(this.#parts, optionsOf(options, workNames, "work"), handler);
   }
 
-  /** Lists tasks without leasing them: the next to be delivered, or those in `state` by number. */
+  /**
+   * Lists tasks without leasing them: the next to be delivered, or those in `state` by number.
+   * @example for (const { value } of await emails.peek({ state: "dead" })) console.log(value.to);
+   */
   async peek(options?: PeekOptions): Promise<SeenTask<Out>[]> {
     const given = optionsOf(options, peekNames, "peek");
     const { count, state, after } = given;
@@ -312,7 +327,10 @@ export class Queue<In, Out, Result = unknown> {
     return Promise.all(tasks.map((task) => decoded<SeenTask<Out>>(task, this.#definition)));
   }
 
-  /** Counts the tasks in each state. */
+  /**
+   * Counts the tasks in each state.
+   * @example const { waiting, dead } = await emails.count();
+   */
   async count(options?: CallLimits): Promise<{
     readonly waiting: number;
     readonly delayed: number;
@@ -323,32 +341,47 @@ export class Queue<In, Out, Result = unknown> {
     return this.#caller.call("queue.count", { queue: this.name }, limited);
   }
 
-  /** Returns the queue's settings and counters. */
+  /**
+   * Returns the queue's settings and counters.
+   * @example const { paused, leaseMs } = await emails.stats();
+   */
   async stats(options?: CallLimits): Promise<QueueStats> {
     const limited = optionsOf(options, limitNames, "stats");
     return this.#caller.call("queue.stats", { queue: this.name }, limited);
   }
 
-  /** Drops waiting and delayed tasks, or dead tasks; returns how many. Leased tasks stay. */
+  /**
+   * Drops waiting and delayed tasks, or dead tasks; returns how many. Leased tasks stay.
+   * @example await emails.purge({ state: "dead" });
+   */
   async purge(options?: { readonly state?: "waiting" | "dead" } & WriteOptions): Promise<number> {
     const given = optionsOf(options, { state: true, ...writeNames }, "purge");
     const request = { queue: this.name, ...present({ state: given.state }) };
     return (await this.#caller.call("queue.purge", request, given)).count;
   }
 
-  /** Pauses deliveries to all consumers; other calls still work. False if already paused. */
+  /**
+   * Pauses deliveries to all consumers; other calls still work. False if already paused.
+   * @example await emails.pause();
+   */
   async pause(options?: WriteOptions): Promise<boolean> {
     const limited = optionsOf(options, writeNames, "pause");
     return (await this.#caller.call("queue.pause", { queue: this.name }, limited)).changed;
   }
 
-  /** Resumes deliveries. False if it was not paused. */
+  /**
+   * Resumes deliveries. False if it was not paused.
+   * @example await emails.resume();
+   */
   async resume(options?: WriteOptions): Promise<boolean> {
     const limited = optionsOf(options, writeNames, "resume");
     return (await this.#caller.call("queue.resume", { queue: this.name }, limited)).changed;
   }
 
-  /** Requeues one dead task or all, also from the dead-letter queue. Returns how many. */
+  /**
+   * Requeues one dead task or all, also from the dead-letter queue. Returns how many.
+   * @example const revived = await emails.revive();
+   */
   async revive(options?: { readonly task?: number } & WriteOptions): Promise<number> {
     const given = optionsOf(options, { task: true, ...writeNames }, "revive");
     const request = { queue: this.name, ...present({ task: given.task }) };

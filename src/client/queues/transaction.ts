@@ -16,13 +16,11 @@ export interface SqlTransaction {
 export interface InTransaction<Tx = SqlTransaction | undefined> {
   /**
    * The task, session or run is created if and only if this transaction commits.
-   *
-   * ```ts
+   * @example
    * await client.query("BEGIN");
-   * await client.query("INSERT INTO orders VALUES ($1)", [id]);
-   * await db.queue(emails).push({ order: id }, { tx: client });
+   * await client.query("INSERT INTO users (name) VALUES ($1)", ["ann"]);
+   * await emails.push({ to: "ann" }, { tx: client });
    * await client.query("COMMIT");
-   * ```
    */
   readonly tx: Tx;
 }

@@ -15,23 +15,26 @@ export interface WorkOptions {
   /** The maximum number of handlers running at a time. Default 1. */
   readonly concurrency?: number;
   /**
-   * The maximum number of tasks held, including running ones; at least `concurrency`. Default:
-   * twice `concurrency`, or just `concurrency` if the definition limits concurrency or rate. Only
-   * first deliveries are prefetched.
+   * The maximum number of tasks held, including running ones; at least `concurrency`. Only first
+   * deliveries are prefetched. Default: twice `concurrency`; once if the definition limits
+   * concurrency or rate.
    */
   readonly prefetch?: number;
   /** The length of a lease, which is extended while the handler runs. Default: the queue's. */
   readonly lease?: Duration;
-  /** After this time the handler's signal aborts and the task backs off. Default: no limit. */
+  /**
+   * After this time the handler's signal aborts and the task backs off. A handler that ignores its
+   * signal keeps running beside the next one, and a warning is logged. Default: no limit.
+   */
   readonly timeout?: Duration;
-  /** The retry delay. Default: 1 s, doubled per delivery up to 5 min, minus up to 50% jitter. */
+  /** The retry delay, doubled per delivery, minus up to 50% jitter. Default 1 s to 5 min. */
   readonly backoff?: BackoffOptions;
   /** Stops the worker: it takes no more tasks and finishes the running ones. */
   readonly signal?: AbortSignal;
   /**
    * Receives handler errors, failed settlements, the refusal for which a finished task waits, and
-   * the error that ended the worker. Default: they are logged (`logger` of `open`, else the
-   * console).
+   * the error that ended the worker. Without it they are logged (`logger` of `open`, else the
+   * console), at most once in ten seconds.
    */
   readonly onError?: (error: unknown, task: Task<unknown> | undefined) => void;
 }

@@ -105,10 +105,7 @@ export class Session<In, Out> implements AsyncDisposable {
   /**
    * The signals with a record that have arrived during this delivery, oldest first. When the
    * session is stored they become records, and it is due at once. `delete` drops them.
-   *
-   * ```ts
-   * if (session.signals.some(({ record }) => record.step === "cancel")) return { delete: true };
-   * ```
+   * @example const isCancelled = session.signals.some(({ record }) => record.step === "cancel");
    */
   get signals(): readonly SessionSignal<Out>[] {
     return this.#signals;
@@ -126,13 +123,19 @@ export class Session<In, Out> implements AsyncDisposable {
     return this.#parts.held.fate !== "held";
   }
 
-  /** Adds a record. Over the kind's limit, rejects with SESSIONTOOLONG and changes nothing. */
+  /**
+   * Adds a record. Over the kind's limit, rejects with SESSIONTOOLONG and changes nothing.
+   * @example await session.append({ step: "charged" });
+   */
   async append(record: In, options?: WriteOptions): Promise<void> {
     const limited = optionsOf(options, writeNames, "append");
     await this.#track(this.#write("append", record, limited, this.#replacing));
   }
 
-  /** Replaces all records with this one. */
+  /**
+   * Replaces all records with this one.
+   * @example await session.replace({ step: "shipped" });
+   */
   async replace(record: In, options?: WriteOptions): Promise<void> {
     const limited = optionsOf(options, writeNames, "replace");
     const earlier = this.#writes.size === 0 ? undefined : Promise.allSettled(this.#writes);
@@ -140,7 +143,11 @@ export class Session<In, Out> implements AsyncDisposable {
     await this.#track(this.#replacing);
   }
 
-  /** Sends a heartbeat, which restarts the silence timeout. Every other write does so too. */
+  /**
+   * Sends a heartbeat, which restarts the silence timeout. Every other write does so too, and
+   * handlers send heartbeats automatically.
+   * @example await session.touch();
+   */
   async touch(options?: WriteOptions): Promise<void> {
     const { held, keeper } = this.#parts;
     const limited = optionsOf(options, writeNames, "touch");
@@ -149,7 +156,10 @@ export class Session<In, Out> implements AsyncDisposable {
     await this.#decoding;
   }
 
-  /** Deletes the finished session and its records. */
+  /**
+   * Deletes the finished session and its records.
+   * @example await session.delete();
+   */
   async delete(options?: WriteOptions): Promise<void> {
     const { held, keeper } = this.#parts;
     const limited = optionsOf(options, writeNames, "delete");
@@ -160,6 +170,7 @@ export class Session<In, Out> implements AsyncDisposable {
   /**
    * Hands the session to its handler after this time (default: the kind's delay; 0 = at once). Past
    * the repeat limit it is dead instead.
+   * @example await session.store("30s");
    */
   async store(after?: Duration, options?: WriteOptions): Promise<StoredResponse> {
     const { held, keeper } = this.#parts;
@@ -171,6 +182,7 @@ export class Session<In, Out> implements AsyncDisposable {
   /**
    * Hands the session to its handler after this time, or at a signal. Unlike `store`, it resets the
    * repeats, so a session may sleep any number of times.
+   * @example await session.sleep("1d");
    */
   async sleep(duration: Duration, options?: WriteOptions): Promise<void> {
     const { held, keeper } = this.#parts;

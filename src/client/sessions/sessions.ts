@@ -82,7 +82,7 @@ export interface CreateKindOptions extends WriteOptions {
 
 /** Options of `list`. */
 export interface SessionListOptions extends CallLimits {
-  /** Only sessions in this state. Default: all. */
+  /** Only sessions in this state: `active`, `stored` or `dead`. Default: all. */
   readonly state?: SessionState;
   /** Only those with this tag. */
   readonly tag?: string;
@@ -145,10 +145,7 @@ export class Sessions<In, Out> {
   /**
    * Creates the kind unless it exists; true if it was created. A kind in a node's configuration
    * keeps the settings that it has there. Rejects with EXISTS if another kind has its number.
-   *
-   * ```ts
-   * await db.sessions(checkout).create({ alter: true });   // at each start of the program
-   * ```
+   * @example await checkouts.create({ alter: true }); // at each start of the program
    */
   async create(options?: CreateKindOptions): Promise<boolean> {
     const given = optionsOf(options, { alter: true, ...writeNames }, "create");
@@ -160,12 +157,10 @@ export class Sessions<In, Out> {
   /**
    * Opens a session, with an optional first record. Resolves when it is durable; from then on
    * either you or its kind's handler will finish it.
-   *
-   * ```ts
-   * await using session = await db.sessions(checkout).new({ step: "reserved", sku });
-   * await session.append({ step: "charged", charge: await pay() });
+   * @example
+   * await using session = await checkouts.new({ step: "reserved" });
+   * await charge(session.id);
    * await session.delete();
-   * ```
    */
   async new(data?: In, options?: NewSessionOptions): Promise<Session<In, Out>> {
     const { values } = this.#definition;
@@ -186,12 +181,18 @@ export class Sessions<In, Out> {
     return new Session({ held, keeper: this.#keeper, values }, facts);
   }
 
-  /** Starts a session when the SQL transaction `tx` commits: see {@link InTransaction}. */
+  /**
+   * Starts a session when the SQL transaction `tx` commits: see {@link InTransaction}.
+   * @example await checkouts.start({ step: "reserved" }, { tx: client });
+   */
   start<Tx extends SqlTransaction | undefined>(
     data: In | undefined,
     options: StartOptions & WriteOptions & InTransaction<Tx>,
   ): Promise<ResultIn<Tx, string>>;
-  /** Opens a session and hands it to its handler, in one write. Resolves with its id. */
+  /**
+   * Opens a session and hands it to its handler, in one write. Resolves with its id.
+   * @example const sessionId = await checkouts.start({ step: "reserved" }, { after: "10m" });
+   */
   start(data?: In, options?: StartOptions & WriteOptions): Promise<string>;
   async start(
     data?: In,
@@ -210,6 +211,7 @@ export class Sessions<In, Out> {
    * active: its owner sees the record in `signals`, and the append and wake-up happen when it is
    * stored. Rejects with NOSESSION (also for another kind), REPEATLIMIT (it is dead) or
    * SESSIONTOOLONG.
+   * @example await checkouts.signal(sessionId, { step: "cancel" });
    */
   async signal(id: string, data?: In, options?: WriteOptions): Promise<boolean> {
     const limited = optionsOf(options, writeNames, "signal");
@@ -221,6 +223,7 @@ export class Sessions<In, Out> {
   /**
    * Removes a session in any state and aborts its owner's signal. Resolves with true if it existed.
    * Rejects with NOSESSION if it has another kind.
+   * @example await checkouts.remove(sessionId);
    */
   async remove(id: string, options?: WriteOptions): Promise<boolean> {
     const request = { session: nameGiven(id, "the id of a session"), kind: this.kind };
@@ -231,15 +234,12 @@ export class Sessions<In, Out> {
   /**
    * Runs a handler for each due session of this kind: stored, abandoned or silent. The handler gets
    * all records and returns the next operation, until the session is deleted or stored.
-   *
-   * ```ts
-   * await using handling = db.sessions(checkout).handle(async (session, { signal }) => {
+   * @example
+   * await using handling = checkouts.handle({ concurrency: 8 }, async (session) => {
    *   if (session.records.at(-1)?.step !== "reserved") return { delete: true };
-   *   return { append: { step: "charged", charge: await pay({ signal }) } };
+   *   await charge(session.id);
+   *   return { append: { step: "charged" } };
    * });
-   * ```
-   *
-   * Options such as `{ concurrency: 8 }` may precede the handler.
    */
   handle(handler: SessionHandler<In, Out>): Handling<In, Out>;
   handle(options: HandleOptions, handler: SessionHandler<In, Out>): Handling<In, Out>;
@@ -255,7 +255,10 @@ export class Sessions<In, Out> {
     return new Handling(parts, optionsOf(options, handleNames, "handle"), handler);
   }
 
-  /** A session with its records, regardless of its owner. Rejects with NOSESSION. */
+  /**
+   * Reads a session with its records, regardless of its owner. Rejects with NOSESSION.
+   * @example const { state, records } = await checkouts.get(sessionId);
+   */
   async get(id: string, options?: CallLimits): Promise<SeenSession<Out>> {
     const { caller } = this.#keeper;
     const request = { session: nameGiven(id, "the id of a session") };
@@ -263,7 +266,10 @@ export class Sessions<In, Out> {
     return this.#seen(await caller.call("session.get", request, limited));
   }
 
-  /** Lists the sessions of this kind that match all filters, sorted by id. */
+  /**
+   * Lists the sessions of this kind that match all filters, sorted by id.
+   * @example const failing = await checkouts.list({ failed: true, steps: true });
+   */
   list(options: SessionListOptions & { steps: true }): Promise<readonly SeenSession<Out>[]>;
   list(options?: SessionListOptions): Promise<readonly SessionInfo[]>;
   async list(options?: SessionListOptions): Promise<readonly (SessionInfo | SeenSession<Out>)[]> {
@@ -280,14 +286,22 @@ export class Sessions<In, Out> {
     return steps === true ? Promise.all(sessions.map((one) => this.#seen(one))) : sessions;
   }
 
-  /** Revives a dead session: it is due immediately, with its repeat count reset. */
+  /**
+   * Revives a dead session: it is due immediately, with its repeat count reset.
+   * @example
+   * const dead = await checkouts.list({ state: "dead" });
+   * for (const { session } of dead) await checkouts.revive(session);
+   */
   async revive(id: string, options?: WriteOptions): Promise<StoredResponse> {
     const request = { session: nameGiven(id, "the id of a session") };
     const limited = optionsOf(options, writeNames, "revive");
     return this.#keeper.caller.call("session.revive", request, limited);
   }
 
-  /** All kinds that the node knows, with their settings. */
+  /**
+   * Lists all kinds that the node knows, with their settings.
+   * @example console.table(await checkouts.kinds());
+   */
   async kinds(options?: CallLimits): Promise<readonly KindInfo[]> {
     const limited = optionsOf(options, limitNames, "kinds");
     return (await this.#keeper.caller.call("session.kinds", {}, limited)).kinds;
@@ -297,6 +311,7 @@ export class Sessions<In, Out> {
    * Rejects new sessions of this kind until it is created again, or a node configured with it
    * starts. Existing sessions are still delivered. False if it was already closed. Rejects with
    * NOKIND.
+   * @example await checkouts.closeKind();
    */
   async closeKind(options?: WriteOptions): Promise<boolean> {
     const limited = optionsOf(options, writeNames, "closeKind");

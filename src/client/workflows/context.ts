@@ -34,7 +34,7 @@ export interface StepContext {
 export interface StepOptions<Result> {
   /** The maximum number of attempts, 1 to 1,000. Default 10. */
   readonly attempts?: number;
-  /** Delay after a failed attempt: 1 s, doubled each time up to 5 min, with jitter. */
+  /** The delay after a failed attempt, doubled each time, with jitter. Default 1 s to 5 min. */
   readonly backoff?: BackoffOptions;
   /** The time limit of one attempt, after which it fails and its signal aborts. Default: none. */
   readonly timeout?: Duration;
@@ -44,7 +44,10 @@ export interface StepOptions<Result> {
 
 /** Options of `ctx.waitFor`. */
 export interface WaitOptions {
-  /** After this time, or at this date, the wait resolves with `undefined`. */
+  /**
+   * After this time, or at this date, the wait resolves with `undefined`. It is compared with the
+   * time when the signal was sent, however late the worker runs.
+   */
   readonly timeout: Duration | Date;
 }
 
@@ -73,37 +76,50 @@ export interface WorkflowContext<Types extends WorkflowTypes = WorkflowTypes> {
   /**
    * Runs `work` at least once, and records its result once. If the last attempt fails, it throws
    * an Error with the name, message and code of that attempt's error.
-   *
-   * ```ts
-   * const paid = await ctx.step("charge", ({ key }) => charge(cents, key), { undo: refund });
-   * ```
+   * @example const payment = await ctx.step("charge", ({ key }) => charge(key), { undo: refund });
    */
   step<Result>(
     name: string,
     work: (step: StepContext) => Result | PromiseLike<Result>,
     options?: StepOptions<Recorded<Result>>,
   ): Promise<Recorded<Result>>;
-  /** Waits for a duration or until a date, at most ten years. A sleeping run occupies no worker. */
+  /**
+   * Waits for a duration or until a date, at most ten years. A sleeping run occupies no worker.
+   * @example await ctx.sleep("3d");
+   */
   sleep(until: Duration | Date): Promise<void>;
   /**
    * Waits for a signal and returns its value. Consumes the oldest one, even if it arrived earlier.
+   * @example const { by } = await ctx.waitFor("approved");
    */
   waitFor<Name extends SignalName<Types>>(name: Name): Promise<SignalValue<Types, Name>>;
-  /** Waits for a signal; resolves with `undefined` if none was sent before the timeout. */
+  /**
+   * Waits for a signal; resolves with `undefined` if none was sent before the timeout.
+   * @example if (!(await ctx.waitFor("approved", { timeout: "2d" }))) await ctx.rollback();
+   */
   waitFor<Name extends SignalName<Types>>(
     name: Name,
     options: WaitOptions,
   ): Promise<SignalValue<Types, Name> | undefined>;
-  /** Waits for the first of several signals, and leaves the others unused. */
+  /**
+   * Waits for the first of several signals, and leaves the others unused.
+   * @example const { name, value } = await ctx.waitFor(["approved", "declined"]);
+   */
   waitFor<Name extends SignalName<Types>>(
     names: readonly Name[],
   ): Promise<NamedSignal<Types, Name>>;
-  /** Waits for the first of several signals; resolves with `undefined` on timeout. */
+  /**
+   * Waits for the first of several signals; resolves with `undefined` on timeout.
+   * @example const answer = await ctx.waitFor(["approved", "declined"], { timeout: "2d" });
+   */
   waitFor<Name extends SignalName<Types>>(
     names: readonly Name[],
     options: WaitOptions,
   ): Promise<NamedSignal<Types, Name> | undefined>;
-  /** Starts a child workflow exactly once, and returns its result or throws its error. */
+  /**
+   * Starts a child workflow exactly once, and returns its result or throws its error.
+   * @example const parcel = await ctx.child("ship", shipment, { sku: "pear" });
+   */
   child<Child extends WorkflowTypes = WorkflowTypes>(
     name: string,
     workflow: WorkflowDefinition<Child> | string,
@@ -112,17 +128,19 @@ export interface WorkflowContext<Types extends WorkflowTypes = WorkflowTypes> {
   /**
    * Applies an atomic group exactly once, on any one partition. If the group is rejected, throws
    * an Error with the failed operation's code; only QUEUEFULL is retried, like a step.
-   *
-   * ```ts
-   * await ctx.atomic("mail", (group) => group.queue(mails).push({ parcel }));
-   * ```
+   * @example await ctx.atomic("mail", (group) => group.queue(emailQueue).push({ to: "ann" }));
    */
   atomic<T>(name: string, record: ((group: Group) => T) & Synchronous<T>): Promise<void>;
-  /** Runs the undos of the completed steps in reverse order. Throws if one of them fails. */
+  /**
+   * Runs the undos of the completed steps in reverse order. Throws if one of them fails.
+   * @example
+   * if ((await ctx.waitFor(["approved", "declined"])).name === "declined") await ctx.rollback();
+   */
   rollback(): Promise<void>;
   /**
    * Restarts the run with this input, an empty history and the current version. It keeps its id and
-   * unused signals. Never resolves: write `return ctx.restart(input)`.
+   * unused signals. Use it in long loops. It never resolves, so return it.
+   * @example return ctx.restart({ sku: "plum" });
    */
   restart(...input: ValueArguments<Types["input"]["in"]>): Promise<never>;
 }

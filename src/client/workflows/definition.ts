@@ -54,9 +54,7 @@ export interface WorkflowOptions<
    * Bytes of finished histories kept per partition; the oldest are dropped first. Default 4 MiB.
    */
   readonly keepBytes?: number;
-  /**
-   * The maximum history size in bytes; a run that exceeds it fails. Default 4 MiB, at most 14 MiB.
-   */
+  /** The maximum history size in bytes, up to 14 MiB; a longer run fails. Default 4 MiB. */
   readonly maxBytes?: number;
   /** How long a worker may go without a heartbeat before it loses its runs. Default 30 s. */
   readonly silence?: Duration;
@@ -104,7 +102,7 @@ export interface WorkflowDefinition<Types extends WorkflowTypes = WorkflowTypes>
   readonly settings: Partial<WorkflowSettings>;
   readonly input: WorkflowValue;
   readonly result: WorkflowValue;
-  /** Throws TrubaError BADVALUE for a name that its schemas lack. */
+  /** @internal Throws TrubaError BADVALUE for a name that its schemas lack. */
   signal(name: string): WorkflowValue;
   /** For the type checker only. */
   readonly types?: Types;
@@ -113,12 +111,8 @@ export interface WorkflowDefinition<Types extends WorkflowTypes = WorkflowTypes>
 /**
  * Defines a workflow. It sends nothing: a worker or the first `start` creates it in the database.
  *
- * ```ts
- * const order = workflow("order", { input: z.object({ sku: z.string() }), keep: "7d" });
- * await db.workflows(order).start({ sku: "pear" }, { id: "order-7" });
- * ```
- *
  * Throws TrubaError BADVALUE for an unknown option or an invalid duration.
+ * @example const order = workflow("order", { input: z.object({ sku: z.string() }), keep: "7d" });
  */
 export function workflow<
   Input extends Schema = undefined,

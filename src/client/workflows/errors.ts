@@ -2,10 +2,7 @@
 
 /**
  * Throw this in a step to fail it without further attempts.
- *
- * ```ts
- * await ctx.step("charge", () => { throw new FatalError("the card was declined"); });
- * ```
+ * @example await ctx.step("charge", () => { throw new FatalError("the card was declined"); });
  */
 export class FatalError extends Error {
   override readonly name = "FatalError";

@@ -22,6 +22,7 @@ export class GroupWorkflows<Types extends WorkflowTypes> {
 
   /**
    * Starts a run, like `Workflows.start`. A run without an id is placed on the group's partition.
+   * @example group.workflows(order).start({ sku: "pear" }, { id: "order-8" });
    */
   start(
     ...[input, options]: ValueArguments<Types["input"]["in"], { readonly id?: string }>
@@ -34,6 +35,7 @@ export class GroupWorkflows<Types extends WorkflowTypes> {
 
   /**
    * Sends a signal, like `Workflows.signal`. Aborts the group if the run is missing or finished.
+   * @example group.workflows(order).signal("order-7", "approved", { by: "ann" });
    */
   signal<Name extends keyof Types["signals"] & string>(
     id: string,

@@ -108,15 +108,13 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
   }
 
   /**
-   * Runs the workflow's code for each run that is due, and stores the definition's settings. The
-   * options may be left out. Not in browsers.
-   *
-   * ```ts
-   * await using worker = db.workflows(order).work({ concurrency: 64 }, async (ctx, { sku }) => {
-   *   await ctx.step("reserve", () => reserve(sku), { undo: () => release(sku) });
+   * Runs the workflow's code for each run that is due, and stores the definition's settings. Not in
+   * browsers.
+   * @example
+   * await using worker = orders.work({ concurrency: 64 }, async (ctx) => {
+   *   await ctx.step("charge", ({ key }) => charge(key), { undo: refund });
    *   await ctx.sleep("3d");
    * });
-   * ```
    */
   work(code: WorkflowFunction<Types>): WorkflowWorker;
   work(options: WorkflowWorkOptions, code: WorkflowFunction<Types>): WorkflowWorker;
@@ -128,18 +126,17 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
     return startWorker({ ...parts, code: code as WorkflowFunction }, options);
   }
 
-  /** Starts a run when the SQL transaction `tx` commits: see {@link InTransaction}. */
+  /**
+   * Starts a run when the SQL transaction `tx` commits: see {@link InTransaction}.
+   * @example await orders.start({ sku: "pear" }, { tx: client });
+   */
   start<Tx extends SqlTransaction | undefined>(
     input: Types["input"]["in"],
     options: RunOptions & InTransaction<Tx>,
   ): Promise<Tx extends undefined ? Started : InboxReceipt & Pick<Started, "id">>;
   /**
    * Starts a run, unless one has this id. Rejects with EXISTS if that run's input differs.
-   *
-   * ```ts
-   * const { id } = await db.workflows(order).start({ sku: "pear" }, { id: "order-7" });
-   * const result = await db.workflows(order).result(id);
-   * ```
+   * @example const { created } = await orders.start({ sku: "pear" }, { id: "order-7" });
    */
   start(...input: ValueArguments<Types["input"]["in"], RunOptions>): Promise<Started>;
   async start(input?: unknown, options?: RunOptions & Partial<InTransaction>): Promise<object> {
@@ -155,8 +152,9 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
   }
 
   /**
-   * Sends a signal, which is kept until the run waits for it. Rejects with RUNSTATE if the run has
-   * finished.
+   * Sends a signal, which is kept until the run waits for it. Its default value is `true`. Rejects
+   * with RUNSTATE if the run has finished.
+   * @example await orders.signal("order-7", "approved", { by: "ann" });
    */
   async signal<Name extends keyof Types["signals"] & string>(
     id: string,
@@ -171,6 +169,7 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
   /**
    * Waits for the run's result, however long it takes. Rejects with RUNFAILED if the run has failed
    * or was cancelled; the cause has its `state` and `error`.
+   * @example const parcel = await orders.result("order-7");
    */
   async result(id: string, options?: CallLimits): Promise<Types["result"]["out"]> {
     const given = optionsOf(options, limitNames, "result");
@@ -189,13 +188,20 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
     }
   }
 
-  /** A run with the times, attempts and errors of its steps, and what it waits for. */
+  /**
+   * Reads a run: its `input`, `result`, unused `signals`, what it waits for, and each `SeenStep`
+   * with its times, attempts and errors.
+   * @example const { state, steps } = await orders.get("order-7");
+   */
   async get(id: string, options?: CallLimits): Promise<SeenRun> {
     const { input, steps, ...run } = await this.#ask("get", id, options, limitNames);
     return { ...withResult(run), input: parsed(input), steps: steps?.map(withResult) };
   }
 
-  /** Lists runs by partition, oldest first. */
+  /**
+   * Lists runs by partition, oldest first.
+   * @example const blocked = await orders.list({ state: "blocked" });
+   */
   async list(options?: RunListOptions): Promise<readonly RunInfo[]> {
     const { signal, ...page } = optionsOf(options, { state: true, ...listNames }, "list");
     const request = { workflow: this.name, ...present(page) };
@@ -205,6 +211,7 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
   /**
    * Asks a run, even a failed one, to stop and undo its completed steps. False if it has finished
    * or was already cancelled. `result` rejects once the undos are done.
+   * @example await orders.cancel("order-7");
    */
   async cancel(id: string, options?: WriteOptions): Promise<boolean> {
     return (await this.#ask("cancel", id, options, writeNames)).cancelled;
@@ -213,12 +220,16 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
   /**
    * Resumes a failed run at its failed step or child, with fresh attempts, or retries a blocked run
    * now. Rejects with RUNSTATE in other states, or if the code caught the error and continued.
+   * @example for (const { id } of await orders.list({ state: "failed" })) await orders.retry(id);
    */
   async retry(id: string, options?: WriteOptions): Promise<void> {
     await this.#ask("retry", id, options, writeNames);
   }
 
-  /** Removes a run in any state, without undoing anything. Resolves with true if it existed. */
+  /**
+   * Removes a run in any state, without undoing anything. Resolves with true if it existed.
+   * @example await orders.remove("order-7");
+   */
   async remove(id: string, options?: WriteOptions): Promise<boolean> {
     return (await this.#ask("remove", id, options, writeNames)).removed;
   }
@@ -226,10 +237,7 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
   /**
    * Replays every unfinished run with this code, without running a step, and lists the runs that it
    * would block. Not in browsers.
-   *
-   * ```ts
-   * assert.deepEqual(await db.workflows(order).check(newCode), []);   // before a deploy
-   * ```
+   * @example for (const { id, reason } of await orders.check(newCode)) console.error(id, reason);
    */
   check(code: WorkflowFunction<Types>, options?: CallLimits): Promise<readonly BlockedRun[]> {
     const parts = { keeper: this.#keeper, definition: this.#definition };
