@@ -12,17 +12,12 @@ import { limits } from "../base/limits.ts";
 import { type Logger, unfailingLogger } from "../base/logger.ts";
 import type { ProcessHold } from "../base/time/process-hold.ts";
 import { type Random, randomUuid } from "../base/random.ts";
-import type {
-  DocumentRequestOf,
-  DocumentResponseOf,
-  DocumentVerb,
-} from "../protocol/document-requests.ts";
-import { documentVerbs } from "../protocol/document-verbs.ts";
+import type { Accepted } from "../protocol/documents.ts";
 import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../protocol/requests.ts";
 import { verbs } from "../protocol/verbs.ts";
 import { Backoff, pause } from "./backoff.ts";
 import type { CallOptions, Channel, GroupRefusal } from "./channel.ts";
-import { type ChangeParts, changeAttempts } from "./documents/retried-change.ts";
+import { type Change, changeAttempts } from "./documents/retried-change.ts";
 import { withUpgradeAdvice } from "./older-server.ts";
 import type { NamesOf } from "./options.ts";
 import { checkRequestId, repeatMaxMs, RequestIds } from "./request-ids.ts";
@@ -143,7 +138,10 @@ export class Caller {
         if ("id" in request) sent = { ...request, id: randomUuid(this.random) };
       });
     if (takesRequestId(verb)) return this.#once(attempt, limited, waitMs);
-    if (verbs[verb].kind === "read") return this.read(attempt, limited, waitMs);
+    const row = verbs[verb];
+    if (row.kind === "read") return this.read(attempt, limited, waitMs);
+    if ("requestId" in row.request)
+      return this.#change({ verb, request } as Change, limited) as Promise<ResponseOf<V>>;
     return this.retried(attempt, limited, waitMs);
   }
 
@@ -233,7 +231,7 @@ export class Caller {
       };
       const again = (): Promise<T> => {
         // Over HTTP, a browser or proxy may have sent the write more than once.
-        const hadNoEffect = lacksQuorum && !maybeDone && this.channel.comesAndGoes !== true;
+        const hadNoEffect = lacksQuorum && !maybeDone && this.channel.isUnreliable !== true;
         if (relocate !== undefined && number > 0 && hadNoEffect) {
           this.#ids.settle(number);
           options.requestId = this.#ids.next();
@@ -250,6 +248,36 @@ export class Caller {
       }
     } finally {
       if (number > 0) this.#ids.settle(number);
+      this.#leave();
+    }
+  }
+
+  /**
+   * As {@link #once}, for a document change, whose id is stored in the history. So the library adds
+   * one only to a patch on an unreliable network.
+   */
+  async #change({ verb, request }: Change, limited: CallLimits): Promise<Accepted> {
+    const { channel, clock } = this;
+    if (request.requestId !== undefined) checkRequestId(request.requestId);
+    const attempt = (options: CallOptions) => channel.call(verb, request, options);
+    if (request.dryRun === true) return this.read(attempt, limited);
+    limited.signal?.throwIfAborted();
+    if (this.#writes < limits.clientWritesMaxCount) this.#writes++;
+    else await this.#turn(limited.signal);
+    const addsId =
+      request.requestId === undefined && verb === "doc.patch" && channel.isUnreliable === true;
+    const requestId = addsId ? this.#ids.next() : request.requestId;
+    const number = this.#ids.last;
+    const endMs = this.#endMs(0);
+    try {
+      if (requestId === undefined) return await this.retried(attempt, limited, 0, isRefusal);
+      const parts = { channel, clock, verb, change: { ...request, requestId }, isRefusal };
+      return await this.retried(changeAttempts(parts), limited);
+    } catch (error) {
+      if (this.clock.monotonicMs() >= endMs) this.#refuseOverdue();
+      throw error;
+    } finally {
+      if (addsId) this.#ids.settle(number);
       this.#leave();
     }
   }
@@ -304,35 +332,6 @@ export class Caller {
     for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift())
       if (next.begin()) return;
     this.#writes--;
-  }
-
-  /**
-   * Sends a document request. A change with an unknown outcome is retried only if it has a request
-   * id (P3). On an unreliable network, a patch without an id gets one.
-   */
-  async document<V extends DocumentVerb>(
-    verb: V,
-    request: DocumentRequestOf<V>,
-    limited?: CallLimits,
-  ): Promise<DocumentResponseOf<V>> {
-    const { channel, clock } = this;
-    const { waitMs, dryRun, requestId } = request as Partial<
-      DocumentRequestOf<"doc.evict"> & DocumentRequestOf<"doc.put">
-    >;
-    if (requestId !== undefined) checkRequestId(requestId);
-    const attempt = (options: CallOptions) => channel.document(verb, request, options);
-    if (documentVerbs[verb].kind === "read" || dryRun === true) return this.read(attempt, limited);
-    if (verb === "doc.evict") return this.retried(attempt, limited, waitMs);
-    if (requestId === undefined && (verb !== "doc.patch" || channel.comesAndGoes !== true))
-      return this.retried(attempt, limited, 0, isRefusal);
-    const change = { ...request, requestId: requestId ?? this.#ids.next() };
-    const number = this.#ids.last;
-    const parts = { channel, clock, verb, change, isRefusal } as ChangeParts;
-    try {
-      return (await this.retried(changeAttempts(parts), limited)) as DocumentResponseOf<V>;
-    } finally {
-      if (requestId === undefined) this.#ids.settle(number);
-    }
   }
 
   /**
@@ -423,11 +422,8 @@ function isRefusal(error: unknown): error is TrubaError {
   return isTriedAgain(error) && !openOutcomes.has(error.code);
 }
 
-const withoutId: ReadonlySet<Verb> = new Set(["record.check", "queue.check"]);
-
-/** Whether a verb is a write that accepts a request id. */
+/** Whether a verb is a write that needs a request id. A check is safe to repeat without one. */
 export function takesRequestId(verb: Verb): boolean {
-  if (withoutId.has(verb)) return false;
-  const { kind } = verbs[verb];
-  return kind === "write" || kind === "admin";
+  const { kind, traits } = verbs[verb];
+  return (kind === "write" || kind === "admin") && traits.effect !== "none";
 }

@@ -3,11 +3,6 @@
  * so queues, sessions, records and workers are written once.
  */
 import { TrubaError } from "../base/errors.ts";
-import type {
-  DocumentRequestOf,
-  DocumentResponseOf,
-  DocumentVerb,
-} from "../protocol/document-requests.ts";
 import type { DocumentEvent } from "../protocol/documents.ts";
 import type { KeyPlace } from "../protocol/heartbeat.ts";
 import type { Notice } from "../protocol/notice.ts";
@@ -20,12 +15,6 @@ import type {
   Verb,
 } from "../protocol/requests.ts";
 import type { Insertion } from "./queues/transaction.ts";
-
-const waiting = ["queue.pop", "session.take", "queue.events", "workflow.result"] as const;
-
-/** The verbs that the library sends with `waitMs`. */
-export const waitingVerbs: ReadonlySet<Verb> = new Set(waiting);
-export type WaitingRequest = Extract<AnyRequest, { verb: (typeof waiting)[number] }>;
 
 export interface CallOptions {
   /** Makes a write take effect once (P3): a repeat with the same id has the same outcome. */
@@ -99,7 +88,7 @@ export interface QueueLeases {
 
 export interface Channel {
   /** The network is unreliable, as in a browser: responses get lost in ordinary use. */
-  readonly comesAndGoes?: boolean;
+  readonly isUnreliable?: boolean;
   /** A response is lost only if the node stops, so writes need no request ids. */
   readonly isLossless?: boolean;
   /** The feature level that the node has reported. Default 1. */
@@ -132,12 +121,6 @@ export interface Channel {
   tasks(request: TaskDemand, sink: SubscriptionSink<DeliveredTask>): Subscription;
   /** Subscribes to due sessions of these kinds, up to the credit. */
   sessions(request: SessionDemand, sink: SubscriptionSink<DeliveredSession>): Subscription;
-  /** As `call`, for documents. The request id of a change is a field of its request. */
-  document<V extends DocumentVerb>(
-    verb: V,
-    request: DocumentRequestOf<V>,
-    options?: Omit<CallOptions, "requestId">,
-  ): Promise<DocumentResponseOf<V>>;
   /** Finds the nodes that hold a key. Rejects as `call` does. */
   where?(key: string, options?: Omit<CallOptions, "requestId">): Promise<KeyPlace>;
   /** Reports the changes of a document. A missing document appears as `{}`. */

@@ -8,6 +8,7 @@ import { shown } from "../base/shown-value.ts";
 import { reasonOf } from "../protocol/reason.ts";
 import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../protocol/requests.ts";
 import { isTraceparent } from "../protocol/traceparent.ts";
+import { verbs } from "../protocol/verbs.ts";
 import { Caller, type WriteOptions } from "./caller.ts";
 import type { InboxReceipt, SqlTransaction } from "./queues/transaction.ts";
 
@@ -62,24 +63,6 @@ interface SpanFacts {
 const spanKinds = { internal: 0, client: 2, producer: 3, consumer: 4 } as const;
 const errorStatus = 2;
 
-const producing: ReadonlySet<Verb> = new Set([
-  "queue.push",
-  "queue.pushmany",
-  "session.new",
-  "workflow.start",
-]);
-const stepping: ReadonlySet<Verb> = new Set([
-  "session.append",
-  "session.replace",
-  "session.store",
-  "session.turn",
-  "session.delete",
-  "session.signal",
-  "workflow.signal",
-  "workflow.cancel",
-  "workflow.retry",
-]);
-
 export class TracedCaller extends Caller {
   readonly #api: OpenTelemetry;
   readonly #tracer: Tracer;
@@ -96,9 +79,9 @@ export class TracedCaller extends Caller {
     request: RequestOf<V>,
     options?: WriteOptions & Traced,
   ): Promise<ResponseOf<V>> {
-    if (!producing.has(verb) && !stepping.has(verb)) return super.call(verb, request, options);
+    if (!verbs[verb].traits.traced) return super.call(verb, request, options);
     const facts = factsOf(verb, request);
-    const spanKind = producing.has(verb) ? "producer" : "client";
+    const spanKind = isProducer(verb) ? "producer" : "client";
     return this.#inSpan(spanKind, facts, this.#parentIn(options), async (trace) => {
       const response = await super.call(verb, sentIn(trace, verb, request), options);
       return answeredIn(trace, verb, response);
@@ -213,9 +196,14 @@ function factsOf(verb: Verb, request: object): SpanFacts {
   return { operation, destination: queue ?? kind ?? workflow, id: session ?? id };
 }
 
+/** Whether the verb creates work that stores the context of its span. */
+function isProducer(verb: Verb): boolean {
+  return "traceparent" in verbs[verb].request;
+}
+
 /** A traceparent supplied by the program takes precedence. */
 function sentIn<Request>(trace: Traced, verb: Verb, request: Request): Request {
-  return producing.has(verb) ? { ...trace, ...request } : request;
+  return isProducer(verb) ? { ...trace, ...request } : request;
 }
 
 /** The owner of a new session keeps its trace, as a handler does with a delivery's. */

@@ -184,7 +184,7 @@ export class Truba implements AsyncDisposable {
   /** Lists the names of the documents, sorted. */
   async documents(options?: ListOptions): Promise<readonly string[]> {
     const { signal, ...request } = optionsOf(options, listNames, "documents");
-    return (await this.#caller.document("doc.list", request, { signal })).names;
+    return (await this.#caller.call("doc.list", request, { signal })).names;
   }
 
   /**

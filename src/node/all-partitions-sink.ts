@@ -4,14 +4,6 @@
  */
 import type { Outcome } from "../machines/outcome.ts";
 import type { OutcomeSink } from "../partition/answer.ts";
-import type { Verb } from "../protocol/requests.ts";
-
-/** Verbs that change rows present in every partition. */
-export const allPartitionVerbs: ReadonlySet<Verb> = new Set([
-  "session.createkind",
-  "session.closekind",
-  "workflow.define",
-]);
 
 export class AllPartitionsSink implements OutcomeSink {
   readonly #sink: OutcomeSink;

@@ -10,7 +10,6 @@ import {
   type Subscription,
   type SubscriptionSink,
   type TaskDemand,
-  waitingVerbs,
   type Watching,
   type WatchSink,
 } from "../client/channel.ts";
@@ -22,12 +21,6 @@ import { slotOfName } from "../placement/slots.ts";
 import type { KeyPlace } from "../protocol/heartbeat.ts";
 import type { Notice } from "../protocol/notice.ts";
 import type {
-  AnyDocumentRequest,
-  DocumentRequestOf,
-  DocumentResponseOf,
-  DocumentVerb,
-} from "../protocol/document-requests.ts";
-import type {
   AnyRequest,
   DeliveredSession,
   DeliveredTask,
@@ -35,7 +28,7 @@ import type {
   ResponseOf,
   Verb,
 } from "../protocol/requests.ts";
-import { callDocument } from "./document-call.ts";
+import { verbs } from "../protocol/verbs.ts";
 import { placeOfSlot, type PlacingNode } from "./key-place.ts";
 import type { Requests } from "./requests.ts";
 import { insertIntoInbox } from "./store/inbox-insert.ts";
@@ -139,7 +132,7 @@ export class LocalChannel implements Channel {
   ): Promise<ResponseOf<V>> {
     const { requestId, signal } = options;
     const owner = this.#owner;
-    if (!waitingVerbs.has(verb))
+    if (!verbs[verb].traits.waits)
       return this.#requests.call(verb, request, { owner, requestId, signal });
     if (signal === undefined)
       return this.#requests.call(verb, request, { owner, requestId, signal: this.#closing.signal });
@@ -180,26 +173,6 @@ export class LocalChannel implements Channel {
   ): Subscription {
     this.#mustBeOpen();
     return this.#keep(this.#requests.takes.sessions(request, this.#owner, sink));
-  }
-
-  document<V extends DocumentVerb>(
-    verb: V,
-    request: DocumentRequestOf<V>,
-    options?: Pick<CallOptions, "signal">,
-  ): Promise<DocumentResponseOf<V>>;
-  async document(
-    verb: DocumentVerb,
-    request: object,
-    options: Pick<CallOptions, "signal"> = {},
-  ): Promise<object> {
-    this.#mustBeOpen();
-    const node = { documents: this.#documents, clock: this.#clock };
-    this.#hold?.acquire();
-    try {
-      return await callDocument(node, { verb, request } as AnyDocumentRequest, options.signal);
-    } finally {
-      this.#hold?.release();
-    }
   }
 
   async where(key: string): Promise<KeyPlace> {

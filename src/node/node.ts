@@ -182,7 +182,8 @@ export class Node {
     const pipelineMaxBytes = this.memory.bufferBytes(limits.pipelineMaxBytes, 1 / 64);
     const shared = { clock, random, load, idRoom, identity, run, pipelineMaxBytes };
     const replicaCount = (): number => this.cluster.replicas;
-    this.requests = new Requests({ ...shared, replicas, routes, isAlone, replicaCount });
+    const documents = (): Documents => this.documents;
+    this.requests = new Requests({ ...shared, replicas, routes, isAlone, replicaCount, documents });
   }
 
   /**

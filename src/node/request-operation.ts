@@ -1,4 +1,5 @@
 /** Converts requests to log operations and outcomes to responses, using each verb's machine. */
+import { assert } from "../base/assert.ts";
 import type { Operation } from "../machines/operation.ts";
 import { type Outcome, errorOf } from "../machines/outcome.ts";
 import type { Owner } from "../machines/owner.ts";
@@ -12,11 +13,12 @@ import { workflowOperation, workflowResponse } from "../machines/workflows/workf
 import { checked } from "../protocol/request-check.ts";
 import type { AnyRequest, Verb, VerbOf } from "../protocol/requests.ts";
 import { checkTag } from "../protocol/text-formats.ts";
+import type { VerbFacts } from "../protocol/verb-facts.ts";
 import { verbs } from "../protocol/verbs.ts";
 import { lacksTag } from "./request-tags.ts";
 
 /** Returns a verb's kind: see `VerbFacts`. Record reads are allowed inside an atomic group. */
-export function kindOf(verb: Verb): "write" | "admin" | "take" | "read" {
+export function kindOf(verb: Verb): VerbFacts["kind"] {
   return verbs[verb].kind;
 }
 
@@ -39,6 +41,7 @@ export function operationOf(given: AnyRequest, context: { owner: Owner; tag: str
   if (isRequestOf("session.", asked)) return sessionOperation(asked.verb, asked.request, context);
   if (isRequestOf("workflow.", asked)) return workflowOperation(asked, context);
   if (isRequestOf("schedule.", asked)) return scheduleOperation(asked);
+  assert(!isRequestOf("doc.", asked), "a document request has no operation");
   return queueOperation(asked.verb, asked.request, context.owner);
 }
 
@@ -49,6 +52,7 @@ export function responseOf(verb: Verb, outcome: Outcome, copies?: number): objec
   if (isVerbOf("session.", verb)) return sessionResponse(verb, outcome);
   if (isVerbOf("workflow.", verb)) return workflowResponse(verb, outcome);
   if (isVerbOf("schedule.", verb)) return scheduleResponse(verb, outcome);
+  assert(!isVerbOf("doc.", verb), "a document request has no outcome");
   return queueResponse(verb, outcome);
 }
 

@@ -9,6 +9,7 @@ import type { Clock } from "../base/time/clock.ts";
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { type Random, randomHex } from "../base/random.ts";
+import type { DocumentService } from "../documents/vocabulary.ts";
 import { canonicalRequestId } from "../machines/once/request-id.ts";
 import type { Operation } from "../machines/operation.ts";
 import type { Outcome } from "../machines/outcome.ts";
@@ -20,9 +21,18 @@ import type { Partition } from "../partition/partition.ts";
 import type { RequestIdBudget } from "../partition/request-id-budget.ts";
 import type { WorkSource } from "../partition/work-view.ts";
 import { partitionOfSlot, slotOf, slotOfAscii } from "../placement/slots.ts";
-import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../protocol/requests.ts";
+import {
+  type AnyRequest,
+  type DocumentRequest,
+  isDocumentVerb,
+  type RequestOf,
+  type ResponseOf,
+  type Verb,
+} from "../protocol/requests.ts";
+import { verbs } from "../protocol/verbs.ts";
 import { kindOfWorkflow } from "../protocol/workflow-names.ts";
-import { AllPartitionsSink, allPartitionVerbs } from "./all-partitions-sink.ts";
+import { AllPartitionsSink } from "./all-partitions-sink.ts";
+import { callDocument } from "./request-document.ts";
 import { kindOf, operationOf, responseOf } from "./request-operation.ts";
 import { isMiss, queryRequest, readRequest, slotOfRequest } from "./request-read.ts";
 import { lacksTag, requestIdOf, tagOfId, tagOfRequest } from "./request-tags.ts";
@@ -43,6 +53,8 @@ export interface RequestContext {
   readonly signal?: AbortSignal | undefined;
   /** For reads: `local` skips the read barrier unless nothing is found. Default `linearizable`. */
   readonly consistency?: "linearizable" | "local" | undefined;
+  /** The response crosses a network, so a large page of a document's history ends early. */
+  readonly isRemote?: boolean;
 }
 
 /** The parts of the node that requests use. */
@@ -62,6 +74,7 @@ export interface RequestedNode {
   isAlone(): boolean;
   /** The number of nodes that are guaranteed to hold a committed write. */
   replicaCount(): number;
+  documents(): DocumentService;
 }
 
 export class Requests {
@@ -132,6 +145,10 @@ export class Requests {
     context: RequestContext,
   ): Promise<ResponseOf<V>>;
   call(verb: Verb, request: RequestOf<Verb>, context: RequestContext): Promise<object> {
+    if (isDocumentVerb(verb)) {
+      const node = { documents: this.#node.documents(), clock: this.#node.clock };
+      return callDocument(node, { verb, request } as DocumentRequest, context);
+    }
     if (kindOf(verb) === "read") return this.#callRead(verb, request, context);
     const { requestId, signal } = context;
     if (requestId !== undefined && signal?.aborted !== true && this.idRoom.isFull(requestId))
@@ -270,7 +287,7 @@ export class Requests {
       return this.takes.take(asked.request, context.owner, sink, tag);
     const operation = this.operation(verb, request, context);
     const requestId = requestIdOf(context);
-    if (allPartitionVerbs.has(verb)) {
+    if (verbs[verb].traits.partition === "all") {
       const everywhere = new AllPartitionsSink(this.#node.routes.length, sink, tag);
       for (const route of this.#node.routes) route.submit(operation, everywhere, 0, requestId);
       return undefined;

@@ -6,7 +6,7 @@
  */
 import { limits } from "../base/limits.ts";
 import type { TypesOf } from "./verb-facts.ts";
-import type { verbs } from "./verbs.ts";
+import { verbs } from "./verbs.ts";
 
 export type { Int64 } from "./field.ts";
 
@@ -23,10 +23,18 @@ export type VerbOf<Prefix extends string, Kind = string> = {
   [V in Verb]: [V, (typeof verbs)[V]["kind"]] extends [`${Prefix}.${string}`, Kind] ? V : never;
 }[Verb];
 
+/** The verbs whose response the node may delay. */
+export type WaitingVerb = {
+  [V in Verb]: (typeof verbs)[V]["traits"]["waits"] extends true ? V : never;
+}[Verb];
+
 /** A verb paired with its request, such as one operation of an atomic group. */
 export type AnyRequest = {
   readonly [V in Verb]: { readonly verb: V; readonly request: RequestOf<V> };
 }[Verb];
+
+export type DocumentVerb = VerbOf<"doc">;
+export type DocumentRequest = Extract<AnyRequest, { verb: DocumentVerb }>;
 
 /** The result of a record write: its status, and the record's version (0 = no record). */
 export type RecordStatusResponse = ResponseOf<"record.set">;
@@ -79,4 +87,8 @@ export const policyDefaults: Required<QueuePolicies> = {
 /** Whether a task in this state is unfinished and not dead. */
 export function isPending(state: ResponseOf<"queue.task">["state"]): boolean {
   return state === "waiting" || state === "delayed" || state === "leased";
+}
+
+export function isDocumentVerb(verb: Verb): verb is DocumentVerb {
+  return verbs[verb].group === "documents";
 }

@@ -25,16 +25,18 @@ const parsed: typeof queueVerbs &
 export type TableVerb = keyof typeof parsed;
 export const tableVerbs = Object.keys(parsed) as readonly TableVerb[];
 
-/** The verbs that run on partitions, which is all except the document verbs. */
-export const verbs: typeof recordVerbs & typeof parsed = { ...recordVerbs, ...parsed };
+/** Documents have no partition: their requests run on the node that receives them. */
+const partitioned: typeof recordVerbs & typeof parsed = { ...recordVerbs, ...parsed };
+
+export type PartitionVerb = keyof typeof partitioned;
+export const partitionVerbs = Object.keys(partitioned) as readonly PartitionVerb[];
+
+export const verbs: typeof partitioned & typeof documentVerbs = {
+  ...partitioned,
+  ...documentVerbs,
+};
 
 export const verbNames = Object.keys(verbs) as readonly (keyof typeof verbs)[];
-
-/** The verbs that the REPL parses from the table. */
-export const wordVerbs: typeof parsed & typeof documentVerbs = { ...parsed, ...documentVerbs };
-
-export type WordVerb = keyof typeof wordVerbs;
-export const wordVerbNames = Object.keys(wordVerbs) as readonly WordVerb[];
 
 /** Returns the names of response fields of this type or a list of it. Clients decode by name. */
 export function responseNames(type: FieldType): ReadonlySet<string> {
@@ -43,5 +45,5 @@ export function responseNames(type: FieldType): ReadonlySet<string> {
       const element = field.item ?? field;
       return element.type === type ? field.name : namesIn(element.members);
     });
-  return new Set(verbNames.flatMap((verb) => namesIn(verbs[verb].response)));
+  return new Set(partitionVerbs.flatMap((verb) => namesIn(verbs[verb].response)));
 }

@@ -10,10 +10,10 @@ import { responseOf } from "../node/request-operation.ts";
 import { tagOfRequest } from "../node/request-tags.ts";
 import type { RequestContext } from "../node/requests.ts";
 import type { FieldType } from "../protocol/field.ts";
-import type { AnyRequest } from "../protocol/requests.ts";
+import type { AnyRequest, Verb } from "../protocol/requests.ts";
 import type { RespWriter } from "../protocol/resp-writer.ts";
 import type { VerbFacts, VerbField } from "../protocol/verb-facts.ts";
-import { type TableVerb, type WordVerb, verbs } from "../protocol/verbs.ts";
+import { type TableVerb, verbs } from "../protocol/verbs.ts";
 import type { Call } from "./call.ts";
 import type {
   ArgumentFacts,
@@ -44,7 +44,7 @@ export function verbCommand(verb: TableVerb): Command {
   return verb === "session.new" ? openingCommand(base, parser) : writeCommand(verb, base, parser);
 }
 
-export function commandFacts(verb: WordVerb, facts: VerbFacts): CommandFacts {
+export function commandFacts(verb: Verb, facts: VerbFacts): CommandFacts {
   const { fields, kind, group, since, help, answer } = facts;
   const positionals = fields.filter(({ word }) => word === undefined);
   const hasKey = positionals[0]?.type === "queue" || positionals[0]?.type === "session";

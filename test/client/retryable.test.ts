@@ -48,8 +48,6 @@ class FailingChannel implements Channel {
     this.call("", "", options);
 
   readonly serverNowMs = (): number => (this.requestIds.length < this.#jumpsAfter ? 0 : 86_400_000);
-
-  readonly document = (): Promise<never> => this.call("", "");
 }
 
 async function errorOf(codes: readonly ErrorCode[], ask: (caller: Caller) => Promise<unknown>) {
@@ -69,7 +67,7 @@ const push =
     caller.call("queue.push", { queue: "default", payload: Buffer.from("x") }, options);
 
 const change = (caller: Caller): Promise<unknown> =>
-  caller.document("doc.patch", { document: "notes", patch: "[]" });
+  caller.call("doc.patch", { document: "notes", patch: "[]" });
 
 suite("retryable errors (P3, P7)", () => {
   test("exactly the listed codes are retryable, and their descriptions say that nothing was done", () => {

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { detached } from "../../src/machines/owner.ts";
-import { verbNames, verbs, responseNames } from "../../src/protocol/verbs.ts";
+import { partitionVerbs, verbs, responseNames } from "../../src/protocol/verbs.ts";
 import { exampleOf, jsonSchemaOf } from "../../src/server/http/json-schema.ts";
 import { verbSchemas } from "../../src/server/http/verb-schemas.ts";
 import { fromWire } from "../../src/server/http/wire.ts";
@@ -17,7 +17,7 @@ suite("the verb table", () => {
   });
 
   test("the options of a verb have distinct keywords", () => {
-    for (const verb of verbNames) {
+    for (const verb of partitionVerbs) {
       const words = verbs[verb].fields.filter(({ optional }) => optional).map(({ word }) => word);
       assert.equal(new Set([...words, undefined, "REQUEST"]).size, words.length + 2, verb);
     }
@@ -27,7 +27,7 @@ suite("the verb table", () => {
     const world = await RequestsWorld.open();
     await world.call("queue.create", { queue: "emails", keepMs: 60_000 }, detached);
     const taken: string[] = [];
-    for (const verb of verbNames) {
+    for (const verb of partitionVerbs) {
       const json = exampleOf(jsonSchemaOf(verbSchemas[verb].request)) as Record<string, unknown>;
       const { fields } = verbs[verb];
       for (const { name, optional } of fields) if (optional === true) json[name] = undefined;

@@ -1,20 +1,19 @@
 /** The REPL's syntax, derived from the table of verbs: names, usage lines and word positions. */
 import type { FieldType } from "../../protocol/field.ts";
-import { recordVerbs } from "../../protocol/record-verbs.ts";
+import type { Verb } from "../../protocol/requests.ts";
 import type { VerbFacts, VerbField } from "../../protocol/verb-facts.ts";
-import { type WordVerb, wordVerbs } from "../../protocol/verbs.ts";
+import { verbNames, verbs } from "../../protocol/verbs.ts";
 
 /** Verbs for atomic groups and workflow workers, which the REPL does not offer. */
 const leftOut = ["record.check", "workflow.turn", "workflow.receipt"] as const;
-const typedVerbs: Readonly<Record<TypedVerb, VerbFacts>> = { ...recordVerbs, ...wordVerbs };
 
-export type TypedVerb = Exclude<keyof typeof recordVerbs | WordVerb, (typeof leftOut)[number]>;
-export const typedVerbNames = Object.keys(typedVerbs).filter(
+export type TypedVerb = Exclude<Verb, (typeof leftOut)[number]>;
+export const typedVerbNames = verbNames.filter(
   (verb) => !leftOut.some((other) => other === verb),
 ) as readonly TypedVerb[];
 
 export function factsOf(verb: TypedVerb): VerbFacts {
-  return typedVerbs[verb];
+  return verbs[verb];
 }
 
 /** `queue.push` or `queue push`, ignoring case; `undefined` if there is no such verb. */

@@ -33,11 +33,12 @@ const internal = /^(in MULTI|in a group|for workers):/i;
  */
 export const detached = "detached";
 
+/** Documents have their own commands, in commands/doc-commands.ts. */
 export const shellVerbs: readonly ShellVerb[] = Object.entries<VerbFacts>({
   ...verbs,
   ...recordList,
 })
-  .filter(([, { help }]) => !internal.test(help))
+  .filter(([, { group, help }]) => group !== "documents" && !internal.test(help))
   .map(([name, facts]) => ({ ...facts, name }));
 
 /** The fields that a user can give. */

@@ -55,7 +55,7 @@ async function finalVerdict(
     let from: number | undefined = -back;
     let page: HistoryPage | undefined;
     while (from !== undefined) {
-      page = await caller.document(
+      page = await caller.call(
         "doc.history",
         { document: name, source, from, count: pageCount },
         { signal },

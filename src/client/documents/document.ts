@@ -125,7 +125,7 @@ export class SharedDocument<In, Out> {
     const given = optionsOf(options, getNames, "get");
     const { at } = given;
     const request = { document: this.name, ...(at === undefined ? {} : { at: momentText(at) }) };
-    const view = await this.#parts.caller.document("doc.get", request, given);
+    const view = await this.#parts.caller.call("doc.get", request, given);
     const { text, hash, vclock, transactions, final, rejected } = view;
     const value = await this.#parts.values.check(parseJson(text, "the document"));
     return { value, hash, vclock, transactions, final, rejected };
@@ -149,7 +149,7 @@ export class SharedDocument<In, Out> {
     const patch = typeof operations === "string" ? operations : jsonText(operations, "the patch");
     const request = { document: this.name, patch, ...conditions(given) };
     const { caller } = this.#parts;
-    return this.#until(await caller.document("doc.patch", request, given), given);
+    return this.#until(await caller.call("doc.patch", request, given), given);
   }
 
   /** Replaces the whole document in one transaction. Otherwise it behaves like {@link patch}. */
@@ -158,14 +158,14 @@ export class SharedDocument<In, Out> {
     const text = await this.#parts.values.textOf(value);
     const request = { document: this.name, value: text, ...conditions(given) };
     const { caller } = this.#parts;
-    return this.#until(await caller.document("doc.put", request, given), given);
+    return this.#until(await caller.call("doc.put", request, given), given);
   }
 
   /** Returns a page of transactions; pass `next` as `from` to continue. Rejects with NODOCUMENT. */
   async history(query?: HistoryQuery & CallLimits): Promise<HistoryPage> {
     const { signal, ...rest } = optionsOf(query, historyNames, "history");
     const request = { document: this.name, ...rest };
-    return withoutLibraryIds(await this.#parts.caller.document("doc.history", request, { signal }));
+    return withoutLibraryIds(await this.#parts.caller.call("doc.history", request, { signal }));
   }
 
   /**
@@ -178,7 +178,7 @@ export class SharedDocument<In, Out> {
     const { count, signal } = optionsOf(options, { count: true, ...limitNames }, "conflicts");
     const request = { document: this.name, ...(count === undefined ? {} : { count }) };
     const limits = { signal };
-    return (await this.#parts.caller.document("doc.conflicts", request, limits)).conflicts;
+    return (await this.#parts.caller.call("doc.conflicts", request, limits)).conflicts;
   }
 
   /**
@@ -186,7 +186,7 @@ export class SharedDocument<In, Out> {
    */
   async status(options?: CallLimits): Promise<DocumentStatus> {
     const limited = optionsOf(options, limitNames, "status");
-    return this.#parts.caller.document("doc.status", { document: this.name }, limited);
+    return this.#parts.caller.call("doc.status", { document: this.name }, limited);
   }
 
   /**
@@ -198,7 +198,7 @@ export class SharedDocument<In, Out> {
     const limited = optionsOf(options, limitNames, "evict");
     const request = { document: this.name, source, waitMs: evictWaitMs };
     for (;;) {
-      const { cut } = await this.#parts.caller.document("doc.evict", request, limited);
+      const { cut } = await this.#parts.caller.call("doc.evict", request, limited);
       if (cut !== null) return cut;
     }
   }
@@ -224,7 +224,7 @@ export class SharedDocument<In, Out> {
     if (until === "durable" || final || source === undefined || id === undefined) return accepted;
     const { caller, name } = this.#parts;
     const verdict = await whenFinal(this.#parts, { source, id }, signal);
-    const { view } = await caller.document("doc.status", { document: name }, { signal });
+    const { view } = await caller.call("doc.status", { document: name }, { signal });
     return { source, id, verdict, final: true, vclock: view.vclock, hash: view.hash };
   }
 }

@@ -6,16 +6,18 @@
 import { TrubaError } from "../../base/errors.ts";
 import type { JsonObject } from "../../base/json.ts";
 import type { Clock } from "../../base/time/clock.ts";
-import type { DocumentRequestOf } from "../../protocol/document-requests.ts";
 import { type Accepted, type HistoryPage, requestIdMember } from "../../protocol/documents.ts";
+import type { AnyRequest } from "../../protocol/requests.ts";
 import type { CallOptions, Channel } from "../channel.ts";
 import { repeatMaxMs } from "../request-ids.ts";
 
-export interface ChangeParts {
+export type Change = Extract<AnyRequest, { verb: "doc.put" | "doc.patch" }>;
+
+interface ChangeParts {
   readonly channel: Channel;
   readonly clock: Clock;
-  readonly verb: "doc.put" | "doc.patch";
-  readonly change: DocumentRequestOf<"doc.put" | "doc.patch"> & { readonly requestId: string };
+  readonly verb: Change["verb"];
+  readonly change: Change["request"] & { readonly requestId: string };
   /** Whether an error proves that the attempt changed nothing. */
   readonly isRefusal: (error: unknown) => boolean;
 }
@@ -35,7 +37,7 @@ export function changeAttempts(parts: ChangeParts): (options: CallOptions) => Pr
 
   const send = (options: CallOptions): Promise<Accepted> => {
     const { moves = 0 } = channel;
-    return channel.document(verb, change, options).catch((error: unknown) => {
+    return channel.call(verb, change, options).catch((error: unknown) => {
       if (!isRefusal(error)) lostAt ??= moves;
       throw error;
     });
@@ -43,7 +45,7 @@ export function changeAttempts(parts: ChangeParts): (options: CallOptions) => Pr
 
   const find = async (options: CallOptions): Promise<Outcome | undefined> => {
     // A dry run under a known id returns the first transaction.
-    const dryRun = channel.document(verb, { ...change, dryRun: true }, options);
+    const dryRun = channel.call(verb, { ...change, dryRun: true }, options);
     const known = await dryRun.catch(ignoring("PATCHFAILED", "HASHCONFLICT"));
     if (known?.id !== undefined) return known;
     if (channel.ignoresDocumentIds === true) throw unknown("the node does not support request ids");
@@ -58,7 +60,7 @@ export function changeAttempts(parts: ChangeParts): (options: CallOptions) => Pr
       throw unknown("the node that received it does not respond");
     outcome ??= await send(options);
     if (outcome.hash !== undefined) return outcome as Accepted;
-    const { view } = await channel.document("doc.status", { document: change.document }, options);
+    const { view } = await channel.call("doc.status", { document: change.document }, options);
     return { ...outcome, vclock: view.vclock, hash: view.hash };
   };
 }
@@ -70,7 +72,7 @@ async function findExpired(
   options: CallOptions,
 ): Promise<Outcome | undefined> {
   const query = { document, from: -searchedCount, count: searchedCount };
-  const page = await channel.document("doc.history", query, options).catch(ignoring("NODOCUMENT"));
+  const page = await channel.call("doc.history", query, options).catch(ignoring("NODOCUMENT"));
   const { transactions = [], total = 0, next } = page ?? {};
   for (const { operations, source, id, verdict, final } of transactions)
     if (libraryIdOf(operations[0], requestIdMember) === requestId)

@@ -9,21 +9,17 @@ import { afterSilence, type Clock } from "../../base/time/clock.ts";
 import { errorText, systemErrorCode, TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
-import type {
-  AnyDocumentRequest,
-  DocumentRequestOf,
-  DocumentResponseOf,
-  DocumentVerb,
-} from "../../protocol/document-requests.ts";
 import type { KeyPlace } from "../../protocol/heartbeat.ts";
 import type { Notice } from "../../protocol/notice.ts";
-import type {
-  AnyRequest,
-  DeliveredSession,
-  DeliveredTask,
-  RequestOf,
-  ResponseOf,
-  Verb,
+import {
+  type AnyRequest,
+  type DeliveredSession,
+  type DeliveredTask,
+  type DocumentRequest,
+  isDocumentVerb,
+  type RequestOf,
+  type ResponseOf,
+  type Verb,
 } from "../../protocol/requests.ts";
 import {
   type CallOptions,
@@ -72,7 +68,7 @@ const partitionErrors = new Set([...nodeLocalErrors, "UNKNOWNOUTCOME"]);
 const failures = new Set([...partitionErrors, "NOCONNECTION", "SHUTTINGDOWN", "STOPPED"]);
 
 export class HttpChannel implements Channel {
-  readonly comesAndGoes = true;
+  readonly isUnreliable = true;
   ignoresDocumentIds = false;
   moves = 0;
   level = 1;
@@ -126,6 +122,8 @@ export class HttpChannel implements Channel {
     request: RequestOf<V>,
     options: CallOptions = {},
   ): Promise<ResponseOf<V>> {
+    if (isDocumentVerb(verb))
+      return (await this.#sendRest({ verb, request } as DocumentRequest, options)) as ResponseOf<V>;
     const waitMs = "waitMs" in request ? request.waitMs : 0;
     const changes = options.requestId !== undefined;
     const answer = await this.#send({ ...options, ...post(verb, request), waitMs, changes });
@@ -149,19 +147,6 @@ export class HttpChannel implements Channel {
   sessions({ kinds, credit }: SessionDemand, sink: SubscriptionSink<DeliveredSession>): HttpStream {
     const query = queryText({ kinds: kinds.join(","), credit, reclaims: this.#reclaims });
     return this.#stream(`/v1/sessions/due${query}`, sink);
-  }
-
-  async document<V extends DocumentVerb>(
-    verb: V,
-    request: DocumentRequestOf<V>,
-    options?: CallOptions,
-  ): Promise<DocumentResponseOf<V>> {
-    const asked = { verb, request } as AnyDocumentRequest;
-    const answer = await this.#send({ ...options, ...documentExchange(asked) }, (response) => {
-      const whole = wholeExchange(asked, response);
-      return whole === undefined ? answerOf(asked, response) : this.#send({ ...options, ...whole });
-    });
-    return answer as DocumentResponseOf<V>;
   }
 
   where(key: string, options?: CallOptions): Promise<KeyPlace> {
@@ -268,6 +253,15 @@ export class HttpChannel implements Channel {
     this.#streams.add(stream);
     stream.begin();
     return stream;
+  }
+
+  #sendRest(request: DocumentRequest, options: CallOptions): Promise<unknown> {
+    return this.#send({ ...options, ...documentExchange(request) }, (response) => {
+      const whole = wholeExchange(request, response);
+      return whole === undefined
+        ? answerOf(request, response)
+        : this.#send({ ...options, ...whole });
+    });
   }
 
   async #send(sent: HttpExchange, read = jsonOf): Promise<unknown> {

@@ -1,13 +1,16 @@
-/** Documents over HTTP at `/v1/documents/NAME`: JSON as body, hash as ETag, counts in headers. */
-import type { AnyDocumentRequest, DocumentRequestOf } from "../../protocol/document-requests.ts";
+/**
+ * Documents over HTTP at `/v1/documents/NAME`: JSON as body, hash as ETag, counts in headers. The
+ * library uses these routes because servers before 0.5.0 lack `POST /v1/doc.*`.
+ */
 import type { DocumentView } from "../../protocol/documents.ts";
+import type { DocumentRequest, RequestOf } from "../../protocol/requests.ts";
 import { badAnswer, type HttpExchange, queryText } from "./http-wire.ts";
 
 export function documentPath(document: string): string {
   return `/v1/documents/${encodeURIComponent(document)}`;
 }
 
-export function documentExchange(asked: AnyDocumentRequest): HttpExchange {
+export function documentExchange(asked: DocumentRequest): HttpExchange {
   const { verb, request } = asked;
   if (verb === "doc.list") return read(`/v1/documents${queryText({ ...request })}`);
   const path = documentPath(request.document);
@@ -38,7 +41,7 @@ export function documentExchange(asked: AnyDocumentRequest): HttpExchange {
 
 /** The fallback request if the vector clock header is missing: too long, or cut by a proxy. */
 export function wholeExchange(
-  { verb, request }: AnyDocumentRequest,
+  { verb, request }: DocumentRequest,
   { headers }: Response,
 ): HttpExchange | undefined {
   if (verb !== "doc.get" || headers.has("truba-vclock")) return undefined;
@@ -46,7 +49,7 @@ export function wholeExchange(
 }
 
 /** Converts an HTTP response to the verb's response. Rejects with TrubaError BADANSWER. */
-export async function answerOf(asked: AnyDocumentRequest, response: Response): Promise<object> {
+export async function answerOf(asked: DocumentRequest, response: Response): Promise<object> {
   const text = await response.text();
   if (asked.verb === "doc.get") return viewOf(asked.request.document, text, response.headers);
   const answer = objectIn(text);
@@ -90,12 +93,7 @@ function read(path: string): HttpExchange {
 
 function change(
   path: string,
-  {
-    ifHash,
-    untilFinal = false,
-    dryRun = false,
-    requestId,
-  }: Omit<DocumentRequestOf<"doc.put">, "value">,
+  { ifHash, untilFinal = false, dryRun = false, requestId }: Omit<RequestOf<"doc.put">, "value">,
   subtype: string,
 ): Pick<HttpExchange, "path" | "headers" | "changes" | "requestId"> {
   const query = queryText({

@@ -26,8 +26,10 @@ export const anySession: RequestPlace = { slot: undefined, way: "first" };
 /** Requests for records, queues and runs do not depend on the connection that owns the sessions. */
 const routedFields: ReadonlySet<Traits["partition"]> = new Set(["key", "queue", "id"]);
 
-export function placeOfRequest({ verb, request }: AnyRequest): RequestPlace {
+/** `undefined` for a request without a partition, which need not keep its order with the others. */
+export function placeOfRequest({ verb, request }: AnyRequest): RequestPlace | undefined {
   const { kind, group, traits } = verbs[verb];
+  if (traits.partition === "none") return undefined;
   const slot = slotIn(request, traits.partition);
   if (slot === undefined) return group === "sessions" ? anySession : everywhere;
   if (!routedFields.has(traits.partition)) return { slot, way: "first" };
@@ -36,7 +38,7 @@ export function placeOfRequest({ verb, request }: AnyRequest): RequestPlace {
 
 /** A group must be on one partition; otherwise every node rejects it. */
 export function placeOfGroup(requests: readonly AnyRequest[]): RequestPlace {
-  const places = requests.map(placeOfRequest);
+  const places = requests.map((request) => placeOfRequest(request) ?? everywhere);
   return {
     slot: places.find(({ slot }) => slot !== undefined)?.slot,
     way: places.some(({ way }) => way === "first") ? "first" : "leader",

@@ -8,21 +8,17 @@ import { afterSilence, type Timer } from "../../base/time/clock.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { slotOfName } from "../../placement/slots.ts";
-import type {
-  AnyDocumentRequest,
-  DocumentRequestOf,
-  DocumentResponseOf,
-  DocumentVerb,
-} from "../../protocol/document-requests.ts";
 import type { Heartbeat, KeyPlace } from "../../protocol/heartbeat.ts";
 import type { Notice } from "../../protocol/notice.ts";
-import type {
-  AnyRequest,
-  DeliveredSession,
-  DeliveredTask,
-  RequestOf,
-  ResponseOf,
-  Verb,
+import {
+  type AnyRequest,
+  type DeliveredSession,
+  type DeliveredTask,
+  isDocumentVerb,
+  type RequestOf,
+  type ResponseOf,
+  type Verb,
+  type WaitingVerb,
 } from "../../protocol/requests.ts";
 import type { RespReply } from "../../protocol/resp-reply.ts";
 import { addressText } from "../addresses.ts";
@@ -30,8 +26,6 @@ import {
   type CallOptions,
   type Channel,
   channelClosed,
-  type WaitingRequest,
-  waitingVerbs,
   connectionLost,
   type Loss,
   type QueueLeases,
@@ -47,10 +41,9 @@ import { giveBack, giveBackSessions, giveBackTasks } from "../give-back.ts";
 import { LeaderLinks } from "./leader-links.ts";
 import { anySession, placeOfGroup, placeOfRequest, type RequestPlace } from "./request-place.ts";
 import { groupExchange, RespCall, type RespExchange, type Unsent } from "./resp-call.ts";
-import { documentAnswerIn } from "./resp-documents.ts";
 import type { RespLink } from "./resp-link.ts";
 import { secondsText, writeRequest } from "./resp-requests.ts";
-import { responseIn, textIn } from "./resp-responses.ts";
+import { documentResponseIn, responseIn, textIn } from "./resp-responses.ts";
 import {
   firstItems,
   type RespSubscription,
@@ -66,6 +59,12 @@ export interface RespChannelOptions extends FailoverOptions {
   /** Implements {@link Channel.insert} for the cluster that the heartbeat describes. */
   readonly insert?: (at: Heartbeat, insertion: Insertion) => Promise<void>;
 }
+
+/** A request whose wait a subscription can replace. The other two wait at the node. */
+type WaitingRequest = Extract<
+  AnyRequest,
+  { verb: Exclude<WaitingVerb, "queue.task" | "doc.evict"> }
+>;
 
 export class RespChannel implements Channel {
   moves = 0;
@@ -155,21 +154,10 @@ export class RespChannel implements Channel {
     if (isBlocking(asked)) return this.#wait(asked, options) as Promise<ResponseOf<V>>;
     const exchange: RespExchange = {
       write: ({ out }) => writeRequest(out, asked, options.requestId),
-      read: responseIn,
+      read: isDocumentVerb(verb) ? documentResponseIn : responseIn,
       abandoned: (response) => giveBack(this, asked, response),
     };
     return this.#ask(options, exchange, this.#router.isActive ? placeOfRequest(asked) : undefined);
-  }
-
-  document<V extends DocumentVerb>(
-    verb: V,
-    request: DocumentRequestOf<V>,
-    options: CallOptions = {},
-  ): Promise<DocumentResponseOf<V>> {
-    return this.#ask(options, {
-      write: ({ out }) => writeRequest(out, { verb, request } as AnyDocumentRequest, undefined),
-      read: documentAnswerIn,
-    });
   }
 
   where(key: string, options: CallOptions = {}): Promise<KeyPlace> {
@@ -412,5 +400,6 @@ export class RespChannel implements Channel {
 }
 
 function isBlocking(asked: AnyRequest): asked is WaitingRequest {
-  return waitingVerbs.has(asked.verb) && "waitMs" in asked.request && asked.request.waitMs > 0;
+  const { verb, request } = asked;
+  return "waitMs" in request && request.waitMs > 0 && verb !== "queue.task" && verb !== "doc.evict";
 }

@@ -1,9 +1,8 @@
 /** Encodes requests as RESP commands, following the verb table. */
 import { must } from "../../base/assert.ts";
-import type { AnyDocumentRequest } from "../../protocol/document-requests.ts";
 import type { AnyRequest, Lease } from "../../protocol/requests.ts";
 import type { VerbField } from "../../protocol/verb-facts.ts";
-import { verbs, wordVerbs } from "../../protocol/verbs.ts";
+import { verbs } from "../../protocol/verbs.ts";
 import { fixedWord, type RequestBuffer } from "./request-buffer.ts";
 
 interface FieldPlan {
@@ -17,10 +16,7 @@ interface VerbPlan {
 }
 
 const plans: Readonly<Record<string, VerbPlan>> = Object.fromEntries(
-  Object.entries({ ...verbs, ...wordVerbs }).map(([verb, { fields }]) => [
-    verb,
-    planOf(verb, fields),
-  ]),
+  Object.entries(verbs).map(([verb, { fields }]) => [verb, planOf(verb, fields)]),
 );
 
 const requestWord = fixedWord("REQUEST");
@@ -39,7 +35,7 @@ function planOf(verb: string, fields: readonly VerbField[]): VerbPlan {
 /** Writes one request; `requestId` goes last. */
 export function writeRequest(
   out: RequestBuffer,
-  asked: AnyRequest | AnyDocumentRequest,
+  asked: AnyRequest,
   requestId: string | undefined,
 ): void {
   const request: Readonly<Record<string, unknown>> = asked.request;

@@ -3,6 +3,8 @@
  * become text unless the field holds bytes.
  */
 import { type ErrorCode, errorTable, TrubaError } from "../../base/errors.ts";
+import { documentJsonFields, documentListFields } from "../../protocol/document-fields.ts";
+import type { Rejection } from "../../protocol/documents.ts";
 import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
 import { responseNames } from "../../protocol/verbs.ts";
 import type { GroupRefusal } from "../channel.ts";
@@ -28,6 +30,11 @@ export function responseIn(reply: RespReply): object {
   throw badAnswer("a map", reply);
 }
 
+/** Decodes a response or an event of a document: see protocol/document-fields.ts. */
+export function documentResponseIn(reply: RespReply): object {
+  return withParsedJson(responseIn(reply));
+}
+
 /** The items that a subscription pushed. Throws TrubaError BADANSWER. */
 export function itemsIn(reply: RespReply | undefined): object[] {
   if (!Array.isArray(reply)) throw badAnswer("an array", reply);
@@ -44,6 +51,7 @@ export function textIn(reply: RespReply | undefined): string {
 /** Converts an error reply to a TrubaError. */
 export function errorIn(reply: RespError): TrubaError {
   if (reply.code === "EXECABORT") return groupError(reply.text);
+  if (reply.code === "PATCHFAILED") return patchError(reply.text);
   const [, text = reply.text, ms] = /^(.*); retry after (\d+) ms$/s.exec(reply.text) ?? [];
   const options = ms === undefined ? {} : { retryAfterMs: Number(ms) };
   return new TrubaError(codeOf(reply.code), text, options);
@@ -63,6 +71,34 @@ function groupError(line: string): TrubaError {
   const cause: GroupRefusal = { index: Number(index), code, text };
   const message = `operation ${index} was refused, nothing was applied: ${code} ${text}`;
   return new TrubaError("EXECABORT", message, { cause });
+}
+
+/** `operation op reason "path" text`: which operation of a patch failed. */
+function patchError(line: string): TrubaError {
+  const parts = /^(\d+) (\w+) ([\w-]+) ("(?:[^"\\]|\\.)*") (.*)$/s.exec(line);
+  if (parts === null) return new TrubaError("PATCHFAILED", line);
+  const [, index, op = "", reason = "", quoted, text = ""] = parts;
+  const path = jsonIn(quoted) as string;
+  const cause: Rejection = { kind: "rejected", operation: Number(index), op, path, reason, text };
+  return new TrubaError("PATCHFAILED", text, { cause });
+}
+
+function withParsedJson(response: object): object {
+  const fields = response as Record<string, unknown>;
+  for (const [name, value] of Object.entries(fields)) {
+    if (documentJsonFields.has(name)) fields[name] = jsonIn(value);
+    else if (documentListFields.has(name) && Array.isArray(value))
+      fields[name] = value.map(withParsedJson);
+  }
+  return fields;
+}
+
+function jsonIn(text: unknown): unknown {
+  try {
+    return JSON.parse(String(text)) as unknown;
+  } catch {
+    throw badAnswer("JSON", text);
+  }
 }
 
 function objectOf(map: Map<RespReply, RespReply>): object {

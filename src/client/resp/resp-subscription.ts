@@ -5,9 +5,15 @@ import { TrubaError } from "../../base/errors.ts";
 import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
 import type { Subscription, SubscriptionSink } from "../channel.ts";
 import type { Unsent } from "./resp-call.ts";
-import { documentAnswerIn } from "./resp-documents.ts";
 import type { RespLink } from "./resp-link.ts";
-import { badAnswer, codeOf, errorIn, itemsIn, textIn } from "./resp-responses.ts";
+import {
+  badAnswer,
+  codeOf,
+  documentResponseIn,
+  errorIn,
+  itemsIn,
+  textIn,
+} from "./resp-responses.ts";
 
 export interface RespSubscriptionParts {
   /** The command that opens it, without the credit. */
@@ -89,7 +95,7 @@ export class RespSubscription implements Subscription, Unsent {
   /** Handles a push from the node. Throws TrubaError BADANSWER. */
   pushed(kind: string, [content, text]: readonly RespReply[]): void {
     if (kind === "truba.ended") this.refuse(new TrubaError(codeOf(textIn(content)), textIn(text)));
-    else if (kind === "truba.document") this.#deliver([documentAnswerIn(content ?? null)]);
+    else if (kind === "truba.document") this.#deliver([documentResponseIn(content ?? null)]);
     else if (/^truba\.(tasks|sessions|events|result)$/.test(kind)) this.#deliver(itemsIn(content));
   }
 

@@ -40,8 +40,8 @@ export const queries = {
   /** Runs a read request against this one partition. */
   request(partition: Partition, asked: AnyRequest): object {
     const { stack } = partition;
-    if (!isRead(asked))
-      throw new TrubaError("NOTSUPPORTED", `${asked.verb} is not a read-only verb`);
+    if (!isRead(asked) || isRequestOf("doc.", asked))
+      throw new TrubaError("NOTSUPPORTED", `${asked.verb} is not a read of a partition`);
     if (asked.verb === "record.get") return readRecord(partition, asked.request);
     mustSupport(partition, asked.verb);
     // A schedule needs the level of its target.

@@ -1,17 +1,16 @@
 /**
- * DOC.*: the document verbs, and DOC.WATCH. Documents are on no partition, so requests go straight
- * to the document registry. Changes start on arrival, so those of one turn share a sync. A read, or
- * a change with a request id, waits for the connection's earlier requests and delays its later
- * ones.
+ * DOC.*: the document verbs, and DOC.WATCH. Changes start on arrival, so those of one turn share a
+ * sync. A read, or a change with a request id, waits for the connection's earlier requests and
+ * delays its later ones.
  */
 import { TrubaError } from "../../base/errors.ts";
 import { type ErrorOutcome, errorOf, outcomeOf } from "../../machines/outcome.ts";
-import type { DocumentVerb } from "../../protocol/document-requests.ts";
+import { detached } from "../../machines/owner.ts";
 import { documentVerbNames, documentVerbs } from "../../protocol/document-verbs.ts";
 import type { Rejection } from "../../protocol/documents.ts";
+import type { DocumentVerb } from "../../protocol/requests.ts";
 import type { VerbFacts, VerbField } from "../../protocol/verb-facts.ts";
 import type { Command, ControlCommand, PlainCommand } from "../command.ts";
-import { serveDocument } from "../document-call.ts";
 import { writeDocumentAnswer } from "../resp/response-writer.ts";
 import type { RespClient, WriteReply } from "../resp/resp-client.ts";
 import { type ParsedRequest, VerbParser, textIn } from "../verb-call.ts";
@@ -42,12 +41,9 @@ async function run(
   request: ParsedRequest,
   client: RespClient,
 ): Promise<WriteReply> {
-  const {
-    node: { documents },
-    clock,
-  } = client.context;
+  const context = { owner: detached, signal: client.gone, isRemote: true };
   try {
-    const response = await serveDocument({ documents, clock }, verb, request, client.gone);
+    const response = await client.context.node.requests.call(verb, request, context);
     return (reply) => writeDocumentAnswer(response, reply);
   } catch (error) {
     throw errorOf(documentFailure(error));

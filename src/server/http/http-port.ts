@@ -190,7 +190,7 @@ export class HttpPort {
       batchRoute(requests),
       ...subscriptionRoutes(requests, this.#subscriptions),
       ...documentRoutes(documents),
-      ...documentVerbRoutes({ documents, clock: context.clock }),
+      ...documentVerbRoutes(requests, documents),
       documentEventRoute(this.#documentStreams),
       ...exerciseRoutes(documents),
       ...plainRoutes(requests),

@@ -10,9 +10,8 @@ import type { Outcome } from "../../machines/outcome.ts";
 import { detached } from "../../machines/owner.ts";
 import { kindOf } from "../../node/request-operation.ts";
 import type { Requests } from "../../node/requests.ts";
-import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../../protocol/requests.ts";
-import type { VerbFacts } from "../../protocol/verb-facts.ts";
-import { verbNames, verbs } from "../../protocol/verbs.ts";
+import type { AnyRequest, RequestOf, ResponseOf } from "../../protocol/requests.ts";
+import { type PartitionVerb, partitionVerbs, verbs } from "../../protocol/verbs.ts";
 import { withJsonTexts, withJsonValues } from "./json-values.ts";
 import {
   type Answer,
@@ -29,7 +28,7 @@ import { fromWire } from "./wire.ts";
 import * as z from "zod";
 
 /** The ways in which a route differs from its verb. */
-interface RouteOptions<V extends Verb> {
+interface RouteOptions<V extends PartitionVerb> {
   readonly description?: string;
   /** Options of the verb that this route does not have. */
   readonly without?: readonly string[];
@@ -42,7 +41,7 @@ interface RouteOptions<V extends Verb> {
   readonly jsonAsValues?: boolean;
 }
 
-function verbRoute<V extends Verb>(
+function verbRoute<V extends PartitionVerb>(
   requests: Requests,
   verb: V,
   address: `${Method} /${string}`,
@@ -91,10 +90,13 @@ function verbRoute<V extends Verb>(
         ...call.parameters,
       };
       const facts = verbs[verb];
-      const asked = fromWire(verb, jsonAsValues ? withJsonTexts(facts.request, fields) : fields);
+      const asked = fromWire<PartitionVerb>(
+        verb,
+        jsonAsValues ? withJsonTexts(facts.request, fields) : fields,
+      );
       const answer = await doRequest(requests, asked, call, (answered) => {
         const made = answered as ResponseOf<V>;
-        const refused = refuse?.(made, asked.request);
+        const refused = refuse?.(made, asked.request as RequestOf<V>);
         if (refused !== undefined) throw refused;
         return "created" in answered && answered.created === false ? 200 : must(statuses[0]);
       });
@@ -104,9 +106,12 @@ function verbRoute<V extends Verb>(
   };
 }
 
-function schemasOf(verb: Verb, jsonAsValues: boolean): Record<"request" | "response", z.ZodObject> {
+function schemasOf(
+  verb: PartitionVerb,
+  jsonAsValues: boolean,
+): Record<"request" | "response", z.ZodObject> {
   if (!jsonAsValues) return { request: jsonRequestOf(verb), response: verbSchemas[verb].response };
-  const { request, response }: VerbFacts = verbs[verb];
+  const { request, response } = verbs[verb];
   return {
     request: objectSchema(request, "request", true),
     response: objectSchema(response, "response", true),
@@ -115,7 +120,7 @@ function schemasOf(verb: Verb, jsonAsValues: boolean): Record<"request" | "respo
 
 /** Returns {@link verbRoute} bound to one node's `requests`. */
 export function routeMaker(requests: Requests, shared?: { readonly jsonAsValues: boolean }) {
-  return <V extends Verb>(
+  return <V extends PartitionVerb>(
     verb: V,
     address: `${Method} /${string}`,
     summary?: string,
@@ -123,9 +128,9 @@ export function routeMaker(requests: Requests, shared?: { readonly jsonAsValues:
   ): Route => verbRoute(requests, verb, address, summary, { ...shared, ...options });
 }
 
-/** `POST /v1/{verb}` for every verb. */
+/** `POST /v1/{verb}` for every verb of the partitions. */
 export function plainRoutes(requests: Requests): readonly Route[] {
-  return verbNames.map((verb) => ({
+  return partitionVerbs.map((verb) => ({
     ...verbRoute(requests, verb, `POST /v1/${verb}`),
     group: "verbs",
     id: verb,

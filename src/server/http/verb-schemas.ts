@@ -2,9 +2,8 @@
 import * as z from "zod";
 import { must } from "../../base/assert.ts";
 import type { Field, FieldFacts, Fields } from "../../protocol/field.ts";
-import type { Verb } from "../../protocol/requests.ts";
 import { namedFields } from "../../protocol/verb-facts.ts";
-import { verbNames, verbs } from "../../protocol/verbs.ts";
+import { type PartitionVerb, partitionVerbs, verbs } from "../../protocol/verbs.ts";
 import { count, duration, moment, notes, object, text } from "./wire-fields.ts";
 import { textFieldOf } from "./wire.ts";
 
@@ -19,18 +18,20 @@ type ObjectSchema<F> = z.ZodObject<
 >;
 
 export const verbSchemas = Object.fromEntries(
-  verbNames.map((verb): [Verb, object] => {
+  partitionVerbs.map((verb): [PartitionVerb, object] => {
     const { request, response } = verbs[verb];
     return [verb, { request: objectSchema(request), response: objectSchema(response, "response") }];
   }),
-) as { readonly [V in Verb]: { readonly [S in Side]: ObjectSchema<(typeof verbs)[V][S]> } };
+) as {
+  readonly [V in PartitionVerb]: { readonly [S in Side]: ObjectSchema<(typeof verbs)[V][S]> };
+};
 
 export const queueName = verbSchemas["queue.stats"].request.shape.queue;
 export const kindName = verbSchemas["session.get"].response.shape.kind;
 export const recordKeyText = verbSchemas["record.get"].request.shape.key;
 
 /** The JSON schema of a request, in which bytes may also be given as `text`. */
-export function jsonRequestOf(verb: Verb): z.ZodObject {
+export function jsonRequestOf(verb: PartitionVerb): z.ZodObject {
   const { request }: { request: z.ZodObject } = verbSchemas[verb];
   const field = textFieldOf(verb);
   if (field === undefined) return request;

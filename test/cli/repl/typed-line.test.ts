@@ -4,7 +4,8 @@ import { suite, test } from "node:test";
 import * as fc from "fast-check";
 import { readTypedLine, type TypedLine } from "../../../src/cli/repl/typed-line.ts";
 import { splitWords } from "../../../src/cli/repl/words.ts";
-import { wordVerbNames } from "../../../src/protocol/verbs.ts";
+import { documentVerbNames } from "../../../src/protocol/document-verbs.ts";
+import { tableVerbs } from "../../../src/protocol/verbs.ts";
 
 const key = "0d5d3807-5fbf-4228-a657-5a091c4e497f";
 
@@ -149,7 +150,7 @@ suite("parsing a REPL line", () => {
   });
 
   test("every verb except those for workers is accepted with a dot or with a space", () => {
-    for (const verb of wordVerbNames) {
+    for (const verb of [...tableVerbs, ...documentVerbNames]) {
       if (verb === "workflow.turn" || verb === "workflow.receipt") continue;
       for (const name of [verb.toUpperCase(), verb.replace(".", " ")]) {
         const typed = read(`${name} a 1 2 3 4 5`);

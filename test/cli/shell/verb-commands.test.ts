@@ -6,7 +6,7 @@ import { splitWords } from "../../../src/cli/repl/words.ts";
 import { nouns } from "../../../src/cli/shell/nouns.ts";
 import { shellVerbs } from "../../../src/cli/shell/shell-verbs.ts";
 import { addVerbs } from "../../../src/cli/shell/verb-commands.ts";
-import { verbNames } from "../../../src/protocol/verbs.ts";
+import { partitionVerbs } from "../../../src/protocol/verbs.ts";
 
 /** Returns the output for a command line, or `parsed` if the command would contact a node. */
 async function outputOf(line: string): Promise<string> {
@@ -27,7 +27,7 @@ describe("shell commands for verbs", () => {
   test("every verb has a shell command, except those for MULTI and for workers", () => {
     const offered = shellVerbs.map(({ name }) => name);
     assert.deepEqual(
-      verbNames.filter((name) => !offered.includes(name)),
+      partitionVerbs.filter((name) => !offered.includes(name)),
       [
         "record.check",
         "queue.reclaim",

@@ -213,7 +213,7 @@ for (const way of ways) {
       let readCount = 0;
       const undo = mutate(
         Caller.prototype,
-        "document",
+        "call",
         (ask) =>
           async function (this: Caller, ...asked) {
             const answer = await ask.apply(this, asked);
@@ -246,7 +246,7 @@ for (const way of ways) {
       let closing: Promise<void> | undefined;
       const undo = mutate(
         Caller.prototype,
-        "document",
+        "call",
         (ask) =>
           function (this: Caller, ...asked) {
             const answer = ask.apply(this, asked);

@@ -12,7 +12,8 @@ import { RespReplyDecoder } from "../../../src/protocol/resp-reply-decoder.ts";
 import { RespError } from "../../../src/protocol/resp-reply.ts";
 import { RespWriter } from "../../../src/protocol/resp-writer.ts";
 import type { VerbField } from "../../../src/protocol/verb-facts.ts";
-import { wordVerbNames, wordVerbs } from "../../../src/protocol/verbs.ts";
+import { documentVerbNames } from "../../../src/protocol/document-verbs.ts";
+import { tableVerbs, verbs } from "../../../src/protocol/verbs.ts";
 import { CallView } from "../../../src/server/call.ts";
 import { writeResponse } from "../../../src/server/resp/response-writer.ts";
 import { VerbParser } from "../../../src/server/verb-call.ts";
@@ -105,9 +106,9 @@ function valuesOf(field: VerbField): fc.Arbitrary<unknown> {
 }
 
 suite("requests over RESP", () => {
-  for (const verb of wordVerbNames) {
+  for (const verb of [...tableVerbs, ...documentVerbNames]) {
     test(`the server parses ${verb.toUpperCase()} as the client wrote it`, () => {
-      const fields: readonly VerbField[] = wordVerbs[verb].fields;
+      const fields: readonly VerbField[] = verbs[verb].fields;
       const parser = new VerbParser(verb.toUpperCase(), fields);
       const required = fields
         .filter((field) => field.word === undefined)

@@ -62,7 +62,6 @@ export class WorkerProcess {
       askTime: () => Promise.resolve(),
       close: () => local.close(),
       tasks: unused,
-      document: unused,
       watch: unused,
     };
   }

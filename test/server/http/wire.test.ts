@@ -6,7 +6,7 @@ import { errorTable } from "../../../src/base/errors.ts";
 import { type JsonSchema, exampleOf, jsonSchemaOf } from "../../../src/server/http/json-schema.ts";
 import { verbSchemas } from "../../../src/server/http/verb-schemas.ts";
 import { fromWire, toWire } from "../../../src/server/http/wire.ts";
-import { tableVerbs, verbNames } from "../../../src/protocol/verbs.ts";
+import { tableVerbs, partitionVerbs } from "../../../src/protocol/verbs.ts";
 import { HttpWorld } from "./http-world.ts";
 
 /** The zod types that JSON Schema can express without loss. */
@@ -64,7 +64,7 @@ suite("HTTP: schemas", () => {
   });
 
   test("every schema converts to JSON Schema without loss", async () => {
-    for (const verb of verbNames)
+    for (const verb of partitionVerbs)
       for (const side of ["request", "response"] as const)
         assert.deepEqual(lossesOf(verbSchemas[verb][side], `${verb} ${side}`), []);
     await using world = await HttpWorld.start();
@@ -92,7 +92,7 @@ suite("HTTP: schemas", () => {
   });
 
   test("every verb schema forbids unknown fields and accepts its own example", () => {
-    for (const verb of verbNames)
+    for (const verb of partitionVerbs)
       for (const side of ["request", "response"] as const) {
         const schema = verbSchemas[verb][side];
         const json = jsonSchemaOf(schema);
@@ -110,7 +110,9 @@ suite("HTTP: schemas", () => {
       ...(schema.anyOf ?? []).flatMap(codesOf),
       ...(schema.items === undefined ? [] : codesOf(schema.items)),
     ];
-    const codes = verbNames.flatMap((verb) => codesOf(jsonSchemaOf(verbSchemas[verb].request)));
+    const codes = partitionVerbs.flatMap((verb) =>
+      codesOf(jsonSchemaOf(verbSchemas[verb].request)),
+    );
     assert.ok(codes.length > 20);
     for (const code of codes) assert.ok(Object.hasOwn(errorTable, code), code);
   });

@@ -8,16 +8,18 @@ import { limits } from "../../../base/limits.ts";
 import { detached } from "../../../machines/owner.ts";
 import { kindOf } from "../../../node/request-operation.ts";
 import type { Requests } from "../../../node/requests.ts";
-import type { AnyRequest, Verb } from "../../../protocol/requests.ts";
+import type { AnyRequest } from "../../../protocol/requests.ts";
 import { type HttpCall, type Route, jsonAnswer } from "../route.ts";
-import { verbNames, verbs } from "../../../protocol/verbs.ts";
+import { type PartitionVerb, partitionVerbs, verbs } from "../../../protocol/verbs.ts";
 import { traceHeader, withTrace } from "../trace-header.ts";
 import { jsonRequestOf } from "../verb-schemas.ts";
 import { object } from "../wire-fields.ts";
 import { fromWire } from "../wire.ts";
 
 /** The verbs allowed in a group. */
-const groupVerbs = verbNames.filter((verb) => kindOf(verb) === "write" || verb === "record.get");
+const groupVerbs = partitionVerbs.filter(
+  (verb) => kindOf(verb) === "write" || verb === "record.get",
+);
 
 const anyObject = z.record(z.string(), z.unknown());
 
@@ -25,7 +27,9 @@ const body = object({
   requests: z
     .array(
       object({
-        verb: z.enum(groupVerbs as [Verb, ...Verb[]]).meta({ description: "the verb to run" }),
+        verb: z
+          .enum(groupVerbs as [PartitionVerb, ...PartitionVerb[]])
+          .meta({ description: "the verb to run" }),
         request: anyObject.meta({ description: "same as the body of POST /v1/{verb}" }),
       }),
     )
@@ -84,7 +88,7 @@ const jsonRequests = new Map(groupVerbs.map((verb) => [verb, jsonRequestOf(verb)
 
 function requestsOf(call: HttpCall): readonly AnyRequest[] {
   const { requests } = call.json as {
-    requests: readonly { verb: Verb; request: Readonly<Record<string, unknown>> }[];
+    requests: readonly { verb: PartitionVerb; request: Readonly<Record<string, unknown>> }[];
   };
   return requests.map(({ verb, request }, index) => {
     call.check(must(jsonRequests.get(verb)), request, `request ${index} (${verb}): `);

@@ -5,12 +5,12 @@ import { TrubaError } from "../../../base/errors.ts";
 import { limits } from "../../../base/limits.ts";
 import { present } from "../../../base/present.ts";
 import type { DocumentService } from "../../../documents/vocabulary.ts";
-import type { DocumentNode } from "../../../node/document-call.ts";
-import type { DocumentVerb } from "../../../protocol/document-requests.ts";
+import { detached } from "../../../machines/owner.ts";
+import type { Requests } from "../../../node/requests.ts";
 import { documentVerbNames, documentVerbs } from "../../../protocol/document-verbs.ts";
 import { Field } from "../../../protocol/field.ts";
+import type { DocumentVerb } from "../../../protocol/requests.ts";
 import type { VerbFacts } from "../../../protocol/verb-facts.ts";
-import { serveDocument } from "../../document-call.ts";
 import {
   conflictsQuery,
   documentName,
@@ -19,20 +19,24 @@ import {
   linksSchema,
   source,
 } from "../document-schemas.ts";
-import { type Route, jsonAnswer } from "../route.ts";
+import { type Answer, type Route, jsonAnswer } from "../route.ts";
 import { objectSchema, valueSchema } from "../verb-schemas.ts";
 import { object } from "../wire-fields.ts";
+import { fromWire } from "../wire.ts";
 
 const parameters = { name: documentName };
 
-export function documentVerbRoutes(node: DocumentNode): readonly Route[] {
+export function documentVerbRoutes(
+  requests: Requests,
+  documents: DocumentService,
+): readonly Route[] {
   return [
     {
-      ...readRoute(node, "history", historyQuery),
+      ...readRoute(requests, "history", historyQuery),
       description: "A page ends early if its patches are large; continue from `next`.",
     },
-    readRoute(node, "conflicts", conflictsQuery),
-    readRoute(node, "status"),
+    readRoute(requests, "conflicts", conflictsQuery),
+    readRoute(requests, "status"),
     {
       method: "GET",
       path: "/v1/document-links",
@@ -40,10 +44,10 @@ export function documentVerbRoutes(node: DocumentNode): readonly Route[] {
       role: "read",
       summary: "Connections to other nodes",
       answers: { 200: { description: "the current connections", json: linksSchema } },
-      handle: () => jsonAnswer({ links: node.documents.links() }),
+      handle: () => jsonAnswer({ links: documents.links() }),
     },
-    evictRoute(node.documents),
-    ...documentVerbNames.map((verb) => postRoute(node, verb)),
+    evictRoute(documents),
+    ...documentVerbNames.map((verb) => postRoute(requests, verb)),
   ];
 }
 
@@ -59,7 +63,7 @@ function describe(verb: DocumentVerb): Pick<Route, "role" | "summary" | "answers
 }
 
 /** As for other verbs, the request id is the `Idempotency-Key` header. */
-function postRoute(node: DocumentNode, verb: DocumentVerb): Route {
+function postRoute(requests: Requests, verb: DocumentVerb): Route {
   const { requestId, ...fields }: VerbFacts["request"] = documentVerbs[verb].request;
   const json = objectSchema(fields);
   return {
@@ -72,13 +76,13 @@ function postRoute(node: DocumentNode, verb: DocumentVerb): Route {
     once: requestId !== undefined,
     handle: async (call) => {
       const request = { ...(call.json as object), ...present({ requestId: call.requestId }) };
-      return jsonAnswer(await serveDocument(node, verb, request, call.signal));
+      return respond(requests, verb, request, call.signal);
     },
   };
 }
 
 function readRoute(
-  node: DocumentNode,
+  requests: Requests,
   part: "history" | "conflicts" | "status",
   query?: z.ZodObject,
 ): Route {
@@ -93,9 +97,19 @@ function readRoute(
       if (call.query["from"] === 0)
         throw new TrubaError("BADVALUE", "from is 0; positions count from 1, or from -1 backwards");
       const request = { ...call.query, document: call.parameters["name"] };
-      return jsonAnswer(await serveDocument(node, `doc.${part}`, request, call.signal));
+      return respond(requests, `doc.${part}`, request, call.signal);
     },
   };
+}
+
+async function respond(
+  requests: Requests,
+  verb: DocumentVerb,
+  fields: Readonly<Record<string, unknown>>,
+  signal: AbortSignal,
+): Promise<Answer> {
+  const context = { owner: detached, signal, isRemote: true };
+  return jsonAnswer(await requests.call(verb, fromWire(verb, fields).request, context));
 }
 
 function evictRoute(documents: DocumentService): Route {

@@ -1,16 +1,14 @@
-/** Runs a document request that is given as a plain object. */
+/** Executes document requests, on the document registry instead of a partition. */
 import { offAbort, onAbort } from "../base/abort.ts";
 import type { Clock } from "../base/time/clock.ts";
 import type { ChangeOptions, DocumentService } from "../documents/vocabulary.ts";
-import type {
-  AnyDocumentRequest,
-  DocumentRequestOf,
-  DocumentResponseOf,
-} from "../protocol/document-requests.ts";
+import type { HistoryPage } from "../protocol/documents.ts";
 import { momentOf } from "../protocol/moment.ts";
+import { checked } from "../protocol/request-check.ts";
+import type { DocumentRequest, RequestOf, ResponseOf } from "../protocol/requests.ts";
 
 /** The parts of a node that document requests need. */
-export interface DocumentNode {
+interface DocumentNode {
   readonly documents: DocumentService;
   readonly clock: Clock;
 }
@@ -18,13 +16,17 @@ export interface DocumentNode {
 /** One day. Timers overflow after a few weeks. */
 const waitMaxMs = 86_400_000;
 
+/** The JSON length at which a page of history ends, since each transaction may be 1 MiB. */
+const pageMaxLength = 4_194_304;
+
 /** Rejects with TrubaError, or with the signal's reason. A started change may still be applied. */
 export async function callDocument(
   { documents, clock }: DocumentNode,
-  asked: AnyDocumentRequest,
-  signal?: AbortSignal,
+  given: DocumentRequest,
+  { signal, isRemote = false }: { signal?: AbortSignal | undefined; isRemote?: boolean },
 ): Promise<object> {
   signal?.throwIfAborted();
+  const asked = checked(given);
   switch (asked.verb) {
     case "doc.get": {
       const { document, at } = asked.request;
@@ -40,7 +42,10 @@ export async function callDocument(
     }
     case "doc.history": {
       const { document, ...query } = asked.request;
-      return documents.history(document, query);
+      // A large 64-bit number arrives as a bigint.
+      if (typeof query.from === "bigint") query.from = Number(query.from);
+      const page = await documents.history(document, query);
+      return isRemote ? bounded(page) : page;
     }
     case "doc.conflicts": {
       const { document, count } = asked.request;
@@ -60,9 +65,9 @@ export async function callDocument(
 /** Waits at most `waitMs`; the eviction continues regardless. */
 async function evict(
   { documents, clock }: DocumentNode,
-  { document, source, waitMs = 0 }: DocumentRequestOf<"doc.evict">,
+  { document, source, waitMs = 0 }: RequestOf<"doc.evict">,
   signal: AbortSignal | undefined,
-): Promise<DocumentResponseOf<"doc.evict">> {
+): Promise<ResponseOf<"doc.evict">> {
   const waiting = new AbortController();
   const timer = clock.after(Math.min(waitMs, waitMaxMs), () => waiting.abort());
   const abort = (): void => waiting.abort(signal?.reason);
@@ -80,4 +85,15 @@ async function evict(
 
 function withSignal(options: ChangeOptions, signal: AbortSignal | undefined): ChangeOptions {
   return signal === undefined ? options : { ...options, signal };
+}
+
+/** The first transaction is always kept, whatever its length. */
+function bounded(page: HistoryPage): HistoryPage {
+  let length = 0;
+  for (const [i, transaction] of page.transactions.entries()) {
+    length += JSON.stringify(transaction).length;
+    if (length > pageMaxLength && i > 0)
+      return { ...page, transactions: page.transactions.slice(0, i), next: transaction.position };
+  }
+  return page;
 }
