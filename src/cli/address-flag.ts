@@ -14,8 +14,8 @@ export function withNodeFlags<Args extends unknown[], Options extends OptionValu
   return withClusterFlags(command).hook("preAction", async (running) => {
     const flags = running.opts() as NodeFlags;
     if (!flags.address.includes(",")) return;
-    const { firstReachableAddress: firstAnswering } = await import("./resp-connection.ts");
-    running.setOptionValue("address", await firstAnswering(flags));
+    const { firstReachableAddress } = await import("./node-link.ts");
+    running.setOptionValue("address", await firstReachableAddress(flags));
   });
 }
 

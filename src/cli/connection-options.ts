@@ -1,20 +1,36 @@
-/** Applies the connection flags (token and TLS), and explains connection errors. */
+/** Applies the connection flags (addresses, token and TLS), and explains connection errors. */
 import { readFileSync } from "node:fs";
-import { errorText } from "../base/errors.ts";
+import { errorText, TrubaError } from "../base/errors.ts";
 import type { Network } from "../base/network/network.ts";
 import { NodeNetwork } from "../base/network/node-network.ts";
 import { NodeTlsNetwork } from "../base/network/node-tls-network.ts";
 import { chainOf, type PemReading, readCertificates, readKey } from "../base/network/pem.ts";
 import { shown } from "../base/shown-value.ts";
-import { badUsage } from "./command-failure.ts";
+import { SystemRandom } from "../base/system-random.ts";
+import { SystemClock } from "../base/time/system-clock.ts";
+import type { FailoverOptions } from "../client/resp/failover.ts";
+import { addressesOf } from "./address.ts";
+import { badUsage, CommandFailure, noConnectionExitCode } from "./command-failure.ts";
+import { cellText } from "./output.ts";
 import { pathArgument } from "./path-argument.ts";
-import type { ConnectionFlags } from "./connection-flags.ts";
+import type { ConnectionFlags, NodeFlags } from "./connection-flags.ts";
 import { readSecret } from "./config/secret.ts";
 
 /**
  * The variable that holds the token. Unlike a flag, it is hidden from other users of the machine.
  */
 export const tokenVariable = "TRUBA_TOKEN";
+
+/** The options of the library's connection. Throws CommandFailure for bad flags. */
+export function clientOptionsOf(flags: NodeFlags): FailoverOptions {
+  return {
+    addresses: addressesOf(flags.address),
+    network: networkOf(flags),
+    token: tokenOf(flags),
+    clock: new SystemClock({ keepsAlive: true }),
+    random: new SystemRandom(),
+  };
+}
 
 /** Throws CommandFailure for a malformed secret, without showing it. */
 export function tokenOf({ token }: ConnectionFlags): string | undefined {
@@ -27,7 +43,7 @@ export function tokenOf({ token }: ConnectionFlags): string | undefined {
 }
 
 /** Uses TLS with `--tls`, `--ca` or `--cert`. Throws CommandFailure for unreadable files. */
-export function networkOf({ tls, ca, cert, key }: ConnectionFlags): Network {
+function networkOf({ tls, ca, cert, key }: ConnectionFlags): Network {
   if ((cert === undefined) !== (key === undefined))
     throw badUsage("--cert and --key must be used together");
   if (!tls && ca === undefined && cert === undefined) return new NodeNetwork();
@@ -63,7 +79,7 @@ function pemOf(
 
 const defaultHint = "Is a node running there? Start one with: truba serve";
 
-/** Messages of OpenSSL and of the RESP decoder, each with a hint. */
+/** Messages of the system, of OpenSSL and of the RESP decoder, each with a hint. */
 const hints: readonly (readonly [RegExp, string])[] = [
   [
     /no reply starts with "H"/,
@@ -81,6 +97,7 @@ const hints: readonly (readonly [RegExp, string])[] = [
     /certificate required|bad certificate/i,
     "The node requires a client certificate; pass --cert and --key",
   ],
+  [/\bEMFILE\b/, "This many connections need a higher open file limit (ulimit -n)"],
   [/wrong version number|packet length|EPROTO/i, "The server does not use TLS; omit --tls"],
   [
     /certificate has expired/i,
@@ -88,10 +105,27 @@ const hints: readonly (readonly [RegExp, string])[] = [
   ],
 ];
 
-/** The message for a failed connection, with a hint chosen by matching the underlying error. */
-export function connectionErrorText(reason: string): string {
-  const hint = hints.find(([words]) => words.test(reason))?.[1] ?? defaultHint;
-  return `cannot reach a node at ${reason}\n${hint}`;
+/** Converts the TrubaError of a failed or refused connection. Returns other errors unchanged. */
+export function connectionFailure(error: unknown, address: string): Error {
+  if (!(error instanceof TrubaError)) return error as Error;
+  return new CommandFailure(connectionErrorText(error, address), noConnectionExitCode);
+}
+
+function connectionErrorText({ code, message }: TrubaError, address: string): string {
+  if (code === "NOCONNECTION") {
+    const hint = hints.find(([words]) => words.test(message))?.[1] ?? defaultHint;
+    return `cannot reach a node at ${cellText(message)}\n${hint}`;
+  }
+  if (code === "BADANSWER" || message.startsWith("unknown command"))
+    return `the server at ${address} is not a Truba node`;
+  return `the node at ${address} refused the connection: ${refusalText(code, message)}`;
+}
+
+/** The reason why a node refused a connection, with a hint. */
+export function refusalText(code: string, message: string): string {
+  // The node's text for NOAUTH explains HELLO, which the user did not send.
+  const reason = code === "NOAUTH" ? "authentication is required" : cellText(message);
+  return reason + accessErrorHint(code);
 }
 
 /** A hint for an access error code, on a line of its own; empty for other codes. */

@@ -32,16 +32,17 @@ export function isAddress(text: string): boolean {
   return addressIn(text) !== undefined;
 }
 
-function addressIn(text: string): Address | undefined {
+/** Like {@link parseAddress}, but returns `undefined` for invalid text. */
+export function addressIn(text: string, portMin = 1): Address | undefined {
   // A bare port number would be dialed as a one-part IPv4 address.
   if (/^(?:truba:\/\/)?[1-9]\d*\/?$/.test(text)) return undefined;
   const parts =
-    /^(?:truba:\/\/)?(?:\[([0-9a-fA-F:.]+(?:%[\w.-]+)?)\]|([^\s:/[\]]+))(?::(\d{1,5}))?\/?$/.exec(
+    /^(?:truba:\/\/)?(?:\[([0-9a-fA-F:.]+(?:%[\w.:-]+)?)\]|([^\s:/[\]]+))(?::(\d{1,5}))?\/?$/.exec(
       text,
     );
   const host = parts?.[1] ?? parts?.[2];
   const port = parts?.[3] === undefined ? defaultPort : Number(parts[3]);
-  return host !== undefined && port >= 1 && port <= 65_535 ? { host, port } : undefined;
+  return host !== undefined && port >= portMin && port <= 65_535 ? { host, port } : undefined;
 }
 
 /** `HOST:PORT`. */

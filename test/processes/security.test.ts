@@ -261,10 +261,10 @@ suite("a node with tokens", { skip: notBuilt }, () => {
   test("truba status and truba bench take the token from --token or TRUBA_TOKEN", async () => {
     const where = ["--address", server.address];
     const refused = await run(["status", ...where]);
-    assert.equal(refused.code, 1);
+    assert.equal(refused.code, 3);
     assert.match(
       refused.stderr,
-      /denied access: "NOAUTH .*\nThe node requires a token; set TRUBA_TOKEN or pass --token/,
+      /refused the connection: authentication is required\nThe node requires a token; set TRUBA_TOKEN or pass --token/,
     );
     const status = await run(["status", ...where, "--json"], {
       environment: { TRUBA_TOKEN: reader.secret },
@@ -274,8 +274,8 @@ suite("a node with tokens", { skip: notBuilt }, () => {
     const loaded = await run(["bench", ...where, ...load, "--token", app.secret, "--json"]);
     assert.equal(loaded.code, 0, loaded.stderr);
     const wrong = await run(["bench", ...where, ...load, "--token", "wrong"]);
-    assert.equal(wrong.code, 1);
-    assert.match(wrong.stderr, /WRONGPASS/);
+    assert.equal(wrong.code, 3);
+    assert.match(wrong.stderr, /refused the connection: .*\nThe node does not recognize the token/);
   });
 
   test("session kinds are loaded from the configuration file", async () => {

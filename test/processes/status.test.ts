@@ -93,10 +93,10 @@ suite("truba status", { skip: notBuilt }, () => {
     assert.match(stdout, /Warning.*cluster size \(1\) is smaller than a replication factor \(2\)!/);
   });
 
-  test("status reports an unreachable address and exits with 1", async () => {
+  test("status reports an unreachable address and exits with 3", async () => {
     const port = await freePort();
     const { code, stdout, stderr } = await run(["status", "--address", `127.0.0.1:${port}`]);
-    assert.equal(code, 1);
+    assert.equal(code, 3);
     assert.equal(stdout, "");
     assert.match(
       stderr,
@@ -113,7 +113,7 @@ suite("truba status", { skip: notBuilt }, () => {
     {
       title: "a server that hangs up",
       serve: (socket) => socket.on("data", () => socket.end()),
-      says: /closed the connection/,
+      says: /the connection was closed during the handshake/,
     },
     {
       title: "a server that rejects every command",
@@ -122,23 +122,23 @@ suite("truba status", { skip: notBuilt }, () => {
           const count = requests.toString().split("*").length - 1;
           socket.write("-ERR unknown command\r\n".repeat(count));
         }),
-      says: /is not a Truba node: it replied to INFO with "ERR unknown command"/,
+      says: /is not a Truba node/,
     },
     {
       title: "a server that never answers",
       serve: (socket) => socket.resume(),
-      says: /no reply within 5 s/,
+      says: /no response within 5000 ms/,
     },
   ];
   for (const { title, serve, says } of strangers) {
-    test(`status explains why it cannot use ${title}, and exits with 1`, async () => {
+    test(`status explains why it cannot use ${title}, and exits with 3`, async () => {
       const stranger = createServer((socket) => serve(socket.on("error", () => {})));
       stranger.listen(0, "127.0.0.1");
       await once(stranger, "listening");
       try {
         const address = `127.0.0.1:${portOf(stranger.address())}`;
         const { code, stderr } = await run(["status", "--address", address]);
-        assert.equal(code, 1, stderr);
+        assert.equal(code, 3, stderr);
         assert.match(stderr, says);
       } finally {
         stranger.close();
@@ -198,7 +198,7 @@ suite("truba bench", { skip: notBuilt }, () => {
     assert.match(stderr, /unknown test "fly" in --test; use one or more of set, get, mixed/);
   });
 
-  test("bench exits with 1 when the node is unreachable or dies", async () => {
+  test("bench exits with 1 when the node dies, and with 3 when it is unreachable", async () => {
     await using server = await ServerProcess.start({ flags });
     const load = run(["bench", "-n", "100000000", "--address", server.address]);
     using client = await server.connect();
@@ -208,7 +208,7 @@ suite("truba bench", { skip: notBuilt }, () => {
     assert.equal(gone.code, 1);
     assert.match(gone.stderr, new RegExp(`truba: ${server.address}: .*closed`));
     const none = await run(["bench", "--address", server.address]);
-    assert.equal(none.code, 1);
+    assert.equal(none.code, 3);
     assert.match(none.stderr, /ECONNREFUSED/);
   });
 });

@@ -83,7 +83,7 @@ suite("TLS", { skip: notBuilt === false ? noOpenssl : notBuilt }, () => {
     assert.match(server.url, /^https:/);
     const status = ["status", "--address", `localhost:${server.port}`];
     assert.equal((await run([...status, "--ca", authority.certificateFile])).code, 0);
-    assert.equal((await run([...status, "--ca", stranger.certificateFile])).code, 1);
+    assert.equal((await run([...status, "--ca", stranger.certificateFile])).code, 3);
     const curl = ["-sS", "--cacert", authority.certificateFile, `${server.url}/health/live`];
     if (missing("curl") === false) assert.equal((await runTool("curl", curl)).code, 0);
     const ended = await server.end("SIGTERM");

@@ -2,7 +2,7 @@
 import { limits } from "../../base/limits.ts";
 import type { Address } from "../../base/network/network.ts";
 import { shown } from "../../base/shown-value.ts";
-import { addressProblem, parseAddress } from "../address.ts";
+import { addressProblem, fullAddressIn } from "../address.ts";
 import { badUsage } from "../command-failure.ts";
 
 /** The unparsed option values from commander. */
@@ -45,7 +45,7 @@ export function parseBenchOptions(given: BenchTexts): BenchOptions {
     problems.push(`--${flag} is ${shown(text)}; it must be a whole number from ${range}`);
     return min;
   };
-  const address = parseAddress(given.address);
+  const address = fullAddressIn(given.address);
   if (address === undefined) problems.push(addressProblem(given.address));
   const options = {
     address: address ?? { host: "127.0.0.1", port: 0 },

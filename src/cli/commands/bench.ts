@@ -1,10 +1,11 @@
 /** `truba bench`: sends load to a running node over RESP and measures throughput and latency. */
-import { errorText, systemErrorCode } from "../../base/errors.ts";
+import { must } from "../../base/assert.ts";
 import { Fifo } from "../../base/fifo.ts";
-import type { Network } from "../../base/network/network.ts";
 import { randomBelow } from "../../base/random.ts";
 import { SeededRandom } from "../../base/seeded-random.ts";
 import { addressText } from "../../client/addresses.ts";
+import type { FailoverOptions } from "../../client/resp/failover.ts";
+import type { ReplySink, RespLink } from "../../client/resp/resp-link.ts";
 import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
 import { encodeRequest } from "../../protocol/resp-request-writer.ts";
 import {
@@ -16,15 +17,9 @@ import {
 import { CommandFailure } from "../command-failure.ts";
 import { LatencyHistogram } from "./latency-histogram.ts";
 import { jsonLine, numberColumns, ProgressLine, tableText } from "../output.ts";
-import { networkOf, tokenOf } from "../connection-options.ts";
+import { clientOptionsOf, connectionFailure } from "../connection-options.ts";
 import type { ConnectionFlags } from "../connection-flags.ts";
-import { RespSocket } from "../resp-connection.ts";
-
-/** The network and token used to connect to the node. */
-interface ConnectionSettings {
-  readonly network: Network;
-  readonly token: string | undefined;
-}
+import { openLink } from "../node-link.ts";
 
 /** The benchmark fails if the node sends no reply for this long. */
 const silenceMaxMs = 30_000;
@@ -51,9 +46,9 @@ interface BenchResult {
  */
 export async function runBench(texts: BenchTexts & ConnectionFlags): Promise<void> {
   const options = parseBenchOptions(texts);
-  const reach: ConnectionSettings = { network: networkOf(texts), token: tokenOf(texts) };
+  const client = clientOptionsOf(texts);
   const results: BenchResult[] = [];
-  for (const test of options.tests) results.push(await new Load(options, test, reach).run());
+  for (const test of options.tests) results.push(await new Load(options, test, client).run());
   if (results.some(({ errors }) => Object.keys(errors).length > 0)) process.exitCode = 1;
   if (!options.json) {
     process.stdout.write(resultsText(results));
@@ -67,21 +62,21 @@ export async function runBench(texts: BenchTexts & ConnectionFlags): Promise<voi
 /** One test: each connection keeps up to `pipeline` requests in flight until all are answered. */
 class Load {
   readonly #options: BenchOptions;
-  readonly #reach: ConnectionSettings;
+  readonly #client: FailoverOptions;
   readonly #test: BenchTest;
   readonly #histogram = new LatencyHistogram();
   readonly #requests: RequestMaker;
   readonly #errors = new Map<string, number>();
-  readonly #connections: BenchConnection[] = [];
+  readonly #links: RespLink[] = [];
   #unsent: number;
   #answered = 0;
   #misses = 0;
   #lastReplyMs = performance.now();
   #finish: (reason?: string) => void = () => {};
 
-  constructor(options: BenchOptions, test: BenchTest, reach: ConnectionSettings) {
+  constructor(options: BenchOptions, test: BenchTest, client: FailoverOptions) {
     this.#options = options;
-    this.#reach = reach;
+    this.#client = client;
     this.#test = test;
     this.#unsent = options.requests;
     this.#requests = new RequestMaker(options, test);
@@ -97,26 +92,21 @@ class Load {
       return this.#result((performance.now() - started) / 1_000);
     } finally {
       progress.finish();
-      for (const lane of this.#connections) lane.close();
+      for (const link of this.#links) link.destroy();
     }
   }
 
   async #connect(): Promise<void> {
     const { connections, address } = this.#options;
-    const end = (reason: string): void => this.#finish(reason);
+    const owner = { lost: (reason: string) => this.#finish(reason) };
+    const open = () => openLink(this.#client, { owner }, silenceMaxMs);
     try {
-      while (this.#connections.length < connections) {
-        const count = Math.min(connectBatchCount, connections - this.#connections.length);
-        const lanes = Array.from({ length: count }, () => new BenchConnection(this, end));
-        this.#connections.push(...lanes);
-        await Promise.all(lanes.map((lane) => lane.connect(this.#reach, address)));
+      while (this.#links.length < connections) {
+        const length = Math.min(connectBatchCount, connections - this.#links.length);
+        this.#links.push(...(await Promise.all(Array.from({ length }, open))));
       }
     } catch (error) {
-      const hint =
-        systemErrorCode(error) === "EMFILE"
-          ? `; ${connections} connections need a higher open file limit (ulimit -n)`
-          : "";
-      throw new CommandFailure(`${addressText(address)}: ${errorText(error)}${hint}`);
+      throw connectionFailure(error, addressText(address));
     }
   }
 
@@ -133,30 +123,37 @@ class Load {
         if (reason === undefined) resolve();
         else reject(new CommandFailure(`${addressText(address)}: ${reason}`));
       };
-      for (const lane of this.#connections) lane.fill(this.#options.pipeline);
+      for (const link of this.#links) this.#keepBusy(link);
     });
   }
 
-  /**
-   * Encodes the next `count` requests, or fewer near the end; `undefined` when all have been sent.
-   */
-  take(count: number): { readonly bytes: Buffer; readonly count: number } | undefined {
-    const taken = Math.min(count, this.#unsent);
-    if (taken === 0) return undefined;
-    this.#unsent -= taken;
-    return { bytes: this.#requests.make(taken), count: taken };
+  /** Fills the pipeline of a connection, and sends another request for each reply. */
+  #keepBusy(link: RespLink): void {
+    // Replies come in order, so a queue of send times gives the latencies.
+    const sentMs = new Fifo<number>();
+    const send = (nowMs: number): void => {
+      if (this.#unsent === 0) return;
+      this.#unsent--;
+      sentMs.push(nowMs);
+      link.out.fixed(this.#requests.next());
+      link.expect(sink);
+    };
+    const sink: ReplySink = {
+      reply: (value) => {
+        this.#lastReplyMs = performance.now();
+        this.#count(value, this.#lastReplyMs - must(sentMs.shift()));
+        send(this.#lastReplyMs);
+      },
+    };
+    for (let i = 0; i < this.#options.pipeline; i++) send(performance.now());
   }
 
-  answered(reply: RespReply, ms: number): void {
+  #count(reply: RespReply, ms: number): void {
     this.#histogram.record(ms);
     this.#answered++;
     if (reply === null) this.#misses++;
     else if (reply instanceof RespError)
       this.#errors.set(reply.code, (this.#errors.get(reply.code) ?? 0) + 1);
-  }
-
-  arrived(nowMs: number): void {
-    this.#lastReplyMs = nowMs;
     if (this.#answered === this.#options.requests) this.#finish();
   }
 
@@ -175,68 +172,6 @@ class Load {
       misses: this.#misses,
       errors: Object.fromEntries(this.#errors),
     };
-  }
-}
-
-/** One connection. Replies come in order, so a queue of send times gives the latencies. */
-class BenchConnection {
-  readonly #load: Load;
-  readonly #end: (reason: string) => void;
-  readonly #sent = new Fifo<number>();
-  #answered = 0;
-  #connection: RespSocket | undefined;
-
-  constructor(load: Load, end: (reason: string) => void) {
-    this.#load = load;
-    this.#end = end;
-  }
-
-  async connect(
-    { network, token }: ConnectionSettings,
-    address: BenchOptions["address"],
-  ): Promise<void> {
-    let nowMs = 0;
-    let login: ((answer: RespReply | Error) => void) | undefined;
-    this.#connection = await RespSocket.connect(network, address, {
-      reply: (value) => {
-        if (login !== undefined) {
-          login(value);
-          login = undefined;
-          return;
-        }
-        nowMs = performance.now();
-        this.#load.answered(value, nowMs - (this.#sent.shift() ?? nowMs));
-        this.#answered++;
-      },
-      arrived: () => {
-        const freeSlots = this.#answered;
-        this.#answered = 0;
-        this.fill(freeSlots);
-        this.#load.arrived(nowMs);
-      },
-      closed: (reason) => {
-        if (login === undefined) this.#end(reason);
-        else login(new Error(reason));
-      },
-    });
-    if (token === undefined) return;
-    const answered = new Promise<RespReply | Error>((resolve) => (login = resolve));
-    this.#connection.send(encodeRequest(["AUTH", token]));
-    const answer = await answered;
-    if (answer instanceof RespError) throw new Error(`${answer.code} ${answer.text}`);
-    if (answer instanceof Error) throw answer;
-  }
-
-  fill(freeSlots: number): void {
-    const next = this.#load.take(freeSlots);
-    if (next === undefined) return;
-    const nowMs = performance.now();
-    for (let i = 0; i < next.count; i++) this.#sent.push(nowMs);
-    this.#connection?.send(next.bytes);
-  }
-
-  close(): void {
-    this.#connection?.close();
   }
 }
 
@@ -263,18 +198,14 @@ class RequestMaker {
     this.#getDigits = this.#get.indexOf(keyStart) + keyStart.length;
   }
 
-  make(count: number): Buffer {
-    const pieces: Buffer[] = [];
-    for (let i = 0; i < count; i++) {
-      const writes =
-        this.#test === "set" || (this.#test === "mixed" && randomBelow(this.#random, 2) === 0);
-      const request = Buffer.from(writes ? this.#set : this.#get);
-      const digits = writes ? this.#setDigits : this.#getDigits;
-      const key = randomBelow(this.#random, this.#keys).toString().padStart(keyDigits, "0");
-      request.write(key, digits, "latin1");
-      pieces.push(request);
-    }
-    return pieces.length === 1 && pieces[0] !== undefined ? pieces[0] : Buffer.concat(pieces);
+  /** The next request. Its bytes are valid until the next call. */
+  next(): Buffer {
+    const writes =
+      this.#test === "set" || (this.#test === "mixed" && randomBelow(this.#random, 2) === 0);
+    const request = writes ? this.#set : this.#get;
+    const key = randomBelow(this.#random, this.#keys).toString().padStart(keyDigits, "0");
+    request.write(key, writes ? this.#setDigits : this.#getDigits, "latin1");
+    return request;
   }
 }
 

@@ -5,15 +5,12 @@ import { errorText, TrubaError } from "../../base/errors.ts";
 import { readText } from "../../base/files/user-text.ts";
 import type { Json } from "../../base/json.ts";
 import { shown } from "../../base/shown-value.ts";
-import { SystemClock } from "../../base/time/system-clock.ts";
-import { SystemRandom } from "../../base/system-random.ts";
 import type { DocumentChangeOptions } from "../../client/documents/document.ts";
 import { RespChannel } from "../../client/resp/resp-channel.ts";
 import { Truba } from "../../client/truba.ts";
 import { checkedJson } from "../../documents/document-change.ts";
 import { parseJson } from "../../patch/json-text.ts";
-import { addressProblem, parseAddress } from "../address.ts";
-import { badUsage, CommandFailure, noConnectionExitCode } from "../command-failure.ts";
+import { badUsage, CommandFailure } from "../command-failure.ts";
 import {
   acceptedText,
   conflictsText,
@@ -24,7 +21,7 @@ import {
 } from "./doc-text.ts";
 import { cellText, jsonLine, print } from "../output.ts";
 import { pathArgument } from "../path-argument.ts";
-import { networkOf, accessErrorHint, connectionErrorText, tokenOf } from "../connection-options.ts";
+import { accessErrorHint, clientOptionsOf, connectionFailure } from "../connection-options.ts";
 import type { NodeFlags } from "../connection-flags.ts";
 
 interface ChangeFlags extends NodeFlags {
@@ -169,21 +166,13 @@ async function interruptible<T>(work: (signal: AbortSignal) => Promise<T>): Prom
 
 /** Runs `work` with a connected client, and converts a TrubaError into a CommandFailure. */
 async function withNode(flags: NodeFlags, work: (db: Truba) => Promise<unknown>): Promise<void> {
-  const address = parseAddress(flags.address);
-  if (address === undefined || address.port === 0) throw badUsage(addressProblem(flags.address));
-  const clock = new SystemClock({ keepsAlive: true });
-  const random = new SystemRandom();
-  const channel = new RespChannel({
-    network: networkOf(flags),
-    clock,
-    random,
-    addresses: [address],
-    discover: false,
-    token: tokenOf(flags),
-  });
-  const db = new Truba(channel, { clock, random });
+  const options = clientOptionsOf(flags);
+  const channel = new RespChannel({ ...options, discover: false });
+  const db = new Truba(channel, options);
   try {
-    await channel.ready();
+    await channel.ready().catch((error: unknown) => {
+      throw connectionFailure(error, flags.address);
+    });
     await work(db);
   } catch (error) {
     throw failureOf(error, flags.address);
@@ -192,22 +181,13 @@ async function withNode(flags: NodeFlags, work: (db: Truba) => Promise<unknown>)
   }
 }
 
-const connectionRefusedCodes: ReadonlySet<string> = new Set([
-  "NOAUTH",
-  "WRONGPASS",
-  "MAXCONNECTIONS",
-]);
+/** The errors of a failed attempt to reconnect. */
+const connectionCodes = new Set(["NOCONNECTION", "NOAUTH", "WRONGPASS", "MAXCONNECTIONS"]);
 
 function failureOf(error: unknown, address: string): Error {
   if (!(error instanceof TrubaError)) return error as Error;
+  if (connectionCodes.has(error.code)) return connectionFailure(error, address);
   const text = cellText(errorText(error));
-  if (error.code === "NOCONNECTION")
-    return new CommandFailure(connectionErrorText(text), noConnectionExitCode);
-  if (connectionRefusedCodes.has(error.code))
-    return new CommandFailure(
-      `the node at ${address} refused the connection: ${text}${accessErrorHint(error.code)}`,
-      noConnectionExitCode,
-    );
   return new CommandFailure(`${error.code} ${text}${accessErrorHint(error.code)}`);
 }
 

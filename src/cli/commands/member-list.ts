@@ -5,14 +5,12 @@ import { RespError } from "../../protocol/resp-reply.ts";
 import { failureOf } from "./node-commands.ts";
 import { jsonLine, numberColumns, tableText } from "../output.ts";
 import type { NodeFlags } from "../connection-flags.ts";
-import { askNode } from "../resp-connection.ts";
+import { askNode } from "../node-link.ts";
 
 /** Works without a majority, because the node replies from memory. */
 export async function runMemberList(flags: NodeFlags): Promise<void> {
-  const commands = [["PING"], ["HELLO", "3"], ["TRUBA.NODES"], ["TRUBA.MEMBERS"]];
-  const replies = await askNode(flags, commands);
-  const refusal = replies.slice(0, -1).find((reply) => reply instanceof RespError);
-  if (refusal !== undefined) throw failureOf(refusal, flags);
+  const replies = await askNode(flags, [["TRUBA.NODES"], ["TRUBA.MEMBERS"]]);
+  if (replies[0] instanceof RespError) throw failureOf(replies[0], flags);
   // Version 0.4.0 knows only TRUBA.NODES.
   const members = itemsIn(replies.findLast(Array.isArray)) as ClusterMemberStatus[];
   process.stdout.write(flags.json ? jsonLine({ members }) : membersText(members));

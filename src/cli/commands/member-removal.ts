@@ -122,8 +122,7 @@ export class MemberRemoval {
 
   /** Fetches the member list from one address. Throws CommandFailure. */
   async #viewAt(address: string): Promise<MemberView> {
-    const commands = [["PING"], ["HELLO", "3"], ["HEARTBEAT"], ["TRUBA.MEMBERS"]];
-    const replies = await this.#parts.ask(address, commands);
+    const replies = await this.#parts.ask(address, [["HEARTBEAT"], ["TRUBA.MEMBERS"]]);
     const refusal = replies.find((reply) => reply instanceof RespError);
     if (refusal !== undefined) throw failureOf(refusal, { address });
     const { clusterId } = responseIn(replies.at(-2) ?? null) as Heartbeat;

@@ -6,7 +6,7 @@ import { badUsage, CommandFailure } from "../command-failure.ts";
 import { MemberRemoval } from "./member-removal.ts";
 import { cellText, jsonLine } from "../output.ts";
 import type { NodeFlags } from "../connection-flags.ts";
-import { askNode } from "../resp-connection.ts";
+import { askNode } from "../node-link.ts";
 import { duration, invalidReason } from "../config/value-kinds.ts";
 
 interface RemoveFlags extends NodeFlags {

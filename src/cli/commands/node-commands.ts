@@ -8,14 +8,13 @@ import { badUsage, CommandFailure } from "../command-failure.ts";
 import { cellText, jsonLine } from "../output.ts";
 import { accessErrorHint } from "../connection-options.ts";
 import type { NodeFlags } from "../connection-flags.ts";
-import { askNode } from "../resp-connection.ts";
+import { askNode } from "../node-link.ts";
 
 /** Sends a command and returns its RESP3 reply. Throws CommandFailure for an error or no reply. */
 export async function replyTo(command: readonly string[], flags: NodeFlags): Promise<RespReply> {
-  const replies = await askNode(flags, [["PING"], ["HELLO", "3"], command]);
-  const refusal = replies.find((reply) => reply instanceof RespError);
-  if (refusal !== undefined) throw failureOf(refusal, flags);
-  return replies.at(-1) ?? null;
+  const [reply = null] = await askNode(flags, [command]);
+  if (reply instanceof RespError) throw failureOf(reply, flags);
+  return reply;
 }
 
 /** Converts an error reply into a CommandFailure that includes a hint. */
@@ -52,13 +51,7 @@ export async function runSet(setting: string, value: string, options: NodeFlags)
     const text = `${shown(setting)} cannot be changed while a node runs; only ${changeable.join(" and ")} can`;
     throw badUsage(text);
   }
-  const commands = [
-    ["PING"],
-    ["CONFIG", "SET", setting, value],
-    ["HELLO", "3"],
-    ["HEARTBEAT"],
-    ["TRUBA.NODES"],
-  ];
+  const commands = [["CONFIG", "SET", setting, value], ["HEARTBEAT"], ["TRUBA.NODES"]];
   const replies = await askNode(options, commands);
   // Version 0.3.0 does not support TRUBA.NODES, so an error in the last reply is ignored.
   const refusal = replies.slice(0, -1).find((reply) => reply instanceof RespError);

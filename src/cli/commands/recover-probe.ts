@@ -1,16 +1,13 @@
 /** Checks, before a recovery, whether the old members are still serving their cluster. */
-import { errorText, systemErrorCode } from "../../base/errors.ts";
+import { errorText, systemErrorCode, TrubaError } from "../../base/errors.ts";
 import { addressText } from "../../client/addresses.ts";
-import { responseIn } from "../../client/resp/resp-responses.ts";
+import { closedInHandshake } from "../../client/resp/resp-link.ts";
 import type { StoredIdentity } from "../../node/identity.ts";
-import type { Heartbeat } from "../../protocol/heartbeat.ts";
-import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
-import { encodeRequest } from "../../protocol/resp-request-writer.ts";
 import { CommandFailure } from "../command-failure.ts";
 import { cellText } from "../output.ts";
-import { accessErrorHint } from "../connection-options.ts";
+import { clientOptionsOf, refusalText } from "../connection-options.ts";
 import type { NodeFlags, ConnectionFlags } from "../connection-flags.ts";
-import { RespSocket, connectionTargetOf } from "../resp-connection.ts";
+import { openLink } from "../node-link.ts";
 
 export interface OldMember {
   readonly name: string;
@@ -26,15 +23,6 @@ const unreachableErrors =
   /\bE(CONNREFUSED|HOSTUNREACH|HOSTDOWN|NETUNREACH|NOTFOUND|AI_AGAIN|ADDRNOTAVAIL|TIMEDOUT|CONNRESET)\b|before secure TLS/;
 /** Error codes from a node that may still be serving other clients. */
 const accessErrorCodes = ["NOAUTH", "WRONGPASS", "NOPERM", "MAXCONNECTIONS", "NOTSUPPORTED"];
-const answerMaxMs = 5_000;
-
-interface Answer {
-  readonly replies: readonly RespReply[];
-  /** Whether the server closed the connection. */
-  readonly isClosed: boolean;
-}
-
-const noAnswer: Answer = { replies: [], isClosed: false };
 
 /**
  * Probes every old member, including this one, because the directory may be a copy of a running
@@ -68,60 +56,36 @@ export async function probeOldMembers(
 
 /** Asks whether a node of the cluster runs at the address. Throws CommandFailure if in doubt. */
 export async function stateAt(flags: NodeFlags, clusterId: string): Promise<OldMember["state"]> {
-  const inDoubt = (reason: string): CommandFailure =>
-    new CommandFailure(`an old member may still be running at ${flags.address}: ${reason}`);
-  const { replies, isClosed } = await ask(flags).catch((error: unknown) => {
-    if (error instanceof CommandFailure) throw error;
-    const reason = errorText(error);
-    if (unreachableErrors.test(`${systemErrorCode(error)} ${reason}`)) return noAnswer;
-    throw inDoubt(`${reason}\nPass the --ca, --cert and --key that its clients use`);
-  });
-  const refusal = replies
-    .filter((reply) => reply instanceof RespError)
-    .find(({ code }) => accessErrorCodes.includes(code));
-  if (refusal !== undefined) {
-    const hint = refusal.text.includes("TLS") ? "\nAdd --tls, or --ca FILE" : "";
-    throw inDoubt(
-      `${refusal.code} ${cellText(refusal.text)}${accessErrorHint(refusal.code)}${hint}`,
-    );
+  try {
+    const link = await openLink(clientOptionsOf(flags));
+    link.destroy();
+    if (link.heartbeatError !== undefined) throw link.heartbeatError;
+    if (link.heartbeat?.clusterId !== clusterId) return "absent";
+    return link.heartbeat.ready === true ? "ready" : "not ready";
+  } catch (error) {
+    if (!(error instanceof TrubaError)) throw error;
+    const doubt = doubtOf(error, flags);
+    if (doubt === undefined) return "absent";
+    throw new CommandFailure(`an old member may still be running at ${flags.address}: ${doubt}`);
   }
-  const usesTls = flags.tls || (flags.ca ?? flags.cert) !== undefined;
-  if (usesTls && isClosed && replies.length === 0)
-    throw inDoubt(
-      "it closed the connection\nIt may require a client certificate; pass --cert and --key",
-    );
-  const last = replies.at(-1);
-  if (!(last instanceof Map)) return "absent";
-  const heartbeat = responseIn(last) as Partial<Heartbeat>;
-  if (heartbeat.clusterId !== clusterId) return "absent";
-  return heartbeat.ready === true ? "ready" : "not ready";
 }
 
 /**
- * Collects the replies up to and including HEARTBEAT's. Unlike `askNode`, it keeps the replies
- * received before a disconnect. Rejects if the connection cannot be established.
+ * Explains why a node may be running although the connection failed. Silence leaves no doubt, nor
+ * does an unrelated program that has taken over the port.
  */
-function ask(flags: NodeFlags): Promise<Answer> {
-  return new Promise((resolve, reject) => {
-    const { network, address, login } = connectionTargetOf(flags);
-    const commands = [...login, ["PING"], ["HELLO", "3"], ["HEARTBEAT"]];
-    const replies: RespReply[] = [];
-    let socket: RespSocket | undefined;
-    const end = (isClosed: boolean): void => {
-      socket?.close();
-      resolve({ replies, isClosed });
-    };
-    setTimeout(end, answerMaxMs, false).unref();
-    RespSocket.connect(network, address, {
-      reply: (value) => void replies.push(value),
-      arrived: () => {
-        if (replies.length >= commands.length) end(false);
-      },
-      // An unrelated program, which does not speak RESP, may have taken over the port.
-      closed: (reason) => end(!reason.includes("RESP")),
-    }).then((made) => {
-      socket = made;
-      made.send(Buffer.concat(commands.map((command) => encodeRequest(command))));
-    }, reject);
-  });
+function doubtOf({ code, message, cause }: TrubaError, flags: NodeFlags): string | undefined {
+  if (accessErrorCodes.includes(code)) {
+    const hint = message.includes("TLS") ? "\nAdd --tls, or --ca FILE" : "";
+    return `${code} ${refusalText(code, message)}${hint}`;
+  }
+  if (cause !== undefined) {
+    const reason = errorText(cause);
+    if (unreachableErrors.test(`${systemErrorCode(cause)} ${reason}`)) return undefined;
+    return `${reason}\nPass the --ca, --cert and --key that its clients use`;
+  }
+  const usesTls = flags.tls || (flags.ca ?? flags.cert) !== undefined;
+  if (usesTls && message.endsWith(closedInHandshake))
+    return "it closed the connection\nIt may require a client certificate; pass --cert and --key";
+  return undefined;
 }

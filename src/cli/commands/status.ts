@@ -14,7 +14,7 @@ import { cellText, jsonLine, numberColumns, pairsText, tableText } from "../outp
 import { accessErrorHint } from "../connection-options.ts";
 import type { NodeFlags } from "../connection-flags.ts";
 import { textOf } from "../repl/reply-fields.ts";
-import { askNode } from "../resp-connection.ts";
+import { askNode } from "../node-link.ts";
 import { movePairs, placementText, shareCells, shareColumns } from "./status-placement.ts";
 
 /** The output of `--json`. */
@@ -47,7 +47,7 @@ async function readStatus(options: NodeFlags): Promise<NodeReport> {
   const given = options.address;
   const asked = [["INFO"], ["HEARTBEAT"], ["TRUBA.DIGEST"]];
   // Version 0.3.0 knows none of the TRUBA commands among these, and 0.4.0 only the first.
-  const later = [["TRUBA.NODES"], ["TRUBA.MEMBERS"], ["HELLO", "3"], ["TRUBA.STATUS"]];
+  const later = [["TRUBA.NODES"], ["TRUBA.MEMBERS"], ["TRUBA.STATUS"]];
   const commands = [...asked, ...later];
   const replies = await askNode(options, commands);
   for (const [at, reply] of replies.slice(0, -later.length).entries()) {
@@ -68,8 +68,8 @@ async function readStatus(options: NodeFlags): Promise<NodeReport> {
   const status = {
     address: given,
     info: infoOf(info),
-    heartbeat: recordOf(heartbeat),
-    nodes: Array.isArray(nodes) ? (nodes.map(recordOf) as unknown as ClusterMemberStatus[]) : [],
+    heartbeat: { ...responseIn(heartbeat) },
+    nodes: Array.isArray(nodes) ? (nodes.map(responseIn) as ClusterMemberStatus[]) : [],
     partitions: partitionsOf(digests),
     cluster:
       (cluster?.placement ?? cluster?.advice ?? cluster?.waits) === undefined ? undefined : cluster,
@@ -91,27 +91,6 @@ function infoOf(reply: RespReply): NodeReport["info"] {
     info[line.slice(0, colon)] = !Number.isNaN(number) && exact ? number : text;
   }
   return info;
-}
-
-/** RESP2 sends these booleans as numbers. */
-const flagNames = ["ready", "self", "up", "votes"];
-
-/** Converts a map, which RESP2 sends as a flat array, into an object. Converts nested maps too. */
-function recordOf(reply: RespReply): Readonly<Record<string, unknown>> {
-  const pairs = new Map<string, unknown>();
-  if (Array.isArray(reply)) {
-    for (let at = 0; at + 1 < reply.length; at += 2)
-      pairs.set(textOf(reply[at] ?? null), plainOf(reply[at + 1] ?? null));
-  }
-  for (const name of flagNames) if (pairs.has(name)) pairs.set(name, Boolean(pairs.get(name)));
-  return Object.fromEntries(pairs);
-}
-
-function plainOf(reply: RespReply): unknown {
-  if (Buffer.isBuffer(reply)) return reply.toString("utf8");
-  // The only list in a heartbeat is its list of nodes, and each node is a map.
-  if (Array.isArray(reply)) return reply.map((item) => recordOf(item));
-  return reply;
 }
 
 function partitionsOf(reply: RespReply): PartitionStatus[] {

@@ -4,14 +4,14 @@
  */
 import type { PeerAddress } from "../../documents/links/message-link.ts";
 import { defaultDocument, isDocumentName } from "../../documents/document-name.ts";
-import { parseAddress } from "../address.ts";
+import { fullAddressIn } from "../address.ts";
 
 /** Parses a peer address. Returns `undefined` if it is invalid. */
 export function parsePeerAddress(text: string): PeerAddress | undefined {
   const parts = /^(?:(ws|wss|http|https):\/\/)?([^/]+)(?:\/|\/d\/([^/]+))?$/.exec(text);
   if (parts === null) return undefined;
   const [, scheme = "ws", authority = "", document = defaultDocument] = parts;
-  const address = parseAddress(authority);
-  if (address === undefined || address.port === 0 || !isDocumentName(document)) return undefined;
+  const address = fullAddressIn(authority);
+  if (address === undefined || !isDocumentName(document)) return undefined;
   return { ...address, tls: scheme === "wss" || scheme === "https", document, text };
 }

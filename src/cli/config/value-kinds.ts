@@ -14,7 +14,7 @@ import { sizeSuggestion, readSize, readWholeNumber, sizeExamples } from "../../b
 import type { PeerAddress } from "../../documents/links/message-link.ts";
 import { readPostgresAddress, readSchemaName } from "../../postgres/address.ts";
 import { originOf } from "../../server/http/origin.ts";
-import { parseAddress } from "../address.ts";
+import { fullAddressIn } from "../address.ts";
 import { parsePeerAddress } from "./peer-addresses.ts";
 
 export interface ValueKind<Value = unknown> {
@@ -94,10 +94,7 @@ export function trueOrFalse(): ValueKind<boolean> {
 
 export function address({ portMin }: { portMin: number }) {
   const range = `HOST:PORT, with a port from ${portMin} to 65535 and an IPv6 host in brackets ("[::1]:8765")`;
-  return kind(range, (given) => {
-    const value = parseAddress(given);
-    return value !== undefined && value.port >= portMin ? value : undefined;
-  });
+  return kind(range, (given) => fullAddressIn(given, portMin));
 }
 
 /** A comma-separated list of nodes' client addresses. */

@@ -7,7 +7,7 @@ import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
 import { addressText } from "../../client/addresses.ts";
 import { LineDecoder } from "../../protocol/line-decoder.ts";
-import { parseAddress } from "../address.ts";
+import { fullAddressIn } from "../address.ts";
 import { badUsage, noConnectionExitCode } from "../command-failure.ts";
 import { print } from "../output.ts";
 import type { NodeFlags } from "../connection-flags.ts";
@@ -52,8 +52,8 @@ function addressOf(flags: ReplFlags): string {
   if (flags.host === undefined && flags.port === undefined) return flags.address;
   const { host = "127.0.0.1", port = "8765" } = flags;
   const bracketed = host.includes(":") && !host.startsWith("[") ? `[${host}]` : host;
-  const address = parseAddress(`${bracketed}:${port}`);
-  if (address !== undefined && address.port !== 0) return addressText(address);
+  const address = fullAddressIn(`${bracketed}:${port}`);
+  if (address !== undefined) return addressText(address);
   throw badUsage(
     `--host is ${shown(host)} and --port is ${shown(port)}; the host must be a name or IP address, and the port must be from 1 to 65535`,
   );

@@ -97,7 +97,7 @@ export class Failover {
     const { patience = defaultTimeouts } = this.#options;
     const owner: LinkOwner = {
       lost: (reason) => link.lose(reason),
-      refused: (code) => link.owner.refused(code),
+      refused: (code) => link.owner.refused?.(code),
     };
     const own = { owner, patience: { ...patience, beatMs: Infinity } };
     // A proxy may have chosen another node.

@@ -29,13 +29,13 @@ export interface LinkOwner {
   /** Receives an unsolicited push from the node. */
   push?(items: readonly RespReply[]): void;
   /** A request was answered with an error of this code. */
-  refused(code: string): void;
+  refused?(code: string): void;
   /** Called after a batch of replies has been passed to their sinks. */
   answered?(): void;
   /** Called when {@link RespLink.heartbeat} is updated. */
   beat?(): void;
   /** Called once, before the sinks of requests in flight; not after {@link RespLink.close}. */
-  lost(reason: string): void;
+  lost?(reason: string): void;
 }
 
 /** How long a link waits for its node. */
@@ -55,12 +55,14 @@ export interface LinkOptions {
   /** Receives the node's time stamps. */
   readonly time: LogTime;
   readonly address: Address;
-  readonly token: string | undefined;
-  readonly name: string | undefined;
+  readonly token?: string | undefined;
+  readonly name?: string | undefined;
   readonly owner: LinkOwner;
   /** Aborts connecting and the handshake. */
   readonly signal?: AbortSignal | undefined;
 }
+
+export const closedInHandshake = "the connection was closed during the handshake";
 
 export class RespLink {
   readonly address: Address;
@@ -82,6 +84,7 @@ export class RespLink {
   #answered = 0;
   #sendingSoon = false;
   #open = true;
+  #lossReason = "the connection was closed";
   /** The node has accepted SUBSCRIPTION.RECLAIMS. */
   #reclaims = false;
   /** The node has announced its shutdown and has executed none of the unanswered requests. */
@@ -144,7 +147,7 @@ export class RespLink {
       (error: unknown) => {
         // A retry does not fix a TLS or certificate error.
         const isTrust = /CERT|^ERR_(?:SSL|TLS)_/.test(systemErrorCode(error) ?? "");
-        throw noConnection(address, errorText(error), !isTrust);
+        throw noConnection(address, errorText(error), !isTrust, error);
       },
     );
     try {
@@ -203,6 +206,19 @@ export class RespLink {
     );
   }
 
+  /**
+   * Like {@link ask}, but rejects with NOCONNECTION if the link is lost. The link is given up if
+   * the reply takes longer than `maxMs`.
+   */
+  async command(words: readonly string[], maxMs: number): Promise<RespReply> {
+    const giveUp = (): void => this.lose(`no response within ${maxMs} ms`);
+    const timer = afterSilence(this.#clock, maxMs, giveUp);
+    const reply = await this.ask(words);
+    timer.cancel();
+    if (reply === undefined) throw noConnection(this.address, this.#lossReason);
+    return reply;
+  }
+
   /** Buffers a command. Call {@link RespLink.expect} next. */
   write(words: readonly (string | Uint8Array)[]): void {
     this.out.begin(words.length);
@@ -227,7 +243,7 @@ export class RespLink {
     this.write(["SUBSCRIPTION.LEAVE"]);
     this.#send();
     this.#open = false;
-    this.owner.lost(reason);
+    this.owner.lost?.(reason);
     void this.#endGracefully();
   }
 
@@ -235,7 +251,8 @@ export class RespLink {
   lose(reason: string): void {
     if (!this.#open) return;
     this.#open = false;
-    this.owner.lost(reason);
+    this.#lossReason = reason;
+    this.owner.lost?.(reason);
     this.destroy();
   }
 
@@ -295,7 +312,7 @@ export class RespLink {
           }
         },
         lost: () => {
-          const why = this.#foreign ?? "the connection was closed during the handshake";
+          const why = this.#foreign ?? closedInHandshake;
           reject(noConnection(this.address, why, this.#foreign === undefined));
         },
       });
@@ -342,7 +359,7 @@ export class RespLink {
     }
     this.#answered++;
     sink.reply(value);
-    if (value instanceof RespError) this.owner.refused(value.code);
+    if (value instanceof RespError) this.owner.refused?.(value.code);
   }
 
   /** Requests heartbeats periodically, and detects a silent node. */
@@ -404,6 +421,11 @@ export class RespLink {
   }
 }
 
-function noConnection(address: Address, why: string, retryable = true): TrubaError {
-  return new TrubaError("NOCONNECTION", `${addressText(address)}: ${why}`, { retryable });
+function noConnection(
+  address: Address,
+  why: string,
+  retryable = true,
+  cause?: unknown,
+): TrubaError {
+  return new TrubaError("NOCONNECTION", `${addressText(address)}: ${why}`, { retryable, cause });
 }

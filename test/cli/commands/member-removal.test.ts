@@ -4,6 +4,11 @@ import { suite, test } from "node:test";
 import { MemberRemoval, type RemovalParts } from "../../../src/cli/commands/member-removal.ts";
 import { MemberWorld } from "../../server/member-world.ts";
 
+/** Like `askNode`, whose connection uses RESP3. */
+async function ask(world: MemberWorld, address: string, commands: readonly (readonly string[])[]) {
+  return (await world.command(address, [["HELLO", "3"], ...commands])).slice(1);
+}
+
 async function remove(world: MemberWorld, name: string, parts: Partial<RemovalParts> = {}) {
   const steps: string[] = [];
   const endMs = world.time.monotonicMs() + 60_000;
@@ -11,7 +16,7 @@ async function remove(world: MemberWorld, name: string, parts: Partial<RemovalPa
     { name, force: false },
     {
       address: "a:1",
-      ask: (address, commands) => world.command(address, commands),
+      ask: (address, commands) => ask(world, address, commands),
       pause: async () => {
         assert.ok(
           world.time.monotonicMs() < endMs,
@@ -35,7 +40,7 @@ suite("tracking the removal of a member", () => {
     const world = await MemberWorld.of("a", "b", "c", "d");
     const { steps } = await remove(world, "a", {
       ask: async (address, commands) => {
-        const replies = await world.command(address, commands);
+        const replies = await ask(world, address, commands);
         if (isRequest(commands)) world.kill("a");
         return replies;
       },
@@ -50,7 +55,7 @@ suite("tracking the removal of a member", () => {
     const world = await MemberWorld.of("a", "b", "c", "d");
     const { hasSuccessor } = await remove(world, "d", {
       ask: async (address, commands) => {
-        const replies = await world.command(address, commands);
+        const replies = await ask(world, address, commands);
         if (!isRequest(commands)) return replies;
         await world.within(10_000, () => world.names("a") === "abc");
         await world.add("e", { name: "d" });
@@ -68,7 +73,7 @@ suite("tracking the removal of a member", () => {
     let asked = 0;
     await remove(world, "d", {
       ask: (address, commands) =>
-        world.command(++asked > 3 && address === "a:1" ? "z" : address, commands),
+        ask(world, ++asked > 3 && address === "a:1" ? "z" : address, commands),
     });
     assert.equal(world.names("b"), "abc");
   });

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { type AddressInfo, type Socket, createServer } from "node:net";
 import { suite, test } from "node:test";
-import { firstReachableAddress } from "../../src/cli/resp-connection.ts";
+import { firstReachableAddress } from "../../src/cli/node-link.ts";
 
 async function listener(onRequest: (socket: Socket) => void) {
   const server = createServer((socket) => {
