@@ -6,25 +6,32 @@
  *     npm run mutants -- --only 'aba|^store' --jobs 1
  *     npm run mutants -- --only aba --seed 30 --minutes 10      a longer search, from seed 30 on
  *
- * The table in docs/inside/simulator.md names the seed or test that has caught each mutant, and that
- * is tried first. If it no longer does, a search begins, and its result replaces the row.
+ * simulator/mutant-catches.json has the seed or test that has caught each mutant, and that is tried
+ * first. If it no longer does, a search begins, and its result is recorded.
  *
  * The beginning of a name chooses the kind of run: see {@link modes} and {@link testFiles}.
  * Exit code 1 when one is not caught, or does not apply.
  */
-import { readFileSync, readdirSync, rmSync } from "node:fs";
+import { readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { parseArgs } from "node:util";
 import { Bundles } from "./checks/bundles.mjs";
 import { execute, onLanes } from "./checks/runs.mjs";
 import { SystemClock } from "../src/base/time/system-clock.ts";
-import { type Catch, recordCatch, recordedCatch } from "./checks/mutant-table.ts";
 import { type Mutant, applyMutant, parseMutant } from "../simulator/mutation.ts";
+
+interface Catch {
+  /** Absent if a test caught the mutant. */
+  readonly seed: number | undefined;
+  /** The violation, or the title of the failed test. */
+  readonly cause: string;
+}
 
 /** A catch, or the reason why there is none. */
 type Verdict = Catch | string;
 
 const folder = join(import.meta.dirname, "..", "simulator", "mutants");
+const catchesFile = join(folder, "..", "mutant-catches.json");
 
 const { values } = parseArgs({
   options: {
@@ -115,30 +122,39 @@ async function judge(mutant: Mutant, lane: number): Promise<Verdict> {
     edit: (file, source) => applyMutant(mutant, file, source),
   });
   const mode = modes[mutant.name.replace(/-.*/, "")] ?? ["--network", "datagrams"];
-  const attempt = (known?: Catch): Promise<Verdict> =>
+  const attempt = (known?: number | string): Promise<Verdict> =>
     testFile === undefined
-      ? play([bundle, ...mode], known?.seed, lane)
-      : runTests(bundle, known?.cause, lane);
+      ? play([bundle, ...mode], known?.toString(), lane)
+      : runTests(bundle, known?.toString(), lane);
   try {
-    const known = recordedCatch(mutant.name);
+    const known = recordedCatches()[mutant.name];
     const repeated = known === undefined ? "no record" : await attempt(known);
     if (typeof repeated !== "string") return repeated;
     const found = await attempt();
     if (typeof found === "string") return found;
-    recordCatch(mutant, found, names);
-    console.log(`recorded in docs/inside/simulator.md: ${mutant.name}`);
+    recordCatch(mutant, found);
+    console.log(`recorded in simulator/mutant-catches.json: ${mutant.name}`);
     return found;
   } finally {
     rmSync(dirname(bundle), { recursive: true });
   }
 }
 
+/** A seed or the title of a test, by the mutant's name. */
+function recordedCatches(): Record<string, number | string> {
+  return JSON.parse(readFileSync(catchesFile, "utf8")) as Record<string, number | string>;
+}
+
+/** Also drops the entries of mutants that no longer exist. */
+function recordCatch({ name }: Mutant, { seed, cause }: Catch): void {
+  const catches = { ...recordedCatches(), [name]: seed ?? cause };
+  writeFileSync(catchesFile, `${JSON.stringify(catches, names.toSorted(), 2)}\n`);
+}
+
 /** Plays one seed, or searches for one. */
-async function play(program: string[], known: number | undefined, lane: number): Promise<Verdict> {
+async function play(program: string[], known: string | undefined, lane: number): Promise<Verdict> {
   const seeds =
-    known === undefined
-      ? ["--seed", values.seed, "--minutes", values.minutes]
-      : ["--seed", String(known)];
+    known === undefined ? ["--seed", values.seed, "--minutes", values.minutes] : ["--seed", known];
   let output = "";
   const args = [...program, ...seeds, "--brief"];
   const problem = await execute({ args }, lane, (line) => void (output += `${line}\n`));
