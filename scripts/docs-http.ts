@@ -16,18 +16,26 @@ export async function routesTable(): Promise<string> {
     "",
     description,
     "",
-    "| Route | Role | Fields | Purpose |",
-    "| --- | --- | --- | --- |",
-    ...world.routes.filter((route) => route.group === group).map(routeRow),
+    // commands.md already describes each verb.
+    ...tableOf(
+      world.routes.filter((route) => route.group === group),
+      group !== "verbs",
+    ),
     "",
   ]);
   return sections.flat().join("\n");
 }
 
-function routeRow({ method, path, role, query, body, once, summary }: Route): string {
+function tableOf(routes: readonly Route[], hasPurpose: boolean): string[] {
+  const head = ["Route", "Role", "Fields", ...(hasPurpose ? ["Purpose"] : [])];
+  const rows = [head, head.map(() => "---"), ...routes.map(cellsOf)];
+  return rows.map((cells) => `| ${cells.slice(0, head.length).join(" | ")} |`);
+}
+
+function cellsOf({ method, path, role, query, body, once, summary }: Route): string[] {
   const fields = [...namesOf(query).map((name) => `?${name}`), ...namesOf(body?.json)];
   const route = `\`${method} ${path}\`${once === true ? " ¹" : ""}`;
-  return `| ${route} | ${role} | ${fields.join(", ")} | ${summary.replaceAll("|", "\\|")} |`;
+  return [route, role, fields.join(", "), summary.replaceAll("|", "\\|")];
 }
 
 function namesOf(schema: ZodType | undefined): string[] {

@@ -5,7 +5,6 @@
  */
 import { parseSync, Visitor } from "oxc-parser";
 import type { Comment } from "oxc-parser";
-import type { ErrorKind } from "../src/base/error-table.ts";
 import { errorCodes, errorTable } from "../src/base/errors.ts";
 import { limits } from "../src/base/limits.ts";
 import { substitutes } from "../src/server/resp/unknown-command.ts";
@@ -54,35 +53,24 @@ function substitutesTable(): string {
 
 /** A row per error code, under the headings of the source. */
 function errorsTable(source: string): string {
-  const head = ["| Code | HTTP | Retry | Elsewhere | Meaning |", "| --- | --- | --- | --- | --- |"];
+  const head = ["| Code | HTTP | Retry | Meaning |", "| --- | --- | --- | --- |"];
   return grouped(
     describedEntries("error-table.ts", source, "errorKinds"),
     errorCodes,
     head,
     (name) => {
       const kind = errorTable[name];
-      return `| \`${name}\` | ${kind.status} | ${kind.retryable ? "yes" : "no"} | ${elsewhere(kind)} | <a id="${name.toLowerCase()}"></a>${cell(kind.meaning)} |`;
+      return `| \`${name}\` | ${kind.status} | ${kind.retryable ? "yes" : "no"} | <a id="${name.toLowerCase()}"></a>${cell(kind.meaning)} |`;
     },
   );
 }
 
-/** The equivalent numeric error codes in other systems. */
-function elsewhere({ taskFlux, mpy6a }: ErrorKind): string {
-  const codes: string[] = [];
-  if (taskFlux !== undefined)
-    codes.push(
-      "error" in taskFlux
-        ? `TaskFlux error ${taskFlux.error}`
-        : `TaskFlux policy ${taskFlux.policy}`,
-    );
-  if (mpy6a !== undefined) codes.push(`mpy6a ${mpy6a}`);
-  return codes.join(", ");
-}
-
-/** A row per limit, under the headings of the source. */
+/** A row per limit that is not internal, under the headings of the source. */
 function limitsTable(source: string): string {
   const entries = describedEntries("limits.ts", source, "limits");
-  const names = Object.keys(limits) as readonly (keyof typeof limits)[];
+  const names = (Object.keys(limits) as readonly (keyof typeof limits)[]).filter(
+    (name) => !entries.get(name)?.heading.endsWith("(internal)"),
+  );
   const head = ["| Limit | Value | Meaning |", "| --- | --- | --- |"];
   return grouped(entries, names, head, (name) => {
     const text = entries.get(name)?.text ?? "";
@@ -119,7 +107,11 @@ function grouped<Name extends string>(
 }
 
 /** The entries of the object literal assigned to `constant`, each with its preceding comments. */
-function describedEntries(file: string, source: string, constant: string): Map<string, Described> {
+export function describedEntries(
+  file: string,
+  source: string,
+  constant: string,
+): Map<string, Described> {
   const parsed = parseSync(file, source);
   if (parsed.errors.length > 0) throw new Error(`${file}: ${parsed.errors[0]?.message}`);
   const entries = new Map<string, Described>();

@@ -4,7 +4,7 @@ import { readFileSync, readdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { suite, test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { documents, withTable } from "../scripts/docs-tables.ts";
+import { describedEntries, documents, withTable } from "../scripts/docs-tables.ts";
 import { errorCodes, errorTable } from "../src/base/errors.ts";
 import { limits } from "../src/base/limits.ts";
 
@@ -21,6 +21,8 @@ function rows(path: string): string[][] {
 }
 
 suite("the reference pages", () => {
+  const described = describedEntries("limits.ts", read("src/base/limits.ts"), "limits");
+
   test("docs/reference/errors.md lists exactly the codes of the table, with status and retry", () => {
     const listed = rows("docs/reference/errors.md").map(([code, status, retry]) => ({
       code,
@@ -35,14 +37,16 @@ suite("the reference pages", () => {
     assert.deepEqual(listed, wanted, "the page and src/base/errors.ts differ: npm run docs");
   });
 
-  test("docs/reference/limits.md lists exactly the limits, with their values (P8)", () => {
+  test("docs/reference/limits.md lists exactly the public limits, with their values (P8)", () => {
     const listed = rows("docs/reference/limits.md").map(([name = "", value = ""]) => [
       name,
       Number(value.replace(/ .*/, "").replaceAll(",", "")),
     ]);
     assert.deepEqual(
       listed,
-      Object.entries(limits),
+      Object.entries(limits).filter(
+        ([name]) => !described.get(name)?.heading.endsWith("(internal)"),
+      ),
       "the page and src/base/limits.ts differ: npm run docs",
     );
   });
@@ -73,7 +77,8 @@ suite("the reference pages", () => {
   });
 
   test("every limit and every error has a description", () => {
-    const silent = [...rows("docs/reference/errors.md"), ...rows("docs/reference/limits.md")]
+    const ofLimits = [...described].map(([name, { text }]) => [name, text]);
+    const silent = [...rows("docs/reference/errors.md"), ...ofLimits]
       .filter((cells) => (cells.at(-1) ?? "").length < 8)
       .map(([name]) => name);
     assert.deepEqual(silent, [], "give each a doc comment in its source, then npm run docs");

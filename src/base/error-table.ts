@@ -10,10 +10,6 @@ export interface ErrorKind {
   readonly retryable: boolean;
   /** Cause and remedy. Its first clause is also the `title` of an HTTP error response. */
   readonly meaning: string;
-  /** The equivalent TaskFlux error code (`ErrorType`) or policy violation code. */
-  readonly taskFlux?: { readonly error: number } | { readonly policy: number };
-  /** The equivalent mpy6a error code. */
-  readonly mpy6a?: number;
 }
 
 export const errorKinds = {
@@ -80,72 +76,61 @@ export const errorKinds = {
     retryable: false,
     meaning:
       "The queue name is invalid. It must be 1 to 255 printable ASCII characters (codes 33 to 126).",
-    taskFlux: { error: 1 },
   },
   NOQUEUE: {
     status: 404,
     retryable: false,
     meaning:
       "The queue does not exist. Create it first; only the queue `default` is created automatically.",
-    taskFlux: { error: 2 },
   },
   QUEUEEXISTS: {
     status: 409,
     retryable: false,
     meaning:
       "A queue with this name already exists. With IFABSENT, this means that the existing queue has a different type.",
-    taskFlux: { error: 3 },
   },
   BADPRIORITYRANGE: {
     status: 400,
     retryable: false,
     meaning:
       "The priority range is invalid. Its minimum exceeds its maximum, a bound is missing, or it is too wide for the queue type.",
-    taskFlux: { error: 4 },
   },
   BADMAXSIZE: {
     status: 400,
     retryable: false,
     meaning: "The queue's maximum size is invalid. It must be an integer from 0 to 2,147,483,647.",
-    taskFlux: { error: 5 },
   },
   BADMAXPAYLOAD: {
     status: 400,
     retryable: false,
     meaning:
       "The queue's maximum payload size is invalid. It must be an integer from 0 to the limit `valueMaxBytes`.",
-    taskFlux: { error: 6 },
   },
   NOPRIORITYRANGE: {
     status: 400,
     retryable: false,
     meaning: "A queue of type `range` requires a minimum and a maximum priority.",
-    taskFlux: { error: 7 },
   },
   BADIMPLEMENTATION: {
     status: 400,
     retryable: false,
     meaning: "The queue type is invalid. It must be `fifo`, `priority` or `range`.",
-    taskFlux: { error: 8 },
   },
   QUEUEFULL: {
     status: 429,
     retryable: true,
     meaning: "The queue has reached its maximum size. Nothing was added.",
-    taskFlux: { policy: 1 },
   },
   PAYLOADTOOLARGE: {
     status: 413,
     retryable: false,
     meaning: "The payload is larger than the queue allows. Nothing was added.",
-    taskFlux: { policy: 2 },
   },
   PRIORITYOUTOFRANGE: {
     status: 400,
     retryable: false,
     meaning:
       "The priority is outside the queue's range, or the queue does not use priorities. Nothing was added.",
-    taskFlux: { policy: 3 },
   },
   LEASELOST: {
     status: 409,
@@ -184,7 +169,6 @@ export const errorKinds = {
     status: 400,
     retryable: false,
     meaning: "The session id is invalid. It must be a {tag} followed by 16 hexadecimal digits.",
-    mpy6a: 4000,
   },
   NOSESSION: {
     status: 404,
@@ -201,14 +185,12 @@ export const errorKinds = {
     status: 413,
     retryable: false,
     meaning: "The session's records would exceed the limit of its kind. Nothing was added.",
-    mpy6a: 2000,
   },
   REPEATLIMIT: {
     status: 409,
     retryable: false,
     meaning:
       "The session has reached the repeat limit of its kind and is dead. Revive it to continue.",
-    mpy6a: 2001,
   },
   NOTDEAD: {
     status: 409,

@@ -1,5 +1,6 @@
 /**
  * All limits (P8). Each name ends in its unit. `docs/reference/limits.md` is generated from here.
+ * It omits the sections marked "(internal)", which hold what users can neither set nor run into.
  */
 export const limits = {
   // Requests
@@ -83,10 +84,12 @@ export const limits = {
   sharedStreamsMaxCount: 1_024,
   /** Maximum credit of a subscription: how many tasks it can receive before it asks for more. */
   creditMaxCount: 10_000,
-  /** Maximum rows that one operation deletes, revives or releases. Larger requests are split. */
-  sweepMaxRows: 1_024,
   /** Maximum tasks, queues or sessions in one page of a listing. */
   listMaxCount: 1_000,
+
+  // Queues (internal)
+  /** Maximum rows that one operation deletes, revives or releases. Larger requests are split. */
+  sweepMaxRows: 1_024,
 
   // Sessions
   /** Maximum session kinds in a configuration. */
@@ -125,10 +128,6 @@ export const limits = {
   historyDefaultBytes: 4_194_304,
   /** Highest limit on the size of a run's history that can be set on a workflow. */
   historyMaxBytes: 14_680_064,
-  /** Extra history space reserved for recording a run's failure, cancellation and undo steps. */
-  historyReserveBytes: 2_097_152,
-  /** Extra history records reserved for a run's failure, cancellation and undo steps. */
-  historyReserveCount: 8_192,
   /** Default total size of finished histories that each partition keeps per workflow. */
   historiesKeepDefaultBytes: 4_194_304,
   /** Default retention time of a finished run's id and result: one day. */
@@ -143,16 +142,22 @@ export const limits = {
   stepAttemptsMaxCount: 1_000,
   /** Default number of runs that a worker executes concurrently. */
   runsDefaultCount: 16,
+  /** How long a `ctx.atomic` group is accepted after its worker last updated the run: one hour. */
+  receiptWindowMs: 3_600_000,
+  /** Maximum length of a failure reason. Longer reasons are truncated. */
+  reasonMaxBytes: 1_024,
+
+  // Workflows (internal)
+  /** Extra history space reserved for recording a run's failure, cancellation and undo steps. */
+  historyReserveBytes: 2_097_152,
+  /** Extra history records reserved for a run's failure, cancellation and undo steps. */
+  historyReserveCount: 8_192,
   /** How often a worker polls an active run for signals, in case a notification was lost. */
   runCheckMs: 10_000,
   /** Maximum delay before retrying a run whose workflow version was too new for its worker. */
   runVersionDelayMaxMs: 10_000,
   /** Maximum length of the receipt name that makes a `ctx.atomic` group apply only once. */
   receiptMaxBytes: 255,
-  /** How long a `ctx.atomic` group is accepted after its worker last updated the run: one hour. */
-  receiptWindowMs: 3_600_000,
-  /** Maximum length of a failure reason. Longer reasons are truncated. */
-  reasonMaxBytes: 1_024,
 
   // HTTP handlers
   /** Default timeout of one request to a handler. */
@@ -173,6 +178,8 @@ export const limits = {
   probeMinMs: 250,
   /** Maximum delay between two probes of a handler that is down. */
   probeMaxMs: 5_000,
+
+  // HTTP handlers (internal)
   /** How long a node looks for a task or session that has not failed yet, to use as a probe. */
   probeSearchMs: 250,
   /** Maximum tasks or sessions that a node takes while it looks for a probe. */
@@ -189,14 +196,16 @@ export const limits = {
   schedulePayloadMaxBytes: 65_536,
   /** Maximum characters in each of a schedule's cron pattern, time zone and placeholder. */
   scheduleTextMaxCount: 512,
-  /** Maximum failing schedules that the status lists by name. The rest are only counted. */
-  schedulesShownMaxCount: 20,
   /** With catch-up `none`, a schedule still fires if it is at most this late. */
   scheduleGraceMs: 10_000,
   /** Initial delay before a schedule retries a firing that was rejected. */
   scheduleRetryMinMs: 1_000,
   /** Maximum delay before a schedule retries a firing that was rejected. */
   scheduleRetryMaxMs: 60_000,
+
+  // Schedules (internal)
+  /** Maximum failing schedules that the status lists by name. The rest are only counted. */
+  schedulesShownMaxCount: 20,
 
   // Documents
   /** Maximum UTF-8 length of a source name, which identifies the author of a document change. */
@@ -215,6 +224,22 @@ export const limits = {
   documentHashedMaxBytes: 262_144,
   /** Maximum nesting depth of a document. */
   documentDepthMaxCount: 256,
+  /** Maximum size of an incoming message on a document link. A larger one closes the link. */
+  documentMessageMaxBytes: 8_388_608,
+  /** Maximum message size that a plain peer can read. Larger messages are not sent to it. */
+  documentPlainMaxBytes: 32_768,
+  /** Maximum document watchers per node. Further ones get OVERLOADED. */
+  documentWatchersMaxCount: 1_000,
+  /** Maximum document links per node. */
+  documentLinksMaxCount: 256,
+  /** Maximum Truba nodes that a node tracks as members of its documents. */
+  documentNodesMaxCount: 1_024,
+  /** Maximum transactions in one page of a document's history. */
+  documentHistoryMaxCount: 1_000,
+  /** Maximum idempotency keys of document changes per node. Further ones get OVERLOADED. */
+  documentKeysMaxCount: 500_000,
+
+  // Documents (internal)
   /** Transactions per document that stay undoable. An older late arrival forces a full rebuild. */
   documentTailMaxCount: 200_000,
   /** Maximum operations in one change sent to watchers. A larger change is sent as a snapshot. */
@@ -229,16 +254,6 @@ export const limits = {
   documentLinkBufferMaxBytes: 1_048_576,
   /** Maximum size of a transaction batch between Truba nodes. A larger transaction goes alone. */
   documentBatchMaxBytes: 262_144,
-  /** Maximum size of an incoming message on a document link. A larger one closes the link. */
-  documentMessageMaxBytes: 8_388_608,
-  /** Maximum message size that a plain peer can read. Larger messages are not sent to it. */
-  documentPlainMaxBytes: 32_768,
-  /** Maximum document watchers per node. Further ones get OVERLOADED. */
-  documentWatchersMaxCount: 1_000,
-  /** Maximum document links per node. */
-  documentLinksMaxCount: 256,
-  /** Maximum Truba nodes that a node tracks as members of its documents. */
-  documentNodesMaxCount: 1_024,
   /** How far ahead a node reserves timestamps on disk, so that they increase across a restart. */
   documentClockReserveMs: 5_000,
   /** After startup, how long document changes wait for every member to report its state. */
@@ -249,10 +264,6 @@ export const limits = {
   documentRedialMinMs: 250,
   /** Maximum delay before a node reconnects to a document peer. */
   documentRedialMaxMs: 30_000,
-  /** Maximum transactions in one page of a document's history. */
-  documentHistoryMaxCount: 1_000,
-  /** Maximum idempotency keys of document changes per node. Further ones get OVERLOADED. */
-  documentKeysMaxCount: 500_000,
   /** Out-of-order transactions buffered per source. Further ones are dropped and fetched again. */
   documentGapMaxCount: 10_000,
 
@@ -263,16 +274,18 @@ export const limits = {
   respCommandMaxBytes: 8_388_608,
   /** Maximum size of a RESP argument. It exceeds `valueMaxBytes` to allow a more specific error. */
   respArgumentMaxBytes: 1_114_112,
-  /** Largest oversized RESP bulk string that is skipped. A larger one closes the connection. */
-  respSkipMaxBytes: 536_870_912,
   /** Maximum length of an inline RESP command. */
   respInlineMaxBytes: 65_536,
+  /** Maximum line length in the line protocol. It fits a value with its command and key. */
+  lineMaxBytes: 1_049_600,
+
+  // Protocol (internal)
+  /** Largest oversized RESP bulk string that is skipped. A larger one closes the connection. */
+  respSkipMaxBytes: 536_870_912,
   /** Maximum nesting depth of a RESP reply. */
   respReplyMaxDepth: 32,
   /** Values of at least this size get their own buffer in a RESP reply. */
   respAnswerTextMaxBytes: 16_384,
-  /** Maximum line length in the line protocol. It fits a value with its command and key. */
-  lineMaxBytes: 1_049_600,
   /** Maximum bytes read from a new connection to detect its protocol. */
   firstBytesMaxBytes: 1_024,
 
@@ -287,10 +300,6 @@ export const limits = {
   connectionOutputPauseBytes: 1_048_576,
   /** Maximum total size of the values in a multi-record read. A larger read is rejected. */
   answerMaxBytes: 33_554_432,
-  /** Maximum data that one connection's pipelined reads fetch from other nodes at a time. */
-  recordQueryMaxBytes: 2_097_152,
-  /** Maximum keys that pipelined reads fetch at a time, unless a single command has more. */
-  recordQueryMaxKeys: 1_024,
   /** The node closes a connection that has this much unread output. */
   connectionOutputMaxBytes: 67_108_864,
   /** Maximum unread output across all clients. Beyond it, output to slow readers is paused. */
@@ -305,8 +314,6 @@ export const limits = {
   clientNameMaxBytes: 256,
   /** Failed authentication attempts after which a connection is closed. */
   authenticationFailuresMaxCount: 8,
-  /** Delay of the reply to a failed authentication, multiplied by the failures so far. */
-  authenticationFailureDelayMs: 200,
   /** Time within which a connection must authenticate, if the node requires a token. */
   authenticationMaxMs: 30_000,
   /** Requests after which a connection that has not authenticated is closed. */
@@ -317,6 +324,14 @@ export const limits = {
   tlsHandshakeMaxMs: 10_000,
   /** Maximum total size of the commands queued in one MULTI. */
   multiMaxBytes: 4_194_304,
+
+  // Connections (internal)
+  /** Maximum data that one connection's pipelined reads fetch from other nodes at a time. */
+  recordQueryMaxBytes: 2_097_152,
+  /** Maximum keys that pipelined reads fetch at a time, unless a single command has more. */
+  recordQueryMaxKeys: 1_024,
+  /** Delay of the reply to a failed authentication, multiplied by the failures so far. */
+  authenticationFailureDelayMs: 200,
 
   // The client
   /** Maximum unanswered requests per client. Further calls get OVERLOADED. */
@@ -331,16 +346,18 @@ export const limits = {
   clientDocumentPendingMaxBytes: 16_777_216,
   /** Default `timeout` of a client call, including its retries. */
   clientTimeoutMs: 30_000,
+  /** Timeout of one attempt to connect to a node. */
+  clientConnectMaxMs: 5_000,
+  /** A client pings a node that is silent this long, and disconnects after twice as long. */
+  clientSilenceMs: 5_000,
+
+  // The client (internal)
   /** Delay before a client's first retry. It doubles with each further retry. */
   clientRetryMinMs: 20,
   /** Maximum delay between a client's retries. */
   clientRetryMaxMs: 2_000,
-  /** Timeout of one attempt to connect to a node. */
-  clientConnectMaxMs: 5_000,
   /** An HTTP client verifies the node's cluster id again after this long without a response. */
   clientClusterCheckAfterMs: 500,
-  /** A client pings a node that is silent this long, and disconnects after twice as long. */
-  clientSilenceMs: 5_000,
 
   // HTTP
   /** Maximum HTTP connections, capped at 1/4 of unreserved descriptors. See MAXCONNECTIONS. */
@@ -353,40 +370,44 @@ export const limits = {
   httpHeadersArrivalMaxMs: 20_000,
   /** The node stops reading from an HTTP connection that has this many unanswered requests. */
   httpPipelinedMaxCount: 64,
-  /** How often the server checks for requests that are arriving too slowly. */
-  httpSlowCheckEveryMs: 5_000,
-  /** Idle time before TCP keep-alive probes are sent. */
-  tcpKeepAliveMs: 60_000,
   /** Idle time after which an HTTP connection is closed. */
   httpKeepAliveMs: 75_000,
   /** How often an event stream sends a keep-alive, so that proxies do not close it. */
   eventKeepAliveMs: 15_000,
   /** An event stream is closed if its client reads nothing for this long. */
   eventStallMaxMs: 60_000,
-  /** Tasks or sessions that an event stream prefetches for its client. */
-  eventWindowCount: 32,
   /** Maximum queues listed individually in metrics and status. The rest count only in totals. */
   queuesShownMaxCount: 200,
-  /** How long a status request waits for remote partitions before it responds without them. */
-  statusWaitMaxMs: 1_000,
   /** A queue is reported as unattended if tasks are ready this long and no worker holds any. */
   unattendedAfterMs: 30_000,
   /** Maximum `offset` of a queue search, so that a partition's results fit in one peer frame. */
   queueSearchOffsetMaxCount: 30_000,
+
+  // HTTP (internal)
+  /** How often the server checks for requests that are arriving too slowly. */
+  httpSlowCheckEveryMs: 5_000,
+  /** Idle time before TCP keep-alive probes are sent. */
+  tcpKeepAliveMs: 60_000,
+  /** Tasks or sessions that an event stream prefetches for its client. */
+  eventWindowCount: 32,
+  /** How long a status request waits for remote partitions before it responds without them. */
+  statusWaitMaxMs: 1_000,
   /** Length of one interval of `/v1/activity`. */
   activityIntervalMs: 10_000,
   /** Number of intervals that `/v1/activity` keeps: one hour. */
   activityIntervalsCount: 360,
 
   // Write pipeline
-  /** A batch is sealed when it reaches this size. */
-  batchMaxBytes: 1_048_576,
-  /** A batch is sealed when it reaches this many operations. */
-  batchMaxOperations: 8_192,
   /** Maximum uncommitted data per node. Beyond it, writers wait and their sockets are not read. */
   pipelineMaxBytes: 67_108_864,
   /** Maximum uncommitted operations per node. Beyond it, writers wait. */
   pipelineMaxOperations: 262_144,
+
+  // Write pipeline (internal)
+  /** A batch is sealed when it reaches this size. */
+  batchMaxBytes: 1_048_576,
+  /** A batch is sealed when it reaches this many operations. */
+  batchMaxOperations: 8_192,
   /** The retry delay suggested with OVERLOADED. */
   overloadedRetryAfterMs: 50,
   /** Time spent applying entries before yielding to the event loop; 5 ms with background work. */
@@ -417,18 +438,32 @@ export const limits = {
   requestIdsMaxBytes: 68_719_476_736,
   /** How long the request id memory can stay full before requests with a new id get OVERLOADED. */
   requestIdWaitMaxMs: 5_000,
-  /** The retry delay suggested with OVERLOADED when the request id memory is full. */
-  requestIdRetryAfterMs: 1_000,
   /** Largest response stored with a request id. If it is larger, a retry gets REQUESTDONE. */
   requestAnswerMaxBytes: 4_096,
   /** How far the timestamp in a request id can be ahead of log time. */
   requestAheadMaxMs: 60_000,
+
+  // Request ids (internal)
+  /** The retry delay suggested with OVERLOADED when the request id memory is full. */
+  requestIdRetryAfterMs: 1_000,
 
   // Log
   /** Default size of a log segment. */
   walSegmentBytes: 67_108_864,
   /** Lowest configurable size of a log segment. */
   walSegmentMinBytes: 16_777_216,
+  /** Highest configurable size of a log segment. */
+  walSegmentMaxBytes: 1_073_741_824,
+  /** Disk space reserved for operations that free space, in addition to the next log segment. */
+  diskReserveBytes: 268_435_456,
+  /** Maximum fraction of a small disk that `diskReserveBytes` reserves. */
+  diskReserveMaxRatio: 1 / 8,
+  /** On a disk smaller than this, the log segment size defaults to `walSegmentMinBytes`. */
+  smallDiskBytes: 4_294_967_296,
+  /** A node stops if it has pending writes and commits none of them for this long. */
+  confirmSilenceMaxMs: 60_000,
+
+  // Log (internal)
   /** Number of live log segments, including the open one, that triggers checkpoints. */
   checkpointSegmentsCount: 3,
   /** Checkpoints are deferred up to this many segments while the same rows keep being rewritten. */
@@ -437,16 +472,8 @@ export const limits = {
   logPinnedMaxMs: 60_000,
   /** After this long without starting a new segment, the log keeps only two spare segments. */
   walIdleAfterMs: 300_000,
-  /** Highest configurable size of a log segment. */
-  walSegmentMaxBytes: 1_073_741_824,
   /** Maximum data written per sync. Larger writes use several syncs. */
   walBatchMaxBytes: 8_388_608,
-  /** Disk space reserved for operations that free space, in addition to the next log segment. */
-  diskReserveBytes: 268_435_456,
-  /** Maximum fraction of a small disk that `diskReserveBytes` reserves. */
-  diskReserveMaxRatio: 1 / 8,
-  /** On a disk smaller than this, the log segment size defaults to `walSegmentMinBytes`. */
-  smallDiskBytes: 4_294_967_296,
   /** How often free disk space is checked. */
   diskCheckEveryMs: 1_000,
   /** Log syncs move from the main thread to the thread pool if they average more than this. */
@@ -459,10 +486,8 @@ export const limits = {
   walSyncStallMs: 100,
   /** How long log syncs stay in the thread pool after a disk stall. */
   walSyncWaryMs: 10_000,
-  /** A node stops if it has pending writes and commits none of them for this long. */
-  confirmSilenceMaxMs: 60_000,
 
-  // State
+  // State (internal)
   /** Time that a checkpoint or merge runs before yielding to the event loop. */
   backgroundSliceMs: 2,
   /** Size of one block in a checkpoint file (run), including row headers. */
@@ -491,18 +516,26 @@ export const limits = {
   memoryEmbeddedMinBytes: 16_777_216,
   /** Part of `--max-memory` that is reserved for Node.js, the code and the JavaScript heap. */
   memoryProcessBytes: 184_549_376,
-  /** Resident memory of a server outside the JavaScript heap and buffers: Node.js and its code. */
-  memoryRuntimeBytes: 67_108_864,
   /** Fraction of `--max-memory`, minus `memoryProcessBytes`, that data can use. */
   memoryDataRatio: 0.7,
   /** Fraction of the memory limit, or of the machine's memory, at which new data is rejected. */
   memoryResidentMaxRatio: 0.9,
+
+  // Memory (internal)
+  /** Resident memory of a server outside the JavaScript heap and buffers: Node.js and its code. */
+  memoryRuntimeBytes: 67_108_864,
   /** How often a worker retries finished work that a full disk or memory has refused. */
   fullNodeRetryMs: 500,
   /** The retry delay suggested with MEMORYFULL. */
   memoryRetryAfterMs: 1_000,
 
   // Backups
+  /** A backup that is not read for this long is cancelled, and its files are released. */
+  backupStallMaxMs: 60_000,
+  /** How long `truba backup` waits for data. The node writes checkpoints before it sends any. */
+  backupSilenceMaxMs: 600_000,
+
+  // Backups (internal)
   /** Maximum file data in one backup record. */
   backupPieceBytes: 262_144,
   /** Maximum inbox rows in one backup record. A record also ends at `backupPieceBytes`. */
@@ -513,10 +546,6 @@ export const limits = {
   backupSliceMs: 10,
   /** Length of a backup's pause. It leaves writes half their throughput, even on two cores. */
   backupPauseMs: 30,
-  /** A backup that is not read for this long is cancelled, and its files are released. */
-  backupStallMaxMs: 60_000,
-  /** How long `truba backup` waits for data. The node writes checkpoints before it sends any. */
-  backupSilenceMaxMs: 600_000,
 
   // Cluster
   /** Maximum partitions per cluster. Only a restore can change a cluster's partition count. */
@@ -527,12 +556,28 @@ export const limits = {
   replicationFactorUnnamedMax: 3,
   /** Maximum members per cluster, including dead ones. */
   membersMaxCount: 64,
+  /** A peer that is silent this long is disconnected and counts as down. */
+  peerSilenceMaxMs: 3_000,
+  /** How long a forwarded request waits for a node that serves its partition, before NOQUORUM. */
+  hostlessMaxMs: 3_000,
+  /** Default `--dead-after`: how long a node is silent before it is considered dead. */
+  deadAfterMs: 10_000,
+  /** How long the work of a stopped or dead node's clients is reserved for them to reclaim. */
+  reclaimGraceMs: 10_000,
+  /** Default `--rebuild-after`: how long a node is silent before its replicas are rebuilt. */
+  rebuildAfterMs: 300_000,
+  /** Default `--rebalance-after`: how long all nodes must be up before replicas are rebalanced. */
+  rebalanceAfterMs: 60_000,
+  /** A leader whose disk sync takes longer than this transfers its leadership. */
+  leaderSyncMaxMs: 500,
+  /** Default time allowed for a graceful shutdown before the process exits anyway. */
+  shutdownMaxMs: 10_000,
+
+  // Cluster (internal)
   /** Maximum size of one frame between two nodes. */
   peerFrameMaxBytes: 10_485_760,
   /** Maximum output buffered for a slow peer. Further messages are dropped and resent later. */
   peerOutputMaxBytes: 16_777_216,
-  /** A peer that is silent this long is disconnected and counts as down. */
-  peerSilenceMaxMs: 3_000,
   /** Forwarded requests and their responses are split into pieces of at most this size. */
   forwardPieceBytes: 1_048_576,
   /** Maximum unanswered writes that a node forwards per partition. Further writes are queued. */
@@ -541,8 +586,6 @@ export const limits = {
   forwardQueriesMaxCount: 128,
   /** Delay before forwarding again to a node that was unreachable or rejected the partition. */
   forwardRetryMs: 100,
-  /** How long a forwarded request waits for a node that serves its partition, before NOQUORUM. */
-  hostlessMaxMs: 3_000,
   /** How long a stopping node waits for its leadership transfers to finish. */
   leadershipTransferMaxMs: 1_000,
   /** How long a stopping node waits for another member to receive its document changes. */
@@ -551,18 +594,8 @@ export const limits = {
   stopLingerMs: 300,
   /** Maximum delay between attempts to reconnect to a peer. */
   peerRedialMaxMs: 5_000,
-  /** Default `--dead-after`: how long a node is silent before it is considered dead. */
-  deadAfterMs: 10_000,
-  /** How long the work of a stopped or dead node's clients is reserved for them to reclaim. */
-  reclaimGraceMs: 10_000,
   /** Longest pause between attempts to reclaim. A back-off would use up the grace period. */
   reclaimRetryMs: 200,
-  /** Default `--rebuild-after`: how long a node is silent before its replicas are rebuilt. */
-  rebuildAfterMs: 300_000,
-  /** Default `--rebalance-after`: how long all nodes must be up before replicas are rebalanced. */
-  rebalanceAfterMs: 60_000,
-  /** A leader whose disk sync takes longer than this transfers its leadership. */
-  leaderSyncMaxMs: 500,
   /** After sending a checkpoint, a leader keeps its log until the lag stops shrinking this long. */
   catchUpStallMaxMs: 30_000,
   /** Length of a Raft tick, the unit of election timeouts and heartbeat intervals. */
@@ -603,12 +636,18 @@ export const limits = {
   popYieldMs: 20,
   /** The retry delay suggested with NOTLEADER. */
   notLeaderRetryAfterMs: 100,
-  /** Default time allowed for a graceful shutdown before the process exits anyway. */
-  shutdownMaxMs: 10_000,
   /** How often a stopping node checks whether its clients have finished the work they hold. */
   finishWorkCheckMs: 10,
 
   // PostgreSQL log
+  /** Timeout for connecting to one database host. */
+  storeConnectMaxMs: 5_000,
+  /** A node reconnects if the database is silent this long during a query. */
+  storeAnswerMaxMs: 10_000,
+  /** The status shows a warning when an inbox row has waited this long. */
+  inboxLateMs: 10_000,
+
+  // PostgreSQL log (internal)
   /** Data appended, and data read, per round trip. At least one entry per partition always fits. */
   storeExchangeBytes: 4_194_304,
   /** How much a partition's log grows between two checkpoints. */
@@ -623,10 +662,6 @@ export const limits = {
   storePollMs: 50,
   /** Maximum delay between attempts to reconnect to the database. */
   storeRetryMaxMs: 500,
-  /** Timeout for connecting to one database host. */
-  storeConnectMaxMs: 5_000,
-  /** A node reconnects if the database is silent this long during a query. */
-  storeAnswerMaxMs: 10_000,
   /** Largest query that a connection sends before it has measured its upload speed. */
   storeUnmeasuredBytes: 131_072,
   /** How long a dead node stays in the node list. */
@@ -645,8 +680,6 @@ export const limits = {
   inboxGatherMaxMs: 10,
   /** How long SQL pushes skip NOTIFY after an inbox read has found several rows. */
   inboxQuietMs: 25,
-  /** The status shows a warning when an inbox row has waited this long. */
-  inboxLateMs: 10_000,
   /** Maximum targets with rejected inbox rows that the status lists. */
   inboxShownTargetsMaxCount: 20,
   /** Maximum length of the error stored with a rejected inbox row. */

@@ -6,7 +6,6 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect, session, VirtualClock } from "../../../src/index.ts";
-import { errorTable } from "../../../src/base/errors.ts";
 import { kindDefaults } from "../../../src/machines/sessions/kinds.ts";
 import { assertAscending, refusal } from "../../checks.ts";
 import { TestNode } from "../test-node.ts";
@@ -17,12 +16,6 @@ import { Place, textOf } from "../place.ts";
 
 const theme = session("theme", { delay: "5s", spread: 0, maxBytes: 100 });
 const sessions = [theme];
-
-/** Returns the error code and its number in mpy6a. */
-async function refusalOf(refused: Promise<unknown>): Promise<[string, number | undefined]> {
-  const { code } = await refusal(refused);
-  return [code, errorTable[code].mpy6a];
-}
 
 /** Extracts the session id and epoch from a RESP reply. */
 function handleIn(answer: string): { id: string; epoch: string } {
@@ -142,31 +135,27 @@ suite("session limits", () => {
     assert.match(await client.ask(last), /dead/);
     const late = await client.call("SESSION.APPEND", id, taken.epoch, "x");
     assert.match(late, /^-REPEATLIMIT /);
-    assert.equal(errorTable.REPEATLIMIT.mpy6a, 2001);
   });
 
   test("an oversized record fails with SESSIONTOOLONG (2000) and leaves the session usable", async () => {
     await using db = await open({ memory: true, sessions });
     const owned = await db.sessions(theme).new("x".repeat(60));
-    const long = await refusalOf(owned.append("y".repeat(60)));
-    assert.deepEqual(long, ["SESSIONTOOLONG", 2000]);
+    const long = await refusal(owned.append("y".repeat(60)));
+    assert.equal(long.code, "SESSIONTOOLONG");
     await owned.append("z".repeat(40));
     assert.deepEqual((await db.sessions(theme).get(owned.id)).records.map(textOf), [
       "x".repeat(60),
       "z".repeat(40),
     ]);
     await owned.delete();
-    assert.deepEqual(await refusalOf(db.sessions(theme).new("x".repeat(101))), [
-      "SESSIONTOOLONG",
-      2000,
-    ]);
+    assert.equal((await refusal(db.sessions(theme).new("x".repeat(101)))).code, "SESSIONTOOLONG");
     assert.deepEqual(await db.sessions(theme).list(), []);
   });
 
   test("a malformed session id fails with BADSESSION (4000), an unknown kind with NOKIND", async () => {
     await using db = await open({ memory: true, sessions });
-    assert.deepEqual(await refusalOf(db.sessions(theme).get("session 7")), ["BADSESSION", 4000]);
-    const [code] = await refusalOf(db.sessions("other").new("x"));
+    assert.equal((await refusal(db.sessions(theme).get("session 7"))).code, "BADSESSION");
+    const { code } = await refusal(db.sessions("other").new("x"));
     assert.equal(code, "NOKIND");
   });
 });
@@ -180,7 +169,7 @@ suite("sessions across restarts", () => {
       await owned.append("second");
       await owned.append("third");
       await owned.delete();
-      const [code] = await refusalOf(db.sessions(theme).get(owned.id));
+      const { code } = await refusal(db.sessions(theme).get(owned.id));
       assert.equal(code, "NOSESSION");
     }
     await using db = await open(place.data, { sessions });
