@@ -102,10 +102,7 @@ export class Truba implements AsyncDisposable {
 
   /**
    * Returns a queue by its definition, or by name without a schema. Sends no request.
-   *
-   * ```ts
-   * await db.queue("default").push("hello");
-   * ```
+   * @example const emails = db.queue(emailQueue);
    */
   queue<In, Out, Result = unknown>(
     definition: QueueDefinition<In, Out, Result>,
@@ -118,14 +115,20 @@ export class Truba implements AsyncDisposable {
     return new Queue(defined, { caller: this.#caller, keeper, running: this.#running });
   }
 
-  /** Lists the queues with their settings and counters, sorted by name. */
+  /**
+   * Lists the queues with their settings and counters, sorted by name.
+   * @example for (const { queue, waiting } of await db.queues()) console.log(queue, waiting);
+   */
   async queues(options?: ListOptions): Promise<readonly QueueStats[]> {
     const given = optionsOf(options, listNames, "queues");
     const request = present({ after: given.after, count: given.count });
     return (await this.#caller.call("queue.list", request, given)).queues;
   }
 
-  /** Returns the sessions of a kind, by its definition, or by name for untyped records. */
+  /**
+   * Returns the sessions of a kind, by its definition, or by name for untyped records.
+   * @example const checkouts = db.sessions(checkout);
+   */
   sessions<In, Out>(definition: SessionDefinition<In, Out>): Sessions<In, Out>;
   sessions(kind: string): Sessions<RawIn, Uint8Array>;
   sessions<In, Out>(definition: SessionDefinition<In, Out> | string): Sessions<In, Out> {
@@ -135,11 +138,8 @@ export class Truba implements AsyncDisposable {
   }
 
   /**
-   * The runs of a workflow, by its definition, or by its name for plain JSON. Sends no request.
-   *
-   * ```ts
-   * const { id } = await db.workflows(order).start({ sku: "pear" });
-   * ```
+   * Returns the runs of a workflow, by its definition, or by name for plain JSON.
+   * @example const orders = db.workflows(order);
    */
   workflows<Types extends WorkflowTypes = WorkflowTypes>(
     definition: WorkflowDefinition<Types> | string,
@@ -147,13 +147,19 @@ export class Truba implements AsyncDisposable {
     return new Workflows(workflowGiven(definition), this.#sessionKeeper, this.#running);
   }
 
-  /** Lists the schedules of all queues, session kinds and workflows, sorted by name. */
+  /**
+   * Lists the schedules of all queues, session kinds and workflows, sorted by name.
+   * @example for (const { name, cron } of await db.schedules()) console.log(name, cron);
+   */
   async schedules(options?: ListOptions): Promise<readonly ScheduleInfo[]> {
     const { signal, ...request } = optionsOf(options, listNames, "schedules");
     return (await this.#caller.call("schedule.list", request, { signal })).schedules;
   }
 
-  /** Returns the key-value store, typed by a definition or holding plain bytes. */
+  /**
+   * Returns the key-value store, typed by a definition or holding plain bytes.
+   * @example const stock = db.records(records({ schema: json<number>() }));
+   */
   records<In, Out>(definition: RecordDefinition<In, Out>): Records<In, Out>;
   records(): Records<RawIn, Uint8Array>;
   records(definition: RecordDefinition<unknown, unknown> = records()): Records<never, unknown> {
@@ -161,13 +167,11 @@ export class Truba implements AsyncDisposable {
   }
 
   /**
-   * A JSON document that several nodes write. Its name is 1 to 128 of `A-Z a-z 0-9 . _ ~ -`. A
-   * schema (https://standardschema.dev) checks reads and `put`, but not patches. This call sends no
-   * request and creates nothing.
+   * Returns a shared document, without creating it. Its name has 1 to 128 characters from
+   * `A-Z a-z 0-9 . _ ~ -`. A schema checks reads and `put`.
    *
-   * ```ts
-   * await db.document("default").patch([{ op: "add", path: "/a", value: 1 }]);
-   * ```
+   * It does not check patches, because it could not check those of other nodes.
+   * @example const board = db.document("board");
    */
   document(name: string): SharedDocument<unknown, Json>;
   document<S extends StandardSchemaV1>(
@@ -181,7 +185,10 @@ export class Truba implements AsyncDisposable {
     return new SharedDocument({ name, values, caller: this.#caller, running: this.#running });
   }
 
-  /** Lists the names of the documents, sorted. */
+  /**
+   * Lists the names of the documents, sorted.
+   * @example const names = await db.documents({ count: 20 });
+   */
   async documents(options?: ListOptions): Promise<readonly string[]> {
     const { signal, ...request } = optionsOf(options, listNames, "documents");
     return (await this.#caller.call("doc.list", request, { signal })).names;
@@ -190,6 +197,7 @@ export class Truba implements AsyncDisposable {
   /**
    * Returns the slot, partition and nodes (leader first) of a record key or queue name. The key
    * need not exist. Rejects with BADKEY if it is invalid.
+   * @example const { partition, nodes } = await db.where("emails");
    */
   async where(key: string, options?: CallLimits): Promise<KeyPlace> {
     const limited = { signal: optionsOf(options, limitNames, "where").signal ?? undefined };
@@ -206,18 +214,14 @@ export class Truba implements AsyncDisposable {
    * Applies several writes as one log entry: all or none. The callback records them and must be
    * synchronous. Resolves with the callback's result once the writes are durable.
    *
-   * ```ts
-   * await db.atomic((group) => {
-   *   group.ack(task);
-   *   group.records(orders).set(key, order, { ifVersion: seen.version });
-   *   group.queue(emails).push({ to });
-   *   group.session(session).append({ step: "paid" });
-   * });
-   * ```
-   *
    * Rejects with EXECABORT if a condition failed and nothing was applied; the cause has the
    * operation's `index`, `code` and `text`. Rejects with CROSSSLOT, naming the keys, if they are
    * not on one partition.
+   * @example
+   * await db.atomic((group) => {
+   *   group.ack(task);
+   *   group.records().set("{emails}.last", task.value.to);
+   * });
    */
   async atomic<T>(
     record: ((group: Group) => T) & Synchronous<T>,
@@ -231,8 +235,10 @@ export class Truba implements AsyncDisposable {
   }
 
   /**
-   * Stops consumers, workers and handlers, sends pending settlements, gives back held work and
-   * closes the channel. An embedded node stops too.
+   * Stops workers, consumers and handlers, sends pending acknowledgements, and releases held tasks
+   * and sessions. It aborts the signals of running handlers; to let them finish, call their
+   * `stop()` first. An embedded node stops too.
+   * @example await db.close();
    */
   close(): Promise<void> {
     this.#closing ??= this.#close();

@@ -49,8 +49,8 @@ const getNames: NamesOf<DocumentGetOptions & CallLimits> = { at: true, ...limitN
 /** Options of `patch` and `put`. */
 export interface DocumentChangeOptions {
   /**
-   * `durable` (default): on disk, but patches of other nodes may still precede it and change its
-   * verdict. `final`: nothing can precede it any more.
+   * `durable`: on disk, but patches of other nodes may still precede it and change its verdict.
+   * `final`: nothing can precede it any more. Default `"durable"`.
    */
   readonly until?: "durable" | "final";
   /** The required hash (else HASHCONFLICT); `*` = the document must exist, `none` = must not. */
@@ -58,9 +58,12 @@ export interface DocumentChangeOptions {
   /** Reports the result, with the document as `text`, and changes nothing. */
   readonly dryRun?: boolean;
   /**
-   * Makes the change take effect once across calls and processes. A repeat within ten minutes
-   * returns the first transaction, without `hash`. Another node knows the id only after the change
-   * has reached it. 1 to 64 printable characters without spaces, ideally a UUID.
+   * Makes the change take effect once across calls and processes. It is scoped to the document. A
+   * repeat within ten minutes returns the first transaction with its current verdict, and no
+   * `hash`.
+   *
+   * Another node knows the id only after the change has reached it. 1 to 64 printable characters
+   * without spaces, ideally a UUID.
    */
   readonly requestId?: string | undefined;
 }
@@ -114,12 +117,10 @@ export class SharedDocument<In, Out> {
   }
 
   /**
-   * The document now, or at an earlier point. Rejects with NODOCUMENT (`default` always exists),
-   * BADVALUE if it does not fit the schema, or HISTORYTRIMMED if that point is no longer kept.
-   *
-   * ```ts
-   * const { value, hash } = await db.document("default").get();
-   * ```
+   * Reads the document now, or at an earlier point. Rejects with NODOCUMENT (`default` always
+   * exists), BADVALUE if it does not fit the schema, or HISTORYTRIMMED if that point is no longer
+   * kept.
+   * @example const { value, hash } = await board.get();
    */
   async get(options?: DocumentGetOptions & CallLimits): Promise<DocumentState<Out>> {
     const given = optionsOf(options, getNames, "get");
@@ -136,10 +137,7 @@ export class SharedDocument<In, Out> {
    * `{}`. Resolves when the patch is durable, or with `until: "final"` when its verdict, possibly a
    * rejection, is final. If an operation fails now, nothing changes and the call rejects with
    * PATCHFAILED; the cause names `operation`, `path` and `reason`.
-   *
-   * ```ts
-   * await db.document("default").patch([{ op: "add", path: "/a", value: 1 }]);
-   * ```
+   * @example await board.patch([{ op: "add", path: "/cards/-", value: "buy pears" }]);
    */
   async patch(
     operations: readonly PatchOperation[] | string,
@@ -152,7 +150,10 @@ export class SharedDocument<In, Out> {
     return this.#until(await caller.call("doc.patch", request, given), given);
   }
 
-  /** Replaces the whole document in one transaction. Otherwise it behaves like {@link patch}. */
+  /**
+   * Replaces the whole document in one transaction. Otherwise it behaves like {@link patch}.
+   * @example await board.put({ cards: [] }, { ifHash: (await board.get()).hash });
+   */
   async put(value: In, options?: DocumentChangeOptions & CallLimits): Promise<Accepted> {
     const given = optionsOf(options, changeNames, "put");
     const text = await this.#parts.values.textOf(value);
@@ -161,7 +162,10 @@ export class SharedDocument<In, Out> {
     return this.#until(await caller.call("doc.put", request, given), given);
   }
 
-  /** Returns a page of transactions; pass `next` as `from` to continue. Rejects with NODOCUMENT. */
+  /**
+   * Returns a page of transactions; pass `next` as `from` to continue. Rejects with NODOCUMENT.
+   * @example const { transactions } = await board.history({ from: -10 }); // the last ten
+   */
   async history(query?: HistoryQuery & CallLimits): Promise<HistoryPage> {
     const { signal, ...rest } = optionsOf(query, historyNames, "history");
     const request = { document: this.name, ...rest };
@@ -169,8 +173,9 @@ export class SharedDocument<In, Out> {
   }
 
   /**
-   * Changes that were overwritten, shifted or refused because of concurrent transactions, among the
+   * Lists the changes that concurrent transactions overwrote, shifted or caused to fail, among the
    * last `count` (default 1,000). Rejects with NODOCUMENT.
+   * @example for (const { path, lost } of await board.conflicts()) console.log(path, lost);
    */
   async conflicts(
     options?: { readonly count?: number } & CallLimits,
@@ -182,7 +187,9 @@ export class SharedDocument<In, Out> {
   }
 
   /**
-   * The document's status and members, as the connected node sees them. Rejects with NODOCUMENT.
+   * Returns the members' `Agreement` and each `MemberStatus`, as the connected node sees them.
+   * Rejects with NODOCUMENT.
+   * @example const { members } = await board.status();
    */
   async status(options?: CallLimits): Promise<DocumentStatus> {
     const limited = optionsOf(options, limitNames, "status");
@@ -193,6 +200,7 @@ export class SharedDocument<In, Out> {
    * Stops a permanently lost member from holding back finality. Once the others agree, resolves
    * with the number of its transactions that stay; later ones are refused everywhere. Aborting the
    * call does not cancel the eviction. Rejects with NOMEMBER.
+   * @example await board.evict("lost-laptop");
    */
   async evict(source: string, options?: CallLimits): Promise<number> {
     const limited = optionsOf(options, limitNames, "evict");
@@ -207,10 +215,7 @@ export class SharedDocument<In, Out> {
    * Yields the current document, then each change from any node. Survives lost connections and node
    * restarts. If changes were missed or the loop is too slow, one update with `kind: "snapshot"`
    * replaces them.
-   *
-   * ```ts
-   * for await (const { value, verdicts } of db.document("default").subscribe()) render(value);
-   * ```
+   * @example for await (const { value } of board.subscribe()) console.log(value);
    */
   subscribe(options?: DocumentSubscribeOptions): DocumentSubscription<Out> {
     return new DocumentSubscription(this.#parts, optionsOf(options, subscribeNames, "subscribe"));
