@@ -8,3 +8,9 @@ export function present<const Fields extends object>(fields: Fields): Present<Fi
   for (const name in fields) if (fields[name] !== undefined) kept[name] = fields[name];
   return kept as Present<Fields>;
 }
+
+/** A copy without the optional field `name`. */
+export function without<Fields extends object>(fields: Fields, name: keyof Fields): Fields {
+  const { [name]: _, ...others } = fields;
+  return others as Fields;
+}

@@ -23,7 +23,9 @@ export type Duration =
 
 /** Whole ms. Throws TrubaError BADVALUE, citing `name`, if invalid, negative or over 2^53 - 1. */
 export function durationMs(duration: Duration, name: string): number {
-  const ms = typeof duration === "string" ? readDuration(duration) : Math.round(duration);
+  let ms: number | undefined;
+  if (typeof duration === "string") ms = readDuration(duration);
+  else if (typeof duration === "number") ms = Math.round(duration);
   if (ms !== undefined && Number.isSafeInteger(ms) && ms >= 0) return ms;
   const meant = typeof duration === "string" ? durationSuggestion(duration) : "";
   throw new TrubaError(
@@ -32,9 +34,12 @@ export function durationMs(duration: Duration, name: string): number {
   );
 }
 
-/** Like {@link durationMs}, but passes `undefined` through. */
-export function optionalMs(duration: Duration | undefined, name: string): number | undefined {
-  return duration === undefined ? undefined : durationMs(duration, name);
+/** Like {@link durationMs}, for a duration that may not be given. */
+export function optionalMs(
+  duration: Duration | undefined | null,
+  name: string,
+): number | undefined {
+  return duration === undefined || duration === null ? undefined : durationMs(duration, name);
 }
 
 /** Like {@link durationMs}, but a negative delay, as from `moment - Date.now()`, becomes 0. */
@@ -42,9 +47,12 @@ export function delayMsOf(delay: Duration, name: string): number {
   return typeof delay === "number" && delay < 0 ? 0 : durationMs(delay, name);
 }
 
-/** Like {@link delayMsOf}, but passes `undefined` through. */
-export function optionalDelayMs(delay: Duration | undefined, name: string): number | undefined {
-  return delay === undefined ? undefined : delayMsOf(delay, name);
+/** Like {@link delayMsOf}, for a duration that may not be given. */
+export function optionalDelayMs(
+  delay: Duration | undefined | null,
+  name: string,
+): number | undefined {
+  return delay === undefined || delay === null ? undefined : delayMsOf(delay, name);
 }
 
 /** Converts a time to milliseconds since 1970. Throws TrubaError BADVALUE. */

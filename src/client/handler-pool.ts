@@ -8,7 +8,7 @@ import type { Caller } from "./caller.ts";
 import { ErrorReporter, type OnError } from "./error-reporter.ts";
 import { type Duration, optionalMs } from "./duration.ts";
 import type { Running } from "./feed-reader.ts";
-import { atLeastOne } from "./options.ts";
+import { atLeastOne, functionGiven } from "./options.ts";
 
 export interface PoolOptions<Subject> {
   readonly concurrency?: number;
@@ -38,6 +38,7 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
     this.#clock = caller.clock;
     this.#running = running;
     this.#signal = options.signal;
+    if (options.onError !== undefined) functionGiven(options.onError, "onError");
     this.#reporter = new ErrorReporter(caller, of, options.onError);
     this.backoff = Backoff.of(caller.random, options.backoff);
     this.concurrency = atLeastOne(options.concurrency ?? 1, "concurrency");

@@ -19,7 +19,7 @@ export function jsonText(value: unknown, of: string): string {
   const place = lost === undefined || lost.path === "" ? of : `${lost.path} of ${of}`;
   throw new TrubaError(
     "BADVALUE",
-    `${place} is ${lost?.what ?? kindOf(value)}, which JSON does not have`,
+    `${place} is ${lost?.what ?? kindOf(value)}, which JSON does not have; convert it to plain data`,
   );
 }
 
@@ -47,8 +47,7 @@ function lostIn(given: unknown, key: string): Lost | undefined {
     }
     return undefined;
   }
-  if (opaqueObjects.test(Object.prototype.toString.call(value)))
-    return { path: "", what: kindOf(value) };
+  if (isOpaque(value)) return { path: "", what: kindOf(value) };
   for (const name of Object.keys(value)) {
     const part = (value as Readonly<Record<string, unknown>>)[name];
     if (part === undefined || typeof part === "function" || typeof part === "symbol") continue;
@@ -70,14 +69,29 @@ function asWritten(value: unknown, key: string): unknown {
   return typeof toJSON === "function" ? (toJSON.call(value, key) as unknown) : value;
 }
 
-/** Objects whose content is not held in enumerable properties. */
-const opaqueObjects =
-  /^\[object (?:(?:Weak)?(?:Map|Set|Ref)|Promise|RegExp|Error|(?:Shared)?ArrayBuffer|DataView|\w+Array)\]$/;
+/**
+ * Whether an object's content is not in its properties. Such objects of the platform (Map, File,
+ * Headers) all have a tag of their own, which instances of plain classes lack.
+ */
+function isOpaque(value: object): boolean {
+  if (hasMethod(value, "toJSON")) return false;
+  return Object.prototype.toString.call(value) !== "[object Object]" || isIterator(value);
+}
+
+/** A method `next` alone does not make an iterator of an object with data, such as a page. */
+function isIterator(value: object): boolean {
+  if (!hasMethod(value, "next")) return false;
+  const isIterable = Symbol.iterator in value || Symbol.asyncIterator in value;
+  return isIterable || Object.values(value).every((member) => typeof member === "function");
+}
+
+function hasMethod(value: object, name: string): boolean {
+  return typeof (value as Readonly<Record<string, unknown>>)[name] === "function";
+}
 
 /** A value's type, for error messages. */
 export function kindOf(value: unknown): string {
   if (value === null) return "null";
-  return typeof value === "object"
-    ? `an object (${value.constructor?.name ?? "none"})`
-    : typeof value;
+  if (typeof value !== "object") return typeof value;
+  return isIterator(value) ? "an iterator" : `an object (${value.constructor?.name ?? "none"})`;
 }

@@ -4,15 +4,16 @@
  */
 import { type ErrorCode, TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
+import { without } from "../base/present.ts";
 import { shown } from "../base/shown-value.ts";
 import { suggestion } from "../base/suggestion.ts";
 
 /** The keys of an options interface; the type checker ensures that none is missing. */
-export type NamesOf<Options> = { readonly [Name in keyof Options]-?: true };
+export type NamesOf<Options> = { readonly [Name in keyof Options]-?: true | "nullable" };
 
 /**
- * The given options, or `{}`. Throws TrubaError `code` (default BADVALUE), citing `of`, if they are
- * not an object or have a name outside `names`.
+ * The options that are given. `null` means "not given", unless the option is nullable. Throws
+ * TrubaError `code`, citing `of`, if they are not an object or have a name outside `names`.
  */
 export function optionsOf<Options extends object>(
   given: Options | undefined,
@@ -23,14 +24,20 @@ export function optionsOf<Options extends object>(
   if (given === undefined) return {};
   if (typeof given !== "object" || given === null)
     throw new TrubaError(code, `the options of ${of} are ${shown(given)}; they must be an object`);
+  let options: Partial<Options> = given;
   for (const name in given) {
-    // An undefined option counts as absent.
-    if (Object.hasOwn(names, name) || given[name] === undefined) continue;
-    const known = Object.keys(names);
-    const hint = suggestion(name, known) || `; valid options: ${known.join(", ")}`;
-    throw new TrubaError(code, `${shown(name)} is not an option of ${of}${hint}`);
+    const value: unknown = given[name];
+    if (value === undefined) continue;
+    if (!Object.hasOwn(names, name)) {
+      const known = Object.keys(names);
+      const hint = suggestion(name, known) || `; valid options: ${known.join(", ")}`;
+      throw new TrubaError(code, `${shown(name)} is not an option of ${of}${hint}`);
+    }
+    if (value === null && names[name] !== "nullable") options = without(options, name);
+    else if (name === "signal" && !("aborted" in Object(value)))
+      throw new TrubaError(code, `signal of ${of} is ${shown(value)}; it must be an AbortSignal`);
   }
-  return given;
+  return options;
 }
 
 /** A name, such as a queue's. Throws TrubaError BADVALUE unless it is a string. */
@@ -59,6 +66,6 @@ export function atLeastOne(value: number, name: string): number {
   if (Number.isInteger(value) && value >= 1 && value <= limits.creditMaxCount) return value;
   throw new TrubaError(
     "BADVALUE",
-    `${name} is ${value}; it must be a whole number from 1 to ${limits.creditMaxCount}`,
+    `${name} is ${shown(value)}; it must be a whole number from 1 to ${limits.creditMaxCount}`,
   );
 }

@@ -50,10 +50,10 @@ export class RequestIds {
 }
 
 /** Validates a user-supplied request id. Throws TrubaError BADVALUE. */
-export function checkRequestId(id: string): void {
-  if (/^("[!-~]{1,64}"|[!-~]{1,64})$/.test(id)) return;
+export function checkRequestId(id: unknown): void {
+  if (typeof id === "string" && /^("[!-~]{1,64}"|[!-~]{1,64})$/.test(id)) return;
   throw new TrubaError(
     "BADVALUE",
-    `requestId is ${shown(id)}; it must be 1 to ${limits.requestIdMaxBytes} printable ASCII characters without spaces`,
+    `requestId is ${shown(id)}; it must be text of 1 to ${limits.requestIdMaxBytes} printable ASCII characters without spaces`,
   );
 }

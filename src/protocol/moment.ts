@@ -45,6 +45,11 @@ export function momentOf(text: string, field = "at"): HistoryPoint {
   return { timeMs: timeMsOf(text, field, "a number of transactions, ") };
 }
 
+/** The closest time that a request can express. */
+export function nearestTimeMs(timeMs: number): number {
+  return Math.min(Math.max(timeMs, minTimeMs), maxTimeMs);
+}
+
 function numberMs(text: string): number | undefined {
   const timeMs = Number(text);
   return timeMs >= minTimeMs && timeMs <= maxTimeMs ? timeMs : undefined;

@@ -96,7 +96,11 @@ export const queueVerbs = defineVerbs(group, {
     traits: { partition: "queue", effect: "configures", waits: false, traced: false, level: 1 },
     help: "Change the settings of a queue. Existing tasks are not modified.",
     request: { queue, ...policies },
-    response: { altered: flag("always true") },
+    response: {
+      altered: flag(
+        "false if the queue already had these settings; always true below feature level 3",
+      ),
+    },
     errors: ["NOQUEUE"],
   },
   "queue.delete": {

@@ -6,6 +6,7 @@
 import { must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
+import { without } from "../base/present.ts";
 import { shown } from "../base/shown-value.ts";
 import { checkedCount, checkedMilliseconds, tooLarge } from "./checked-count.ts";
 import type { FieldFacts } from "./field.ts";
@@ -145,9 +146,4 @@ function checkTotalBytes(name: string, items: readonly Uint8Array[]): void {
   const bytes = items.reduce((sum, { length }) => sum + length, 0);
   if (bytes > limits.pushMaxBytes)
     throw tooLarge(`the total of ${name}`, bytes, limits.pushMaxBytes);
-}
-
-function without<Values extends object>(values: Values, name: keyof Values): Values {
-  const { [name]: _, ...others } = values;
-  return others as Values;
 }

@@ -8,7 +8,7 @@ import { type Outcome, type ValueOutcome, outcomeOf } from "../machines/outcome.
 import type { OutcomeSink } from "../partition/answer.ts";
 import type { RespWriter } from "../protocol/resp-writer.ts";
 import type { NeededRole } from "./access.ts";
-import { type Call, bytesOf, isWord } from "./call.ts";
+import { type Call, bytesOf, isWord, textOf } from "./call.ts";
 import type { ReadScope } from "./request-order.ts";
 import type { RespClient, WriteReply } from "./resp/resp-client.ts";
 
@@ -193,10 +193,14 @@ export function wrongArity(name: string): TrubaError {
   return new TrubaError("ERR", `wrong number of arguments for '${name.toLowerCase()}' command`);
 }
 
-/** A copy of the id in a trailing `REQUEST id`. */
+/**
+ * A copy of the id in a trailing `REQUEST id`. In a list of keys the keyword must be in upper case,
+ * because "request" is a likely key.
+ */
 export function requestIdOf(command: Command, call: Call): Buffer | undefined {
   const bare = call.count - 2;
   if (bare < Math.abs(command.arity) || !isWord(call, bare, "REQUEST")) return undefined;
+  if (command.keys[1] < 0 && textOf(call, bare) !== "REQUEST") return undefined;
   return Buffer.from(bytesOf(call, bare + 1));
 }
 

@@ -21,6 +21,16 @@ const changed: readonly (readonly [unknown, RegExp])[] = [
   [new TypeError("no"), /TypeError/],
   [Promise.resolve(1), /Promise/],
   [new Date(NaN), /Date without a time/],
+  [new File(["content"], "a.txt"), /File/],
+  [new FormData(), /FormData/],
+  [new URLSearchParams("q=1"), /URLSearchParams/],
+  [new Headers({ a: "1" }), /Headers/],
+  [new ReadableStream(), /ReadableStream/],
+  [{ [Symbol.toStringTag]: "NotInventedYet" }, /an object/],
+  [[1].values(), /an iterator/],
+  [(async function* () {})(), /an iterator/],
+  [{ next: () => ({ done: true }) }, /an iterator/],
+  [{ at: 0, next() {}, [Symbol.iterator]() {} }, /an iterator/],
 ];
 
 suite("values as JSON", () => {
@@ -44,6 +54,18 @@ suite("values as JSON", () => {
     fc.assert(
       fc.property(fc.jsonValue(), (value) => jsonText(value, "it") === JSON.stringify(value)),
       { seed: 8, numRuns: 200 },
+    );
+  });
+
+  test("instances of plain classes, and objects with toJSON, are accepted", () => {
+    class Page {
+      items = [1];
+      next(): void {}
+    }
+    const given = [new Page(), Object.create(null), new URL("http://a/"), Buffer.of(1)];
+    assert.equal(
+      jsonText(given, "it"),
+      '[{"items":[1]},{},"http://a/",{"type":"Buffer","data":[1]}]',
     );
   });
 

@@ -2,7 +2,7 @@
 import type { Int64, RequestOf, TaskState } from "../../protocol/requests.ts";
 import { type CallLimits, limitNames, writeNames, type WriteOptions } from "../caller.ts";
 import { type Duration, momentMs, optionalDelayMs, optionalMs } from "../duration.ts";
-import { nameGiven, type NamesOf } from "../options.ts";
+import type { NamesOf } from "../options.ts";
 import type { InTransaction } from "./transaction.ts";
 
 /** Options of `push`. */
@@ -133,7 +133,7 @@ export function pushFields<Request extends object>(
   if (at !== undefined) fields.atMs = momentMs(at, "at");
   if (expiryMs !== undefined) fields.expiryMs = expiryMs;
   if (dedup !== undefined) fields.dedup = dedup;
-  if (group !== undefined) fields.group = nameGiven(group, "group");
-  if (traceparent !== undefined) fields.traceparent = nameGiven(traceparent, "traceparent");
+  if (group !== undefined) fields.group = group;
+  if (traceparent !== undefined) fields.traceparent = traceparent;
   return fields;
 }

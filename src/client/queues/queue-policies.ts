@@ -27,15 +27,15 @@ export interface QueueChanges {
 }
 
 export const policyOptionNames: NamesOf<QueueChanges> = {
-  maxSize: true,
-  maxPayload: true,
+  maxSize: "nullable",
+  maxPayload: "nullable",
   lease: true,
   maxDeliveries: true,
-  deadLetter: true,
+  deadLetter: "nullable",
   dedupWindow: true,
-  concurrency: true,
-  rate: true,
-  keep: true,
+  concurrency: "nullable",
+  rate: "nullable",
+  keep: "nullable",
 };
 
 /** Throws TrubaError BADVALUE for a wrong duration or rate. */
@@ -58,7 +58,7 @@ export function policiesOf(changes: QueueChanges, queue: string): QueuePolicies 
 
 function rateOf(rate: Rate | null, name: string): QueuePolicies {
   if (rate === null) return { rate };
-  if (rate.max === undefined)
+  if ((rate.max ?? null) === null)
     throw new TrubaError("BADVALUE", `${name} has no max; write it as { max: 10, per: "1s" }`);
   const { per } = optionsOf(rate, { max: true, per: true }, name);
   return present({ rate: rate.max, ratePeriodMs: optionalMs(per, `per of ${name}`) });

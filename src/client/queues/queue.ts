@@ -72,7 +72,7 @@ export class Queue<In, Out, Result = unknown> {
     this.#caller = caller;
     this.#keeper = keeper;
     const { values, results, settings } = definition;
-    const isLimited = settings.concurrency !== undefined || settings.rate !== undefined;
+    const isLimited = typeof (settings.concurrency ?? settings.rate) === "number";
     this.#parts = { caller, keeper, running, values, results, isLimited };
   }
 
@@ -181,12 +181,6 @@ export class Queue<In, Out, Result = unknown> {
     const payloads = await Promise.all(
       values.map(async (value: In) => this.#definition.values.encode(value, pooledBytes)),
     );
-    const bytes = payloads.reduce((sum, payload) => sum + payload.length, 0);
-    if (bytes > limits.pushMaxBytes)
-      throw new TrubaError(
-        "TOOLARGE",
-        `the values are ${bytes} bytes; pushMany allows ${limits.pushMaxBytes}`,
-      );
     const request = pushFields({ queue: this.name, payloads }, given);
     if (tx !== undefined) {
       const receipt = await this.#caller.insert(tx, { verb: "queue.pushmany", request });

@@ -1,8 +1,10 @@
 /** The consumer's handle on a delivered task. */
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
+import { present } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
 import { reasonOf } from "../../protocol/reason.ts";
+import { checkedRequest } from "../../protocol/request-check.ts";
 import type { Int64 } from "../../protocol/requests.ts";
 import { type Duration, optionalDelayMs, optionalMs } from "../duration.ts";
 import type { HeldTask } from "./held-task.ts";
@@ -23,7 +25,12 @@ export interface NackOptions {
   readonly uncounted?: boolean;
 }
 
-const nackNames: NamesOf<NackOptions> = { delay: true, reason: true, dead: true, uncounted: true };
+const nackNames: NamesOf<NackOptions> = {
+  delay: true,
+  reason: true,
+  dead: true,
+  uncounted: true,
+};
 
 /** Options of `ack`. */
 export interface AckOptions {
@@ -31,7 +38,7 @@ export interface AckOptions {
   readonly result?: unknown;
 }
 
-export const ackNames: NamesOf<AckOptions> = { result: true };
+export const ackNames: NamesOf<AckOptions> = { result: "nullable" };
 
 /** How the tasks of a queue are decoded and their results encoded. */
 export interface TaskCodecs<Out> {
@@ -176,7 +183,11 @@ export class Task<Out> implements AsyncDisposable {
    * is dead instead. Rejects as {@link ack}.
    */
   async nack(options?: NackOptions): Promise<void> {
-    await this.#keeper.nack(this.#held, nackFields(options));
+    const fields = nackFields(options);
+    const leases = [{ task: this.task, lease: this.lease }];
+    // The keeper lets go of the task before it sends, so a bad option must fail first.
+    checkedRequest("queue.nack", { queue: this.#keeper.queue, leases, ...fields });
+    await this.#keeper.nack(this.#held, fields);
   }
 
   /**
@@ -206,12 +217,12 @@ export class Task<Out> implements AsyncDisposable {
 export function nackFields(options: NackOptions | undefined): NackFields {
   const { delay, reason, dead, uncounted } = optionsOf(options, nackNames, "nack");
   const delayMs = optionalDelayMs(delay, "delay");
-  return {
-    ...(delayMs === undefined ? {} : { delayMs }),
-    ...(reason === undefined ? {} : { reason: reasonOf(reason) }),
-    ...(dead === true ? { dead } : {}),
-    ...(uncounted === true ? { uncounted } : {}),
-  };
+  return present({
+    delayMs,
+    reason: reason === undefined ? reason : reasonOf(reason),
+    dead,
+    uncounted,
+  });
 }
 
 /** Wraps a held task, with its decoded value or the decoding error. */

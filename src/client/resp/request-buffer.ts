@@ -72,6 +72,11 @@ export class RequestBuffer {
     this.#lineEnd();
   }
 
+  /** Discards all but the first `bytes` of the bytes that have not been taken. */
+  truncate(bytes: number): void {
+    this.#at = this.#start + bytes;
+  }
+
   /** The bytes written since the last call. The caller owns them. */
   take(): Buffer {
     const taken = this.#slab.subarray(this.#start, this.#at);

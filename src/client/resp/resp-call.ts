@@ -52,7 +52,14 @@ export class RespCall implements Unsent, ReplySink {
 
   send(link: RespLink): void {
     if (this.#caller === undefined) return;
-    this.#exchange.write(link);
+    const { bytes } = link.out;
+    try {
+      this.#exchange.write(link);
+    } catch (error) {
+      // The node would read the next caller's command as the rest of this one.
+      link.out.truncate(bytes);
+      return this.refuse(error as Error);
+    }
     link.expect(this);
   }
 

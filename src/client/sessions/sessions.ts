@@ -2,6 +2,7 @@
 import { TrubaError } from "../../base/errors.ts";
 import { present } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
+import { nearestTimeMs } from "../../protocol/moment.ts";
 import type {
   KindInfo,
   RequestOf,
@@ -277,10 +278,8 @@ export class Sessions<In, Out> {
     const { state, tag, failed, createdBefore, steps, after, count } = given;
     const request = {
       kind: this.kind,
-      ...present({ state, tag, after, count }),
-      ...(failed === true ? { failed } : {}),
+      ...present({ state, tag, failed, steps, after, count }),
       ...(createdBefore === undefined ? {} : { createdBeforeMs: createdBeforeMs(createdBefore) }),
-      ...(steps === true ? { steps } : {}),
     };
     const { sessions } = await this.#keeper.caller.call("session.list", request, given);
     return steps === true ? Promise.all(sessions.map((one) => this.#seen(one))) : sessions;
@@ -338,7 +337,7 @@ export class Sessions<In, Out> {
 type ListedSession = ResponseOf<"session.list">["sessions"][number];
 
 function createdBeforeMs(date: unknown): number {
-  if (date instanceof Date && date.getTime() >= 0) return date.getTime();
+  if (date instanceof Date && date.getTime() >= 0) return nearestTimeMs(date.getTime());
   throw new TrubaError(
     "BADVALUE",
     `createdBefore is ${shown(date)}; it must be a Date from 1970 on`,

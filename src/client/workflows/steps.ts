@@ -3,7 +3,7 @@ import { errorText, TrubaError } from "../../base/errors.ts";
 import type { CallName } from "../../protocol/workflow-history.ts";
 import { type Abortable, type Attempt, HandlerTimeout } from "../attempt.ts";
 import type { Caller } from "../caller.ts";
-import { jsonText, kindOf } from "../json-value.ts";
+import { jsonText } from "../json-value.ts";
 import { inStepSpan } from "../traced-caller.ts";
 import { type Call, callText, type Retries, type StepAsk } from "./calls.ts";
 import { Cancelled } from "./errors.ts";
@@ -127,9 +127,6 @@ function done(call: Call<StepAsk>, result: unknown, times: Times): EndedAttempt 
   try {
     const of = `the result of ${callText(call)}`;
     const value = jsonText(result, of);
-    // Catches objects such as a fetch Response, which would be replayed as an empty object.
-    if (value === "{}" && Symbol.toStringTag in Object(result))
-      throw new TrubaError("BADVALUE", `${of} is ${kindOf(result)}; return its data, or nothing`);
     checkValueSize(value, of);
     return { call, happened: { ...happened, value } };
   } catch (error) {

@@ -5,7 +5,13 @@ import type { Moment } from "../machine.ts";
 import type { OperationReader } from "../operation.ts";
 import { type ErrorOutcome, type QueueOutcome, errorOutcome } from "../outcome.ts";
 import type { QueueState } from "./queue.ts";
-import { type QueueRules, alteredRules, decodeRules, defaultRules } from "./queue-rules.ts";
+import {
+  type QueueRules,
+  alteredRules,
+  decodeRules,
+  defaultRules,
+  encodeRules,
+} from "./queue-rules.ts";
 import type { QueueTables } from "./queue-tables.ts";
 
 /** The name of the queue that is created automatically on first use. */
@@ -101,7 +107,11 @@ export function alterQueue(
   const queue = queueFor(tables, moment, place);
   if ("kind" in queue) return queue;
   const changes = decodeRules(operation.buffer, operation.at);
-  tables.queues.put({ ...queue.row, rules: alteredRules(queue.rules, changes, mask) });
+  const rules = alteredRules(queue.rules, changes, mask);
+  // Below level 3 the outcome is always "changed", and request ids store it.
+  if (tables.context.level() >= 3 && encodeRules(rules).equals(encodeRules(queue.rules)))
+    return unchanged;
+  tables.queues.put({ ...queue.row, rules });
   return changed;
 }
 

@@ -133,7 +133,7 @@ for (const way of ways) {
       assert.equal(await repeatsAfter("made", 4, true), 4);
       assert.equal(await repeatsAfter("configured", 4, true), 7);
       const bad = await refusal(here.db.sessions(session("bad", { silence: 1 })).create());
-      assert.match(bad.message, /silenceMs of kind bad is 1; it must be .* from 1000/);
+      assert.match(bad.message, /silenceMs is 1; it must be .* from 1000/);
     });
   });
 }

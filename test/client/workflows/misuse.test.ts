@@ -39,7 +39,7 @@ const mistakes: readonly (readonly [string, Mistake, RegExp])[] = [
   [
     "a Response as a result",
     (ctx) => ctx.step("a", () => new Response()),
-    /Response\); return its data/,
+    /Response\).*; convert it to plain data/,
   ],
   [
     "a step with zero attempts",
