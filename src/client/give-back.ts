@@ -2,11 +2,12 @@
  * Gives back tasks and sessions that arrive after their caller has stopped waiting. If the node is
  * unreachable, it reclaims them when the lease or the session's silence timeout expires.
  */
-import type {
-  AnyRequest,
-  DeliveredSession,
-  DeliveredTask,
-  ResponseOf,
+import {
+  type AnyRequest,
+  type DeliveredSession,
+  type DeliveredTask,
+  giveBackRequest,
+  type ResponseOf,
 } from "../protocol/requests.ts";
 import type { Channel } from "./channel.ts";
 
@@ -23,9 +24,7 @@ export function giveBackTasks(
   queue: string,
   tasks: readonly DeliveredTask[],
 ): void {
-  if (tasks.length === 0) return;
-  const leases = tasks.map(({ task, lease }) => ({ task, lease }));
-  channel.call("queue.nack", { queue, leases, uncounted: true }).catch(() => {});
+  if (tasks.length > 0) channel.call("queue.nack", giveBackRequest(queue, tasks)).catch(() => {});
 }
 
 export function giveBackSessions(channel: Channel, sessions: readonly DeliveredSession[]): void {

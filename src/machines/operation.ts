@@ -154,6 +154,8 @@ export interface Operation {
   readonly level?: number;
   /** Set to 0 if this operation adds no data although its code usually does. See `growth.ts`. */
   readonly growth?: 0 | undefined;
+  /** The kind of a session that is due as soon as this operation is applied. It is not encoded. */
+  readonly dueKind?: string;
   /** Writes the body, between the writer's `begin` and `end`. */
   encode(writer: OperationWriter): void;
 }

@@ -543,7 +543,7 @@ export class Node {
   #conditionChanged(): void {
     for (const each of this.partitions) each.refusal = this.#condition.refusalIn(each.id);
     this.#refuseDocuments();
-    this.requests.room.serve();
+    this.requests.capacity.serve();
     this.routing.hosting.tick();
   }
 
@@ -628,7 +628,7 @@ export class Node {
       turnEnded: () => {
         for (const listener of node.#turnEnded) listener();
         node.memory.turnEnded();
-        node.requests.room.serve();
+        node.requests.capacity.serve();
         node.routing.flush();
         node.peers.turnEnded();
         node.#rounds.maybeRun();

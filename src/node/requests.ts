@@ -1,7 +1,10 @@
 /**
  * Executes requests on a node, for every surface. Writes and atomic groups go through the log,
- * reads wait for a read barrier, and takes block without polling. HTTP and the embedded library use
- * `call`. RESP, which must reply in order, uses `submit`.
+ * reads wait for a read barrier, and takes block without polling.
+ *
+ * A write passes `call` (a promise), `submit` (a callback) and `submitOperation`; a group passes
+ * `atomic`, `submitGroup` and `submitOperations`. The client port needs a write's slot to keep its
+ * order, so it builds the operation first and enters at the last step.
  */
 import { offAbort, onAbort } from "../base/abort.ts";
 import { must } from "../base/assert.ts";
@@ -11,7 +14,7 @@ import { limits } from "../base/limits.ts";
 import { type Random, randomHex } from "../base/random.ts";
 import type { DocumentService } from "../documents/vocabulary.ts";
 import { canonicalRequestId } from "../machines/once/request-id.ts";
-import type { Operation } from "../machines/operation.ts";
+import type { Operation, OperationGroup } from "../machines/operation.ts";
 import type { Outcome } from "../machines/outcome.ts";
 import type { Owner } from "../machines/owner.ts";
 import type { OutcomeSink } from "../partition/answer.ts";
@@ -24,13 +27,13 @@ import { partitionOfSlot, slotOf, slotOfAscii } from "../placement/slots.ts";
 import {
   type AnyRequest,
   type DocumentRequest,
+  holdsWork,
   isDocumentVerb,
   type RequestOf,
   type ResponseOf,
   type Verb,
 } from "../protocol/requests.ts";
 import { verbs } from "../protocol/verbs.ts";
-import { kindOfWorkflow } from "../protocol/workflow-names.ts";
 import { AllPartitionsSink } from "./all-partitions-sink.ts";
 import { callDocument } from "./request-document.ts";
 import { kindOf, operationOf, responseOf } from "./request-operation.ts";
@@ -82,19 +85,19 @@ export class Requests {
   readonly owners: Owners;
   readonly watches: Watches;
   /** Backpressure. A caller that submits operations directly must check it first. */
-  readonly room: Backpressure;
+  readonly capacity: Backpressure;
   readonly #node: RequestedNode;
 
   constructor(node: RequestedNode) {
     this.#node = node;
     this.owners = new Owners({ node: node.identity.nodeId, run: node.run }, node.routes);
     const refuses = (): boolean => node.routes.every(({ refusesWrites }) => refusesWrites);
-    this.room = new Backpressure(node.load, refuses, node.pipelineMaxBytes, node.routes);
+    this.capacity = new Backpressure(node.load, refuses, node.pipelineMaxBytes, node.routes);
     this.watches = new Watches(node.clock, (slot) => this.routeOf(slot));
     this.takes = new WorkDispatcher({
       clock: node.clock,
       routes: node.routes,
-      submit: (operation, sink, tag) => this.#submit(operation, sink, tag, undefined),
+      submit: (operation, sink, tag) => this.submitOperation(operation, sink, tag),
       holds: (owner, partition) => this.owners.mayHold(owner, partition),
     });
   }
@@ -131,11 +134,6 @@ export class Requests {
   /** Releases a closed connection's work. Its waiting takes must already be cancelled. */
   closeOwner(owner: Owner, isOrderly = false): void {
     this.owners.close(owner, isOrderly);
-  }
-
-  /** Records that the owner may hold work in this slot's partition. */
-  mayHold(owner: Owner, slot: number): void {
-    this.owners.mayHold(owner, this.routeOf(slot).id);
   }
 
   /** Executes one request. Rejects with TrubaError, or with the signal's reason. */
@@ -180,14 +178,16 @@ export class Requests {
     return new Promise((resolve, reject) => {
       signal?.throwIfAborted();
       let giveUp: (() => void) | undefined;
-      const { room } = this;
+      const { capacity } = this;
       const abort = (): void => {
-        room.leave(begin);
+        capacity.leave(begin);
         giveUp?.();
         reject(signal?.reason as Error);
       };
       const settle = (_tag: number, outcome: Outcome): void => {
         offAbort(signal, abort);
+        if (signal?.aborted === true && kindOf(verb) === "take")
+          return this.takes.giveBack(request, outcome);
         try {
           resolve(responseOf(verb, outcome, this.#node.replicaCount()));
         } catch (error) {
@@ -204,8 +204,8 @@ export class Requests {
       };
       onAbort(signal, abort);
       if (
-        !room.isTight ||
-        room.admits(begin, this.#destinationOf([{ verb, request } as AnyRequest]))
+        !capacity.isTight ||
+        capacity.admits(begin, this.#destinationOf([{ verb, request } as AnyRequest]))
       )
         begin();
     });
@@ -230,7 +230,8 @@ export class Requests {
           reject(error);
         }
       };
-      if (!this.room.isTight || this.room.admits(begin, this.#destinationOf(requests))) begin();
+      if (!this.capacity.isTight || this.capacity.admits(begin, this.#destinationOf(requests)))
+        begin();
     });
     if (outcome.kind === "aborted") {
       const { index, code, text } = outcome;
@@ -262,12 +263,19 @@ export class Requests {
     const operations = requests.map((each, index) =>
       this.#groupOperation(each, index, requests, context),
     );
-    const partition = this.#onePartition(operations);
-    const requestId = requestIdOf(context);
-    if (requests.some((each) => each.verb === "session.new" && each.request.detached !== true))
-      this.owners.mayHold(context.owner, partition.id);
     const group = { count: operations.length, operations: () => operations };
-    partition.submitGroup(group, sink, tag, requestId);
+    this.submitOperations(this.#slotOfGroup(operations), group, sink, tag, requestIdOf(context));
+  }
+
+  /** Like {@link submitOperation}, for an atomic group in the partition of `slot`. */
+  submitOperations(
+    slot: number,
+    group: OperationGroup,
+    sink: OutcomeSink,
+    tag: number,
+    requestId?: Buffer,
+  ): void {
+    this.routeOf(slot).submitGroup(group, sink, tag, requestId);
   }
 
   /**
@@ -285,7 +293,7 @@ export class Requests {
     if (asked.verb === "queue.pop") return this.takes.pop(asked.request, context.owner, sink, tag);
     if (asked.verb === "session.take")
       return this.takes.take(asked.request, context.owner, sink, tag);
-    const operation = this.operation(verb, request, context);
+    const operation = this.operation(verb, request, context.owner, context);
     const requestId = requestIdOf(context);
     if (verbs[verb].traits.partition === "all") {
       const everywhere = new AllPartitionsSink(this.#node.routes.length, sink, tag);
@@ -297,25 +305,35 @@ export class Requests {
       new Sweep({ asked, route, sink, tag }).begin(operation, requestId);
       return undefined;
     }
-    if (asked.verb === "session.new" ? asked.request.detached !== true : kindOf(verb) === "take")
-      this.mayHold(context.owner, operation.slot);
-    this.#submit(operation, sink, tag, requestId);
-    if (asked.verb === "workflow.start")
-      this.routeOf(operation.slot).waiters.expectSession(kindOfWorkflow(asked.request.workflow));
+    this.submitOperation(operation, sink, tag, requestId);
     return undefined;
   }
 
-  /** Converts a write or a single-record read to an operation. Throws TrubaError. */
-  operation(verb: Verb, request: RequestOf<Verb>, context: RequestContext): Operation {
-    const asked = { verb, request } as AnyRequest;
-    // Generate a tag only if it is needed, which is rare.
-    const tag = lacksTag(asked) ? (context.tag ?? this.newTag(context)) : "";
-    return operationOf(asked, { owner: context.owner, tag });
+  /** Passes an operation to its partition. It is encoded at once, so the caller may reuse it. */
+  submitOperation(operation: Operation, sink: OutcomeSink, tag: number, requestId?: Buffer): void {
+    const { slot, dueKind } = operation;
+    const route = this.routeOf(slot);
+    route.submit(operation, sink, tag, requestId);
+    // A waiting worker's take then shares the entry, which saves a commit.
+    if (dueKind !== undefined) route.waiters.expectSession(dueKind);
   }
 
-  /** Converts the outcome of the verb's operation to a response. Throws TrubaError for an error. */
-  response(verb: Verb, outcome: Outcome): object {
-    return responseOf(verb, outcome);
+  /**
+   * Converts a write or a single-record read to an operation, and records where it may leave the
+   * owner holding work. Throws TrubaError.
+   */
+  operation(
+    verb: Verb,
+    request: RequestOf<Verb>,
+    owner: Owner,
+    context?: Pick<RequestContext, "tag" | "requestId">,
+  ): Operation {
+    const asked = { verb, request } as AnyRequest;
+    // Generate a tag only if it is needed, which is rare.
+    const tag = lacksTag(asked) ? (context?.tag ?? this.newTag(context ?? {})) : "";
+    const operation = operationOf(asked, { owner, tag });
+    if (holdsWork(verb, request)) this.owners.mayHold(owner, this.routeOf(operation.slot).id);
+    return operation;
   }
 
   /** Whether {@link barrier}, {@link read} and {@link find} may be used now for this scope. */
@@ -360,15 +378,6 @@ export class Requests {
     return slotOfRequest({ verb, request } as AnyRequest);
   }
 
-  #submit(
-    operation: Operation,
-    sink: OutcomeSink,
-    tag: number,
-    requestId: Buffer | undefined,
-  ): void {
-    this.routeOf(operation.slot).submit(operation, sink, tag, requestId);
-  }
-
   /** The partition of a write or group, if it has a valid key. */
   #destinationOf(requests: readonly AnyRequest[]): Route | undefined {
     const keyed = requests.find((each) => !lacksTag(each));
@@ -393,15 +402,16 @@ export class Requests {
         "NOTSUPPORTED",
         `request ${index} is ${asked.verb}, which is not allowed in an atomic group`,
       );
-    if (!lacksTag(asked)) return this.operation(asked.verb, asked.request, context);
+    if (!lacksTag(asked)) return this.operation(asked.verb, asked.request, context.owner);
     const tag = requests.map(tagOfRequest).find((each) => each !== undefined);
-    return this.operation(asked.verb, asked.request, { ...context, tag });
+    return this.operation(asked.verb, asked.request, context.owner, { ...context, tag });
   }
 
-  #onePartition(operations: readonly Operation[]): Route {
-    const partition = this.routeOf(must(operations[0]).slot);
+  #slotOfGroup(operations: readonly Operation[]): number {
+    const first = must(operations[0]).slot;
+    const partition = this.routeOf(first);
     const other = operations.findIndex(({ slot }) => this.routeOf(slot) !== partition);
-    if (other < 0) return partition;
+    if (other < 0) return first;
     throw new TrubaError(
       "CROSSSLOT",
       `requests 0 and ${other} of the group are on different partitions; give their keys the same {tag}, or create the database with --partitions 1`,

@@ -33,7 +33,7 @@ export interface WaitingParts {
    */
   mayPrefetch?(): boolean;
   /** Releases an outcome's items after the waiter has left. */
-  giveBack(outcome: Outcome): void;
+  giveBack(source: WorkSource, outcome: Outcome): void;
 }
 
 /**
@@ -143,7 +143,7 @@ export class WaitingTake implements Waiter {
   settled(_count: number, outcome: Outcome): boolean {
     this.#asked = false;
     if (this.#isDone) {
-      this.#parts.giveBack(outcome);
+      this.#parts.giveBack(this.#parts.source, outcome);
       return false;
     }
     // Another consumer took the items first, so keep waiting.
@@ -263,7 +263,7 @@ export class CreditWaiter implements Waiter {
   settled(count: number, outcome: Outcome): boolean {
     this.#pending -= count;
     if (this.#isDone) {
-      this.#parts.giveBack(outcome);
+      this.#parts.giveBack(this.#parts.source, outcome);
       return false;
     }
     if (outcome.kind === "error" && !isPartialFailure(this.#parts, outcome)) {

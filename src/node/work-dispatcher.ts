@@ -11,7 +11,12 @@ import { giveBackOperation } from "../machines/sessions/session-operation.ts";
 import type { OutcomeSink } from "../partition/answer.ts";
 import type { WorkSource } from "../partition/work-view.ts";
 import { partitionOfSlot } from "../placement/slots.ts";
-import type { DeliveredSession, DeliveredTask, RequestOf } from "../protocol/requests.ts";
+import {
+  type DeliveredSession,
+  type DeliveredTask,
+  giveBackRequest,
+  type RequestOf,
+} from "../protocol/requests.ts";
 import { operationOf } from "./request-operation.ts";
 import { type Route, availableOf } from "./routing/route.ts";
 import { CreditWaiter, WaitingTake, type WaitingParts } from "./waiting.ts";
@@ -38,6 +43,11 @@ interface TakesParts {
   submit(operation: Operation, sink: OutcomeSink, tag: number): void;
   /** Records that the owner may hold work in the partition. */
   holds(owner: Owner, partition: number): void;
+}
+
+interface TakenWork {
+  readonly tasks?: readonly DeliveredTask[];
+  readonly sessions?: readonly DeliveredSession[];
 }
 
 const ignoreOutcome: OutcomeSink = { settle: () => {} };
@@ -91,7 +101,7 @@ export class WorkDispatcher {
       return undefined;
     }
     return this.#wait(
-      { routes: [route], source: { queue }, operation, giveBack: this.#nack(queue) },
+      { routes: [route], source: { queue }, operation, giveBack: this.giveBack },
       { count: request.count ?? 1, waitMs },
       { sink, tag },
     );
@@ -141,7 +151,7 @@ export class WorkDispatcher {
       source: { queue },
       operation: (count, startable) => operation(count, route.level < 2 ? count : startable),
       mayPrefetch: () => route.level < 2 || route.waiters.work.mayPrefetchNext(queue),
-      giveBack: this.#nack(queue),
+      giveBack: this.giveBack,
     };
     return this.#subscribe(parts, request, {
       items: (outcome) => {
@@ -250,25 +260,19 @@ export class WorkDispatcher {
     );
   }
 
-  /** Builds a function that releases unwanted tasks as if they had never been delivered. */
-  #nack(queue: string): (outcome: Outcome) => void {
-    return (outcome) => {
-      if (outcome.kind !== "tasks" || outcome.tasks.length === 0) return;
-      const leases = outcome.tasks.map(({ task, lease }) => ({ task, lease }));
-      const request = { queue, leases, uncounted: true };
-      this.#parts.submit(
-        operationOf({ verb: "queue.nack", request }, { owner: detached, tag: "" }),
-        ignoreOutcome,
-        0,
-      );
-    };
-  }
-
-  /** Releases unwanted sessions as if they had never been delivered. */
-  readonly giveBack = (outcome: Outcome): void => {
-    if (outcome.kind !== "sessions") return;
-    for (const session of outcome.sessions)
-      this.#parts.submit(giveBackOperation(session), ignoreOutcome, 0);
+  /**
+   * Releases work that reached no consumer, as if it had never been delivered. `source` is a take's
+   * request or source, and `taken` its outcome or response. If this fails, the lease expires.
+   */
+  readonly giveBack = (source: object, taken: object): void => {
+    const { queue }: { queue?: string } = source;
+    const { tasks = [], sessions = [] }: TakenWork = taken;
+    const operations = sessions.map(giveBackOperation);
+    if (tasks.length > 0) {
+      const request = giveBackRequest(must(queue), tasks);
+      operations.push(operationOf({ verb: "queue.nack", request }, { owner: detached, tag: "" }));
+    }
+    for (const operation of operations) this.#parts.submit(operation, ignoreOutcome, 0);
   };
 }
 

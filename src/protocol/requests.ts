@@ -92,3 +92,15 @@ export function isPending(state: ResponseOf<"queue.task">["state"]): boolean {
 export function isDocumentVerb(verb: Verb): verb is DocumentVerb {
   return verbs[verb].group === "documents";
 }
+
+/** Whether the request makes its connection the holder of tasks or sessions. */
+export function holdsWork(verb: Verb, request: object): boolean {
+  const row = verbs[verb];
+  if (row.kind !== "take" && !("detached" in row.request)) return false;
+  return !("detached" in request && request.detached === true);
+}
+
+/** The request that returns tasks which reached no consumer, without counting their delivery. */
+export function giveBackRequest(queue: string, tasks: readonly Lease[]): RequestOf<"queue.nack"> {
+  return { queue, leases: tasks.map(({ task, lease }) => ({ task, lease })), uncounted: true };
+}

@@ -168,7 +168,10 @@ export abstract class ClientConnection implements Reader, ListedClient {
   /** Whether the node has capacity for a write. If not, the connection retries when it does. */
   admits(slot?: number): boolean {
     const { requests } = this.context.node;
-    return requests.room.admits(this.#retry, slot === undefined ? slot : requests.routeOf(slot));
+    return requests.capacity.admits(
+      this.#retry,
+      slot === undefined ? slot : requests.routeOf(slot),
+    );
   }
 
   /** Whether the node can buffer a reply of any size. If not, the connection retries later. */

@@ -172,7 +172,7 @@ export class LineConnection extends ClientConnection {
     const { queue } = this;
     this.order.write(operation.slot, queue.length);
     const route = this.context.node.routeOf(operation.slot);
-    const { cluster } = this.context.node;
+    const { cluster, requests } = this.context.node;
     let { replicas } = cluster;
     const tag = queue.expect((outcome) => this.#render(outcome, replicas));
     // The reply reports the replica count, so wait briefly for replicas beyond the majority.
@@ -188,7 +188,7 @@ export class LineConnection extends ClientConnection {
     };
     const isCounted =
       replicas >= cluster.replicationFactor || replicas >= cluster.holders(route.id).length;
-    route.submit(operation, isCounted ? queue : counting, tag, requestId);
+    requests.submitOperation(operation, isCounted ? queue : counting, tag, requestId);
   }
 
   #render(outcome: Outcome, replicas: number): void {

@@ -5,12 +5,11 @@
 import { assert } from "../base/assert.ts";
 import { limits } from "../base/limits.ts";
 import { type Outcome, done, outcomeOf } from "../machines/outcome.ts";
-import { detached } from "../machines/owner.ts";
+import { type Owner, detached } from "../machines/owner.ts";
 import { responseOf } from "../node/request-operation.ts";
 import { tagOfRequest } from "../node/request-tags.ts";
-import type { RequestContext } from "../node/requests.ts";
 import type { FieldType } from "../protocol/field.ts";
-import type { AnyRequest, Verb } from "../protocol/requests.ts";
+import { type AnyRequest, holdsWork, type Verb } from "../protocol/requests.ts";
 import type { RespWriter } from "../protocol/resp-writer.ts";
 import type { VerbFacts, VerbField } from "../protocol/verb-facts.ts";
 import { type TableVerb, verbs } from "../protocol/verbs.ts";
@@ -35,13 +34,10 @@ export function verbCommand(verb: TableVerb): Command {
   const facts: VerbFacts & { kind: Exclude<VerbFacts["kind"], "change"> } = verbs[verb];
   const base = commandFacts(verb, facts);
   const parser = new VerbParser(base.name, facts.fields);
-  if (facts.kind === "read" && "waitMs" in facts.request)
-    return waitingReadCommand(verb, base, parser);
+  if (facts.kind === "read" && facts.traits.waits) return waitingReadCommand(verb, base, parser);
   if (facts.kind === "read") return readCommand(verb, base, parser);
   if (facts.kind !== "write") return logCommand(verb, base, parser, facts.kind);
-  if (facts.group === "workflows" && !("session" in facts.request))
-    return runCommand(verb, base, parser);
-  return verb === "session.new" ? openingCommand(base, parser) : writeCommand(verb, base, parser);
+  return writeCommand(verb, base, parser);
 }
 
 export function commandFacts(verb: Verb, facts: VerbFacts): CommandFacts {
@@ -124,59 +120,24 @@ function waitingReadCommand(verb: TableVerb, facts: CommandFacts, parser: VerbPa
   };
 }
 
-/** The context for writes that leave the connection holding no work. */
-const detachedContext: RequestContext = { owner: detached };
-
 function writeCommand(verb: TableVerb, facts: CommandFacts, parser: VerbParser): WriteCommand {
+  const tagOf = (call: Call) => tagOfRequest({ verb, request: parser.parse(call) } as AnyRequest);
   return {
     ...facts,
     kind: "write",
     render: render(verb),
-    parse: (call, { context }) =>
-      context.node.requests.operation(verb, parser.parse(call), detachedContext),
-  };
-}
-
-/**
- * A write to a run, whose id decides the partition. Without an id it uses its group's partition.
- */
-function runCommand(verb: TableVerb, facts: CommandFacts, parser: VerbParser): WriteCommand {
-  return {
-    ...facts,
-    kind: "write",
-    render: render(verb),
-    parse: (call, { context }, { tag, requestId } = {}) =>
-      context.node.requests.operation(verb, parser.parse(call), {
-        ...detachedContext,
-        tag,
-        requestId,
-      }),
-    tagOf: (call) => tagOfRequest({ verb, request: parser.parse(call) } as AnyRequest),
-  };
-}
-
-/** `session.new`: the connection owns the session, and no key decides its partition. */
-function openingCommand(facts: CommandFacts, parser: VerbParser): WriteCommand {
-  const verb = "session.new";
-  return {
-    ...facts,
-    kind: "write",
-    render: render(verb),
-    parse(call, client, context = {}) {
+    parse(call, client, context) {
       const request = parser.parse(call);
-      if (context.tag !== undefined) request["tag"] ??= context.tag;
-      const { requests } = client.context.node;
-      const owner = request["detached"] === true ? detached : client.owner;
-      const { requestId } = context;
-      const operation = requests.operation(verb, request, { owner, requestId });
-      requests.mayHold(owner, operation.slot);
-      return operation;
+      const owner = ownerFor(verb, request, client);
+      return client.context.node.requests.operation(verb, request, owner, context);
     },
-    tagOf(call) {
-      const { tag } = parser.parse(call);
-      return typeof tag === "string" ? tag : undefined;
-    },
+    ...(facts.keys[0] === 0 && { tagOf }),
   };
+}
+
+/** A connection becomes an owner only with its first request that holds work. */
+function ownerFor(verb: TableVerb, request: object, client: RespClient): Owner {
+  return holdsWork(verb, request) ? client.owner : detached;
 }
 
 function logCommand(
@@ -188,23 +149,23 @@ function logCommand(
   const isTake = kind === "take";
   // A reclaim returns no payloads, so any number of them can share a commit.
   const delivers = isTake && "count" in verbs[verb].request;
+  // A take from all partitions joins the wait queues even without WAIT. No write may pass it then.
+  const alwaysWaits = isTake && verbs[verb].traits.partition === "all";
   const prepare = (call: Call, client: RespClient): PreparedRequest => {
     const request = parser.parse(call);
     const { requests } = client.context.node;
     const count = numberIn(request, "count") ?? 1;
-    const isHeld = isTake && request["detached"] !== true;
     const hasWait = (request["waitMs"] ?? 0) !== 0;
     return {
       scope: requests.slot(verb, request),
-      // A take of sessions joins the wait queue even without WAIT. Later writes must not pass it.
-      waits: isTake && (verb === "session.take" || hasWait),
-      holdsWrites: verb === "session.take" && !hasWait,
+      waits: alwaysWaits || (isTake && hasWait),
+      holdsWrites: alwaysWaits && !hasWait,
       answerMaxBytes: delivers ? Math.min(count * limits.valueMaxBytes, answerMaxBytes) : 0,
       begin: (requestId, sink, tag) =>
         requests.submit(
           verb,
           request,
-          { owner: isHeld ? client.owner : detached, requestId },
+          { owner: ownerFor(verb, request, client), requestId },
           sink,
           tag,
         ),

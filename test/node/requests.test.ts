@@ -168,6 +168,19 @@ suite("a waiting pop", () => {
     );
     assert.deepEqual(answers, []);
   });
+
+  test("Q10: an aborted pop that does not wait returns its task too", async () => {
+    await using world = await worldWithQueue();
+    await world.push("q", "one", detached);
+    const abort = new AbortController();
+    const context = { owner: world.owner(), signal: abort.signal };
+    const popped = world.node.requests.call("queue.pop", { queue: "q" }, context);
+    abort.abort(new Error("enough"));
+    await assert.rejects(popped, /enough/);
+    await turn();
+    const { tasks } = await world.call("queue.pop", { queue: "q" });
+    assert.deepEqual(pluck(tasks, "deliveries"), [1]);
+  });
 });
 
 suite("a take of sessions", () => {

@@ -75,7 +75,7 @@ suite("a burst is delayed, not rejected (P8)", () => {
         assert.equal(wire.paused, false);
       }
       assert.equal(server.node.load.operations, idle);
-      assert.equal(server.node.requests.room.waiting, 0);
+      assert.equal(server.node.requests.capacity.waiting, 0);
     });
   }
 

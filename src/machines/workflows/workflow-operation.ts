@@ -11,7 +11,7 @@ import { parseJson } from "../../patch/json-text.ts";
 import { slotOf } from "../../placement/slots.ts";
 import { checkedCount, tooLarge } from "../../protocol/checked-count.ts";
 import type { AnyRequest, RequestOf, ResponseOf, VerbOf } from "../../protocol/requests.ts";
-import { tagOfRun } from "../../protocol/workflow-names.ts";
+import { kindOfWorkflow, tagOfRun } from "../../protocol/workflow-names.ts";
 import { workflowDefaults } from "../../protocol/workflow-verbs.ts";
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
 import type { Outcome } from "../outcome.ts";
@@ -46,7 +46,9 @@ export function workflowOperation(
     case "workflow.start": {
       const start = checkedStart(asked.request, context.tag);
       const slot = slotOfRun(start.id ?? `{${start.tag}}`);
-      return { code: operationCodes.workflowStart, slot, encode: (to) => writeStart(to, start) };
+      const encode = (writer: OperationWriter): void => writeStart(writer, start);
+      const dueKind = kindOfWorkflow(start.workflow);
+      return { code: operationCodes.workflowStart, slot, dueKind, encode };
     }
     case "workflow.signal":
       return signalOperation(asked.request);

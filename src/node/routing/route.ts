@@ -159,7 +159,7 @@ export class Route implements ProposalTarget {
     return this.#stopping ?? (this.#isHostless ? this.#noHost() : undefined);
   }
 
-  /** The entry point for every surface. The outcome goes to `sink`, immediately if rejected. */
+  /** Submits here or at a host. The outcome goes to `sink`, immediately if rejected. */
   submit(operation: Operation, sink: OutcomeSink, tag: number, requestId?: Buffer): void {
     if (this.#isLocal) return this.#partition.submit(operation, sink, tag, requestId);
     const refusal = this.admit();

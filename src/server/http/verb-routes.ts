@@ -2,11 +2,9 @@
  * Routes that run one verb. Fields named in braces come from the path. The others come from the
  * query for GET and DELETE, and from the JSON body otherwise.
  */
-import { offAbort, onAbort } from "../../base/abort.ts";
 import { must } from "../../base/assert.ts";
 import type { ErrorCode, TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
-import type { Outcome } from "../../machines/outcome.ts";
 import { detached } from "../../machines/owner.ts";
 import { kindOf } from "../../node/request-operation.ts";
 import type { Requests } from "../../node/requests.ts";
@@ -144,71 +142,16 @@ export async function doRequest(
   call: HttpCall,
   statusOf: (response: object) => number,
 ): Promise<Answer> {
-  if (kindOf(asked.verb) !== "take") {
-    const context = {
-      owner: detached,
-      requestId: call.requestId,
-      signal: "waitMs" in asked.request ? call.signal : undefined,
-      consistency: consistencyOf(call),
-    };
-    const response = await requests.call(asked.verb, withTrace(asked, call).request, context);
-    return jsonAnswer(response, statusOf(response));
-  }
-  const response = await take(requests, asked, call.signal);
-  return {
-    ...jsonAnswer(response, statusOf(response)),
-    lost: () => giveBack(requests, asked, response),
-  };
-}
-
-/**
- * Runs a take, and cancels its wait if the client disconnects. Rejects with the signal's reason.
- */
-export function take(
-  requests: Requests,
-  asked: AnyRequest,
-  signal: AbortSignal,
-  owner = detached,
-): Promise<object> {
-  return new Promise((resolve, reject) => {
-    const context = { owner };
-    let giveUp: (() => void) | undefined;
-    const abort = (): void => {
-      // A take that does not wait completes anyway, and its items are then released.
-      if (giveUp === undefined) return;
-      giveUp();
-      reject(signal.reason as Error);
-    };
-    const settle = (_tag: number, outcome: Outcome): void => {
-      offAbort(signal, abort);
-      try {
-        resolve(requests.response(asked.verb, outcome));
-      } catch (error) {
-        reject(error);
-      }
-    };
-    onAbort(signal, abort);
-    giveUp = requests.submit(asked.verb, asked.request, context, { settle }, 0);
-    if (signal.aborted) abort();
+  const { verb, request } = withTrace(asked, call);
+  const response = await requests.call(verb, request, {
+    owner: detached,
+    requestId: call.requestId,
+    signal: "waitMs" in request ? call.signal : undefined,
+    consistency: consistencyOf(call),
   });
-}
-
-const forget = (): void => {};
-
-/** Returns items as if never delivered. A failure is harmless, since the lease expires. */
-function giveBack(requests: Requests, asked: AnyRequest, response: object): void {
-  const context = { owner: detached };
-  if (asked.verb === "queue.pop") {
-    const { tasks } = response as ResponseOf<"queue.pop">;
-    const { queue } = asked.request;
-    const leases = tasks.map(({ task, lease }) => ({ task, lease }));
-    if (leases.length > 0)
-      requests.call("queue.nack", { queue, leases, uncounted: true }, context).catch(forget);
-  }
-  if (asked.verb === "session.take") {
-    const { sessions } = response as ResponseOf<"session.take">;
-    requests.takes.giveBack({ kind: "sessions", sessions });
-  }
+  const answer = jsonAnswer(response, statusOf(response));
+  if (kindOf(verb) !== "take") return answer;
+  return { ...answer, lost: () => requests.takes.giveBack(request, response) };
 }
 
 /** The query parameter that every partition read accepts. */

@@ -79,7 +79,10 @@ export class RequestRunner {
     try {
       if (command.kind === "control") this.#control(command, call);
       else if (this.#transactions.isOpen) this.#transactions.queue(command, call);
-      else if ((node.requests.room.isTight || unread.isTight) && !this.#hasRoomFor(command, call))
+      else if (
+        (node.requests.capacity.isTight || unread.isTight) &&
+        !this.#hasRoomFor(command, call)
+      )
         this.#waitForRoom(command, call);
       else if (command.kind === "write") this.#write(command, call);
       else if (command.kind === "many") this.#writeMany(command, call);
@@ -157,7 +160,7 @@ export class RequestRunner {
       return client.holdWrite(this.#retry(command, call), operation.slot);
     order.write(operation.slot, queue.length);
     const tag = queue.expect(this.#renderOf(command));
-    context.node.routeOf(operation.slot).submit(operation, queue, tag, requestId);
+    context.node.requests.submitOperation(operation, queue, tag, requestId);
   }
 
   /** Submits one operation per key. If any fails, the reply is the first error. */
@@ -195,7 +198,7 @@ export class RequestRunner {
     };
     for (let i = 1; i <= count; i++) {
       const operation = command.parse(call, i, client);
-      context.node.routeOf(operation.slot).submit(operation, collect, 0, requestId);
+      context.node.requests.submitOperation(operation, collect, 0, requestId);
     }
   }
 

@@ -131,8 +131,8 @@ export class Transactions implements TransactionControl {
     const { queue, order } = this.#client;
     order.write(slot, queue.length);
     const tag = queue.expect((outcome) => transaction.render(outcome, asArray));
-    const route = this.#client.context.node.routeOf(slot);
-    route.submitGroup(transaction, queue, tag, transaction.requestId);
+    const { requests } = this.#client.context.node;
+    requests.submitOperations(slot, transaction, queue, tag, transaction.requestId);
   }
 
   /** Rejects with a TrubaError. */

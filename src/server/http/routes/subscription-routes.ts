@@ -15,7 +15,6 @@ import {
 } from "../route.ts";
 import type { EventSubscriptions, Subscribed } from "../subscriptions.ts";
 import { kindName, queueName, verbSchemas } from "../verb-schemas.ts";
-import { take } from "../verb-routes.ts";
 import { count, object } from "../wire-fields.ts";
 import { fromWire } from "../wire.ts";
 
@@ -155,8 +154,8 @@ function reclaimRoutes(requests: Requests, subscriptions: EventSubscriptions): r
     errors: ["NOSUBSCRIPTION", ...verbs[verb].errors],
     handle: async (call) => {
       const owner = subscriptions.ownerOf(must(call.parameters["id"]));
-      const asked = fromWire(verb, call.json as Record<string, unknown>);
-      return jsonAnswer(await take(requests, asked, call.signal, owner));
+      const { request } = fromWire(verb, call.json as Record<string, unknown>);
+      return jsonAnswer(await requests.call(verb, request, { owner }));
     },
   }));
 }
