@@ -1,11 +1,9 @@
 /** The tables of the HTTP and metrics references, read from a node that runs in memory. */
 import type { ZodType } from "zod";
-import type { ClusterView } from "../src/cluster/cluster-view.ts";
-import { connectionMetrics } from "../src/server/database-state.ts";
 import { jsonSchemaOf } from "../src/server/http/json-schema.ts";
 import { databaseMetrics } from "../src/server/http/node-metrics.ts";
 import { type Route, groups } from "../src/server/http/route.ts";
-import { inboxMetrics } from "../src/server/inbox-status.ts";
+import { postgresMetrics } from "../src/server/http/postgres-metrics.ts";
 import { HttpWorld } from "../test/server/http/http-world.ts";
 
 /** One table of routes for each group. */
@@ -50,12 +48,7 @@ export async function metricsTable(): Promise<string> {
     ([, name = "", help = "", type = ""]) => ({ name, help, type }),
   );
   // A node in memory lacks the metrics of the disk and of PostgreSQL.
-  const onPostgres = { database: {} } as ClusterView;
-  const others = [
-    ...databaseMetrics(world.node, () => 0),
-    ...connectionMetrics(onPostgres),
-    ...inboxMetrics(onPostgres),
-  ]
+  const others = [...databaseMetrics(world.node, () => 0), ...postgresMetrics(() => undefined)]
     .filter(({ name }) => !scraped.some((one) => one.name === name))
     .map(({ name, help }) => ({ name, help, type: name.endsWith("_total") ? "counter" : "gauge" }));
   const rows = [...scraped, ...others].map(

@@ -1,6 +1,7 @@
 /** Finds the problems that need an operator's attention, each with a link to the relevant view. */
 import { sizeText } from "../src/base/size.ts";
-import type { FoundQueues, NodeStatus } from "../src/protocol/node-status.ts";
+import type { NodeStatus } from "../src/protocol/node-status.ts";
+import type { FoundQueues } from "../src/protocol/overview.ts";
 import { href, scheduleHref } from "./address.ts";
 import { capitalized, counted, spanText } from "./text.ts";
 

@@ -1,17 +1,10 @@
 /** Per-partition counters, which the status and INFO sum over the cluster. */
 import type { Partition } from "../partition/partition.ts";
+import type { totals } from "../protocol/cluster-status.ts";
+import type { ValuesOf } from "../protocol/field.ts";
 import { kindOfWorkflow } from "../protocol/workflow-names.ts";
 
-export interface PartitionTotals {
-  /** Operations applied since the partition was created. */
-  readonly operations: number;
-  readonly records: number;
-  readonly expiringRecords: number;
-  readonly queues: number;
-  readonly tasks: Readonly<Record<"waiting" | "delayed" | "leased" | "dead", number>>;
-  /** Excludes workflow runs. */
-  readonly sessions: Readonly<Record<"active" | "stored" | "dead", number>>;
-}
+export type PartitionTotals = ValuesOf<typeof totals>;
 
 export function totalsOf({ stack, number: operations }: Partition): PartitionTotals {
   const { queues, ...tasks } = stack.queues.totals;

@@ -10,9 +10,10 @@ import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { Caller } from "../client/caller.ts";
 import type { Channel } from "../client/channel.ts";
+import type { HandlerStatus } from "../protocol/node-status.ts";
 import { type Courier, Dispatcher } from "./dispatcher.ts";
 import type { Endpoint } from "./endpoint.ts";
-import { type HandlerSettings, type HandlerStatus, RemoteHandler } from "./remote-handler.ts";
+import { type HandlerSettings, RemoteHandler } from "./remote-handler.ts";
 import { SessionCourier } from "./session-courier.ts";
 import { TaskCourier } from "./task-courier.ts";
 

@@ -6,6 +6,7 @@ import { Attempt } from "../client/attempt.ts";
 import { Backoff } from "../client/backoff.ts";
 import type { Caller } from "../client/caller.ts";
 import { ErrorReporter } from "../client/error-reporter.ts";
+import type { HandlerStatus } from "../protocol/node-status.ts";
 import { reasonOf } from "../protocol/reason.ts";
 import { Breaker, type HandlerFault } from "./breaker.ts";
 import type { Endpoint, Post, Reply, SendAttempt } from "./endpoint.ts";
@@ -27,18 +28,6 @@ export interface HandlerSettings {
 }
 
 /** A handler's state, and this node's counters since it started. */
-export interface HandlerStatus extends Pick<HandlerSettings, "source" | "name"> {
-  /** Whether the handler can receive work: its queue exists and its breaker is closed. */
-  readonly up: boolean;
-  /** Why the handler is not up. */
-  readonly reason?: string;
-  readonly requests: number;
-  /** The total duration of those requests. */
-  readonly requestsMs: number;
-  readonly failures: number;
-  readonly lastError?: string;
-}
-
 /** A request failed for a reason unrelated to its task or session, so it uses up no attempt. */
 export class HandlerDown extends Error {
   /** The minimum delay before the work is due again; `undefined` for the normal back-off. */

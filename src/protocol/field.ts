@@ -31,7 +31,8 @@ export type FieldType =
   | "leases"
   /** A list of byte strings, preceded by their count. */
   | "payloads"
-  /** These two have no command syntax, so they appear only in responses. */
+  /** These three have no command syntax, so no verb has them in its request. */
+  | "number"
   | "list"
   | "object";
 
@@ -118,6 +119,8 @@ export const json = scalar<string>("json");
 export const bytes = scalar<Uint8Array>("bytes");
 export const int64 = scalar<Int64>("int64");
 export const count = scalar<number>("count");
+/** A measurement, which may be negative or have a fraction. */
+export const number = scalar<number>("number");
 export const duration = scalar<number>("duration");
 export const moment = scalar<number>("moment");
 export const flag = scalar<boolean>("flag");
@@ -138,8 +141,8 @@ export function list<Item>(item: Field<Item>, help = ""): Field<readonly Item[]>
   return new Field({ type: "list", item: item.facts, help });
 }
 
-export function object<F extends Fields>(members: F): Field<ValuesOf<F>> {
-  return new Field({ type: "object", members, help: "" });
+export function object<F extends Fields>(members: F, help = ""): Field<ValuesOf<F>> {
+  return new Field({ type: "object", members, help });
 }
 
 /** An object with arbitrary member names. */

@@ -1,5 +1,6 @@
 /** A node's responses about its cluster. They are served from memory and need no quorum. */
-import type { MemberHealth } from "./cluster-status.ts";
+import { type MemberStatus, listedNode } from "./cluster-status.ts";
+import { type Field, type ValuesOf, count, flag, list, moment, object, text } from "./field.ts";
 
 /** A node as clients see it. */
 export interface ListedNode {
@@ -12,48 +13,38 @@ export interface ListedNode {
   readonly http?: string;
 }
 
-/** A cluster member, as shown in the status. */
-export interface ClusterMemberStatus extends ListedNode {
-  readonly self: boolean;
-  readonly up: boolean;
-  readonly votes: boolean;
-  readonly term: number;
-  /** The number of committed entries that the member has not yet applied. */
-  readonly lag: number;
-  /** Truba's version; empty if embedded. Version 0.4.0 sends neither this nor `maxLevel`. */
-  readonly version?: string;
-  /** The highest feature level that the member supports. */
-  readonly maxLevel?: number;
-  /** Since 0.5.0. Unique, unlike the name, which a wiped node shares with its predecessor. */
-  readonly id?: number;
-  /** Set while the member is being removed: the step that its removal waits for. */
-  readonly removal?: string;
-  /** Since 0.6.0. `healthy`, or the member's most important problem. */
-  readonly health?: MemberHealth;
-  /** Set if the member is running but not healthy: the cause and the remedy. */
-  readonly problem?: string | undefined;
-}
+/** A response as a client reads it: nodes of earlier versions do not send the fields `Later`. */
+type OfAnyVersion<Response, Later extends keyof Response> = Omit<Response, Later> &
+  Partial<Pick<Response, Later>>;
 
-/** The response to HEARTBEAT. */
-export interface Heartbeat {
-  readonly cluster: string;
-  /** The nodes that are up and not leaving, including this one, in the order they joined. */
-  readonly nodes: readonly ListedNode[];
-  readonly replicationFactor: number;
-  /** The current log time in ms since 1970. Lease deadlines refer to this clock. */
-  readonly timeMs: number;
-  /** Distinguishes clusters of the same name. Version 0.3.0 sends neither this nor `ready`. */
-  readonly clusterId?: string;
-  /** Whether this node currently accepts writes. */
-  readonly ready?: boolean;
-  /** The feature level that this node has applied. Version 0.4.0 does not send it. */
-  readonly level?: number;
-  /** Only with a log in PostgreSQL: the schema whose inbox accepts pushes with `tx`. */
-  readonly schema?: string;
-  /** The placement version, only in a spread cluster. It changes with replicas and leaders. */
-  readonly placement?: number;
-  readonly warning?: string;
-}
+/** `health` came with version 0.6.0, and the other three with 0.5.0. */
+export type ClusterMemberStatus = OfAnyVersion<
+  MemberStatus,
+  "version" | "maxLevel" | "id" | "health"
+>;
+
+export const heartbeat = {
+  cluster: text("name of the cluster", { example: "Truba" }),
+  nodes: list(object(listedNode), "nodes that are up and not leaving, in join order"),
+  replicationFactor: count("target number of replicas per partition", { example: 3 }),
+  timeMs: moment("current time used for lease expiry"),
+  warning: text("set while nodes or voters are missing").optional(),
+  clusterId: text("unique id that distinguishes clusters with the same name", {
+    example: "9f2c41d07be35a68c1d4e0f7a2b6c893",
+  }),
+  ready: flag("whether this node accepts writes"),
+  level: count("the feature level that this node has applied", { example: 3 }),
+  schema: text(
+    "with a log in PostgreSQL: the schema whose inbox accepts pushes with tx",
+  ).optional(),
+  placement: count(
+    "placement version of a spread cluster; changes whenever replicas or leaders do",
+    { example: 7 },
+  ).optional(),
+};
+
+/** The response to HEARTBEAT. `level` came with version 0.5.0, and the other two with 0.4.0. */
+export type Heartbeat = OfAnyVersion<ValuesOf<typeof heartbeat>, "clusterId" | "ready" | "level">;
 
 /** The location of a key in a cluster. */
 export interface KeyPlace {
@@ -66,6 +57,13 @@ export interface KeyPlace {
    */
   readonly nodes: readonly ListedNode[];
 }
+
+/** The public types are written out, so that editors show their documentation. */
+export const keyPlace: Field<KeyPlace> = object({
+  slot: count("0 to 16383, as in Redis Cluster"),
+  partition: count("the partition of the slot"),
+  nodes: list(object(listedNode), "the leader first"),
+});
 
 /** How long the `Created (n replicas)` response waits for replicas beyond the majority. */
 export const replicasWaitMs = 50;

@@ -1,172 +1,161 @@
-/** The responses of `/v1/status`, `/v1/activity` and `/v1/queue-search`. */
-import type {
-  KindStatus,
-  MemberHealth,
-  PlacementStatus,
-  WorkflowStatus,
-} from "./cluster-status.ts";
-import type { QueueStats, SessionState, TaskState } from "./requests.ts";
+/** The status of one node, and the responses that join it with the status of its cluster. */
+import { backlog, clusterStatus, member, members, totals } from "./cluster-status.ts";
+import { type ValuesOf, choice, count, flag, list, moment, number, object, text } from "./field.ts";
+import { heartbeat } from "./heartbeat.ts";
+import { stats } from "./queue-fields.ts";
 
-export interface MemberStatus {
-  readonly name: string;
-  readonly id: number;
-  /** The address of the member's client port, or empty if it has none. */
-  readonly address: string;
-  readonly http?: string;
-  readonly role: "leader" | "follower";
-  readonly self: boolean;
-  readonly up: boolean;
-  readonly votes: boolean;
-  readonly term: number;
-  /** The number of committed entries that the member has not yet applied. */
-  readonly lag: number;
-  /** Empty for an embedded database. */
-  readonly version: string;
-  readonly maxLevel: number;
-  /** Set while the member is being removed: the step that the removal is waiting for. */
-  readonly removal?: string;
-  /** `healthy`, or the member's most important problem. */
-  readonly health: MemberHealth;
-  /** Set if the member is running but not healthy: the cause and the remedy. */
-  readonly problem?: string | undefined;
-}
+const refusedTarget = {
+  target: text("the name of the queue, or `session KIND`", { example: "emails" }),
+  count: count("number of refused pushes"),
+  error: text("error code and message of one refused push"),
+};
 
-/** A replica on the responding node. */
-export interface LocalPartition {
-  readonly partition: number;
-  readonly role: "leader" | "follower" | "stopped";
-  readonly term: number;
-  readonly position: number;
-  readonly committed: number;
-  readonly rows: number;
-  readonly bytes: number;
-  readonly checkpoint: number;
-}
+const inbox = {
+  waiting: count("pushes that committed in SQL transactions, and are not in the log yet"),
+  refused: count("committed pushes that were refused and are being retried"),
+  oldestMs: count("age of the oldest waiting or refused push"),
+  refusedTargets: list(object(refusedTarget), "the targets with the most refused pushes"),
+};
 
-export interface HandlerState {
-  readonly source: "kind" | "queue";
-  readonly name: string;
-  readonly up: boolean;
-  readonly reason?: string | undefined;
-  readonly failures: number;
-  readonly lastError?: string | undefined;
-}
+const database = {
+  name: text("the database and schema that store the log", {
+    example: "schema truba of postgres://app@db/shop",
+  }),
+  connection: choice(
+    ["connected", "polling", "unavailable"],
+    "polling: connected, but notifications do not arrive",
+  ),
+  losses: count("times a partition's log was found to have lost entries"),
+  lostOperations: count("minimum number of lost operations written through this node"),
+  inbox: object(inbox).optional(),
+  inboxWarnings: list(
+    text("a problem and its cause"),
+    "warnings about refused or late pushes, or a missing inbox",
+  ),
+};
 
-interface DatabaseState {
-  readonly name: string;
-  readonly connection: "connected" | "polling" | "unavailable";
-  readonly inbox?:
-    | {
-        readonly waiting: number;
-        readonly refused: number;
-        readonly oldestMs: number;
-        readonly refusedTargets: readonly { target: string; count: number; error: string }[];
-      }
-    | undefined;
-  readonly inboxWarnings: readonly string[];
-}
+const handler = {
+  source: choice(["kind", "queue"], "whether the handler serves a kind or a queue"),
+  name: text("name of the kind or queue", { example: "checkout" }),
+  up: flag("false while its circuit breaker is open, or its queue is missing"),
+  reason: text("why the handler is down").optional(),
+  requests: count("requests sent by this node since startup"),
+  requestsMs: number("total duration of the requests"),
+  failures: count("deliveries that failed"),
+  lastError: text("error of the last failed delivery").optional(),
+};
 
-export interface NodeStatus {
-  readonly cluster: string;
-  readonly node: string;
-  readonly version: string;
-  readonly condition: "serving" | "diskfull" | "draining" | "stopped";
-  readonly ready: boolean;
-  readonly warning?: string | undefined;
-  readonly advice?: string | undefined;
-  readonly level: number;
-  readonly upgrade?: string | undefined;
-  /** The access token used for this request. Absent if the node requires none. */
-  readonly token?: { readonly name: string; readonly role: string } | undefined;
-  readonly startedAtMs: number;
-  readonly timeMs: number;
-  readonly clientAddress?: string | undefined;
-  readonly httpAddress: string;
-  readonly replicationFactor: number;
-  readonly clusterId?: string | undefined;
-  readonly nodes: readonly MemberStatus[];
-  /** What elections, moves and balancing wait for. Absent if nothing waits. */
-  readonly waits?: readonly string[] | undefined;
-  readonly placement?: PlacementStatus | undefined;
-  readonly database?: DatabaseState | undefined;
-  readonly connections: { readonly client: number; readonly http: number };
-  readonly memoryBytes: number;
-  readonly memoryLimit: {
-    readonly limitBytes: number;
-    readonly dataBytes: number;
-    readonly percent: number;
-    readonly full: boolean;
-  };
-  readonly logBytes: number;
-  /** Set while the log stays above its bound. Names the group that pins it. */
-  readonly logWarning?: string | undefined;
-  /** Space on the file system of the data directory. */
-  readonly disk?: { readonly freeBytes: number; readonly totalBytes: number } | undefined;
-  readonly incomplete?: boolean | undefined;
-  readonly records: number;
-  readonly tasks: Readonly<Record<TaskState, number>>;
-  readonly sessions: Readonly<Record<SessionState, number>>;
-  readonly partitions: readonly LocalPartition[];
-  readonly documents: {
-    readonly source: string;
-    readonly count: number;
-    readonly links: number;
-    readonly linksUp: number;
-  };
-  readonly queuesCount: number;
-  /** The first page of queues, sorted by name. Absent with `queues=false`. */
-  readonly queues?: readonly QueueStats[] | undefined;
-  readonly kinds: readonly KindStatus[];
-  readonly workflows: readonly WorkflowStatus[];
-  readonly failingSchedulesCount: number;
-  readonly failingSchedules: readonly {
-    readonly schedule: string;
-    readonly queue: string | null;
-    readonly kind: string | null;
-    readonly workflow?: string | undefined;
-    readonly error: string | null;
-  }[];
-  readonly handlers: readonly HandlerState[];
-}
+/** What a node knows without asking another. INFO, TRUBA.STATUS and `/v1/status` all show it. */
+const localStatus = {
+  cluster: heartbeat.cluster,
+  node: member.name,
+  version: text("version of Truba", { example: "0.6.0" }),
+  condition: choice(["serving", "diskfull", "draining", "stopped"], "the node's operating state"),
+  level: count("the cluster's feature level", { example: 3 }),
+  upgrade: text("the next step of an unfinished upgrade").optional(),
+  database: object(database).optional(),
+  memoryLimit: object({
+    limitBytes: count("max-memory, or else the container's or machine's memory; 0 = none"),
+    dataBytes: count("memory used by partitions and documents"),
+    percent: count("data size as a percentage of the allowed maximum"),
+    full: flag("whether new data is rejected with MEMORYFULL because this or another node is full"),
+  }),
+  logBytes: count("disk space used by the log"),
+  logWarning: text("why the log stays above its bound").optional(),
+  handlers: list(object(handler)),
+};
 
-/** The work counts for one time interval. */
-export interface WorkCounts {
-  readonly added: number;
-  readonly done: number;
-  /** The number of failed deliveries (for tasks and sessions) or of failed runs. */
-  readonly failed: number;
-  /** The amount of work that was waiting for a worker at the end of the interval. */
-  readonly backlog: number;
-}
+/** The node's use of its resources, for INFO and TRUBA.STATUS. */
+const usage = {
+  uptimeSeconds: count("time since the node started"),
+  connections: count("RESP and line protocol connections"),
+  connectionsMaxCount: count("limit of those connections"),
+  leaders: count("partitions that the node leads"),
+  stateBytes: count("memory used by the tables of its replicas"),
+  checkpointBytes: count("disk space used by their checkpoints"),
+  segments: count("log segments in use"),
+  spareSegments: count("preallocated log segments"),
+  syncMode: choice(["sync", "pool"], "whether the event loop or the thread pool syncs the log"),
+  syncAverageMs: number("average duration of a write to the log, with its sync"),
+};
 
-/** The cluster's activity in the last hour. Each list has one item per interval, oldest first. */
-export interface Activity extends Readonly<
-  Record<"tasks" | "sessions" | "runs", { readonly [Name in keyof WorkCounts]: readonly number[] }>
-> {
-  /** The end of each interval, in log time. */
-  readonly timesMs: readonly number[];
-  readonly intervalMs: number;
-}
+const memoryBytes = count("resident memory of the process; 0 if unknown");
 
-export const queueSorts = ["name", "waiting", "delayed", "leased", "dead", "bytes"] as const;
-export const queueFilters = ["dead", "unattended", "paused"] as const;
+/** The reply to TRUBA.STATUS. Version 0.5.0 does not send `local`. */
+const statusReply = {
+  ...clusterStatus,
+  local: object({ ...localStatus, ...usage, memoryBytes }).optional(),
+};
 
-export interface QueueSearch {
-  /** A case-insensitive substring of the queue name. */
-  readonly match?: string | undefined;
-  readonly only?: (typeof queueFilters)[number] | undefined;
-  /** Names sort in ascending order, and counts in descending order. */
-  readonly sort?: (typeof queueSorts)[number] | undefined;
-  readonly reverse?: boolean | undefined;
-  readonly offset?: number | undefined;
-  readonly count?: number | undefined;
-}
+const localPartition = {
+  partition: count("partition number"),
+  role: choice(["leader", "follower", "stopped"], "role of the local replica"),
+  term: count("current Raft term"),
+  position: count("position of the last applied entry"),
+  committed: count("position of the last committed entry"),
+  rows: count("rows in the partition's tables"),
+  bytes: count("memory used by the partition's tables"),
+  checkpoint: count("position of the last entry covered by a durable checkpoint"),
+};
 
-export interface FoundQueues {
-  /** The number of matching queues across all pages. */
-  readonly total: number;
-  /** `unattended` is true if tasks are waiting and no worker takes them. */
-  readonly queues: readonly (QueueStats & { readonly unattended: boolean })[];
-  /** Set if a partition did not respond. */
-  readonly incomplete?: boolean | undefined;
-}
+const token = {
+  name: text("name of the token", { example: "dashboard" }),
+  role: text("read, write or admin", { example: "read" }),
+};
+
+const disk = {
+  freeBytes: count("space available to the node"),
+  totalBytes: count("size of the file system"),
+};
+
+/** The response of `/v1/status`. */
+export const nodeStatus = {
+  ...localStatus,
+  ready: flag("whether /health/ready succeeds"),
+  warning: text("the most urgent warning about the cluster").optional(),
+  advice: clusterStatus.advice,
+  waits: clusterStatus.waits,
+  token: object(token, "the token of this request; absent if the node has no tokens").optional(),
+  startedAtMs: moment("when the node started, by its own clock"),
+  timeMs: heartbeat.timeMs,
+  clientAddress: text("address for RESP and the line protocol; absent if there is no client port", {
+    example: "127.0.0.1:8765",
+  }).optional(),
+  httpAddress: text("address of the HTTP port", { example: "127.0.0.1:8080" }),
+  replicationFactor: heartbeat.replicationFactor,
+  clusterId: heartbeat.clusterId,
+  nodes: members,
+  placement: clusterStatus.placement,
+  connections: object({ client: usage.connections, http: count("HTTP connections") }),
+  memoryBytes,
+  disk: object(
+    disk,
+    "the file system of the data directory; absent for an in-memory database",
+  ).optional(),
+  incomplete: clusterStatus.incomplete.optional(),
+  records: totals.records,
+  tasks: totals.tasks,
+  sessions: totals.sessions,
+  partitions: list(object(localPartition), "partitions with a replica on this node"),
+  documents: object({
+    source: text("name under which the node writes documents", { example: "node-1" }),
+    count: count("documents"),
+    links: count("links to other nodes"),
+    linksUp: count("links that are up"),
+  }),
+  queuesCount: totals.queues,
+  queues: list(
+    object(stats),
+    "the first queues in name order; absent with queues=false",
+  ).optional(),
+  ...backlog,
+};
+
+export type InboxStatus = ValuesOf<typeof inbox>;
+export type DatabaseStatus = ValuesOf<typeof database>;
+export type HandlerStatus = ValuesOf<typeof handler>;
+export type LocalStatus = ValuesOf<typeof localStatus>;
+export type Usage = ValuesOf<typeof usage>;
+export type StatusReply = ValuesOf<typeof statusReply>;
+export type LocalPartition = ValuesOf<typeof localPartition>;
+export type NodeStatus = ValuesOf<typeof nodeStatus>;

@@ -92,6 +92,10 @@ function valueCheck(field: FieldFacts, name: string): ValueCheck {
     }
     case "count":
       return (value) => checkedCount(name, value, min, max, code);
+    case "number":
+      return (value) => {
+        if (!Number.isFinite(value)) throw invalid(value, "a number");
+      };
     case "duration":
       return (value) => checkedMilliseconds(name, value, min, max);
     case "moment":

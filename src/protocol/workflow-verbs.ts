@@ -148,9 +148,7 @@ const settings = {
 };
 
 const runsIn = (word: RunState) => count(`number of runs that are ${word}`);
-const definition = {
-  workflow,
-  ...settings,
+export const runCounts = {
   running: runsIn("running"),
   waiting: runsIn("waiting"),
   blocked: runsIn("blocked"),
@@ -158,6 +156,7 @@ const definition = {
   done: runsIn("done"),
   cancelled: runsIn("cancelled"),
 };
+const definition = { workflow, ...settings, ...runCounts };
 
 /** A run without its history. */
 export type RunInfo = ValuesOf<typeof info>;

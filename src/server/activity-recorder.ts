@@ -9,7 +9,7 @@ import { type Timer, checkAfter } from "../base/time/clock.ts";
 import { errorText } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import type { WorkReading } from "../node/routing/status-queries.ts";
-import type { Activity, WorkCounts } from "../protocol/node-status.ts";
+import type { Activity, WorkCounts } from "../protocol/overview.ts";
 import { askPartitions } from "./cluster-status.ts";
 import type { ServerContext } from "./server-context.ts";
 

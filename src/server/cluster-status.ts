@@ -4,36 +4,16 @@
  */
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
+import { present } from "../base/present.ts";
 import type { KnownNode, PartitionPlace } from "../cluster/cluster-view.ts";
 import type { PartitionTotals } from "../cluster/partition-totals.ts";
-import type { FailingSchedule } from "../machines/schedules/schedule-table.ts";
 import type { Node } from "../node/node.ts";
 import type { QueryOptions, Route } from "../node/routing/route.ts";
-import { firstSchedules } from "../node/routing/status-queries.ts";
-import type { KindStatus, PlacementStatus, WorkflowStatus } from "../protocol/cluster-status.ts";
+import type { ClusterStatus } from "../protocol/cluster-status.ts";
 import type { QueueStats } from "../protocol/requests.ts";
-import { summedKinds } from "./kind-status.ts";
+import { summedBacklog } from "./backlog.ts";
 import { placementAdvice, placementStatus } from "./placement-status.ts";
 import type { ServerContext } from "./server-context.ts";
-import { summedWorkflows } from "./workflow-status.ts";
-
-/** The reply to TRUBA.STATUS. */
-export interface ClusterStatus {
-  /** Absent in a cluster that has never been spread. */
-  readonly placement: PlacementStatus | undefined;
-  /** Advice on increasing the cluster's data capacity. */
-  readonly advice: string | undefined;
-  /** What elections, moves and balancing wait for. Absent if nothing waits. */
-  readonly waits: readonly string[] | undefined;
-  /** Whether a partition is missing from the fields below. */
-  readonly incomplete: boolean;
-  readonly totals: PartitionTotals;
-  readonly kinds: readonly KindStatus[];
-  readonly workflows: readonly WorkflowStatus[];
-  readonly failingSchedulesCount: number;
-  /** The first few failing schedules, sorted by name. */
-  readonly failingSchedules: readonly FailingSchedule[];
-}
 
 /** With `withQueues`, also returns the first queues in name order. */
 export async function clusterStatus(
@@ -47,18 +27,16 @@ export async function clusterStatus(
   );
   const places = node.cluster.places();
   const { totals, incomplete } = clusterTotals(places);
-  const failing = firstSchedules(details.flatMap((part) => part.failing.first));
   const waits = node.cluster.health?.waits() ?? [];
   const status = {
-    placement: mayLackReplicas(node) ? placementStatus(node.cluster, places) : undefined,
-    advice: placementAdvice(node.cluster, places.length),
-    waits: waits.length === 0 ? undefined : waits,
+    ...present({
+      placement: mayLackReplicas(node) ? placementStatus(node.cluster, places) : undefined,
+      advice: placementAdvice(node.cluster, places.length),
+      waits: waits.length === 0 ? undefined : waits,
+    }),
     incomplete: incomplete || details.length < places.length,
     totals,
-    kinds: summedKinds(details.flatMap(({ kinds }) => kinds)),
-    workflows: summedWorkflows(details.flatMap(({ workflows }) => workflows)),
-    failingSchedulesCount: details.reduce((sum, part) => sum + part.failing.count, 0),
-    failingSchedules: failing.map(([, schedule]) => schedule),
+    ...summedBacklog(details),
   };
   return { status, queues: firstQueues(details.flatMap(({ queues }) => queues)) };
 }

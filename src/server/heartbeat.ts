@@ -5,7 +5,7 @@ import { voterCounts } from "../cluster/partition-state.ts";
 import { listedNode } from "../node/key-place.ts";
 import { readinessError } from "../node/readiness.ts";
 import { type Heartbeat, sizeWarning } from "../protocol/heartbeat.ts";
-import { databaseWarning } from "./database-state.ts";
+import { databaseWarning } from "./database-status.ts";
 import { isStaying } from "./members.ts";
 import { partitionWarnings } from "./placement-status.ts";
 import type { ServerContext } from "./server-context.ts";

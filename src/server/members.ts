@@ -2,8 +2,7 @@
 import { present } from "../base/present.ts";
 import type { ClusterView, KnownNode, Removal } from "../cluster/cluster-view.ts";
 import { listedNode } from "../node/key-place.ts";
-import type { MemberHealth } from "../protocol/cluster-status.ts";
-import type { MemberStatus } from "../protocol/node-status.ts";
+import type { MemberHealth, MemberStatus } from "../protocol/cluster-status.ts";
 import type { ServerContext } from "./server-context.ts";
 import { factorWarning } from "./voter-warnings.ts";
 

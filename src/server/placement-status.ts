@@ -1,5 +1,6 @@
 /** Computes partition warnings, each member's share and placement advice from in-memory state. */
 import { limits } from "../base/limits.ts";
+import { present } from "../base/present.ts";
 import type { ClusterView, PartitionPlace, ReplicaPlace } from "../cluster/cluster-view.ts";
 import { partitionsText } from "../cluster/list-text.ts";
 import { isLeading, problemsText, stateOf } from "../cluster/partition-state.ts";
@@ -71,5 +72,5 @@ function replicaStatus({
   move,
   percent,
 }: ReplicaPlace): ReplicaStatus {
-  return { name, id: node, role, up: isUp, problem, move, percent };
+  return { name, id: node, role, up: isUp, ...present({ problem, move, percent }) };
 }

@@ -4,7 +4,7 @@
  */
 import { comparatorOf, pageOf } from "../machines/queues/queue-search.ts";
 import { slotOfName } from "../placement/slots.ts";
-import type { FoundQueues, QueueSearch } from "../protocol/node-status.ts";
+import type { FoundQueues, QueueSearch } from "../protocol/overview.ts";
 import { askPartitions } from "./cluster-status.ts";
 import type { ServerContext } from "./server-context.ts";
 

@@ -171,6 +171,7 @@ function valueOf(plan: Plan, call: Call, index: number): unknown {
     case "flag":
     case "leases":
     case "payloads":
+    case "number":
     case "list":
     case "object":
       throw new Error(`${field.type} is not a single value`);

@@ -9,7 +9,7 @@ import { scheduleSlot, stepOperation } from "../../src/machines/schedules/schedu
 import { encodeSchedule, keyOf } from "../../src/machines/schedules/schedule-row.ts";
 import { partitionOfSlot } from "../../src/placement/slots.ts";
 import type { RequestOf, Verb } from "../../src/protocol/requests.ts";
-import { firstFailingSchedules } from "../../src/server/schedule-status.ts";
+import { localBacklog } from "../../src/server/backlog.ts";
 import { type RequestsWorld, textOf, worldWithQueue } from "./requests-world.ts";
 
 const minute = 60_000;
@@ -143,15 +143,15 @@ suite("schedules", () => {
     await sleep(2.5 * hour);
     assert.equal((await call("schedule.get", named)).error, "QUEUEFULL");
     const failing = [{ ...named, kind: null, error: "QUEUEFULL" }];
-    assert.deepEqual(firstFailingSchedules(world.node), failing);
+    assert.deepEqual(localBacklog(world.node).failingSchedules, failing);
     await world.stop();
     await world.start();
-    assert.deepEqual(firstFailingSchedules(world.node), failing);
+    assert.deepEqual(localBacklog(world.node).failingSchedules, failing);
     await call("queue.alter", { queue: "q", maxSize: null });
     await world.clock.advance(minute);
     assert.equal(await fired(), "01:00 02:00");
     assert.equal((await call("schedule.get", named)).error, null);
-    assert.deepEqual(firstFailingSchedules(world.node), []);
+    assert.deepEqual(localBacklog(world.node).failingSchedules, []);
   });
 
   test("P10: a stored schedule keeps firing although validation would reject its timing", async () => {
@@ -310,7 +310,7 @@ suite("schedules", () => {
     ).stack.schedules;
     table.put({ ...must(table.get(keyOf(name))), payload: Buffer.from("{") });
     await sleep(hour);
-    assert.deepEqual(firstFailingSchedules(world.node), [{ ...name, error: "BADJSON" }]);
+    assert.deepEqual(localBacklog(world.node).failingSchedules, [{ ...name, error: "BADJSON" }]);
   });
 
   test("300 schedules with the same due time all fire, and pagination lists each once", async () => {

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { type Truba, json, queue } from "../../src/client/public-names.ts";
-import type { Activity } from "../../src/protocol/node-status.ts";
+import type { Activity } from "../../src/protocol/overview.ts";
 import { checkPage, noChromium } from "./fixtures/chromium.ts";
 import { markup, sharedConsole } from "./fixtures/console.ts";
 import { eventually } from "./fixtures/eventually.ts";

@@ -8,6 +8,7 @@ import { must } from "../../src/base/assert.ts";
 import { connect } from "../../src/embedded/connect.ts";
 import { handlerSecret } from "./fixtures/delivering-nodes.ts";
 import { eventually } from "./fixtures/eventually.ts";
+import { assertInfoMatchesStatus } from "./fixtures/older-status.ts";
 import { handlerRounds } from "./fixtures/handler-rounds.ts";
 import {
   TemporaryDirectory,
@@ -55,6 +56,7 @@ suite("handlers over HTTP", { skip: notBuilt }, () => {
     const { stdout: status } = await run(["status", "--address", node.address]);
     assert.match(status, /Due sessions:? +kind report: 1 not taken, the oldest for \d+ s/);
     assert.match(status, /Handler:? +kind checkout: up, 3 requests, 0 failed/);
+    await assertInfoMatchesStatus(node.address);
     const { url } = node;
     const metrics = await (await fetch(`${url}/metrics`)).text();
     assert.match(metrics, /^truba_sessions_due\{kind="report"\} 1$/m);

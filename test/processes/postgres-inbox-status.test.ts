@@ -2,11 +2,14 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";
-import { inboxInfo, inboxMetrics, inboxWarnings } from "../../src/server/inbox-status.ts";
+import { databaseLines } from "../../src/server/commands/info.ts";
+import { databaseStatus, inboxWarnings } from "../../src/server/database-status.ts";
+import { postgresMetrics } from "../../src/server/http/postgres-metrics.ts";
 import { type Instance, freshLog, instance } from "../postgres/instances.ts";
 import { PostgresServer, noPostgres, urlOf } from "../postgres/postgres-server.ts";
 import { checkPage, closePage, launch, noChromium, openPage } from "./fixtures/chromium.ts";
 import { eventually } from "./fixtures/eventually.ts";
+import { assertInfoMatchesStatus } from "./fixtures/older-status.ts";
 import { ServerProcess, anyPort, notBuilt, run } from "./fixtures/program.ts";
 
 async function untilWarning({ node }: Instance, expected: RegExp): Promise<void> {
@@ -48,6 +51,7 @@ describe("the status of an inbox", { skip: noPostgres || notBuilt, concurrency: 
     assert.match(text, /^Refused +3 to "<img\/src=x>": NOQUEUE /m);
     assert.match(text, /^Refused +2 to "a\\",error=\\r\\nx:\\u001b": BADQUEUENAME /m);
     assert.match(text, /^Warning +the inbox is retrying 30 refused pushes, for example to "<img/m);
+    await assertInfoMatchesStatus(node.address);
 
     await context.test(
       "the console shows refused rows and escapes their targets",
@@ -99,9 +103,12 @@ describe("the status of an inbox", { skip: noPostgres || notBuilt, concurrency: 
       GRANT ALL ON ALL TABLES IN SCHEMA ${schema} TO limited;
       GRANT ALL ON ALL SEQUENCES IN SCHEMA ${schema} TO limited`);
     await using it = await instance({ schema, url: urlOf([server.port], "limited") });
-    assert.match(inboxInfo(it.node).join("\n"), /^truba_inbox_warning0,.*truba log init.*$/);
+    const status = databaseStatus(it.node);
+    const lines = databaseLines(status).filter(([name]) => name.includes("inbox"));
+    const metrics = postgresMetrics(() => status).filter(({ name }) => name.includes("inbox"));
+    assert.match(lines.join("\n"), /^truba_inbox_warning0,.*truba log init.*$/);
     assert.deepEqual(
-      inboxMetrics(it.node.cluster).map(({ read }) => read()),
+      metrics.map(({ read }) => read()),
       [[], [], []],
     );
   });

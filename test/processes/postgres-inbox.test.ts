@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { after, before, suite, test } from "node:test";
 import { silentLogger } from "../../src/base/logger.ts";
 import { type Truba, connect, open, queue, session } from "../../src/index.ts";
-import { inboxWarnings } from "../../src/server/inbox-status.ts";
+import { inboxWarnings } from "../../src/server/database-status.ts";
 import { ExampleFolder, examplesOf } from "../docs-examples.ts";
 import { type Instance, type Log, freshLog, instance } from "../postgres/instances.ts";
 import { PostgresServer, noPooler, noPostgres, sql } from "../postgres/postgres-server.ts";

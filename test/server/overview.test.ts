@@ -6,7 +6,7 @@ import { must } from "../../src/base/assert.ts";
 import { delay } from "../../src/base/time/clock.ts";
 import { limits } from "../../src/base/limits.ts";
 import { detached } from "../../src/machines/owner.ts";
-import type { Activity, QueueSearch } from "../../src/protocol/node-status.ts";
+import type { Activity, QueueSearch } from "../../src/protocol/overview.ts";
 import type { RequestOf, ResponseOf, Verb } from "../../src/protocol/requests.ts";
 import { kindOfWorkflow } from "../../src/protocol/workflow-names.ts";
 import { ActivityRecorder } from "../../src/server/activity-recorder.ts";

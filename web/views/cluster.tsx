@@ -1,7 +1,11 @@
 /** The Cluster view: members, partition placement, this node's resources, and backup download. */
 import { sizeText } from "../../src/base/size.ts";
-import type { PlacedPartition, PlacementStatus } from "../../src/protocol/cluster-status.ts";
-import type { LocalPartition, MemberStatus, NodeStatus } from "../../src/protocol/node-status.ts";
+import type {
+  MemberStatus,
+  PlacedPartition,
+  PlacementStatus,
+} from "../../src/protocol/cluster-status.ts";
+import type { LocalPartition, NodeStatus } from "../../src/protocol/node-status.ts";
 import { clusterFindings } from "../attention.ts";
 import { send, sendForJson } from "../http.ts";
 import { useStatus } from "../node-context.ts";

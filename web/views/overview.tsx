@@ -1,5 +1,5 @@
 /** The Overview: problems that need attention, charts of the last hour, and totals. */
-import type { Activity } from "../../src/protocol/node-status.ts";
+import type { Activity } from "../../src/protocol/overview.ts";
 import { href } from "../address.ts";
 import { type Finding, type TroubledQueues, findingsOf } from "../attention.ts";
 import { sendForJson } from "../http.ts";

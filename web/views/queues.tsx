@@ -5,7 +5,7 @@ import {
   type QueueSearch,
   queueFilters,
   queueSorts,
-} from "../../src/protocol/node-status.ts";
+} from "../../src/protocol/overview.ts";
 import { type Address, href, oneOf, queryText, wholeNumberOf } from "../address.ts";
 import { deadCount } from "../attention.ts";
 import { sendForJson } from "../http.ts";

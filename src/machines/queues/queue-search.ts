@@ -3,7 +3,7 @@
  * counts, and sorts at most twice the requested number of queues at a time.
  */
 import { limits } from "../../base/limits.ts";
-import type { QueueSearch } from "../../protocol/node-status.ts";
+import type { QueueSearch } from "../../protocol/overview.ts";
 import { dead, delayed, leased, waiting } from "./delivery-row.ts";
 import type { QueueTables } from "./queue-tables.ts";
 import type { QueueState } from "./queue.ts";

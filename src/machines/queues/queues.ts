@@ -7,7 +7,7 @@
  * A deadline has the same effect however late it is handled. An expired task is never delivered,
  * even while its row remains. A lease stays valid until the `due` operation that ends it.
  */
-import type { FoundQueues, QueueSearch } from "../../protocol/node-status.ts";
+import type { FoundQueues, QueueSearch } from "../../protocol/overview.ts";
 import type { RequestOf, ResponseOf } from "../../protocol/requests.ts";
 import { mapEntryBytes } from "../../state/ordered-map.ts";
 import type { State } from "../../state/state.ts";

@@ -3,7 +3,7 @@ import { limits } from "../../base/limits.ts";
 import type { FailingSchedule } from "../../machines/schedules/schedule-table.ts";
 import type { Partition } from "../../partition/partition.ts";
 import type { KindStatus, WorkflowStatus } from "../../protocol/cluster-status.ts";
-import type { QueueSearch, WorkCounts } from "../../protocol/node-status.ts";
+import type { QueueSearch, WorkCounts } from "../../protocol/overview.ts";
 import type { QueueStats } from "../../protocol/requests.ts";
 import { kindOfWorkflow } from "../../protocol/workflow-names.ts";
 

@@ -1,39 +1,30 @@
 /** INFO: the sections that Redis tools read, plus a Truba section. */
-import { upgradeNotice } from "../../node/upgrade.ts";
-import type { RespWriter } from "../../protocol/resp-writer.ts";
-import { type InfoLine, backlogLines } from "../backlog-lines.ts";
-import { type Call, textOf } from "../call.ts";
-import { type PlainCommand, redisVersion } from "../command.ts";
-import { appliedEntries, clusterTotals, mayLackReplicas } from "../cluster-status.ts";
-import { databaseInfo } from "../database-state.ts";
-import { inboxInfo } from "../inbox-status.ts";
-import { kindStatuses } from "../kind-status.ts";
 import { escaped } from "../../base/shown-value.ts";
-import type { HandlerStatus } from "../../delivery/remote-handler.ts";
+import { targetText } from "../../machines/schedules/schedule-row.ts";
+import type { Backlog } from "../../protocol/cluster-status.ts";
+import type { DatabaseStatus, HandlerStatus, InboxStatus } from "../../protocol/node-status.ts";
+import type { RespWriter } from "../../protocol/resp-writer.ts";
+import { localBacklog } from "../backlog.ts";
+import { type Call, textOf } from "../call.ts";
+import { appliedEntries, clusterTotals, mayLackReplicas } from "../cluster-status.ts";
+import { type PlainCommand, redisVersion } from "../command.ts";
+import { localStatus, uptimeSecondsOf, usageOf } from "../local-status.ts";
 import type { RespClient } from "../resp/resp-client.ts";
-import { failingSchedulesCount, firstFailingSchedules } from "../schedule-status.ts";
 import type { ServerContext } from "../server-context.ts";
-import { workflowStatuses } from "../workflow-status.ts";
 import { clusterIdText } from "./cluster.ts";
 
-function server({
-  node,
-  clock,
-  version,
-  advertised,
-  processFacts,
-}: ServerContext): readonly InfoLine[] {
-  const uptimeSeconds = Math.max(0, Math.floor((clock.wallMs() - node.startedMs) / 1_000));
+/** A line without a value is left out. Within a value, a name comes last: it may have commas. */
+type InfoLine = readonly [name: string, value: string | number | undefined];
+
+function server(context: ServerContext): readonly InfoLine[] {
+  const { node, clock, version, advertised, processFacts } = context;
+  const uptimeSeconds = uptimeSecondsOf(context);
   return [
     ["redis_version", redisVersion],
     ["truba_version", version],
     ["redis_mode", "cluster"],
-    ...(processFacts === undefined
-      ? []
-      : ([
-          ["os", processFacts.system],
-          ["process_id", processFacts.id],
-        ] as const)),
+    ["os", processFacts?.system],
+    ["process_id", processFacts?.id],
     ["run_id", clusterIdText(node.identity)],
     ["tcp_port", advertised.port],
     ["server_time_usec", clock.wallMs() * 1_000],
@@ -124,15 +115,14 @@ function truba(context: ServerContext): readonly InfoLine[] {
   const { node, eventLoopDelay, heldBytes } = context;
   const { identity, partitions, replicas, load } = node;
   const log = node.wal.statistics;
-  const { pin } = node.logWatch;
-  const sums = { requestIds: 0, idBytes: 0, memory: 0, live: 0, changed: 0, runs: 0 };
-  for (const { state, stack, checkpointer } of replicas) {
+  const status = localStatus(context);
+  const usage = usageOf(context);
+  const sums = { requestIds: 0, idBytes: 0, live: 0, changed: 0 };
+  for (const { state, stack } of replicas) {
     sums.requestIds += stack.once.count;
     sums.idBytes += stack.once.bytes;
-    sums.memory += state.memoryBytes;
     sums.live += state.liveBytes;
     sums.changed += state.changedRows;
-    sums.runs += checkpointer.runBytes;
   }
   const members = node.cluster.nodes();
   const { totals, incomplete } = clusterTotals(node.cluster.places());
@@ -141,71 +131,102 @@ function truba(context: ServerContext): readonly InfoLine[] {
     ["truba_placement", node.cluster.placement],
     ["truba_replicas", replicas.length],
   ];
-  const upgrade = upgradeNotice(node);
   const { p99Ms, maxMs } = eventLoopDelay.take();
   return [
-    ["truba_cluster", identity.clusterName],
-    ["truba_node", identity.name],
+    ["truba_cluster", status.cluster],
+    ["truba_node", status.node],
     ["truba_node_id", identity.nodeId],
-    ["truba_condition", node.condition],
-    ["truba_memory_data_bytes", node.memory.dataBytes],
+    ["truba_condition", status.condition],
+    ["truba_memory_data_bytes", status.memoryLimit.dataBytes],
     ["truba_memory_fill_ratio", node.memory.ratio.toFixed(3)],
-    ["truba_memory_full", Number(node.memory.refuses)],
-    ["truba_feature_level", node.cluster.level],
-    ...(upgrade === undefined ? [] : [["truba_upgrade", upgrade] as const]),
-    ...databaseInfo(node.cluster),
-    ...inboxInfo(node),
+    ["truba_memory_full", Number(status.memoryLimit.full)],
+    ["truba_feature_level", status.level],
+    ["truba_upgrade", status.upgrade],
+    ...databaseLines(status.database),
     ["truba_partitions", partitions.length],
     ["truba_replication_factor", node.cluster.replicationFactor],
     ["truba_role", members.find(({ isSelf }) => isSelf)?.role ?? "follower"],
-    ["truba_partitions_led", replicas.filter(({ ledTerm }) => ledTerm > 0).length],
+    ["truba_partitions_led", usage.leaders],
     ["truba_voters", members.filter(({ votes }) => votes).length],
     ["truba_records", totals.records],
     ...(mayLackReplicas(node) ? placement : []),
     ["truba_request_ids", sums.requestIds],
     ["truba_request_ids_bytes", sums.idBytes],
-    ["truba_state_memory_bytes", sums.memory],
+    ["truba_state_memory_bytes", usage.stateBytes],
     ["truba_state_live_bytes", sums.live],
-    ["truba_checkpoint_bytes", sums.runs],
+    ["truba_checkpoint_bytes", usage.checkpointBytes],
     ["truba_checkpoints_completed", node.checkpoints.completed],
     ["truba_checkpoint_changed_rows", sums.changed],
     ["truba_pipeline_operations", load.operations],
     ["truba_pipeline_bytes", load.bytes],
     ["truba_requests_held_bytes", heldBytes],
-    ["truba_log_disk_bytes", log.diskBytes],
-    ["truba_log_segments", log.liveSegments],
-    ["truba_log_spare_segments", log.spareSegments],
-    ...(pin === undefined ? [] : [["truba_log_warning", pin.warning] as const]),
+    ["truba_log_disk_bytes", status.logBytes],
+    ["truba_log_segments", usage.segments],
+    ["truba_log_spare_segments", usage.spareSegments],
+    ["truba_log_warning", status.logWarning],
     ["truba_log_batches", log.batches],
     ["truba_log_bytes", log.bytes],
-    ["truba_log_sync_mode", log.mode],
-    ["truba_log_sync_average_ms", log.syncAverageMs.toFixed(3)],
+    ["truba_log_sync_mode", usage.syncMode],
+    ["truba_log_sync_average_ms", usage.syncAverageMs.toFixed(3)],
     ["truba_log_sync_max_ms", log.syncMaxMs.toFixed(3)],
     // Measured since the previous INFO.
     ["truba_event_loop_delay_p99_ms", p99Ms.toFixed(3)],
     ["truba_event_loop_delay_max_ms", maxMs.toFixed(3)],
-    ...delivery(context),
+    ...backlogLines(localBacklog(node)),
+    ...status.handlers.flatMap(handlerLines),
   ];
 }
 
-/** Local replicas' backlog and handler status. Names come last because they may contain commas. */
-function delivery({ node, deliveries }: ServerContext): readonly InfoLine[] {
+export function databaseLines(database: DatabaseStatus | undefined): readonly InfoLine[] {
+  if (database === undefined) return [];
   return [
-    ...backlogLines({
-      kinds: kindStatuses(node),
-      workflows: workflowStatuses(node),
-      failingSchedulesCount: failingSchedulesCount(node),
-      failingSchedules: firstFailingSchedules(node),
-    }),
-    ...(deliveries?.status() ?? []).flatMap(handlerLines),
+    ["truba_database", database.name],
+    ["truba_database_connection", database.connection],
+    ...(database.inbox === undefined ? [] : inboxLines(database.inbox)),
+    ...database.inboxWarnings.map((text, i): InfoLine => [`truba_inbox_warning${i}`, text]),
+  ];
+}
+
+/** Row text is escaped, because any role that can insert a row controls it. */
+function inboxLines(inbox: InboxStatus): readonly InfoLine[] {
+  return [
+    ["truba_inbox_waiting", inbox.waiting],
+    ["truba_inbox_refused", inbox.refused],
+    ["truba_inbox_oldest_ms", inbox.oldestMs],
+    ...inbox.refusedTargets.map(({ target, count, error }, i): InfoLine => [
+      `truba_inbox_target${i}`,
+      escaped(`refused=${count},target=${JSON.stringify(target)},error=${error}`),
+    ]),
+  ];
+}
+
+function backlogLines(backlog: Backlog): readonly InfoLine[] {
+  const kinds = backlog.kinds.filter(({ due }) => due > 0);
+  const workflows = backlog.workflows.filter((runs) => runs.failed + runs.blocked + runs.due > 0);
+  return [
+    ...kinds.map(({ kind, due, overdueMs }, i): InfoLine => [
+      `truba_due${i}`,
+      `sessions=${due},overdue_ms=${overdueMs},kind=${kind}`,
+    ]),
+    ...workflows.map(({ workflow, failed, blocked, due, overdueMs }, i): InfoLine => [
+      `truba_runs${i}`,
+      `failed=${failed},blocked=${blocked},due=${due},overdue_ms=${overdueMs},workflow=${workflow}`,
+    ]),
+    ["truba_schedules_failing", backlog.failingSchedulesCount],
+    ...backlog.failingSchedules.map((failing, i): InfoLine => [
+      `truba_failing_schedule${i}`,
+      `error=${failing.error},schedule=${failing.schedule} of ${targetText(failing)}`,
+    ]),
   ];
 }
 
 function handlerLines(status: HandlerStatus, index: number): InfoLine[] {
   const { source, name, up, requests, failures, reason } = status;
   const counts = `state=${up ? "up" : "down"},requests=${requests},failures=${failures}`;
-  const line: InfoLine = [`truba_handler${index}`, `${counts},${source}=${name}`];
-  return reason === undefined ? [line] : [line, [`truba_down_reason${index}`, escaped(reason)]];
+  return [
+    [`truba_handler${index}`, `${counts},${source}=${name}`],
+    [`truba_down_reason${index}`, reason && escaped(reason)],
+  ];
 }
 
 const sections: ReadonlyMap<string, (context: ServerContext) => readonly InfoLine[]> = new Map([
@@ -224,12 +245,14 @@ const sections: ReadonlyMap<string, (context: ServerContext) => readonly InfoLin
 const allSectionsAliases: readonly string[] = ["default", "all", "everything"];
 
 function run(call: Call, client: RespClient, reply: RespWriter): void {
-  const asked = Array.from({ length: call.count - 1 }, (_, i) => textOf(call, i + 1).toLowerCase());
-  const all = asked.length === 0 || asked.some((name) => allSectionsAliases.includes(name));
+  const names = Array.from({ length: call.count - 1 }, (_, i) => textOf(call, i + 1).toLowerCase());
+  const all = names.length === 0 || names.some((name) => allSectionsAliases.includes(name));
   const texts: string[] = [];
   for (const [title, lines] of sections) {
-    if (!all && !asked.includes(title.toLowerCase())) continue;
-    const body = lines(client.context).map(([name, value]) => `${name}:${value}\r\n`);
+    if (!all && !names.includes(title.toLowerCase())) continue;
+    const body = lines(client.context).map(([name, value]) =>
+      value === undefined ? "" : `${name}:${value}\r\n`,
+    );
     texts.push(`# ${title}\r\n${body.join("")}`);
   }
   reply.verbatim("txt", texts.join("\r\n"));

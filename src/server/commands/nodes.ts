@@ -4,10 +4,12 @@ import type { ClusterView } from "../../cluster/cluster-view.ts";
 import { errorOf } from "../../machines/outcome.ts";
 import { notInteger } from "../../machines/records/counter.ts";
 import { placeOfSlot } from "../../node/key-place.ts";
+import type { StatusReply } from "../../protocol/node-status.ts";
 import { type Call, integerOf } from "../call.ts";
 import { appliedEntries, clusterStatus } from "../cluster-status.ts";
 import type { Command } from "../command.ts";
 import { heartbeatOf } from "../heartbeat.ts";
+import { localStatus, residentBytesOf, usageOf } from "../local-status.ts";
 import { isStaying, membersOf } from "../members.ts";
 import { keyAt } from "../record-read.ts";
 import { writeResponse } from "../resp/response-writer.ts";
@@ -87,11 +89,14 @@ export const nodeCommands: readonly Command[] = [
     name: "TRUBA.STATUS",
     since: "0.5.0",
     flags: ["noscript", "loading", "stale", "no_multi"],
-    help: "Return cluster totals, sessions by kind, failing schedules, and whether the result is incomplete. A spread cluster also returns each member's share and each partition's state, replicas and moves.",
+    help: "Return cluster totals, sessions by kind, failing schedules, whether the result is incomplete, and this node's own status as local. A spread cluster also returns each member's share and each partition's state, replicas and moves.",
     control: (_call, client) =>
       client.answerInTurn(async () => {
-        const { status } = await clusterStatus(client.context);
-        return (reply) => writeResponse(status, reply);
+        const { context } = client;
+        const { status } = await clusterStatus(context);
+        const memoryBytes = residentBytesOf(context);
+        const local = { ...localStatus(context), ...usageOf(context), memoryBytes };
+        return (reply) => writeResponse({ ...status, local } satisfies StatusReply, reply);
       }),
   },
   {

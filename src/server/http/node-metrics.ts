@@ -9,16 +9,15 @@ import type { Node } from "../../node/node.ts";
 import { queuesIn } from "../../node/routing/status-queries.ts";
 import type { Partition } from "../../partition/partition.ts";
 import { firstQueues, summedTotals } from "../cluster-status.ts";
-import { connectionMetrics } from "../database-state.ts";
-import { inboxMetrics } from "../inbox-status.ts";
+import { databaseStatus } from "../database-status.ts";
 import { readinessError } from "../../node/readiness.ts";
-import { kindStatuses } from "../kind-status.ts";
+import { kindStatuses } from "../backlog.ts";
 import { healthOf, isStaying } from "../members.ts";
-import { failingSchedulesCount } from "../schedule-status.ts";
 import type { ServerContext } from "../server-context.ts";
 import { documentMetrics } from "./document-metrics.ts";
 import { type Metric, metric, metricsOfEach, samplesBy } from "./metrics-registry.ts";
 import { placementMetrics } from "./placement-metrics.ts";
+import { postgresMetrics } from "./postgres-metrics.ts";
 import { type MetricsSources, sum, surfaceMetrics } from "./surface-metrics.ts";
 import { workflowMetrics } from "./workflow-metrics.ts";
 
@@ -241,7 +240,7 @@ function machineMetrics(node: Node): readonly Metric[] {
     ),
     metric("truba_sessions", "Sessions, by state.", () => samplesBy("state", totals().sessions)),
     metric("truba_schedules_failing", "Schedules whose last attempt to fire failed.", () =>
-      failingSchedulesCount(node),
+      total(({ stack }) => stack.schedules.table.failing.size),
     ),
   ];
 }
@@ -284,8 +283,7 @@ function clusterMetrics(node: Node): readonly Metric[] {
     each("leaving", "1 while a member of this name is being removed.", (it) => it.isLeaving),
     each("term", "The highest term of the member's partitions.", ({ term }) => term),
     each("lag_entries", "Committed entries that the member has not applied.", ({ lag }) => lag),
-    ...connectionMetrics(node.cluster),
-    ...inboxMetrics(node.cluster),
+    ...(node.cluster.database === undefined ? [] : postgresMetrics(() => databaseStatus(node))),
   ];
 }
 

@@ -91,6 +91,8 @@ export function valueSchema(field: FieldFacts, side: Side, jsonAsValues = false)
         .meta(notes(described("; beyond ±(2^53 - 1) as decimal text")));
     case "count":
       return count(described());
+    case "number":
+      return z.number().meta(notes(described()));
     case "duration":
       return side === "response" ? count(described(", in ms")) : duration(described(""));
     case "moment":

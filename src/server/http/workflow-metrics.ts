@@ -2,7 +2,7 @@
 import { runEnds } from "../../machines/workflows/run-events.ts";
 import type { Node } from "../../node/node.ts";
 import { runStates } from "../../protocol/workflow-verbs.ts";
-import { workflowStatuses } from "../workflow-status.ts";
+import { workflowStatuses } from "../backlog.ts";
 import { type Metric, type Sample, metric, metricsOfEach } from "./metrics-registry.ts";
 
 export function workflowMetrics(node: Node): readonly Metric[] {

@@ -81,6 +81,7 @@ function valuesOf(field: VerbField): fc.Arbitrary<unknown> {
       return fc.nat(1_000_000_000_000);
     case "moment":
       return fc.integer({ min: 100_000_000_000, max: 253_402_300_799_999 });
+    case "number":
     case "list":
     case "object":
       throw new Error(`${field.name} has no words`);

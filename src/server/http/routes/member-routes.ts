@@ -4,18 +4,19 @@ import { delay } from "../../../base/time/clock.ts";
 import { TrubaError } from "../../../base/errors.ts";
 import { limits } from "../../../base/limits.ts";
 import { shown } from "../../../base/shown-value.ts";
+import { member, members } from "../../../protocol/cluster-status.ts";
+import { duration, flag, text } from "../../../protocol/field.ts";
 import { beginRemoval, membersOf, removalText } from "../../members.ts";
 import type { ServerContext } from "../../server-context.ts";
-import { memberId, membersSchema, removalStep } from "../cluster-schemas.ts";
 import { type HttpCall, type Route, jsonAnswer } from "../route.ts";
-import { duration, flag, object, text } from "../wire-fields.ts";
+import { objectSchema } from "../verb-schemas.ts";
 
 const checkEveryMs = 100;
 
-const progressSchema = object({
-  id: memberId,
+const progressSchema = objectSchema({
+  id: member.id,
   complete: flag("true once the cluster has no member with this id"),
-  removal: removalStep,
+  removal: member.removal,
 });
 
 export function memberRoutes(context: ServerContext): readonly Route[] {
@@ -30,7 +31,7 @@ export function memberRoutes(context: ServerContext): readonly Route[] {
       answers: {
         200: {
           description: "this node's view of the members",
-          json: object({ members: membersSchema }),
+          json: objectSchema({ members }),
         },
       },
       handle: ({ localHost }) =>
@@ -44,8 +45,9 @@ export function memberRoutes(context: ServerContext): readonly Route[] {
       summary: "Start removing a member",
       description:
         "The removal cannot be cancelled. Follow it at /v1/removals/{id}. Send both requests to a member that stays, because the removed member closes its connections.",
-      parameters: { name: text({ description: "name of the member", example: "retired-node" }) },
-      query: object({ force: flag("allows a removal that leaves fewer voters").optional() }),
+      parameters: objectSchema({ name: text("name of the member", { example: "retired-node" }) })
+        .shape,
+      query: objectSchema({ force: flag("allows a removal that leaves fewer voters").optional() }),
       answers: {
         202: {
           description: "the removal has begun",
@@ -67,10 +69,10 @@ export function memberRoutes(context: ServerContext): readonly Route[] {
       group: "node",
       role: "read",
       summary: "Get the progress of a member's removal",
-      parameters: { id: text({ description: "the member's id", example: "4811096377210734" }) },
-      query: object({
-        waitMs: duration({
-          description: "how long to wait for the removal to complete",
+      parameters: objectSchema({ id: text("the member's id", { example: "4811096377210734" }) })
+        .shape,
+      query: objectSchema({
+        waitMs: duration("how long to wait for the removal to complete", {
           max: limits.waitMaxMs,
           example: 0,
         }).optional(),
@@ -107,10 +109,10 @@ async function awaitedProgress(context: ServerContext, { parameters, query, sign
 
 /** `removal` is also absent until this node learns that the member is leaving. */
 function progressOf({ node }: ServerContext, id: number) {
-  const member = node.cluster.nodes().find((known) => known.node === id);
+  const found = node.cluster.nodes().find((known) => known.node === id);
   return {
     id,
-    complete: member === undefined,
-    removal: member && removalText(node.cluster, member),
+    complete: found === undefined,
+    removal: found && removalText(node.cluster, found),
   };
 }

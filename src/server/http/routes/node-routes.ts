@@ -4,13 +4,15 @@ import { recordKey } from "../../../machines/records/record-request.ts";
 import { placeOfSlot } from "../../../node/key-place.ts";
 import type { BackupStream } from "../../../node/backup/online-backup.ts";
 import { healthError, readinessError } from "../../../node/readiness.ts";
+import { heartbeat, keyPlace } from "../../../protocol/heartbeat.ts";
+import { nodeStatus } from "../../../protocol/node-status.ts";
 import { heartbeatOf } from "../../heartbeat.ts";
 import type { ServerContext } from "../../server-context.ts";
-import { heartbeatSchema, placeSchema } from "../cluster-schemas.ts";
 import type { MetricsRegistry } from "../metrics-registry.ts";
-import { statusOf, statusQuery, statusSchema } from "../node-status.ts";
+import { statusOf, statusQuery } from "../node-status.ts";
 import { Refusal } from "../problem.ts";
 import { type Answer, type Route, bytesAnswer, jsonAnswer, streamAnswers } from "../route.ts";
+import { objectSchema, valueSchema } from "../verb-schemas.ts";
 import { flag, object, text } from "../wire-fields.ts";
 
 export interface NodeRoutesParts {
@@ -60,8 +62,14 @@ export function nodeRoutes({ context, metrics, http }: NodeRoutesParts): readonl
       ...facts,
       path: "/v1/status",
       summary: "Get the status of the node and its partitions, queues and sessions",
-      query: statusQuery,
-      answers: { 200: { description: "this node's current view", json: statusSchema } },
+      // Unknown parameters are allowed, because clients add them to bypass caches.
+      query: objectSchema(statusQuery).loose(),
+      answers: {
+        200: {
+          description: "this node's current view",
+          json: objectSchema(nodeStatus, "response"),
+        },
+      },
       handle: async ({ query, grant }) =>
         jsonAnswer(await statusOf(context, http(), { ...query, grant })),
     },
@@ -70,7 +78,12 @@ export function nodeRoutes({ context, metrics, http }: NodeRoutesParts): readonl
       ...facts,
       path: "/v1/heartbeat",
       summary: "Get the running nodes, the replication factor and log time",
-      answers: { 200: { description: "this node's view of the cluster", json: heartbeatSchema } },
+      answers: {
+        200: {
+          description: "this node's view of the cluster",
+          json: objectSchema(heartbeat, "response"),
+        },
+      },
       handle: (call) => jsonAnswer(heartbeatOf(context, context.addressAt(call.localHost))),
     },
     {
@@ -81,7 +94,10 @@ export function nodeRoutes({ context, metrics, http }: NodeRoutesParts): readonl
         key: text({ description: "a key, or a queue's name", example: "order:17" }),
       }),
       answers: {
-        200: { description: "the key's location, even if it does not exist", json: placeSchema },
+        200: {
+          description: "the key's location, even if it does not exist",
+          json: valueSchema(keyPlace.facts, "response"),
+        },
       },
       errors: ["BADKEY", "NOQUORUM"],
       handle: ({ query, localHost }) => {

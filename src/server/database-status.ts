@@ -1,24 +1,37 @@
-/** The inbox of a log in PostgreSQL (log/inbox.ts), for the status, INFO and the metrics. */
+/** The status of a log in PostgreSQL: its connection, its inbox (log/inbox.ts), and warnings. */
 import { limits } from "../base/limits.ts";
+import { present } from "../base/present.ts";
 import { escaped, shown } from "../base/shown-value.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
-import type { RefusedRows } from "../log/inbox.ts";
 import type { Node } from "../node/node.ts";
 import { upgradeNotice } from "../node/upgrade.ts";
 import { ownerRemedy } from "../postgres/schema.ts";
-import type { InfoLine } from "./backlog-lines.ts";
-import { type Metric, metricsOfEach } from "./http/metrics-registry.ts";
+import type { DatabaseStatus, InboxStatus } from "../protocol/node-status.ts";
 
-interface InboxStatus {
-  readonly waiting: number;
-  readonly refused: number;
-  readonly oldestMs: number;
-  /** The targets with the most refused rows. */
-  readonly refusedTargets: readonly RefusedRows[];
+/** `undefined` if the node uses the built-in log instead of PostgreSQL. */
+export function databaseStatus(node: Node): DatabaseStatus | undefined {
+  const { database } = node.cluster;
+  if (database === undefined) return undefined;
+  const { name, trouble, notifies, losses, lostOperations } = database;
+  const working = notifies ? "connected" : "polling";
+  return {
+    name,
+    connection: trouble === undefined ? working : "unavailable",
+    losses,
+    lostOperations,
+    ...present({ inbox: inboxStatus(node.cluster) }),
+    inboxWarnings: inboxWarnings(node),
+  };
+}
+
+export function databaseWarning({ database }: ClusterView): string | undefined {
+  if (database?.trouble !== undefined) return `the database is unavailable: ${database.trouble}`;
+  if (database === undefined || database.losses === 0) return undefined;
+  return `the database has lost acknowledged writes since this node started, at least ${database.lostOperations} of them made through this node`;
 }
 
 /** `undefined` without a usable inbox, and until it has been read. */
-export function inboxStatus({ database }: ClusterView): InboxStatus | undefined {
+function inboxStatus({ database }: ClusterView): InboxStatus | undefined {
   if (database?.inbox === undefined) return undefined;
   const { waiting, refused, oldestMs } = database.inbox;
   const refusedTargets = refused
@@ -36,48 +49,6 @@ export function inboxWarnings(node: Node): string[] {
       `the schema has no inbox that this role may use, so pushes with tx need a migration; ${ownerRemedy}`,
     ];
   return [refusalWarning(node), delayWarning(node)].filter((text) => text !== undefined);
-}
-
-/** INFO lines. Row text is escaped, because any role that can insert a row controls it. */
-export function inboxInfo(node: Node): InfoLine[] {
-  const warnings = inboxWarnings(node).map((text, i): InfoLine => [
-    `truba_inbox_warning${i}`,
-    text,
-  ]);
-  const status = inboxStatus(node.cluster);
-  if (status === undefined) return warnings;
-  return [
-    ["truba_inbox_waiting", status.waiting],
-    ["truba_inbox_refused", status.refused],
-    ["truba_inbox_oldest_ms", status.oldestMs],
-    ...status.refusedTargets.map(({ target, count, error }, i): InfoLine => [
-      `truba_inbox_target${i}`,
-      escaped(`refused=${count},target=${JSON.stringify(target)},error=${error}`),
-    ]),
-    ...warnings,
-  ];
-}
-
-export function inboxMetrics(cluster: ClusterView): readonly Metric[] {
-  if (cluster.database === undefined) return [];
-  const each = metricsOfEach(
-    "truba_database_inbox",
-    () => [inboxStatus(cluster)].filter((status) => status !== undefined),
-    () => ({}),
-  );
-  return [
-    each("waiting", "Committed pushes that are not in the log yet.", (is) => is.waiting),
-    each(
-      "refused",
-      "Committed pushes that were refused and are being retried.",
-      (is) => is.refused,
-    ),
-    each(
-      "oldest_seconds",
-      "Age of the oldest waiting or refused push.",
-      (is) => is.oldestMs / 1_000,
-    ),
-  ];
 }
 
 function refusalWarning({ cluster }: Node): string | undefined {

@@ -1,0 +1,54 @@
+/** The requests and responses of `/v1/activity` and `/v1/queue-search`. */
+import { limits } from "../base/limits.ts";
+import { type ValuesOf, choice, count, flag, list, moment, object, text } from "./field.ts";
+import { stats } from "./queue-fields.ts";
+
+const workSeries = {
+  added: list(count("pushed, opened or started in the interval")),
+  done: list(count("finished in the interval")),
+  failed: list(count("failed deliveries of tasks or sessions; failed runs")),
+  backlog: list(count("waiting for a worker at the end of the interval")),
+};
+
+/** The cluster's activity in the last hour. Each list has one item per interval, oldest first. */
+export const activity = {
+  timesMs: list(moment("the end of each interval")),
+  intervalMs: count("length of an interval", { example: limits.activityIntervalMs }),
+  tasks: object(workSeries),
+  sessions: object(workSeries),
+  runs: object(workSeries),
+};
+
+export const queueSorts = ["name", "waiting", "delayed", "leased", "dead", "bytes"] as const;
+export const queueFilters = ["dead", "unattended", "paused"] as const;
+
+export const queueSearch = {
+  match: text("case-insensitive substring of the name").optional(),
+  only: choice(queueFilters, "filter; dead selects queues with dead tasks").optional(),
+  sort: choice(queueSorts, "sort key; names ascend and numbers descend (default: name)").optional(),
+  reverse: flag("reverse the sort order").optional(),
+  offset: count("queues to skip", { max: limits.queueSearchOffsetMaxCount }).optional(),
+  count: count("maximum number of queues (default: 100)", {
+    min: 1,
+    max: limits.listMaxCount,
+  }).optional(),
+};
+
+const unattended = flag(
+  `tasks have been ready for ${limits.unattendedAfterMs / 1_000} s, and no worker has held one`,
+);
+
+export const foundQueues = {
+  total: count("queues that match, on all pages", { example: 1 }),
+  queues: list(object({ ...stats, unattended })),
+  incomplete: flag("set if a partition did not respond").optional(),
+};
+
+/** The work counts for one interval. */
+export type WorkCounts = Readonly<Record<keyof typeof workSeries, number>>;
+export type Activity = ValuesOf<typeof activity>;
+/** The console passes `undefined` to clear a field. */
+export type QueueSearch = {
+  readonly [Name in keyof typeof queueSearch]?: (typeof queueSearch)[Name]["value"];
+};
+export type FoundQueues = ValuesOf<typeof foundQueues>;

@@ -1,0 +1,55 @@
+/** A node's own status. It comes from counters in memory, so reading it never waits. */
+import { present } from "../base/present.ts";
+import { upgradeNotice } from "../node/upgrade.ts";
+import type { LocalStatus, Usage } from "../protocol/node-status.ts";
+import { databaseStatus } from "./database-status.ts";
+import type { ServerContext } from "./server-context.ts";
+
+export function localStatus({ node, version, deliveries }: ServerContext): LocalStatus {
+  const { identity, memory } = node;
+  return {
+    cluster: identity.clusterName,
+    node: identity.name,
+    version,
+    condition: node.condition,
+    level: node.cluster.level,
+    memoryLimit: {
+      limitBytes: memory.budget?.limitBytes ?? 0,
+      dataBytes: memory.dataBytes,
+      percent: Math.floor(100 * memory.ratio),
+      full: memory.refuses,
+    },
+    logBytes: node.wal.statistics.diskBytes,
+    handlers: deliveries?.status() ?? [],
+    ...present({
+      upgrade: upgradeNotice(node),
+      database: databaseStatus(node),
+      logWarning: node.logWatch.pin?.warning,
+    }),
+  };
+}
+
+export function usageOf(context: ServerContext): Usage {
+  const { replicas, wal } = context.node;
+  const log = wal.statistics;
+  return {
+    uptimeSeconds: uptimeSecondsOf(context),
+    connections: context.sessions.size,
+    connectionsMaxCount: context.connectionsMaxCount,
+    leaders: replicas.filter(({ ledTerm }) => ledTerm > 0).length,
+    stateBytes: replicas.reduce((sum, { state }) => sum + state.memoryBytes, 0),
+    checkpointBytes: replicas.reduce((sum, { checkpointer }) => sum + checkpointer.runBytes, 0),
+    segments: log.liveSegments,
+    spareSegments: log.spareSegments,
+    syncMode: log.mode,
+    syncAverageMs: log.syncAverageMs,
+  };
+}
+
+export function uptimeSecondsOf({ clock, node }: ServerContext): number {
+  return Math.max(0, Math.floor((clock.wallMs() - node.startedMs) / 1_000));
+}
+
+export function residentBytesOf({ processFacts }: ServerContext): number {
+  return processFacts?.memory().residentBytes ?? 0;
+}
