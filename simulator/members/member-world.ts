@@ -14,7 +14,7 @@ import { Violation } from "../cluster/violation.ts";
 import { SimulatedClock } from "../simulated-clock.ts";
 import { SimulatedNetwork } from "../simulated-network.ts";
 import { type Ending, type HostWorld, MemberHost } from "./member-host.ts";
-import { RosterChecks } from "./roster-checks.ts";
+import { RosterChecks } from "../cluster/checkers/roster-checks.ts";
 
 const stepMs = 10;
 

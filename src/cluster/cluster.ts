@@ -44,6 +44,7 @@ import { Peers, type Purpose } from "./peers.ts";
 import { planned } from "./planner.ts";
 import { RosterView } from "./roster-view.ts";
 import { isRemoved, memberOf, nextRoster, noAddress, targetVoterCount } from "./roster.ts";
+import { assertRosterChange } from "./roster-invariants.ts";
 import { LocalReplicas } from "./local-replicas.ts";
 import { StatusReporter } from "./status-reporter.ts";
 import { Statuses } from "./statuses.ts";
@@ -336,6 +337,7 @@ export class Cluster implements PeerSender, NodeWatch {
       planned: this.directory.forwards ? planned(roster, this.#surveyor.survey) : roster,
     });
     if (next === undefined) return;
+    assertRosterChange(roster, next);
     this.#isProposing = true;
     const ended = (): void => {
       this.#isProposing = false;

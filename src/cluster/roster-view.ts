@@ -25,9 +25,11 @@ import {
   factorOf,
   isLeaving,
   isRemoved,
+  leavingWith,
   levelOf,
   memberOf,
 } from "./roster.ts";
+import { assertRosterChange } from "./roster-invariants.ts";
 import { lagOf } from "./statuses.ts";
 import { checkUpgrade } from "./upgrade-check.ts";
 import { type WaitParts, Waits } from "./waits.ts";
@@ -205,8 +207,8 @@ export class RosterView implements ClusterView {
     // before the commit, the roster changes and the check is repeated.
     await this.#change((roster) => {
       if (levelOf(roster) >= upgrade.level) return undefined;
-      const leaving = new Set([...(roster.leaving ?? []), ...checkUpgrade(this.nodes(), upgrade)]);
-      return { level: upgrade.level, leaving: [...leaving] };
+      const leaving = leavingWith(roster, checkUpgrade(this.nodes(), upgrade));
+      return { level: upgrade.level, leaving };
     });
   }
 
@@ -226,9 +228,9 @@ export class RosterView implements ClusterView {
     };
     let node = 0;
     if (local.isAlone) check();
-    await this.#change(({ leaving = [] }) => {
+    await this.#change((roster) => {
       node = check();
-      return leaving.includes(node) ? undefined : { leaving: [...leaving, node] };
+      return isLeaving(roster, node) ? undefined : { leaving: leavingWith(roster, [node]) };
     });
     return node;
   }
@@ -246,6 +248,7 @@ export class RosterView implements ClusterView {
       const change = changeOf(roster);
       if (change === undefined) return;
       const next = { ...roster, ...change, version: roster.version + 1 };
+      assertRosterChange(roster, next);
       if (!(await local.propose(next))) continue;
       local.follow(next);
       // Members without a replica of partition 0 do not learn the roster from the log.

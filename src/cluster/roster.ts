@@ -4,7 +4,7 @@
  *
  * A roster is committed in partition 0 before any node acts on it. So there is only one roster for
  * each version, and the higher version always wins, whether it came from the log, from a peer or
- * from `node.json`.
+ * from `node.json`. roster-invariants.ts states what must hold.
  */
 import { must } from "../base/assert.ts";
 import { type Build, buildOf, firstLevel } from "../base/feature-level.ts";
@@ -103,6 +103,12 @@ export function memberOf(roster: Roster, node: number): Member | undefined {
 
 export function isLeaving(roster: Roster, node: number): boolean {
   return roster.leaving?.includes(node) === true;
+}
+
+/** The leaving members and `nodes`, which may come from an older or a newer roster. */
+export function leavingWith(roster: Roster, nodes: readonly number[]): number[] {
+  const leaving = new Set([...(roster.leaving ?? []), ...nodes]);
+  return [...leaving].filter((node) => memberOf(roster, node) !== undefined);
 }
 
 export function isRemoved(roster: Roster, node: number): boolean {

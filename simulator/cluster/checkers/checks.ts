@@ -13,6 +13,7 @@ import type { Configuration, ReplicaId, RaftRole, Term } from "../../../src/raft
 import type { Host } from "../host.ts";
 import { LogTimes } from "./log-times.ts";
 import { Reigns } from "./reigns.ts";
+import { RosterChecks } from "./roster-checks.ts";
 import type { Trace } from "../trace.ts";
 import { Violation } from "../violation.ts";
 
@@ -40,6 +41,7 @@ export class Checks {
   /** Log times of all partitions. */
   readonly times = new LogTimes();
   readonly #reigns = new Reigns();
+  readonly #rosters: RosterChecks;
   readonly #trace: Trace;
   readonly #invariants: readonly RaftInvariants[];
   readonly #states: readonly Map<number, StateSeen>[];
@@ -51,6 +53,7 @@ export class Checks {
 
   constructor(trace: Trace, partitions: number) {
     this.#trace = trace;
+    this.#rosters = new RosterChecks(trace);
     this.#invariants = Array.from(
       { length: partitions },
       (_, partition) =>
@@ -85,6 +88,7 @@ export class Checks {
   look(host: Host, node: Node): void {
     const seen = this.#seenOn(host.number);
     this.#reigns.pass(host);
+    this.#rosters.check(`h${host.number}`, node);
     for (let partition = 0; partition < this.#invariants.length; partition++) {
       const group = host.group(partition);
       if (group === undefined) continue;

@@ -2,23 +2,25 @@
  * The rules of rosters and links, checked on every running node after each step:
  *
  *     one history   a version of a cluster's roster has one content
- *     no reuse      a replica id or a source belongs to one node for ever
- *     removal       a removed node never becomes a member again
+ *     invariants    those of src/cluster/roster-invariants.ts
+ *     no reuse      a source belongs to one node for ever
  *     isolation     nodes of different clusters have no link
  */
-import { type Roster, sourceOf } from "../../src/cluster/roster.ts";
-import type { Node } from "../../src/node/node.ts";
-import type { Trace } from "../cluster/trace.ts";
-import { Violation } from "../cluster/violation.ts";
+import { type Roster, sourceOf } from "../../../src/cluster/roster.ts";
+import { changeViolations, rosterViolations } from "../../../src/cluster/roster-invariants.ts";
+import type { Node } from "../../../src/node/node.ts";
+import type { Trace } from "../trace.ts";
+import { Violation } from "../violation.ts";
 
 export class RosterChecks {
   readonly #trace: Trace;
   /** By node id. */
   readonly #clusters = new Map<number, string>();
-  /** By cluster and version, replica id or source: the roster's text, or the owner's node id. */
+  /** By cluster and version or source: the roster's text, or the owner's node id. */
   readonly #facts = new Map<string, string | number>();
-  /** By node id: the first roster version that lists it as removed. */
-  readonly #removedAt = new Map<number, number>();
+  /** By cluster: each version of its roster. */
+  readonly #histories = new Map<string, readonly Roster[]>();
+  readonly #removed = new Set<number>();
   readonly #checked = new WeakSet<Roster>();
 
   constructor(trace: Trace) {
@@ -26,7 +28,7 @@ export class RosterChecks {
   }
 
   isRemoved(node: number): boolean {
-    return this.#removedAt.has(node);
+    return this.#removed.has(node);
   }
 
   opened({ identity }: Node): void {
@@ -56,16 +58,17 @@ export class RosterChecks {
       (member) =>
         `${sourceOf(member)} r${member.replicas.join()}${leaving.includes(member.node) ? " leaving" : ""}`,
     );
-    if (fix(`version ${version}`, JSON.stringify(roster)))
-      this.#trace.say("members", -1, `roster ${version}: ${listed.join("; ")}`);
-    for (const { node } of removed)
-      this.#removedAt.set(node, Math.min(version, this.#removedAt.get(node) ?? Infinity));
-    for (const member of members) {
-      if (version >= (this.#removedAt.get(member.node) ?? Infinity))
-        throw new Violation(-1, `Members: the removed ${member.name} is back in roster ${version}`);
-      fix(`source ${sourceOf(member)}`, member.node);
-      for (const [partition, replica] of member.replicas.entries())
-        if (replica > 0) fix(`replica ${replica} of partition ${partition}`, member.node);
-    }
+    if (!fix(`version ${version}`, JSON.stringify(roster))) return;
+    this.#trace.say("members", -1, `roster ${version}: ${listed.join("; ")}`);
+    for (const { node } of removed) this.#removed.add(node);
+    for (const member of members) fix(`source ${sourceOf(member)}`, member.node);
+    const history = this.#histories.get(cluster) ?? [];
+    this.#histories.set(cluster, [...history, roster]);
+    const ofChanges = history.flatMap((other) =>
+      other.version < version ? changeViolations(other, roster) : changeViolations(roster, other),
+    );
+    const [violation] = [...rosterViolations(roster), ...ofChanges];
+    if (violation !== undefined)
+      throw new Violation(-1, `Members: roster ${version} violates: ${violation}`);
   }
 }
