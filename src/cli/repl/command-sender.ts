@@ -6,10 +6,13 @@
  */
 import type { TrubaError } from "../../base/errors.ts";
 import { pause } from "../../client/backoff.ts";
+import { isTriedAgain } from "../../client/caller.ts";
 import { Failover, type FailoverOptions } from "../../client/resp/failover.ts";
 import { LeaderLinks } from "../../client/resp/leader-links.ts";
 import { RequestIds } from "../../client/request-ids.ts";
 import type { LinkTimeouts, RespLink } from "../../client/resp/resp-link.ts";
+import { errorIn } from "../../client/resp/resp-responses.ts";
+import { leavesOutcomeUnknown } from "../../client/unknown-outcome.ts";
 import { replicasWaitMs } from "../../protocol/heartbeat.ts";
 import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
 import type { ClusterMessages } from "./cluster-messages.ts";
@@ -49,8 +52,6 @@ export class NoReplyError extends Error {
   }
 }
 
-/** Errors worth retrying. NOQUORUM is not one: the node has already waited for a majority. */
-const transientCodes = new Set(["NOTLEADER", "LOADING", "OVERLOADED", "SHUTTINGDOWN"]);
 /** Errors after which it is unknown whether a write was applied. */
 const unknownOutcomeCodes = new Set(["UNKNOWNOUTCOME", "STOPPED"]);
 const shutdownCodes = new Set(["SHUTTINGDOWN", "STOPPED"]);
@@ -169,6 +170,10 @@ export class CommandSender {
     await Promise.all([...closing, this.#failover.close(), this.#leaders.close()]);
   }
 
+  /**
+   * The library decides which errors are retried, but its single deadline does not suit a typed
+   * command, which may block at the node for any time. Here the time counts from a failure.
+   */
   async #sendWithRetries(
     { words, writes, onlyOnce }: SentCommand,
     signal: AbortSignal,
@@ -195,10 +200,11 @@ export class CommandSender {
       } else if (reply instanceof RespError) {
         const { code } = reply;
         if (refusals++ === 0) sinceMs = clock.monotonicMs();
+        // After NOQUORUM the node has already waited for a majority.
         const isRetryable =
-          transientCodes.has(code) ||
-          (unknownOutcomeCodes.has(code) && !onlyOnce) ||
-          (code === "NOQUORUM" && (await this.#hasBetterNode(link, slot)));
+          code === "NOQUORUM"
+            ? await this.#hasBetterNode(link, slot)
+            : isTriedAgain(errorIn(reply)) && !(onlyOnce && unknownOutcomeCodes.has(code));
         if (!isRetryable || isLate(patience.unreachableMs))
           return wasSent ? asUnknownOutcome(reply) : reply;
         wasSent ||= writes && unknownOutcomeCodes.has(code);
@@ -251,7 +257,7 @@ export class CommandSender {
 
 /** Reports an unknown outcome, as a rejected retry says nothing about an earlier attempt (P7). */
 function asUnknownOutcome(reply: RespError): RespError {
-  if (reply.code !== "NOQUORUM" && !transientCodes.has(reply.code)) return reply;
+  if (unknownOutcomeCodes.has(reply.code) || !leavesOutcomeUnknown(errorIn(reply))) return reply;
   const text = `an earlier attempt may have been applied, and the last one was rejected: ${reply.text}`;
   return new RespError(`UNKNOWNOUTCOME ${text}`);
 }

@@ -291,6 +291,12 @@ suite("the REPL's cluster client", () => {
     }
   });
 
+  it("P7: a full node's rejection of a resent write leaves its outcome unknown", async () => {
+    const client = await world.connected(1);
+    world.cluster.replies.set("RECORD.SET", ["-UNKNOWNOUTCOME lost\r\n", "-DISKFULL no space\r\n"]);
+    assert.match(plainText(await set(client)), /^UNKNOWNOUTCOME .*no space$/);
+  });
+
   it("the REPL switches to another node when its node is shutting down", async () => {
     const client = await world.connected(2);
     world.cluster.replies.set("RECORD.SET", ["-SHUTTINGDOWN the node is stopping\r\n"]);
