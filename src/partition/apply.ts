@@ -4,6 +4,7 @@
  */
 import { assert } from "../base/assert.ts";
 import type { LogEntry } from "../log/shared-log.ts";
+import { reworded } from "../machines/error-wording.ts";
 import type { Moment } from "../machines/machine.ts";
 import { OperationReader, operationCodes } from "../machines/operation.ts";
 import { type Outcome, done, errorOutcome } from "../machines/outcome.ts";
@@ -95,7 +96,7 @@ export class BatchApplier {
         const start = at;
         at = reader.open(batch, start);
         const outcome = this.#operation(reader, header);
-        if (waiting !== undefined) waiting.settle(index, outcome);
+        if (waiting !== undefined) waiting.settle(index, reworded(outcome));
         else if (outcome.kind === "tasks" && reader.code === operationCodes.queuePop) {
           reader.open(batch, start);
           own.poppedElsewhere(nameText(readName(reader)), outcome.tasks.length);

@@ -14,6 +14,7 @@ import { detached } from "../../src/machines/owner.ts";
 import { queueOperation } from "../../src/machines/queues/queue-operation.ts";
 import { kindsOperation } from "../../src/machines/sessions/session-operation.ts";
 import { operationOf } from "../../src/node/request-operation.ts";
+import { settlementOf } from "../../src/node/store/inbox-entries.ts";
 import type { AnyRequest } from "../../src/protocol/requests.ts";
 import { BaseReplica } from "./base-replica.ts";
 
@@ -70,6 +71,13 @@ suite("the inbox machine", () => {
       [11, 'NOQUEUE there is no queue "nope"'],
       [14, 'QUEUEFULL queue "jobs" has 2 tasks; its greatest size is 2'],
     ]);
+  });
+
+  test("the error that is written to a rejected row is reworded", () => {
+    const replica = prepared();
+    apply(replica, pushes("jobs", "jobs", "jobs"));
+    const { errors } = settlementOf({ log: 0, position: 3, numbers: [13] }, replica.stack.inbox);
+    assert.deepEqual(errors, [[13, 'QUEUEFULL queue "jobs" has 2 tasks; the limit is 2']]);
   });
 
   // These texts feed the digest. If two versions worded them differently, their nodes would diverge

@@ -9,6 +9,7 @@ import { present } from "../../base/present.ts";
 import { tagOfKey } from "../../placement/tags.ts";
 import { parseInt64 } from "../../protocol/int64.ts";
 import type { State } from "../../state/state.ts";
+import { reworded } from "../error-wording.ts";
 import type { Machine, Moment } from "../machine.ts";
 import { OperationReader, OperationWriter, operationCodes } from "../operation.ts";
 import { type ErrorOutcome, type Outcome, done, errorOutcome } from "../outcome.ts";
@@ -121,7 +122,7 @@ export class ScheduleMachine implements Machine {
       outcome = errorOutcome("BADVALUE", "the node cannot read its pattern or time zone");
     else if (dueAtMs > 0) outcome = this.#fire(schedule, dueAtMs, moment);
     if (outcome.kind === "error") {
-      const { code, text } = outcome;
+      const { code, text } = reworded(outcome);
       this.#put({ ...schedule, error: code, retryAtMs }, moment);
       // The proposer logs every error outcome, so return an error only when its code changes.
       return code === schedule.error ? done : errorOutcome(code, `${keyText(key)}: ${text}`);

@@ -5,6 +5,7 @@ import { isKindName } from "../../protocol/text-formats.ts";
 import type { DeliveredRun } from "../../protocol/workflow-verbs.ts";
 import type { Moment } from "../machine.ts";
 import type { MachineContext } from "../notices.ts";
+import { reworded } from "../error-wording.ts";
 import { errorOf } from "../outcome.ts";
 import type { KindRows } from "./kind-rows.ts";
 import { parseSessionId, sessionIdText } from "./session-id.ts";
@@ -97,7 +98,7 @@ export function listKinds({ kinds }: SessionTables): ResponseOf<"session.kinds">
 export function kindNumbers(kinds: KindRows, name: string): readonly number[] {
   const numbers = isKindName(name) ? kinds.numbersOf(name) : [];
   if (numbers.length > 0) return numbers;
-  throw errorOf(noKind(shown(name)));
+  throw errorOf(reworded(noKind(shown(name))));
 }
 
 /** Excludes workflow kinds, because the session verbs do not show workflow runs. */

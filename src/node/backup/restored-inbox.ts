@@ -12,6 +12,7 @@ import {
   OperationWriter,
   levelOfCode,
 } from "../../machines/operation.ts";
+import { reworded } from "../../machines/error-wording.ts";
 import type { OfflinePartition } from "../../partition/offline-partition.ts";
 import { partitionOfSlot } from "../../placement/slots.ts";
 import { operationOfPush } from "../store/inbox-row.ts";
@@ -104,7 +105,7 @@ function push({ stack, moment }: OfflinePartition, row: InboxPush): Refusal | un
   const reader = new OperationReader();
   reader.open(writer.take(), 0);
   const outcome = stack.apply(reader, moment);
-  return outcome.kind === "error" ? outcome : undefined;
+  return outcome.kind === "error" ? reworded(outcome) : undefined;
 }
 
 function operationOrRefusal(row: InboxPush): Operation | Refusal {

@@ -11,6 +11,7 @@ import {
   inboxForgetOperation,
   inboxPushOperation,
 } from "../../machines/inbox/inbox.ts";
+import { rewordedText } from "../../machines/error-wording.ts";
 import { type Operation, OperationWriter } from "../../machines/operation.ts";
 import { batchHeaderBytes, writeBatchHeader } from "../../partition/batch.ts";
 import type { Partition } from "../../partition/partition.ts";
@@ -66,7 +67,13 @@ export function settlementOf(claim: ClaimedRows, machine: InboxMachine): InboxSe
   const errors = machine.refusalsAt(position);
   if (errors.length === 0) return { ...claim, errors, batch: undefined };
   const numbers = [...new Set([...claim.numbers, ...errors.map(([number]) => number)])];
-  return { log, position, numbers, errors, batch: batchOf(inboxForgetOperation(position), 0) };
+  const batch = batchOf(inboxForgetOperation(position), 0);
+  return { log, position, numbers, errors: errors.map(rewordedRefusal), batch };
+}
+
+function rewordedRefusal([number, stored]: readonly [number, string]): [number, string] {
+  const [code = "", ...words] = stored.split(" ");
+  return [number, inboxError({ code, text: rewordedText(words.join(" ")) })];
 }
 
 function batchOf(operation: Pick<Operation, "code" | "encode">, seed: number): Buffer {

@@ -1,0 +1,46 @@
+/**
+ * The wording in which users see the errors of the state machines. A machine's own text is stored
+ * under the request id and counts in the digest, so it can never change. It is reworded here, after
+ * it has left the state.
+ */
+import type { Outcome } from "./outcome.ts";
+
+/**
+ * Each pattern matches from the start of a text, and skips names, which have no spaces, and tags,
+ * which have no closing brace. So it never matches inside what a user wrote.
+ */
+const wordings: readonly (readonly [stored: RegExp, shown: string])[] = [
+  [/^(the lease of task \d+) does not hold/, "$1 has ended"],
+  [/^(queue \S+ has \d+ tasks); its greatest size is/, "$1; the limit is"],
+  [
+    /^(queue \S+ has \d+ tasks) and no room for (\d+) more; its greatest size is/,
+    "$1 and cannot accept $2 more; the limit is",
+  ],
+  [/^(queue \S+ has tasks in \d+ groups), the limit/, "$1, which is the limit"],
+  [/^(queue \S+) is not made: (.*), the limit/, "$1 was not created: $2, which is the limit"],
+  [/^there is a (queue \S+) already/, "$1 already exists"],
+  [/^there is a (queue \S+) of (another .*) already:/, "$1 already exists with $2:"],
+  [/^(priority \S+) does not go into (queue \S+): it takes/, "$1 is out of range; $2 accepts"],
+  [
+    /^(priority \S+) does not go into (queue \S+): it is of type fifo .*/,
+    "$1 is out of range; $2 is of type fifo and accepts only priority 0",
+  ],
+  [/^there is no kind of sessions named/, "there is no session kind named"],
+  [/^(kind \S+) is not created: (.*), the limit/, "$1 was not created: $2, which is the limit"],
+  [/^(kind \S+ cannot have number \d+), which (kind \S+) has/, "$1, because $2 already uses it"],
+  [/^(kind \S+ is closed): it has no new sessions/, "$1 and accepts no new sessions"],
+  [/^(session \{[^}]+\}\w+ has epoch \d+); the request's is/, "$1, but the request has epoch"],
+  [/^(session \{[^}]+\}\w+ was stored; epoch \d+) no longer has it/, "$1 no longer owns it"],
+  [/^the group was applied before/, "the group was already applied"],
+];
+
+/** Returns the outcome with its error text reworded. The result must not be stored. */
+export function reworded<T extends Outcome>(outcome: T): T {
+  if (outcome.kind !== "error" && outcome.kind !== "aborted") return outcome;
+  return { ...outcome, text: rewordedText(outcome.text) };
+}
+
+export function rewordedText(text: string): string {
+  const wording = wordings.find(([stored]) => stored.test(text));
+  return wording === undefined ? text : text.replace(...wording);
+}
