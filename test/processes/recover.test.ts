@@ -22,6 +22,7 @@ suite("truba recover", { skip: notBuilt }, () => {
       await db.document("notes").patch([{ op: "add", path: "/a", value: 1 }]);
     }
     await ends([...words, "--accept-data-loss"], 1, /the member n[13] at \S+ is ready/);
+    await ends([...words, "--token", "not-needed"], 1, /is ready/);
     await Promise.all([first.kill(), other.kill()]);
     await ends(["backup", place("n3.backup"), "--data", other.data], 0, /backed up/);
     words.push("--with", place("n3.backup"));

@@ -5,7 +5,7 @@ import { randomBelow } from "../../base/random.ts";
 import { SeededRandom } from "../../base/seeded-random.ts";
 import { addressText } from "../../client/addresses.ts";
 import type { FailoverOptions } from "../../client/resp/failover.ts";
-import type { ReplySink, RespLink } from "../../client/resp/resp-link.ts";
+import type { LinkOwner, ReplySink, RespLink } from "../../client/resp/resp-link.ts";
 import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
 import { encodeRequest } from "../../protocol/resp-request-writer.ts";
 import {
@@ -98,7 +98,11 @@ class Load {
 
   async #connect(): Promise<void> {
     const { connections, address } = this.#options;
-    const owner = { lost: (reason: string) => this.#finish(reason) };
+    const owner: LinkOwner = {
+      // Otherwise the node would idle until the replies of all connections have been read.
+      answered: (link) => link.flush(),
+      lost: (reason) => this.#finish(reason),
+    };
     const open = () => openLink(this.#client, { owner }, silenceMaxMs);
     try {
       while (this.#links.length < connections) {

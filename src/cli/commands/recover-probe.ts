@@ -57,7 +57,12 @@ export async function probeOldMembers(
 /** Asks whether a node of the cluster runs at the address. Throws CommandFailure if in doubt. */
 export async function stateAt(flags: NodeFlags, clusterId: string): Promise<OldMember["state"]> {
   try {
-    const link = await openLink(clientOptionsOf(flags));
+    const client = clientOptionsOf(flags);
+    const link = await openLink(client).catch((error: unknown) => {
+      // A node without tokens rejects any token with ERR, and must not pass as absent.
+      if (!(error instanceof TrubaError) || error.code !== "ERR") throw error;
+      return openLink({ ...client, token: undefined });
+    });
     link.destroy();
     if (link.heartbeatError !== undefined) throw link.heartbeatError;
     if (link.heartbeat?.clusterId !== clusterId) return "absent";

@@ -31,7 +31,7 @@ export interface LinkOwner {
   /** A request was answered with an error of this code. */
   refused?(code: string): void;
   /** Called after a batch of replies has been passed to their sinks. */
-  answered?(): void;
+  answered?(link: RespLink): void;
   /** Called when {@link RespLink.heartbeat} is updated. */
   beat?(): void;
   /** Called once, before the sinks of requests in flight; not after {@link RespLink.close}. */
@@ -194,7 +194,7 @@ export class RespLink {
     this.askedCount++;
     if (this.#sendingSoon) return;
     this.#sendingSoon = true;
-    this.#clock.soon(() => this.#send());
+    this.#clock.soon(() => this.flush());
   }
 
   /** Sends a command. Resolves with its reply, or `undefined` if the link is lost first. */
@@ -241,7 +241,7 @@ export class RespLink {
   leave(reason: string): void {
     if (!this.#open || !this.#reclaims) return this.lose(reason);
     this.write(["SUBSCRIPTION.LEAVE"]);
-    this.#send();
+    this.flush();
     this.#open = false;
     this.owner.lost?.(reason);
     void this.#endGracefully();
@@ -273,7 +273,7 @@ export class RespLink {
   /** Flushes and ends the connection; pending replies are lost. Waits for at most a second. */
   close(): Promise<void> {
     if (!this.#open) return Promise.resolve();
-    this.#send();
+    this.flush();
     return this.#endGracefully();
   }
 
@@ -319,7 +319,8 @@ export class RespLink {
     });
   }
 
-  #send(): void {
+  /** Sends the buffered requests now, instead of at the end of the turn. */
+  flush(): void {
     this.#sendingSoon = false;
     if (this.#open && this.out.bytes > 0) this.#connection.writeBytes(this.out.take());
   }
@@ -345,7 +346,7 @@ export class RespLink {
     if (this.#answered === this.#sinks.length) this.#sinks = [];
     else this.#sinks.splice(0, this.#answered);
     this.#answered = 0;
-    this.owner.answered?.();
+    this.owner.answered?.(this);
   }
 
   #answer(value: RespReply): void {
