@@ -64,7 +64,7 @@ export interface ClusterMembership {
   readonly isReplaceable: boolean;
 }
 
-/** These members are documented at `Route`. */
+/** These members are documented at `PartitionRoute`. */
 interface ClusterRoute {
   readonly local: Partition | undefined;
   execute(operation: Operation): Promise<Outcome>;

@@ -48,10 +48,10 @@ import { type NodeOptions, type OpenedDirectory, openDirectory, ownBuild } from 
 import { type ReplicaPlan, type RetiredReplica, memberReplica } from "./replication.ts";
 import { Requests } from "./requests.ts";
 import type { RoutedNode } from "./routing/route-parts.ts";
-import type { Route } from "./routing/route.ts";
+import type { PartitionRoute } from "./routing/route.ts";
 import { Routing } from "./routing/routing.ts";
 import { StoreEngine } from "./store/store-engine.ts";
-import { type TurnCallbacks, Turns } from "./turns.ts";
+import { type TurnCallbacks, TurnLoop } from "./turns.ts";
 
 export type { NodeOptions } from "./node-start.ts";
 
@@ -87,7 +87,7 @@ export class Node {
   #replicated: boolean;
   readonly #logs: RaftLogs;
   readonly #replicas: Replicas;
-  readonly #turns: Turns;
+  readonly #turns: TurnLoop;
   readonly #rounds: CheckpointRounds;
   readonly #condition: NodeCondition;
   #documents: Documents | undefined;
@@ -164,7 +164,7 @@ export class Node {
         },
       },
     });
-    this.#turns = new Turns({
+    this.#turns = new TurnLoop({
       store: this.store,
       clock,
       logs: this.#logs,
@@ -243,12 +243,12 @@ export class Node {
   }
 
   /** The routes, by partition number. */
-  get routes(): readonly Route[] {
+  get routes(): readonly PartitionRoute[] {
     return this.routing.routes;
   }
 
   /** The route to the partition that owns a slot. */
-  routeOf(slot: number): Route {
+  routeOf(slot: number): PartitionRoute {
     return this.requests.routeOf(slot);
   }
 

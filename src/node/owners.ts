@@ -5,7 +5,7 @@ import { type Owner, isDetached, isReclaiming, noRun } from "../machines/owner.t
 import type { OutcomeSink } from "../partition/answer.ts";
 import { closed, disconnected, reserved, restarted, stopped } from "../partition/own-operations.ts";
 import type { Notice } from "../protocol/notice.ts";
-import type { Route } from "./routing/route.ts";
+import type { PartitionRoute } from "./routing/route.ts";
 
 /** An owner's connection. */
 export interface OwnerListener {
@@ -22,7 +22,7 @@ export class Owners {
   /** Set during shutdown, when a closed connection is not the holder's fault. */
   isStopping = false;
   readonly #self: Omit<Owner, "connection">;
-  readonly #routes: readonly Route[];
+  readonly #routes: readonly PartitionRoute[];
   #connections = 0;
   /** Maps each connection to the partitions on which it may hold work. */
   readonly #held = new Map<number, Set<number>>();
@@ -43,7 +43,7 @@ export class Owners {
     },
   };
 
-  constructor(self: Omit<Owner, "connection">, routes: readonly Route[]) {
+  constructor(self: Omit<Owner, "connection">, routes: readonly PartitionRoute[]) {
     this.#self = self;
     this.#routes = routes;
   }

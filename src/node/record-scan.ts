@@ -17,7 +17,7 @@ import { type Clock, nextTurn } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
 import type { Node } from "./node.ts";
 import { type KeysPage, type KeysWanted, recordQueries } from "./routing/record-queries.ts";
-import type { Route } from "./routing/route.ts";
+import type { PartitionRoute } from "./routing/route.ts";
 
 const hashes = 2 ** 32;
 const seeds = 2 ** 11;
@@ -36,7 +36,7 @@ export class RecordScan {
   readonly keys: string[] = [];
   /** The cursor for the next call, or 0 if the scan is complete. */
   cursor: number;
-  readonly #routes: readonly Route[];
+  readonly #routes: readonly PartitionRoute[];
   readonly #count: number;
 
   constructor({ routes }: Node, from: { readonly cursor: number; readonly count: number }) {
@@ -65,7 +65,7 @@ export class RecordScan {
     return Math.floor(this.cursor / cursorsPerPartition);
   }
 
-  get #route(): Route {
+  get #route(): PartitionRoute {
     return must(this.#routes[this.#partition]);
   }
 
@@ -90,7 +90,7 @@ export class RecordScan {
 }
 
 interface KeysSlice {
-  readonly route: Route;
+  readonly route: PartitionRoute;
   /** The keys as latin1 strings, one character per byte. */
   readonly keys: readonly string[];
   /** Whether this slice starts the partition. A partition may restart, which repeats its keys. */
@@ -102,12 +102,12 @@ interface KeysSlice {
  * partition is unreadable from the start, it throws before the first slice.
  */
 export async function* keySlices(
-  routes: readonly Route[],
+  routes: readonly PartitionRoute[],
   clock: Clock,
   { isLocal, ...filter }: { readonly isLocal: boolean; readonly slot?: number },
 ): AsyncIterable<KeysSlice> {
   // One read barrier per state is enough, so slices need none while the seed is unchanged.
-  const seedOf = async (route: Route): Promise<number> =>
+  const seedOf = async (route: PartitionRoute): Promise<number> =>
     (await route.query("records.count", {}, { isLocal })).seed;
   const seedsAtStart = await Promise.all(routes.map(seedOf));
   for (const [index, route] of routes.entries()) {

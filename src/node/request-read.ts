@@ -16,13 +16,13 @@ import type { AnyRequest, RequestOf, ResponseOf, SessionInfo } from "../protocol
 import { verbs } from "../protocol/verbs.ts";
 import type { RunInfo } from "../protocol/workflow-verbs.ts";
 import { type AnswerOf, type InputOf, runQuery } from "./routing/queries.ts";
-import { type QueryOptions, type Route, availableOf } from "./routing/route.ts";
+import { type QueryOptions, type PartitionRoute, availableOf } from "./routing/route.ts";
 
 type Name = "request" | "sessions";
 
 /** One query, and the partitions to run it on. */
 interface Step {
-  readonly routes: readonly Route[];
+  readonly routes: readonly PartitionRoute[];
   readonly name: Name;
   readonly input: InputOf<Name>;
 }
@@ -35,7 +35,7 @@ export function slotOfRequest({ verb, request }: AnyRequest): number | "all" {
 }
 
 /** Reads the local replicas. Throws TrubaError if the item is missing or the request is bad. */
-export function readRequest(asked: AnyRequest, routes: readonly Route[]): object {
+export function readRequest(asked: AnyRequest, routes: readonly PartitionRoute[]): object {
   const plan = planOf(asked, routes);
   let next = plan.next([]);
   while (next.done !== true) {
@@ -50,7 +50,7 @@ export function readRequest(asked: AnyRequest, routes: readonly Route[]): object
  */
 export async function queryRequest(
   asked: AnyRequest,
-  routes: readonly Route[],
+  routes: readonly PartitionRoute[],
   options: QueryOptions,
 ): Promise<object> {
   const plan = planOf(asked, routes);
@@ -68,7 +68,7 @@ export function isMiss(result: unknown): boolean {
   return typeof result === "object" && result !== null && Reflect.get(result, "value") === null;
 }
 
-function* planOf(given: AnyRequest, routes: readonly Route[]): Plan<object> {
+function* planOf(given: AnyRequest, routes: readonly PartitionRoute[]): Plan<object> {
   const asked = checked(given);
   if (asked.verb === "session.list") return yield* listSessions(asked.request, routes);
   const step = { routes, name: "request", input: asked } as const;
@@ -105,7 +105,7 @@ function* planOf(given: AnyRequest, routes: readonly Route[]): Plan<object> {
 /** Lists sessions one partition at a time. `after` is the last session of the previous page. */
 function* listSessions(
   request: RequestOf<"session.list">,
-  routes: readonly Route[],
+  routes: readonly PartitionRoute[],
 ): Plan<ResponseOf<"session.list">> {
   const { after, ...filter } = request;
   const count = Math.min(request.count ?? 100, limits.listMaxCount);
@@ -129,7 +129,7 @@ function* listSessions(
 /** Lists runs one partition at a time, like {@link listSessions}. */
 function* listRuns(
   { after, count = 100, ...filter }: RequestOf<"workflow.list">,
-  routes: readonly Route[],
+  routes: readonly PartitionRoute[],
 ): Plan<ResponseOf<"workflow.list">> {
   const first = after === undefined ? 0 : routeOfSlot(routes, sessionSlot(after)).id;
   const runs: RunInfo[] = [];
@@ -144,6 +144,6 @@ function* listRuns(
   return { runs };
 }
 
-function routeOfSlot(routes: readonly Route[], slot: number): Route {
+function routeOfSlot(routes: readonly PartitionRoute[], slot: number): PartitionRoute {
   return must(routes[partitionOfSlot(slot, routes.length)]);
 }

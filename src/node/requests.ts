@@ -41,7 +41,7 @@ import { isMiss, queryRequest, readRequest, slotOfRequest } from "./request-read
 import { lacksTag, requestIdOf, tagOfId, tagOfRequest } from "./request-tags.ts";
 import { type OwnerListener, Owners } from "./owners.ts";
 import { Backpressure } from "./backpressure.ts";
-import type { Route } from "./routing/route.ts";
+import type { PartitionRoute } from "./routing/route.ts";
 import { Sweep } from "./sweep.ts";
 import { WorkDispatcher } from "./work-dispatcher.ts";
 import { Watches } from "./watches.ts";
@@ -64,7 +64,7 @@ export interface RequestContext {
 export interface RequestedNode {
   /** The partitions by number. The objects may be replaced, so look them up on each use. */
   readonly replicas: { readonly partitions: readonly Partition[]; readonly logClock: LogClock };
-  readonly routes: readonly Route[];
+  readonly routes: readonly PartitionRoute[];
   readonly clock: Clock;
   readonly random: Random;
   readonly identity: { readonly nodeId: number };
@@ -379,7 +379,7 @@ export class Requests {
   }
 
   /** The partition of a write or group, if it has a valid key. */
-  #destinationOf(requests: readonly AnyRequest[]): Route | undefined {
+  #destinationOf(requests: readonly AnyRequest[]): PartitionRoute | undefined {
     const keyed = requests.find((each) => !lacksTag(each));
     try {
       const slot = keyed === undefined ? "all" : slotOfRequest(keyed);
@@ -418,7 +418,7 @@ export class Requests {
     );
   }
 
-  routeOf(slot: number): Route {
+  routeOf(slot: number): PartitionRoute {
     const { routes } = this.#node;
     return must(routes[partitionOfSlot(slot, routes.length)]);
   }

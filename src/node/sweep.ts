@@ -15,11 +15,11 @@ import { purgeOperation, reviveOperation } from "../machines/queues/queue-operat
 import type { OutcomeSink } from "../partition/answer.ts";
 import { limits } from "../base/limits.ts";
 import type { AnyRequest } from "../protocol/requests.ts";
-import type { Route } from "./routing/route.ts";
+import type { PartitionRoute } from "./routing/route.ts";
 
 interface SweepParts {
   readonly asked: Extract<AnyRequest, { verb: "queue.purge" | "queue.revive" }>;
-  readonly route: Route;
+  readonly route: PartitionRoute;
   readonly sink: OutcomeSink;
   readonly tag: number;
 }

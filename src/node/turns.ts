@@ -51,7 +51,7 @@ interface TurningStore {
 
 const checkEveryMs = logClockTickMs;
 
-export class Turns {
+export class TurnLoop {
   readonly #clock: Clock;
   readonly #logs: RaftLogs;
   readonly #store: TurningStore | undefined;

@@ -18,11 +18,11 @@ import {
 import { logBlocked } from "../partition/stall-check.ts";
 import { type Waiter, nothingOf } from "../partition/waiters.ts";
 import type { WorkSource } from "../partition/work-view.ts";
-import type { Route } from "./routing/route.ts";
+import type { PartitionRoute } from "./routing/route.ts";
 
 /** Where a waiter waits, and the operations made on its behalf. */
 export interface WaitingParts {
-  readonly routes: readonly Route[];
+  readonly routes: readonly PartitionRoute[];
   readonly source: WorkSource;
   /**
    * Builds a pop or take of `count` items, of which the consumer can start `startable` immediately.
@@ -39,9 +39,9 @@ export interface WaitingParts {
 /**
  * Sorts partitions by oldest due session. With a fixed order, one backlog would starve the rest.
  */
-function oldestFirst({ routes, source }: WaitingParts): readonly Route[] {
+function oldestFirst({ routes, source }: WaitingParts): readonly PartitionRoute[] {
   if (!("kinds" in source)) return routes;
-  const dueMs = ({ waiters }: Route): number =>
+  const dueMs = ({ waiters }: PartitionRoute): number =>
     Math.min(waiters.work.nextStored(source.kinds), Number.MAX_SAFE_INTEGER);
   return routes.toSorted((a, b) => dueMs(a) - dueMs(b));
 }
@@ -169,7 +169,7 @@ export class WaitingTake implements Waiter {
     if (this.#isOverdue && this.#uninformedRoute === undefined) this.#timeOut();
   }
 
-  get #uninformedRoute(): Route | undefined {
+  get #uninformedRoute(): PartitionRoute | undefined {
     const { routes, source } = this.#parts;
     return routes.find(({ waiters }) => waiters.isForwarded && !waiters.isInformed(source));
   }

@@ -9,7 +9,7 @@ import { checkedRequest } from "../protocol/request-check.ts";
 import type { RequestOf, ResponseOf } from "../protocol/requests.ts";
 import { isOpenRun } from "../protocol/workflow-verbs.ts";
 import { type AnswerOf, hasEventsOrGap } from "./routing/queries.ts";
-import type { Route } from "./routing/route.ts";
+import type { PartitionRoute } from "./routing/route.ts";
 import type { ItemsSink, TakeSubscription } from "./work-dispatcher.ts";
 
 type RunResult = ResponseOf<"workflow.result">;
@@ -18,9 +18,9 @@ type Page = ResponseOf<"queue.events">;
 /** These reads wait for the read barrier. They reject with TrubaError or the signal's reason. */
 export class Watches {
   readonly #clock: Clock;
-  readonly #routeOf: (name: string) => Route;
+  readonly #routeOf: (name: string) => PartitionRoute;
 
-  constructor(clock: Clock, routeOf: (slot: number) => Route) {
+  constructor(clock: Clock, routeOf: (slot: number) => PartitionRoute) {
     this.#clock = clock;
     this.#routeOf = (name) => routeOf(slotOfName(name));
   }

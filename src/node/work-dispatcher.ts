@@ -18,7 +18,7 @@ import {
   type RequestOf,
 } from "../protocol/requests.ts";
 import { operationOf } from "./request-operation.ts";
-import { type Route, availableOf } from "./routing/route.ts";
+import { type PartitionRoute, availableOf } from "./routing/route.ts";
 import { CreditWaiter, WaitingTake, type WaitingParts } from "./waiting.ts";
 
 /** Receives a subscription's items. */
@@ -39,7 +39,7 @@ export interface TakeSubscription {
 
 interface TakesParts {
   readonly clock: Clock;
-  readonly routes: readonly Route[];
+  readonly routes: readonly PartitionRoute[];
   submit(operation: Operation, sink: OutcomeSink, tag: number): void;
   /** Records that the owner may hold work in the partition. */
   holds(owner: Owner, partition: number): void;
@@ -184,7 +184,7 @@ export class WorkDispatcher {
   #queue(
     request: RequestOf<"queue.pop">,
     owner: Owner,
-  ): { route: Route; operation: WaitingParts["operation"]; asked: Operation } {
+  ): { route: PartitionRoute; operation: WaitingParts["operation"]; asked: Operation } {
     const operation = (count: number, startable: number): Operation =>
       popOperation({ ...request, count }, owner, startable);
     const asked = operationOf({ verb: "queue.pop", request }, { owner, tag: "" });
@@ -277,7 +277,7 @@ export class WorkDispatcher {
 }
 
 /** Whether the local replica lacks the queue. For a forwarded partition, a hint reports that. */
-function isMissing({ local }: Route, queue: string): boolean {
+function isMissing({ local }: PartitionRoute, queue: string): boolean {
   return queue !== "default" && local?.stack.queues.has(queue) === false;
 }
 

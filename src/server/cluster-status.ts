@@ -8,7 +8,7 @@ import { present } from "../base/present.ts";
 import type { KnownNode, PartitionPlace } from "../cluster/cluster-view.ts";
 import type { PartitionTotals } from "../cluster/partition-totals.ts";
 import type { Node } from "../node/node.ts";
-import type { QueryOptions, Route } from "../node/routing/route.ts";
+import type { QueryOptions, PartitionRoute } from "../node/routing/route.ts";
 import type { ClusterStatus } from "../protocol/cluster-status.ts";
 import type { QueueStats } from "../protocol/requests.ts";
 import { summedBacklog } from "./backlog.ts";
@@ -99,12 +99,12 @@ function summedPositions(replicas: readonly { readonly position: number }[]): nu
 /** Queries partitions without a read barrier, and returns the results that arrive in time. */
 export async function askPartitions<Answer>(
   { clock }: ServerContext,
-  routes: readonly Route[],
-  query: (route: Route, options: QueryOptions) => Promise<Answer>,
+  routes: readonly PartitionRoute[],
+  query: (route: PartitionRoute, options: QueryOptions) => Promise<Answer>,
 ): Promise<Answer[]> {
   const waits: AbortController[] = [];
   const timer = clock.after(limits.statusWaitMaxMs, () => waits.forEach((wait) => wait.abort()));
-  const ask = async (route: Route): Promise<Answer[]> => {
+  const ask = async (route: PartitionRoute): Promise<Answer[]> => {
     // One controller per query, because Node warns if a signal has more than ten listeners.
     const wait = new AbortController();
     waits.push(wait);

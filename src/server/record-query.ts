@@ -10,7 +10,7 @@ import {
 } from "../machines/outcome.ts";
 import type { Node } from "../node/node.ts";
 import type { FoundRecord } from "../node/routing/record-queries.ts";
-import type { Route } from "../node/routing/route.ts";
+import type { PartitionRoute } from "../node/routing/route.ts";
 
 /** One request's read of records. */
 export interface RecordRead {
@@ -61,7 +61,7 @@ export async function queryTogether(
   return whole.map(answerOf);
 }
 
-function equalShare(_route: Route, count: number): number {
+function equalShare(_route: PartitionRoute, count: number): number {
   return limits.recordQueryMaxBytes / count;
 }
 
@@ -69,7 +69,7 @@ function equalShare(_route: Route, count: number): number {
 async function queryLarge(node: Node, read: RecordRead, known: Found): Promise<RecordAnswer> {
   let found = known;
   while (!("kind" in found) && lacksValues(read, found)) {
-    const bytesOf = new Map<Route, number>();
+    const bytesOf = new Map<PartitionRoute, number>();
     let total = 0;
     for (const [i, [, , value]] of found.entries()) {
       const route = node.routeOf(must(read.keys[i]).slot);
@@ -79,7 +79,7 @@ async function queryLarge(node: Node, read: RecordRead, known: Found): Promise<R
     }
     if (total > limits.answerMaxBytes) return valuesTooLarge(total);
     // Divide the remaining budget among the partitions, since values may have grown.
-    const share = (route: Route, count: number): number =>
+    const share = (route: PartitionRoute, count: number): number =>
       must(bytesOf.get(route)) + (limits.answerMaxBytes - total) / count;
     found = must((await ask(node, [read], read.isLocal && !hasMiss(found), share))[0]);
     if (read.isLocal && hasMiss(found)) found = must((await ask(node, [read], false, share))[0]);
@@ -92,9 +92,9 @@ async function ask(
   node: Node,
   reads: readonly RecordRead[],
   isLocal: boolean,
-  share: (route: Route, count: number) => number,
+  share: (route: PartitionRoute, count: number) => number,
 ): Promise<Found[]> {
-  const questions = new Map<Route, [key: Buffer, withValue: boolean][]>();
+  const questions = new Map<PartitionRoute, [key: Buffer, withValue: boolean][]>();
   const places = reads.map(({ keys, withValues }) =>
     keys.map(({ key, slot }) => {
       const route = node.routeOf(slot);
@@ -103,7 +103,7 @@ async function ask(
       return { route, index: wanted.push([key, withValues]) - 1 };
     }),
   );
-  const answers = new Map<Route, Found>();
+  const answers = new Map<PartitionRoute, Found>();
   await Promise.all(
     [...questions].map(async ([route, wanted]) => {
       const input = { wanted, maxBytes: Math.floor(share(route, questions.size)) };

@@ -6,7 +6,7 @@ import { limits } from "../../src/base/limits.ts";
 import { randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { recordKey } from "../../src/machines/records/record-request.ts";
-import type { Route } from "../../src/node/routing/route.ts";
+import type { PartitionRoute } from "../../src/node/routing/route.ts";
 import { HttpPort } from "../../src/server/http/http-port.ts";
 import { type Machine, Machines } from "../cluster/machines.ts";
 import { type MemberClient, MemberClients, oneLine } from "./member-clients.ts";
@@ -18,7 +18,8 @@ const soon = { cluster: { rebalanceAfterMs: 1_000 } };
 const never = { cluster: { rebalanceAfterMs: 86_400_000, deadAfterMs: 3_600_000 } };
 const keys = Array.from({ length: 16 }, (_, i) => keyOf(i));
 
-const routeOf = ({ node }: Machine, key: string): Route => node.routeOf(recordKey(key).slot);
+const routeOf = ({ node }: Machine, key: string): PartitionRoute =>
+  node.routeOf(recordKey(key).slot);
 const localCount = ({ node }: Machine): number => node.routes.filter(({ local }) => local).length;
 
 /** Starts one node with replication factor 1. `halve` adds a node that takes two partitions. */
@@ -78,7 +79,10 @@ function httpOf({ context }: MemberClient, cluster: Machines) {
 }
 
 /** Calls `observe` before each query is sent on the given routes. */
-function observeQueries(routes: readonly Route[], observe: (name: string, id: number) => void) {
+function observeQueries(
+  routes: readonly PartitionRoute[],
+  observe: (name: string, id: number) => void,
+) {
   for (const route of routes) {
     const query = route.query.bind(route);
     route.query = (name, input, options) => {

@@ -46,7 +46,7 @@ export interface DeliveryHost {
   report(error: unknown, id: string, call?: CallName): void;
 }
 
-export class Delivery {
+export class RunDelivery {
   readonly #host: DeliveryHost;
   readonly #held: HeldSession;
   readonly #delivered: DeliveredSession;

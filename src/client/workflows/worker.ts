@@ -20,7 +20,7 @@ import { functionGiven, type NamesOf, optionsOf } from "../options.ts";
 import { SessionPool } from "../sessions/session-pool.ts";
 import { processing } from "../traced-caller.ts";
 import { defineWhereAvailable } from "./define.ts";
-import { Delivery, type DeliveryHost } from "./delivery.ts";
+import { RunDelivery, type DeliveryHost } from "./delivery.ts";
 import { Replay } from "./replay.ts";
 
 /** The run, and the step if it was one, that an error belongs to. */
@@ -120,7 +120,9 @@ export class WorkflowWorker extends SessionPool<Failing> {
     const { keeper, definition } = this.#host;
     const { traceparent, run } = delivered;
     const work = { destination: definition.name, id: must(run).id, traceparent };
-    return processing(keeper.caller, work, () => new Delivery(this.#host, held, delivered).run());
+    return processing(keeper.caller, work, () =>
+      new RunDelivery(this.#host, held, delivered).run(),
+    );
   }
 }
 

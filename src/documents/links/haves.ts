@@ -7,7 +7,7 @@ import type { DocumentExchange } from "../exchange.ts";
 import type { PeerCursors } from "./peer-cursors.ts";
 import type { Control, DocumentHeld } from "./wire.ts";
 
-export interface HavesParts {
+export interface HaveSenderOptions {
   readonly exchange: DocumentExchange;
   readonly cursors: PeerCursors;
   send(control: Control): void;
@@ -24,13 +24,13 @@ const messageBytes = 32_768;
 const beatBytes = 131_072;
 
 export class HaveSender {
-  readonly #parts: HavesParts;
+  readonly #parts: HaveSenderOptions;
   /** The documents to report on in the next heartbeats, in order. */
   readonly #restless = new Set<string>();
   /** The documents that the peer wants reports on, with the hops left for each request. */
   readonly #asked = new Map<string, number>();
 
-  constructor(parts: HavesParts) {
+  constructor(parts: HaveSenderOptions) {
     this.#parts = parts;
   }
 

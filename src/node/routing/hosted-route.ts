@@ -17,7 +17,7 @@ import { type ForwardLink, messageKinds, writeOutcome } from "./forward-link.ts"
 import { RouteChanged } from "./forwarded-queries.ts";
 import type { Hint } from "./hints.ts";
 import type { QueryCall } from "./queries.ts";
-import type { Route } from "./route.ts";
+import type { PartitionRoute } from "./route.ts";
 import { writeValue } from "./value-codec.ts";
 
 interface Interest {
@@ -40,7 +40,7 @@ interface HostedParts {
 }
 
 export class HostedRoute implements OutcomeSink {
-  readonly route: Route;
+  readonly route: PartitionRoute;
   readonly #link: ForwardLink;
   readonly #parts: HostedParts;
   readonly #queries = new Map<number, AbortController>();
@@ -58,7 +58,7 @@ export class HostedRoute implements OutcomeSink {
     position: 0,
   };
 
-  constructor(route: Route, link: ForwardLink, parts: HostedParts) {
+  constructor(route: PartitionRoute, link: ForwardLink, parts: HostedParts) {
     this.route = route;
     this.#link = link;
     this.#parts = parts;

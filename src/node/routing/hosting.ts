@@ -8,7 +8,7 @@ import type { Notice } from "../../protocol/notice.ts";
 import { ForwardLink, messageKinds } from "./forward-link.ts";
 import { HostedRoute } from "./hosted-route.ts";
 import type { QueryCall } from "./queries.ts";
-import type { Route } from "./route.ts";
+import type { PartitionRoute } from "./route.ts";
 import { malformed, readValue } from "./value-codec.ts";
 
 interface Gateway {
@@ -19,14 +19,14 @@ interface Gateway {
 }
 
 export class Hosting {
-  readonly #routes: readonly Route[];
+  readonly #routes: readonly PartitionRoute[];
   readonly #wake: () => void;
   /** The gateways, in the order in which their messages are flushed. */
   readonly #gateways = new Set<Gateway>();
   readonly #marked = new Set<HostedRoute>();
   readonly #watchingKinds = new Set<HostedRoute>();
 
-  constructor(routes: readonly Route[], wake: () => void) {
+  constructor(routes: readonly PartitionRoute[], wake: () => void) {
     this.#routes = routes;
     this.#wake = wake;
   }

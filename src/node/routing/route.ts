@@ -58,14 +58,14 @@ export interface RouteParts {
   /** Encodes forwarded operations. */
   readonly writer: OperationWriter;
   linkTo(node: number): ForwardLink | undefined;
-  /** Schedules {@link Route.flush} at the end of the next turn. */
-  mark(route: Route): void;
+  /** Schedules {@link PartitionRoute.flush} at the end of the next turn. */
+  mark(route: PartitionRoute): void;
 }
 
 /** Far longer than a commit takes. */
 const stuckAfterMs = 250;
 
-export class Route implements ProposalTarget {
+export class PartitionRoute implements ProposalTarget {
   readonly id: number;
   readonly forwarder: Forwarder;
   /** Set in a cluster while the partition has had no majority for longer than requests wait. */
@@ -442,7 +442,7 @@ export class Route implements ProposalTarget {
 }
 
 /** The routes that may be available; or all, to report the error, if none is left. */
-export function availableOf(routes: readonly Route[]): readonly Route[] {
+export function availableOf(routes: readonly PartitionRoute[]): readonly PartitionRoute[] {
   const available = routes.filter(({ isUnavailable }) => !isUnavailable);
   return available.length > 0 ? available : routes;
 }

@@ -12,21 +12,21 @@ import type { Notice } from "../../protocol/notice.ts";
 import { ForwardLink } from "./forward-link.ts";
 import { Hosting } from "./hosting.ts";
 import type { ForwardingCounters, RoutedNode } from "./route-parts.ts";
-import { Route, type RouteParts } from "./route.ts";
+import { PartitionRoute, type RouteParts } from "./route.ts";
 import { malformed } from "./value-codec.ts";
 import { WaitingReads } from "./waiting-reads.ts";
 
 const ticksPerSweep = 20;
 
 export class Routing {
-  readonly routes: readonly Route[];
+  readonly routes: readonly PartitionRoute[];
   readonly hosting: Hosting;
   readonly counters: ForwardingCounters = { writes: 0, queries: 0, switches: 0 };
   readonly #node: RoutedNode;
   readonly #dial: (node: number) => Promise<Link>;
   /** Keyed by node. The value is `undefined` while dialing, and briefly after a failed dial. */
   readonly #links = new Map<number, ForwardLink | undefined>();
-  #marked = new Set<Route>();
+  #marked = new Set<PartitionRoute>();
   #ticks = 0;
   #tickAtMs: number | undefined;
   #isFlushing = false;
@@ -47,7 +47,7 @@ export class Routing {
         node.wake();
       },
     };
-    this.routes = node.partitions.map(({ id }) => new Route(id, parts));
+    this.routes = node.partitions.map(({ id }) => new PartitionRoute(id, parts));
     this.hosting = new Hosting(this.routes, () => this.#wake());
   }
 
