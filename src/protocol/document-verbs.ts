@@ -1,5 +1,4 @@
 /** The verbs of documents. Their longer responses are described in `document-results.ts`. */
-import { limits } from "../base/limits.ts";
 import {
   accepted,
   conflicts,
@@ -30,7 +29,10 @@ const at = text(
 const from = int64(
   "first position, from 1 (1); a negative number counts from the end",
 ) as Field<number>;
-const transactions = page.count.with({ max: limits.documentHistoryMaxCount });
+// Released versions accept any count, and shorten the page (P9).
+const pageCount = count("maximum number of results (100); a page has at most 1,000", {
+  example: 100,
+}).option("COUNT");
 const conditions = {
   ifHash: text(
     "only if the document has this hash; * = if it exists, none = if it does not",
@@ -97,7 +99,7 @@ export const documentVerbs = defineVerbs(group, {
     request: {
       document,
       from: from.option("FROM"),
-      count: transactions,
+      count: pageCount,
       source: source.option("SOURCE", "only transactions from this source"),
       verdict: choice(["ok", "rejected"], "only transactions with this verdict").option("VERDICT"),
     },
@@ -110,7 +112,7 @@ export const documentVerbs = defineVerbs(group, {
     help: "Lists changes that a concurrent transaction overwrote, shifted or caused to fail.",
     request: {
       document,
-      count: transactions.with({ help: "number of recent transactions to examine (1,000)" }),
+      count: pageCount.with({ help: "number of recent transactions to examine (1,000)" }),
     },
     response: conflicts,
     errors: readErrors,
@@ -127,7 +129,7 @@ export const documentVerbs = defineVerbs(group, {
     kind: "read",
     traits: { partition: "none", effect: "none", waits: false, traced: false, level: 1 },
     help: "Lists document names in sorted order.",
-    request: page,
+    request: { ...page, count: pageCount },
     response: { names: list(document, "sorted") },
   },
   "doc.evict": {

@@ -1,7 +1,9 @@
 /** JSON schemas of the document routes, derived from the verb table where it describes them. */
 import * as z from "zod";
+import { limits } from "../../base/limits.ts";
 import * as responses from "../../protocol/document-results.ts";
 import { documentVerbs } from "../../protocol/document-verbs.ts";
+import { page } from "../../protocol/field.ts";
 import type { Field } from "../../protocol/field.ts";
 import { objectSchema, valueSchema } from "./verb-schemas.ts";
 import { choice, count, flag, object, text } from "./wire-fields.ts";
@@ -70,7 +72,7 @@ export const linksSchema = object({
   ),
 });
 
-export const listQuery = objectSchema(documentVerbs["doc.list"].request);
+export const listQuery = objectSchema(page);
 
 /** The document name is in the path, not the query. */
 const inPath = { document: true } as const;
@@ -92,12 +94,19 @@ export const writeQuery = object({
 });
 
 const history = documentVerbs["doc.history"].request;
+const conflicts = documentVerbs["doc.conflicts"].request;
 
-export const historyQuery = objectSchema(history)
+/** Unlike their verbs, the REST routes reject a count that does not fit a page. */
+const pageRange = { min: 1, max: limits.documentHistoryMaxCount };
+
+export const historyQuery = objectSchema({ ...history, count: history.count.with(pageRange) })
   .omit(inPath)
   .extend({ from: z.int().optional().meta({ description: history.from.facts.help }) });
 
-export const conflictsQuery = objectSchema(documentVerbs["doc.conflicts"].request).omit(inPath);
+export const conflictsQuery = objectSchema({
+  ...conflicts,
+  count: conflicts.count.with(pageRange),
+}).omit(inPath);
 
 export const evictionSchema = object({
   source,

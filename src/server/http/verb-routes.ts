@@ -94,7 +94,7 @@ function verbRoute<V extends PartitionVerb>(
       );
       const answer = await doRequest(requests, asked, call, (answered) => {
         const made = answered as ResponseOf<V>;
-        const refused = refuse?.(made, asked.request as RequestOf<V>);
+        const refused = refuse?.(made, asked.request);
         if (refused !== undefined) throw refused;
         return "created" in answered && answered.created === false ? 200 : must(statuses[0]);
       });
