@@ -13,6 +13,7 @@ import { type Logger, unfailingLogger } from "../base/logger.ts";
 import type { ProcessHold } from "../base/time/process-hold.ts";
 import { type Random, randomUuid } from "../base/random.ts";
 import type { Accepted } from "../protocol/documents.ts";
+import { checked, checkedRequest } from "../protocol/request-check.ts";
 import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../protocol/requests.ts";
 import { verbs } from "../protocol/verbs.ts";
 import { Backoff, pause } from "./backoff.ts";
@@ -120,12 +121,19 @@ export class Caller {
     return (this.channel.level ?? 1) >= 2;
   }
 
-  /** Sends one request. Rejects with TrubaError, or with the signal's reason. */
+  /** Checks and sends one request. Rejects with TrubaError, or with the signal's reason. */
   call<V extends Verb>(
     verb: V,
-    request: RequestOf<V>,
+    given: RequestOf<V>,
     limited: WriteOptions & { readonly hasRandomId?: boolean } = noLimits,
   ): Promise<ResponseOf<V>> {
+    let request: RequestOf<V>;
+    try {
+      request = checkedRequest(verb, given);
+    } catch (error) {
+      return Promise.reject(error);
+    }
+    const row = verbs[verb];
     let sent = request;
     const waitMs = "waitMs" in request ? request.waitMs : 0;
     const attempt = (options: CallOptions) => {
@@ -133,12 +141,11 @@ export class Caller {
       return "workflow" in request ? withUpgradeAdvice(answer, this) : answer;
     };
     // A run's id chooses its partition. For a session without a tag, the request id does.
-    if (limited.hasRandomId === true || (verb === "session.new" && !("tag" in request)))
+    if (limited.hasRandomId === true || (row.traits.partition === "tag" && !("tag" in request)))
       return this.#once(attempt, limited, waitMs, () => {
         if ("id" in request) sent = { ...request, id: randomUuid(this.random) };
       });
     if (takesRequestId(verb)) return this.#once(attempt, limited, waitMs);
-    const row = verbs[verb];
     if (row.kind === "read") return this.read(attempt, limited, waitMs);
     if ("requestId" in row.request)
       return this.#change({ verb, request } as Change, limited) as Promise<ResponseOf<V>>;
@@ -175,20 +182,21 @@ export class Caller {
   }
 
   /** Sends several requests as one atomic group; see {@link Channel.atomic}. */
-  atomic(
-    requests: readonly AnyRequest[],
+  async atomic(
+    given: readonly AnyRequest[],
     limited: WriteOptions = noLimits,
   ): Promise<readonly unknown[]> {
+    const requests = given.map(checked);
     const answer = this.#once((options) => this.channel.atomic(requests, options), limited);
     const hasWorkflow = requests.some(({ request }) => "workflow" in request);
-    return hasWorkflow ? withUpgradeAdvice(answer, this) : answer;
+    return await (hasWorkflow ? withUpgradeAdvice(answer, this) : answer);
   }
 
   /** As {@link Channel.insert}. It is never retried: only the caller can repeat a transaction. */
   async insert(tx: SqlTransaction, asked: AnyRequest): Promise<InboxReceipt> {
     if (this.channel.insert === undefined) throw noInbox();
     const id = randomUuid(this.random);
-    await this.channel.insert({ tx, asked, id });
+    await this.channel.insert({ tx, asked: checked(asked), id });
     return { inboxId: id };
   }
 

@@ -200,7 +200,7 @@ export class Truba implements AsyncDisposable {
    * @example const { partition, nodes } = await db.where("emails");
    */
   async where(key: string, options?: CallLimits): Promise<KeyPlace> {
-    const limited = { signal: optionsOf(options, limitNames, "where").signal ?? undefined };
+    const limited = optionsOf(options, limitNames, "where");
     nameGiven(key, "the key");
     const { channel } = this.#caller;
     return this.#caller.read((call) => {

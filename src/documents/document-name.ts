@@ -1,34 +1,13 @@
 /** Validates document names and maps them to directory names. */
-import { TrubaError } from "../base/errors.ts";
-import { limits } from "../base/limits.ts";
+import { hasDocumentForm } from "../protocol/text-formats.ts";
 
 /** The document shared with plain peers, and the default for requests that name no document. */
 export const defaultDocument = "default";
 
-const allowed = /^[A-Za-z0-9._~-]+$/;
 const digits = "abcdefghijklmnopqrstuvwxyz234567";
 
 export function isDocumentName(value: unknown): value is string {
-  return typeof value === "string" && isAllowed(value);
-}
-
-function isAllowed(name: string): boolean {
-  return name.length <= limits.documentNameMaxBytes && allowed.test(name);
-}
-
-/** Throws TrubaError BADDOCUMENTNAME unless the name is valid for a new document. */
-export function checkDocumentName(name: string): void {
-  if (name === "." || name === "..")
-    throw new TrubaError(
-      "BADDOCUMENTNAME",
-      `a document cannot be named "${name}", because browsers and curl remove that segment from URLs`,
-    );
-  if (isAllowed(name)) return;
-  const shown = name.length > 200 ? `${name.slice(0, 200)}…` : name;
-  throw new TrubaError(
-    "BADDOCUMENTNAME",
-    `invalid document name ${JSON.stringify(shown)} (${name.length} characters); it must be 1 to ${limits.documentNameMaxBytes} characters from A-Z a-z 0-9 . _ ~ -`,
-  );
+  return typeof value === "string" && hasDocumentForm(value);
 }
 
 /** The name in base 32 (RFC 4648 §6, lower case, no padding): at most 205 characters. */
@@ -65,5 +44,5 @@ export function nameOfDirectory(directory: string): string | undefined {
     held &= (1 << bits) - 1;
   }
   const name = Buffer.from(bytes).toString("latin1");
-  return allowed.test(name) && directoryOf(name) === directory ? name : undefined;
+  return hasDocumentForm(name) && directoryOf(name) === directory ? name : undefined;
 }

@@ -14,13 +14,14 @@ import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Random } from "../base/random.ts";
 import { canonicalText } from "../patch/canonical.ts";
+import { checkDocumentName } from "../protocol/text-formats.ts";
 import type { Wal } from "../wal/wal.ts";
 import { Departures } from "./departures.ts";
 import { Document, type DocumentHost } from "./document.ts";
 import { changeDocument, checkedJson, checkedPatch } from "./document-change.ts";
 import { DocumentCounters } from "./document-counters.ts";
 import { memoryOf } from "./document-memory.ts";
-import { checkDocumentName, defaultDocument, directoryOf } from "./document-name.ts";
+import { defaultDocument, directoryOf } from "./document-name.ts";
 import { viewOf } from "./document-progress.ts";
 import { recoverDocuments } from "./document-recovery.ts";
 import type {

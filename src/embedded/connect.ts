@@ -4,7 +4,7 @@ import { NodeTlsNetwork, type TlsTrust } from "../base/network/node-tls-network.
 import { SystemClock } from "../base/time/system-clock.ts";
 import { SystemRandom } from "../base/system-random.ts";
 import { addressList, parseAddress } from "../client/addresses.ts";
-import { type NamesOf, optionsOf } from "../client/options.ts";
+import { type NamesOf, optionsOf, nameGiven } from "../client/options.ts";
 import { RespChannel } from "../client/resp/resp-channel.ts";
 import { clientTimeoutMs, Truba, trubaNames, type TrubaOptions } from "../client/truba.ts";
 import { insertIntoInbox } from "../node/store/inbox-insert.ts";
@@ -49,6 +49,7 @@ export async function connect(
   given?: ConnectOptions,
 ): Promise<Truba> {
   const options = optionsOf(given, connectNames, "connect");
+  for (const name of ["token", "name"] as const) nameGiven(options[name] ?? "", name);
   const clock = new SystemClock({ keepsAlive: true });
   const random = new SystemRandom();
   const timeoutMs = clientTimeoutMs(options);

@@ -106,6 +106,18 @@ export const operationCodes = {
   sessionReclaim: define(148, "session.reclaim"),
 } as const;
 
+/** The codes of one machine. Their names begin with its noun. */
+export type CodeOf<Noun extends string> = (typeof operationCodes)[Extract<
+  keyof typeof operationCodes,
+  `${Noun}${string}`
+>];
+
+export function codesOf(noun: string): number[] {
+  return Object.entries(operationCodes).flatMap(([name, code]) =>
+    name.startsWith(noun) ? code : [],
+  );
+}
+
 /** Returns the feature level that an operation needs. An unknown code is from a later version. */
 export function levelOfCode(code: number): number {
   return traitsByCode[code]?.level ?? Infinity;

@@ -1,6 +1,6 @@
 /**
  * Finds a request's slot from the field that its verb names (`partition` in the verb table). The
- * library and the node both use it. Requests must have passed their check.
+ * library and the node both use it.
  */
 import { slotOfName } from "./slots.ts";
 import { placedRecordKey } from "./tags.ts";
@@ -18,8 +18,9 @@ export function slotIn(request: object, field: PartitionField): number | undefin
 /** Returns the text whose hash is the request's slot. */
 export function keyIn(request: object, field: PartitionField): string | undefined {
   if (field === "slot" || field === "all" || field === "none") return undefined;
-  const keys: Partial<Record<KeyField, string>> = request;
+  const keys: Partial<Record<KeyField, string | null>> = request;
   // A schedule lives with its queue, if it has one, so that a firing is one operation.
   const key = field === "schedule" ? (keys.queue ?? keys.schedule) : keys[field];
-  return field === "key" && key !== undefined ? placedRecordKey(key) : key;
+  if (typeof key !== "string") return undefined;
+  return field === "key" ? placedRecordKey(key) : key;
 }

@@ -6,6 +6,9 @@ import { limits } from "../base/limits.ts";
 /** A signed 64-bit integer: a number within ±(2^53 - 1), otherwise a bigint. */
 export type Int64 = number | bigint;
 
+/** The most seconds in a command argument: above every duration limit, and still exact in ms. */
+export const secondsMax = 9_999_999_999;
+
 /** Text that names something. The REPL completes these. */
 type NameType = "queue" | "session" | "kind" | "workflow" | "document";
 

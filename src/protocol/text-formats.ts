@@ -49,6 +49,26 @@ export function checkTag(field: string, tag: string): void {
   throw new TrubaError("BADVALUE", `${field} is ${shown(tag)}; it must be ${wanted}`);
 }
 
+/** Unlike {@link checkDocumentName}, accepts "." and "..", which stored documents may have. */
+export function hasDocumentForm(name: string): boolean {
+  return name.length <= limits.documentNameMaxBytes && /^[A-Za-z0-9._~-]+$/.test(name);
+}
+
+/** Throws TrubaError BADDOCUMENTNAME unless the name is valid for a new document. */
+export function checkDocumentName(name: string): void {
+  if (name === "." || name === "..")
+    throw new TrubaError(
+      "BADDOCUMENTNAME",
+      `a document cannot be named "${name}", because browsers and curl remove that segment from URLs`,
+    );
+  if (hasDocumentForm(name)) return;
+  const start = name.length > 200 ? `${name.slice(0, 200)}…` : name;
+  throw new TrubaError(
+    "BADDOCUMENTNAME",
+    `invalid document name ${JSON.stringify(start)} (${name.length} characters); it must be 1 to ${limits.documentNameMaxBytes} characters from A-Z a-z 0-9 . _ ~ -`,
+  );
+}
+
 /** Any text of 1 to `maxBytes` bytes of UTF-8. */
 export function textUpTo(maxBytes: number): TextFormat {
   return (field, text) => {

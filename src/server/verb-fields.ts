@@ -1,6 +1,7 @@
 /** Parses arguments by the types of protocol/field.ts. Errors name the field, value and limit. */
 import { durationExamples, durationSuggestion, readDuration } from "../base/time/duration.ts";
 import { type ErrorCode, TrubaError } from "../base/errors.ts";
+import { secondsMax } from "../protocol/field.ts";
 import { int64Max, int64Min, parseInt64 } from "../protocol/int64.ts";
 import type { Int64 } from "../protocol/requests.ts";
 import { type Call, bytesOf, quoted, textOf } from "./call.ts";
@@ -36,9 +37,6 @@ const minus = 0x2d;
 
 /** Integers with up to this many digits are always exact as doubles. */
 const exactDigits = 15;
-
-/** The most seconds in an argument: above every duration limit, and still exact in ms. */
-const secondsMax = 9_999_999_999;
 
 /** Whether an argument begins with a digit. */
 export function beginsWithDigit(call: Call, index: number): boolean {

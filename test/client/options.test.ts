@@ -1,13 +1,16 @@
 /** Calls from plain JavaScript: errors name misspelt options and missing arguments. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { setTimeout } from "node:timers/promises";
 import { connect as connectHttp } from "../../src/client/http/connect-http.ts";
+import { workflow } from "../../src/client/workflows/definition.ts";
 import { connect } from "../../src/embedded/connect.ts";
-import { queue, records, session } from "../../src/client/definitions.ts";
+import { queue, records, session, json } from "../../src/client/definitions.ts";
 import type { Truba } from "../../src/client/truba.ts";
 import { open } from "../../src/embedded/open.ts";
-import { refusal } from "../checks.ts";
+import { refusal, until } from "../checks.ts";
 import { closedPort } from "../resources.ts";
+import { noTasks, suiteWorld, ways } from "./ways.ts";
 
 /** An object as untyped JavaScript sees it. */
 type Anything = Record<string, (...given: unknown[]) => unknown>;
@@ -155,3 +158,80 @@ suite("arguments from untyped JavaScript", () => {
     assert.equal((await db.queue("default").count()).waiting, 1);
   });
 });
+
+for (const way of ways)
+  suite(`odd options, ${way}`, () => {
+    const here = suiteWorld(way, { sessions: [session("steps")] });
+
+    /** Calls with `null` for each option that the method's error lists as valid. */
+    async function withNulls<T>(call: (options: never) => T, given = {}): Promise<T> {
+      const { message } = await refusal(() => call({ "?????????": 1 } as never));
+      const names = message.split("valid options: ")[1]?.split(", ") ?? assert.fail(message);
+      return call({ ...Object.fromEntries(names.map((name) => [name, null])), ...given } as never);
+    }
+
+    test("null means not given, for every option of a queue's calls", async () => {
+      const jobs = here.db.queue(await withNulls((nulls) => queue("nulls", nulls)));
+      assert.equal(await withNulls((nulls) => jobs.create(nulls)), true);
+      for (const _ of [1, 2, 3]) await withNulls((nulls) => jobs.push("x", nulls));
+      assert.equal((await withNulls((nulls) => jobs.peek(nulls))).length, 3);
+      const task = await withNulls((nulls) => jobs.pop(nulls));
+      await task?.extend(null as never);
+      await withNulls((nulls) => task?.nack(nulls));
+      const aborted: boolean[] = [];
+      await using _worker = await withNulls((nulls) =>
+        jobs.work(nulls, async (_, { signal }) => {
+          await setTimeout(10);
+          aborted.push(signal.aborted);
+        }),
+      );
+      await until(() => aborted.length >= 3);
+      assert.deepEqual(aborted, [false, false, false]);
+      await withNulls((nulls) => jobs.schedules.create("s", "x", nulls), { cron: "@yearly" });
+    });
+
+    test("null means not given for records, sessions, runs, documents and groups", async () => {
+      const { db } = here;
+      assert.equal((await withNulls((nulls) => db.records().set("k", "v", nulls))).created, true);
+      await withNulls((nulls) => db.atomic((group) => void group.records().set("k", "w", nulls)));
+      assert.equal(await withNulls((nulls) => db.records().delete("k", nulls)), true);
+      await withNulls((nulls) => db.sessions("steps").start("x", nulls));
+      assert.equal((await withNulls((nulls) => db.sessions("steps").list(nulls))).length, 1);
+      const runs = db.workflows(workflow("order"));
+      for (const _ of [1, 2]) await withNulls((nulls) => runs.start(1, nulls));
+      assert.equal((await withNulls((nulls) => runs.list(nulls))).length, 2);
+      await withNulls((nulls) => db.document("d").put([1], nulls));
+      assert.deepEqual((await withNulls((nulls) => db.document("d").get(nulls))).value, [1]);
+    });
+
+    test("null stays a value where it removes a setting or is a task's result", async () => {
+      const jobs = await here.queue(queue("kept", { maxSize: 5, result: json() }));
+      await jobs.alter({ maxSize: null });
+      assert.equal((await jobs.stats()).maxSize, null);
+      const { task } = await jobs.push("x");
+      await (await jobs.pop())?.ack({ result: null });
+      assert.equal(await jobs.result(task), null);
+    });
+
+    test("an option of the wrong type fails with its name, and a held task stays held", async () => {
+      const jobs = await here.queue(queue("typed"));
+      await jobs.push("held");
+      const task = (await jobs.pop()) ?? assert.fail();
+      const push = (options: never) => jobs.push("x", options);
+      for (const [call, options] of [
+        [push, { requestId: 17 }],
+        [push, { signal: new AbortController() }],
+        [push, { delay: true }],
+        [push, { expiry: [5] }],
+        [push, { dedup: 17 }],
+        [(given: never) => task.nack(given), { dead: "yes" }],
+        [(given: never) => jobs.work(given, () => {}), { onError: "log" }],
+        [(given: never) => here.db.document("d").put(1, given), { until: "finally" }],
+      ] as const) {
+        const { code, message } = await refusal(() => call(options as never));
+        assert.deepEqual([code, message.split(" ")[0]], ["BADVALUE", ...Object.keys(options)]);
+      }
+      await task.ack();
+      assert.deepEqual(await jobs.count(), noTasks);
+    });
+  });

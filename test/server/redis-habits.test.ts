@@ -37,6 +37,16 @@ suite("common Redis usage patterns", () => {
       assert.equal(await follower.ask("MULTI; EXEC"), "+OK *-1");
     }));
 
+  test("MSET, DEL and UNLINK treat request in lower case as a key", () =>
+    withFollower(async ({ follower }) => {
+      for (const remove of ["DEL", "UNLINK"]) {
+        const set = "MSET {request}a 1 request 2; SET b 3; GET request";
+        assert.equal(await follower.ask(set), "+OK +OK 2");
+        assert.equal(await follower.ask(`${remove} {request}a request b; DBSIZE`), ":3 :0");
+      }
+      assert.equal(await follower.ask("INCR n request id; INCR n request id"), ":1 :1");
+    }));
+
   test("P3: an increment with a request id is applied once and returns the same result again", () =>
     withFollower(async ({ follower, leader }) => {
       const once = "INCRBY n 9007199254740993 REQUEST a";

@@ -1,5 +1,7 @@
 /** The public API for reading, changing and watching a document. */
+import { TrubaError } from "../../base/errors.ts";
 import { present } from "../../base/present.ts";
+import { shown } from "../../base/shown-value.ts";
 import { parseJson } from "../../patch/json-text.ts";
 import type {
   Accepted,
@@ -234,13 +236,15 @@ export class SharedDocument<In, Out> {
   }
 }
 
-function conditions({ ifHash, dryRun, requestId }: DocumentChangeOptions) {
+function conditions({ until = "durable", ifHash, dryRun, requestId }: DocumentChangeOptions) {
+  if (until !== "durable" && until !== "final")
+    throw new TrubaError("BADVALUE", `until is ${shown(until)}; it must be durable or final`);
   return present({ ifHash, dryRun, requestId });
 }
 
 /** Formats a position or a time as text that every version of a node understands. */
 function momentText(at: number | Date | string): string {
-  const isTime = typeof at === "object" && !Number.isNaN(at.getTime());
+  const isTime = at instanceof Date && !Number.isNaN(at.getTime());
   const moment = momentOf(isTime ? at.toISOString() : String(at));
   return "position" in moment ? String(moment.position) : new Date(moment.timeMs).toISOString();
 }

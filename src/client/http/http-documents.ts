@@ -4,10 +4,13 @@
  */
 import type { DocumentView } from "../../protocol/documents.ts";
 import type { DocumentRequest, RequestOf } from "../../protocol/requests.ts";
+import { checkDocumentName } from "../../protocol/text-formats.ts";
 import { badAnswer, type HttpExchange, queryText } from "./http-wire.ts";
 
+/** Throws TrubaError BADDOCUMENTNAME, since a name such as ".." would lead to another route. */
 export function documentPath(document: string): string {
-  return `/v1/documents/${encodeURIComponent(document)}`;
+  checkDocumentName(document);
+  return `/v1/documents/${document}`;
 }
 
 export function documentExchange(asked: DocumentRequest): HttpExchange {
@@ -19,6 +22,8 @@ export function documentExchange(asked: DocumentRequest): HttpExchange {
       return read(path + queryText({ at: request.at }));
     case "doc.history": {
       const { document: _, ...query } = request;
+      // The route rejects 0, which the verb reads as 1.
+      if (query.from === 0) query.from = 1;
       return read(`${path}/history${queryText(query)}`);
     }
     case "doc.conflicts":
@@ -107,5 +112,6 @@ function change(
 function condition(ifHash: string | undefined): Readonly<Record<string, string>> {
   if (ifHash === undefined) return {};
   if (ifHash === "none") return { "if-none-match": "*" };
-  return { "if-match": ifHash === "*" ? "*" : `"${ifHash}"` };
+  // Text that an entity tag cannot hold is not a hash, and must fail like any other mismatch.
+  return { "if-match": ifHash === "*" ? "*" : `"${ifHash.replaceAll(/[^!#-~]/g, "?")}"` };
 }

@@ -1,5 +1,7 @@
 /** Encodes requests as RESP commands, following the verb table. */
 import { must } from "../../base/assert.ts";
+import { TrubaError } from "../../base/errors.ts";
+import { secondsMax } from "../../protocol/field.ts";
 import type { AnyRequest, Lease } from "../../protocol/requests.ts";
 import type { VerbField } from "../../protocol/verb-facts.ts";
 import { verbs } from "../../protocol/verbs.ts";
@@ -67,6 +69,11 @@ function wordsOf(field: VerbField, word: Buffer | undefined, value: unknown): nu
 }
 
 function writeValue(out: RequestBuffer, field: VerbField, value: unknown): void {
+  if (field.nullable === true && typeof value === "string" && value.toUpperCase() === none)
+    throw new TrubaError(
+      "BADVALUE",
+      `${field.name} is "${value}", which a command reads as null; choose another name`,
+    );
   if (value === null) out.text(none);
   else if (field.type === "bytes") out.raw(value as Uint8Array);
   else if (field.type === "duration" && field.inMs !== true) out.text(secondsText(value as number));
@@ -89,6 +96,7 @@ function writePayloads(out: RequestBuffer, payloads: readonly Uint8Array[]): voi
 /** Formats milliseconds as seconds with up to three decimals, never in exponent notation. */
 export function secondsText(ms: number): string {
   const whole = Math.floor(ms / 1_000);
+  if (whole > secondsMax) return String(secondsMax);
   const rest = ms - whole * 1_000;
   return rest === 0 ? String(whole) : `${whole}.${String(rest).padStart(3, "0")}`;
 }

@@ -1,6 +1,7 @@
 /** Converts the outcomes of queue operations to responses. */
-import { assert } from "../../base/assert.ts";
+import { assert, must } from "../../base/assert.ts";
 import type { ResponseOf } from "../../protocol/requests.ts";
+import { verbs } from "../../protocol/verbs.ts";
 import type { Outcome } from "../outcome.ts";
 import type { QueueVerb } from "./queue-operation.ts";
 
@@ -15,12 +16,9 @@ export function queueResponse(verb: QueueVerb, outcome: Outcome): ResponseOf<Que
   return verb === "queue.extend" ? { settled, lost, leaseEndsAtMs } : { settled, lost };
 }
 
+/** The response is the one flag of the verb's row, such as `created`. */
 function changeResponse(verb: QueueVerb, changed: boolean): ResponseOf<QueueVerb> {
-  if (verb === "queue.create") return { created: changed };
-  if (verb === "queue.alter") return { altered: changed };
-  if (verb === "queue.delete") return { deleted: changed };
-  if (verb === "queue.cancel") return { cancelled: changed };
-  if (verb === "queue.move") return { moved: changed };
-  assert(verb === "queue.pause" || verb === "queue.resume", "unexpected verb for a queue outcome");
-  return { changed };
+  const [name, ...others] = Object.keys(verbs[verb].response);
+  assert(others.length === 0, "unexpected verb for a queue outcome");
+  return { [must(name)]: changed } as ResponseOf<QueueVerb>;
 }

@@ -13,7 +13,7 @@ import { mapEntryBytes } from "../../state/ordered-map.ts";
 import type { State } from "../../state/state.ts";
 import type { Moment, TimedMachine } from "../machine.ts";
 import type { MachineContext } from "../notices.ts";
-import { type OperationReader, operationCodes } from "../operation.ts";
+import { type OperationReader, operationCodes, type CodeOf, codesOf } from "../operation.ts";
 import { type Holder, type Owner, type Release, reservationFor } from "../owner.ts";
 import type { Outcome } from "../outcome.ts";
 import type { TableSlots } from "../row-slots.ts";
@@ -32,26 +32,7 @@ import { dropTasksOfDeletedQueues, purgeTasks, reviveTasks } from "./sweep.ts";
 import { endTask, expired } from "./task-end.ts";
 
 export class QueueMachine implements TimedMachine, Holder {
-  readonly codes = [
-    operationCodes.queueCreate,
-    operationCodes.queueAlter,
-    operationCodes.queueDelete,
-    operationCodes.queuePause,
-    operationCodes.queuePurge,
-    operationCodes.queueRevive,
-    operationCodes.queuePush,
-    operationCodes.queuePop,
-    operationCodes.queueAck,
-    operationCodes.queueNack,
-    operationCodes.queueExtend,
-    operationCodes.queueCheck,
-    operationCodes.queueCancel,
-    operationCodes.queueMove,
-    operationCodes.queuePushTraced,
-    operationCodes.queueResult,
-    operationCodes.queueProgress,
-    operationCodes.queueReclaim,
-  ];
+  readonly codes = codesOf("queue");
   readonly #moment: Moment;
   readonly #tables: QueueTables;
   readonly #reader: QueueReader;
@@ -136,7 +117,8 @@ export class QueueMachine implements TimedMachine, Holder {
 
   apply(operation: OperationReader, moment: Moment): Outcome {
     const tables = this.#tables;
-    switch (operation.code) {
+    const code = operation.code as CodeOf<"queue">;
+    switch (code) {
       case operationCodes.queuePush:
         return pushTask(tables, operation, moment);
       case operationCodes.queuePop:
@@ -168,7 +150,7 @@ export class QueueMachine implements TimedMachine, Holder {
       case operationCodes.queueRevive:
         return reviveTasks(tables, operation, moment);
       default:
-        throw new Error(`the queue machine does not handle operation code ${operation.code}`);
+        return code satisfies never;
     }
   }
 

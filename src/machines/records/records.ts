@@ -15,7 +15,7 @@ import type { KeyOrder } from "../../state/key-order.ts";
 import type { State } from "../../state/state.ts";
 import { OrderedMap } from "../../state/ordered-map.ts";
 import type { Table } from "../../state/table.ts";
-import { type OperationReader, operationCodes } from "../operation.ts";
+import { type OperationReader, operationCodes, type CodeOf, codesOf } from "../operation.ts";
 import type { Moment, TimedMachine } from "../machine.ts";
 import type { Outcome, RecordOutcome, RecordStatus, ValueOutcome } from "../outcome.ts";
 import type { TableSlots } from "../row-slots.ts";
@@ -38,14 +38,7 @@ const tableId = 1;
 const bodyHeaderBytes = 16;
 
 export class RecordMachine implements TimedMachine {
-  readonly codes = [
-    operationCodes.recordSet,
-    operationCodes.recordDelete,
-    operationCodes.recordGet,
-    operationCodes.recordCheck,
-    operationCodes.recordExpire,
-    operationCodes.recordIncrement,
-  ];
+  readonly codes = codesOf("record");
   readonly #table: Table;
   /** Maps (expiry, version) to the row address. */
   readonly #expiries = new OrderedMap();
@@ -74,17 +67,23 @@ export class RecordMachine implements TimedMachine {
     const flags = operation.u8();
     const keyBytes = operation.u8();
     const keyStart = operation.skip(keyBytes);
-    if (operation.code === operationCodes.recordSet)
-      return this.#set(operation, moment, flags, keyStart, keyBytes);
-    if (operation.code === operationCodes.recordDelete)
-      return this.#delete(operation, flags, keyStart, keyBytes);
-    if (operation.code === operationCodes.recordCheck)
-      return this.#check(operation, keyStart, keyBytes);
-    if (operation.code === operationCodes.recordExpire)
-      return this.#expire(operation, moment, flags, keyStart, keyBytes);
-    if (operation.code === operationCodes.recordIncrement)
-      return this.#increment(operation, moment, keyStart, keyBytes);
-    return this.#valueAt(this.find(operation.buffer, keyStart, keyBytes));
+    const code = operation.code as CodeOf<"record">;
+    switch (code) {
+      case operationCodes.recordSet:
+        return this.#set(operation, moment, flags, keyStart, keyBytes);
+      case operationCodes.recordDelete:
+        return this.#delete(operation, flags, keyStart, keyBytes);
+      case operationCodes.recordCheck:
+        return this.#check(operation, keyStart, keyBytes);
+      case operationCodes.recordExpire:
+        return this.#expire(operation, moment, flags, keyStart, keyBytes);
+      case operationCodes.recordIncrement:
+        return this.#increment(operation, moment, keyStart, keyBytes);
+      case operationCodes.recordGet:
+        return this.#valueAt(this.find(operation.buffer, keyStart, keyBytes));
+      default:
+        return code satisfies never;
+    }
   }
 
   loaded(): void {

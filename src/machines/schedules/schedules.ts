@@ -11,7 +11,13 @@ import { parseInt64 } from "../../protocol/int64.ts";
 import type { State } from "../../state/state.ts";
 import { reworded } from "../error-wording.ts";
 import type { Machine, Moment } from "../machine.ts";
-import { OperationReader, OperationWriter, operationCodes } from "../operation.ts";
+import {
+  OperationReader,
+  OperationWriter,
+  operationCodes,
+  type CodeOf,
+  codesOf,
+} from "../operation.ts";
 import { type ErrorOutcome, type Outcome, done, errorOutcome } from "../outcome.ts";
 import { detached } from "../owner.ts";
 import { queueOperation } from "../queues/queue-operation.ts";
@@ -42,14 +48,7 @@ const noError = { error: null, retryAtMs: 0 } as const;
 
 /** Schedules follow the wall clock, not log time. See partition/wall-duties.ts. */
 export class ScheduleMachine implements Machine {
-  readonly codes = [
-    operationCodes.scheduleCreate,
-    operationCodes.schedulePause,
-    operationCodes.scheduleResume,
-    operationCodes.scheduleRun,
-    operationCodes.scheduleDelete,
-    operationCodes.scheduleStep,
-  ];
+  readonly codes = codesOf("schedule");
   readonly table: ScheduleTable;
   readonly #state: State;
   readonly #targets: Targets;
@@ -63,7 +62,7 @@ export class ScheduleMachine implements Machine {
 
   /** The body layouts are documented in schedule-operation.ts. */
   apply(operation: OperationReader, moment: Moment): Outcome {
-    const { code } = operation;
+    const code = operation.code as CodeOf<"schedule">;
     if (code === operationCodes.scheduleStep) return this.#step(operation, moment);
     const body = restOf(operation);
     if (code === operationCodes.scheduleCreate) return this.#create(decodeSchedule(body), moment);
@@ -71,6 +70,7 @@ export class ScheduleMachine implements Machine {
     const schedule = this.table.get(body);
     if (schedule === undefined) return noSchedule(body);
     if (code === operationCodes.scheduleRun) return this.#fire(schedule, moment.timestamp, moment);
+    code satisfies CodeOf<"schedulePause" | "scheduleResume">;
     const paused = code === operationCodes.schedulePause;
     if (schedule.paused === paused) return changed(false);
     this.#put({ ...schedule, ...fromNow(moment), ...noError, paused }, moment);

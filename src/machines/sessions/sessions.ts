@@ -17,7 +17,7 @@ import type { DeliveredSession, RequestOf, ResponseOf } from "../../protocol/req
 import type { State } from "../../state/state.ts";
 import type { Moment, TimedMachine } from "../machine.ts";
 import type { MachineContext } from "../notices.ts";
-import { type OperationReader, operationCodes } from "../operation.ts";
+import { type OperationReader, operationCodes, type CodeOf, codesOf } from "../operation.ts";
 import { type Outcome, type SessionOutcome, done } from "../outcome.ts";
 import {
   type Holder,
@@ -60,26 +60,7 @@ const codesForRuns: ReadonlySet<number> = new Set([
 ]);
 
 export class SessionMachine implements TimedMachine, Holder {
-  readonly codes = [
-    operationCodes.sessionNew,
-    operationCodes.sessionOpen,
-    operationCodes.sessionSignal,
-    operationCodes.sessionAppend,
-    operationCodes.sessionReplace,
-    operationCodes.sessionTouch,
-    operationCodes.sessionDelete,
-    operationCodes.sessionStore,
-    operationCodes.sessionTake,
-    operationCodes.sessionRevive,
-    operationCodes.sessionKinds,
-    operationCodes.sessionNameKinds,
-    operationCodes.sessionCloseKind,
-    operationCodes.sessionTurn,
-    operationCodes.sessionRemove,
-    operationCodes.sessionSignalOfKind,
-    operationCodes.sessionCreateKind,
-    operationCodes.sessionReclaim,
-  ];
+  readonly codes = codesOf("session");
   /** Called when a session is stored or rescheduled. Runs during apply, so it must defer work. */
   onReady: (() => void) | undefined;
   readonly #kinds: KindRows;
@@ -258,7 +239,8 @@ export class SessionMachine implements TimedMachine, Holder {
   }
 
   apply(operation: OperationReader, moment: Moment): Outcome {
-    switch (operation.code) {
+    const code = operation.code as CodeOf<"session">;
+    switch (code) {
       case operationCodes.sessionNew:
       case operationCodes.sessionOpen:
         return this.#open(operation, moment);
@@ -282,8 +264,20 @@ export class SessionMachine implements TimedMachine, Holder {
         const kind = must(decodeKinds(operation)[0]);
         return this.#kinds.create(kind, alters, (number) => this.#index.isUsed(number));
       }
-      default:
+      case operationCodes.sessionSignal:
+      case operationCodes.sessionSignalOfKind:
+      case operationCodes.sessionRemove:
+      case operationCodes.sessionRevive:
+      case operationCodes.sessionTurn:
+      case operationCodes.sessionAppend:
+      case operationCodes.sessionReplace:
+      case operationCodes.sessionDelete:
+      case operationCodes.sessionStore:
+      case operationCodes.sessionReclaim:
+      case operationCodes.sessionTouch:
         return this.#applyToOne(operation, moment);
+      default:
+        return code satisfies never;
     }
   }
 

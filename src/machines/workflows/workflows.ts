@@ -8,7 +8,7 @@ import { must } from "../../base/assert.ts";
 import type { DeliveredRun } from "../../protocol/workflow-verbs.ts";
 import type { State } from "../../state/state.ts";
 import type { Moment, TimedMachine } from "../machine.ts";
-import { type OperationReader, operationCodes } from "../operation.ts";
+import { type OperationReader, operationCodes, type CodeOf, codesOf } from "../operation.ts";
 import type { Outcome } from "../outcome.ts";
 import type { TableSlots } from "../row-slots.ts";
 import type { RunLayer } from "../sessions/session-read.ts";
@@ -34,16 +34,7 @@ import {
 import { WorkflowRows } from "./workflow-rows.ts";
 
 export class WorkflowMachine implements TimedMachine, RunLayer {
-  readonly codes = [
-    operationCodes.workflowDefine,
-    operationCodes.workflowStart,
-    operationCodes.workflowSignal,
-    operationCodes.workflowCancel,
-    operationCodes.workflowRetry,
-    operationCodes.workflowRemove,
-    operationCodes.workflowTurn,
-    operationCodes.workflowReceipt,
-  ];
+  readonly codes = codesOf("workflow");
   readonly reads: RunReads;
   readonly receipts: Receipts;
   readonly events: RunEvents;
@@ -83,7 +74,8 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
   }
 
   apply(operation: OperationReader, moment: Moment): Outcome {
-    switch (operation.code) {
+    const code = operation.code as CodeOf<"workflow">;
+    switch (code) {
       case operationCodes.workflowTurn:
         return this.#turn(operation, moment);
       case operationCodes.workflowStart:
@@ -94,8 +86,13 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
         const { workflow, settings, alters } = readDefinition(operation);
         return this.#tables.workflows.define(workflow, settings, alters);
       }
-      default:
+      case operationCodes.workflowRemove:
+      case operationCodes.workflowCancel:
+      case operationCodes.workflowRetry:
+      case operationCodes.workflowSignal:
         return this.#applyToNamed(operation, moment);
+      default:
+        return code satisfies never;
     }
   }
 

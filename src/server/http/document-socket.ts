@@ -5,8 +5,8 @@
 import { type Clock, type Timer, afterSilence } from "../../base/time/clock.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
-import { checkDocumentName } from "../../documents/document-name.ts";
 import { type MessageLink, closeCodes } from "../../documents/links/message-link.ts";
+import { checkDocumentName } from "../../protocol/text-formats.ts";
 import type { ServerContext } from "../server-context.ts";
 import type { Reader, UnreadAnswers } from "../unread-answers.ts";
 import type { UpgradeRoute } from "../websocket/upgrades.ts";

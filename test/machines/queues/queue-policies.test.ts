@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { ErrorCode } from "../../../src/base/errors.ts";
 import { limits } from "../../../src/base/limits.ts";
+import { levelOperation } from "../../../src/machines/members/level.ts";
 import type { Outcome } from "../../../src/machines/outcome.ts";
 import { detached } from "../../../src/machines/owner.ts";
 import type { QueueVerb } from "../../../src/machines/queues/queue-operation.ts";
@@ -10,7 +11,7 @@ import { operationOf } from "../../../src/node/request-operation.ts";
 import { checkedRequest } from "../../../src/protocol/request-check.ts";
 import { Slab } from "../../../src/state/slab.ts";
 import type { Int64, RequestOf } from "../../../src/protocol/requests.ts";
-import { changed, codeOf, newWorld, QueueWorld } from "./queue-world.ts";
+import { changed, codeOf, newWorld, QueueWorld, ask } from "./queue-world.ts";
 
 const payload = Buffer.from("payload");
 
@@ -276,4 +277,17 @@ suite("queue operations that are rejected when applied", () => {
     world.do("queue.delete", { queue: "q9" });
     assert.equal(codeOf(world.do("queue.create", { queue: "more" })), "queue");
   });
+});
+
+suite("the outcome of queue.alter", () => {
+  for (const level of [2, 3])
+    test(`reports ${level < 3 ? "a change" : "no change"} for equal settings at level ${level}`, () => {
+      const world = new QueueWorld();
+      world.replica.writer.write(levelOperation(level), undefined);
+      world.replica.commit(world.now);
+      world.create({ queue: "q" });
+      const alter = () => world.step(ask("queue.alter", { queue: "q", maxSize: 5 }));
+      assert.deepEqual(alter(), { kind: "queue", changed: true });
+      assert.deepEqual(alter(), { kind: "queue", changed: level < 3 });
+    });
 });
