@@ -11,7 +11,6 @@ import {
   moment,
   name,
   object,
-  page,
   taking,
   text,
 } from "./field.ts";
