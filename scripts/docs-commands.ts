@@ -34,8 +34,7 @@ export function commandsTable(): string {
   return groups
     .map((group) => {
       const commands = table.filter((command) => command.group === group);
-      if (detailed.includes(group))
-        return [`## ${titles[group]}`, "", ...commands.flatMap(sectionOf)];
+      if (detailed.includes(group)) return [`## ${titles[group]}`, "", ...sectionsOf(commands)];
       const rows = commands.flatMap(rowsOf);
       return [`## ${titles[group]}`, "", "| Command | Effect |", "| --- | --- |", ...rows, ""];
     })
@@ -43,15 +42,48 @@ export function commandsTable(): string {
     .join("\n");
 }
 
-function sectionOf(command: Command): readonly string[] {
-  const { name, usage, help, answer, role, arguments: given = [] } = command;
+/** A section per command. An argument is not described again where that would only repeat it. */
+function sectionsOf(commands: readonly Command[]): readonly string[] {
+  const all = commands.flatMap(argumentsOf);
+  const common = new Set(all.filter((item) => all.filter((each) => each === item).length >= 4));
+  const sections = commands.flatMap((command, i) => {
+    const own = argumentsOf(command).filter((item) => !common.has(item));
+    const previous = commands[i - 1];
+    const fresh = own.filter((item) => !argumentsOf(previous).includes(item));
+    if (own.length - fresh.length < 4) return sectionOf(command, own);
+    return sectionOf(command, [
+      ...fresh,
+      `The options have the same meaning as in ${previous?.name}.`,
+    ]);
+  });
+  if (common.size === 0) return sections;
+  return [
+    "Common arguments, unless a command describes them otherwise:",
+    "",
+    ...listOf([...common]),
+    ...sections,
+  ];
+}
+
+/** Names an option by its keyword, because the synopsis already has its syntax. */
+function argumentsOf(command: Command | undefined): readonly string[] {
+  return (command?.arguments ?? []).map(({ usage, help }) => {
+    const keywords = new Set(usage.match(/\b[A-Z]+\b/g));
+    return `\`${keywords.size === 0 ? usage : [...keywords].join(", ")}\`: ${help}`;
+  });
+}
+
+function listOf(items: readonly string[]): readonly string[] {
+  return items.length === 0 ? [] : [...items.map((item) => `- ${wrapped(item).join("\n  ")}`), ""];
+}
+
+function sectionOf(command: Command, described: readonly string[]): readonly string[] {
+  const { name, usage, help, answer, role } = command;
   const facts = [
     ...(answer === undefined ? [] : [`Reply: ${answer}.`]),
     `Role: ${role}.`,
     ...(command.kind === "write" ? ["Allowed inside MULTI."] : []),
   ];
-  const rows = given.map((each) => `| \`${cell(each.usage)}\` | ${cell(each.help)} |`);
-  const described = rows.length === 0 ? [] : ["| Argument | |", "| --- | --- |", ...rows, ""];
   return [
     `### ${name}`,
     "",
@@ -62,7 +94,7 @@ function sectionOf(command: Command): readonly string[] {
     ...wrapped(help),
     ...wrapped(facts.join(" ")),
     "",
-    ...described,
+    ...listOf(described),
   ];
 }
 
@@ -77,9 +109,9 @@ function row(name: string, usage: string, help: string): string {
   return `| \`${cell(call)}\` | ${cell(help)} |`;
 }
 
-/** Wraps prose at spaces into lines of at most 100 columns. */
+/** Wraps prose at spaces so that it fits 100 columns, also in a list. */
 function wrapped(text: string): readonly string[] {
-  return text.match(/\S.{0,99}(?=\s|$)|\S+/g) ?? [];
+  return text.match(/\S.{0,97}(?=\s|$)|\S+/g) ?? [];
 }
 
 function cell(text: string): string {
