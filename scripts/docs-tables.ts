@@ -3,16 +3,20 @@
  * src/base/error-table.ts and src/base/limits.ts. Values come from the code, and explanations from
  * the doc comments. `npm run docs` writes the tables, and a test checks that they are current.
  */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { parseSync, Visitor } from "oxc-parser";
 import type { Comment } from "oxc-parser";
 import { errorCodes, errorTable } from "../src/base/errors.ts";
 import { limits } from "../src/base/limits.ts";
 import { substitutes } from "../src/server/resp/unknown-command.ts";
+import { withDeclarations } from "./docs-api.ts";
 import { commandsTable } from "./docs-commands.ts";
 import { metricsTable, routesTable } from "./docs-http.ts";
+import { libraryDeclarations } from "./library-declarations.ts";
 
 /** The documents that hold a generated table, and the source it comes from. */
-export const documents = [
+const tables = [
   { path: "docs/reference/errors.md", source: "src/base/error-table.ts", table: errorsTable },
   { path: "docs/reference/limits.md", source: "src/base/limits.ts", table: limitsTable },
   {
@@ -32,6 +36,21 @@ export const documents = [
     table: metricsTable,
   },
 ] as const;
+
+/** Each page with generated parts, and a function that brings its text up to date. */
+export const documents = [
+  ...tables.map(({ path, source, table }) => ({
+    path,
+    source,
+    updated: async (page: string) =>
+      withTable(page, await table(readFileSync(join(import.meta.dirname, "..", source), "utf8"))),
+  })),
+  {
+    path: "docs/reference/api.md",
+    source: "src/index.ts",
+    updated: (page: string) => withDeclarations(page, libraryDeclarations()),
+  },
+];
 
 const begin = "<!-- The table is made by `npm run docs`. -->";
 const end = "<!-- End of the table. -->";

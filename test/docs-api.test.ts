@@ -1,43 +1,50 @@
 /**
- * Checks the library's documentation: docs/reference/api.md lists exactly the exports, each export
- * has a docstring, and the TypeScript examples of all pages run.
+ * Checks the library's documentation: docs/reference/api.md covers the exports, each export has a
+ * docstring and each method an example, and the examples of all pages and docstrings work.
  */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
+import { withDeclarations } from "../scripts/docs-api.ts";
+import { exportsOf, libraryDeclarations } from "../scripts/library-declarations.ts";
 import { Pages } from "../scripts/tidy/references.ts";
 import { TestNode } from "./client/test-node.ts";
+import { docstringExamples } from "./docs-docstrings.ts";
 import { ExampleFolder, examplesOf } from "./docs-examples.ts";
-import { exportsOf, undocumented } from "./docs-exports.ts";
 import { TemporaryDirectory } from "./resources.ts";
 
 const root = join(import.meta.dirname, "..");
 const page = readFileSync(join(root, "docs", "reference", "api.md"), "utf8");
-const [text = "", table = ""] = page.split("\n## All names\n");
 const entryPoints = ["src/index.ts", "src/browser.ts"] as const;
 const names = entryPoints.map((entry) => exportsOf(root, entry).map(({ name }) => name));
-const both = [...new Set(names.flat())].sort();
+const library = libraryDeclarations();
 
 /** Its examples need PostgreSQL, so test/processes/postgres-inbox.test.ts runs them. */
 const postgresPage = "docs/guides/transactions.md";
 
-suite("docs/reference/api.md", () => {
-  const index = [...table.matchAll(/^\| \[([^\]]+)\]\(#[\w-]+\) \| (.*) \|$/gm)].flatMap(
-    ([, section = "", cell = ""]) =>
-      cell.split(", ").map((name) => ({ section, name: name.replaceAll("`", "") })),
-  );
+const generated = (name: string): string =>
+  withDeclarations(`<!-- npm run docs: ${name} -->\n<!-- end -->`, library);
 
-  test("the index lists every export of the package once, and nothing else", () => {
-    assert.deepEqual(index.map(({ name }) => name).sort(), both);
+suite("docs/reference/api.md", () => {
+  test("the page names every export of the package", () => {
+    const missing = names.flat().filter((name) => !new RegExp(`\\b${name}\\b`).test(page));
+    assert.deepEqual(missing, []);
   });
 
-  test("each export appears in the section that the index links to", () => {
-    const sections = new Map(text.split("\n## ").map((body) => [body.split("\n")[0], body]));
-    const missing = index.filter(
-      ({ section, name }) => !new RegExp(`\\b${name}\\b`).test(sections.get(section) ?? ""),
-    );
-    assert.deepEqual(missing, []);
+  test("the tables have signatures, defaults and inherited methods, but no internals", () => {
+    assert.ok(generated("Queue").includes("| `popMany(count, PopOptions?)` | `Promise<Task[]>` |"));
+    assert.match(generated("QueueOptions"), /^\| `lease: Duration` \| .* \| 30 s \|$/m);
+    assert.deepEqual(generated("Handling").match(/(?<=\| `)[a-z]\w+(?=\(|` \|$)/gm), [
+      "stop",
+      "finished",
+      "close",
+      "inHand",
+    ]);
+  });
+
+  test("a table of a name that is not exported fails", () => {
+    assert.throws(() => generated("Caller"), /Caller, which is not exported/);
   });
 });
 
@@ -59,10 +66,12 @@ suite("the manual", () => {
         examplesOf(lines.join("\n")).map((example) => ({ ...example, path })),
       );
     assert.ok(examples.length >= 20, `found only ${examples.length} examples`);
+    const fragments = await docstringExamples(library);
+    assert.ok(fragments.length >= 100, `found only ${fragments.length} examples in docstrings`);
     await using node = await TestNode.start({ sessions: [] });
     using folder = new TemporaryDirectory();
     // The pages show the default ports; the test substitutes free ones.
-    const programs = new ExampleFolder(folder.path, examples, {
+    const programs = new ExampleFolder(folder.path, [...examples, ...fragments], {
       "127.0.0.1:8765": node.address,
       "http://127.0.0.1:8080": await node.httpUrl(),
     });
@@ -73,6 +82,12 @@ suite("the manual", () => {
         assert.ok(expected.length > 0, "every example must show its output");
         assert.deepEqual(outcomes[i], { printed: expected, error: undefined });
       });
+    await t.test("the examples in docstrings run without an error", () => {
+      const failures = fragments
+        .map(({ path, line }, i) => ({ path, line, error: outcomes[examples.length + i]?.error }))
+        .filter(({ error }) => error !== undefined);
+      assert.deepEqual(failures, []);
+    });
   });
 });
 
@@ -101,8 +116,30 @@ suite("the package's entry points", () => {
     ]);
   });
 
-  for (const entry of entryPoints)
-    test(`everything that ${entry} exports has a docstring, including its methods`, () => {
-      assert.deepEqual(undocumented(root, entry), []);
-    });
+  // An overload without a docstring shares that of the first signature.
+  const methods = library.flatMap(({ name: owner, members }) =>
+    members
+      .filter(({ name, summary }, i) => summary !== "" || members[i - 1]?.name !== name)
+      .filter(({ parameters }) => parameters !== undefined)
+      .map((member) => ({ ...member, owner, name: `${owner}.${member.name}` })),
+  );
+
+  test("every export has a docstring, including its methods", () => {
+    const missing = [...library, ...methods].filter(({ summary }) => summary === "");
+    assert.deepEqual(
+      missing.map(({ name }) => name),
+      [],
+    );
+  });
+
+  test("every function and method has an @example", () => {
+    const calledByTruba = ["Clock", "SqlTransaction"];
+    const missing = methods.filter(
+      ({ owner, example }) => example === "" && !calledByTruba.includes(owner),
+    );
+    assert.deepEqual(
+      missing.map(({ name }) => name),
+      [],
+    );
+  });
 });

@@ -7,6 +7,7 @@ import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
 const repository = join(import.meta.dirname, "..");
+const unusedName = /error TS(6133|6192|6198):/;
 
 /** One program of a page. */
 export interface Example {
@@ -17,6 +18,8 @@ export interface Example {
   readonly text: string;
   /** The lines that the program must print. */
   readonly expected: readonly string[];
+  /** A fragment may declare variables that it does not use. */
+  readonly isFragment?: boolean;
 }
 
 /** The programs of a page, in order. */
@@ -74,10 +77,11 @@ export class ExampleFolder {
     // Parallel checkers repeat much of the work, which costs CPU time.
     const { output } = await this.#run([tsc, "--singleThreaded", "-p", "."]);
     return output.replaceAll(
-      /^example-(\d+)\.ts\((\d+),/gm,
-      (_, number: string, offset: string) => {
-        const { path = "line", line = 0 } = this.#examples[Number(number)] ?? {};
-        return `${path} ${line + Number(offset) - 1} (`;
+      /^example-(\d+)\.ts\((\d+),(.*\n)/gm,
+      (_, number: string, offset: string, message: string) => {
+        const { path = "line", line = 0, isFragment } = this.#examples[Number(number)] ?? {};
+        if (isFragment && unusedName.test(message)) return "";
+        return `${path} ${line + Number(offset) - 1} (${message}`;
       },
     );
   }

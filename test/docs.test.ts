@@ -51,14 +51,10 @@ suite("the reference pages", () => {
     );
   });
 
-  for (const { path, source, table } of documents) {
+  for (const { path, source, updated } of documents) {
     test(`${path} is up to date with ${source}`, async () => {
       const page = read(path);
-      assert.equal(
-        withTable(page, await table(read(source))),
-        page,
-        `${path} is out of date: npm run docs`,
-      );
+      assert.equal(await updated(page), page, `${path} is out of date: npm run docs`);
     });
   }
 

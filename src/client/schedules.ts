@@ -109,7 +109,7 @@ export class Schedules<In, Out> {
 
   /**
    * Lists the schedules, sorted by name.
-   * @example const names = (await emails.schedules.list()).map(({ name }) => name);
+   * @example const failing = (await emails.schedules.list()).filter(({ error }) => error);
    */
   async list(options?: ListOptions): Promise<readonly ScheduleInfo[]> {
     const { signal, ...page } = optionsOf(options, listNames, "list");

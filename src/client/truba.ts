@@ -149,7 +149,7 @@ export class Truba implements AsyncDisposable {
 
   /**
    * Lists the schedules of all queues, session kinds and workflows, sorted by name.
-   * @example for (const { name, cron } of await db.schedules()) console.log(name, cron);
+   * @example for (const { schedule, cron } of await db.schedules()) console.log(schedule, cron);
    */
   async schedules(options?: ListOptions): Promise<readonly ScheduleInfo[]> {
     const { signal, ...request } = optionsOf(options, listNames, "schedules");

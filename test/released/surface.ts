@@ -10,7 +10,7 @@ import { keyOf, optionNames } from "../../src/cli/config/options.ts";
 import { open } from "../../src/index.ts";
 import { commandTable } from "../../src/server/command-table.ts";
 import { jsonSchemaOf } from "../../src/server/http/json-schema.ts";
-import { exportsOf } from "../docs-exports.ts";
+import { exportsOf } from "../../scripts/library-declarations.ts";
 import { HttpWorld } from "../server/http/http-world.ts";
 
 export async function surface(): Promise<readonly string[]> {

@@ -25,7 +25,10 @@ export interface Clock {
 
 /** The result of `Clock.after`. */
 export interface Timer {
-  /** Prevents the task from running. Does nothing if it has already run. */
+  /**
+   * Prevents the task from running. Does nothing if it has already run.
+   * @example clock.after(60_000, () => console.log("too late")).cancel();
+   */
   cancel(): void;
 }
 

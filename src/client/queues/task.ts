@@ -102,18 +102,17 @@ export class Task<Out> implements AsyncDisposable {
     return this.#decoded;
   }
 
-  /** The payload as UTF-8 text. Throws TrubaError BADVALUE if it is not. */
+  /**
+   * The payload as UTF-8 text. Throws TrubaError BADVALUE if it is not.
+   * @example console.log(task.text());
+   */
   text(): string {
     return textOf(this.#held.payload);
   }
 
   /**
    * The payload parsed as JSON, without a check of its type. Throws TrubaError BADVALUE.
-   *
-   * ```ts
-   * await mails.push({ to: "ann" });
-   * mails.work((task) => send((task.json() as { to: string }).to));
-   * ```
+   * @example const { to } = task.json() as { to: string };
    */
   json(): unknown {
     return jsonOf(this.#held.payload);
@@ -156,7 +155,7 @@ export class Task<Out> implements AsyncDisposable {
     return new Date(this.#held.leaseEndsAtMs);
   }
 
-  /** Aborted with TrubaError LEASELOST when the lease is lost; the task may then be redelivered. */
+  /** Aborted with TrubaError LEASELOST when the task is cancelled or the lease is lost. */
   get signal(): AbortSignal {
     return this.#held.signal;
   }
@@ -167,10 +166,13 @@ export class Task<Out> implements AsyncDisposable {
   }
 
   /**
-   * Marks the task done; resolves when that is durable. The acknowledgements of one event loop turn
-   * are batched. Rejects with TrubaError LEASELOST if the lease is lost or the task was settled.
+   * Marks the task done; resolves when that is durable. Rejects with TrubaError LEASELOST if the
+   * lease is lost or the task was settled.
+   *
    * If the result is invalid or too large, it rejects too, and the task ends dead unless you settle
-   * it. While the node's disk or memory is full, the call waits and the lease is extended.
+   * it. While the node's disk or memory is full, the call waits and the lease is extended. The
+   * acknowledgements of one event loop turn are batched.
+   * @example await task.ack({ result: "sent" });
    */
   async ack(options?: AckOptions): Promise<void> {
     const { result } = optionsOf(options, ackNames, "ack");
@@ -181,6 +183,7 @@ export class Task<Out> implements AsyncDisposable {
   /**
    * Returns the task to its place in the queue, after an optional delay. After its last delivery it
    * is dead instead. Rejects as {@link ack}.
+   * @example await task.nack({ delay: "1m", reason: "the mailbox is full" });
    */
   async nack(options?: NackOptions): Promise<void> {
     const fields = nackFields(options);
@@ -193,12 +196,16 @@ export class Task<Out> implements AsyncDisposable {
   /**
    * Reports progress: any JSON value of up to 1 KiB. Rejects as {@link ack}. A report is dropped if
    * the node is too full for it.
+   * @example await task.progress({ percent: 40 });
    */
   async progress(value: unknown): Promise<void> {
     await this.#keeper.progress(this.#held, jsonText(value, "the progress"));
   }
 
-  /** Restarts the lease, by default with its original length. Rejects as {@link ack}. */
+  /**
+   * Restarts the lease, by default with its original length. Rejects as {@link ack}.
+   * @example await task.extend("5m");
+   */
   async extend(lease?: Duration): Promise<void> {
     await this.#keeper.extend(this.#held, optionalMs(lease, "lease") ?? this.#held.leaseMs);
   }
