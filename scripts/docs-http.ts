@@ -1,6 +1,5 @@
 /** The tables of the HTTP and metrics references, read from a node that runs in memory. */
-import type { ZodType } from "zod";
-import { jsonSchemaOf } from "../src/server/http/json-schema.ts";
+import type { Fields } from "../src/protocol/field.ts";
 import { databaseMetrics } from "../src/server/http/node-metrics.ts";
 import { type Route, groups } from "../src/server/http/route.ts";
 import { postgresMetrics } from "../src/server/http/postgres-metrics.ts";
@@ -36,8 +35,8 @@ function cellsOf({ method, path, role, query, body, once, summary }: Route): str
   return [route, role, fields.join(", "), summary.replaceAll("|", "\\|")];
 }
 
-function namesOf(schema: ZodType | undefined): string[] {
-  return schema === undefined ? [] : Object.keys(jsonSchemaOf(schema).properties ?? {});
+function namesOf(fields: Fields = {}): string[] {
+  return Object.keys(fields);
 }
 
 /** Every `truba_` metric, sorted by name. */

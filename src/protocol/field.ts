@@ -160,6 +160,14 @@ export function either<A, B>(a: Field<A>, b: Field<B>, help: string): Field<A | 
 /** Any JSON value, as opposed to the text of {@link json}. */
 export const anyJson = scalar<Json>("object");
 
+export function isAnyJson({ type, members, item, variants }: FieldFacts): boolean {
+  return type === "object" && (members ?? item ?? variants) === undefined;
+}
+
+export function withoutFields(fields: Fields, ...names: readonly string[]): Fields {
+  return Object.fromEntries(Object.entries(fields).filter(([each]) => !names.includes(each)));
+}
+
 /** Options of verbs that list by name. */
 export const page = {
   after: text("only names after this one").option("AFTER"),

@@ -1,10 +1,10 @@
 /** The response to a configuration reload. It names settings, but never contains secrets. */
+import { type ValuesOf, list, text } from "./field.ts";
 
-export interface ReloadReport {
-  /** The name of the node that reloaded its configuration. */
-  readonly node: string;
-  /** A short description of each change that has taken effect. */
-  readonly changed: readonly string[];
-  /** Settings that differ from those in use, and take effect at the next start. */
-  readonly needsRestart: readonly string[];
-}
+export const reloadReport = {
+  node: text("name of the node", { example: "node-1" }),
+  changed: list(text("a change that was applied", { example: "token app: added" })),
+  needsRestart: list(text("a changed setting that needs a restart", { example: "listen" })),
+};
+
+export type ReloadReport = ValuesOf<typeof reloadReport>;

@@ -9,7 +9,7 @@ import { limits } from "../base/limits.ts";
 import { without } from "../base/present.ts";
 import { shown } from "../base/shown-value.ts";
 import { checkedCount, checkedMilliseconds, tooLarge } from "./checked-count.ts";
-import type { FieldFacts } from "./field.ts";
+import { type FieldFacts, isAnyJson } from "./field.ts";
 import { int64Max, int64Min } from "./int64.ts";
 import { timeMsOf } from "./moment.ts";
 import type { Verb } from "./requests.ts";
@@ -130,6 +130,7 @@ function valueCheck(field: FieldFacts, name: string): ValueCheck {
       };
     }
     case "object": {
+      if (isAnyJson(field)) return () => {};
       const checkMembers = fieldsCheck(namedFields(field.members ?? {}));
       return (value) => {
         if (typeof value !== "object" || value === null) throw invalid(value, "an object");

@@ -4,7 +4,6 @@ import { suite, test } from "node:test";
 import { detached } from "../../src/machines/owner.ts";
 import { partitionVerbs, verbs, responseNames } from "../../src/protocol/verbs.ts";
 import { exampleOf, jsonSchemaOf } from "../../src/server/http/json-schema.ts";
-import { verbSchemas } from "../../src/server/http/verb-schemas.ts";
 import { fromWire } from "../../src/server/http/wire.ts";
 import { RequestsWorld, codeOf } from "../node/requests-world.ts";
 
@@ -28,10 +27,10 @@ suite("the verb table", () => {
     await world.call("queue.create", { queue: "emails", keepMs: 60_000 }, detached);
     const taken: string[] = [];
     for (const verb of partitionVerbs) {
-      const json = exampleOf(jsonSchemaOf(verbSchemas[verb].request)) as Record<string, unknown>;
+      const json = exampleOf(jsonSchemaOf(verbs[verb].request)) as Record<string, unknown>;
       const { fields } = verbs[verb];
-      for (const { name, optional } of fields) if (optional === true) json[name] = undefined;
-      const { request } = fromWire(verb, { ...json, kinds: ["job"] });
+      for (const { name, optional } of fields) if (optional === true) delete json[name];
+      const request = fromWire(verbs[verb].request, json);
       for (const { name, type, min = 0, max = 2 ** 53, code = "BADVALUE" } of fields)
         for (const value of type === "count" || type === "duration" ? [min - 1, max + 1] : []) {
           const answer = codeOf(world.call(verb, { ...request, [name]: value }, detached));

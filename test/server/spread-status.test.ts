@@ -9,11 +9,12 @@ import type { KeyPlace } from "../../src/protocol/heartbeat.ts";
 import { RespError, type RespReply } from "../../src/protocol/resp-reply.ts";
 import type { ClusterStatus } from "../../src/protocol/cluster-status.ts";
 import { heartbeatOf } from "../../src/server/heartbeat.ts";
+import { jsonSchemaOf } from "../../src/server/http/json-schema.ts";
 import { registryOf } from "../../src/server/http/metrics-registry.ts";
 import { databaseMetrics } from "../../src/server/http/node-metrics.ts";
 import { nodeStatus } from "../../src/protocol/node-status.ts";
-import { valueSchema } from "../../src/server/http/verb-schemas.ts";
 import { statusOf } from "../../src/server/http/node-status.ts";
+import { assertMatches } from "./http/schema-check.ts";
 import { MemberWorld, type StartOptions } from "./member-world.ts";
 
 const partitions = 4;
@@ -91,7 +92,7 @@ suite("a node without any replica", () => {
     assert.deepEqual(tasks, { waiting: 1, delayed: 0, leased: 0, dead: 0 });
     assert.match(JSON.stringify(status["queues"]), /"queue":"emails"/);
     assert.match(JSON.stringify(status["kinds"]), /"kind":"checkout".*"stored":1.*"due":1/);
-    valueSchema(nodeStatus.placement.facts, "response").parse(status["placement"]);
+    assertMatches(jsonSchemaOf(nodeStatus, "response"), status, "the status");
     const info = await world.text("b", "INFO");
     for (const line of ["db0:keys=4,", "truba_records:4", "incomplete:0", "truba_replicas:0"])
       assert.ok(info.includes(line), line);

@@ -5,10 +5,8 @@ import { requestIdProblem } from "../../machines/once/request-id.ts";
 import type { Access, Grant } from "../access.ts";
 import type { ServerContext } from "../server-context.ts";
 import { hasBody, isMediaType, parseJson, readBody } from "./bodies.ts";
-import { type FieldError, fieldRefusal, queryValues, takeDurations } from "./field-check.ts";
-import { jsonSchemaOf } from "./json-schema.ts";
 import type { HttpCall, Route } from "./route.ts";
-import type * as z from "zod";
+import { type Values, fromQuery, fromWire } from "./wire.ts";
 
 interface CallParts {
   readonly route: Route;
@@ -22,8 +20,8 @@ export class FastifyCall implements HttpCall {
   readonly parameters: Readonly<Record<string, string>>;
   readonly headers: HttpCall["headers"];
   readonly grant: Grant;
-  query: Readonly<Record<string, unknown>> = {};
-  json: unknown;
+  query: Values = {};
+  json: Values | undefined;
   bytes: Buffer | undefined;
   requestId: string | undefined;
   readonly #parts: CallParts;
@@ -83,7 +81,7 @@ export class FastifyCall implements HttpCall {
   /** Reads the request and validates it against the route's definition. Throws TrubaError. */
   async read(): Promise<void> {
     const { route, request } = this.#parts;
-    if (route.query !== undefined) this.#readQuery(route.query);
+    this.query = fromQuery(route, request.query as Values);
     const key = this.headers["idempotency-key"];
     if (route.once === true) this.requestId = requestIdOf(key);
     else if (key !== undefined && changesDocument(route)) throw idempotencyUnsupported(route);
@@ -101,22 +99,7 @@ export class FastifyCall implements HttpCall {
         "BADJSON",
         "there is no body; it must be JSON, with content type application/json",
       );
-    this.json = bytes.length === 0 ? {} : parseJson(bytes);
-    this.check(body.json, this.json, "");
-  }
-
-  check(schema: z.ZodType, value: unknown, where: string): void {
-    const json = jsonSchemaOf(schema);
-    takeDurations(value, json, where);
-    const validate = this.#parts.request.compileValidationSchema(json);
-    if (!validate(value))
-      throw fieldRefusal((validate.errors ?? []) as readonly FieldError[], where);
-  }
-
-  #readQuery(schema: z.ZodObject): void {
-    const given = this.#parts.request.query as Readonly<Record<string, unknown>>;
-    this.query = queryValues(given, jsonSchemaOf(schema));
-    this.check(schema, this.query, "");
+    this.json = fromWire(body.json, bytes.length === 0 ? {} : parseJson(bytes));
   }
 
   async #readBody(maxBytes: number): Promise<Buffer> {

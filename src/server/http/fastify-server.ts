@@ -1,9 +1,9 @@
 /**
- * Serves the route table with Fastify's router, hooks and Ajv. The handling of bodies, errors and
+ * Serves the route table with Fastify's router and hooks. The handling of bodies, errors and
  * headers is ours, and the same for all routes.
  *
  *     onRequest    security headers, host, origin, token, form of the body by its headers
- *     handler      body, query and JSON against their schemas, the route's own work, the answer
+ *     handler      body, query and JSON against their fields, the route's own work, the answer
  */
 import { type FastifyInstance, type FastifyReply, type FastifyRequest, fastify } from "fastify";
 import { type RequestListener, createServer } from "node:http";
@@ -79,19 +79,10 @@ export function serverOf(parts: FastifyParts): FastifyInstance {
     exposeHeadRoutes: false,
     return503OnClosing: false,
     routerOptions: { maxParamLength: limits.httpHeadersMaxBytes },
-    ajv: {
-      customOptions: {
-        coerceTypes: false,
-        removeAdditional: false,
-        useDefaults: false,
-        verbose: true,
-        // Durations are numbers or text.
-        allowUnionTypes: true,
-        keywords: ["x-code"],
-      },
+    // Fastify gets no schemas, so its compilers need not be loaded.
+    schemaController: {
+      compilersFactory: { buildValidator: noCompiler, buildSerializer: noCompiler },
     },
-    // Routes have no response schemas in Fastify, so its serializer compiler need not be loaded.
-    schemaController: { compilersFactory: { buildSerializer: () => () => JSON.stringify } },
     frameworkErrors: (error, _request, reply) => {
       void refuse(parts, reply, new TrubaError("ERR", error.message));
     },
@@ -359,4 +350,8 @@ function isToldAsText({ routes }: FastifyParts, { url, headers }: FastifyRequest
 /** Bytes, because Fastify adds a charset to text and JSON media types have none (RFC 8259 §11). */
 function jsonBytes(value: unknown): Buffer {
   return Buffer.from(JSON.stringify(value), "utf8");
+}
+
+function noCompiler(): never {
+  throw new Error("a route must not give Fastify a schema");
 }

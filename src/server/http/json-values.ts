@@ -1,7 +1,23 @@
 /** Verbs carry JSON as text. Routes with `jsonAsValues` accept and return the values instead. */
 import { TrubaError } from "../../base/errors.ts";
 import { copiedJson } from "../../patch/json-value.ts";
-import type { FieldFacts, Fields } from "../../protocol/field.ts";
+import { Field, type FieldFacts, type Fields } from "../../protocol/field.ts";
+
+/** The fields as such a route has them: those of type `json` are any value, at any depth. */
+export function jsonValueFields(fields: Fields): Fields {
+  return Object.fromEntries(
+    Object.entries(fields).map(([name, { facts }]) => [name, new Field(asValue(facts))]),
+  );
+}
+
+function asValue(field: FieldFacts): FieldFacts {
+  const { type, members, item, example = "{}" } = field;
+  if (members !== undefined) return { ...field, members: jsonValueFields(members) };
+  if (item !== undefined) return { ...field, item: asValue(item) };
+  if (type !== "json") return field;
+  // Here `null` is a value, and does not mean "not given".
+  return { ...field, type: "object", nullable: true, example: JSON.parse(example as string) };
+}
 
 /** Throws TrubaError BADJSON or TOOLARGE. */
 export function withJsonTexts(fields: Fields, request: object): Record<string, unknown> {

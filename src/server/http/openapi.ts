@@ -131,11 +131,10 @@ function parametersOf(route: Route): readonly Parameter[] {
     const example = required ? { example: exampleOf(schema) } : {};
     found.push({ name, in: place, required, description, schema: rest, ...example, ...list });
   };
-  for (const [name, schema] of Object.entries(route.parameters ?? {}))
-    add("path", name, jsonSchemaOf(schema), true);
-  const query = route.query === undefined ? undefined : jsonSchemaOf(route.query);
-  for (const [name, schema] of Object.entries(query?.properties ?? {}))
-    add("query", name, schema, query?.required?.includes(name) === true);
+  for (const [name, field] of Object.entries(route.parameters ?? {}))
+    add("path", name, jsonSchemaOf(field), true);
+  for (const [name, field] of Object.entries(route.query ?? {}))
+    add("query", name, jsonSchemaOf(field), field.facts.optional !== true);
   for (const { name, description, example } of route.headers ?? [])
     add("header", name, { type: "string", description, examples: [example] }, false);
   if (route.once === true)
@@ -182,7 +181,7 @@ function successResponse(
     name,
     { description: text, schema: { type: "string" } },
   ]);
-  const schema = json === undefined ? undefined : jsonSchemaOf(json);
+  const schema = json === undefined ? undefined : jsonSchemaOf(json, "response");
   const content: Content | undefined =
     schema === undefined
       ? mediaType === undefined

@@ -4,9 +4,10 @@
  */
 import type { IncomingHttpHeaders } from "node:http";
 import { type ErrorCode, TrubaError } from "../../base/errors.ts";
+import { limits } from "../../base/limits.ts";
+import type { Field, Fields } from "../../protocol/field.ts";
 import type { Grant, NeededRole } from "../access.ts";
 import type { EventOutput } from "./event-output.ts";
-import type * as z from "zod";
 
 export type Method = "GET" | "PUT" | "POST" | "PATCH" | "DELETE";
 
@@ -32,7 +33,7 @@ export type RouteGroup = keyof typeof groups;
 
 /** The accepted forms of a request body. */
 export interface RouteBody {
-  readonly json?: z.ZodType;
+  readonly json?: Fields;
   /** Whether a request without a body counts as `{}`. */
   readonly optional?: boolean;
   /** Describes a raw body of any content type. If `json` is also set, JSON bodies use that. */
@@ -53,7 +54,7 @@ export interface RouteHeader {
 
 export interface RouteAnswer {
   readonly description: string;
-  readonly json?: z.ZodType;
+  readonly json?: Fields | Field;
   /** The media type of a response that is not JSON. */
   readonly mediaType?: string;
   readonly headers?: Readonly<Record<string, string>>;
@@ -69,9 +70,11 @@ export interface Route {
   readonly role: RouteRole;
   readonly summary: string;
   readonly description?: string;
-  /** A schema for each path parameter. */
-  readonly parameters?: Readonly<Record<string, z.ZodType>>;
-  readonly query?: z.ZodObject;
+  /** The path parameters, for OpenAPI. The handler checks them. */
+  readonly parameters?: Fields;
+  readonly query?: Fields;
+  /** Allows parameters other than `query`, which probes add, or clients to bypass caches. */
+  readonly ignoresUnknownQuery?: boolean;
   readonly headers?: readonly RouteHeader[];
   readonly body?: RouteBody;
   /** Whether the route supports `Idempotency-Key`. */
@@ -97,16 +100,14 @@ export interface HttpCall {
   readonly localHost?: string | undefined;
   readonly query: Readonly<Record<string, unknown>>;
   readonly headers: IncomingHttpHeaders;
-  /** The parsed body, if it is JSON. */
-  readonly json: unknown;
+  /** The values of the body, if it is JSON. */
+  readonly json: Readonly<Record<string, unknown>> | undefined;
   /** The raw body, if it is not JSON. */
   readonly bytes: Buffer | undefined;
   readonly requestId: string | undefined;
   readonly grant: Grant;
   /** Aborted with a TrubaError when the client disconnects or the port closes. */
   readonly signal: AbortSignal;
-  /** Throws TrubaError unless the value fits the schema; `where` prefixes the field's name. */
-  check(schema: z.ZodType, value: unknown, where: string): void;
 }
 
 export interface Answer {
@@ -130,6 +131,12 @@ export type AnswerBody =
     }
   /** Server-sent events. `open` may throw TrubaError before it uses the output. */
   | { readonly kind: "events"; open(output: EventOutput): void };
+
+/** A JSON body, which may be left out if all its fields are optional. */
+export function jsonBody(json: Fields): RouteBody {
+  const optional = Object.values(json).every(({ facts }) => facts.optional === true);
+  return { json, optional, maxBytes: limits.httpBodyMaxBytes };
+}
 
 export function jsonAnswer(value: object, status = 200): Answer {
   return { status, body: { kind: "json", value } };

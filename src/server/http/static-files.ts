@@ -4,10 +4,10 @@ import { readFileSync } from "node:fs";
 import { gzipSync } from "node:zlib";
 import { must } from "../../base/assert.ts";
 import { TrubaError, systemErrorCode } from "../../base/errors.ts";
+import { document as documentName } from "../../protocol/document-results.ts";
+import { text } from "../../protocol/field.ts";
 import { packageFile } from "../package-root.ts";
-import { documentName } from "./document-schemas.ts";
 import { type Answer, type HttpCall, type Route, bytesAnswer } from "./route.ts";
-import { text } from "./wire-fields.ts";
 
 const served = [
   ["/", "dist/console/index.html", "The console"],
@@ -47,7 +47,7 @@ function testPageFiles(): Route {
   const routes = new Map(["test.js", "test.css"].map((name) => [name, routeOf(name)]));
   return {
     ...must(routes.get("test.js")),
-    parameters: { file: text({ description: "name of the file", example: "test.js" }) },
+    parameters: { file: text("name of the file", { example: "test.js" }) },
     errors: ["NOROUTE"],
     handle: (call) => {
       const name = must(call.parameters["file"]);

@@ -4,26 +4,24 @@
  */
 import { must } from "../../base/assert.ts";
 import type { ErrorCode, TrubaError } from "../../base/errors.ts";
-import { limits } from "../../base/limits.ts";
 import { detached } from "../../machines/owner.ts";
 import { kindOf } from "../../node/request-operation.ts";
 import type { Requests } from "../../node/requests.ts";
+import { choice, withoutFields } from "../../protocol/field.ts";
 import type { AnyRequest, RequestOf, ResponseOf } from "../../protocol/requests.ts";
 import { type PartitionVerb, partitionVerbs, verbs } from "../../protocol/verbs.ts";
-import { withJsonTexts, withJsonValues } from "./json-values.ts";
+import { jsonFieldsOf, requestOf } from "./json-request.ts";
+import { jsonValueFields, withJsonTexts, withJsonValues } from "./json-values.ts";
 import {
   type Answer,
   type HttpCall,
   type Method,
   type Route,
   jsonAnswer,
+  jsonBody,
   parametersOf,
 } from "./route.ts";
 import { takesTrace, traceHeader, withTrace } from "./trace-header.ts";
-import { jsonRequestOf, objectSchema, verbSchemas } from "./verb-schemas.ts";
-import { choice } from "./wire-fields.ts";
-import { fromWire } from "./wire.ts";
-import * as z from "zod";
 
 /** The ways in which a route differs from its verb. */
 interface RouteOptions<V extends PartitionVerb> {
@@ -49,17 +47,12 @@ function verbRoute<V extends PartitionVerb>(
   const { statuses = [200], without = [], refuse, jsonAsValues = false } = parts;
   const [method, path] = address.split(" ") as [Method, string];
   const { group, kind } = verbs[verb];
-  const { request, response } = schemasOf(verb, jsonAsValues);
+  const facts = verbs[verb];
+  const request = jsonAsValues ? jsonValueFields(facts.request) : jsonFieldsOf(verb);
+  const response = jsonAsValues ? jsonValueFields(facts.response) : facts.response;
   const names = parametersOf(path);
-  const shape = request.shape as Readonly<Record<string, z.ZodType>>;
-  const rest = z.strictObject(
-    Object.fromEntries(
-      Object.entries(shape).filter(([name]) => ![...names, ...without].includes(name)),
-    ),
-  );
+  const rest = withoutFields(request, ...names, ...without);
   const inQuery = method === "GET" || method === "DELETE";
-  const empty = Object.keys(rest.shape).length === 0;
-  const optional = Object.values(rest.shape).every((field) => field instanceof z.ZodOptional);
   return {
     method,
     path,
@@ -67,14 +60,13 @@ function verbRoute<V extends PartitionVerb>(
     role: kind === "read" ? "read" : "write",
     summary,
     ...(parts.description === undefined ? {} : { description: parts.description }),
-    parameters: Object.fromEntries(names.map((name) => [name, shape[name] ?? z.string()])),
+    parameters: Object.fromEntries(names.map((name) => [name, must(request[name])])),
     ...(inQuery ? { query: rest } : {}),
     ...(kind === "read" && {
-      query: (inQuery ? rest : z.looseObject({})).extend(consistencyQuery),
+      query: { ...(inQuery && rest), ...consistencyQuery },
+      ignoresUnknownQuery: !inQuery,
     }),
-    ...(inQuery || empty
-      ? {}
-      : { body: { json: rest, optional, maxBytes: limits.httpBodyMaxBytes } }),
+    ...(!inQuery && Object.keys(rest).length > 0 && { body: jsonBody(rest) }),
     ...(takesTrace(verb) && { headers: [traceHeader] }),
     once: kind === "write" || kind === "admin",
     answers: Object.fromEntries(
@@ -82,13 +74,8 @@ function verbRoute<V extends PartitionVerb>(
     ),
     errors: [...verbs[verb].errors, ...(parts.errors ?? [])],
     handle: async (call) => {
-      const { consistency: _, ...query } = call.query;
-      const fields = {
-        ...(inQuery ? query : (call.json as object | undefined)),
-        ...call.parameters,
-      };
-      const facts = verbs[verb];
-      const asked = fromWire<PartitionVerb>(
+      const fields = { ...(inQuery ? call.query : call.json), ...call.parameters };
+      const asked = requestOf<PartitionVerb>(
         verb,
         jsonAsValues ? withJsonTexts(facts.request, fields) : fields,
       );
@@ -101,18 +88,6 @@ function verbRoute<V extends PartitionVerb>(
       if (!jsonAsValues || answer.body.kind !== "json") return answer;
       return jsonAnswer(withJsonValues(facts.response, answer.body.value), answer.status);
     },
-  };
-}
-
-function schemasOf(
-  verb: PartitionVerb,
-  jsonAsValues: boolean,
-): Record<"request" | "response", z.ZodObject> {
-  if (!jsonAsValues) return { request: jsonRequestOf(verb), response: verbSchemas[verb].response };
-  const { request, response } = verbs[verb];
-  return {
-    request: objectSchema(request, "request", true),
-    response: objectSchema(response, "response", true),
   };
 }
 
@@ -156,10 +131,10 @@ export async function doRequest(
 
 /** The query parameter that every partition read accepts. */
 export const consistencyQuery = {
-  consistency: choice(["linearizable", "local"], {
-    description:
-      "local reads this node's replica, which may lag; a miss is confirmed with the leader",
-  }).optional(),
+  consistency: choice(
+    ["linearizable", "local"],
+    "local reads this node's replica, which may lag; a miss is confirmed with the leader",
+  ).optional(),
 };
 
 export function consistencyOf({ query }: HttpCall): "linearizable" | "local" {

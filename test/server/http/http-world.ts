@@ -8,6 +8,7 @@ import { SystemClock } from "../../../src/base/time/system-clock.ts";
 import { kindDefaults } from "../../../src/machines/sessions/kinds.ts";
 import type { Node } from "../../../src/node/node.ts";
 import { type HttpBounds, HttpPort } from "../../../src/server/http/http-port.ts";
+import { jsonSchemaOf } from "../../../src/server/http/json-schema.ts";
 import type { ServerContext } from "../../../src/server/server-context.ts";
 import { errorsOf } from "../../../src/server/http/openapi.ts";
 import type { Problem } from "../../../src/server/http/problem.ts";
@@ -16,6 +17,7 @@ import { keepAlive } from "../../node-builder.ts";
 import { type GatewayChoice, TestedNode } from "../../tested-node.ts";
 import { type ContextOptions, serverContext } from "../ports.ts";
 import { Deadline } from "../../durations.ts";
+import { assertMatches } from "./schema-check.ts";
 
 /** Fails a request that unexpectedly starts a stream, which would otherwise never end. */
 const answerMaxMs = 8_000;
@@ -188,8 +190,7 @@ export class HttpWorld implements AsyncDisposable {
     }
     const answer = must(route.answers[status], `${where}, which is not in the table`);
     if (answer.json === undefined || method === "HEAD") return;
-    const checked = answer.json.safeParse(json);
-    assert.ok(checked.success, `${where}: ${JSON.stringify(json)}: ${String(checked.error)}`);
+    assertMatches(jsonSchemaOf(answer.json, "response"), json, where);
   }
 
   #routeOf(method: string, path: string): Route | undefined {

@@ -3,9 +3,11 @@ import { after, before, suite, test } from "node:test";
 import { gunzipSync } from "node:zlib";
 import { Validator } from "@seriousme/openapi-schema-validator";
 import { errorCodes, errorTable } from "../../../src/base/errors.ts";
+import { jsonSchemaOf } from "../../../src/server/http/json-schema.ts";
 import type { OpenApiDocument } from "../../../src/server/http/openapi.ts";
 import { get } from "./exchanges.ts";
 import { HttpWorld } from "./http-world.ts";
+import { assertMatches } from "./schema-check.ts";
 
 suite("HTTP: /openapi.json and /api", () => {
   let world: HttpWorld;
@@ -98,11 +100,7 @@ suite("HTTP: /openapi.json and /api", () => {
         if (json === undefined || document.paths[route.path] === undefined) continue;
         const operation = document.paths[route.path]?.[route.method.toLowerCase()];
         const example = operation?.responses[status]?.content?.["application/json"]?.example;
-        const checked = json.safeParse(example);
-        assert.ok(
-          checked.success,
-          `${route.method} ${route.path}: ${JSON.stringify(example)} ${String(checked.error)}`,
-        );
+        assertMatches(jsonSchemaOf(json, "response"), example, `${route.method} ${route.path}`);
       }
   });
 

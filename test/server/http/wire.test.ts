@@ -1,105 +1,25 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import fc from "fast-check";
-import { z } from "zod";
 import { errorTable } from "../../../src/base/errors.ts";
+import type { RequestOf } from "../../../src/protocol/requests.ts";
+import { partitionVerbs, verbs } from "../../../src/protocol/verbs.ts";
 import { type JsonSchema, exampleOf, jsonSchemaOf } from "../../../src/server/http/json-schema.ts";
-import { verbSchemas } from "../../../src/server/http/verb-schemas.ts";
+import { jsonValueFields } from "../../../src/server/http/json-values.ts";
 import { fromWire, toWire } from "../../../src/server/http/wire.ts";
-import { tableVerbs, partitionVerbs } from "../../../src/protocol/verbs.ts";
-import { HttpWorld } from "./http-world.ts";
+import { assertMatches } from "./schema-check.ts";
 
-/** The zod types that JSON Schema can express without loss. */
-const expressible = new Set([
-  "object",
-  "string",
-  "number",
-  "boolean",
-  "array",
-  "union",
-  "enum",
-  "literal",
-  "null",
-  "nullable",
-  "optional",
-  "record",
-  "unknown",
-]);
-/** The zod checks that JSON Schema can express without loss. */
-const expressibleChecks = new Set([
-  "greater_than",
-  "less_than",
-  "number_format",
-  "min_length",
-  "max_length",
-  "string_format",
-]);
-
-function lossesOf(schema: z.core.$ZodType, path: string): string[] {
-  const { def } = schema._zod;
-  const losses: string[] = [];
-  if (!expressible.has(def.type)) losses.push(`${path}: ${def.type}`);
-  if ("coerce" in def && def.coerce === true) losses.push(`${path}: coerce`);
-  for (const check of def.checks ?? []) {
-    const kind = check._zod.def.check;
-    if (!expressibleChecks.has(kind)) losses.push(`${path}: check ${kind}`);
-  }
-  const inner: [string, z.core.$ZodType][] = [];
-  if (schema instanceof z.ZodObject)
-    inner.push(...(Object.entries(schema.shape) as [string, z.core.$ZodType][]));
-  if (schema instanceof z.ZodArray) inner.push(["[]", schema.element]);
-  if (schema instanceof z.ZodUnion)
-    schema.options.forEach((each, i) => inner.push([`|${i}`, each]));
-  if (schema instanceof z.ZodOptional || schema instanceof z.ZodNullable)
-    inner.push(["", schema.unwrap()]);
-  if (schema instanceof z.ZodRecord) inner.push(["{}", schema.valueType]);
-  for (const [name, each] of inner) losses.push(...lossesOf(each, `${path}.${name}`));
-  return losses;
-}
+const push = (json: object) =>
+  fromWire(verbs["queue.push"].request, { queue: "q", ...json }) as RequestOf<"queue.push">;
 
 suite("HTTP: schemas", () => {
-  test("every verb has a schema", () => {
-    const records = ["record.set", "record.delete", "record.get", "record.check"];
-    assert.deepEqual(Object.keys(verbSchemas).sort(), [...records, ...tableVerbs].sort());
-  });
-
-  test("every schema converts to JSON Schema without loss", async () => {
-    for (const verb of partitionVerbs)
-      for (const side of ["request", "response"] as const)
-        assert.deepEqual(lossesOf(verbSchemas[verb][side], `${verb} ${side}`), []);
-    await using world = await HttpWorld.start();
-    for (const { path, body, query, answers } of world.routes) {
-      const schemas = [body?.json, query, ...Object.values(answers).map(({ json }) => json)];
-      for (const schema of schemas)
-        if (schema !== undefined) assert.deepEqual(lossesOf(schema, path), []);
-    }
-  });
-
-  test("the loss check detects refinements, transforms, coercions and bigints", () => {
-    const lossy = {
-      refine: z.string().refine((text) => text !== ""),
-      transform: z.string().transform(Number),
-      coerce: z.coerce.number(),
-      bigint: z.bigint(),
-      trim: z.string().trim(),
-    };
-    for (const [name, schema] of Object.entries(lossy))
-      assert.notDeepEqual(
-        lossesOf(z.strictObject({ a: z.array(schema).optional() }), name),
-        [],
-        name,
-      );
-  });
-
   test("every verb schema forbids unknown fields and accepts its own example", () => {
     for (const verb of partitionVerbs)
       for (const side of ["request", "response"] as const) {
-        const schema = verbSchemas[verb][side];
-        const json = jsonSchemaOf(schema);
-        assert.equal((json as { additionalProperties?: boolean }).additionalProperties, false);
+        const json = jsonSchemaOf(verbs[verb][side], side);
+        assert.equal(json.additionalProperties, false);
         assert.equal("$schema" in json, false);
-        const checked = schema.safeParse(exampleOf(json));
-        assert.ok(checked.success, `${verb} ${side}: ${String(checked.error)}`);
+        assertMatches(json, exampleOf(json), `${verb} ${side}`);
       }
   });
 
@@ -110,9 +30,7 @@ suite("HTTP: schemas", () => {
       ...(schema.anyOf ?? []).flatMap(codesOf),
       ...(schema.items === undefined ? [] : codesOf(schema.items)),
     ];
-    const codes = partitionVerbs.flatMap((verb) =>
-      codesOf(jsonSchemaOf(verbSchemas[verb].request)),
-    );
+    const codes = partitionVerbs.flatMap((verb) => codesOf(jsonSchemaOf(verbs[verb].request)));
     assert.ok(codes.length > 20);
     for (const code of codes) assert.ok(Object.hasOwn(errorTable, code), code);
   });
@@ -123,7 +41,7 @@ suite("HTTP: converting values to and from JSON", () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 100 }), (bytes) => {
         const wire = toWire({ payload: bytes }) as { payload: string };
-        const { request } = fromWire("queue.push", { queue: "q", ...wire });
+        const request = push(wire);
         assert.deepEqual(new Uint8Array(request.payload), bytes);
       }),
     );
@@ -133,8 +51,8 @@ suite("HTTP: converting values to and from JSON", () => {
     fc.assert(
       fc.property(fc.string({ maxLength: 12 }), (text) => {
         const isBase64 = Buffer.from(text, "base64").toString("base64") === text;
-        if (isBase64) fromWire("queue.push", { payload: text });
-        else assert.throws(() => fromWire("queue.push", { payload: text }), { code: "BADVALUE" });
+        if (isBase64) push({ payload: text });
+        else assert.throws(() => push({ payload: text }), { code: "BADVALUE" });
       }),
     );
   });
@@ -142,13 +60,34 @@ suite("HTTP: converting values to and from JSON", () => {
   test("64-bit integers round-trip through JSON exactly", () => {
     fc.assert(
       fc.property(fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }), (value) => {
-        const { request } = fromWire("queue.push", { payload: "", priority: value.toString() });
+        const request = push({ payload: "", priority: value.toString() });
         assert.equal(BigInt(request.priority ?? 0), value);
         const small = Number.isSafeInteger(Number(value));
         assert.equal(typeof request.priority, small ? "number" : "bigint");
         const { priority } = toWire({ priority: request.priority }) as { priority: unknown };
         assert.deepEqual(priority, small ? Number(value) : value.toString());
       }),
+    );
+  });
+
+  test("null means not given, unless the field is nullable or holds any JSON", () => {
+    assert.deepEqual(Object.keys(push({ payload: "", dedup: null, priority: null })), [
+      "queue",
+      "payload",
+    ]);
+    assert.throws(() => push({ payload: null }), { code: "BADVALUE" });
+    const alter = { queue: "q", keepMs: null };
+    assert.deepEqual(fromWire(verbs["queue.alter"].request, alter), alter);
+    const start = { workflow: "order", input: null };
+    assert.deepEqual(fromWire(jsonValueFields(verbs["workflow.start"].request), start), start);
+  });
+
+  test("unknown fields are refused at any depth, also those that every object inherits", () => {
+    assert.throws(() => push({ constructor: 1 }), /constructor is not a field of this request/);
+    const ack = { queue: "q", leases: [{ task: 1, leese: 2 }] };
+    assert.throws(
+      () => fromWire(verbs["queue.ack"].request, ack),
+      /leases\.0\.leese is not a field of this request.*lease/,
     );
   });
 

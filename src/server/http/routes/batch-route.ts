@@ -1,51 +1,44 @@
 /**
  * `POST /v1/batch`: several writes as one, all or nothing (docs/reference/api.md#atomic-groups).
  */
-import * as z from "zod";
 import { must } from "../../../base/assert.ts";
 import { errorTable } from "../../../base/errors.ts";
 import { limits } from "../../../base/limits.ts";
 import { detached } from "../../../machines/owner.ts";
 import { kindOf } from "../../../node/request-operation.ts";
 import type { Requests } from "../../../node/requests.ts";
+import { type ValuesOf, anyJson, choice, list, map, object } from "../../../protocol/field.ts";
 import type { AnyRequest } from "../../../protocol/requests.ts";
-import { type HttpCall, type Route, jsonAnswer } from "../route.ts";
-import { type PartitionVerb, partitionVerbs, verbs } from "../../../protocol/verbs.ts";
+import { jsonFieldsOf, requestOf } from "../json-request.ts";
+import { type HttpCall, type Route, jsonAnswer, jsonBody } from "../route.ts";
+import { partitionVerbs, verbs } from "../../../protocol/verbs.ts";
 import { traceHeader, withTrace } from "../trace-header.ts";
-import { jsonRequestOf } from "../verb-schemas.ts";
-import { object } from "../wire-fields.ts";
-import { fromWire } from "../wire.ts";
+import { nestedFromWire } from "../wire.ts";
 
 /** The verbs allowed in a group. */
 const groupVerbs = partitionVerbs.filter(
   (verb) => kindOf(verb) === "write" || verb === "record.get",
 );
 
-const anyObject = z.record(z.string(), z.unknown());
+const anyObject = map(anyJson(""), "");
 
-const body = object({
-  requests: z
-    .array(
-      object({
-        verb: z
-          .enum(groupVerbs as [PartitionVerb, ...PartitionVerb[]])
-          .meta({ description: "the verb to run" }),
-        request: anyObject.meta({ description: "same as the body of POST /v1/{verb}" }),
-      }),
-    )
-    .max(limits.groupMaxOperations)
-    .meta({
-      examples: [
-        [
-          {
-            verb: "record.check",
-            request: { key: "{order-7}0d5d3807-5fbf-4228-a657-5a091c4e497f", ifVersion: 12 },
-          },
-          { verb: "queue.push", request: { queue: "{order-7}emails", text: "hello" } },
-        ],
-      ],
-    }),
+const member = object({
+  verb: choice(groupVerbs, "the verb to run"),
+  request: anyObject.with({ help: "same as the body of POST /v1/{verb}" }),
 });
+
+const body = {
+  requests: list(member).with({
+    max: limits.groupMaxOperations,
+    example: [
+      {
+        verb: "record.check",
+        request: { key: "{order-7}0d5d3807-5fbf-4228-a657-5a091c4e497f", ifVersion: 12 },
+      },
+      { verb: "queue.push", request: { queue: "{order-7}emails", text: "hello" } },
+    ],
+  }),
+};
 
 /** A malformed request gets its own error; a failure on apply becomes the cause of EXECABORT. */
 const formErrors = [...new Set(groupVerbs.flatMap((verb) => verbs[verb].errors))].filter(
@@ -61,17 +54,17 @@ export function batchRoute(requests: Requests): Route {
     summary: "Apply several writes on one partition atomically",
     description:
       "If any request or condition fails, nothing is applied. The error is EXECABORT, with the request's index and its error code as cause. Give keys the same {tag} to place them on one partition.",
-    body: { json: body, maxBytes: limits.httpBodyMaxBytes },
+    body: jsonBody(body),
     headers: [traceHeader],
     once: true,
     answers: {
       200: {
         description: "one response per request, in order",
-        json: object({
-          responses: z
-            .array(anyObject)
-            .meta({ examples: [[{ version: 12 }, { task: 41, duplicate: false }]] }),
-        }),
+        json: {
+          responses: list(anyObject).with({
+            example: [{ version: 12 }, { task: 41, duplicate: false }],
+          }),
+        },
       },
     },
     errors: [...formErrors, "CROSSSLOT", "EXECABORT", "TOOLARGE"],
@@ -83,15 +76,17 @@ export function batchRoute(requests: Requests): Route {
   };
 }
 
-/** One object per verb, since the validator caches by identity. */
-const jsonRequests = new Map(groupVerbs.map((verb) => [verb, jsonRequestOf(verb)]));
+/** One object per verb, since `fromWire` keeps the check of each. */
+const jsonFields = new Map(groupVerbs.map((verb) => [verb, jsonFieldsOf(verb)]));
 
 function requestsOf(call: HttpCall): readonly AnyRequest[] {
-  const { requests } = call.json as {
-    requests: readonly { verb: PartitionVerb; request: Readonly<Record<string, unknown>> }[];
-  };
+  const { requests } = call.json as ValuesOf<typeof body>;
   return requests.map(({ verb, request }, index) => {
-    call.check(must(jsonRequests.get(verb)), request, `request ${index} (${verb}): `);
-    return withTrace(fromWire(verb, request), call);
+    const values = nestedFromWire(
+      must(jsonFields.get(verb)),
+      request,
+      `request ${index} (${verb}): `,
+    );
+    return withTrace(requestOf(verb, values), call);
   });
 }

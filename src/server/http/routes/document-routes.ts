@@ -5,6 +5,10 @@ import { checkedJson, checkedPatch } from "../../../documents/document-change.ts
 import type { Documents } from "../../../documents/documents.ts";
 import { replacement } from "../../../documents/request-index.ts";
 import type { Accepted, ChangeOptions } from "../../../documents/vocabulary.ts";
+import {
+  accepted as acceptedResponse,
+  document as documentName,
+} from "../../../protocol/document-results.ts";
 import { documentVerbs } from "../../../protocol/document-verbs.ts";
 import { momentOf } from "../../../protocol/moment.ts";
 import { patchMediaType, textOf } from "../bodies.ts";
@@ -17,14 +21,7 @@ import {
   isConflict,
   viewAnswer,
 } from "../document-forms.ts";
-import {
-  acceptedSchema,
-  documentName,
-  listQuery,
-  listedSchema,
-  readQuery,
-  writeQuery,
-} from "../document-schemas.ts";
+import { listQuery, listedResponse, readQuery, writeQuery } from "../document-route-fields.ts";
 import { type Route, jsonAnswer } from "../route.ts";
 
 const path = "/v1/documents/{name}";
@@ -54,7 +51,7 @@ function listRoute(documents: Documents): Route {
     role: "read",
     summary: "Lists documents by name, a page at a time",
     query: listQuery,
-    answers: { 200: { description: "a page of documents", json: listedSchema } },
+    answers: { 200: { description: "a page of documents", json: listedResponse } },
     handle: (call) => {
       const { after, count = 100 } = call.query as { after?: string; count?: number };
       const names = documents.list(after, count);
@@ -126,8 +123,8 @@ function putRoute(documents: Documents): Route {
       maxBytes: limits.documentPatchMaxBytes,
     },
     answers: {
-      200: { description: "the document was replaced", json: acceptedSchema, headers: etag },
-      201: { description: "the document was created", json: acceptedSchema, headers: etag },
+      200: { description: "the document was replaced", json: acceptedResponse, headers: etag },
+      201: { description: "the document was created", json: acceptedResponse, headers: etag },
     },
     errors: ["BADCONTENTTYPE", ...documentVerbs["doc.put"].errors],
     handle: async (call) => {
@@ -181,7 +178,7 @@ function patchRoute(documents: Documents): Route {
       example: [{ op: "add", path: "/0", value: ["Hello"] }],
       maxBytes: limits.documentPatchMaxBytes,
     },
-    answers: { 200: { description: "accepted", json: acceptedSchema, headers: etag } },
+    answers: { 200: { description: "accepted", json: acceptedResponse, headers: etag } },
     errors: ["BADCONTENTTYPE", ...documentVerbs["doc.patch"].errors],
     handle: async (call) => {
       const name = must(call.parameters["name"]);

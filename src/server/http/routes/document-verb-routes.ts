@@ -1,28 +1,23 @@
 /** `POST /v1/doc.*` for every document verb, and the routes for history, members and links. */
-import type * as z from "zod";
 import { must } from "../../../base/assert.ts";
 import { TrubaError } from "../../../base/errors.ts";
-import { limits } from "../../../base/limits.ts";
 import { present } from "../../../base/present.ts";
 import type { DocumentService } from "../../../documents/vocabulary.ts";
 import { detached } from "../../../machines/owner.ts";
 import type { Requests } from "../../../node/requests.ts";
+import { document as documentName, source } from "../../../protocol/document-results.ts";
 import { documentVerbNames, documentVerbs } from "../../../protocol/document-verbs.ts";
-import { Field } from "../../../protocol/field.ts";
+import type { Fields } from "../../../protocol/field.ts";
 import type { DocumentVerb } from "../../../protocol/requests.ts";
 import type { VerbFacts } from "../../../protocol/verb-facts.ts";
 import {
   conflictsQuery,
-  documentName,
-  evictionSchema,
+  evictionResponse,
   historyQuery,
-  linksSchema,
-  source,
-} from "../document-schemas.ts";
-import { type Answer, type Route, jsonAnswer } from "../route.ts";
-import { objectSchema, valueSchema } from "../verb-schemas.ts";
-import { object } from "../wire-fields.ts";
-import { fromWire } from "../wire.ts";
+  linksResponse,
+} from "../document-route-fields.ts";
+import { requestOf } from "../json-request.ts";
+import { type Answer, type Route, jsonAnswer, jsonBody } from "../route.ts";
 
 const parameters = { name: documentName };
 
@@ -43,7 +38,7 @@ export function documentVerbRoutes(
       group: "documents",
       role: "read",
       summary: "Connections to other nodes",
-      answers: { 200: { description: "the current connections", json: linksSchema } },
+      answers: { 200: { description: "the current connections", json: linksResponse } },
       handle: () => jsonAnswer({ links: documents.links() }),
     },
     evictRoute(documents),
@@ -54,28 +49,23 @@ export function documentVerbRoutes(
 /** The parts of a route that come from the verb table. */
 function describe(verb: DocumentVerb): Pick<Route, "role" | "summary" | "answers" | "errors"> {
   const { kind, role, help, answer, response, errors }: VerbFacts = documentVerbs[verb];
-  const json =
-    response instanceof Field
-      ? valueSchema(response.facts, "response")
-      : objectSchema(response, "response");
-  const answers = { 200: { description: answer, json } };
+  const answers = { 200: { description: answer, json: response } };
   return { role: role ?? (kind === "read" ? "read" : "write"), summary: help, answers, errors };
 }
 
 /** As for other verbs, the request id is the `Idempotency-Key` header. */
 function postRoute(requests: Requests, verb: DocumentVerb): Route {
   const { requestId, ...fields }: VerbFacts["request"] = documentVerbs[verb].request;
-  const json = objectSchema(fields);
   return {
     ...describe(verb),
     method: "POST",
     path: `/v1/${verb}`,
     id: verb,
     group: "verbs",
-    body: { json, optional: json.safeParse({}).success, maxBytes: limits.httpBodyMaxBytes },
+    body: jsonBody(fields),
     once: requestId !== undefined,
     handle: async (call) => {
-      const request = { ...(call.json as object), ...present({ requestId: call.requestId }) };
+      const request = { ...call.json, ...present({ requestId: call.requestId }) };
       return respond(requests, verb, request, call.signal);
     },
   };
@@ -84,7 +74,7 @@ function postRoute(requests: Requests, verb: DocumentVerb): Route {
 function readRoute(
   requests: Requests,
   part: "history" | "conflicts" | "status",
-  query?: z.ZodObject,
+  query?: Fields,
 ): Route {
   return {
     ...describe(`doc.${part}`),
@@ -109,7 +99,7 @@ async function respond(
   signal: AbortSignal,
 ): Promise<Answer> {
   const context = { owner: detached, signal, isRemote: true };
-  return jsonAnswer(await requests.call(verb, fromWire(verb, fields).request, context));
+  return jsonAnswer(await requests.call(verb, requestOf(verb, fields).request, context));
 }
 
 function evictRoute(documents: DocumentService): Route {
@@ -121,8 +111,8 @@ function evictRoute(documents: DocumentService): Route {
     description:
       "All nodes then reject its transactions beyond those that the remaining members hold. Responds when those members agree on the cut. Disconnecting earlier does not cancel the eviction.",
     parameters,
-    body: { json: object({ source }), maxBytes: limits.httpBodyMaxBytes },
-    answers: { 200: { description: "the members have agreed", json: evictionSchema } },
+    body: jsonBody({ source }),
+    answers: { 200: { description: "the members have agreed", json: evictionResponse } },
     handle: async (call) => {
       const { source: gone } = call.json as { source: string };
       const name = must(call.parameters["name"]);

@@ -12,10 +12,11 @@
 import { must } from "../../../base/assert.ts";
 import { limits } from "../../../base/limits.ts";
 import type { Accepted, DocumentService } from "../../../documents/vocabulary.ts";
+import { document as documentName, vclock } from "../../../protocol/document-results.ts";
 import { textOf } from "../bodies.ts";
 import { Conditions, tagOf, ifMatch, ifNoneMatch } from "../document-conditions.ts";
 import { changeIf, jsonText, viewAnswer } from "../document-forms.ts";
-import { documentName, replacedSchema, vclock } from "../document-schemas.ts";
+import { replacedResponse } from "../document-route-fields.ts";
 import type { Answer, HttpCall, Method, Route } from "../route.ts";
 
 /** The document that plain peers share. */
@@ -100,7 +101,7 @@ function replaceRoute(
       example: [{ op: "add", path: "/0", value: ["Hello"] }],
       maxBytes: limits.documentPatchMaxBytes,
     },
-    answers: { 200: { description: "applied and on disk", json: replacedSchema } },
+    answers: { 200: { description: "applied and on disk", json: replacedResponse } },
     errors: [
       ...route.errors,
       "BADJSON",

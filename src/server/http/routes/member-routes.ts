@@ -9,15 +9,14 @@ import { duration, flag, text } from "../../../protocol/field.ts";
 import { beginRemoval, membersOf, removalText } from "../../members.ts";
 import type { ServerContext } from "../../server-context.ts";
 import { type HttpCall, type Route, jsonAnswer } from "../route.ts";
-import { objectSchema } from "../verb-schemas.ts";
 
 const checkEveryMs = 100;
 
-const progressSchema = objectSchema({
+const progressFields = {
   id: member.id,
   complete: flag("true once the cluster has no member with this id"),
   removal: member.removal,
-});
+};
 
 export function memberRoutes(context: ServerContext): readonly Route[] {
   return [
@@ -31,7 +30,7 @@ export function memberRoutes(context: ServerContext): readonly Route[] {
       answers: {
         200: {
           description: "this node's view of the members",
-          json: objectSchema({ members }),
+          json: { members },
         },
       },
       handle: ({ localHost }) =>
@@ -45,13 +44,12 @@ export function memberRoutes(context: ServerContext): readonly Route[] {
       summary: "Start removing a member",
       description:
         "The removal cannot be cancelled. Follow it at /v1/removals/{id}. Send both requests to a member that stays, because the removed member closes its connections.",
-      parameters: objectSchema({ name: text("name of the member", { example: "retired-node" }) })
-        .shape,
-      query: objectSchema({ force: flag("allows a removal that leaves fewer voters").optional() }),
+      parameters: { name: text("name of the member", { example: "retired-node" }) },
+      query: { force: flag("allows a removal that leaves fewer voters").optional() },
       answers: {
         202: {
           description: "the removal has begun",
-          json: progressSchema,
+          json: progressFields,
           headers: { Location: "URL of the removal's progress" },
         },
       },
@@ -69,18 +67,17 @@ export function memberRoutes(context: ServerContext): readonly Route[] {
       group: "node",
       role: "read",
       summary: "Get the progress of a member's removal",
-      parameters: objectSchema({ id: text("the member's id", { example: "4811096377210734" }) })
-        .shape,
-      query: objectSchema({
+      parameters: { id: text("the member's id", { example: "4811096377210734" }) },
+      query: {
         waitMs: duration("how long to wait for the removal to complete", {
           max: limits.waitMaxMs,
           example: 0,
         }).optional(),
-      }),
+      },
       answers: {
         200: {
           description: "the progress, once the removal completes or waitMs elapses",
-          json: progressSchema,
+          json: progressFields,
         },
       },
       handle: async (call) => jsonAnswer(await awaitedProgress(context, call)),

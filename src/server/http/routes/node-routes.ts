@@ -1,9 +1,9 @@
 /** The node's liveness, readiness, status and metrics. */
-import * as z from "zod";
 import { recordKey } from "../../../machines/records/record-request.ts";
 import { placeOfSlot } from "../../../node/key-place.ts";
 import type { BackupStream } from "../../../node/backup/online-backup.ts";
 import { healthError, readinessError } from "../../../node/readiness.ts";
+import { choice, flag, text } from "../../../protocol/field.ts";
 import { heartbeat, keyPlace } from "../../../protocol/heartbeat.ts";
 import { nodeStatus } from "../../../protocol/node-status.ts";
 import { heartbeatOf } from "../../heartbeat.ts";
@@ -12,8 +12,6 @@ import type { MetricsRegistry } from "../metrics-registry.ts";
 import { statusOf, statusQuery } from "../node-status.ts";
 import { Refusal } from "../problem.ts";
 import { type Answer, type Route, bytesAnswer, jsonAnswer, streamAnswers } from "../route.ts";
-import { objectSchema, valueSchema } from "../verb-schemas.ts";
-import { flag, object, text } from "../wire-fields.ts";
 
 export interface NodeRoutesParts {
   readonly context: ServerContext;
@@ -22,7 +20,7 @@ export interface NodeRoutesParts {
 }
 
 const facts = { method: "GET", group: "node", role: "read" } as const;
-const good = (word: string) => object({ status: z.literal(word) });
+const good = (word: string) => ({ status: choice([word], "") });
 
 export function nodeRoutes({ context, metrics, http }: NodeRoutesParts): readonly Route[] {
   const { node } = context;
@@ -42,12 +40,12 @@ export function nodeRoutes({ context, metrics, http }: NodeRoutesParts): readonl
       summary: "Check that the node is ready for requests",
       description:
         "In a spread cluster, the node is ready while any partition is available. During a rolling restart, check with strict=true before stopping the next node.",
-      // Probes may add parameters of their own.
-      query: z.looseObject({
+      ignoresUnknownQuery: true,
+      query: {
         strict: flag(
           "also requires a leader, and all voters healthy, in every partition",
         ).optional(),
-      }),
+      },
       answers: { 200: { description: "the node is ready", json: good("ready") } },
       problemStatus: 503,
       errors: ["SHUTTINGDOWN", "STOPPED", "DISKFULL", "NOTLEADER", "NOQUORUM", "LOADING"],
@@ -62,12 +60,12 @@ export function nodeRoutes({ context, metrics, http }: NodeRoutesParts): readonl
       ...facts,
       path: "/v1/status",
       summary: "Get the status of the node and its partitions, queues and sessions",
-      // Unknown parameters are allowed, because clients add them to bypass caches.
-      query: objectSchema(statusQuery).loose(),
+      query: statusQuery,
+      ignoresUnknownQuery: true,
       answers: {
         200: {
           description: "this node's current view",
-          json: objectSchema(nodeStatus, "response"),
+          json: nodeStatus,
         },
       },
       handle: async ({ query, grant }) =>
@@ -81,7 +79,7 @@ export function nodeRoutes({ context, metrics, http }: NodeRoutesParts): readonl
       answers: {
         200: {
           description: "this node's view of the cluster",
-          json: objectSchema(heartbeat, "response"),
+          json: heartbeat,
         },
       },
       handle: (call) => jsonAnswer(heartbeatOf(context, context.addressAt(call.localHost))),
@@ -90,13 +88,13 @@ export function nodeRoutes({ context, metrics, http }: NodeRoutesParts): readonl
       ...facts,
       path: "/v1/where",
       summary: "Find the nodes that store a key, leader first",
-      query: object({
-        key: text({ description: "a key, or a queue's name", example: "order:17" }),
-      }),
+      query: {
+        key: text("a key, or a queue's name", { example: "order:17" }),
+      },
       answers: {
         200: {
           description: "the key's location, even if it does not exist",
-          json: valueSchema(keyPlace.facts, "response"),
+          json: keyPlace,
         },
       },
       errors: ["BADKEY", "NOQUORUM"],

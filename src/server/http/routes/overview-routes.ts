@@ -5,7 +5,6 @@ import type { ActivityRecorder } from "../../activity-recorder.ts";
 import { searchQueues } from "../../queue-search.ts";
 import type { ServerContext } from "../../server-context.ts";
 import { type Route, jsonAnswer } from "../route.ts";
-import { objectSchema } from "../verb-schemas.ts";
 
 const sinceMs = count("only intervals that end after this log time, in ms since 1970").optional();
 
@@ -19,11 +18,11 @@ export function overviewRoutes(context: ServerContext, recorder: ActivityRecorde
       summary: "Search and sort queues",
       description:
         "Needs no majority, and may miss the latest writes. The `dead` filter and sort key count both a queue's dead tasks and its dead letters.",
-      query: objectSchema(queueSearch),
+      query: queueSearch,
       answers: {
         200: {
           description: "one page of the queues that match",
-          json: objectSchema(foundQueues, "response"),
+          json: foundQueues,
         },
       },
       handle: async ({ query }) => jsonAnswer(await searchQueues(context, query)),
@@ -36,11 +35,11 @@ export function overviewRoutes(context: ServerContext, recorder: ActivityRecorde
       summary: "Get the cluster's activity over the last hour",
       description:
         "The history is kept in this node's memory, and starts when its HTTP port opens.",
-      query: objectSchema({ sinceMs }),
+      query: { sinceMs },
       answers: {
         200: {
           description: "one item per interval, oldest first",
-          json: objectSchema(activity, "response"),
+          json: activity,
         },
       },
       handle: ({ query }) => jsonAnswer(recorder.since(Number(query["sinceMs"] ?? 0))),

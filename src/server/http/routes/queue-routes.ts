@@ -4,12 +4,13 @@ import { TrubaError } from "../../../base/errors.ts";
 import { limits } from "../../../base/limits.ts";
 import { detached } from "../../../machines/owner.ts";
 import type { Requests } from "../../../node/requests.ts";
+import { withoutFields } from "../../../protocol/field.ts";
 import { verbs } from "../../../protocol/verbs.ts";
+import { jsonFieldsOf, requestOf } from "../json-request.ts";
 import { type HttpCall, type Route, jsonAnswer } from "../route.ts";
 import { traceHeader } from "../trace-header.ts";
 import { doRequest, routeMaker } from "../verb-routes.ts";
-import { jsonRequestOf, verbSchemas } from "../verb-schemas.ts";
-import { fromWire, toWire } from "../wire.ts";
+import { toWire } from "../wire.ts";
 
 export function queueRoutes(requests: Requests): readonly Route[] {
   const route = routeMaker(requests);
@@ -70,7 +71,7 @@ function createRoute(requests: Requests, route: Route): Route {
         const wanted: Readonly<Record<string, unknown>> = {
           implementation: "fifo",
           order: "lowest",
-          ...(call.json as object),
+          ...call.json,
         };
         const other = Object.entries(wanted).find(
           ([name, value]) => name in found && String(found[name]) !== String(value),
@@ -84,11 +85,11 @@ function createRoute(requests: Requests, route: Route): Route {
   };
 }
 
-const pushed = verbSchemas["queue.push"];
+const pushed = verbs["queue.push"];
 
 /** All push fields except the payload, which is the body. */
-const rawQuery = pushed.request.omit({ queue: true, payload: true });
-const jsonBody = jsonRequestOf("queue.push").omit({ queue: true });
+const rawQuery = withoutFields(pushed.request, "queue", "payload");
+const jsonBody = withoutFields(jsonFieldsOf("queue.push"), "queue");
 
 /** Accepts a task as JSON, or as a raw payload with the options in the query string. */
 function pushRoute(requests: Requests): Route {
@@ -100,7 +101,7 @@ function pushRoute(requests: Requests): Route {
     summary: "Add a task to a queue",
     description:
       "In a JSON body, give the payload as `text`, or as base64 in `payload`. A body of any other content type is the raw payload, and the options go in the query string.",
-    parameters: { queue: pushed.request.shape.queue },
+    parameters: { queue: pushed.request.queue },
     query: rawQuery,
     headers: [traceHeader],
     body: { json: jsonBody, raw: "the raw payload", maxBytes: limits.httpBodyMaxBytes },
@@ -111,7 +112,7 @@ function pushRoute(requests: Requests): Route {
     },
     errors: verbs["queue.push"].errors,
     handle: (call) =>
-      doRequest(requests, fromWire("queue.push", pushFields(call)), call, (response) =>
+      doRequest(requests, requestOf("queue.push", pushFields(call)), call, (response) =>
         "duplicate" in response && response.duplicate === true ? 200 : 201,
       ),
   };
@@ -126,5 +127,5 @@ function pushFields(call: HttpCall): Readonly<Record<string, unknown>> {
       "BADVALUE",
       `${inQuery} is in the query string; with a JSON body it must be in the body`,
     );
-  return { ...(call.json as object), ...call.parameters };
+  return { ...call.json, ...call.parameters };
 }

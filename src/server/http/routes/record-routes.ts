@@ -2,28 +2,27 @@
  * `/v1/records`: raw values with HTTP conditions (RFC 9110 §13). A record's ETag is its version. A
  * failed condition gives 412 with the error table's code.
  */
-import * as z from "zod";
 import { must } from "../../../base/assert.ts";
 import { TrubaError } from "../../../base/errors.ts";
 import { limits } from "../../../base/limits.ts";
 import { detached } from "../../../machines/owner.ts";
 import type { Node } from "../../../node/node.ts";
 import type { Requests } from "../../../node/requests.ts";
+import { type ValuesOf, count, list, text } from "../../../protocol/field.ts";
 import type { RecordStatusResponse } from "../../../protocol/requests.ts";
 import { RecordScan, isCursor } from "../../../node/record-scan.ts";
+import { verbs } from "../../../protocol/verbs.ts";
 import { globMatches } from "../../glob.ts";
 import { Refusal } from "../problem.ts";
 import { recordConditions, writeRecordIf } from "../record-conditions.ts";
 import { type Answer, type Route, type RouteHeader, bytesAnswer, jsonAnswer } from "../route.ts";
 import { isKnown } from "../static-files.ts";
 import { consistencyOf, consistencyQuery } from "../verb-routes.ts";
-import { recordKeyText, verbSchemas } from "../verb-schemas.ts";
-import { count, object, text } from "../wire-fields.ts";
 
 const octets = "application/octet-stream";
 const path = "/v1/records/{key}";
-const parameters = { key: recordKeyText };
-const status = verbSchemas["record.set"].response;
+const parameters = { key: verbs["record.get"].request.key };
+const status = verbs["record.set"].response;
 const etag = { ETag: "version of the record, in quotes" };
 
 const ifMatch: RouteHeader = {
@@ -80,8 +79,8 @@ function getRoute(requests: Requests): Route {
     role: "read",
     summary: "Get a record's value",
     parameters,
-    // Unknown parameters are allowed, because clients add them to bypass caches.
-    query: z.looseObject(consistencyQuery),
+    query: consistencyQuery,
+    ignoresUnknownQuery: true,
     headers: [
       {
         ...ifNoneMatch,
@@ -109,7 +108,7 @@ function getRoute(requests: Requests): Route {
   };
 }
 
-const putQuery = object({ expiryMs: verbSchemas["record.set"].request.shape.expiryMs });
+const putQuery = { expiryMs: verbs["record.set"].request.expiryMs };
 
 function putRoute(requests: Requests): Route {
   return {
@@ -142,26 +141,22 @@ function putRoute(requests: Requests): Route {
   };
 }
 
-const listQuery = object({
-  cursor: count({ description: "cursor from the previous page; 0 starts a new scan" }).optional(),
-  count: count({
-    description: "approximate number of keys to visit",
+const listQuery = {
+  cursor: count("cursor from the previous page; 0 starts a new scan").optional(),
+  count: count("approximate number of keys to visit", {
     min: 1,
     max: limits.scanMaxCount,
   }).optional(),
-  match: text({
-    description:
-      "a glob, as in SCAN. It filters the keys that were visited, so a page may be empty",
-  })
-    .max(limits.recordKeyMaxBytes)
-    .optional(),
+  match: text("a glob, as in SCAN. It filters the keys that were visited, so a page may be empty", {
+    max: limits.recordKeyMaxBytes,
+  }).optional(),
   ...consistencyQuery,
-});
+};
 
-const listed = object({
-  cursor: count({ description: "cursor for the next page; 0 if the scan is complete" }),
-  keys: z.array(recordKeyText).meta({ description: "in no particular order" }),
-});
+const listed = {
+  cursor: count("cursor for the next page; 0 if the scan is complete"),
+  keys: list(parameters.key, "in no particular order"),
+};
 
 /** As in SCAN, a record that exists throughout is listed exactly once. */
 function listRoute(node: Node): Route {
@@ -178,7 +173,7 @@ function listRoute(node: Node): Route {
         cursor = 0,
         count: wanted = 100,
         match = "*",
-      } = call.query as z.infer<typeof listQuery>;
+      } = call.query as ValuesOf<typeof listQuery>;
       if (!isCursor(cursor, node))
         throw new TrubaError(
           "BADVALUE",

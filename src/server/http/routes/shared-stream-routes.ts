@@ -1,38 +1,33 @@
 /** `/v1/streams`: multiplexes a client's event streams on one connection; see shared-streams.ts. */
 import { must } from "../../../base/assert.ts";
 import { TrubaError } from "../../../base/errors.ts";
-import { limits } from "../../../base/limits.ts";
+import { type ValuesOf, count, text } from "../../../protocol/field.ts";
 import { allows } from "../../access.ts";
-import { queryValues } from "../field-check.ts";
-import { jsonSchemaOf } from "../json-schema.ts";
 import {
   type HttpCall,
   type Route,
   eventAnswers,
   eventsAnswer,
+  jsonBody,
   parametersIn,
   routesAt,
 } from "../route.ts";
 import type { StreamRegistry } from "../shared-streams.ts";
-import { count, object, text } from "../wire-fields.ts";
+import { fromQuery } from "../wire.ts";
 import { mustAcceptEvents } from "./subscription-routes.ts";
 
 const path = "/v1/streams";
 
-const id = text({
-  description: "id of the connection",
-  example: "7f0a4a52-3f70-4d9e-9f5e-0c8f4a1f2b77",
-});
+const id = text("id of the connection", { example: "7f0a4a52-3f70-4d9e-9f5e-0c8f4a1f2b77" });
 
-const number = { description: "client-chosen stream number, unique on the connection" };
+const numberHelp = "client-chosen stream number, unique on the connection";
 
-const opened = object({
-  stream: count({ ...number, example: 1 }),
-  path: text({
-    description: "path and query string of an event stream on this node",
+const opened = {
+  stream: count(numberHelp, { example: 1 }),
+  path: text("path and query string of an event stream on this node", {
     example: "/v1/documents/plan/events",
   }),
-});
+};
 
 const ownErrors = ["NOSUBSCRIPTION", "NOROUTE", "TOOLARGE"] as const;
 
@@ -65,15 +60,15 @@ export function sharedStreamRoutes(
       summary: "Start a stream on a multiplexed connection",
       description: "Returns the same errors as a direct request to the stream's path.",
       parameters: { id },
-      body: { json: opened, maxBytes: limits.httpBodyMaxBytes },
+      body: jsonBody(opened),
       answers: { 204: { description: "the stream has started" } },
       errors: [...new Set([...ownErrors, ...shareable.flatMap(({ errors = [] }) => errors)])],
       handle: async (call) => {
         const connection = streams.at(must(call.parameters["id"]));
-        const asked = call.json as { stream: number; path: string };
-        const { body } = await answerAt(shareable, asked.path, call);
+        const request = call.json as ValuesOf<typeof opened>;
+        const { body } = await answerAt(shareable, request.path, call);
         if (body.kind === "events")
-          connection.add(asked.stream, call.grant, (output) => body.open(output));
+          connection.add(request.stream, call.grant, (output) => body.open(output));
         return { status: 204, body: { kind: "none" } };
       },
     },
@@ -83,7 +78,7 @@ export function sharedStreamRoutes(
       group: "subscriptions",
       role: "read",
       summary: "Close a multiplexed stream and release the work it delivered",
-      parameters: { id, stream: text({ ...number, example: "1" }) },
+      parameters: { id, stream: text(numberHelp, { example: "1" }) },
       answers: { 204: { description: "the stream is closed" } },
       errors: ["NOSUBSCRIPTION"],
       handle: (call) => {
@@ -110,20 +105,14 @@ function answerAt(routes: readonly Route[], given: string, call: HttpCall) {
       "NOPERM",
       `the token has the role ${call.grant.role}; ${route.path} requires ${route.role}`,
     );
-  let query: Readonly<Record<string, unknown>> = Object.fromEntries(url.searchParams);
-  if (route.query !== undefined) {
-    query = queryValues(query, jsonSchemaOf(route.query));
-    call.check(route.query, query, "");
-  }
   return route.handle({
     parameters: parametersIn(route.path, url.pathname),
-    query,
+    query: fromQuery(route, Object.fromEntries(url.searchParams)),
     headers: {},
     json: undefined,
     bytes: undefined,
     requestId: undefined,
     grant: call.grant,
     signal: call.signal,
-    check: (schema, value, where) => call.check(schema, value, where),
   });
 }

@@ -1,9 +1,10 @@
 /** Routes that stream tasks and sessions as server-sent events. */
-import * as z from "zod";
 import { must } from "../../../base/assert.ts";
 import { limits } from "../../../base/limits.ts";
 import type { Requests } from "../../../node/requests.ts";
+import { type ValuesOf, count, flag, text } from "../../../protocol/field.ts";
 import { verbs } from "../../../protocol/verbs.ts";
+import { requestOf } from "../json-request.ts";
 import { Refusal } from "../problem.ts";
 import {
   type Answer,
@@ -14,33 +15,26 @@ import {
   jsonAnswer,
 } from "../route.ts";
 import type { EventSubscriptions, Subscribed } from "../subscriptions.ts";
-import { kindName, queueName, verbSchemas } from "../verb-schemas.ts";
-import { count, object } from "../wire-fields.ts";
-import { fromWire } from "../wire.ts";
 
 const facts = { group: "subscriptions", role: "write" } as const;
 const events = "text/event-stream";
 
-const credit = count({
-  description: "number of items to deliver before more credit is needed",
+const credit = count("number of items to deliver before more credit is needed", {
   max: limits.creditMaxCount,
   example: 64,
 });
 
-const ahead = count({
-  description: "part of the credit reserved for prefetching; only first deliveries use it",
+const ahead = count("part of the credit reserved for prefetching; only first deliveries use it", {
   max: limits.creditMaxCount,
 }).optional();
 
-const reclaims = z
-  .boolean()
-  .meta({ description: "if the node stops or dies, reserve held items for the client to reclaim" })
-  .optional();
+const reclaims = flag(
+  "if the node stops or dies, reserve held items for the client to reclaim",
+).optional();
 
-const reserve = z
-  .boolean()
-  .meta({ description: "after reclaims=true: reserve the held items when the stream closes" })
-  .optional();
+const reserve = flag(
+  "after reclaims=true: reserve the held items when the stream closes",
+).optional();
 
 const stream = (what: string): string =>
   [
@@ -50,23 +44,16 @@ const stream = (what: string): string =>
     "Unfinished items are released when the connection closes. After DELETE /v1/subscriptions/{id}, they do not count as delivered.",
   ].join(" ");
 
-const { leaseMs } = verbSchemas["queue.pop"].request.shape;
-const taskQuery = object({ credit, leaseMs, ahead, reclaims });
-const sessionQuery = object({
-  kinds: z
-    .array(kindName)
-    .min(1)
-    .max(limits.kindsMaxCount)
-    .meta({ description: "comma-separated session kinds" }),
+const { leaseMs } = verbs["queue.pop"].request;
+const taskQuery = { credit, leaseMs, ahead, reclaims };
+const sessionQuery = {
+  kinds: verbs["session.take"].request.kinds,
   credit,
   reclaims,
-});
+};
 
 const parameters = {
-  id: z.string().meta({
-    description: "id of the stream",
-    examples: ["7f0a4a52-3f70-4d9e-9f5e-0c8f4a1f2b77"],
-  }),
+  id: text("id of the stream", { example: "7f0a4a52-3f70-4d9e-9f5e-0c8f4a1f2b77" }),
 };
 
 export function subscriptionRoutes(
@@ -91,13 +78,13 @@ export function subscriptionRoutes(
       ...facts,
       summary: "Subscribe to a queue's tasks",
       description: stream("tasks"),
-      parameters: { queue: queueName },
+      parameters: { queue: verbs["queue.pop"].request.queue },
       query: taskQuery,
       answers: eventAnswers,
       errors: ["BADQUEUENAME", "NOQUEUE"],
       handle: (call) => {
         const { takes } = requests;
-        const query = call.query as z.infer<typeof taskQuery>;
+        const query = call.query as ValuesOf<typeof taskQuery>;
         const queue = must(call.parameters["queue"]);
         return open(
           call,
@@ -124,7 +111,7 @@ export function subscriptionRoutes(
       errors: ["NOKIND"],
       handle: (call) => {
         const { takes } = requests;
-        const { kinds, ...wanted } = call.query as z.infer<typeof sessionQuery>;
+        const { kinds, ...wanted } = call.query as ValuesOf<typeof sessionQuery>;
         return open(
           call,
           { kinds },
@@ -149,12 +136,12 @@ function reclaimRoutes(requests: Requests, subscriptions: EventSubscriptions): r
     ...facts,
     summary: `Make this stream the holder of ${verb === "queue.reclaim" ? "leased tasks" : "an active session"}`,
     parameters,
-    body: { json: verbSchemas[verb].request, maxBytes: limits.httpBodyMaxBytes },
-    answers: { 200: { description: verbs[verb].answer, json: verbSchemas[verb].response } },
+    body: { json: verbs[verb].request, maxBytes: limits.httpBodyMaxBytes },
+    answers: { 200: { description: verbs[verb].answer, json: verbs[verb].response } },
     errors: ["NOSUBSCRIPTION", ...verbs[verb].errors],
     handle: async (call) => {
       const owner = subscriptions.ownerOf(must(call.parameters["id"]));
-      const { request } = fromWire(verb, call.json as Record<string, unknown>);
+      const { request } = requestOf(verb, must(call.json));
       return jsonAnswer(await requests.call(verb, request, { owner }));
     },
   }));
@@ -169,18 +156,17 @@ function controlRoutes(requests: Requests, subscriptions: EventSubscriptions): r
       summary: "Add credit to a subscription",
       parameters,
       body: {
-        json: object({
-          count: count({
-            description: "credit to add; may be 0 only with ahead",
+        json: {
+          count: count("credit to add; may be 0 only with ahead", {
             max: limits.creditMaxCount,
             example: 10,
           }),
           ahead,
-        }),
+        },
         maxBytes: limits.httpBodyMaxBytes,
       },
       answers: {
-        200: { description: "the subscription's current credit", json: object({ credit }) },
+        200: { description: "the subscription's current credit", json: { credit } },
       },
       errors: ["NOSUBSCRIPTION"],
       handle: (call) => {
@@ -197,7 +183,7 @@ function controlRoutes(requests: Requests, subscriptions: EventSubscriptions): r
       ...facts,
       summary: "Stop deliveries; delivered items stay held until the stream closes",
       parameters,
-      query: object({ reserve }),
+      query: { reserve },
       answers: { 204: { description: "done" } },
       errors: ["NOSUBSCRIPTION"],
       handle: (call) => {
