@@ -10,8 +10,10 @@ import type { Declaration, Member, Parameter } from "./library-declarations.ts";
 
 const place = /^(<!-- npm run docs: (.*) -->\n)[^]*?^<!-- end -->$/gm;
 
-/** Throws if the page names something that the library does not export. */
+/** Throws if a marker is malformed, or names something that the library does not export. */
 export function withDeclarations(page: string, library: readonly Declaration[]): string {
+  if (page.split("<!--").length - 1 !== 2 * [...page.matchAll(place)].length)
+    throw new Error("api.md has a marker that is malformed or unpaired");
   return page.replaceAll(place, (_, marker: string, names: string) => {
     const named = names.split(" ").map((name) => {
       const found = library.find((declaration) => declaration.name === name);

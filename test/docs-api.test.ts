@@ -46,6 +46,10 @@ suite("docs/reference/api.md", () => {
   test("a table of a name that is not exported fails", () => {
     assert.throws(() => generated("Caller"), /Caller, which is not exported/);
   });
+
+  test("a malformed marker fails instead of leaving its tables out of date", () => {
+    assert.throws(() => generated("Queue\nTask"), /malformed/);
+  });
 });
 
 suite("the manual", () => {
