@@ -5,34 +5,31 @@ import { type Route, groups } from "../src/server/http/route.ts";
 import { postgresMetrics } from "../src/server/http/postgres-metrics.ts";
 import { HttpWorld } from "../test/server/http/http-world.ts";
 
-/** One table of routes for each group. */
+/** The page's introduction describes these routes by a rule. */
+const otherSchedules = /\{(kind|workflow)\}\/schedules/;
+
+/** One table of routes for each group. The verbs are in commands.md. */
 export async function routesTable(): Promise<string> {
   await using world = await HttpWorld.start();
-  const sections = Object.entries(groups).map(([group, description]) => [
+  const routes = world.routes.filter(({ path }) => !otherSchedules.test(path));
+  const listed = Object.entries(groups).filter(([group]) => group !== "verbs");
+  const sections = listed.map(([group, description]) => [
     `## ${group.charAt(0).toUpperCase()}${group.slice(1)}`,
     "",
     description,
     "",
-    // commands.md already describes each verb.
-    ...tableOf(
-      world.routes.filter((route) => route.group === group),
-      group !== "verbs",
-    ),
+    "| Route | Role | Fields | Purpose |",
+    "| --- | --- | --- | --- |",
+    ...routes.filter((route) => route.group === group).map(routeRow),
     "",
   ]);
   return sections.flat().join("\n");
 }
 
-function tableOf(routes: readonly Route[], hasPurpose: boolean): string[] {
-  const head = ["Route", "Role", "Fields", ...(hasPurpose ? ["Purpose"] : [])];
-  const rows = [head, head.map(() => "---"), ...routes.map(cellsOf)];
-  return rows.map((cells) => `| ${cells.slice(0, head.length).join(" | ")} |`);
-}
-
-function cellsOf({ method, path, role, query, body, once, summary }: Route): string[] {
+function routeRow({ method, path, role, query, body, once, summary }: Route): string {
   const fields = [...namesOf(query).map((name) => `?${name}`), ...namesOf(body?.json)];
   const route = `\`${method} ${path}\`${once === true ? " ¹" : ""}`;
-  return [route, role, fields.join(", "), summary.replaceAll("|", "\\|")];
+  return `| ${route} | ${role} | ${fields.join(", ")} | ${summary.replaceAll("|", "\\|")} |`;
 }
 
 function namesOf(fields: Fields = {}): string[] {
