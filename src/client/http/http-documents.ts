@@ -22,7 +22,7 @@ export function documentExchange(asked: DocumentRequest): HttpExchange {
       return read(path + queryText({ at: request.at }));
     case "doc.history": {
       const { document: _, ...query } = request;
-      // The route rejects 0, which the verb reads as 1.
+      // Before version 0.6.0 the route rejects 0, which the verb reads as 1.
       if (query.from === 0) query.from = 1;
       return read(`${path}/history${queryText(query)}`);
     }

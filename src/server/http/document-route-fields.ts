@@ -1,5 +1,4 @@
 /** The fields of the document routes, taken from the verb table where it describes them. */
-import { limits } from "../../base/limits.ts";
 import { document, final, hash, id, source, vclock } from "../../protocol/document-results.ts";
 import { documentVerbs } from "../../protocol/document-verbs.ts";
 import {
@@ -9,7 +8,6 @@ import {
   list,
   number,
   object,
-  page,
   text,
   withoutFields,
 } from "../../protocol/field.ts";
@@ -57,7 +55,7 @@ export const linksResponse = {
   ),
 };
 
-export const listQuery = page;
+export const listQuery = documentVerbs["doc.list"].request;
 
 // The document name is in the path, not the query.
 export const readQuery = {
@@ -75,22 +73,8 @@ export const writeQuery = {
   "dry-run": flag("show the result without changing the document").optional(),
 };
 
-const history = documentVerbs["doc.history"].request;
-const conflicts = documentVerbs["doc.conflicts"].request;
-
-/** Unlike their verbs, the REST routes reject a count that does not fit a page. */
-const pageRange = { min: 1, max: limits.documentHistoryMaxCount };
-
-export const historyQuery = {
-  ...withoutFields(history, "document"),
-  from: history.from.with({ type: "count", min: Number.MIN_SAFE_INTEGER }),
-  count: history.count.with(pageRange),
-};
-
-export const conflictsQuery = {
-  ...withoutFields(conflicts, "document"),
-  count: conflicts.count.with(pageRange),
-};
+export const historyQuery = withoutFields(documentVerbs["doc.history"].request, "document");
+export const conflictsQuery = withoutFields(documentVerbs["doc.conflicts"].request, "document");
 
 export const evictionResponse = {
   source,

@@ -45,7 +45,22 @@ suite("HTTP: /v1/documents", () => {
       [get("/v1/documents"), 200, { documents: named("Z", "b", "c.~_-9", "default") }],
       [get("/v1/documents?count=1"), 200, { documents: [{ vclock: { test: 1 } }], next: "Z" }],
       [get("/v1/documents?after=c.~_-9"), 200, { documents: named("default"), next: undefined }],
+      [get("/v1/documents?count=0"), 200, { documents: [], next: undefined }],
+      [get("/v1/documents?count=1001"), 200, { documents: named("Z", "b", "c.~_-9", "default") }],
     ]);
+  });
+
+  test("the history accepts the same positions and counts as its verb", async () => {
+    const path = fresh();
+    await check(put(path, 1), 201);
+    for (const query of [
+      "from=0",
+      "count=0",
+      "count=1001",
+      `from=${2n ** 62n}`,
+      `from=-${2n ** 62n}`,
+    ])
+      await check(get(`${path}/history?${query}`), 200);
   });
 
   test("P6: GET returns canonical JSON, its SHA-256 as the ETag, and the vector clock", async () => {

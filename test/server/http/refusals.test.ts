@@ -259,9 +259,9 @@ const refusals: Readonly<Record<string, readonly Exchange[]>> = {
       patch(`${document}?${query}`, []),
       bad,
     ]),
-    ...each(["0", "1001", "x"], (count) => [get(`/v1/documents?count=${count}`), bad]),
+    ...each(["-1", "x"], (count) => [get(`/v1/documents?count=${count}`), bad]),
     ...each(["2", "x", "", "-1", "2026-99-99"], (at) => [get(`${document}?at=${at}`), bad]),
-    ...each(["from=0", "from=x", "count=0", "count=1001", "verdict=maybe", "verdict="], (query) => [
+    ...each(["from=x", "count=-1", "verdict=maybe", "verdict="], (query) => [
       get(`${document}/history?${query}`),
       bad,
     ]),

@@ -59,8 +59,8 @@ function listRoute(documents: Documents): Route {
         const { vclock = {}, hash, tentative = false } = documents.head(name) ?? {};
         return { name, vclock, ...(hash === undefined ? {} : { hash }), tentative };
       });
-      const next = names.length < count ? {} : { next: must(names.at(-1)) };
-      return jsonAnswer({ documents: listed, ...next });
+      const isFullPage = names.length === Math.min(count, limits.listMaxCount);
+      return jsonAnswer({ documents: listed, next: isFullPage ? names.at(-1) : undefined });
     },
   };
 }

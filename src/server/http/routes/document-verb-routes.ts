@@ -1,6 +1,5 @@
 /** `POST /v1/doc.*` for every document verb, and the routes for history, members and links. */
 import { must } from "../../../base/assert.ts";
-import { TrubaError } from "../../../base/errors.ts";
 import { present } from "../../../base/present.ts";
 import type { DocumentService } from "../../../documents/vocabulary.ts";
 import { detached } from "../../../machines/owner.ts";
@@ -84,8 +83,6 @@ function readRoute(
     group: "documents",
     parameters,
     handle: async (call) => {
-      if (call.query["from"] === 0)
-        throw new TrubaError("BADVALUE", "from is 0; positions count from 1, or from -1 backwards");
       const request = { ...call.query, document: call.parameters["name"] };
       return respond(requests, `doc.${part}`, request, call.signal);
     },
