@@ -147,8 +147,7 @@ export class Caller {
       });
     if (takesRequestId(verb)) return this.#once(attempt, limited, waitMs);
     if (row.kind === "read") return this.read(attempt, limited, waitMs);
-    if ("requestId" in row.request)
-      return this.#change({ verb, request } as Change, limited);
+    if ("requestId" in row.request) return this.#change({ verb, request } as Change, limited);
     return this.retried(attempt, limited, waitMs);
   }
 

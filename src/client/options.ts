@@ -4,7 +4,6 @@
  */
 import { type ErrorCode, TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
-import { without } from "../base/present.ts";
 import { shown } from "../base/shown-value.ts";
 import { suggestion } from "../base/suggestion.ts";
 
@@ -12,7 +11,7 @@ import { suggestion } from "../base/suggestion.ts";
 export type NamesOf<Options> = { readonly [Name in keyof Options]-?: true | "nullable" };
 
 /**
- * The options that are given. `null` means "not given", unless the option is nullable. Throws
+ * The given options, or `{}`. `null` becomes `undefined`, unless the option is nullable. Throws
  * TrubaError `code`, citing `of`, if they are not an object or have a name outside `names`.
  */
 export function optionsOf<Options extends object>(
@@ -33,7 +32,7 @@ export function optionsOf<Options extends object>(
       const hint = suggestion(name, known) || `; valid options: ${known.join(", ")}`;
       throw new TrubaError(code, `${shown(name)} is not an option of ${of}${hint}`);
     }
-    if (value === null && names[name] !== "nullable") options = without(options, name);
+    if (value === null && names[name] !== "nullable") options = { ...options, [name]: undefined };
     else if (name === "signal" && !("aborted" in Object(value)))
       throw new TrubaError(code, `signal of ${of} is ${shown(value)}; it must be an AbortSignal`);
   }

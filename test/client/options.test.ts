@@ -159,16 +159,16 @@ suite("arguments from untyped JavaScript", () => {
   });
 });
 
+/** Calls with `null` for each option that the method's error lists as valid. */
+async function withNulls<T>(call: (options: never) => T, given = {}): Promise<T> {
+  const { message } = await refusal(() => call({ "?????????": 1 } as never));
+  const names = message.split("valid options: ")[1]?.split(", ") ?? assert.fail(message);
+  return call({ ...Object.fromEntries(names.map((name) => [name, null])), ...given } as never);
+}
+
 for (const way of ways)
   suite(`odd options, ${way}`, () => {
     const here = suiteWorld(way, { sessions: [session("steps")] });
-
-    /** Calls with `null` for each option that the method's error lists as valid. */
-    async function withNulls<T>(call: (options: never) => T, given = {}): Promise<T> {
-      const { message } = await refusal(() => call({ "?????????": 1 } as never));
-      const names = message.split("valid options: ")[1]?.split(", ") ?? assert.fail(message);
-      return call({ ...Object.fromEntries(names.map((name) => [name, null])), ...given } as never);
-    }
 
     test("null means not given, for every option of a queue's calls", async () => {
       const jobs = here.db.queue(await withNulls((nulls) => queue("nulls", nulls)));

@@ -22,7 +22,7 @@ export function addClusterCommands(program: Command): void {
     .option("--json", "print one line of JSON; progress goes to standard error", false)
     .addHelpText(
       "after",
-      "\nExit codes: 0 removed, 1 rejected or timed out, 2 usage error, 130 interrupted",
+      "\nExit codes: 0 removed, 1 rejected or timed out, 2 usage error, 3 no connection, 130 interrupted",
     );
   withNodeFlags(remove).action(async (name, options) => {
     const { runMemberRemove } = await import("./member-remove.ts");
