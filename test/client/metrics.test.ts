@@ -1,6 +1,7 @@
 /** The metrics that users of TaskFlux look for. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { until } from "../checks.ts";
 import { TestNode } from "./test-node.ts";
 
 /** Maps each metric of TaskFlux to its equivalent in Truba. */
@@ -25,8 +26,13 @@ const metricNames: Readonly<Record<string, string>> = {
 
 test("a single node exports an equivalent of each TaskFlux metric", async () => {
   await using node = await TestNode.start();
-  const answer = await fetch(`${await node.httpUrl()}/metrics`);
-  const text = await answer.text();
+  const url = `${await node.httpUrl()}/metrics`;
+  let text = "";
+  // That histogram has no sample before the first collection, which the scrapes bring about.
+  await until(async () => {
+    text = await (await fetch(url)).text();
+    return text.includes("nodejs_gc_duration_seconds_count");
+  });
   for (const [wish, name] of Object.entries(metricNames))
     assert.match(text, new RegExp(`^${name}(\\{| )`, "m"), wish);
 });
