@@ -83,8 +83,13 @@ function builds(external) {
     {
       ...node,
       entryPoints: { fastify: "scripts/fastify.mjs" },
-      // Fastify loads the last two on demand, for features that Truba does not use.
-      external: [...external, "light-my-request", "@fastify/fast-json-stringify-compiler"],
+      // Fastify loads the last three on demand, for features that Truba does not use.
+      external: [
+        ...external,
+        "light-my-request",
+        "@fastify/ajv-compiler",
+        "@fastify/fast-json-stringify-compiler",
+      ],
       banner: { js: withRequire },
     },
     { ...browser, entryPoints: { browser: "src/browser.ts" } },
