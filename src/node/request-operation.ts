@@ -30,8 +30,8 @@ export function isRead(
 
 /**
  * Checks a request, so that no invalid value reaches the log. `tag` is the default for a session or
- * run that has none. Throws TrubaError for an invalid request, and
- * for any read other than a single-record read.
+ * run that has none. Throws TrubaError for an invalid request, and for any read other than a
+ * single-record read.
  */
 export function operationOf(given: AnyRequest, context: { owner: Owner; tag: string }): Operation {
   const asked = checked(given);

@@ -1,7 +1,6 @@
 /** Request ids of writes, and the tags that determine the partition of a new session. */
 import { checksum } from "../base/checksum.ts";
-import { TrubaError } from "../base/errors.ts";
-import { requestIdProblem } from "../machines/once/request-id.ts";
+import { checkRequestId } from "../machines/once/request-id.ts";
 import { keyIn } from "../placement/request-slot.ts";
 import { tagOfKey } from "../placement/tags.ts";
 import type { AnyRequest } from "../protocol/requests.ts";
@@ -19,8 +18,7 @@ export function requestIdOf({
 }): Buffer | undefined {
   if (requestId === undefined) return undefined;
   const bytes = Buffer.from(requestId, "utf8");
-  const bad = requestIdProblem(bytes);
-  if (bad !== undefined) throw new TrubaError("BADVALUE", bad);
+  checkRequestId(bytes);
   return bytes;
 }
 

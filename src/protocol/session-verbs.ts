@@ -194,7 +194,7 @@ export const sessionVerbs = defineVerbs(group, {
       session,
       epoch,
       records: records
-        .with({ type: "payloads", min: 1, max: limits.sessionRecordsMaxCount })
+        .with({ type: "payloads", max: limits.sessionRecordsMaxCount })
         .option("RECORDS", "number of records to append, followed by the records"),
       replace: flag("replace the existing records instead of appending").option("REPLACE"),
       next: choice(

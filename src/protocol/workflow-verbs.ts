@@ -342,7 +342,7 @@ export const workflowVerbs = defineVerbs(group, {
         "number of signals that the worker has seen; it cannot end the run if more were sent",
       ),
       records: records
-        .with({ type: "payloads", min: 1, max: limits.historyRecordsMaxCount })
+        .with({ type: "payloads", max: limits.historyRecordsMaxCount })
         .option("RECORDS", "number of records to append, followed by the records"),
       used: json("indexes of the signals that these records consume, as JSON").option("USED"),
       next: choice(runTurnEnds, "hold (default), release, restart, or the run's new state").option(

@@ -1,7 +1,6 @@
 /**
  * Parses a call into a request by the table of verbs (protocol/verbs.ts): positional fields, then
- * options in any order. It checks types and missing or repeated fields; the state machine checks
- * their meaning.
+ * options in any order. It only turns words into values, which protocol/request-check.ts checks.
  */
 import { assert } from "../base/assert.ts";
 import { type ErrorCode, TrubaError } from "../base/errors.ts";
@@ -96,7 +95,10 @@ export class VerbParser {
 
   /** Reads a count followed by that many payloads. Returns the next index. */
   #payloads(call: Call, at: number, request: ParsedRequest, { field }: Plan): number {
-    const count = countOf(call, at, { least: 1, label: `the number of ${field.name}` });
+    const count = countOf(call, at, {
+      least: field.min ?? 0,
+      label: `the number of ${field.name}`,
+    });
     const first = at + 1;
     if (first + count > call.count)
       throw new TrubaError(

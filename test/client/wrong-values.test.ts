@@ -115,6 +115,8 @@ suite("odd values in requests", () => {
     assert.equal(outcomeOf("queue.push dedup: 0"), "BADVALUE");
     assert.equal(outcomeOf("queue.push queue: null"), "BADQUEUENAME");
     assert.equal(outcomeOf('queue.push queue: "none"'), "NOQUEUE");
+    assert.equal(outcomeOf("session.turn records: a list of 0"), "NOSESSION");
+    assert.equal(outcomeOf("session.list count: 2147483648"), "ok");
   });
 
   test("a command or group that fails to encode does not disturb the other calls of its connection", async (t) => {

@@ -1,8 +1,8 @@
 /** Encodes a push of one or several tasks. `push.ts` documents the layout. */
-import { asBuffer } from "../../base/bytes.ts";
 import { TrubaError } from "../../base/errors.ts";
+import { slotOfAscii } from "../../placement/slots.ts";
 import { canonicalInt64 } from "../../protocol/int64.ts";
-import type { Int64, RequestOf } from "../../protocol/requests.ts";
+import type { RequestOf } from "../../protocol/requests.ts";
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
 import { writeInt64 } from "./int64.ts";
 import {
@@ -14,62 +14,38 @@ import {
   pushMany,
   pushPriority,
 } from "./push.ts";
-import { EncodedQueueName } from "./queue-name.ts";
 
-export class PushOperation implements Operation {
-  readonly code: number;
-  readonly slot: number;
-  readonly #name: EncodedQueueName;
-  readonly #payload: Buffer | Buffer[];
-  readonly #priority: Int64;
-  readonly #delayMs: number;
-  readonly #expiryMs: number;
-  readonly #atMs: number;
-  readonly #dedup: Buffer | undefined;
-  readonly #group: Buffer | undefined;
-  readonly #traceparent: Buffer | undefined;
-
-  constructor(request: RequestOf<"queue.push" | "queue.pushmany">) {
-    const { queue, priority, delayMs, expiryMs, dedup, group, traceparent } = request;
-    this.code =
-      traceparent === undefined ? operationCodes.queuePush : operationCodes.queuePushTraced;
-    this.#name = new EncodedQueueName(queue);
-    this.slot = this.#name.slot;
-    this.#payload =
-      "payloads" in request ? request.payloads.map(asBuffer) : asBuffer(request.payload);
-    this.#priority = canonicalInt64(priority ?? 0);
-    this.#delayMs = delayMs ?? 0;
-    this.#expiryMs = expiryMs ?? 0;
-    this.#atMs = checkedAt(request);
-    this.#dedup = labelOf(dedup);
-    this.#group = labelOf(group);
-    this.#traceparent = labelOf(traceparent);
-  }
-
-  encode(writer: OperationWriter): void {
-    const priority = this.#priority;
-    const dedup = this.#dedup;
-    const payload = this.#payload;
-    writeLabel(writer, this.#traceparent);
-    this.#name.write(writer);
+export function pushOperation(
+  request: RequestOf<"queue.push" | "queue.pushmany">,
+  payload: Buffer | Buffer[],
+): Operation {
+  const { queue, delayMs = 0, expiryMs = 0, dedup, group, traceparent } = request;
+  const priority = canonicalInt64(request.priority ?? 0);
+  const atMs = checkedAt(request);
+  const encode = (writer: OperationWriter): void => {
+    writeLabel(writer, traceparent);
+    writer.shortAscii(queue);
     writer.u8(
       (priority === 0 ? 0 : pushPriority) |
-        (this.#delayMs === 0 ? 0 : pushDelay) |
-        (this.#expiryMs === 0 ? 0 : pushExpiry) |
+        (delayMs === 0 ? 0 : pushDelay) |
+        (expiryMs === 0 ? 0 : pushExpiry) |
         (dedup === undefined ? 0 : pushDedup) |
-        (this.#atMs === 0 ? 0 : pushAt) |
-        (this.#group === undefined ? 0 : pushGroup) |
+        (atMs === 0 ? 0 : pushAt) |
+        (group === undefined ? 0 : pushGroup) |
         (Array.isArray(payload) ? pushMany : 0),
     );
     if (priority !== 0) writeInt64(writer, priority);
-    if (this.#delayMs !== 0) writer.f64(this.#delayMs);
-    if (this.#expiryMs !== 0) writer.f64(this.#expiryMs);
-    if (this.#atMs !== 0) writer.f64(this.#atMs);
-    writeLabel(writer, this.#group);
+    if (delayMs !== 0) writer.f64(delayMs);
+    if (expiryMs !== 0) writer.f64(expiryMs);
+    if (atMs !== 0) writer.f64(atMs);
+    writeLabel(writer, group);
     writeLabel(writer, dedup);
     if (Array.isArray(payload)) writePayloads(writer, payload);
-    else writer.bytesOf(payload, 0, payload.length);
-  }
+    else writer.bytesOf(payload);
+  };
+  const { queuePush, queuePushTraced } = operationCodes;
+  const code = traceparent === undefined ? queuePush : queuePushTraced;
+  return { code, slot: slotOfAscii(queue), encode };
 }
 
 /** Returns the absolute due time of a push or move, or 0 if it has none. Throws BADVALUE. */
@@ -78,12 +54,8 @@ export function checkedAt({ atMs, delayMs }: { atMs?: number; delayMs?: number }
   throw new TrubaError("BADVALUE", "specify either a delay or an absolute time (at), not both");
 }
 
-function labelOf(text: string | undefined): Buffer | undefined {
-  return text === undefined ? undefined : Buffer.from(text);
-}
-
-function writeLabel(writer: OperationWriter, label: Buffer | undefined): void {
-  if (label !== undefined) writer.short(label);
+function writeLabel(writer: OperationWriter, label: string | undefined): void {
+  if (label !== undefined) writer.short(Buffer.from(label));
 }
 
 function writePayloads(writer: OperationWriter, payloads: readonly Buffer[]): void {

@@ -1,46 +1,43 @@
 /** Converts queue requests to log operations. Checks that need the state run at apply time. */
 import { asBuffer } from "../../base/bytes.ts";
 import { TrubaError } from "../../base/errors.ts";
+import { slotOfAscii } from "../../placement/slots.ts";
 import { canonicalInt64 } from "../../protocol/int64.ts";
 import { truncateReason } from "../../protocol/reason.ts";
-import type { Lease, RequestOf, VerbOf } from "../../protocol/requests.ts";
+import type { RequestOf, VerbOf } from "../../protocol/requests.ts";
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
 import { type Owner, writeOwner } from "../owner.ts";
 import { writeInt64 } from "./int64.ts";
-import { PushOperation, checkedAt } from "./push-operation.ts";
+import { checkedAt, pushOperation } from "./push-operation.ts";
 import { pushAt, pushDelay, pushPriority } from "./push.ts";
-import { EncodedQueueName } from "./queue-name.ts";
 import { encodeRules, policyNames, rulesOf } from "./queue-rules.ts";
 import { checkDeadLetter, checkedRules } from "./queue-settings-check.ts";
 import { nackDead, nackReason, nackUncounted } from "./settle.ts";
 
 export type QueueVerb = VerbOf<"queue">;
-type WriteVerb = Exclude<QueueVerb, VerbOf<"queue", "read">>;
 
-type Builders = {
-  readonly [V in WriteVerb]: (request: RequestOf<V>, owner: Owner) => Operation;
+type Builders<Verbs extends QueueVerb> = {
+  readonly [V in Verbs]: (request: RequestOf<V>, owner: Owner) => Operation;
 };
 
-const builders: Builders = {
-  "queue.create": (request) => createOperation(request),
-  "queue.alter": (request) => alterOperation(request),
-  "queue.delete": ({ queue }) => named(queue, operationCodes.queueDelete, emptyBody),
-  "queue.push": (request) => new PushOperation(request),
-  "queue.pushmany": (request) => new PushOperation(request),
-  "queue.pop": (request, owner) => new PopOperation(request, owner),
-  "queue.ack": (request) => ackOperation(request),
-  "queue.nack": (request) => nackOperation(request),
-  "queue.extend": (request) => extendOperation(request),
-  "queue.reclaim": ({ queue, leases }, owner) =>
-    new SettleOperation(queue, operationCodes.queueReclaim, leases, (writer) =>
-      writeOwner(writer, owner),
-    ),
-  "queue.check": ({ queue, leases }) =>
-    new SettleOperation(queue, operationCodes.queueCheck, leases),
-  "queue.progress": (request) => progressOperation(request),
+const builders: Builders<Exclude<QueueVerb, VerbOf<"queue", "read">>> = {
+  "queue.create": createOperation,
+  "queue.alter": alterOperation,
+  "queue.delete": ({ queue }) => named(queue, operationCodes.queueDelete),
+  "queue.push": (request) => pushOperation(request, asBuffer(request.payload)),
+  "queue.pushmany": (request) => pushOperation(request, request.payloads.map(asBuffer)),
+  "queue.pop": popOperation,
+  "queue.ack": ackOperation,
+  "queue.nack": nackOperation,
+  "queue.extend": (request) =>
+    onLeases(request, operationCodes.queueExtend, (writer) => writer.f64(request.leaseMs ?? 0)),
+  "queue.reclaim": (request, owner) =>
+    onLeases(request, operationCodes.queueReclaim, (writer) => writeOwner(writer, owner)),
+  "queue.check": (request) => onLeases(request, operationCodes.queueCheck),
+  "queue.progress": progressOperation,
   "queue.cancel": ({ queue, task }) =>
     named(queue, operationCodes.queueCancel, (writer) => writer.f64(task)),
-  "queue.move": (request) => moveOperation(request),
+  "queue.move": moveOperation,
   "queue.purge": (request) => purgeOperation(request, 0),
   "queue.pause": ({ queue }) => named(queue, operationCodes.queuePause, (writer) => writer.u8(1)),
   "queue.resume": ({ queue }) => named(queue, operationCodes.queuePause, (writer) => writer.u8(0)),
@@ -56,9 +53,9 @@ export function queueOperation<V extends QueueVerb>(
   request: RequestOf<V>,
   owner: Owner,
 ): Operation {
-  if (!isWrite(verb))
-    throw new TrubaError("NOTSUPPORTED", `${verb} is a read and cannot be written to the log`);
-  return build(verb, request as RequestOf<typeof verb>, owner);
+  const build = (builders as Partial<Builders<QueueVerb>>)[verb];
+  if (build !== undefined) return build(request, owner);
+  throw new TrubaError("NOTSUPPORTED", `${verb} is a read and cannot be written to the log`);
 }
 
 /**
@@ -66,11 +63,16 @@ export function queueOperation<V extends QueueVerb>(
  * more tasks than that, the partition must be at feature level 2.
  */
 export function popOperation(
-  request: RequestOf<"queue.pop">,
+  { queue, count = 1, leaseMs = 0 }: RequestOf<"queue.pop">,
   owner: Owner,
-  startable: number,
+  startable = Infinity,
 ): Operation {
-  return new PopOperation(request, owner, startable);
+  return named(queue, operationCodes.queuePop, (writer) => {
+    writer.u16(count);
+    writer.f64(leaseMs);
+    writeOwner(writer, owner);
+    if (startable < count) writer.u16(startable);
+  });
 }
 
 /**
@@ -92,28 +94,30 @@ export function reviveOperation(request: RequestOf<"queue.revive">, upTo: number
   });
 }
 
-function isWrite(verb: QueueVerb): verb is WriteVerb {
-  return Object.hasOwn(builders, verb);
-}
-
-function build<V extends WriteVerb>(verb: V, request: RequestOf<V>, owner: Owner): Operation {
-  return builders[verb](request, owner);
-}
-
-/** Builds an infrequent operation from the queue's name and the bytes that `body` writes. */
-function named(queue: string, code: number, body: (writer: OperationWriter) => void): Operation {
-  const name = new EncodedQueueName(queue);
-  return {
-    code,
-    slot: name.slot,
-    encode: (writer) => {
-      name.write(writer);
-      body(writer);
-    },
+/** Builds an operation from the queue's name and the bytes that `body` writes. */
+function named(queue: string, code: number, body?: Operation["encode"]): Operation {
+  const encode = (writer: OperationWriter): void => {
+    writer.shortAscii(queue);
+    body?.(writer);
   };
+  return { code, slot: slotOfAscii(queue), encode };
 }
 
-function emptyBody(): void {}
+/** Builds an operation on leased tasks: the queue's name, the options, and the leases. */
+function onLeases(
+  { queue, leases }: RequestOf<"queue.check">,
+  code: number,
+  options?: Operation["encode"],
+): Operation {
+  return named(queue, code, (writer) => {
+    options?.(writer);
+    writer.u16(leases.length);
+    for (const { task, lease } of leases) {
+      writer.f64(task);
+      writer.f64(lease);
+    }
+  });
+}
 
 function writeDetail(writer: OperationWriter, detail: Buffer): void {
   writer.u32(detail.length);
@@ -143,9 +147,7 @@ function alterOperation(request: RequestOf<"queue.alter">): Operation {
 
 function moveOperation(request: RequestOf<"queue.move">): Operation {
   const { queue, task, to = queue, delayMs } = request;
-  const { slot } = new EncodedQueueName(queue);
-  const target = new EncodedQueueName(to);
-  if (target.slot !== slot)
+  if (slotOfAscii(to) !== slotOfAscii(queue))
     throw new TrubaError(
       "CROSSSLOT",
       `queues "${queue}" and "${to}" must have the same {tag} for a task to move between them`,
@@ -158,7 +160,7 @@ function moveOperation(request: RequestOf<"queue.move">): Operation {
     (delayMs === undefined ? 0 : pushDelay) |
     (atMs === 0 ? 0 : pushAt);
   return named(queue, operationCodes.queueMove, (writer) => {
-    target.write(writer);
+    writer.shortAscii(to);
     writer.f64(task);
     writer.u8(flags);
     writeInt64(writer, priority);
@@ -166,11 +168,12 @@ function moveOperation(request: RequestOf<"queue.move">): Operation {
   });
 }
 
-function ackOperation({ queue, leases, result }: RequestOf<"queue.ack">): Operation {
-  if (result === undefined) return new SettleOperation(queue, operationCodes.queueAck, leases);
+function ackOperation(request: RequestOf<"queue.ack">): Operation {
+  const { leases, result } = request;
+  if (result === undefined) return onLeases(request, operationCodes.queueAck);
   if (leases.length > 1)
     throw new TrubaError("BADVALUE", `a result requires exactly one lease; got ${leases.length}`);
-  return new SettleOperation(queue, operationCodes.queueResult, leases, (writer) =>
+  return onLeases(request, operationCodes.queueResult, (writer) =>
     writeDetail(writer, asBuffer(result)),
   );
 }
@@ -178,16 +181,16 @@ function ackOperation({ queue, leases, result }: RequestOf<"queue.ack">): Operat
 function progressOperation(request: RequestOf<"queue.progress">): Operation {
   const { queue, task, lease } = request;
   const progress = Buffer.from(request.progress);
-  return new SettleOperation(queue, operationCodes.queueProgress, [{ task, lease }], (writer) =>
+  return onLeases({ queue, leases: [{ task, lease }] }, operationCodes.queueProgress, (writer) =>
     writeDetail(writer, progress),
   );
 }
 
 function nackOperation(request: RequestOf<"queue.nack">): Operation {
-  const { queue, leases, uncounted, dead, delayMs = 0 } = request;
+  const { uncounted, dead, delayMs = 0 } = request;
   const reason =
     request.reason === undefined ? undefined : Buffer.from(truncateReason(request.reason));
-  return new SettleOperation(queue, operationCodes.queueNack, leases, (writer) => {
+  return onLeases(request, operationCodes.queueNack, (writer) => {
     writer.u8(
       (uncounted === true ? nackUncounted : 0) |
         (dead === true ? nackDead : 0) |
@@ -196,70 +199,4 @@ function nackOperation(request: RequestOf<"queue.nack">): Operation {
     writer.f64(delayMs);
     if (reason !== undefined) writeDetail(writer, reason);
   });
-}
-
-function extendOperation({ queue, leases, leaseMs = 0 }: RequestOf<"queue.extend">): Operation {
-  return new SettleOperation(queue, operationCodes.queueExtend, leases, (writer) =>
-    writer.f64(leaseMs),
-  );
-}
-
-class PopOperation implements Operation {
-  readonly code = operationCodes.queuePop;
-  readonly slot: number;
-  readonly #name: EncodedQueueName;
-  readonly #count: number;
-  readonly #leaseMs: number;
-  readonly #owner: Owner;
-  readonly #startable: number;
-
-  constructor(request: RequestOf<"queue.pop">, owner: Owner, startable = Infinity) {
-    const { queue, count = 1, leaseMs = 0 } = request;
-    this.#name = new EncodedQueueName(queue);
-    this.slot = this.#name.slot;
-    this.#count = count;
-    this.#leaseMs = leaseMs;
-    this.#owner = owner;
-    this.#startable = startable;
-  }
-
-  encode(writer: OperationWriter): void {
-    this.#name.write(writer);
-    writer.u16(this.#count);
-    writer.f64(this.#leaseMs);
-    writeOwner(writer, this.#owner);
-    if (this.#startable < this.#count) writer.u16(this.#startable);
-  }
-}
-
-/** An ack, nack, extend or check, encoded as the queue's name, the options and the leases. */
-class SettleOperation implements Operation {
-  readonly code: number;
-  readonly slot: number;
-  readonly #name: EncodedQueueName;
-  readonly #leases: readonly Lease[];
-  readonly #options: ((writer: OperationWriter) => void) | undefined;
-
-  constructor(
-    queue: string,
-    code: number,
-    leases: readonly Lease[],
-    options?: (writer: OperationWriter) => void,
-  ) {
-    this.code = code;
-    this.#name = new EncodedQueueName(queue);
-    this.slot = this.#name.slot;
-    this.#leases = leases;
-    this.#options = options;
-  }
-
-  encode(writer: OperationWriter): void {
-    this.#name.write(writer);
-    this.#options?.(writer);
-    writer.u16(this.#leases.length);
-    for (const { task, lease } of this.#leases) {
-      writer.f64(task);
-      writer.f64(lease);
-    }
-  }
 }

@@ -28,24 +28,50 @@ import { asBuffer } from "../../base/bytes.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { slotOf } from "../../placement/slots.ts";
 import { truncateReason } from "../../protocol/reason.ts";
-import type { AnyRequest, RequestOf, SessionHandle, Verb } from "../../protocol/requests.ts";
+import type { RequestOf, SessionHandle, VerbOf } from "../../protocol/requests.ts";
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
 import { type Owner, writeOwner } from "../owner.ts";
 import { encodeKinds } from "./kind-rows.ts";
 import { type KindSettings, checkKinds, kindOfClient } from "./kinds.ts";
 import { useKindDelay, notHandled } from "./repeat-time.ts";
 import { type SessionId, parseSessionId } from "./session-id.ts";
-import type { Turn } from "./session-lifecycle.ts";
 import { checkedTurn, writeTurn } from "./turn-operation.ts";
 
-export type SessionVerb = Extract<Verb, `session.${string}`>;
+export type SessionVerb = VerbOf<"session">;
 
-/** A flag of {@link NewSession}: the operation includes a first record. */
+/** A flag of `new`: the operation includes a first record. */
 export const flagData = 1;
-/** A flag of {@link NewSession}: the session has no owner, regardless of the owner field. */
+/** A flag of `new`: the session has no owner, regardless of the owner field. */
 export const flagDetached = 2;
-/** A flag of {@link NewSession}: the session starts in the stored state. */
+/** A flag of `new`: the session starts in the stored state. */
 export const flagStored = 4;
+
+interface Context {
+  readonly owner: Owner;
+  readonly tag: string;
+}
+
+type Builders<Verbs extends SessionVerb> = {
+  readonly [V in Verbs]: (request: RequestOf<V>, context: Context) => Operation;
+};
+
+const builders: Builders<Exclude<SessionVerb, VerbOf<"session", "read">>> = {
+  "session.new": newOperation,
+  "session.append": (request) => withData(operationCodes.sessionAppend, request),
+  "session.replace": (request) => withData(operationCodes.sessionReplace, request),
+  "session.touch": (request) => held(operationCodes.sessionTouch, request),
+  "session.reclaim": (request, { owner }) =>
+    held(operationCodes.sessionReclaim, request, (writer) => writeOwner(writer, owner)),
+  "session.delete": (request) => held(operationCodes.sessionDelete, request),
+  "session.store": storeOperation,
+  "session.turn": turnOperation,
+  "session.remove": removeOperation,
+  "session.createkind": createKindOperation,
+  "session.signal": signalOperation,
+  "session.take": takeOperation,
+  "session.revive": reviveOperation,
+  "session.closekind": closeKindOperation,
+};
 
 /**
  * Builds the operation for a write, take or admin verb. `tag` is the default tag for a new session.
@@ -54,58 +80,27 @@ export const flagStored = 4;
 export function sessionOperation<V extends SessionVerb>(
   verb: V,
   request: RequestOf<V>,
-  context: { readonly owner: Owner; readonly tag: string },
+  context: Context,
 ): Operation {
-  const asked = { verb, request } as Extract<AnyRequest, { verb: SessionVerb }>;
-  switch (asked.verb) {
-    case "session.new":
-      return new NewSession(asked.request, context);
-    case "session.append":
-      return new DataOperation(operationCodes.sessionAppend, asked.request);
-    case "session.replace":
-      return new DataOperation(operationCodes.sessionReplace, asked.request);
-    case "session.touch":
-      return new HeldOperation(operationCodes.sessionTouch, asked.request);
-    case "session.reclaim":
-      return new ReclaimOperation(asked.request, context.owner);
-    case "session.delete":
-      return new HeldOperation(operationCodes.sessionDelete, asked.request);
-    case "session.store":
-      return storeOperation(asked.request);
-    case "session.turn":
-      return new TurnOperation(asked.request);
-    case "session.remove":
-      return removeOperation(asked.request);
-    case "session.createkind":
-      return createKindOperation(asked.request);
-    case "session.signal":
-      return signalOperation(asked.request);
-    case "session.take":
-      return new TakeOperation(asked.request, context.owner);
-    case "session.revive":
-      return reviveOperation(asked.request);
-    case "session.closekind":
-      return closeKindOperation(asked.request);
-    case "session.get":
-    case "session.list":
-    case "session.kinds":
-      throw new TrubaError("NOTSUPPORTED", `${verb} is a read and cannot be written to the log`);
-    default:
-      return asked satisfies never;
-  }
+  const build = (builders as Partial<Builders<SessionVerb>>)[verb];
+  if (build !== undefined) return build(request, context);
+  throw new TrubaError("NOTSUPPORTED", `${verb} is a read and cannot be written to the log`);
 }
 
 /**
  * Releases a session that no handler has seen. It becomes due immediately, as if it had never been
  * taken. Throws the same errors as {@link sessionOperation}.
  */
-export function giveBackOperation(handle: SessionHandle): Operation {
-  return new StoreOperation(handle, notHandled);
+export function giveBackOperation({ session, epoch }: SessionHandle): Operation {
+  return storeOperation({ session, epoch, afterMs: notHandled });
 }
 
 function storeOperation(request: RequestOf<"session.store">): Operation {
   const { afterMs = useKindDelay, reason = "" } = request;
-  return new StoreOperation(request, afterMs, truncateReason(reason));
+  return held(operationCodes.sessionStore, request, (writer) => {
+    writer.f64(afterMs);
+    writer.bytesOf(Buffer.from(truncateReason(reason)));
+  });
 }
 
 function signalOperation(request: RequestOf<"session.signal">): Operation {
@@ -159,148 +154,58 @@ function closeKindOperation({ kind }: RequestOf<"session.closekind">): Operation
   return { code: operationCodes.sessionCloseKind, slot: 0, encode };
 }
 
-class NewSession implements Operation {
-  readonly code: number;
-  readonly slot: number;
-  readonly #owner: Owner;
-  readonly #tag: Buffer;
-  readonly #kind: string;
-  readonly #data: Buffer | undefined;
-  readonly #detached: boolean;
-  readonly #afterMs: number | undefined;
-  readonly #traceparent: string;
-
-  constructor(request: RequestOf<"session.new">, context: { owner: Owner; tag: string }) {
-    const { kind, data, tag, detached, afterMs, traceparent } = request;
-    const isPlain = afterMs === undefined && traceparent === undefined;
-    this.code = isPlain ? operationCodes.sessionNew : operationCodes.sessionOpen;
-    this.#afterMs = afterMs;
-    this.#traceparent = traceparent ?? "";
-    this.#kind = kind;
-    this.#data = data === undefined ? undefined : asBuffer(data);
-    this.#tag = Buffer.from(tag ?? context.tag);
-    this.#detached = detached === true;
-    this.#owner = context.owner;
-    this.slot = slotOf(this.#tag);
-  }
-
-  encode(writer: OperationWriter): void {
-    writeOwner(writer, this.#owner);
-    if (this.code === operationCodes.sessionOpen) writer.short(Buffer.from(this.#traceparent));
+function newOperation(request: RequestOf<"session.new">, context: Context): Operation {
+  const { kind, data, detached, afterMs, traceparent } = request;
+  const tag = Buffer.from(request.tag ?? context.tag);
+  const isPlain = afterMs === undefined && traceparent === undefined;
+  const encode = (writer: OperationWriter): void => {
+    writeOwner(writer, context.owner);
+    if (!isPlain) writer.shortAscii(traceparent ?? "");
     writer.u8(
-      (this.#data === undefined ? 0 : flagData) |
-        (this.#detached ? flagDetached : 0) |
-        (this.#afterMs === undefined ? 0 : flagStored),
+      (data === undefined ? 0 : flagData) |
+        (detached === true ? flagDetached : 0) |
+        (afterMs === undefined ? 0 : flagStored),
     );
-    writer.short(this.#tag);
-    writer.shortAscii(this.#kind);
-    if (this.#afterMs !== undefined) writer.f64(this.#afterMs);
-    if (this.#data !== undefined) writer.bytesOf(this.#data, 0, this.#data.length);
-  }
+    writer.short(tag);
+    writer.shortAscii(kind);
+    if (afterMs !== undefined) writer.f64(afterMs);
+    if (data !== undefined) writer.bytesOf(asBuffer(data));
+  };
+  const code = isPlain ? operationCodes.sessionNew : operationCodes.sessionOpen;
+  return { code, slot: slotOf(tag), encode };
 }
 
-/** An operation by the session's owner. */
-class HeldOperation implements Operation {
-  readonly code: number;
-  readonly slot: number;
-  readonly #id: SessionId;
-  readonly #epoch: number;
-
-  constructor(code: number, { session, epoch }: { session: string; epoch: number }) {
-    this.code = code;
-    this.#id = parseSessionId(session);
-    this.#epoch = epoch;
-    this.slot = slotOf(this.#id.tag);
-  }
-
-  encode(writer: OperationWriter): void {
-    encodeId(writer, this.#id);
-    writer.f64(this.#epoch);
-  }
+/** An operation by the session's owner: the id, the epoch, and the bytes that `body` writes. */
+function held(code: number, handle: SessionHandle, body?: Operation["encode"]): Operation {
+  const id = parseSessionId(handle.session);
+  const encode = (writer: OperationWriter): void => {
+    encodeId(writer, id);
+    writer.f64(handle.epoch);
+    body?.(writer);
+  };
+  return { code, slot: slotOf(id.tag), encode };
 }
 
-class DataOperation extends HeldOperation {
-  readonly #data: Buffer;
-
-  constructor(code: number, request: RequestOf<"session.append">) {
-    super(code, request);
-    this.#data = asBuffer(request.data);
-  }
-
-  override encode(writer: OperationWriter): void {
-    super.encode(writer);
-    writer.bytesOf(this.#data, 0, this.#data.length);
-  }
+function withData(code: number, request: RequestOf<"session.append">): Operation {
+  return held(code, request, (writer) => writer.bytesOf(asBuffer(request.data)));
 }
 
-class ReclaimOperation extends HeldOperation {
-  readonly #owner: Owner;
-
-  constructor(handle: SessionHandle, owner: Owner) {
-    super(operationCodes.sessionReclaim, handle);
-    this.#owner = owner;
-  }
-
-  override encode(writer: OperationWriter): void {
-    super.encode(writer);
-    writeOwner(writer, this.#owner);
-  }
+function turnOperation(request: RequestOf<"session.turn">): Operation {
+  const turn = checkedTurn(request);
+  const operation = held(operationCodes.sessionTurn, request, (writer) => writeTurn(writer, turn));
+  return turn.records.length === 0 ? { ...operation, growth: 0 } : operation;
 }
 
-class StoreOperation extends HeldOperation {
-  readonly #afterMs: number;
-  readonly #reason: Buffer;
-
-  /** `afterMs`: a checked duration, or a special value from repeat-time.ts. */
-  constructor(handle: { session: string; epoch: number }, afterMs: number, reason = "") {
-    super(operationCodes.sessionStore, handle);
-    this.#afterMs = afterMs;
-    this.#reason = Buffer.from(reason);
-  }
-
-  override encode(writer: OperationWriter): void {
-    super.encode(writer);
-    writer.f64(this.#afterMs);
-    writer.bytesOf(this.#reason, 0, this.#reason.length);
-  }
-}
-
-class TurnOperation extends HeldOperation {
-  readonly growth: 0 | undefined;
-  readonly #turn: Turn;
-
-  constructor(request: RequestOf<"session.turn">) {
-    super(operationCodes.sessionTurn, request);
-    this.#turn = checkedTurn(request);
-    this.growth = this.#turn.records.length === 0 ? 0 : undefined;
-  }
-
-  override encode(writer: OperationWriter): void {
-    super.encode(writer);
-    writeTurn(writer, this.#turn);
-  }
-}
-
-class TakeOperation implements Operation {
-  readonly code = operationCodes.sessionTake;
-  /** Unused for routing: a take applies to whichever partition it is sent to. */
-  readonly slot = 0;
-  readonly #owner: Owner;
-  readonly #count: number;
-  readonly #kinds: readonly string[];
-
-  constructor({ kinds, count }: RequestOf<"session.take">, owner: Owner) {
-    this.#owner = owner;
-    this.#count = count ?? 1;
-    this.#kinds = [...new Set(kinds)];
-  }
-
-  encode(writer: OperationWriter): void {
-    writeOwner(writer, this.#owner);
-    writer.u16(this.#count);
-    writer.u16(this.#kinds.length);
-    for (const kind of this.#kinds) writer.shortAscii(kind);
-  }
+/** Its slot is unused: a take applies to whichever partition it is sent to. */
+function takeOperation(request: RequestOf<"session.take">, { owner }: Context): Operation {
+  const kinds = new Set(request.kinds);
+  const encode = (writer: OperationWriter): void => {
+    writeOwner(writer, owner);
+    writer.u16(request.count ?? 1);
+    writer.u16(kinds.size);
+    for (const kind of kinds) writer.shortAscii(kind);
+  };
+  return { code: operationCodes.sessionTake, slot: 0, encode };
 }
 
 function reviveOperation({ session }: RequestOf<"session.revive">): Operation {

@@ -207,13 +207,11 @@ for (const way of ways) {
       assert.equal((await doc.get()).final, 2);
     });
 
-    // The REST routes have always rejected these counts.
-    if (way !== "over HTTP")
-      test("P9: a page of history may have a count of 0, or above the largest page", async () => {
-        await doc.put(1);
-        assert.deepEqual((await doc.history({ count: 0 })).transactions, []);
-        assert.equal((await doc.history({ count: 5_000 })).transactions.length, 1);
-      });
+    test("P9: a page of history may have a count of 0, or above the largest page", async () => {
+      await doc.put(1);
+      assert.deepEqual((await doc.history({ count: 0 })).transactions, []);
+      assert.equal((await doc.history({ count: 5_000 })).transactions.length, 1);
+    });
 
     test("a wait with until: final reads no more history as the document ages", async () => {
       for (let i = 0; i < 20; i++) await doc.put(i);
