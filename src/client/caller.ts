@@ -13,12 +13,12 @@ import { type Logger, unfailingLogger } from "../base/logger.ts";
 import type { ProcessHold } from "../base/time/process-hold.ts";
 import { type Random, randomUuid } from "../base/random.ts";
 import type { Accepted } from "../protocol/documents.ts";
-import { checked, checkedRequest } from "../protocol/request-check.ts";
 import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../protocol/requests.ts";
 import { verbs } from "../protocol/verbs.ts";
 import { Backoff, pause } from "./backoff.ts";
 import type { CallOptions, Channel, GroupRefusal } from "./channel.ts";
 import { type Change, changeAttempts } from "./documents/retried-change.ts";
+import { givenPair, givenRequest } from "./given-request.ts";
 import { withUpgradeAdvice } from "./older-server.ts";
 import type { NamesOf } from "./options.ts";
 import { checkRequestId, repeatMaxMs, RequestIds } from "./request-ids.ts";
@@ -129,7 +129,7 @@ export class Caller {
   ): Promise<ResponseOf<V>> {
     let request: RequestOf<V>;
     try {
-      request = checkedRequest(verb, given);
+      request = givenRequest(verb, given);
     } catch (error) {
       return Promise.reject(error);
     }
@@ -185,7 +185,7 @@ export class Caller {
     given: readonly AnyRequest[],
     limited: WriteOptions = noLimits,
   ): Promise<readonly unknown[]> {
-    const requests = given.map(checked);
+    const requests = given.map(givenPair);
     const answer = this.#once((options) => this.channel.atomic(requests, options), limited);
     const hasWorkflow = requests.some(({ request }) => "workflow" in request);
     return await (hasWorkflow ? withUpgradeAdvice(answer, this) : answer);
@@ -195,7 +195,7 @@ export class Caller {
   async insert(tx: SqlTransaction, asked: AnyRequest): Promise<InboxReceipt> {
     if (this.channel.insert === undefined) throw noInbox();
     const id = randomUuid(this.random);
-    await this.channel.insert({ tx, asked: checked(asked), id });
+    await this.channel.insert({ tx, asked: givenPair(asked), id });
     return { inboxId: id };
   }
 

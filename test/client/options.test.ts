@@ -213,6 +213,18 @@ for (const way of ways)
       assert.equal(await jobs.result(task), null);
     });
 
+    test("P9: an integer may stand for text, and its digits for the integer", async () => {
+      const jobs = await here.queue(queue("loose", { priorities: "any", maxSize: "9" as never }));
+      await jobs.push("x", { dedup: 17, priority: "-5" } as never);
+      assert.equal((await jobs.push("x", { dedup: "17" })).duplicate, true);
+      const [task] = await jobs.peek({ count: "1", state: "WAITING" } as never);
+      assert.deepEqual([task?.priority, (await jobs.stats()).maxSize], [-5, 9]);
+      const set = (ifAbsent: number) => here.db.records().set("loose", "v", { ifAbsent } as never);
+      await set(1);
+      await set(0);
+      await assert.rejects(set(1), { code: "EXISTS" });
+    });
+
     test("an option of the wrong type fails with its name, and a held task stays held", async () => {
       const jobs = await here.queue(queue("typed"));
       await jobs.push("held");
@@ -223,7 +235,8 @@ for (const way of ways)
         [push, { signal: new AbortController() }],
         [push, { delay: true }],
         [push, { expiry: [5] }],
-        [push, { dedup: 17 }],
+        [push, { dedup: {} }],
+        [push, { priority: "high" }],
         [(given: never) => task.nack(given), { dead: "yes" }],
         [(given: never) => jobs.work(given, () => {}), { onError: "log" }],
         [(given: never) => here.db.document("d").put(1, given), { until: "finally" }],

@@ -10,6 +10,7 @@ import { parseAddress } from "../../src/client/addresses.ts";
 import { Caller } from "../../src/client/caller.ts";
 import type { Channel } from "../../src/client/channel.ts";
 import { session } from "../../src/client/definitions.ts";
+import { withFieldTypes } from "../../src/client/given-request.ts";
 import { HttpChannel } from "../../src/client/http/http-channel.ts";
 import { RespChannel } from "../../src/client/resp/resp-channel.ts";
 import { LocalChannel } from "../../src/node/local-channel.ts";
@@ -84,7 +85,10 @@ async function outcomesOf(way: Way, { skipsCaller = false } = {}): Promise<strin
         await caller.call("queue.create", { queue: "emails", keepMs: 3_600_000 });
         await caller.call("workflow.define", { workflow: "order" });
       }
-      const send = async () => (skipsCaller ? channel : caller).call(verb, request);
+      const send = async () =>
+        skipsCaller
+          ? channel.call(verb, withFieldTypes(verb, request))
+          : caller.call(verb, request);
       outcomes.push(await send().then(() => "ok", codeOf));
     }
     return outcomes;
@@ -112,7 +116,7 @@ suite("odd values in requests", () => {
     assert.deepEqual(wrong, []);
     const outcomeOf = (title: string) => all[0]?.[cases.findIndex((one) => one.title === title)];
     assert.equal(outcomeOf("queue.push dedup: null"), "ok");
-    assert.equal(outcomeOf("queue.push dedup: 0"), "BADVALUE");
+    assert.equal(outcomeOf("queue.push dedup: true"), "BADVALUE");
     assert.equal(outcomeOf("queue.push queue: null"), "BADQUEUENAME");
     assert.equal(outcomeOf('queue.push queue: "none"'), "NOQUEUE");
     assert.equal(outcomeOf("session.turn records: a list of 0"), "NOSESSION");

@@ -4,9 +4,9 @@ import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
 import { reasonOf } from "../../protocol/reason.ts";
-import { checkedRequest } from "../../protocol/request-check.ts";
 import type { Int64 } from "../../protocol/requests.ts";
 import { type Duration, optionalDelayMs, optionalMs } from "../duration.ts";
+import { givenRequest } from "../given-request.ts";
 import type { HeldTask } from "./held-task.ts";
 import { jsonText } from "../json-value.ts";
 import { type NamesOf, optionsOf } from "../options.ts";
@@ -189,7 +189,7 @@ export class Task<Out> implements AsyncDisposable {
     const fields = nackFields(options);
     const leases = [{ task: this.task, lease: this.lease }];
     // The keeper lets go of the task before it sends, so a bad option must fail first.
-    checkedRequest("queue.nack", { queue: this.#keeper.queue, leases, ...fields });
+    givenRequest("queue.nack", { queue: this.#keeper.queue, leases, ...fields });
     await this.#keeper.nack(this.#held, fields);
   }
 

@@ -282,7 +282,7 @@ export class Sessions<In, Out> {
       ...(createdBefore === undefined ? {} : { createdBeforeMs: createdBeforeMs(createdBefore) }),
     };
     const { sessions } = await this.#keeper.caller.call("session.list", request, given);
-    return steps === true ? Promise.all(sessions.map((one) => this.#seen(one))) : sessions;
+    return steps ? Promise.all(sessions.map((one) => this.#seen(one))) : sessions;
   }
 
   /**

@@ -62,12 +62,7 @@ export function nodeRoutes({ context, metrics, http }: NodeRoutesParts): readonl
       summary: "Get the status of the node and its partitions, queues and sessions",
       query: statusQuery,
       ignoresUnknownQuery: true,
-      answers: {
-        200: {
-          description: "this node's current view",
-          json: nodeStatus,
-        },
-      },
+      answers: { 200: { description: "this node's current view", json: nodeStatus } },
       handle: async ({ query, grant }) =>
         jsonAnswer(await statusOf(context, http(), { ...query, grant })),
     },
@@ -76,26 +71,16 @@ export function nodeRoutes({ context, metrics, http }: NodeRoutesParts): readonl
       ...facts,
       path: "/v1/heartbeat",
       summary: "Get the running nodes, the replication factor and log time",
-      answers: {
-        200: {
-          description: "this node's view of the cluster",
-          json: heartbeat,
-        },
-      },
+      answers: { 200: { description: "this node's view of the cluster", json: heartbeat } },
       handle: (call) => jsonAnswer(heartbeatOf(context, context.addressAt(call.localHost))),
     },
     {
       ...facts,
       path: "/v1/where",
       summary: "Find the nodes that store a key, leader first",
-      query: {
-        key: text("a key, or a queue's name", { example: "order:17" }),
-      },
+      query: { key: text("a key, or a queue's name", { example: "order:17" }) },
       answers: {
-        200: {
-          description: "the key's location, even if it does not exist",
-          json: keyPlace,
-        },
+        200: { description: "the key's location, even if it does not exist", json: keyPlace },
       },
       errors: ["BADKEY", "NOQUORUM"],
       handle: ({ query, localHost }) => {

@@ -46,11 +46,7 @@ const stream = (what: string): string =>
 
 const { leaseMs } = verbs["queue.pop"].request;
 const taskQuery = { credit, leaseMs, ahead, reclaims };
-const sessionQuery = {
-  kinds: verbs["session.take"].request.kinds,
-  credit,
-  reclaims,
-};
+const sessionQuery = { kinds: verbs["session.take"].request.kinds, credit, reclaims };
 
 const parameters = {
   id: text("id of the stream", { example: "7f0a4a52-3f70-4d9e-9f5e-0c8f4a1f2b77" }),
@@ -165,9 +161,7 @@ function controlRoutes(requests: Requests, subscriptions: EventSubscriptions): r
         },
         maxBytes: limits.httpBodyMaxBytes,
       },
-      answers: {
-        200: { description: "the subscription's current credit", json: { credit } },
-      },
+      answers: { 200: { description: "the subscription's current credit", json: { credit } } },
       errors: ["NOSUBSCRIPTION"],
       handle: (call) => {
         const more = call.json as { count: number; ahead?: number };
