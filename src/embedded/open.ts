@@ -108,7 +108,8 @@ export interface MemoryOptions extends OpenOptions {
 
 const openNames: NamesOf<MemoryOptions> = {
   sessions: true,
-  log: true,
+  // `null` is rejected later, because the default log is not shared with other instances.
+  log: "nullable",
   logSchema: true,
   logDurableStorage: true,
   deadAfter: true,

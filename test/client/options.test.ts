@@ -159,11 +159,14 @@ suite("arguments from untyped JavaScript", () => {
   });
 });
 
-/** Calls with `null` for each option that the method's error lists as valid. */
+/** Calls with `null` for each option that the method's error lists as valid, except `tx`. */
 async function withNulls<T>(call: (options: never) => T, given = {}): Promise<T> {
   const { message } = await refusal(() => call({ "?????????": 1 } as never));
   const names = message.split("valid options: ")[1]?.split(", ") ?? assert.fail(message);
-  return call({ ...Object.fromEntries(names.map((name) => [name, null])), ...given } as never);
+  return call({
+    ...Object.fromEntries(names.map((name) => [name, name === "tx" ? undefined : null])),
+    ...given,
+  } as never);
 }
 
 for (const way of ways)

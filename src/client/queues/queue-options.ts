@@ -3,7 +3,7 @@ import type { Int64, RequestOf, TaskState } from "../../protocol/requests.ts";
 import { type CallLimits, limitNames, writeNames, type WriteOptions } from "../caller.ts";
 import { type Duration, momentMs, optionalDelayMs, optionalMs } from "../duration.ts";
 import type { NamesOf } from "../options.ts";
-import type { InTransaction } from "./transaction.ts";
+import { type InTransaction, transactionNames } from "./transaction.ts";
 
 /** Options of `push`. */
 export interface PushOptions extends WriteOptions {
@@ -44,7 +44,7 @@ export const taskNames: NamesOf<TaskOptions> = {
 export const pushNames: NamesOf<PushOptions & InTransaction> = {
   ...taskNames,
   ...writeNames,
-  tx: true,
+  ...transactionNames,
 };
 
 /** The result of `push`. */

@@ -2,6 +2,7 @@
 import { TrubaError } from "../../base/errors.ts";
 import { shown } from "../../base/shown-value.ts";
 import type { AnyRequest } from "../../protocol/requests.ts";
+import type { NamesOf } from "../options.ts";
 
 /**
  * A connection to the log's PostgreSQL database, inside a transaction: a `pg` client, or an adapter
@@ -41,6 +42,9 @@ export interface Insertion {
   /** The UUID of the new row. */
   readonly id: string;
 }
+
+/** `null` reaches {@link transactionOf}, which rejects it: the push would outlive a rollback. */
+export const transactionNames: NamesOf<InTransaction> = { tx: "nullable" };
 
 /** The options that {@link transactionOf} reads. */
 interface Given extends Partial<InTransaction> {

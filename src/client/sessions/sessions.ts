@@ -32,6 +32,7 @@ import {
   type ResultIn,
   type SqlTransaction,
   transactionOf,
+  transactionNames,
 } from "../queues/transaction.ts";
 import { withValue } from "../values.ts";
 
@@ -199,7 +200,11 @@ export class Sessions<In, Out> {
     data?: In,
     options?: StartOptions & WriteOptions & Partial<InTransaction>,
   ): Promise<string | InboxReceipt> {
-    const given = optionsOf(options, { ...startNames, ...writeNames, tx: true }, "start");
+    const given = optionsOf(
+      options,
+      { ...startNames, ...writeNames, ...transactionNames },
+      "start",
+    );
     const tx = transactionOf(given);
     const request = { ...startRequest(this.kind, given), ...(await this.#dataOf(data)) };
     const { caller } = this.#keeper;

@@ -22,6 +22,7 @@ import {
   type InTransaction,
   type SqlTransaction,
   transactionOf,
+  transactionNames,
 } from "../queues/transaction.ts";
 import { pooledBytes, textOf } from "../values.ts";
 import type { WorkflowFunction } from "./context.ts";
@@ -140,7 +141,7 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
    */
   start(...input: ValueArguments<Types["input"]["in"], RunOptions>): Promise<Started>;
   async start(input?: unknown, options?: RunOptions & Partial<InTransaction>): Promise<object> {
-    const given = optionsOf(options, { id: true, ...writeNames, tx: true }, "start");
+    const given = optionsOf(options, { id: true, ...writeNames, ...transactionNames }, "start");
     const tx = transactionOf(given);
     // A retry with the same request id must be identical, so in that case the node picks the id.
     const { id = given.requestId === undefined ? randomUuid(this.#caller.random) : undefined } =
