@@ -269,7 +269,7 @@ suite("the package", { skip: notBuilt }, () => {
   test("the SBOM and the licence file list the bundled packages, and only one dependency is bundled", () => {
     const { components } = JSON.parse(readBuilt("dist/sbom.cdx.json"));
     const names: string[] = components.map(({ name }: { name: string }) => name);
-    for (const name of ["fastify", "ajv", "preact", "eventsource-parser"])
+    for (const name of ["fastify", "find-my-way", "preact", "eventsource-parser"])
       assert.ok(names.includes(name), name);
     for (const { name, version } of components)
       assert.ok(readBuilt("dist/licences.md").includes(`\n## ${name} ${version} `), name);
