@@ -66,6 +66,10 @@ suite("nodes on a simulated database", () => {
     assert.ok(pushes > 0);
   });
 
+  test("a task that dies again in the dead-letter queue is not counted in two queues", async () => {
+    assert.equal((await runStoreSeed(127)).violation, undefined);
+  });
+
   test("without notifications, another node sees a new entry after one poll", async () => {
     const { cluster, copy, write } = await calm();
     const { number } = copy(1);

@@ -174,6 +174,8 @@ export class StateWorkload implements MachineWorkload {
     for (const { name, partition } of this.queues.queues.values()) {
       if (partition !== replica.id || !queues.has(name)) continue;
       for (const state of ["waiting", "delayed", "leased", "dead"] satisfies TaskState[]) {
+        // A peek also lists this queue's dead letters, which are stored in the dead-letter queue.
+        if (state === "dead" && queues.read("queue.count", { queue: name }).dead === 0) continue;
         const { tasks } = queues.read("queue.peek", {
           queue: name,
           state,
