@@ -1,14 +1,11 @@
 /**
  * Bundles src/ and web/ into dist/. The library and the command line are one split build for Node,
- * which imports the package's `dependencies` as usual. Browsers get single files.
+ * which imports the package's `dependencies` as usual. CommonJS and browsers get single files.
  */
+import fs from "node:fs";
 import { createRequire } from "node:module";
 import path from "node:path";
 import { listBundledPackages } from "./bundled-packages.mjs";
-
-/** CommonJS packages load Node's modules with `require`, which ES modules do not have. */
-const withRequire = `import { createRequire } from "node:module";
-const require = createRequire(import.meta.url);`;
 
 /**
  * Not minified, so that stack traces point at readable code.
@@ -65,36 +62,81 @@ const pages = {
 };
 
 /**
+ * Puts the pages into the code, because an application's bundler would leave files behind.
+ * @type {import("esbuild").Plugin}
+ */
+const withServedFiles = {
+  name: "with-served-files",
+  setup(build) {
+    build.onLoad({ filter: /served-files\.ts$/ }, () => {
+      const root = build.initialOptions.absWorkingDir ?? "";
+      const built = fs.readdirSync(path.join(root, "dist", "console"));
+      const names = [...built.map((name) => `dist/console/${name}`), "docs/reference/errors.md"];
+      const texts = names.map((name) => [name, fs.readFileSync(path.join(root, name), "utf8")]);
+      return {
+        contents: `const servedFiles = ${JSON.stringify(Object.fromEntries(texts))};
+          export const readServedFile = (path) => Buffer.from(servedFiles[path]);`,
+      };
+    });
+  },
+};
+
+/**
+ * Fastify loads these on demand, for features that Truba does not use. An application's bundler
+ * would look for them.
+ * @type {import("esbuild").Plugin}
+ */
+const withoutUnusedFeatures = {
+  name: "without-unused-features",
+  setup(build) {
+    const filter = /^(pino|light-my-request|@fastify\/(ajv|fast-json-stringify)-compiler)$/;
+    build.onResolve({ filter }, ({ path: name }) => ({ path: name, namespace: "omitted" }));
+    build.onLoad({ filter, namespace: "omitted" }, ({ path: name }) => ({
+      contents: `throw new Error("${name} is not part of this build of Fastify");`,
+    }));
+  },
+};
+
+/** @type {import("esbuild").BuildOptions} */
+const commonJs = {
+  format: "cjs",
+  outExtension: { ".js": ".cjs" },
+  // Jest's sandbox has no `import()`.
+  supported: { "dynamic-import": false },
+};
+
+/**
  * Fastify is bundled instead of being a dependency: it pulls in a version of `cookie` that requires
  * Node 22, so installing it on Node 20 would warn. package.json maps `#fastify` to the bundle.
- * @param {string[]} external The packages that users install.
+ * @param {string[]} installed The packages that users install.
  * @returns {readonly import("esbuild").BuildOptions[]}
  */
-function builds(external) {
+function builds(installed) {
+  const external = [...installed, "#fastify"];
+  const library = { ...node, alias: { fastify: "#fastify" }, plugins: [withServedFiles] };
   return [
     {
-      ...node,
+      ...library,
       entryPoints: { index: "src/index.ts", "cli/main": "src/cli/main.ts" },
       splitting: true,
       chunkNames: "chunks/[name]-[hash]",
-      alias: { fastify: "#fastify" },
-      external: [...external, "#fastify"],
+      external,
+    },
+    {
+      ...library,
+      ...commonJs,
+      entryPoints: { index: "src/index.ts" },
+      // This package exists only as an ES module.
+      external: external.filter((name) => name !== "@noble/hashes"),
     },
     {
       ...node,
+      ...commonJs,
       entryPoints: { fastify: "scripts/fastify.mjs" },
-      // Fastify loads the last three on demand, for features that Truba does not use.
-      external: [
-        ...external,
-        "light-my-request",
-        "@fastify/ajv-compiler",
-        "@fastify/fast-json-stringify-compiler",
-      ],
-      banner: { js: withRequire },
+      plugins: [withoutUnusedFeatures],
     },
     { ...browser, entryPoints: { browser: "src/browser.ts" } },
     { ...browser, entryPoints: { "truba.browser": "src/browser.ts" }, minify: true },
-    pages,
   ];
 }
 
@@ -107,22 +149,21 @@ export async function bundle(root) {
   const require = createRequire(import.meta.url);
   const { build } = require("esbuild");
   const manifest = require("../package.json");
-  const external = Object.keys({ ...manifest.dependencies, ...manifest.peerDependencies });
-  const results = await Promise.all(
-    builds(external).map((options) =>
-      build({
-        absWorkingDir: root,
-        outdir: "dist",
-        bundle: true,
-        format: "esm",
-        // They are collected in dist/licences.md.
-        legalComments: "none",
-        logLevel: "error",
-        metafile: true,
-        ...options,
-      }),
-    ),
-  );
+  const installed = Object.keys({ ...manifest.dependencies, ...manifest.peerDependencies });
+  /** @param {import("esbuild").BuildOptions} options */
+  const run = (options) =>
+    build({
+      absWorkingDir: root,
+      outdir: "dist",
+      bundle: true,
+      format: "esm",
+      // They are collected in dist/licences.md.
+      legalComments: "none",
+      logLevel: "error",
+      metafile: true,
+      ...options,
+    });
+  const results = [await run(pages), ...(await Promise.all(builds(installed).map(run)))];
   listBundledPackages(
     root,
     results.flatMap(({ metafile }) => Object.keys(metafile?.inputs ?? {})),

@@ -1,6 +1,6 @@
 /**
- * The package ships only the declarations that its entry points reach. Their imports are rewritten
- * from `.ts` to `.js`, because older TypeScript versions cannot resolve `.ts` in declarations.
+ * The package ships only the declarations that its entry points reach. They become CommonJS
+ * declarations, which both kinds of module can import, so each class has one type in a project.
  */
 import fs from "node:fs";
 import path from "node:path";
@@ -27,17 +27,21 @@ export function finishDeclarations(root) {
     for (const [, , target] of text.matchAll(specifier))
       open.push(path.join(path.dirname(file), `${target}.d.ts`));
     const changed = text
-      .replaceAll(specifier, "$1$2.js")
+      .replaceAll(specifier, "$1$2.cjs")
       // Inferred types spell out this default, which TypeScript before 5.7 rejects.
       .replaceAll("Uint8Array<ArrayBufferLike>", "Uint8Array");
     fs.writeFileSync(
-      file,
+      file.replace(/\.ts$/, ".cts"),
       entryPoints.includes(path.relative(folder, file)) ? disposable + changed : changed,
     );
   }
   for (const name of fs.readdirSync(folder, { recursive: true, encoding: "utf8" })) {
     const file = path.join(folder, name);
-    if (name.endsWith(".d.ts") && !reached.has(file)) fs.rmSync(file);
+    if (name.endsWith(".d.ts")) fs.rmSync(file);
+  }
+  for (const name of entryPoints) {
+    const text = `export * from "./${name.replace(".d.ts", ".cjs")}";\n`;
+    fs.writeFileSync(path.join(folder, name), text);
   }
   removeEmpty(folder);
 }

@@ -1,2 +1,2 @@
-/** The entry point of dist/fastify.js. scripts/bundle.mjs explains why Fastify is bundled. */
+/** The entry point of dist/fastify.cjs. scripts/bundle.mjs explains why Fastify is bundled. */
 export { fastify } from "fastify";

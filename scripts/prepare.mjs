@@ -159,6 +159,7 @@ function ways() {
     "tsconfig.json",
     "tsconfig.build.json",
     "package-lock.json",
+    "docs/reference/errors.md",
     "scripts/prepare.mjs",
     "scripts/bundle.mjs",
     "scripts/bundled-packages.mjs",

@@ -4,12 +4,12 @@
  */
 export { open, type MemoryOptions, type OpenOptions } from "./embedded/open.ts";
 export type { LogConnection } from "./embedded/log-connection.ts";
-export type {
-  BackupResult,
+export {
+  type BackupResult,
   EmbeddedTruba,
-  Listening,
-  ListenOptions,
-  ListenToken,
+  type Listening,
+  type ListenOptions,
+  type ListenToken,
 } from "./embedded/embedded-truba.ts";
 export { connect, type ConnectOptions } from "./embedded/connect.ts";
 export type { TlsTrust } from "./base/network/node-tls-network.ts";

@@ -44,7 +44,7 @@ const requiredBuiltins = {
 export async function buildQuickMain(folder) {
   const { build } = createRequire(import.meta.url)("esbuild");
   // This file finds the package's root by its own place.
-  const url = pathToFileURL(path.join(root, "src", "server", "package-root.ts")).href;
+  const url = pathToFileURL(path.join(root, "src", "server", "http", "served-files.ts")).href;
   const { outputFiles } = await build({
     absWorkingDir: root,
     entryPoints: ["src/cli/main.ts"],

@@ -24,6 +24,7 @@ const allowed: Readonly<Record<string, readonly Reach[]>> = {
   "src/base/time/microtasks.ts": ["process"],
   "src/base/system-random.ts": ["random"],
   "src/base/console-logger.ts": ["console"],
+  "src/base/files/busy-file.ts": ["process", "timers"],
   "src/base/files/user-path.ts": ["files", "process"],
   "src/base/files/folder-lock.ts": ["files", "network", "process", "time", "timers"],
   "src/base/files/folder-owner.ts": ["files", "process", "time", "timers", "random"],

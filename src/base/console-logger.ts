@@ -1,5 +1,6 @@
 /** The default logger: warnings and errors go to the console, in Node to standard error. */
 import type { Logger } from "./logger.ts";
+import { isDate, isError } from "./realm.ts";
 import { escaped } from "./shown-value.ts";
 
 export const consoleLogger: Logger = {
@@ -18,9 +19,9 @@ function line(fields: object, message: string): [string, object] {
 
 /** The console escapes strings, but prints error stacks unescaped, including nested ones. */
 function safeValue(value: unknown): unknown {
-  if (typeof value !== "object" || value === null || value instanceof Date) return value;
+  if (typeof value !== "object" || value === null || isDate(value)) return value;
   try {
-    return value instanceof Error ? String(value.stack) : JSON.parse(JSON.stringify(value));
+    return isError(value) ? String(value.stack) : JSON.parse(JSON.stringify(value));
   } catch {
     return "an object";
   }

@@ -5,6 +5,7 @@
  * `code` (HTTP).
  */
 import { type ErrorKind, errorKinds } from "./error-table.ts";
+import { recognizeCopies, isError } from "./realm.ts";
 
 /** A stable error code that programs can branch on. */
 export type ErrorCode = keyof typeof errorKinds;
@@ -35,21 +36,11 @@ export class TrubaError extends Error {
   }
 }
 
-// Each entry point of the package bundles its own copy of the class. A shared symbol makes
-// `instanceof` work across the copies.
-const mark = Symbol.for("truba.TrubaError");
-const isInstance = Function.prototype[Symbol.hasInstance];
-Object.defineProperty(TrubaError.prototype, mark, { value: true });
-Object.defineProperty(TrubaError, Symbol.hasInstance, {
-  value(this: unknown, value: unknown): boolean {
-    if (isInstance.call(this, value)) return true;
-    return this === TrubaError && typeof value === "object" && value !== null && mark in value;
-  },
-});
+recognizeCopies(TrubaError, "TrubaError");
 
 /** The code of an operating system error (`ENOENT`, `ENOSPC`, …), if it is one. */
 export function systemErrorCode(error: unknown): string | undefined {
-  if (!(error instanceof Error) || !("code" in error)) return undefined;
+  if (!isError(error) || !("code" in error)) return undefined;
   return typeof error.code === "string" ? error.code : undefined;
 }
 
@@ -72,5 +63,10 @@ export function isOutOfFiles(error: unknown): boolean {
 
 /** The message of any thrown value. */
 export function errorText(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
+  return isError(error) ? error.message : String(error);
+}
+
+/** Wraps a thrown value unless it is an error. */
+export function asError(error: unknown): Error {
+  return isError(error) ? error : new Error(String(error));
 }

@@ -638,6 +638,8 @@ export const limits = {
   notLeaderRetryAfterMs: 100,
   /** How often a stopping node checks whether its clients have finished the work they hold. */
   finishWorkCheckMs: 10,
+  /** How long Windows may refuse to rename or delete a file that another program has open. */
+  busyFileMaxMs: 5_000,
 
   // PostgreSQL log
   /** Timeout for connecting to one database host. */

@@ -3,7 +3,7 @@
 import { Command, CommanderError, Option } from "@commander-js/extra-typings";
 import { systemErrorCode } from "../base/errors.ts";
 import { escaped } from "../base/shown-value.ts";
-import { packageVersion } from "../server/package-root.ts";
+import { version } from "../base/version.ts";
 import { withClusterFlags, withNodeFlags } from "./address-flag.ts";
 import { addBackupCommands } from "./commands/backup-commands.ts";
 import { addClusterCommands } from "./commands/cluster-commands.ts";
@@ -12,8 +12,6 @@ import { configurationFlags } from "./config/configuration-flags.ts";
 import { addDocCommands } from "./commands/doc.ts";
 import { examplesText } from "./examples-text.ts";
 import { addNouns } from "./shell/nouns.ts";
-
-const version = packageVersion();
 
 const examples = [
   "dev --demo",

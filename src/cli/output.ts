@@ -3,6 +3,7 @@
  * Progress goes to standard error, if that is a terminal.
  */
 import { once } from "node:events";
+import { isBytes } from "../base/realm.ts";
 
 /** A destination for text, such as `process.stdout` or `process.stderr`. */
 export interface TextSink {
@@ -63,10 +64,10 @@ function jsonValue(this: unknown, key: string, value: unknown): unknown {
   if (typeof value === "bigint") return value.toString();
   if (value instanceof Map) return Object.fromEntries(value);
   if (value instanceof Set) return [...value];
-  if (value instanceof Uint8Array) return base64(value);
+  if (isBytes(value)) return base64(value);
   // A Buffer's `toJSON` runs before this replacer.
   const original: unknown = Object(this)[key];
-  return original instanceof Uint8Array ? base64(original) : value;
+  return isBytes(original) ? base64(original) : value;
 }
 
 function base64(bytes: Uint8Array): string {

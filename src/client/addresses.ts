@@ -1,6 +1,7 @@
 /** Parses the node addresses that `connect` accepts. */
 import { TrubaError } from "../base/errors.ts";
 import type { Address } from "../base/network/network.ts";
+import { isUrl } from "../base/realm.ts";
 import { shown } from "../base/shown-value.ts";
 
 const defaultPort = 8_765;
@@ -11,7 +12,7 @@ export function addressList(
 ): [string, ...string[]] {
   const list: readonly unknown[] = typeof given === "string" ? given.split(",") : [given].flat();
   const [first, ...rest] = list.map((one) => {
-    if (typeof one === "string" || one instanceof URL) return String(one).trim();
+    if (typeof one === "string" || isUrl(one)) return String(one).trim();
     throw new TrubaError("BADVALUE", `an address is ${shown(one)}; it must be text`);
   });
   if (first === undefined) throw new TrubaError("BADVALUE", "connect needs an address");

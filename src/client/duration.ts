@@ -1,4 +1,5 @@
 /** Durations in the library: milliseconds, or text in the format of `base/time/duration.ts`. */
+import { isDate } from "../base/realm.ts";
 import { durationExamples, durationSuggestion, readDuration } from "../base/time/duration.ts";
 import { TrubaError } from "../base/errors.ts";
 import { shown } from "../base/shown-value.ts";
@@ -57,5 +58,5 @@ export function optionalDelayMs(
 
 /** Converts a time to milliseconds since 1970. Throws TrubaError BADVALUE. */
 export function momentMs(moment: Date | string | number, name: string): number {
-  return timeMsOf(String(moment instanceof Date ? moment.getTime() : moment), name);
+  return timeMsOf(String(isDate(moment) ? moment.getTime() : moment), name);
 }

@@ -3,6 +3,7 @@
  * that are undefined or functions are omitted, as usual.
  */
 import { errorText, TrubaError } from "../base/errors.ts";
+import { isDate } from "../base/realm.ts";
 
 /** Throws TrubaError BADVALUE, citing `of`, if the value would not survive a round trip. */
 export function jsonText(value: unknown, of: string): string {
@@ -39,7 +40,7 @@ function lostIn(given: unknown, key: string): Lost | undefined {
     return { path: "", what: kind };
   if (typeof value !== "object") return undefined;
   if (value === null)
-    return given instanceof Date ? { path: "", what: "a Date without a time" } : undefined;
+    return isDate(given) ? { path: "", what: "a Date without a time" } : undefined;
   if (Array.isArray(value)) {
     for (let i = 0; i < value.length; i++) {
       const lost = lostIn(value[i], String(i));

@@ -67,7 +67,7 @@ export type { OpenTelemetry } from "./traced-caller.ts";
 export type { ResultOptions } from "./queues/task-ends.ts";
 export type { AckOptions, NackOptions, Task } from "./queues/task.ts";
 export type { ScheduleOptions, Schedules, SeenSchedule } from "./schedules.ts";
-export type { Truba, TrubaOptions } from "./truba.ts";
+export { Truba, type TrubaOptions } from "./truba.ts";
 export type { ReadableValue } from "./values.ts";
 export type { TaskHandler, Worker, WorkOptions } from "./queues/worker.ts";
 export type {

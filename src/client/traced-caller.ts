@@ -4,6 +4,7 @@
  * API package, so Truba does not depend on it and costs nothing without it.
  */
 import { TrubaError } from "../base/errors.ts";
+import { isError } from "../base/realm.ts";
 import { shown } from "../base/shown-value.ts";
 import { reasonOf } from "../protocol/reason.ts";
 import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../protocol/requests.ts";
@@ -158,7 +159,7 @@ export class TracedCaller extends Caller {
       );
     } catch (error) {
       const message = reasonOf(error);
-      span.recordException(error instanceof Error ? error : message);
+      span.recordException(isError(error) ? error : message);
       span.setStatus({ code: errorStatus, message });
       throw error;
     } finally {

@@ -5,6 +5,7 @@
  */
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { TrubaError } from "../base/errors.ts";
+import { isBytes } from "../base/realm.ts";
 import { jsonText } from "./json-value.ts";
 
 /** Encodes and decodes values. Both directions throw, or reject with, TrubaError BADVALUE. */
@@ -42,7 +43,7 @@ export function pooledBytes(text: string): Uint8Array {
 export const rawValues: ValueCodec<unknown, Uint8Array> = {
   encode(value, toBytes = ownBytes) {
     if (typeof value === "string") return toBytes(value);
-    if (value instanceof Uint8Array) return value;
+    if (isBytes(value)) return value;
     return toBytes(jsonText(value, "the value"));
   },
   decode: (bytes) => bytes,

@@ -3,9 +3,10 @@
  * cluster. A new node learns the settings for its data directory here; it becomes a member later,
  * once it is listening and has a link.
  */
+import { isError } from "../base/realm.ts";
 import { delay } from "../base/time/clock.ts";
 import type { Environment } from "../base/environment.ts";
-import { TrubaError, errorText } from "../base/errors.ts";
+import { TrubaError, errorText, asError } from "../base/errors.ts";
 import { type Build, firstLevel } from "../base/feature-level.ts";
 import { limits } from "../base/limits.ts";
 import type { Address } from "../base/network/network.ts";
@@ -63,7 +64,7 @@ export async function findCluster(
       const refusals: PeerRefusal[] = [];
       const answers = staggeredAnswers(environment.clock, otherAddresses(options), askAt);
       for await (const [address, { answer, answersToFounder }] of answers) {
-        if (!(answer instanceof Error)) {
+        if (!isError(answer)) {
           // While this request was in flight, this node told the founder that it is empty. The
           // founder may create a new cluster because of that, so the welcome may be stale. Ask
           // again.
@@ -106,7 +107,7 @@ export async function checkCluster(
   const refusals: TrubaError[] = [];
   const isAccepted = async (addresses: readonly Address[], asking: typeof askAt) => {
     for await (const [address, answer] of staggeredAnswers(clock, addresses, asking)) {
-      if (!(answer instanceof Error)) return true;
+      if (!isError(answer)) return true;
       const why = `${addressText(address)}: ${errorText(answer)}`;
       logger.warn({ why }, "--join: could not contact a node; continuing");
       if (!isPermanent(answer)) continue;
@@ -176,7 +177,7 @@ export async function ask(
     link.close("answered");
     return welcome;
   } catch (error) {
-    return error instanceof Error ? error : new Error(String(error));
+    return asError(error);
   }
 }
 

@@ -18,6 +18,7 @@ import { TrubaError, errorText } from "../base/errors.ts";
 import type { Build } from "../base/feature-level.ts";
 import type { Listener } from "../base/network/network.ts";
 import { staggeredAnswers } from "../base/network/staggered-answers.ts";
+import { isError } from "../base/realm.ts";
 import { delay } from "../base/time/clock.ts";
 import { addressText } from "../client/addresses.ts";
 import type { ClusterOptions } from "./cluster-parts.ts";
@@ -70,7 +71,7 @@ export async function meetRestoredMembers(
     for (;;) {
       const waiting = new Map([[self, self]]);
       for await (const [member, answer] of staggeredAnswers(environment.clock, others, askAt)) {
-        if (!(answer instanceof Error)) return admitted(own, member, answer);
+        if (!isError(answer)) return admitted(own, member, answer);
         // Version 0.5.0 does not know this purpose, and answers as it would to a foreign node.
         if (isPermanent(answer))
           throw answer.code === "CLUSTER" ? outsider(member) : refusedAt(member.address, answer);

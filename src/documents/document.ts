@@ -10,7 +10,7 @@
  */
 import { must } from "../base/assert.ts";
 import type { Clock } from "../base/time/clock.ts";
-import { TrubaError, errorText } from "../base/errors.ts";
+import { TrubaError, errorText, asError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Random } from "../base/random.ts";
@@ -688,7 +688,7 @@ export class Document {
         this.#unsettled = true;
       })
       .catch((error: unknown) => {
-        this.fail(error instanceof Error ? error : new Error(String(error)));
+        this.fail(asError(error));
       })
       .finally(() => {
         this.#rebuilding = undefined;

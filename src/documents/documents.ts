@@ -7,7 +7,7 @@
  *     Replica     the order and its fold, without I/O; in order/
  */
 import { checkAfter, type Clock, nextTurn, type Timer } from "../base/time/clock.ts";
-import { errorText, TrubaError } from "../base/errors.ts";
+import { errorText, TrubaError, asError } from "../base/errors.ts";
 import type { FileSystem } from "../base/files/file-system.ts";
 import type { Json } from "../base/json.ts";
 import { limits } from "../base/limits.ts";
@@ -340,7 +340,7 @@ export class Documents implements DocumentService, DocumentExchange {
         if (closed) return;
         closed = true;
         this.#watchers--;
-        listener.ended(error instanceof Error ? error : new Error(String(error)));
+        listener.ended(asError(error));
       }
     };
     void opened();

@@ -1,5 +1,6 @@
 /** Waiters for a condition that may take long: a final verdict, or the cut of an eviction. */
 import { offAbort, onAbort } from "../base/abort.ts";
+import { asError } from "../base/errors.ts";
 
 interface ConditionWaiter {
   readonly check: () => void;
@@ -30,7 +31,7 @@ export class WaitQueue {
         },
         fail(reason) {
           leave();
-          reject(reason instanceof Error ? reason : new Error(String(reason)));
+          reject(asError(reason));
         },
       };
       this.#waiters.add(waiter);

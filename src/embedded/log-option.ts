@@ -1,6 +1,7 @@
 /** Parses the `log` option of `open`: a connection URL, or the connection options of `pg`. */
 import { TrubaError } from "../base/errors.ts";
 import { bareText } from "../base/files/user-text.ts";
+import { isUrl } from "../base/realm.ts";
 import { shown } from "../base/shown-value.ts";
 import { suggestion } from "../base/suggestion.ts";
 import { type PostgresAddress, readPostgresAddress } from "../postgres/address.ts";
@@ -35,7 +36,7 @@ const unused =
 /** Throws TrubaError BADCONFIG, whose message never contains a password. */
 export function readLogOption(log: unknown): Omit<PostgresOptions, "schema"> {
   if (log === "") refuse('log is empty; it must be "own" or the address of a PostgreSQL database');
-  if (typeof log === "string" || log instanceof URL) return { address: addressOf(log, "log") };
+  if (typeof log === "string" || isUrl(log)) return { address: addressOf(log, "log") };
   if (typeof log !== "object" || log === null || Array.isArray(log)) {
     const kind = log === null ? "null" : Array.isArray(log) ? "an array" : `a ${typeof log}`;
     refuse(`log is ${kind}; it must be "own", an address, or the connection options of pg`);

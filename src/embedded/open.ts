@@ -1,4 +1,5 @@
 /** The embedded database: a node on disk or in memory, an in-process client, and optional ports. */
+import { isUrl } from "../base/realm.ts";
 import type { Clock } from "../base/time/clock.ts";
 import { consoleLogger } from "../base/console-logger.ts";
 import { unitsMs } from "../base/time/duration.ts";
@@ -217,7 +218,7 @@ function directoryOf(where: unknown, options: object | undefined): string {
     refuse("open was given both a directory and { memory: true }; pass only one of them");
   const reading = readPath(where);
   if ("path" in reading) return reading.path;
-  const given = where instanceof URL ? where.href : where;
+  const given = isUrl(where) ? where.href : where;
   return refuse(
     `the data directory is ${shown(given)}; it ${reading.problem}. For an in-memory database, use open({ memory: true })`,
   );

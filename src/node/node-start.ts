@@ -1,6 +1,7 @@
 /** Opens a data directory: its lock, identity, checkpoints and log. No state is loaded yet. */
 import { TrubaError, systemErrorCode } from "../base/errors.ts";
 import type { Environment } from "../base/environment.ts";
+import { isError } from "../base/realm.ts";
 import { delay } from "../base/time/clock.ts";
 import { type Build, maxLevel } from "../base/feature-level.ts";
 import type { FileSystem, LockListener } from "../base/files/file-system.ts";
@@ -143,7 +144,7 @@ export async function openDirectory(
   try {
     return await openWritable(environment, options, damage);
   } catch (error) {
-    if (error instanceof Error && isUnwritable(error))
+    if (isError(error) && isUnwritable(error))
       error.message = `the data directory "${options.dataDirectory}" is not writable; check whether it is read-only or owned by another user: ${error.message}`;
     throw error;
   }

@@ -7,9 +7,10 @@
  * directory.
  */
 import { assert, must } from "../base/assert.ts";
+import { isError } from "../base/realm.ts";
 import { delay, nextTurn } from "../base/time/clock.ts";
 import type { Environment } from "../base/environment.ts";
-import { TrubaError, errorText } from "../base/errors.ts";
+import { TrubaError, errorText, asError } from "../base/errors.ts";
 import type { Build } from "../base/feature-level.ts";
 import { limits } from "../base/limits.ts";
 import { MemoryFileSystem } from "../base/files/memory-file-system.ts";
@@ -217,7 +218,7 @@ export class Node {
     try {
       const node = new Node(environment, directory, options);
       directory.watch((event) => {
-        if (event instanceof Error) node.fail(event);
+        if (isError(event)) node.fail(event);
         else node.setDiskSpace(event);
       });
       if (node.#failure !== undefined) throw node.#failure;
@@ -460,8 +461,7 @@ export class Node {
       return await change;
     } catch (error) {
       const refused = error instanceof TrubaError && error.code === "BADCHANGE";
-      if (!refused && !this.#ended)
-        this.fail(error instanceof Error ? error : new Error(String(error)));
+      if (!refused && !this.#ended) this.fail(asError(error));
       throw error;
     } finally {
       this.#turns.wake();
@@ -570,7 +570,7 @@ export class Node {
     await this.#directory.disk.removeLeftovers();
     this.#turns.begin(this.#replicated && this.store === undefined);
     await this.store?.serving().catch(async (error: unknown) => {
-      this.fail(error instanceof Error ? error : new Error(String(error)));
+      this.fail(asError(error));
       await this.#replicas.settled();
       throw error;
     });

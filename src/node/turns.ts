@@ -7,7 +7,7 @@
  */
 import { must } from "../base/assert.ts";
 import { checkAfter, type Clock, type Timer } from "../base/time/clock.ts";
-import { TrubaError } from "../base/errors.ts";
+import { TrubaError, asError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import type { RaftLogs } from "../log/raft-logs.ts";
 import type { PipelineLoad } from "../partition/batch-builder.ts";
@@ -167,7 +167,7 @@ export class TurnLoop {
       this.#apply(partitions);
       if (holds && !this.#holdsBatches && partitions.some(({ gathered }) => gathered)) this.wake();
     } catch (error) {
-      this.#node.fail(error instanceof Error ? error : new Error(String(error)));
+      this.#node.fail(asError(error));
       return;
     }
     this.#node.turnEnded();

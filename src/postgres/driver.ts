@@ -1,5 +1,6 @@
 /** Creates a `pg` client for one connection, with the current password. */
 import type { Client, ClientConfig } from "pg";
+import { isError } from "../base/realm.ts";
 import { type Clock, afterSilence } from "../base/time/clock.ts";
 import { TrubaError, errorText, systemErrorCode } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
@@ -33,11 +34,7 @@ export async function newClient(
   { password, driver }: DriverOptions,
   clock: Clock,
 ): Promise<DriverClient> {
-  const { default: pg } = await import("pg").catch((cause: unknown) => {
-    if (systemErrorCode(cause)?.endsWith("MODULE_NOT_FOUND") !== true) throw cause;
-    const text = "--log postgres:// requires the pg package; run: npm install pg";
-    throw new TrubaError("BADCONFIG", text, { cause });
-  });
+  const pg = await loadDriver();
   const given: ClientConfig = { fallback_application_name: "truba", ...driver };
   // The driver treats 0 as no timeout.
   given.connectionTimeoutMillis ||= limits.storeConnectMaxMs;
@@ -74,7 +71,7 @@ export function hostOf({ host, port }: DriverClient): string {
 
 /** Omits `cause`, because the parser's error may contain the address and its password. */
 function invalidAddressError(error: unknown, url: string): TrubaError {
-  const isFile = error instanceof Error && "syscall" in error;
+  const isFile = isError(error) && "syscall" in error;
   const files = url.match(/(?<=[?&])ssl(rootcert|cert|key)=[^&]*/g)?.join(", ");
   const hint = error instanceof URIError ? "; write % as %25" : "";
   const text = isFile
@@ -101,4 +98,15 @@ async function passwordOf(ask: () => unknown, clock: Clock): Promise<string | un
   if (password === undefined || typeof password === "string") return password;
   const text = `the function log.password returned a value of type ${typeof password}; it must return a string`;
   throw new TrubaError("BADCONFIG", text);
+}
+
+/** The comment and the `try` tell bundlers that the package may be missing. */
+async function loadDriver() {
+  try {
+    return (await import(/* turbopackOptional: true */ "pg")).default;
+  } catch (cause) {
+    if (systemErrorCode(cause)?.endsWith("MODULE_NOT_FOUND") !== true) throw cause;
+    const text = "--log postgres:// requires the pg package; run: npm install pg";
+    throw new TrubaError("BADCONFIG", text, { cause });
+  }
 }

@@ -3,6 +3,7 @@
  * are unnamed, so that they work through poolers. Results are read as text, because the driver's
  * binary mode corrupts bytes.
  */
+import { isBytes } from "../base/realm.ts";
 import { type Clock, afterSilence } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
 import { type DriverClient, hostOf } from "./driver.ts";
@@ -124,7 +125,7 @@ export class PostgresSession {
 
 /** The approximate size of a parameter on the wire. */
 function sizeOf(value: unknown): number {
-  if (typeof value === "string" || value instanceof Uint8Array) return value.length;
+  if (typeof value === "string" || isBytes(value)) return value.length;
   return Array.isArray(value) ? value.reduce((sum: number, item) => sum + sizeOf(item), 0) : 0;
 }
 

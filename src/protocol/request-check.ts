@@ -7,6 +7,7 @@ import { must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { without } from "../base/present.ts";
+import { isBytes } from "../base/realm.ts";
 import { shown } from "../base/shown-value.ts";
 import { checkedCount, checkedMilliseconds, tooLarge } from "./checked-count.ts";
 import { type FieldFacts, isAnyJson } from "./field.ts";
@@ -86,7 +87,7 @@ function valueCheck(field: FieldFacts, name: string): ValueCheck {
     case "bytes": {
       const maxBytes = field.max ?? limits.valueMaxBytes;
       return (value) => {
-        if (!(value instanceof Uint8Array)) throw invalid(value, "bytes");
+        if (!isBytes(value)) throw invalid(value, "bytes");
         if (value.length > maxBytes) throw tooLarge(name, value.length, maxBytes, sizeCode);
       };
     }

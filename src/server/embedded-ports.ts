@@ -9,6 +9,7 @@ import type { Address } from "../base/network/network.ts";
 import { NodeNetwork } from "../base/network/node-network.ts";
 import { shown } from "../base/shown-value.ts";
 import { SystemClock } from "../base/time/system-clock.ts";
+import { version } from "../base/version.ts";
 import type { Node } from "../node/node.ts";
 import { Access, type TokenSettings, roles } from "./access.ts";
 import { ClientPort } from "./client-port.ts";
@@ -20,7 +21,6 @@ import { registryOf } from "./http/metrics-registry.ts";
 import { databaseMetrics } from "./http/node-metrics.ts";
 import { originOf } from "./http/origin.ts";
 import { connectionBounds, openFilesMax } from "./open-files.ts";
-import { packageVersion } from "./package-root.ts";
 import { processFacts } from "./process-facts.ts";
 import { ServerContext } from "./server-context.ts";
 
@@ -90,7 +90,7 @@ export class EmbeddedPorts {
       processFacts,
       // Client timeouts use real time, even if the node has a custom clock.
       clock: new SystemClock(),
-      version: packageVersion(),
+      version,
       connectionsMaxCount: bounds.clients,
     });
     const client = await openClientPort(context, host, parts.clientPort);

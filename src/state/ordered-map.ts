@@ -4,7 +4,8 @@
  */
 import sortedBtree from "sorted-btree";
 
-const BTree = sortedBtree.default;
+/** Node imports this CommonJS package as a whole. Bundlers, tsx and Bun unwrap its default. */
+const BTree = sortedBtree.default ?? sortedBtree;
 
 type Pair = readonly [number, number];
 

@@ -10,7 +10,7 @@
  */
 import { assert, must } from "../base/assert.ts";
 import type { Clock } from "../base/time/clock.ts";
-import { errorText } from "../base/errors.ts";
+import { asError } from "../base/errors.ts";
 import type { FileHandle, FileSystem } from "../base/files/file-system.ts";
 import { Histogram } from "../base/histogram.ts";
 import { BatchBuffer } from "./batch-buffer.ts";
@@ -391,6 +391,6 @@ export class BatchWriter {
     this.#busy = false;
     if (this.#stopped) return;
     this.#stopped = true;
-    this.#options.onFailure(error instanceof Error ? error : new Error(errorText(error)));
+    this.#options.onFailure(asError(error));
   }
 }

@@ -7,7 +7,7 @@
  */
 import { must } from "../base/assert.ts";
 import { checkAfter, type Clock, nextTurn, type Timer } from "../base/time/clock.ts";
-import { errorText, isOutOfFiles, isOutOfSpace, TrubaError } from "../base/errors.ts";
+import { errorText, isOutOfFiles, isOutOfSpace, TrubaError, asError } from "../base/errors.ts";
 import type { FileHandle, FileSystem } from "../base/files/file-system.ts";
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
@@ -368,7 +368,7 @@ export class SegmentPool {
     this.#timer?.cancel();
     this.#rejectWaiter();
     const { onFailure } = this.#options;
-    onFailure(error instanceof Error ? error : new Error(errorText(error)));
+    onFailure(asError(error));
   }
 
   #rejectWaiter(): void {

@@ -3,6 +3,8 @@ import { execFileSync } from "node:child_process";
 import * as fs from "node:fs";
 import { dirname } from "node:path";
 import { AssertionError } from "../assert.ts";
+import { isError } from "../realm.ts";
+import { retryWhileBusy, retryWhileBusySync } from "./busy-file.ts";
 import { DirectAppender } from "./direct-appender.ts";
 import { errorText, systemErrorCode } from "../errors.ts";
 import {
@@ -81,19 +83,19 @@ export class NodeFileSystem implements FileSystem {
   }
 
   renameSync(from: string, to: string): void {
-    fs.renameSync(from, to);
+    retryWhileBusySync(() => fs.renameSync(from, to), this.#platform);
   }
 
   rename(from: string, to: string): Promise<void> {
-    return fs.promises.rename(from, to);
+    return retryWhileBusy(() => fs.promises.rename(from, to), this.#platform);
   }
 
   unlinkSync(path: string): void {
-    fs.unlinkSync(path);
+    retryWhileBusySync(() => fs.unlinkSync(path), this.#platform);
   }
 
   unlink(path: string): Promise<void> {
-    return fs.promises.unlink(path);
+    return retryWhileBusy(() => fs.promises.unlink(path), this.#platform);
   }
 
   syncDirectorySync(path: string): void {
@@ -260,7 +262,7 @@ class NodeFileHandle implements FileHandle {
 
 /** Appends the path to a system error's message. Node omits it for calls on a descriptor. */
 function withPath(error: unknown, path: string): unknown {
-  if (error instanceof Error && systemErrorCode(error) !== undefined && !("path" in error))
+  if (isError(error) && systemErrorCode(error) !== undefined && !("path" in error))
     error.message += ` '${path}'`;
   return error;
 }

@@ -10,6 +10,7 @@ import { existsSync } from "node:fs";
 import { homedir } from "node:os";
 import { fileURLToPath } from "node:url";
 import { systemErrorCode } from "../errors.ts";
+import { isUrl } from "../realm.ts";
 import { bareText, quotePairs } from "./user-text.ts";
 import { limits } from "../limits.ts";
 
@@ -46,17 +47,6 @@ export function intendedPath(given: string, surroundings = machine): PathReading
   const problem = problemOf(text, surroundings.platform);
   if (problem !== undefined) return { problem };
   return text.startsWith("~") ? fromHome(text, surroundings) : { path: text };
-}
-
-/** Avoids `instanceof`, which fails for URLs from another realm, such as a test sandbox. */
-function isUrl(given: unknown): given is URL {
-  return (
-    typeof given === "object" &&
-    given !== null &&
-    "href" in given &&
-    typeof given.href === "string" &&
-    "protocol" in given
-  );
 }
 
 function fromUrl(text: string, surroundings: PathSurroundings): PathReading {

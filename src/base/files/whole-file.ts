@@ -3,6 +3,7 @@ import { rmSync } from "node:fs";
 import * as fs from "node:fs/promises";
 import { dirname } from "node:path";
 import { limits } from "../limits.ts";
+import { retryWhileBusy } from "./busy-file.ts";
 import { privateModes } from "./file-system.ts";
 import { NodeFileSystem } from "./node-file-system.ts";
 import { randomHex } from "../random.ts";
@@ -28,7 +29,7 @@ export async function writeWholeFile(
   process.once("exit", remove);
   try {
     await writeAll(file, chunks).finally(() => file.close());
-    await fs.rename(partial, path);
+    await retryWhileBusy(() => fs.rename(partial, path));
   } finally {
     process.off("exit", remove);
     remove();

@@ -14,6 +14,7 @@ import { limits } from "../../base/limits.ts";
 import type { Logger } from "../../base/logger.ts";
 import { machineBytes } from "../../base/machine-memory.ts";
 import type { Address } from "../../base/network/network.ts";
+import { isError } from "../../base/realm.ts";
 import { addressText } from "../../client/addresses.ts";
 import { isWildcard } from "../../cluster/join.ts";
 import type { Deliveries } from "../../delivery/deliveries.ts";
@@ -403,7 +404,7 @@ async function finishWork({ node, deliveries, graceMs }: ServingNode): Promise<v
 function stopOnBugs(logger: Logger): void {
   const stop = (error: unknown): void => {
     logger.error(
-      { error: error instanceof Error ? (error.stack ?? error.message) : String(error) },
+      { error: isError(error) ? (error.stack ?? error.message) : String(error) },
       "stopping the node after an internal error",
     );
     process.exit(emergencyExitCode);

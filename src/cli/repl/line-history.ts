@@ -5,6 +5,7 @@
 import * as fs from "node:fs";
 import { homedir } from "node:os";
 import { dirname, isAbsolute, join } from "node:path";
+import { retryWhileBusySync } from "../../base/files/busy-file.ts";
 
 const keptMaxCount = 1_000;
 const lineMaxBytes = 4_096;
@@ -72,5 +73,5 @@ export class LineHistory {
 function replace(path: string, lines: readonly string[]): void {
   const fresh = `${path}.${process.pid}`;
   fs.writeFileSync(fresh, lines.map((line) => `${line}\n`).join(""), { mode: ownerOnly });
-  fs.renameSync(fresh, path);
+  retryWhileBusySync(() => fs.renameSync(fresh, path));
 }

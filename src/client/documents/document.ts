@@ -1,6 +1,7 @@
 /** The public API for reading, changing and watching a document. */
 import { TrubaError } from "../../base/errors.ts";
 import { present } from "../../base/present.ts";
+import { isDate } from "../../base/realm.ts";
 import { shown } from "../../base/shown-value.ts";
 import { parseJson } from "../../patch/json-text.ts";
 import type {
@@ -244,7 +245,7 @@ function conditions({ until = "durable", ifHash, dryRun, requestId }: DocumentCh
 
 /** Formats a position or a time as text that every version of a node understands. */
 function momentText(at: number | Date | string): string {
-  const isTime = at instanceof Date && !Number.isNaN(at.getTime());
+  const isTime = isDate(at) && !Number.isNaN(at.getTime());
   const moment = momentOf(isTime ? at.toISOString() : String(at));
   return "position" in moment ? String(moment.position) : new Date(moment.timeMs).toISOString();
 }

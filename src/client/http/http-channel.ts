@@ -5,6 +5,7 @@
  */
 import { offAbort, onAbort } from "../../base/abort.ts";
 import type { Fetch } from "../../base/network/browser-fetch.ts";
+import { isError } from "../../base/realm.ts";
 import { afterSilence, type Clock } from "../../base/time/clock.ts";
 import { errorText, systemErrorCode, TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
@@ -349,7 +350,7 @@ async function jsonOf(response: Response): Promise<unknown> {
 function failureOf(cause: unknown, url: string, changes = false): TrubaError {
   if (cause instanceof TrubaError) return cause;
   // Node's fetch reports that nothing was sent; a browser's does not.
-  const isUnsent = cause instanceof Error && systemErrorCode(cause.cause) === "ECONNREFUSED";
+  const isUnsent = isError(cause) && systemErrorCode(cause.cause) === "ECONNREFUSED";
   const code = changes && !isUnsent ? "UNKNOWNOUTCOME" : "NOCONNECTION";
   return new TrubaError(code, `${url}: ${errorText(cause)}`, { cause });
 }

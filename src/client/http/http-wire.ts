@@ -4,6 +4,7 @@
  */
 import { type ErrorCode, errorTable, TrubaError } from "../../base/errors.ts";
 import { present } from "../../base/present.ts";
+import { isBytes } from "../../base/realm.ts";
 import { responseNames } from "../../protocol/verbs.ts";
 import { fromBase64, toBase64 } from "./base64.ts";
 import type { CallOptions, GroupRefusal } from "../channel.ts";
@@ -41,7 +42,7 @@ export function post(path: string, request: object): HttpExchange {
 function toWire(value: unknown): unknown {
   if (typeof value === "bigint") return value.toString();
   if (typeof value !== "object" || value === null) return value;
-  if (value instanceof Uint8Array) return toBase64(value);
+  if (isBytes(value)) return toBase64(value);
   if (Array.isArray(value)) return value.map(toWire);
   return Object.fromEntries(Object.entries(value).map(([name, each]) => [name, toWire(each)]));
 }

@@ -3,6 +3,7 @@
  * become text unless the field holds bytes.
  */
 import { type ErrorCode, errorTable, TrubaError } from "../../base/errors.ts";
+import { isBytes } from "../../base/realm.ts";
 import { documentJsonFields, documentListFields } from "../../protocol/document-fields.ts";
 import type { Rejection } from "../../protocol/documents.ts";
 import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
@@ -44,7 +45,7 @@ export function itemsIn(reply: RespReply | undefined): object[] {
 /** Decodes a bulk string or a simple string. */
 export function textIn(reply: RespReply | undefined): string {
   if (typeof reply === "string") return reply;
-  if (reply instanceof Uint8Array) return reply.toString("utf8");
+  if (isBytes(reply)) return reply.toString("utf8");
   throw badAnswer("text", reply);
 }
 
@@ -110,10 +111,10 @@ function objectOf(map: Map<RespReply, RespReply>): object {
   return object;
 }
 
-function valueOf(value: RespReply, isBytes: boolean): unknown {
+function valueOf(value: RespReply, keepsBytes: boolean): unknown {
   if (typeof value !== "object" || value === null) return value;
-  if (value instanceof Uint8Array) return isBytes ? value : value.toString("utf8");
-  if (Array.isArray(value)) return value.map((each) => valueOf(each, isBytes));
+  if (isBytes(value)) return keepsBytes ? value : value.toString("utf8");
+  if (Array.isArray(value)) return value.map((each) => valueOf(each, keepsBytes));
   if (value instanceof Map) return objectOf(value);
   if (value instanceof RespError) throw errorIn(value);
   throw badAnswer("a value", value);

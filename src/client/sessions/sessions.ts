@@ -1,6 +1,7 @@
 /** The public API for the sessions of one kind. */
 import { TrubaError } from "../../base/errors.ts";
 import { present } from "../../base/present.ts";
+import { isDate } from "../../base/realm.ts";
 import { shown } from "../../base/shown-value.ts";
 import { nearestTimeMs } from "../../protocol/moment.ts";
 import type {
@@ -342,7 +343,7 @@ export class Sessions<In, Out> {
 type ListedSession = ResponseOf<"session.list">["sessions"][number];
 
 function createdBeforeMs(date: unknown): number {
-  if (date instanceof Date && date.getTime() >= 0) return nearestTimeMs(date.getTime());
+  if (isDate(date) && date.getTime() >= 0) return nearestTimeMs(date.getTime());
   throw new TrubaError(
     "BADVALUE",
     `createdBefore is ${shown(date)}; it must be a Date from 1970 on`,

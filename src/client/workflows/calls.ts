@@ -2,6 +2,7 @@
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { Random } from "../../base/random.ts";
+import { isDate } from "../../base/realm.ts";
 import { shown } from "../../base/shown-value.ts";
 import { checkKindName } from "../../protocol/text-formats.ts";
 import { type CallEvent, type CallName, labelOfCall } from "../../protocol/workflow-history.ts";
@@ -148,7 +149,7 @@ function retriesOf(options: StepOptions<unknown>, of: string, random: Random): R
 }
 
 function deadlineOf(until: Duration | Date, name: string): WaitAsk["deadline"] {
-  if (until instanceof Date) {
+  if (isDate(until)) {
     const atMs = until.getTime();
     if (Number.isNaN(atMs)) throw new TrubaError("BADVALUE", `${name} is an invalid Date`);
     return () => Math.max(0, atMs);

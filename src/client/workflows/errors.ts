@@ -1,4 +1,5 @@
 /** The errors that a workflow's code throws or catches. */
+import { recognizeCopies } from "../../base/realm.ts";
 
 /**
  * Throw this in a step to fail it without further attempts.
@@ -16,3 +17,6 @@ export class Cancelled extends Error {
     super("the run was cancelled");
   }
 }
+
+recognizeCopies(FatalError, "FatalError");
+recognizeCopies(Cancelled, "Cancelled");

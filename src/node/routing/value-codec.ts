@@ -11,6 +11,7 @@
 import { assert } from "../../base/assert.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { TrubaError } from "../../base/errors.ts";
+import { isBytes } from "../../base/realm.ts";
 import type { OperationReader, OperationWriter } from "../../machines/operation.ts";
 
 const constants = [undefined, null, false, true] as const;
@@ -22,7 +23,7 @@ export function writeValue(writer: OperationWriter, value: unknown): void {
     writer.f64(value);
   } else if (typeof value === "string") writeBytes(writer, tags.text, Buffer.from(value));
   else if (typeof value === "bigint") writeBytes(writer, tags.bigint, Buffer.from(String(value)));
-  else if (value instanceof Uint8Array) writeBytes(writer, tags.bytes, asBuffer(value));
+  else if (isBytes(value)) writeBytes(writer, tags.bytes, asBuffer(value));
   else if (Array.isArray(value)) {
     writer.u8(tags.array);
     writer.u32(value.length);

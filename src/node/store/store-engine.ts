@@ -2,7 +2,7 @@
 import { must } from "../../base/assert.ts";
 import { delay } from "../../base/time/clock.ts";
 import type { Environment } from "../../base/environment.ts";
-import { TrubaError } from "../../base/errors.ts";
+import { TrubaError, asError } from "../../base/errors.ts";
 import type { Build } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import type { DatabaseState, KnownNode, MemoryReport } from "../../cluster/cluster-view.ts";
@@ -52,8 +52,7 @@ export class StoreEngine {
   constructor({ random, logger }: Environment, opened: OpenedStore, host: StoreHost) {
     const { store, clock, identity, deadAfterMs = limits.deadAfterMs } = opened;
     const { logClock, disk, replicas, wake } = host;
-    const onFatal = (error: unknown): void =>
-      host.fail(error instanceof Error ? error : new Error(String(error)));
+    const onFatal = (error: unknown): void => host.fail(asError(error));
     const shared = { store, clock, logger, node: identity.nodeId, onFatal };
     this.#opened = opened;
     this.#host = host;

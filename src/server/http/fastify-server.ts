@@ -9,8 +9,9 @@ import { type FastifyInstance, type FastifyReply, type FastifyRequest, fastify }
 import { type RequestListener, createServer } from "node:http";
 import { createServer as createSecureServer } from "node:https";
 import { Readable } from "node:stream";
+import { isError } from "../../base/realm.ts";
 import { type Clock, delay } from "../../base/time/clock.ts";
-import { TrubaError, systemErrorCode } from "../../base/errors.ts";
+import { TrubaError, systemErrorCode, asError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { type TlsFiles, tlsOptions } from "../../base/network/node-tls.ts";
 import type { Grant } from "../access.ts";
@@ -307,9 +308,9 @@ function asTrubaError(error: unknown): TrubaError | Error {
   const code = systemErrorCode(error);
   if (code === "FST_ERR_CTP_INVALID_MEDIA_TYPE")
     return new TrubaError("BADCONTENTTYPE", "the content type is not one (RFC 9110 §8.3)");
-  if (code?.startsWith("FST_ERR_CTP_") === true && error instanceof Error)
+  if (code?.startsWith("FST_ERR_CTP_") === true && isError(error))
     return new TrubaError("ERR", error.message);
-  return error instanceof Error ? error : new Error(String(error));
+  return asError(error);
 }
 
 /** Answers with a problem, or with 204 if there is no error. */

@@ -1,13 +1,12 @@
 /** The console, and the error reference that problems link to. Files are read on first use. */
 import { createHash } from "node:crypto";
-import { readFileSync } from "node:fs";
 import { gzipSync } from "node:zlib";
 import { must } from "../../base/assert.ts";
-import { TrubaError, systemErrorCode } from "../../base/errors.ts";
+import { TrubaError } from "../../base/errors.ts";
 import { document as documentName } from "../../protocol/document-results.ts";
 import { text } from "../../protocol/field.ts";
-import { packageFile } from "../package-root.ts";
 import { type Answer, type HttpCall, type Route, bytesAnswer } from "./route.ts";
+import { readServedFile } from "./served-files.ts";
 
 const served = [
   ["/", "dist/console/index.html", "The console"],
@@ -61,16 +60,7 @@ function testPageFiles(): Route {
 
 function fileRoute(path: string, file: string, summary: string): Route {
   const type = must(mediaTypes[file.slice(file.lastIndexOf(".") + 1)]);
-  return staticRoute(path, summary, () => readPackageFile(file), type);
-}
-
-function readPackageFile(file: string): Buffer {
-  try {
-    return readFileSync(packageFile(file));
-  } catch (error) {
-    if (systemErrorCode(error) !== "ENOENT") throw error;
-    throw new TrubaError("NOROUTE", `the package lacks ${file}; in a checkout, run npm run build`);
-  }
+  return staticRoute(path, summary, () => readServedFile(file), type);
 }
 
 /** A route with a constant response. `read` is called once, on the first request. */

@@ -5,6 +5,7 @@
 import { must } from "../../base/assert.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { TrubaError } from "../../base/errors.ts";
+import { isBytes } from "../../base/realm.ts";
 import { shown } from "../../base/shown-value.ts";
 import { suggestion } from "../../base/suggestion.ts";
 import { durationExamples, durationSuggestion, readDuration } from "../../base/time/duration.ts";
@@ -60,7 +61,7 @@ export function fromQuery({ query, ignoresUnknownQuery = false }: Route, given: 
 export function toWire(value: unknown): unknown {
   if (typeof value === "bigint") return value.toString();
   if (typeof value !== "object" || value === null) return value;
-  if (value instanceof Uint8Array) return asBuffer(value).toString("base64");
+  if (isBytes(value)) return asBuffer(value).toString("base64");
   if (Array.isArray(value)) return value.map(toWire);
   return Object.fromEntries(Object.entries(value).map(([name, each]) => [name, toWire(each)]));
 }

@@ -1,6 +1,7 @@
 /** Writes responses (protocol/requests.ts): maps in field order, bytes as bulks, null as nil. */
 import { assert } from "../../base/assert.ts";
 import { asBuffer } from "../../base/bytes.ts";
+import { isBytes } from "../../base/realm.ts";
 import { documentJsonFields, documentListFields } from "../../protocol/document-fields.ts";
 import type { RespWriter } from "../../protocol/resp-writer.ts";
 
@@ -16,7 +17,7 @@ export function writeResponse(value: unknown, reply: RespWriter): void {
 
 function writeComposite(value: unknown, reply: RespWriter): void {
   if (value === null) reply.nullBulk();
-  else if (value instanceof Uint8Array) {
+  else if (isBytes(value)) {
     const bytes = asBuffer(value);
     reply.bulk(bytes, 0, bytes.length);
   } else if (Array.isArray(value)) {
