@@ -86,6 +86,14 @@ function checkConstructs(source: Source): Finding[] {
     TSEnumDeclaration: (node) => report(node, "enum: use a union of strings, or a const table"),
     TSParameterProperty: (node) => report(node, "parameter property: declare the field"),
     TSModuleDeclaration: (node) => report(node, "namespace: use a file"),
+    BinaryExpression: ({ operator, right }) => {
+      if (operator !== "instanceof" || right.type !== "Identifier") return;
+      if (
+        /^src\/(?!base\/realm)/.test(source.path) &&
+        /^(Uint8Array|Date|Error|URL)$/.test(right.name)
+      )
+        report(right, `instanceof ${right.name} fails in test sandboxes: use src/base/realm.ts`);
+    },
     ExportDefaultDeclaration: (node) => {
       // Node accepts a test reporter only as a default export.
       if (source.path !== "scripts/checks/reporter.mjs")

@@ -4,6 +4,9 @@
 export function suggestion(given: string, known: readonly string[]): string {
   const wanted = kebabCase(given);
   if (wanted.length > 64) return "";
+  // One edit turns any word of two letters into another: `to` is no misspelling of `tx`.
+  if (wanted.length <= 2)
+    known = known.filter((word) => word.length > 2 || kebabCase(word) === wanted);
   let best: string | undefined;
   // Short words allow one edit only, or SET would suggest DEL.
   let bestDistance = wanted.length <= 3 ? 2 : Math.max(2, Math.floor(wanted.length / 3)) + 1;

@@ -81,6 +81,9 @@ interface WaitingWrite {
   refuse(error: Error): void;
 }
 
+/** Runs code in an async context that was captured earlier. */
+export type InContext = <T>(run: () => T) => T;
+
 /** The clock, randomness and other dependencies of a client. */
 export interface ClientWorld {
   readonly clock: Clock;
@@ -88,6 +91,8 @@ export interface ClientWorld {
   readonly hold?: ProcessHold | undefined;
   /** Default: the console. */
   readonly logger?: Logger | undefined;
+  /** Absent in browsers, which have no async context. */
+  readonly captureContext?: () => InContext;
 }
 
 export class Caller {
@@ -96,6 +101,7 @@ export class Caller {
   readonly random: Random;
   /** Receives errors that belong to no call. */
   readonly logger: Logger;
+  readonly captureContext: () => InContext;
   readonly #timeoutMs: number;
   readonly #ids: RequestIds;
   readonly #backoff: Backoff;
@@ -110,6 +116,7 @@ export class Caller {
     this.clock = parts.clock;
     this.random = parts.random;
     this.logger = unfailingLogger(parts.logger ?? consoleLogger);
+    this.captureContext = parts.captureContext ?? (() => (run) => run());
     this.#timeoutMs = parts.timeoutMs;
     this.#hold = parts.hold;
     this.#ids = new RequestIds(parts.random);
@@ -379,9 +386,12 @@ export class Caller {
     for (let attempts = 1; ; attempts++) {
       maybeDone ||= last instanceof TrubaError && last.code === "UNKNOWNOUTCOME";
       if (!mayTry(last))
-        throw maybeDone && leavesOutcomeUnknown(last) ? unknownOutcome(last) : last;
+        throw withCallerStack(
+          maybeDone && leavesOutcomeUnknown(last) ? unknownOutcome(last) : last,
+        );
       const waitMs = this.waitMs(attempts, last);
-      if (this.clock.monotonicMs() + waitMs >= endMs) throw maybeDone ? unknownOutcome(last) : last;
+      if (this.clock.monotonicMs() + waitMs >= endMs)
+        throw withCallerStack(maybeDone ? unknownOutcome(last) : last);
       this.#hold?.acquire();
       try {
         await pause(this.clock, waitMs, signal);
@@ -394,6 +404,15 @@ export class Caller {
       }
     }
   }
+}
+
+/**
+ * The error was made where its response was read, so its stack shows only a socket or the node's
+ * loop. A stack that is taken here has the functions that await the call. Some browsers cannot.
+ */
+function withCallerStack(error: unknown): unknown {
+  if (error instanceof TrubaError) Error.captureStackTrace?.(error, withCallerStack);
+  return error;
 }
 
 /** Whether a plain retry may succeed. A write must keep its request id. */

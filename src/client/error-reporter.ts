@@ -15,6 +15,7 @@ export class ErrorReporter<Subject> {
   readonly #label: string;
   #quietUntilMs = -Infinity;
   #suppressed = 0;
+  #hasReportedMissing = false;
   #overdueQuietUntilMs = -Infinity;
 
   constructor(caller: Caller, of: string, onError: OnError<Subject> | undefined) {
@@ -49,6 +50,15 @@ export class ErrorReporter<Subject> {
       {},
       `the handler of ${this.#label} is still running after its timeout, so concurrency may be exceeded; make it stop when its signal aborts`,
     );
+  }
+
+  /** Reports that the worker waits for its queue or kind. */
+  missing(error: Error): void {
+    if (this.#hasReportedMissing) return;
+    this.#hasReportedMissing = true;
+    const text = `the handler of ${this.#label} is waiting: ${error.message}`;
+    if (this.#onError !== undefined) this.#callOnError(this.#onError, error, undefined);
+    else this.#caller.logger.warn({}, text);
   }
 
   /** Reports the error that stopped the worker permanently. */

@@ -13,7 +13,13 @@ import type { QueueDefinition, RecordDefinition, SessionDefinition } from "./def
 import { delayMsOf, type Duration, optionalDelayMs } from "./duration.ts";
 import { isSessionLoss, type SessionKeeper } from "./sessions/held-session.ts";
 import { nameGiven, optionsOf } from "./options.ts";
-import { type Pushed, pushRequest, taskNames, type TaskOptions } from "./queues/queue-options.ts";
+import {
+  type Pushed,
+  pushRequest,
+  taskNames,
+  type TaskOptions,
+  pushOptionsOf,
+} from "./queues/queue-options.ts";
 import {
   conditionNames,
   type DeleteOptions,
@@ -84,7 +90,7 @@ export class GroupQueue<In> {
    * @example group.queue(emailQueue).push({ to: "ann" }, { delay: "5m" });
    */
   push(value: In, options?: TaskOptions): Later<Pushed> {
-    const given = optionsOf(options, taskNames, "push in a group");
+    const given = pushOptionsOf(value, options, taskNames, "push in a group");
     const { name, values } = this.#definition;
     const request = withBytes(values.encode(value), (bytes) => pushRequest(name, bytes, given));
     return this.#record({ verb: "queue.push", request, key: { text: name, of: "queue" } });

@@ -4,13 +4,15 @@ import type { Clock } from "../base/time/clock.ts";
 import { TrubaError } from "../base/errors.ts";
 import { type Abortable, Attempt } from "./attempt.ts";
 import { Backoff, type BackoffOptions } from "./backoff.ts";
-import type { Caller } from "./caller.ts";
+import type { Caller, InContext } from "./caller.ts";
 import { ErrorReporter, type OnError } from "./error-reporter.ts";
 import { type Duration, optionalMs } from "./duration.ts";
 import type { Running } from "./feed-reader.ts";
-import { atLeastOne, functionGiven } from "./options.ts";
+import { takeWorkerName } from "./named-workers.ts";
+import { atLeastOne, functionGiven, nameGiven } from "./options.ts";
 
 export interface PoolOptions<Subject> {
+  readonly name?: string;
   readonly concurrency?: number;
   readonly timeout?: Duration;
   readonly backoff?: BackoffOptions;
@@ -21,6 +23,10 @@ export interface PoolOptions<Subject> {
 export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
   protected readonly backoff: Backoff;
   protected readonly concurrency: number;
+  /** The context of the `work` call. Work arrives in that of whichever call woke the node. */
+  protected readonly inContext: InContext;
+  readonly #name: string | undefined;
+  #freeName: (() => void) | undefined;
   readonly #clock: Clock;
   readonly #running: Set<Running>;
   readonly #signal: AbortSignal | undefined;
@@ -36,6 +42,8 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
   /** `of` names the queue or kind in the log. */
   constructor(caller: Caller, running: Set<Running>, of: string, options: PoolOptions<Subject>) {
     this.#clock = caller.clock;
+    this.inContext = caller.captureContext();
+    this.#name = options.name === undefined ? undefined : nameGiven(options.name, "name");
     this.#running = running;
     this.#signal = options.signal;
     if (options.onError !== undefined) functionGiven(options.onError, "onError");
@@ -97,6 +105,7 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
   /** Called by the subclass once it is constructed. */
   protected start(): void {
     this.#running.add(this);
+    if (this.#name !== undefined) this.#freeName = takeWorkerName(this.#name, this.#stopTaking);
     if (this.#signal?.aborted === true) this.#stopTaking();
     else onAbort(this.#signal, this.#stopTaking);
   }
@@ -111,10 +120,15 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
     if (!this.isClosed) this.#reporter.failed(error, subject, facts);
   }
 
+  /** Reports, once, that the queue or kind does not exist yet. */
+  protected reportMissing(error: Error): void {
+    this.inContext(() => this.#reporter.missing(error));
+  }
+
   protected fail(error: Error): void {
     if (!this.#isTaking) return;
     this.#failure = error;
-    this.#reporter.ended(error);
+    this.inContext(() => this.#reporter.ended(error));
     this.#stopTaking();
   }
 
@@ -127,6 +141,7 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
   readonly #stopTaking = (): void => {
     if (!this.#isTaking) return;
     this.#isTaking = false;
+    this.#freeName?.();
     offAbort(this.#signal, this.#stopTaking);
     this.unsubscribe();
     this.maybeFinish();

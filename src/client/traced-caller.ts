@@ -114,7 +114,7 @@ export class TracedCaller extends Caller {
     return this.#inSpan("client", { operation: "atomic" }, active, send);
   }
 
-  /** Runs a handler. Ignores the active context, which belongs to the call that woke the worker. */
+  /** Runs a handler. Ignores the active context, which is that of the `work` call. */
   consume<T>(work: Traced & Omit<SpanFacts, "operation">, run: () => Promise<T>): Promise<T> {
     const { ROOT_CONTEXT: root, trace } = this.#api;
     const stored = spanContextOf(work);

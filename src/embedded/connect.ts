@@ -1,4 +1,5 @@
 /** `connect` for Node.js: the client over TCP. */
+import { captureContext } from "../base/async-context.ts";
 import { NodeNetwork } from "../base/network/node-network.ts";
 import { NodeTlsNetwork, type TlsTrust } from "../base/network/node-tls-network.ts";
 import { SystemClock } from "../base/time/system-clock.ts";
@@ -64,7 +65,7 @@ export async function connect(
     name: options.name,
     insert: insertIntoInbox,
   });
-  const db = new Truba(channel, { clock, random }, options);
+  const db = new Truba(channel, { clock, random, captureContext }, options);
   return Truba.reached(db, (untilMs) => channel.ready(untilMs));
 }
 

@@ -1,4 +1,5 @@
 /** The embedded database: a node on disk or in memory, an in-process client, and optional ports. */
+import { captureContext } from "../base/async-context.ts";
 import { isUrl } from "../base/realm.ts";
 import type { Clock } from "../base/time/clock.ts";
 import { consoleLogger } from "../base/console-logger.ts";
@@ -195,7 +196,7 @@ export async function open(
     };
     const truba = new EmbeddedTruba(
       new LocalChannel(node, clock, stop, hold),
-      { clock, random, hold, logger: options.logger },
+      { clock, random, hold, logger: options.logger, captureContext },
       options,
       administration(node, ports),
     );

@@ -6,6 +6,7 @@ import { type ErrorCode, errorTable, TrubaError } from "../../base/errors.ts";
 import { present } from "../../base/present.ts";
 import { isBytes } from "../../base/realm.ts";
 import { responseNames } from "../../protocol/verbs.ts";
+import { withLibraryAdvice } from "../missing-queue.ts";
 import { fromBase64, toBase64 } from "./base64.ts";
 import type { CallOptions, GroupRefusal } from "../channel.ts";
 
@@ -96,7 +97,7 @@ export function errorFrom(problem: unknown, status: number): TrubaError {
     if (notStartedStatuses.has(status)) return new TrubaError("OVERLOADED", text);
     return new TrubaError(status >= 500 ? "UNKNOWNOUTCOME" : "BADANSWER", text);
   }
-  const text = typeof detail === "string" ? detail : code;
+  const text = typeof detail === "string" ? withLibraryAdvice(code, detail) : code;
   if (code === "EXECABORT" && typeof index === "number" && typeof cause === "string") {
     const refusal: GroupRefusal = { index, code: cause, text };
     return new TrubaError("EXECABORT", text, { cause: refusal });

@@ -2,7 +2,7 @@
 import type { Int64, RequestOf, TaskState } from "../../protocol/requests.ts";
 import { type CallLimits, limitNames, writeNames, type WriteOptions } from "../caller.ts";
 import { type Duration, momentMs, optionalDelayMs, optionalMs } from "../duration.ts";
-import type { NamesOf } from "../options.ts";
+import { type NamesOf, optionsOf } from "../options.ts";
 import { type InTransaction, transactionNames } from "./transaction.ts";
 
 /** Options of `push`. */
@@ -136,4 +136,15 @@ export function pushFields<Request extends object>(
   if (group !== undefined) fields.group = group;
   if (traceparent !== undefined) fields.traceparent = traceparent;
   return fields;
+}
+
+/** Like `optionsOf`, with a hint for BullMQ's `add(name, data)`, whose data arrives as options. */
+export function pushOptionsOf<Options extends object>(
+  value: unknown,
+  given: Options | undefined,
+  names: NamesOf<Options>,
+  of: string,
+): Partial<Options> {
+  const hint = "; a task has no name, so pass its data as the first argument: push({ name, data })";
+  return optionsOf(given, names, of, "BADVALUE", typeof value === "string" ? hint : "");
 }

@@ -32,6 +32,7 @@ import {
   pushNames,
   type PushOptions,
   pushRequest,
+  pushOptionsOf,
 } from "./queue-options.ts";
 import { policiesOf, policyOptionNames, type QueueChanges } from "./queue-policies.ts";
 import { Schedules } from "../schedules.ts";
@@ -141,7 +142,7 @@ export class Queue<In, Out, Result = unknown> {
     value: In,
     options?: PushOptions & Partial<InTransaction>,
   ): Promise<Pushed | InboxReceipt> {
-    const given = optionsOf(options, pushNames, "push");
+    const given = pushOptionsOf(value, options, pushNames, "push");
     const tx = transactionOf(given);
     const encoded = this.#definition.values.encode(value, pooledBytes);
     const payload = encoded instanceof Promise ? await encoded : encoded;

@@ -15,6 +15,8 @@ export interface TaskFeedOptions {
   readonly lease: Duration | undefined;
   /** How many more tasks could start now, given `started` unsettled ones. */
   freeHandlers(started: number): number;
+  /** If set, the feed waits for a missing queue, and calls this after each attempt. */
+  readonly onMissing?: (error: Error) => void;
 }
 
 export class TaskFeed implements TaskHolder {
@@ -50,6 +52,12 @@ export class TaskFeed implements TaskHolder {
       },
       settled: () => keeper.settled(),
       lost: (loss) => keeper.disconnected(loss, this),
+      retries: (error) => {
+        // Nodes use one code for a missing queue, and for one deleted during the subscription.
+        if (error.code !== "NOQUEUE" || error.message.includes(" was deleted")) return false;
+        options.onMissing?.(error);
+        return options.onMissing !== undefined;
+      },
       ended: (error) => listener.ended(error),
     });
   }

@@ -12,6 +12,8 @@ import { processing } from "../traced-caller.ts";
 
 /** Options of `work`. */
 export interface WorkOptions {
+  /** Stops this process's earlier worker of the same name, as a hot reload needs. */
+  readonly name?: string;
   /** The maximum number of handlers running at a time. Default 1. */
   readonly concurrency?: number;
   /**
@@ -40,6 +42,7 @@ export interface WorkOptions {
 }
 
 export const workNames: NamesOf<WorkOptions> = {
+  name: true,
   concurrency: true,
   prefetch: true,
   lease: true,
@@ -77,6 +80,7 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
       prefetch: Math.max(prefetch, this.concurrency),
       lease: options.lease,
       freeHandlers: () => this.#freeHandlers,
+      onMissing: (error: Error) => this.reportMissing(error),
     };
     this.#feed = new TaskFeed(parts, feed, {
       ready: () => this.#fill(),
@@ -111,7 +115,7 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
       const held = this.#feed.take();
       if (held === undefined) return;
       this.#activeCount++;
-      void this.#handle(held);
+      void this.inContext(() => this.#handle(held));
     }
   }
 
@@ -121,7 +125,7 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
     const attempt = this.attempt([held]);
     const made = taskOf(held, keeper, this.#parts);
     const task = made instanceof Promise ? await made : made;
-    held.onFull = (error) => this.#reportFailure(error, task);
+    held.onFull = (error) => this.inContext(() => this.#reportFailure(error, task));
     try {
       const { traceparent, deliveries } = held;
       const work = { destination: keeper.queue, id: held.task, attempt: deliveries, traceparent };

@@ -9,6 +9,7 @@ import type { Rejection } from "../../protocol/documents.ts";
 import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
 import { responseNames } from "../../protocol/verbs.ts";
 import type { GroupRefusal } from "../channel.ts";
+import { withLibraryAdvice } from "../missing-queue.ts";
 
 /** Fields of responses that are bytes, or arrays of them. */
 const bytesFields = responseNames("bytes");
@@ -55,7 +56,7 @@ export function errorIn(reply: RespError): TrubaError {
   if (reply.code === "PATCHFAILED") return patchError(reply.text);
   const [, text = reply.text, ms] = /^(.*); retry after (\d+) ms$/s.exec(reply.text) ?? [];
   const options = ms === undefined ? {} : { retryAfterMs: Number(ms) };
-  return new TrubaError(codeOf(reply.code), text, options);
+  return new TrubaError(codeOf(reply.code), withLibraryAdvice(reply.code, text), options);
 }
 
 /** Codes outside the error table are Redis' codes for malformed requests. */

@@ -2,7 +2,7 @@
 import { TrubaError } from "../../base/errors.ts";
 import type { DeliveredSession } from "../../protocol/requests.ts";
 import type { HandlerContext } from "../attempt.ts";
-import type { BackoffOptions } from "../backoff.ts";
+import { type BackoffOptions, pause } from "../backoff.ts";
 import { isNodeFull } from "../caller.ts";
 import type { Duration } from "../duration.ts";
 import { type HeldSession, repeatsUsedUp } from "./held-session.ts";
@@ -15,6 +15,8 @@ import type { ValueCodec } from "../values.ts";
 
 /** Options of `handle`. */
 export interface HandleOptions {
+  /** Stops this process's earlier worker of the same name, as a hot reload needs. */
+  readonly name?: string;
   /** The maximum number of sessions handled at a time. Default 1. */
   readonly concurrency?: number;
   /**
@@ -34,6 +36,7 @@ export interface HandleOptions {
 }
 
 export const handleNames: NamesOf<HandleOptions> = {
+  name: true,
   concurrency: true,
   timeout: true,
   backoff: true,
@@ -58,6 +61,7 @@ export interface HandlingParts<In, Out> extends SessionPoolParts {
 export class Handling<In, Out> extends SessionPool<Session<never, unknown>> {
   readonly #parts: HandlingParts<In, Out>;
   readonly #handler: SessionHandler<In, Out>;
+  readonly #stopped = new AbortController();
 
   constructor(
     parts: HandlingParts<In, Out>,
@@ -67,12 +71,26 @@ export class Handling<In, Out> extends SessionPool<Session<never, unknown>> {
     super(parts, `sessions of kind "${parts.kind}"`, options);
     this.#parts = parts;
     this.#handler = handler;
-    this.begin(async () => {
-      const { kinds } = await parts.keeper.caller.call("session.kinds", {});
-      const named = kinds.filter(({ kind }) => kind === parts.kind);
+    this.begin(() => this.#awaitKind());
+  }
+
+  protected override unsubscribe(): void {
+    this.#stopped.abort();
+    super.unsubscribe();
+  }
+
+  /** Resolves with the kind's silence timeout in ms, once the kind exists. */
+  async #awaitKind(): Promise<number> {
+    const { keeper, kind: name } = this.#parts;
+    const { caller } = keeper;
+    for (let attempts = 1; ; attempts++) {
+      const { kinds } = await caller.call("session.kinds", {});
+      const named = kinds.filter(({ kind }) => kind === name);
       if (named.length > 0) return Math.min(...named.map(({ silenceMs }) => silenceMs));
-      throw new TrubaError("NOKIND", `session kind "${parts.kind}" does not exist`);
-    });
+      this.awaitsKind = true;
+      this.reportMissing(new TrubaError("NOKIND", `session kind "${name}" does not exist`));
+      await pause(caller.clock, caller.waitMs(attempts, undefined), this.#stopped.signal);
+    }
   }
 
   protected async handle(held: HeldSession, delivered: DeliveredSession): Promise<void> {

@@ -75,7 +75,7 @@ export abstract class SessionPool<Subject> extends HandlerPool<Subject> {
   #take(delivered: DeliveredSession, touchEveryMs: number): void {
     const held = this.#parts.keeper.hold(delivered, { detached: false, touchEveryMs });
     this.#held.add(held);
-    void this.handle(held, delivered).finally(() => {
+    void this.inContext(() => this.handle(held, delivered)).finally(() => {
       this.#held.delete(held);
       this.#subscription?.giveBack(1);
       this.maybeFinish();

@@ -1,4 +1,5 @@
 /** The calls of `ctx` as validated data. The functions throw TrubaError BADVALUE. */
+import { captureContext } from "../../base/async-context.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { Random } from "../../base/random.ts";
@@ -8,6 +9,7 @@ import { checkKindName } from "../../protocol/text-formats.ts";
 import { type CallEvent, type CallName, labelOfCall } from "../../protocol/workflow-history.ts";
 import { checkedLabel } from "../../protocol/workflow-names.ts";
 import { Backoff } from "../backoff.ts";
+import type { InContext } from "../caller.ts";
 import { delayMsOf, type Duration, optionalMs } from "../duration.ts";
 import type { Group } from "../group.ts";
 import { functionGiven, type NamesOf, optionsOf } from "../options.ts";
@@ -24,6 +26,8 @@ export interface StepAsk extends Retries {
   readonly type: "step" | "undo";
   readonly work: (step: StepContext) => unknown;
   readonly undo: StepOptions<unknown>["undo"];
+  /** The async context of the `ctx.step` call. */
+  readonly inContext: InContext;
 }
 
 export interface AtomicAsk extends Retries {
@@ -85,6 +89,7 @@ export function stepAsk(
     name,
     work: functionGiven(work, `the work of ${of}`),
     undo: undo === undefined ? undo : functionGiven(undo, `undo of ${of}`),
+    inContext: captureContext(),
     ...retriesOf(retries, of, random),
   };
 }
@@ -92,7 +97,9 @@ export function stepAsk(
 export function atomicAsk(name: string, record: AtomicAsk["record"], random: Random): Ask {
   const of = `atomic "${checkedName("an atomic group", name)}"`;
   functionGiven(record, `the callback of ${of}`);
-  return { type: "atomic", name, record, ...retriesOf({}, of, random) };
+  const inContext = captureContext();
+  const bound = (group: Group): unknown => inContext(() => record(group));
+  return { type: "atomic", name, record: bound, ...retriesOf({}, of, random) };
 }
 
 export function sleepAsk(until: Duration | Date): Ask {

@@ -286,9 +286,10 @@ export class Replay {
 
   #resolve(call: Call, value: unknown): void {
     if (call.type === "step" && call.undo !== undefined) {
-      const { name, occurrence, maxAttempts, backoff, timeoutMs, undo } = call;
+      const { name, occurrence, maxAttempts, backoff, timeoutMs, undo, inContext } = call;
       const work = (step: StepContext): unknown => undo(value, step);
-      const ask: StepAsk = { type: "undo", work, undo: undefined, maxAttempts, backoff, timeoutMs };
+      const retries = { maxAttempts, backoff, timeoutMs };
+      const ask: StepAsk = { type: "undo", work, undo: undefined, inContext, ...retries };
       this.#undos.push({ ask: { ...ask, name }, occurrence });
     }
     call.resolve(value);

@@ -44,7 +44,8 @@ export class Steps {
 
   start(call: Call<StepAsk>): void {
     this.running.add(call);
-    void this.#attempt(call).then((ended) => {
+    const attempt = call.inContext(() => this.#attempt(call));
+    void attempt.then((ended) => {
       if (this.running.has(call)) this.#ended.push(ended);
       this.#parts.wake();
     });

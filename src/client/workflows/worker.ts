@@ -31,6 +31,8 @@ interface Failing {
 
 /** Options of `Workflows.work`. */
 export interface WorkflowWorkOptions {
+  /** Stops this process's earlier worker of the same name, as a hot reload needs. */
+  readonly name?: string;
   /** The maximum number of runs executing at a time. Waiting runs do not count. Default 16. */
   readonly concurrency?: number;
   /** Delay of a blocked run: 1 s, doubled each time up to 5 min, with jitter. */
@@ -45,6 +47,7 @@ export interface WorkflowWorkOptions {
 }
 
 const workNames: NamesOf<WorkflowWorkOptions> = {
+  name: true,
   concurrency: true,
   backoff: true,
   signal: true,
