@@ -40,7 +40,7 @@ export function App() {
           Skip to the content
         </button>
         <a class="brand" href={href([])}>
-          <img src="/icon.svg" alt="" width="22" height="22" />
+          <img src="icon.svg" alt="" width="22" height="22" />
           {node?.status.cluster ?? "Truba"}
         </a>
         {node && <Navigation address={address} />}
@@ -72,16 +72,16 @@ export function App() {
       </main>
       <footer>
         <span class="quiet">Truba {node?.status.version}</span>
-        <a href="/api">HTTP interface</a>
-        <a href="/openapi.json">OpenAPI</a>
-        {node && !node.status.token && <a href="/metrics">Metrics</a>}
+        <a href="api">HTTP interface</a>
+        <a href="openapi.json">OpenAPI</a>
+        {node && !node.status.token && <a href="metrics">Metrics</a>}
       </footer>
     </>
   );
 }
 
 async function loadStatus(signal: AbortSignal): Promise<KnownNode> {
-  const status = await sendForJson<NodeStatus>("/v1/status?queues=false", { signal });
+  const status = await sendForJson<NodeStatus>("v1/status?queues=false", { signal });
   return { status, clockOffsetMs: status.timeMs - Date.now() };
 }
 
@@ -127,7 +127,8 @@ function Condition({ polled: { value, error } }: { polled: Polled<KnownNode> }) 
 
 function ConnectionNotice({ polled: { value, error } }: { polled: Polled<KnownNode> }) {
   if (error === undefined) return value ? null : <p class="quiet">Connecting to the node…</p>;
-  const others = value?.status.nodes.filter(({ self, up, http }) => !self && up && http) ?? [];
+  const nodes = value === undefined || value.status.mountRole ? [] : value.status.nodes;
+  const others = nodes.filter(({ self, up, http }) => !self && up && http);
   return (
     <Notice>
       {errorText(error)} {error instanceof NoResponseError && "Check that it is running. "}

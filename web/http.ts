@@ -47,7 +47,7 @@ export function needsToken(error: unknown): boolean {
 }
 
 export function errorText(error: unknown): string {
-  if (hasCode(error, "BADORIGIN"))
+  if (hasCode(error, "BADORIGIN") && String(error).includes("http-origins"))
     return `The node does not accept this address. Start it with --http-origins ${location.origin}.`;
   return error instanceof Error ? error.message : String(error);
 }
@@ -80,9 +80,13 @@ export async function send(url: string, options: RequestOptions = {}): Promise<R
     ...(token !== undefined && { authorization: `Bearer ${token}` }),
     ...options.headers,
   };
-  const answer = await fetch(url, { ...options, headers, signal: options.signal ?? null }).catch(
+  const { signal = null } = options;
+  const answer = await fetch(url, { ...options, headers, signal, redirect: "manual" }).catch(
     noAnswer,
   );
+  // The node never redirects, but the login of an application or a proxy does.
+  if (answer.type === "opaqueredirect")
+    throw new ResponseError(401, { code: "Signed out", detail: "reload the page to sign in." });
   if (answer.ok) return answer;
   throw new ResponseError(answer.status, problemOf(answer, await answer.text().catch(noAnswer)));
 }

@@ -4,9 +4,9 @@ import { href } from "./address.ts";
 import { App } from "./app.tsx";
 
 // `/documents?name=NAME` is an alias of `/#/documents/NAME`.
-if (location.pathname === "/documents") {
+if (location.pathname.endsWith("/documents")) {
   const name = new URLSearchParams(location.search).get("name") || "default";
-  history.replaceState(null, "", `/${href(["documents", name])}`);
+  history.replaceState(null, "", `./${href(["documents", name])}`);
 }
 
 render(<App />, document.body);

@@ -26,8 +26,9 @@ export function useNowMs(): number {
   return useClock()();
 }
 
-/** Whether the token has this role. It only hides buttons: the node checks each request. */
+/** Whether the user has this role. It only hides buttons: the node checks each request. */
 export function useRole(needed: "write" | "admin"): boolean {
-  const role = useStatus().token?.role ?? "admin";
+  const { token, mountRole } = useStatus();
+  const role = mountRole ?? token?.role ?? "admin";
   return role === "admin" || role === needed;
 }

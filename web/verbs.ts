@@ -27,5 +27,5 @@ export function call<V extends Verb>(
 ): Promise<Answer<V>> {
   const headers = { "content-type": "application/json" };
   const body = JSON.stringify(request);
-  return sendForJson(`/v1/${verb}`, { method: "POST", headers, body, signal });
+  return sendForJson(`v1/${verb}`, { method: "POST", headers, body, signal });
 }

@@ -366,6 +366,8 @@ export const limits = {
   httpHeadersMaxBytes: 16_384,
   /** Maximum size of a JSON request body. */
   httpBodyMaxBytes: 8_388_608,
+  /** The body of a request to a mounted console. It must fit into one RESP command. */
+  consoleBodyMaxBytes: 4_194_304,
   /** Timeout for receiving the headers of a request. */
   httpHeadersArrivalMaxMs: 20_000,
   /** The node stops reading from an HTTP connection that has this many unanswered requests. */

@@ -17,6 +17,7 @@ import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../protocol/reques
 import { verbs } from "../protocol/verbs.ts";
 import { Backoff, pause } from "./backoff.ts";
 import type { CallOptions, Channel, GroupRefusal } from "./channel.ts";
+import type { ConsoleHandler, ConsoleOptions } from "./console-options.ts";
 import { type Change, changeAttempts } from "./documents/retried-change.ts";
 import { givenPair, givenRequest } from "./given-request.ts";
 import { withUpgradeAdvice } from "./older-server.ts";
@@ -93,6 +94,8 @@ export interface ClientWorld {
   readonly logger?: Logger | undefined;
   /** Absent in browsers, which have no async context. */
   readonly captureContext?: () => InContext;
+  /** Implements `Truba.console`. Absent in browsers. */
+  readonly mountConsole?: (options?: ConsoleOptions) => ConsoleHandler;
 }
 
 export class Caller {

@@ -4,6 +4,7 @@ export type { HandlerContext } from "./attempt.ts";
 export type { BackoffOptions } from "./backoff.ts";
 export type { CallLimits, ListOptions, WriteOptions } from "./caller.ts";
 export type { GroupRefusal } from "./channel.ts";
+export type { ConsoleHandler, ConsoleOptions } from "./console-options.ts";
 export type { Consumer, ConsumeOptions } from "./queues/consumer.ts";
 export {
   json,

@@ -20,6 +20,7 @@ import {
   type WriteOptions,
 } from "./caller.ts";
 import type { Channel } from "./channel.ts";
+import type { ConsoleHandler, ConsoleOptions } from "./console-options.ts";
 import {
   definitionOf,
   queue,
@@ -72,6 +73,7 @@ export class Truba implements AsyncDisposable {
   readonly #sessionKeeper: SessionKeeper;
   readonly #leaseKeepers = new Map<string, LeaseKeeper>();
   readonly #running: Set<Running>;
+  readonly #mountConsole: ClientWorld["mountConsole"];
   #closing: Promise<void> | undefined;
 
   /** For `connect`: waits up to `timeout` for the channel, and closes the database on failure. */
@@ -87,6 +89,12 @@ export class Truba implements AsyncDisposable {
 
   /** For authors of channels; others use `open` or `connect`. `close` closes the channel too. */
   constructor(channel: Channel, world: ClientWorld, options: TrubaOptions = {}) {
+    if (world === undefined)
+      throw new TrubaError(
+        "BADCONFIG",
+        "get a database from open() or connect(), not from new Truba()",
+      );
+    this.#mountConsole = world.mountConsole;
     const parts = { channel, ...world, timeoutMs: clientTimeoutMs(options) };
     const { opentelemetry } = options;
     this.#caller =
@@ -232,6 +240,16 @@ export class Truba implements AsyncDisposable {
     const result = Group.record(group, record);
     await Group.commit(group, this.#caller, limited);
     return result;
+  }
+
+  /**
+   * Returns a request handler that serves the console inside your HTTP server. It checks no login,
+   * so mount it behind your own. Throws TrubaError BADCONFIG, or NOTSUPPORTED in a browser.
+   * @example const jobs = db.console({ role: "write" }); // app.use("/admin/jobs", login, jobs)
+   */
+  console(options?: ConsoleOptions): ConsoleHandler {
+    if (this.#mountConsole !== undefined) return this.#mountConsole(options);
+    throw new TrubaError("NOTSUPPORTED", "the client for browsers cannot serve the console");
   }
 
   /**

@@ -9,6 +9,7 @@ import { type NamesOf, optionsOf, nameGiven } from "../client/options.ts";
 import { RespChannel } from "../client/resp/resp-channel.ts";
 import { clientTimeoutMs, Truba, trubaNames, type TrubaOptions } from "../client/truba.ts";
 import { insertIntoInbox } from "../node/store/inbox-insert.ts";
+import { consoleOf, respBackend } from "./console.ts";
 
 /** Options of `connect`. */
 export interface ConnectOptions extends TrubaOptions {
@@ -65,7 +66,8 @@ export async function connect(
     name: options.name,
     insert: insertIntoInbox,
   });
-  const db = new Truba(channel, { clock, random, captureContext }, options);
+  const mountConsole = consoleOf(respBackend(channel));
+  const db = new Truba(channel, { clock, random, captureContext, mountConsole }, options);
   return Truba.reached(db, (untilMs) => channel.ready(untilMs));
 }
 

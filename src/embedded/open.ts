@@ -30,6 +30,7 @@ import { warnOfUpgrade } from "../node/upgrade.ts";
 import { defaultSchema, readSchemaName } from "../postgres/address.ts";
 import { PostgresStore } from "../postgres/postgres-store.ts";
 import { administration } from "./administration.ts";
+import { consoleOf } from "./console.ts";
 import { EmbeddedTruba } from "./embedded-truba.ts";
 import type { LogConnection } from "./log-connection.ts";
 import { readLogOption } from "./log-option.ts";
@@ -194,9 +195,10 @@ export async function open(
       await node.stop();
       hold?.end();
     };
+    const mountConsole = consoleOf((request, signal) => ports.answer(request, signal));
     const truba = new EmbeddedTruba(
       new LocalChannel(node, clock, stop, hold),
-      { clock, random, hold, logger: options.logger, captureContext },
+      { clock, random, hold, logger: options.logger, captureContext, mountConsole },
       options,
       administration(node, ports),
     );

@@ -1,10 +1,13 @@
 /** The ports of an embedded database. The server code is loaded on first use. */
-import { TrubaError, errorText } from "../base/errors.ts";
+import { must } from "../base/assert.ts";
+import { TrubaError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Address } from "../base/network/network.ts";
+import { unloadable } from "../base/unloadable.ts";
 import { addressText } from "../client/addresses.ts";
 import { type NamesOf, optionsOf } from "../client/options.ts";
 import type { Node } from "../node/node.ts";
+import type { ConsoleBackend, ConsoleRequest, ConsoleService } from "../protocol/console.ts";
 import type { Listening, ListenOptions } from "./embedded-truba.ts";
 
 const listenNames: NamesOf<ListenOptions> = {
@@ -35,6 +38,7 @@ export class Ports {
   readonly #parts: PortsParts;
   /** Includes ports that are still opening. */
   readonly #open = new Set<Promise<OpenPorts>>();
+  #mounts: ConsoleService | undefined;
   #closed = false;
 
   constructor(parts: PortsParts) {
@@ -42,7 +46,7 @@ export class Ports {
   }
 
   async listen(given?: ListenOptions): Promise<Listening> {
-    const options = optionsOf(given, listenNames, "listen", "BADCONFIG");
+    const options = withDefaults(given);
     this.#mustBeOpen();
     const opening = this.#begin(options);
     this.#open.add(opening);
@@ -66,16 +70,30 @@ export class Ports {
     };
   }
 
-  /** Needs no open port, but uses the server code. */
+  /** Whether other processes may be connected. */
+  get isListening(): boolean {
+    return this.#open.size > 0;
+  }
+
+  /** Needs no open port. */
   async metrics(): Promise<string> {
-    const { metricsText } = await loadServer();
+    const { metricsText } = await import("../server/metrics-text.ts");
     this.#mustBeOpen();
-    return metricsText(this.#parts);
+    return metricsText(this.#parts.node, this.#parts.freeBytes);
+  }
+
+  /** Answers a request of a mounted console. Needs no open port. */
+  async *answer(request: ConsoleRequest, signal: AbortSignal): ReturnType<ConsoleBackend> {
+    const { embeddedContext } = await import("../server/embedded-context.ts");
+    this.#mustBeOpen();
+    this.#mounts ??= must(embeddedContext(this.#parts).mounts);
+    yield* this.#mounts.answer(request, signal);
   }
 
   /** Stops accepting connections. */
   async close(): Promise<void> {
     this.#closed = true;
+    this.#mounts?.stop();
     await this.#each((ports) => ports.close());
   }
 
@@ -84,12 +102,9 @@ export class Ports {
     await this.#each((ports) => ports.stop());
   }
 
-  async #begin(options: ListenOptions): Promise<OpenPorts> {
+  async #begin(options: ReturnType<typeof withDefaults>): Promise<OpenPorts> {
     const { EmbeddedPorts } = await loadServer();
-    const { host = "127.0.0.1", port = 8_080, clientPort } = options;
-    const { tokens = [], httpOrigins = [], insecure = false } = options;
-    const reach = { host, port, clientPort, tokens, httpOrigins, insecure };
-    return EmbeddedPorts.open({ ...this.#parts, ...reach });
+    return EmbeddedPorts.open({ ...this.#parts, ...options });
   }
 
   async #each(end: (ports: OpenPorts) => Promise<void>): Promise<void> {
@@ -105,10 +120,13 @@ export class Ports {
   }
 }
 
-/** The server's CommonJS dependencies fail to load when they are bundled into an ES module. */
+function withDefaults(given: ListenOptions | undefined) {
+  const options = optionsOf(given, listenNames, "listen", "BADCONFIG");
+  const { host = "127.0.0.1", port = 8_080, clientPort } = options;
+  const { tokens = [], httpOrigins = [], insecure = false } = options;
+  return { host, port, clientPort, tokens, httpOrigins, insecure };
+}
+
 function loadServer() {
-  return import("../server/embedded-ports.ts").catch((cause: unknown) => {
-    const text = `cannot load the server: ${errorText(cause)}; if this program is bundled, mark "truba" as external`;
-    throw new TrubaError("BADCONFIG", text, { cause });
-  });
+  return import("../server/embedded-ports.ts").catch(unloadable);
 }

@@ -116,6 +116,9 @@ export const nodeStatus = {
   advice: clusterStatus.advice,
   waits: clusterStatus.waits,
   token: object(token, "the token of this request; absent if the node has no tokens").optional(),
+  mountRole: text("the role of this request, if it came through a mounted console", {
+    example: "read",
+  }).optional(),
   startedAtMs: moment("when the node started, by its own clock"),
   timeMs: heartbeat.timeMs,
   clientAddress: text("address for RESP and the line protocol; absent if there is no client port", {

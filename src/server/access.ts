@@ -25,6 +25,8 @@ export interface Grant {
   /** The token's name. */
   readonly name: string;
   readonly role: Role;
+  /** The role is that of a mounted console, and there is no token. */
+  readonly isMounted?: boolean;
 }
 
 /** A token as it appears in the configuration. */

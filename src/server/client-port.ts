@@ -102,6 +102,7 @@ export class ClientPort {
   async close(): Promise<void> {
     this.#sweep?.cancel();
     this.#context.eventLoopDelay.stop();
+    this.#context.mounts?.stop();
     await this.#listener?.close();
   }
 

@@ -7,6 +7,7 @@ import { clusterCommand } from "./commands/cluster.ts";
 import { commandCommand } from "./commands/command.ts";
 import { configCommand } from "./commands/config.ts";
 import { connectionCommands } from "./commands/connection.ts";
+import { consoleCommand } from "./commands/console.ts";
 import { documentCommands } from "./commands/documents.ts";
 import { functionCommands } from "./commands/functions.ts";
 import { infoCommand } from "./commands/info.ts";
@@ -52,6 +53,7 @@ export function commandTable(): readonly Command[] {
     placementCommand,
     ...memberCommands,
     backupCommand,
+    consoleCommand,
     finishUpgradeCommand,
     reloadCommand,
     clusterCommand,

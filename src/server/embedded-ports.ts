@@ -7,30 +7,18 @@ import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Address } from "../base/network/network.ts";
 import { NodeNetwork } from "../base/network/node-network.ts";
+import { checkedOrigins } from "../base/network/origin.ts";
 import { shown } from "../base/shown-value.ts";
-import { SystemClock } from "../base/time/system-clock.ts";
-import { version } from "../base/version.ts";
 import type { Node } from "../node/node.ts";
 import { Access, type TokenSettings, roles } from "./access.ts";
 import { ClientPort } from "./client-port.ts";
 import { CommandIndex } from "./command-index.ts";
 import { commandTable } from "./command-table.ts";
+import { embeddedContext } from "./embedded-context.ts";
 import { isLocalHost } from "./http/admittance.ts";
 import { HttpPort } from "./http/http-port.ts";
-import { registryOf } from "./http/metrics-registry.ts";
-import { databaseMetrics } from "./http/node-metrics.ts";
-import { originOf } from "./http/origin.ts";
 import { connectionBounds, openFilesMax } from "./open-files.ts";
-import { processFacts } from "./process-facts.ts";
-import { ServerContext } from "./server-context.ts";
-
-/** The database's metrics in Prometheus' format, without those of the ports and the process. */
-export function metricsText({
-  node,
-  freeBytes,
-}: Pick<EmbeddedPortsParts, "node" | "freeBytes">): Promise<string> {
-  return registryOf(databaseMetrics(node, freeBytes), false).metrics();
-}
+import type { ServerContext } from "./server-context.ts";
 
 /** The program's options, which are validated here. */
 export interface EmbeddedPortsParts {
@@ -67,32 +55,10 @@ export class EmbeddedPorts {
   /** Listens. Throws TrubaError BADCONFIG, or the system's error (EADDRINUSE, …). */
   static async open(parts: EmbeddedPortsParts): Promise<EmbeddedPorts> {
     const { node, logger, host, freeBytes } = parts;
-    if (typeof host !== "string" || host.trim() === "")
-      throw invalidOption("host", host, "an address of this machine, such as 127.0.0.1");
-    if (typeof parts.insecure !== "boolean")
-      throw invalidOption("insecure", parts.insecure, "true or false");
-    checkPort("port", parts.port);
-    if (parts.clientPort !== undefined) checkPort("clientPort", parts.clientPort);
-    const origins = checkedOrigins(parts.httpOrigins);
-    const access = new Access(checkedTokens(parts.tokens));
-    if (!access.required && !parts.insecure && !isLocalHost(host))
-      throw new TrubaError(
-        "BADCONFIG",
-        `${host} can be reached from other machines and no tokens are configured, so anyone could read and write all data; configure tokens, listen on 127.0.0.1, or set insecure: true`,
-      );
+    const { origins, access } = checkedPortOptions(parts);
     const bounds = connectionBounds(openFilesMax());
     const advertised = { host, port: 0 };
-    const context = new ServerContext({
-      node,
-      logger,
-      advertised,
-      access,
-      processFacts,
-      // Client timeouts use real time, even if the node has a custom clock.
-      clock: new SystemClock(),
-      version,
-      connectionsMaxCount: bounds.clients,
-    });
+    const context = embeddedContext({ node, logger, advertised, access });
     const client = await openClientPort(context, host, parts.clientPort);
     advertised.port = client?.address.port ?? 0;
     const port = new HttpPort({
@@ -125,6 +91,27 @@ export class EmbeddedPorts {
   }
 }
 
+/** Throws TrubaError BADCONFIG. */
+export function checkedPortOptions(
+  parts: Omit<EmbeddedPortsParts, "node" | "logger" | "freeBytes">,
+) {
+  const { host } = parts;
+  if (typeof host !== "string" || host.trim() === "")
+    throw invalidOption("host", host, "an address of this machine, such as 127.0.0.1");
+  if (typeof parts.insecure !== "boolean")
+    throw invalidOption("insecure", parts.insecure, "true or false");
+  checkPort("port", parts.port);
+  if (parts.clientPort !== undefined) checkPort("clientPort", parts.clientPort);
+  const origins = checkedOrigins(parts.httpOrigins, "httpOrigins");
+  const access = new Access(checkedTokens(parts.tokens));
+  if (!access.required && !parts.insecure && !isLocalHost(host))
+    throw new TrubaError(
+      "BADCONFIG",
+      `${host} can be reached from other machines and no tokens are configured, so anyone could read and write all data; configure tokens, listen on 127.0.0.1, or set insecure: true`,
+    );
+  return { origins, access };
+}
+
 async function openClientPort(
   context: ServerContext,
   host: string,
@@ -142,14 +129,6 @@ function checkPort(name: string, port: unknown): void {
 
 function invalidOption(name: string, value: unknown, range: string): TrubaError {
   return new TrubaError("BADCONFIG", `${name} is ${shown(value)}; it must be ${range}`);
-}
-
-function checkedOrigins(given: readonly string[]): readonly string[] {
-  return listOf(given, "httpOrigins", limits.originsMaxCount).map((text) => {
-    const origin = typeof text === "string" ? originOf(text) : undefined;
-    if (origin !== undefined) return origin;
-    throw invalidOption("one of httpOrigins", text, "an origin such as https://app.example:8443");
-  });
 }
 
 function checkedTokens(given: readonly TokenSettings[]): readonly TokenSettings[] {

@@ -7,8 +7,8 @@ import { isWildcard } from "../cluster/join.ts";
 import type { Deliveries } from "../delivery/deliveries.ts";
 import { RecordKeyParser } from "../machines/records/record-key.ts";
 import { RecordOperation } from "../machines/records/record-request.ts";
-import type { BackupStream } from "../node/backup/online-backup.ts";
 import type { Node } from "../node/node.ts";
+import type { ConsoleService } from "../protocol/console.ts";
 import type { ReloadReport } from "../protocol/reload-report.ts";
 import { Access } from "./access.ts";
 import type { Admission } from "./admission.ts";
@@ -79,8 +79,9 @@ export class ServerContext {
   readonly eventLoopDelay = new EventLoopDelay();
   /** Open connections by id. */
   readonly sessions = new Map<number, ListedClient>();
-  /** The backup in progress on each connection. */
-  readonly backups = new WeakMap<ListedClient, BackupStream>();
+  readonly chunkedReplies = new WeakMap<ListedClient, ChunkedReply>();
+  /** Answers the requests of mounted consoles. Whoever creates the context sets it. */
+  mounts: ConsoleService | undefined;
 
   constructor(parts: ServerContextParts) {
     this.node = parts.node;
@@ -104,6 +105,13 @@ export class ServerContext {
     if (localHost === undefined || !isWildcard(this.advertised)) return this.advertised;
     return { host: localHost.replace(/^::ffff:(?=\d+\.)/, ""), port: this.advertised.port };
   }
+}
+
+/** The backup or console response that a connection is reading. */
+export interface ChunkedReply {
+  readonly command: string;
+  readonly chunks: AsyncGenerator<Uint8Array, void, void>;
+  cancel(): Promise<void>;
 }
 
 /** A connection as CLIENT LIST shows it. */

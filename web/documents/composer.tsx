@@ -5,7 +5,6 @@ import { BrowserRandom } from "../../src/base/browser-random.ts";
 import { RequestIds } from "../../src/client/request-ids.ts";
 import { copyOf } from "../../src/patch/container.ts";
 import type { Accepted } from "../../src/protocol/documents.ts";
-import { queryText } from "../address.ts";
 import { sendForJson } from "../http.ts";
 import { Card } from "../parts/layout.tsx";
 import { counted } from "../text.ts";
@@ -14,7 +13,6 @@ import type { LiveDocument } from "./live.ts";
 import { type Operation, guarded } from "./operations.ts";
 import { type TextRange, checkPatch, elementRanges } from "./patch-check.ts";
 import { type Outcome, PatchOutcome, previewOf } from "./patch-outcome.tsx";
-import { documentUrl } from "./requests.ts";
 
 /** A patch that another card puts into the form, which then performs a dry run of it. */
 export interface Draft {
@@ -153,18 +151,21 @@ function useSending(
     setOutcome(waiting);
     // Take a copy, because the live value may change before the response arrives.
     const before = isDryRun ? copyOf(live.value) : null;
-    const query = isDryRun ? { "dry-run": true } : untilFinal ? { wait: "stable" } : {};
-    const condition = hash === undefined ? { "if-none-match": "*" } : { "if-match": `"${hash}"` };
     if (!isDryRun && unconfirmed.current?.body !== body)
       unconfirmed.current = { body, id: new RequestIds(new BrowserRandom()).next() };
     const sent = isDryRun ? undefined : unconfirmed.current;
     const headers = {
-      "content-type": "application/json-patch+json",
+      "content-type": "application/json",
       ...(sent && { "idempotency-key": sent.id }),
-      ...(ifUnchanged && condition),
     };
-    const url = documentUrl(live.name, queryText(query));
-    const answer = await sendForJson<Accepted>(url, { method: "PATCH", headers, body }).then(
+    const request = JSON.stringify({
+      document: live.name,
+      patch: body,
+      ...(isDryRun ? { dryRun: true } : { untilFinal }),
+      ...(ifUnchanged && { ifHash: hash ?? "none" }),
+    });
+    const post = { method: "POST", headers, body: request };
+    const answer = await sendForJson<Accepted>("v1/doc.patch", post).then(
       (accepted): Outcome =>
         isDryRun
           ? { kind: "tried", accepted, preview: previewOf(before, accepted) }

@@ -35,7 +35,9 @@ export function DocumentPage({ name, at = "" }: { name: string; at: string | und
         }
         actions={
           <>
-            <a href={name === "default" ? "/test" : `/d/${name}/test`}>Test page</a>
+            {!useStatus().mountRole && (
+              <a href={name === "default" ? "test" : `d/${name}/test`}>Test page</a>
+            )}
             {/* A link cannot send a token. */}
             {!useStatus().token && <a href={documentUrl(name)}>JSON</a>}
           </>

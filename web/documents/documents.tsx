@@ -63,7 +63,7 @@ function NameForm({ invalidName }: { invalidName: string | undefined }) {
 }
 
 function DocumentList({ after }: { after: string | undefined }) {
-  const url = `/v1/documents${queryText({ after, count: rowsPerPage })}`;
+  const url = `v1/documents${queryText({ after, count: rowsPerPage })}`;
   const polled = usePolled((signal) => sendForJson<Listing>(url, { signal }), [url]);
   return (
     <Loaded polled={polled}>

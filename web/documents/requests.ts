@@ -16,7 +16,7 @@ const searchStepCount = 1_000;
 const searchMaxSteps = 10;
 
 export function documentUrl(name: string, suffix = ""): string {
-  return `/v1/documents/${encodeURIComponent(name)}${suffix}`;
+  return `v1/documents/${encodeURIComponent(name)}${suffix}`;
 }
 
 export interface Peers {
@@ -33,7 +33,7 @@ export async function loadPeers(name: string, signal: AbortSignal): Promise<Peer
         throw error;
       },
     ),
-    sendForJson<Pick<Peers, "links">>("/v1/document-links", { signal }),
+    sendForJson<Pick<Peers, "links">>("v1/document-links", { signal }),
   ]);
   return { status, links };
 }

@@ -83,7 +83,8 @@ function optionsOf(
     width: element.clientWidth,
     height,
     ms: 1,
-    padding: [8, 12, 0, 0],
+    // The last label of the time axis may be centred on the right edge.
+    padding: [8, 32, 0, 0],
     legend: { show: false },
     cursor: { y: false, drag: { x: false } },
     hooks: { setCursor: [({ cursor }) => point(cursor.idx ?? undefined)] },

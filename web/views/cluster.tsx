@@ -74,7 +74,7 @@ const memberColumns: readonly Column<MemberStatus>[] = [
 
 function Partitions() {
   const polled = usePolled(
-    (signal) => sendForJson<NodeStatus>("/v1/status?queues=false&placement=true", { signal }),
+    (signal) => sendForJson<NodeStatus>("v1/status?queues=false&placement=true", { signal }),
     [],
   );
   return (
@@ -233,7 +233,7 @@ const replicaColumns: readonly Column<LocalPartition>[] = [
 /** Uses `fetch`, as a link cannot send the token. The file is saved only once it is complete. */
 function Backup({ cluster }: { cluster: string }) {
   const download = async (): Promise<string> => {
-    const file = await (await send("/v1/backup")).blob().catch(() => {
+    const file = await (await send("v1/backup")).blob().catch(() => {
       throw new Error(
         "The download was interrupted, so nothing was saved. Try again, or use truba backup.",
       );

@@ -20,7 +20,7 @@ export function Overview() {
   const status = useStatus();
   const queues = usePolled(loadTroubledQueues, []);
   const activity = usePolled(
-    (signal) => sendForJson<Activity>("/v1/activity", { signal }),
+    (signal) => sendForJson<Activity>("v1/activity", { signal }),
     [],
     activityEveryMs,
   );

@@ -35,7 +35,7 @@ export function Queues({ path: [queue, task], query }: Address) {
 }
 
 export function searchQueues(search: QueueSearch, signal: AbortSignal): Promise<FoundQueues> {
-  return sendForJson(`/v1/queue-search${queryText({ ...search })}`, { signal });
+  return sendForJson(`v1/queue-search${queryText({ ...search })}`, { signal });
 }
 
 function QueueList({ query }: Pick<Address, "query">) {

@@ -87,7 +87,7 @@ async function scan(text: string | undefined, from: number, signal: AbortSignal)
   const keys = new Set<string>();
   let cursor = from;
   for (let scans = 0; scans < scansMaxCount; scans++) {
-    const url = `/v1/records${queryText({ match, cursor, count })}`;
+    const url = `v1/records${queryText({ match, cursor, count })}`;
     const page = await sendForJson<{ cursor: number; keys: string[] }>(url, { signal });
     for (const key of page.keys) keys.add(key);
     cursor = page.cursor;

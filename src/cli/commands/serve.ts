@@ -27,6 +27,7 @@ import { isLoopback } from "../../server/access.ts";
 import { ClientPort } from "../../server/client-port.ts";
 import { CommandIndex } from "../../server/command-index.ts";
 import { commandTable } from "../../server/command-table.ts";
+import { NodeConsole } from "../../server/console/node-console.ts";
 import { HttpPort } from "../../server/http/http-port.ts";
 import { warnIfSingleVoter } from "../../server/members.ts";
 import { connectionBounds, openFilesMax } from "../../server/open-files.ts";
@@ -196,6 +197,7 @@ function createSurfaces(parts: ServeParts, advertised: Address) {
           freeBytes,
           bounds: { connectionsMaxCount: bounds.http },
         });
+  context.mounts = new NodeConsole(context, http?.activity);
   return { context, port, http, links, deliveries };
 }
 

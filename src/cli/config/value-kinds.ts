@@ -1,4 +1,5 @@
 /** The value kinds of options and file sections: how each is parsed and described. */
+import { originOf } from "../../base/network/origin.ts";
 import {
   durationExamples,
   durationText,
@@ -13,7 +14,6 @@ import { limits } from "../../base/limits.ts";
 import { sizeSuggestion, readSize, readWholeNumber, sizeExamples } from "../../base/size.ts";
 import type { PeerAddress } from "../../documents/links/message-link.ts";
 import { readPostgresAddress, readSchemaName } from "../../postgres/address.ts";
-import { originOf } from "../../server/http/origin.ts";
 import { fullAddressIn } from "../address.ts";
 import { parsePeerAddress } from "./peer-addresses.ts";
 

@@ -91,14 +91,16 @@ export class Failover {
 
   /**
    * Opens a second connection to the node of `link`, without heartbeats, for blocking requests.
-   * Losing it also closes `link`. The caller closes it.
+   * By default, losing it also closes `link`. The caller closes it.
    */
-  async openBeside(link: RespLink): Promise<RespLink> {
-    const { patience = defaultTimeouts } = this.#options;
-    const owner: LinkOwner = {
+  async openBeside(
+    link: RespLink,
+    owner: LinkOwner = {
       lost: (reason) => link.lose(reason),
       refused: (code) => link.owner.refused?.(code),
-    };
+    },
+  ): Promise<RespLink> {
+    const { patience = defaultTimeouts } = this.#options;
     const own = { owner, patience: { ...patience, beatMs: Infinity } };
     // A proxy may have chosen another node.
     return this.#checked(await this.#dial(link.address, own));

@@ -4,6 +4,8 @@
  * connection, or get NOCONNECTION if no address answers. In a spread cluster, `Router` adds
  * connections to the leaders of partitions.
  */
+import { offAbort, onAbort } from "../../base/abort.ts";
+import { isBytes } from "../../base/realm.ts";
 import { afterSilence, type Timer } from "../../base/time/clock.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
@@ -20,7 +22,7 @@ import {
   type Verb,
   type WaitingVerb,
 } from "../../protocol/requests.ts";
-import type { RespReply } from "../../protocol/resp-reply.ts";
+import { type RespReply, RespError } from "../../protocol/resp-reply.ts";
 import { addressText } from "../addresses.ts";
 import {
   type CallOptions,
@@ -43,7 +45,7 @@ import { anySession, placeOfGroup, placeOfRequest, type RequestPlace } from "./r
 import { groupExchange, RespCall, type RespExchange, type Unsent } from "./resp-call.ts";
 import type { RespLink } from "./resp-link.ts";
 import { secondsText, writeRequest } from "./resp-requests.ts";
-import { documentResponseIn, responseIn, textIn } from "./resp-responses.ts";
+import { documentResponseIn, responseIn, textIn, errorIn } from "./resp-responses.ts";
 import {
   firstItems,
   type RespSubscription,
@@ -82,6 +84,8 @@ export class RespChannel implements Channel {
   /** The address of the latest connection. */
   #address: string | undefined;
   #closed = false;
+  /** The connections of {@link stream}. */
+  readonly #streamLinks = new Set<RespLink>();
   /** The number of reclaims that wait for a connection or a response. */
   #reclaimsCount = 0;
   /** Why no node was reached in the last round, while there is no connection. */
@@ -165,6 +169,40 @@ export class RespChannel implements Channel {
     return this.#ask(options, { write: (link) => link.write(words), read: responseIn });
   }
 
+  /**
+   * Yields the chunks of a command that takes BEGIN and NEXT, over a connection of its own. It is
+   * not retried. Throws as {@link call} rejects.
+   */
+  async *stream(
+    command: string,
+    words: readonly (string | Uint8Array)[],
+    signal?: AbortSignal,
+  ): AsyncGenerator<Uint8Array, void, void> {
+    const first = await new Promise<RespLink>((send, refuse) =>
+      this.#later({ endMs: this.#endMs(undefined), send, refuse }),
+    );
+    const link = await this.#failover.openBeside(first, {});
+    const abort = (): void => link.destroy();
+    this.#streamLinks.add(link);
+    onAbort(signal, abort);
+    try {
+      if (this.#closed) throw channelClosed();
+      for (let asked = ["BEGIN", ...words]; ; asked = ["NEXT"]) {
+        signal?.throwIfAborted();
+        const reply = await link.ask([command, ...asked]);
+        if (reply instanceof RespError) throw errorIn(reply);
+        if (reply === undefined)
+          throw new TrubaError("UNKNOWNOUTCOME", "the connection ended before the response");
+        if (!isBytes(reply)) return;
+        yield reply;
+      }
+    } finally {
+      offAbort(signal, abort);
+      this.#streamLinks.delete(link);
+      link.destroy();
+    }
+  }
+
   atomic(requests: readonly AnyRequest[], options: CallOptions = {}): Promise<readonly unknown[]> {
     if (requests.length === 0) return Promise.resolve([]);
     const place = this.#router.isActive ? placeOfGroup(requests) : undefined;
@@ -229,6 +267,7 @@ export class RespChannel implements Channel {
     this.#closed = true;
     this.#timer?.cancel();
     this.#refuseUnsent(channelClosed, () => true);
+    for (const link of this.#streamLinks) link.destroy();
     // QUIT lets the node distinguish an orderly close from a crash.
     void this.#failover.link?.ask(["QUIT"]);
     const over = Promise.all([this.#failover.close(), this.#leaders.close()]);

@@ -25,14 +25,14 @@ export function apiPage(document: OpenApiDocument): string {
 <meta charset="utf-8">
 <meta name="viewport" content="width=device-width, initial-scale=1">
 <title>Truba: HTTP interface</title>
-<link rel="icon" href="/icon.svg">
-<link rel="stylesheet" href="/page.css">
+<link rel="icon" href="icon.svg">
+<link rel="stylesheet" href="page.css">
 </head>
 <body class="api">
-<header class="top"><h1><a href="/">Truba</a> <small>HTTP interface</small></h1><nav aria-label="Sections">${links.join(" ")}</nav></header>
+<header class="top"><h1><a href="./">Truba</a> <small>HTTP interface</small></h1><nav aria-label="Sections">${links.join(" ")}</nav></header>
 <main>
 <p>In JSON, bytes are base64; some requests also accept plain text in <code>text</code>. Times are in milliseconds, and durations in requests may have units (<code>"1m30s"</code>). Integers beyond ±(2<sup>53</sup> − 1) are decimal strings. If the node has tokens, add <code>-H 'Authorization: Bearer TOKEN'</code> to each command. Errors are problem details (RFC 9457) with a stable <code>code</code>.
-Machine-readable version: <a href="/openapi.json">openapi.json</a>.</p>
+Machine-readable version: <a href="openapi.json">openapi.json</a>.</p>
 ${sections.join("\n")}
 <section><h2 id="errors">Errors</h2><div class="wide"><table><thead><tr><th>Code</th><th>Status</th><th>Retry</th><th>Meaning</th></tr></thead><tbody>${errorRows()}</tbody></table></div></section>
 </main>

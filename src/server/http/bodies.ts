@@ -27,7 +27,10 @@ export function isMediaType(contentType: string | undefined, wanted: string): bo
 }
 
 /** Checks the headers before the body is read. Throws TrubaError BADCONTENTTYPE or TOOLARGE. */
-export function checkBodyHeaders(request: IncomingMessage, route: RouteBody | undefined): void {
+export function checkBodyHeaders(
+  request: Pick<IncomingMessage, "headers">,
+  route: RouteBody | undefined,
+): void {
   if (!hasBody(request)) return;
   const {
     "content-type": type,
@@ -62,7 +65,7 @@ export function forgetMediaType({ headers }: IncomingMessage, route: RouteBody |
 }
 
 /** Whether the message says that a body follows (RFC 9112 §6.3). */
-export function hasBody({ headers }: IncomingMessage): boolean {
+export function hasBody({ headers }: Pick<IncomingMessage, "headers">): boolean {
   const length = headers["content-length"];
   return headers["transfer-encoding"] !== undefined || (length !== undefined && length !== "0");
 }
@@ -75,7 +78,7 @@ export function hasBody({ headers }: IncomingMessage): boolean {
 export function readBody(
   request: IncomingMessage,
   maxBytes: number,
-  context: ServerContext,
+  context: Pick<ServerContext, "heldBytes" | "heldMaxBytes">,
   onHeld: (bytes: number) => void,
 ): Promise<Buffer> {
   return new Promise((resolve, reject) => {
@@ -137,6 +140,6 @@ export function parseJson(bytes: Uint8Array): unknown {
   throw new TrubaError("BADJSON", `the body has the name ${shown(repeated)} twice in one object`);
 }
 
-function tooLarge(length: string, maxBytes: number): TrubaError {
+export function tooLarge(length: string, maxBytes: number): TrubaError {
   return new Refusal("TOOLARGE", `the body is ${length} bytes; the limit is ${maxBytes}`);
 }

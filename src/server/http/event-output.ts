@@ -7,10 +7,13 @@
  *
  * Comments (`: LF LF`) between events keep proxies from closing the connection.
  */
-import type { ServerResponse } from "node:http";
+import type { Writable } from "node:stream";
 import { type Clock, type Timer, afterSilence } from "../../base/time/clock.ts";
 import { limits } from "../../base/limits.ts";
 import type { Reader, UnreadAnswers } from "../unread-answers.ts";
+
+/** Without the second header, nginx buffers events until its buffer is full. */
+export const eventHeaders = { "content-type": "text/event-stream", "x-accel-buffering": "no" };
 
 export interface EventOutput {
   /** Whether so much output is unread that sending should wait for `drained`. */
@@ -26,7 +29,7 @@ export interface EventOutput {
 }
 
 export class ResponseEvents implements EventOutput, Reader {
-  readonly #response: ServerResponse;
+  readonly #response: Writable;
   readonly #clock: Clock;
   readonly #unread: UnreadAnswers;
   #timer: Timer | undefined;
@@ -38,7 +41,7 @@ export class ResponseEvents implements EventOutput, Reader {
 
   /** `begin` writes the response headers just before the first event. */
   constructor(
-    response: ServerResponse,
+    response: Writable,
     { clock, unread }: { readonly clock: Clock; readonly unread: UnreadAnswers },
     begin: () => void,
   ) {

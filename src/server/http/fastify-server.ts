@@ -18,7 +18,7 @@ import type { Grant } from "../access.ts";
 import type { ServerContext } from "../server-context.ts";
 import type { HttpAccessPolicy } from "./admittance.ts";
 import { acceptPatch, checkBodyHeaders, forgetMediaType } from "./bodies.ts";
-import { ResponseEvents } from "./event-output.ts";
+import { ResponseEvents, eventHeaders } from "./event-output.ts";
 import { FastifyCall } from "./fastify-call.ts";
 import type { HttpCounters } from "./http-counters.ts";
 import { Pipelines } from "./pipelines.ts";
@@ -31,7 +31,8 @@ import {
   problemOf,
   wantsJson,
 } from "./problem.ts";
-import { type Answer, type Route, eventAnswers, streamAnswers, routesAt } from "./route.ts";
+import { type Answer, type Route, routesAt, methodsOf } from "./route.ts";
+import { securityHeaders } from "./security-headers.ts";
 import { countAnswer, roomForAnswer } from "./unread-answer.ts";
 import { toWire } from "./wire.ts";
 
@@ -56,21 +57,6 @@ export interface FastifyParts {
   /** Requests in flight, so that they can be aborted from outside. */
   readonly running: Set<FastifyCall>;
 }
-
-/**
- * Sent with every response. The node's pages cannot be embedded, and load nothing from other
- * origins.
- */
-const securityHeaders: Readonly<Record<string, string>> = {
-  "content-security-policy":
-    "default-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; object-src 'none'; require-trusted-types-for 'script'",
-  "x-content-type-options": "nosniff",
-  "x-frame-options": "DENY",
-  "referrer-policy": "no-referrer",
-  "cross-origin-opener-policy": "same-origin",
-  "cross-origin-resource-policy": "same-origin",
-  "cache-control": "no-store",
-};
 
 export function serverOf(parts: FastifyParts): FastifyInstance {
   const { context } = parts;
@@ -127,7 +113,7 @@ function addRoute(app: FastifyInstance, route: Route, parts: FastifyParts): void
   app.route({
     method: route.method,
     url: route.path.replaceAll(/\{(\w+)\}/g, ":$1"),
-    exposeHeadRoute: takesHead(route),
+    exposeHeadRoute: methodsOf(route).includes("HEAD"),
     onRequest: async (request, reply) => {
       allowOrigin(admittance, request, reply, route.exercise);
       if (route.role !== "public")
@@ -157,11 +143,6 @@ function addRoute(app: FastifyInstance, route: Route, parts: FastifyParts): void
       }
     },
   });
-}
-
-/** Streams do not support HEAD: they have no length, and opening one has side effects. */
-function takesHead({ method, answers }: Route): boolean {
-  return method === "GET" && answers !== eventAnswers && answers !== streamAnswers;
 }
 
 /** An unknown token is rejected after a delay, which slows down guessing. */
@@ -208,9 +189,7 @@ async function send(
         const headers = reply.getHeaders();
         for (const [name, value] of Object.entries(headers))
           if (value !== undefined) reply.raw.setHeader(name, value);
-        // Without this header nginx buffers events until its buffer is full.
-        const streaming = { "content-type": "text/event-stream", "x-accel-buffering": "no" };
-        reply.raw.writeHead(answer.status, streaming);
+        reply.raw.writeHead(answer.status, eventHeaders);
       });
       body.open(output);
       return reply;
@@ -267,10 +246,7 @@ function missing(
       "NOROUTE",
       `there is nothing at ${path.slice(0, 200)}; /api lists what there is`,
     );
-  const methods = routes.flatMap((route) =>
-    takesHead(route) ? [route.method, "HEAD"] : [route.method],
-  );
-  const allow = [...new Set(methods)].join(", ");
+  const allow = [...new Set(routes.flatMap(methodsOf))].join(", ");
   const exercise = routes.some((route) => route.exercise === true);
   const allowed = allowOrigin(parts.admittance, request, reply, exercise);
   if (

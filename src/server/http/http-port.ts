@@ -19,7 +19,6 @@ import { ActivityRecorder } from "../activity-recorder.ts";
 import type { ServerContext } from "../server-context.ts";
 import { Upgrades } from "../websocket/upgrades.ts";
 import { HttpAccessPolicy, isLocalHost } from "./admittance.ts";
-import { apiPage } from "./api-page.ts";
 import { documentEventUpgrade } from "./document-socket.ts";
 import { DocumentStreams } from "./document-streams.ts";
 import type { FastifyCall } from "./fastify-call.ts";
@@ -27,29 +26,12 @@ import { type HttpBounds, httpBounds, serverOf } from "./fastify-server.ts";
 import { HttpCounters } from "./http-counters.ts";
 import { registryOf } from "./metrics-registry.ts";
 import { nodeMetrics } from "./node-metrics.ts";
-import { openApiOf } from "./openapi.ts";
 import { type Problem, problemMediaType, problemOf } from "./problem.ts";
+import { routeTable, withDescription } from "./route-table.ts";
 import type { Route } from "./route.ts";
-import { batchRoute } from "./routes/batch-route.ts";
-import { documentEventRoute } from "./routes/document-event-routes.ts";
-import { documentVerbRoutes } from "./routes/document-verb-routes.ts";
-import { documentRoutes } from "./routes/document-routes.ts";
-import { exerciseRoutes } from "./routes/exercise-routes.ts";
-import { memberRoutes } from "./routes/member-routes.ts";
-import { nodeRoutes } from "./routes/node-routes.ts";
-import { overviewRoutes } from "./routes/overview-routes.ts";
-import { queueRoutes } from "./routes/queue-routes.ts";
-import { recordRoutes } from "./routes/record-routes.ts";
-import { reloadRoute } from "./routes/reload-route.ts";
-import { scheduleRoutes } from "./routes/schedule-routes.ts";
-import { sessionRoutes } from "./routes/session-routes.ts";
-import { workflowRoutes } from "./routes/workflow-routes.ts";
 import { sharedStreamRoutes } from "./routes/shared-stream-routes.ts";
-import { subscriptionRoutes } from "./routes/subscription-routes.ts";
 import { StreamRegistry } from "./shared-streams.ts";
-import { staticRoute, staticRoutes } from "./static-files.ts";
 import { EventSubscriptions } from "./subscriptions.ts";
-import { plainRoutes } from "./verb-routes.ts";
 
 export type { HttpBounds } from "./fastify-server.ts";
 
@@ -75,13 +57,13 @@ const lastAnswersMs = 1_000;
 
 export class HttpPort {
   readonly counters = new HttpCounters();
+  readonly activity: ActivityRecorder;
   readonly #parts: HttpPortParts;
   readonly #bounds: HttpBounds;
   readonly #subscriptions: EventSubscriptions;
   readonly #documentStreams: DocumentStreams;
   readonly #sharedStreams = new StreamRegistry();
   readonly #upgrades: Upgrades;
-  readonly #activity: ActivityRecorder;
   readonly #running = new Set<FastifyCall>();
   /** The sockets of open WebSockets, with the grants that admitted them. */
   readonly #webSockets = new Map<Duplex, Grant>();
@@ -95,7 +77,7 @@ export class HttpPort {
     this.#bounds = { ...httpBounds, ...parts.bounds };
     const { node, clock, logger } = parts.context;
     this.#subscriptions = new EventSubscriptions(node.requests);
-    this.#activity = new ActivityRecorder(parts.context);
+    this.activity = new ActivityRecorder(parts.context);
     this.#documentStreams = new DocumentStreams(node.documents);
     this.#upgrades = parts.upgrades ?? new Upgrades({ routes: [], clock, logger });
     this.#upgrades.add(documentEventUpgrade(this.#documentStreams, parts.context));
@@ -115,7 +97,7 @@ export class HttpPort {
     await app.listen({ host: address.host, port: address.port });
     const { address: host, port } = app.server.address() as AddressInfo;
     this.#address = addressText({ host: address.host, port });
-    void this.#activity.run();
+    void this.activity.run();
     return { host, port };
   }
 
@@ -124,7 +106,7 @@ export class HttpPort {
     const app = this.#app;
     if (app === undefined) return;
     this.#app = undefined;
-    this.#activity.stop();
+    this.activity.stop();
     const { clock } = this.#parts.context;
     const reason = stopping();
     const { server } = app;
@@ -173,7 +155,6 @@ export class HttpPort {
   /** The complete route table. */
   routes(): readonly Route[] {
     const { context, processMetrics = true } = this.#parts;
-    const { requests, documents } = context.node;
     const sources = {
       context,
       http: this.counters,
@@ -181,31 +162,16 @@ export class HttpPort {
       freeBytes: this.#parts.freeBytes,
     };
     const metrics = registryOf(nodeMetrics(sources), processMetrics);
-    const routes = [
-      ...recordRoutes(requests, context.node),
-      ...queueRoutes(requests),
-      ...sessionRoutes(requests),
-      ...workflowRoutes(requests),
-      ...scheduleRoutes(requests),
-      batchRoute(requests),
-      ...subscriptionRoutes(requests, this.#subscriptions),
-      ...documentRoutes(documents),
-      ...documentVerbRoutes(requests, documents),
-      documentEventRoute(this.#documentStreams),
-      ...exerciseRoutes(documents),
-      ...plainRoutes(requests),
-      ...nodeRoutes({
-        context,
-        metrics,
-        http: () => ({ address: this.#address, connections: this.counters.connections }),
-      }),
-      ...overviewRoutes(context, this.#activity),
-      ...memberRoutes(context),
-      reloadRoute(context),
-      ...staticRoutes(),
-    ];
+    const routes = routeTable({
+      context,
+      metrics,
+      activity: this.activity,
+      documentStreams: this.#documentStreams,
+      subscriptions: this.#subscriptions,
+      http: () => ({ address: this.#address, connections: this.counters.connections }),
+    });
     const all = [...routes, ...sharedStreamRoutes(this.#sharedStreams, routes)];
-    return [...all, ...descriptionRoutes(all, context.version)];
+    return withDescription(all, context.version);
   }
 
   #noteWebSockets(server: Server, admittance: HttpAccessPolicy): void {
@@ -262,26 +228,6 @@ export class HttpPort {
     });
   }
 }
-
-function descriptionRoutes(routes: readonly Route[], version: string): readonly Route[] {
-  const described = routes.filter(({ path }) => !unlisted.has(path));
-  // Built on the first request, because it would slow down every startup.
-  const document = () => openApiOf(described, version);
-  const bytes = () => Buffer.from(JSON.stringify(document()), "utf8");
-  const page = () => Buffer.from(apiPage(document()), "utf8");
-  return [
-    staticRoute(
-      "/openapi.json",
-      "Get the OpenAPI 3.1 description of this API",
-      bytes,
-      "application/json",
-    ),
-    staticRoute("/api", "Show the API reference as a web page", page, "text/html; charset=utf-8"),
-  ];
-}
-
-/** Page assets, which the OpenAPI document omits. */
-const unlisted: ReadonlySet<string> = new Set(["/page.css", "/page.js", "/icon.svg"]);
 
 /** Translates Node's error for a malformed or incomplete request. */
 function clientError(error: Error): TrubaError {

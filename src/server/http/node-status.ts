@@ -65,7 +65,11 @@ export async function statusOf(
         warning ??
         (placement ? placement.warnings[0] : downVotersWarning(nodes)) ??
         nodes.find(({ problem }) => problem !== undefined)?.problem,
-      token: grant && context.access.required ? { name: grant.name, role: grant.role } : undefined,
+      mountRole: grant?.isMounted ? grant.role : undefined,
+      token:
+        grant && !grant.isMounted && context.access.required
+          ? { name: grant.name, role: grant.role }
+          : undefined,
       clientAddress: advertised.port === 0 ? undefined : addressText(advertised),
       placement:
         placement ??

@@ -80,7 +80,7 @@ export function openApiOf(routes: readonly Route[], version: string): OpenApiDoc
         'In JSON, bytes are base64 (RFC 4648 §4); documents are plain JSON. Times are in milliseconds, and durations in requests may have units (`"1m30s"`). Integers beyond ±(2^53 - 1) are decimal strings. Errors are problem details (RFC 9457) with a stable `code`.',
       license: { name: "Apache-2.0", identifier: "Apache-2.0" },
     },
-    servers: [{ url: "/" }],
+    servers: [{ url: "." }],
     tags: Object.entries(groups).map(([name, description]) => ({ name, description })),
     security: [{ bearer: [] }, {}],
     paths,

@@ -158,6 +158,12 @@ export function eventsAnswer(open: (output: EventOutput) => void): Answer {
   return { status: 200, body: { kind: "events", open } };
 }
 
+/** Streams do not support HEAD: they have no length, and opening one has side effects. */
+export function methodsOf({ method, answers }: Route): readonly string[] {
+  const takesHead = method === "GET" && answers !== eventAnswers && answers !== streamAnswers;
+  return takesHead ? [method, "HEAD"] : [method];
+}
+
 /** The routes that match a request path, in table order. */
 export function routesAt(routes: readonly Route[], path: string): readonly Route[] {
   if (path !== "/" && path.split("/").includes("", 1)) return [];

@@ -34,9 +34,14 @@ export function staticRoutes(): readonly Route[] {
   ];
 }
 
-/** The page finds its document by a relative URL. */
+/** The page finds its document and its files by relative URLs. */
 function testPage(path: string): Route {
-  const route = fileRoute(path, "dist/console/test.html", "The test page of the exercise");
+  const toRoot = "../".repeat(path.split("/").length - 2);
+  const read = (): Buffer => {
+    const html = readServedFile("dist/console/test.html").toString("utf8");
+    return Buffer.from(html.replaceAll('"documents/', `"${toRoot}documents/`));
+  };
+  const route = staticRoute(path, "The test page of the exercise", read, must(mediaTypes["html"]));
   return { ...route, group: "exercise" };
 }
 

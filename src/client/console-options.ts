@@ -1,0 +1,14 @@
+/** The public types of a mounted console. They name no type of Node.js or of a framework. */
+
+/** Options of `console`. */
+export interface ConsoleOptions {
+  /** What every visitor may do. A connection's token can only lower it. Default `"read"`. */
+  readonly role?: "read" | "write" | "admin";
+  /** Where it is mounted, such as `/admin/jobs`. Express's `app.use` makes this unnecessary. */
+  readonly path?: string;
+  /** The application's public origins, if a proxy changes the `Host` header. */
+  readonly origins?: readonly string[];
+}
+
+/** Accepts the request and response of `node:http`, Express or Fastify. */
+export type ConsoleHandler = (request: object, response: object) => void;

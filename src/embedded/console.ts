@@ -1,0 +1,63 @@
+/** `db.console()`: checks the options at once, and loads the mount's code in the background. */
+import { TrubaError } from "../base/errors.ts";
+import { limits } from "../base/limits.ts";
+import { checkedOrigins } from "../base/network/origin.ts";
+import { shown } from "../base/shown-value.ts";
+import type { ConsoleHandler, ConsoleOptions } from "../client/console-options.ts";
+import { type NamesOf, optionsOf } from "../client/options.ts";
+import type { RespChannel } from "../client/resp/resp-channel.ts";
+import { type ConsoleBackend, consoleRoles } from "../protocol/console.ts";
+
+const consoleNames: NamesOf<ConsoleOptions> = { role: true, path: true, origins: true };
+
+/** Returns the `console` method of a database. */
+export function consoleOf(backend: ConsoleBackend): (options?: ConsoleOptions) => ConsoleHandler {
+  return (given) => {
+    const {
+      role = "read",
+      path,
+      origins = [],
+    } = optionsOf(given, consoleNames, "console", "BADCONFIG");
+    if (!consoleRoles.includes(role))
+      throw new TrubaError("BADCONFIG", `role is ${shown(role)}; it must be read, write or admin`);
+    const parts = {
+      backend,
+      role,
+      path: path === undefined ? undefined : checkedPath(path),
+      origins: checkedOrigins(origins, "origins"),
+    };
+    const loading = import("../server/console/mount.ts").then(({ Mount }) => new Mount(parts));
+    return (request, response) => void loading.then((mount) => mount.serve(request, response));
+  };
+}
+
+/** Each request has a connection of its own, so that a slow one delays no other call. */
+export function respBackend(channel: RespChannel): ConsoleBackend {
+  return async function* ({ role, method, url, headers, body }, signal) {
+    const words: (string | Uint8Array)[] = [
+      role,
+      method,
+      url,
+      new URLSearchParams(headers).toString(),
+    ];
+    for (let at = 0; at < body.length; at += limits.valueMaxBytes)
+      words.push(body.subarray(at, at + limits.valueMaxBytes));
+    try {
+      yield* channel.stream("TRUBA.CONSOLE", words, signal);
+    } catch (error) {
+      if (!(error instanceof TrubaError && error.message.startsWith("unknown command")))
+        throw error;
+      throw new TrubaError(
+        "NOTSUPPORTED",
+        "a mounted console needs a server of version 0.6.0 or later",
+      );
+    }
+  };
+}
+
+/** The path as browsers send it, without a trailing slash. */
+function checkedPath(path: unknown): string {
+  if (typeof path === "string" && /^\/(?!\/)[^?#*\\]*$/.test(path))
+    return new URL(`http://host${path}`).pathname.replace(/\/$/, "");
+  throw new TrubaError("BADCONFIG", `path is ${shown(path)}; it must be like "/admin/jobs"`);
+}

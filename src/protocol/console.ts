@@ -1,0 +1,34 @@
+/** How a mounted console passes an HTTP request to its node: in process, or by TRUBA.CONSOLE. */
+
+export const consoleRoles = ["read", "write", "admin"] as const;
+
+export interface ConsoleRequest {
+  readonly role: (typeof consoleRoles)[number];
+  readonly method: string;
+  /** The path and query, without the mount's prefix. */
+  readonly url: string;
+  /** Names are in lower case. */
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body: Uint8Array;
+}
+
+export interface ConsoleHead {
+  readonly status: number;
+  readonly headers: Readonly<Record<string, string>>;
+}
+
+/**
+ * Yields a {@link ConsoleHead} as JSON, and then the chunks of the body. A refused request is an
+ * ordinary response. `signal` ends a wait or an event stream.
+ */
+export type ConsoleBackend = (
+  request: ConsoleRequest,
+  signal: AbortSignal,
+) => AsyncGenerator<Uint8Array, void, void>;
+
+/** A node's side of its mounted consoles. */
+export interface ConsoleService {
+  readonly answer: ConsoleBackend;
+  /** Ends event streams, and refuses further requests. */
+  stop(): void;
+}
