@@ -2,7 +2,8 @@
  * Truba for Node: `open` runs a node in this process, and `connect` connects to a remote node. Both
  * return a {@link Truba} and accept the same definitions. Browsers get `browser.ts`.
  */
-export { open, type MemoryOptions, type OpenOptions } from "./embedded/open.ts";
+export { open } from "./embedded/open.ts";
+export type { MemoryOptions, OpenOptions } from "./embedded/open-options.ts";
 export type { LogConnection } from "./embedded/log-connection.ts";
 export {
   type BackupResult,

@@ -4,7 +4,8 @@
  */
 import type { EmbeddedTruba } from "../src/embedded/embedded-truba.ts";
 import { silentLogger } from "../src/base/logger.ts";
-import { type MemoryOptions, type OpenOptions, open as openOwn } from "../src/embedded/open.ts";
+import type { MemoryOptions, OpenOptions } from "../src/embedded/open-options.ts";
+import { open as openOwn } from "../src/embedded/open.ts";
 import type { StoreOptions } from "../src/node/store/store-start.ts";
 import { schemaSql } from "../src/postgres/schema.ts";
 import { freshLog, storeOf } from "./postgres/instances.ts";

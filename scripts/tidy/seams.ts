@@ -36,6 +36,7 @@ const allowed: Readonly<Record<string, readonly Reach[]>> = {
   "src/base/time/browser-clock.ts": ["time", "timers"],
   "src/base/browser-random.ts": ["random"],
   "src/base/network/browser-fetch.ts": ["network"],
+  "src/base/network/folder-socket.ts": ["network", "files", "process"],
   "src/base/network/node-network.ts": ["network"],
   "src/base/network/node-connection.ts": ["network", "process"],
   "src/base/network/accepted-connection.ts": ["network", "files", "process"],

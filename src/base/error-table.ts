@@ -448,7 +448,7 @@ export const errorKinds = {
     status: 500,
     retryable: true,
     meaning:
-      "Another process is using the data directory. The message identifies that process. Nothing was opened.",
+      "Another process is using the data directory. The message identifies that process. Nothing was opened. Processes on one machine can all use it with open(directory, { shared: true }).",
   },
   DATADAMAGED: {
     status: 500,

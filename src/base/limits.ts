@@ -640,6 +640,10 @@ export const limits = {
   notLeaderRetryAfterMs: 100,
   /** How often a stopping node checks whether its clients have finished the work they hold. */
   finishWorkCheckMs: 10,
+  /** How long `close` of an embedded database waits for the workers of other processes. */
+  closeGraceMs: 5_000,
+  /** The longest pause between attempts to lock a shared directory that nobody serves. */
+  sharedLockRetryMaxMs: 2_000,
   /** How long Windows may refuse to rename or delete a file that another program has open. */
   busyFileMaxMs: 5_000,
 

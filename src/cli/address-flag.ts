@@ -13,7 +13,7 @@ export function withNodeFlags<Args extends unknown[], Options extends OptionValu
 ) {
   return withClusterFlags(command).hook("preAction", async (running) => {
     const flags = running.opts() as NodeFlags;
-    if (!flags.address.includes(",")) return;
+    if (flags.folder !== undefined || !flags.address.includes(",")) return;
     const { firstReachableAddress } = await import("./node-link.ts");
     running.setOptionValue("address", await firstReachableAddress(flags));
   });

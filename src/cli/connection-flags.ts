@@ -2,6 +2,7 @@
  * The connection flags that commands share. connection-options.ts, loaded on demand, applies them.
  */
 import type { Command, OptionValues } from "@commander-js/extra-typings";
+import type { Address, Network } from "../base/network/network.ts";
 
 /** The environment variable that provides the default of `--address`. */
 export const addressVariable = "TRUBA_ADDRESS";
@@ -18,6 +19,13 @@ export interface ConnectionFlags {
 export interface NodeFlags extends ConnectionFlags {
   readonly address: string;
   readonly json?: boolean;
+  /** Replaces the address, token and TLS when `--data` is given. */
+  readonly folder?: FolderConnection;
+}
+
+export interface FolderConnection extends Pick<Network, "connect"> {
+  readonly address: Address;
+  close(): Promise<void>;
 }
 
 export const connectionHeading = "Connection options:";

@@ -23,12 +23,15 @@ export const tokenVariable = "TRUBA_TOKEN";
 
 /** The options of the library's connection. Throws CommandFailure for bad flags. */
 export function clientOptionsOf(flags: NodeFlags): FailoverOptions {
+  const { folder } = flags;
+  const world = { clock: new SystemClock({ keepsAlive: true }), random: new SystemRandom() };
+  if (folder !== undefined)
+    return { ...world, addresses: [folder.address], network: folder, discover: false };
   return {
+    ...world,
     addresses: addressesOf(flags.address),
     network: networkOf(flags),
     token: tokenOf(flags),
-    clock: new SystemClock({ keepsAlive: true }),
-    random: new SystemRandom(),
   };
 }
 
@@ -77,7 +80,8 @@ function pemOf(
   throw badUsage(`${flag} ${shown(path)} ${reading.problem}`);
 }
 
-const defaultHint = "Is a node running there? Start one with: truba serve";
+const defaultHint =
+  "Is a node running there? Start one with: truba serve\nFor the data directory of an application, pass -d DIR";
 
 /** Messages of the system, of OpenSSL and of the RESP decoder, each with a hint. */
 const hints: readonly (readonly [RegExp, string])[] = [

@@ -11,6 +11,7 @@ import { badUsageExitCode, CommandFailure } from "./command-failure.ts";
 import { configurationFlags } from "./config/configuration-flags.ts";
 import { addDocCommands } from "./commands/doc.ts";
 import { examplesText } from "./examples-text.ts";
+import { runAndLeaveFolder, withFolderFlag } from "./folder-flag.ts";
 import { addNouns } from "./shell/nouns.ts";
 
 const examples = [
@@ -114,7 +115,7 @@ const repl = program
     "after",
     "\nExit codes: 0 all commands succeeded, 1 a command failed, 2 usage error, 3 no connection to a node",
   );
-withClusterFlags(repl).action(async (options) => {
+withClusterFlags(withFolderFlag(repl)).action(async (options) => {
   const { runRepl } = await import("./repl/run.ts");
   await runRepl(options);
 });
@@ -125,7 +126,7 @@ const status = program
   .command("status")
   .description("show the status of a running node")
   .option("--json", "print one line of JSON", false);
-withNodeFlags(status).action(async (options) => {
+withNodeFlags(withFolderFlag(status)).action(async (options) => {
   const { runStatus } = await import("./commands/status.ts");
   await runStatus(options);
 });
@@ -230,7 +231,7 @@ process.stdout.on("error", (error) => {
 });
 
 try {
-  await program.parseAsync();
+  await runAndLeaveFolder(program);
 } catch (error) {
   if (error instanceof CommanderError) {
     // Commander has printed its message. Help and version are not errors.

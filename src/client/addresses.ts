@@ -46,7 +46,8 @@ export function addressIn(text: string, portMin = 1): Address | undefined {
   return host !== undefined && port >= portMin && port <= 65_535 ? { host, port } : undefined;
 }
 
-/** `HOST:PORT`. */
-export function addressText({ host, port }: Address): string {
+/** `HOST:PORT`, or the path of a socket. */
+export function addressText({ host, port, path }: Address): string {
+  if (path !== undefined) return path;
   return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 }

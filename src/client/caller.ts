@@ -271,7 +271,7 @@ export class Caller {
 
   /**
    * As {@link #once}, for a document change, whose id is stored in the history. So the library adds
-   * one only to a patch on an unreliable network.
+   * one only where responses get lost in ordinary use.
    */
   async #change({ verb, request }: Change, limited: CallLimits): Promise<Accepted> {
     const { channel, clock } = this;
@@ -281,8 +281,8 @@ export class Caller {
     limited.signal?.throwIfAborted();
     if (this.#writes < limits.clientWritesMaxCount) this.#writes++;
     else await this.#turn(limited.signal);
-    const addsId =
-      request.requestId === undefined && verb === "doc.patch" && channel.isUnreliable === true;
+    const needsId = channel.expectsRestarts ?? (verb === "doc.patch" && channel.isUnreliable);
+    const addsId = request.requestId === undefined && needsId === true;
     const requestId = addsId ? this.#ids.next() : request.requestId;
     const number = this.#ids.last;
     const endMs = this.#endMs(0);

@@ -89,6 +89,8 @@ export interface QueueLeases {
 export interface Channel {
   /** The network is unreliable, as in a browser: responses get lost in ordinary use. */
   readonly isUnreliable?: boolean;
+  /** The node restarts in ordinary use, so every document change needs a request id. */
+  readonly expectsRestarts?: boolean;
   /** A response is lost only if the node stops, so writes need no request ids. */
   readonly isLossless?: boolean;
   /** The feature level that the node has reported. Default 1. */

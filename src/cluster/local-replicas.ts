@@ -71,8 +71,10 @@ export class LocalReplicas {
     const factor = replicationFactor.explicitFactor ?? 0;
     // A standalone node takes the highest level automatically. But it may have crashed between
     // committing its first roster and writing `node.json`, and then that roster's level applies.
-    const logged = must(this.#node.partitions[0]).stack.members;
-    const level = logged.version > 0 ? levelOf(readRoster(logged.text)) : this.#node.build.maxLevel;
+    const first = must(this.#node.partitions[0]);
+    const logged = first.stack.members;
+    const ownLevel = this.#node.keepsLevel === true ? first.level : this.#node.build.maxLevel;
+    const level = logged.version > 0 ? levelOf(readRoster(logged.text)) : ownLevel;
     const { expected, wasRestored } = this.#node.identity;
     const isSpread = this.#node.identity.placement === "spread" && level > firstLevel;
     const inputs = [this.facts, factor, level, isSpread];

@@ -5,16 +5,18 @@ import { shown } from "../base/shown-value.ts";
 import { writeWholeFile } from "../base/files/whole-file.ts";
 import { optionsOf } from "../client/options.ts";
 import { BackupReader, checked } from "../node/backup/backup-reader.ts";
-import type { Node } from "../node/node.ts";
-import { finishUpgrade } from "../node/upgrade.ts";
+import type { BackupStream } from "../node/backup/online-backup.ts";
 import type { Administration } from "./embedded-truba.ts";
-import type { Ports } from "./ports.ts";
 
-export function administration(node: Node, ports: Ports): Administration {
+/** The node in this process, or the owner of a shared directory. */
+interface Administered extends Pick<Administration, "listen" | "metrics"> {
+  readonly backupStream: () => BackupStream;
+  raiseLevel(without: readonly string[]): Promise<number>;
+}
+
+export function administration(node: Administered): Administration {
   return {
-    listen: (options) => ports.listen(options),
-    metrics: () => ports.metrics(),
-    backupStream: () => node.backups.stream(),
+    ...node,
     async backupFile(file) {
       const reading = readPath(file);
       if ("problem" in reading)
@@ -23,7 +25,7 @@ export function administration(node: Node, ports: Ports): Administration {
           `the backup file is ${shown(file)}; it ${reading.problem}`,
         );
       const reader = new BackupReader();
-      await writeWholeFile(reading.path, checked(node.backups.stream(), reader));
+      await writeWholeFile(reading.path, checked(node.backupStream(), reader));
       const { bytes, partitions, documents } = reader.end();
       return { bytes, partitions, documents };
     },
@@ -34,7 +36,7 @@ export function administration(node: Node, ports: Ports): Administration {
           "BADVALUE",
           `without is ${shown(without)}; it must be a list of names`,
         );
-      return { level: await finishUpgrade(node, without) };
+      return { level: await node.raiseLevel(without) };
     },
   };
 }

@@ -76,7 +76,8 @@ export class EmbeddedTruba extends Truba {
   /**
    * Serves the HTTP API and the console, as `truba serve` does. With `clientPort` it also serves
    * `connect`, the command line and Redis clients. The ports are reachable only from this machine
-   * unless `host` is set. Closing the database closes them.
+   * unless `host` is set. Closing the database closes them, after up to 5 s for running work. With
+   * `shared`, they must be fixed, and are open whenever this process is the owner.
    *
    * Rejects with the system's error if a port is in use (EADDRINUSE), or with TrubaError BADCONFIG
    * (invalid options) or CLOSED.
@@ -116,7 +117,7 @@ export class EmbeddedTruba extends Truba {
   }
 
   /**
-   * Enables this version's features for a PostgreSQL log, once all instances run this version.
+   * Enables this version's features for a PostgreSQL log or a shared directory, once all run it.
    * Older versions cannot open the log afterwards. Calling it again has no effect. `without` names
    * dead instances to skip. Resolves with the new feature level.
    *

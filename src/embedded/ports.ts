@@ -120,6 +120,13 @@ export class Ports {
   }
 }
 
+/** Checks the options without opening a port. Rejects with TrubaError BADCONFIG. */
+export async function checkedListenOptions(given: ListenOptions | undefined) {
+  const options = withDefaults(given);
+  (await loadServer()).checkedPortOptions(options);
+  return options;
+}
+
 function withDefaults(given: ListenOptions | undefined) {
   const options = optionsOf(given, listenNames, "listen", "BADCONFIG");
   const { host = "127.0.0.1", port = 8_080, clientPort } = options;

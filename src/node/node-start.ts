@@ -54,6 +54,8 @@ export interface NodeOptions extends BootstrapOptions {
   readonly cluster?: ClusterOptions | undefined;
   /** Keeps the log in a database and uses the directory as a cache. Excludes `cluster`. */
   readonly log?: StoreOptions | undefined;
+  /** A standalone node raises the feature level of existing data only by `finishUpgrade`. */
+  readonly keepsLevel?: boolean;
   /**
    * Lowers the highest supported feature level. The simulator uses it to act as an older version.
    */
@@ -88,6 +90,8 @@ export interface OpenedDirectory {
   readonly disk: DiskReplicas;
   /** The maximum size of a log entry, chosen so that two entries fit into a segment. */
   readonly entryMaxBytes: number;
+  /** Whether no node has served from this directory yet. */
+  readonly isNew: boolean;
   /** How long documents keep their history. */
   readonly historyDays: number | undefined;
   /** The replicas that may be opened, by partition. */
@@ -184,7 +188,8 @@ async function openWritable(
     const cluster = options.cluster && { ...options.cluster, ...ownBuild(options) };
     const stored = store?.identity ?? (await identify(environment, { ...options, cluster }));
     const mayRetire = stored.membership?.isReplaceable === true;
-    if (isConfirmed(files, path)) mustHoldLog(files, path);
+    const isNew = !isConfirmed(files, path);
+    if (!isNew) mustHoldLog(files, path);
     await disk.openStores(stored.partitions, mayRetire || store !== undefined);
     if (store !== undefined) await disk.dropDamaged(damage);
     const segmentBytes = segmentBytesOf(files, options);
@@ -213,6 +218,7 @@ async function openWritable(
       wal,
       disk,
       entryMaxBytes,
+      isNew,
       historyDays,
       plans,
       mayRetire: mayRetire || store !== undefined,

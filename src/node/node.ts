@@ -59,6 +59,7 @@ export type { NodeOptions } from "./node-start.ts";
 export class Node {
   readonly identity: Identity;
   readonly build: Build;
+  readonly keepsLevel: boolean;
   readonly wal: Wal;
   readonly startedMs: number;
   /** A random id for this run of the node, unique across all nodes and restarts. */
@@ -107,6 +108,7 @@ export class Node {
     this.#replicated = (directory.identity.membership ?? store) !== undefined;
     this.identity = directory.identity;
     this.build = ownBuild(options);
+    this.keepsLevel = options.keepsLevel === true && !directory.isNew;
     this.wal = wal;
     this.inbox = store?.store.inbox;
     this.backups = new Backups({ ...environment, clock }, this, directory.path);

@@ -91,10 +91,11 @@ export class ClientPort {
   }
 
   /** Starts listening and resolves with the bound address. Throws the system's error. */
-  async listen(network: Network, address: Address): Promise<Address> {
+  async listen(network: Pick<Network, "listen">, address: Address): Promise<Address> {
     this.#listener = await network.listen(address, (connection) => this.#accept(connection));
     this.#scheduleSweep(this.#context.clock);
-    this.#context.eventLoopDelay.start();
+    // The measurement would wake an idle application a hundred times a second.
+    if (address.path === undefined) this.#context.eventLoopDelay.start();
     return this.#listener.address;
   }
 

@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { Client, Pool } from "pg";
 import { silentLogger } from "../../src/base/logger.ts";
-import { type OpenOptions, open } from "../../src/embedded/open.ts";
+import { open } from "../../src/embedded/open.ts";
+import type { OpenOptions } from "../../src/embedded/open-options.ts";
 
 async function warningsOf(options: OpenOptions): Promise<string> {
   const said: string[] = [];

@@ -134,15 +134,16 @@ function Totals() {
 }
 
 function Connect() {
-  const { clientAddress: address } = useStatus();
-  const { origin } = location;
+  const { clientAddress: address, mountRole } = useStatus();
+  if (mountRole !== undefined) return null;
+  const base = new URL(".", location.href).href.slice(0, -1);
   const commands = {
-    "Node.js": `import { connect } from "truba";\nconst truba = await connect("${address ?? origin}");`,
+    "Node.js": `import { connect } from "truba";\nconst truba = await connect("${address ?? base}");`,
     ...(address !== undefined && {
       Shell: `npx truba queue list --address ${address}`,
       "Redis client": `redis-cli -u redis://${address} QUEUE.PUSH default hello`,
     }),
-    HTTP: `curl -H 'Content-Type: text/plain' -d hello ${origin}/v1/queues/default/tasks`,
+    HTTP: `curl -H 'Content-Type: text/plain' -d hello ${base}/v1/queues/default/tasks`,
   };
   return (
     <Card title="Connect">

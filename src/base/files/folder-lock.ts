@@ -34,7 +34,7 @@ import {
 type LockResult = (() => void) | "busy" | "missing";
 
 /** How long a busy lock is retried: a killed or inspecting process releases it soon. */
-const retryForMs = 500;
+const defaultRetryForMs = 500;
 
 const silent: LockListener = { note() {}, lost() {} };
 
@@ -43,6 +43,8 @@ export interface LockOptions {
   readonly platform?: NodeJS.Platform;
   readonly listener?: LockListener | undefined;
   readonly paces?: HeartbeatTiming;
+  /** How long a busy directory is retried. */
+  readonly retryForMs?: number;
 }
 
 /** Throws TrubaError DATALOCKED with a message that names the owner. */
@@ -52,6 +54,7 @@ export async function lockFolder(
     platform = process.platform,
     listener = silent,
     paces = defaultHeartbeatTiming,
+    retryForMs,
   }: LockOptions = {},
 ): Promise<{ release(): void }> {
   const held: (() => void)[] = [];
@@ -59,7 +62,7 @@ export async function lockFolder(
     for (const unlock of held.splice(0).toReversed()) unlock();
   };
   try {
-    const system = await takeLocks(directory, platform, held);
+    const system = await takeLocks(directory, platform, held, retryForMs);
     held.push(await claimFolder({ directory, platform, system, listener, paces }));
     return { release };
   } catch (error) {
@@ -99,9 +102,11 @@ async function takeLocks(
   directory: string,
   platform: NodeJS.Platform,
   held: (() => void)[],
+  retryForMs?: number,
 ): Promise<boolean> {
-  const own = await withRetries(() => systemLock(directory, platform));
-  const folder = own === "missing" ? await withRetries(() => holdInode(directory, platform)) : own;
+  const own = await withRetries(() => systemLock(directory, platform), retryForMs);
+  const folder =
+    own === "missing" ? await withRetries(() => holdInode(directory, platform), retryForMs) : own;
   if (typeof folder === "string") throw inUse(directory, ownerText(directory));
   held.push(folder);
   const earlier = await withRetries(() => holdPath(directory, platform));
@@ -115,7 +120,10 @@ function inUse(directory: string, owner: string): TrubaError {
   return new TrubaError("DATALOCKED", `data directory "${directory}" is in use by ${owner}`);
 }
 
-async function withRetries(take: () => Promise<LockResult>): Promise<LockResult> {
+async function withRetries(
+  take: () => Promise<LockResult>,
+  retryForMs = defaultRetryForMs,
+): Promise<LockResult> {
   const end = performance.now() + retryForMs;
   for (;;) {
     const taken = await take();

@@ -14,7 +14,7 @@ import {
   type OpenMode,
   privateModes,
 } from "./file-system.ts";
-import { lockFolder } from "./folder-lock.ts";
+import { lockFolder, type LockOptions } from "./folder-lock.ts";
 import { type Logger, silentLogger } from "../logger.ts";
 
 const openFlags = { read: "r", write: "r+", append: "r+", create: "wx+" } as const;
@@ -34,13 +34,19 @@ const blockMaxBytes = 65_536;
 export class NodeFileSystem implements FileSystem {
   readonly #platform: NodeJS.Platform;
   readonly #logger: Logger;
+  readonly #locking: LockOptions;
   /** Whether the warning about unsupported directory sync has been logged. */
   #warned = false;
   /** Caches the fundamental block size for each transfer size. */
   readonly #blockBytes = new Map<number, number>();
 
   /** `platform` selects the locking method, for tests. `logger` is warned of missing features. */
-  constructor(platform: NodeJS.Platform = process.platform, logger: Logger = silentLogger) {
+  constructor(
+    platform: NodeJS.Platform = process.platform,
+    logger: Logger = silentLogger,
+    locking: LockOptions = {},
+  ) {
+    this.#locking = locking;
     this.#platform = platform;
     this.#logger = logger;
   }
@@ -162,7 +168,7 @@ export class NodeFileSystem implements FileSystem {
   }
 
   lock(directory: string, listener?: LockListener): Promise<{ release(): void }> {
-    return lockFolder(directory, { platform: this.#platform, listener });
+    return lockFolder(directory, { ...this.#locking, platform: this.#platform, listener });
   }
 }
 

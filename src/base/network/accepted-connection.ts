@@ -16,6 +16,8 @@ interface SocketHandle {
   readonly useUserBuffer?: unknown;
 }
 
+/** The size of one read, the same as in Node's streams. */
+export const inputBytes = 65_536;
 /** Below a stream's high-water mark, so a write of this size never needs a `drained` event. */
 const shortMaxBytes = 8_192;
 

@@ -9,6 +9,8 @@ export interface Network {
 export interface Address {
   readonly host: string;
   readonly port: number;
+  /** Set for the socket of a shared data directory, whose host and port mean nothing. */
+  readonly path?: string;
 }
 
 export interface Listener {

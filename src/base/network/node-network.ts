@@ -1,6 +1,6 @@
 /** TCP over `node:net`. A peer that closes its sending side still receives its responses. */
 import { createServer, type Server, Socket } from "node:net";
-import { acceptedConnection } from "./accepted-connection.ts";
+import { acceptedConnection, inputBytes } from "./accepted-connection.ts";
 import { assert } from "../assert.ts";
 import { limits } from "../limits.ts";
 import type { Address, Connection, Listener, Network } from "./network.ts";
@@ -8,8 +8,6 @@ import { NodeConnection } from "./node-connection.ts";
 
 /** The length of the accept queue. The operating system caps it at its own limit. */
 const backlog = 4_096;
-/** The size of one read, the same as in Node's streams. */
-const inputBytes = 65_536;
 const socketOptions = {
   noDelay: true,
   keepAlive: true,

@@ -8,7 +8,7 @@ export function addBackupCommands(program: Command): void {
     .command("backup")
     .description("back up a running node, a stopped node's data directory, or a PostgreSQL log")
     .argument("<FILE>", "output file, or - for standard output")
-    .option("-d, --data <DIR>", "back up the data directory of a stopped node")
+    .option("-d, --data <DIR>", "back up a data directory that is shared or not in use")
     .option("--log <URL>", "back up the log at postgres://USER@HOST[,HOST]/DATABASE")
     .option("--log-schema <NAME>", "PostgreSQL schema of the log (default: truba)")
     .option("--log-password-file <FILE>", "file containing the PostgreSQL password")

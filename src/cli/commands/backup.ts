@@ -14,6 +14,7 @@ import type { BackupStream } from "../../node/backup/online-backup.ts";
 import { Node } from "../../node/node.ts";
 import { storedClusterId } from "../../postgres/postgres-import.ts";
 import { PostgresStore } from "../../postgres/postgres-store.ts";
+import { maybeJoinOwner } from "../folder-connection.ts";
 import { backupOfAnyNode, backupOfNode } from "./backup-download.ts";
 import { summaryText, temporaryDirectory, withProgress } from "./backup-progress.ts";
 import { CommandFailure, badUsage } from "../command-failure.ts";
@@ -102,6 +103,14 @@ async function* backupOfDirectory(
   notes: string[],
 ): BackupStream {
   const { path } = findDataDirectory(given);
+  const folder = await maybeJoinOwner(path);
+  if (folder !== undefined) {
+    try {
+      return yield* backupOfNode({ ...flags, address: path, folder });
+    } finally {
+      await folder.close();
+    }
+  }
   const lock = await holdFolder(path).catch((error: unknown) => {
     if (!(error instanceof TrubaError)) throw error;
     throw new CommandFailure(`${error.message}; stop that node, or back it up with --address`);

@@ -1,6 +1,7 @@
 /** The flags and help of `truba doc`. The commands are in doc-commands.ts, loaded on demand. */
 import { type Command, InvalidArgumentError } from "@commander-js/extra-typings";
 import { withNodeFlags } from "../address-flag.ts";
+import { withFolderFlag } from "../folder-flag.ts";
 
 const exitCodes =
   "\nExit codes: 0 success, 1 rejected by the node, 2 usage error, 3 no connection or access denied";
@@ -10,7 +11,9 @@ const commands = () => import("./doc-commands.ts");
 export function addDocCommands(program: Command): void {
   const doc = program.command("doc").description("read, change and watch documents");
   const command = (name: string, description: string) =>
-    withNodeFlags(doc.command(name).description(description).addHelpText("after", exitCodes));
+    withNodeFlags(
+      withFolderFlag(doc.command(name).description(description).addHelpText("after", exitCodes)),
+    );
   const ofDocument = (name: string, description: string) =>
     command(name, description).argument("<NAME>", "name of the document");
 

@@ -4,6 +4,7 @@ import type { FieldType } from "../../protocol/field.ts";
 import type { VerbField } from "../../protocol/verb-facts.ts";
 import { withClusterFlags } from "../address-flag.ts";
 import { examplesText } from "../examples-text.ts";
+import { withFolderFlag } from "../folder-flag.ts";
 import { examplesOfNoun, examplesOfVerb } from "./examples.ts";
 import {
   dataField,
@@ -58,7 +59,9 @@ function defineVerb(command: Command, verb: ShellVerb): void {
     );
   }
   if (isPaged(verb)) command.addOption(new Option("--all", "print all pages").conflicts("count"));
-  const complete = withClusterFlags(command.option("--json", "print one line of JSON"));
+  const complete = withClusterFlags(
+    withFolderFlag(command.option("--json", "print one line of JSON")),
+  );
   complete.action(async () => {
     const given: Values = Object.fromEntries([
       ...places.map(({ name }, at) => [name, (command.processedArgs as unknown[])[at]]),

@@ -18,7 +18,7 @@ import { LogTime } from "../log-time.ts";
 import { type LinkOptions, type LinkOwner, type LinkTimeouts, RespLink } from "./resp-link.ts";
 
 export interface FailoverOptions {
-  readonly network: Network;
+  readonly network: Pick<Network, "connect">;
   readonly clock: Clock;
   readonly random: Random;
   /** One or more; tried in turn. */
@@ -224,7 +224,8 @@ export class Failover {
         void this.#connect(1);
       },
     };
-    link = await this.#dial(parseAddress(address), { owner });
+    const given = this.#options.addresses.find((each) => addressText(each) === address);
+    link = await this.#dial(given ?? parseAddress(address), { owner });
     return link;
   }
 

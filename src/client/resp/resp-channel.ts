@@ -58,6 +58,8 @@ import { type Insertion, noInbox } from "../queues/transaction.ts";
 export interface RespChannelOptions extends FailoverOptions {
   /** How long a request may take. Default: as long as its connection lasts. */
   readonly timeoutMs?: number;
+  /** Such a client dies with its node, so its work must not be reserved for a reclaim. */
+  readonly isInNodeProcess?: () => boolean;
   /** Implements {@link Channel.insert} for the cluster that the heartbeat describes. */
   readonly insert?: (at: Heartbeat, insertion: Insertion) => Promise<void>;
 }
@@ -108,7 +110,7 @@ export class RespChannel implements Channel {
         this.#unreachable = undefined;
         if (link.heartbeat?.clusterId !== this.#heartbeat?.clusterId) this.#forgetWork();
         this.#heartbeat = link.heartbeat;
-        link.announceWorker();
+        link.announceWorker(options.isInNodeProcess?.() !== true);
         this.#leaders.follow(link);
         for (const unsent of this.#unsent.splice(0)) unsent.send(link);
       },
@@ -169,6 +171,14 @@ export class RespChannel implements Channel {
     return this.#ask(options, { write: (link) => link.write(words), read: responseIn });
   }
 
+  /** Sends a command that is not a verb. Rejects as {@link call} does. */
+  async command(words: readonly string[], options: CallOptions = {}): Promise<RespReply> {
+    const exchange: RespExchange = { write: (link) => link.write(words), read: (reply) => [reply] };
+    const [reply] = await this.#ask<[RespReply]>(options, exchange);
+    if (reply instanceof RespError) throw errorIn(reply);
+    return reply;
+  }
+
   /**
    * Yields the chunks of a command that takes BEGIN and NEXT, over a connection of its own. It is
    * not retried. Throws as {@link call} rejects.
@@ -177,7 +187,7 @@ export class RespChannel implements Channel {
     command: string,
     words: readonly (string | Uint8Array)[],
     signal?: AbortSignal,
-  ): AsyncGenerator<Uint8Array, void, void> {
+  ): AsyncGenerator<Buffer, void, void> {
     const first = await new Promise<RespLink>((send, refuse) =>
       this.#later({ endMs: this.#endMs(undefined), send, refuse }),
     );

@@ -50,7 +50,7 @@ export interface LinkTimeouts {
 
 export interface LinkOptions {
   readonly patience: LinkTimeouts;
-  readonly network: Network;
+  readonly network: Pick<Network, "connect">;
   readonly clock: Clock;
   /** Receives the node's time stamps. */
   readonly time: LogTime;
@@ -229,10 +229,11 @@ export class RespLink {
   }
 
   /** Asks for notices about held work, and for its reservation. Call it before taking work. */
-  announceWorker(): void {
+  announceWorker(reclaims = true): void {
     // A node that reports no level has neither. One at level 2 may be upgraded while connected.
     if (this.heartbeat?.level === undefined) return;
     void this.ask(["SUBSCRIPTION.NOTICES"]);
+    if (!reclaims) return;
     this.write(["SUBSCRIPTION.RECLAIMS"]);
     this.expect({ reply: (value) => (this.#reclaims = !(value instanceof RespError)) });
   }

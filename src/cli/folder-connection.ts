@@ -1,0 +1,59 @@
+/** `--data`: joins a shared data directory, or serves an unused one while the command runs. */
+import { consoleLogger } from "../base/console-logger.ts";
+import { TrubaError, errorText } from "../base/errors.ts";
+import { limits } from "../base/limits.ts";
+import { machineBytes } from "../base/machine-memory.ts";
+import { FolderSocket } from "../base/network/folder-socket.ts";
+import { SystemClock } from "../base/time/system-clock.ts";
+import { SharedFolder, type Ownership } from "../node/shared-folder.ts";
+import { CommandFailure, noConnectionExitCode } from "./command-failure.ts";
+import { findDataDirectory } from "./commands/data-directory.ts";
+import type { FolderConnection } from "./connection-flags.ts";
+import { systemEnvironment } from "./system-environment.ts";
+
+/** Throws CommandFailure. */
+export async function joinFolder(given: string): Promise<FolderConnection> {
+  const { path, identity } = findDataDirectory(given);
+  if (identity instanceof TrubaError) throw new CommandFailure(identity.message);
+  if (identity.membership !== undefined || identity.log !== undefined) {
+    const what =
+      identity.log === undefined
+        ? "belongs to a cluster member"
+        : "is the cache of a PostgreSQL log";
+    throw new CommandFailure(`${path} ${what}; connect to a running node with --address`);
+  }
+  const socket = new FolderSocket(path);
+  const environment = systemEnvironment();
+  const options = {
+    walSegmentBytes: limits.walSegmentMinBytes,
+    memory: { maxBytes: undefined, machineBytes: machineBytes() },
+  };
+  const own = async () =>
+    (await import("../server/folder-port.ts")).ownFolder({ socket, environment, options });
+  return connected(socket, own, limits.clientConnectMaxMs).catch((error: unknown) => {
+    if (!(error instanceof TrubaError)) throw new CommandFailure(errorText(error));
+    const exitCode = error.code === "DATALOCKED" ? noConnectionExitCode : 1;
+    throw new CommandFailure(`${error.code} ${error.message}`, exitCode);
+  });
+}
+
+/** Resolves with `undefined` unless a process serves the directory now. Never takes the lock. */
+export function maybeJoinOwner(path: string): Promise<FolderConnection | undefined> {
+  return connected(new FolderSocket(path), undefined, 0).catch(() => undefined);
+}
+
+async function connected(
+  socket: FolderSocket,
+  own: (() => Promise<Ownership>) | undefined,
+  timeoutMs: number,
+): Promise<FolderConnection> {
+  const folder = new SharedFolder({ socket, clock: new SystemClock(), logger: consoleLogger, own });
+  // Neither the socket nor a node keeps the process alive.
+  const alive = setInterval(() => {}, 2 ** 30);
+  const close = (): Promise<void> => folder.close().finally(() => clearInterval(alive));
+  await folder.open(timeoutMs).catch(async (error: unknown) => {
+    await close();
+    throw error;
+  });
+  return { address: socket.address, connect: () => folder.connect(), close };
+}

@@ -1,0 +1,150 @@
+/** Checks the options of `open`, and translates them for the node. */
+import type { Clock } from "../base/time/clock.ts";
+import { consoleLogger } from "../base/console-logger.ts";
+import { unitsMs } from "../base/time/duration.ts";
+import { TrubaError } from "../base/errors.ts";
+import { limits } from "../base/limits.ts";
+import { type Logger, silentLogger, unfailingLogger } from "../base/logger.ts";
+import { machineBytes } from "../base/machine-memory.ts";
+import { shown } from "../base/shown-value.ts";
+import { sizeSuggestion, readSize, sizeExamples, sizeText } from "../base/size.ts";
+import { optionalMs } from "../client/duration.ts";
+import { type NamesOf, optionsOf } from "../client/options.ts";
+import { checkedOpenTelemetry } from "../client/traced-caller.ts";
+import { clientTimeoutMs, trubaNames } from "../client/truba.ts";
+import type { StoreOptions } from "../node/store/store-start.ts";
+import { defaultSchema, readSchemaName } from "../postgres/address.ts";
+import { PostgresStore } from "../postgres/postgres-store.ts";
+import { readLogOption } from "./log-option.ts";
+import type { MemoryOptions, OpenOptions } from "./open-options.ts";
+
+/** The default size of a log segment, smaller than a server's. */
+const embeddedSegmentBytes = 16_777_216;
+
+const openNames: NamesOf<MemoryOptions> = {
+  shared: true,
+  sessions: true,
+  // `null` is rejected later, because the default log is not shared with other instances.
+  log: "nullable",
+  logSchema: true,
+  logDurableStorage: true,
+  deadAfter: true,
+  documents: true,
+  partitions: true,
+  segmentBytes: true,
+  diskReserveBytes: true,
+  waitForData: true,
+  requestIdsBytes: true,
+  maxMemory: true,
+  logger: true,
+  memory: true,
+  clock: true,
+  ...trubaNames,
+};
+
+/** Checks what can be checked before the directory is locked. Throws TrubaError. */
+export function checkedOpenOptions(given: MemoryOptions | undefined): Partial<MemoryOptions> {
+  const options = optionsOf(given, openNames, "open", "BADCONFIG");
+  clientTimeoutMs(options);
+  if (options.opentelemetry !== undefined) checkedOpenTelemetry(options.opentelemetry);
+  checkRanges(options);
+  const { shared = false } = options;
+  if (typeof shared !== "boolean" && shared !== "client")
+    refuse(`shared is ${shown(shared)}; it must be true, false or "client"`);
+  if (shared !== false && options.memory === true)
+    refuse("shared needs a data directory; it cannot be used with { memory: true }");
+  return options;
+}
+
+/** Each call creates a store of its own for a PostgreSQL log. Throws TrubaError BADCONFIG. */
+export function nodeOptionsOf(
+  options: Partial<MemoryOptions>,
+  parts: { clock: Clock; logger: Logger },
+) {
+  return {
+    memory: { maxBytes: maxMemoryOf(options), machineBytes: machineBytes() },
+    log: storeOptionsOf(options, parts),
+    partitions: options.partitions,
+    walSegmentBytes: options.segmentBytes ?? embeddedSegmentBytes,
+    diskReserveBytes: options.diskReserveBytes,
+    requestIdsBytes: options.requestIdsBytes,
+  };
+}
+
+export function nodeLoggerOf({ log, logger }: OpenOptions): Logger {
+  // PostgreSQL can lose writes in a failover, which must be reported even without a logger.
+  return unfailingLogger(logger ?? ((log ?? "own") === "own" ? silentLogger : consoleLogger));
+}
+
+const ranges = [
+  ["partitions", 1, limits.partitionsMaxCount],
+  ["segmentBytes", limits.walSegmentMinBytes, limits.walSegmentMaxBytes],
+  ["diskReserveBytes", 0, Number.MAX_SAFE_INTEGER],
+  ["requestIdsBytes", limits.requestIdsMinBytes, limits.requestIdsMaxBytes],
+] as const;
+
+function checkRanges(options: OpenOptions): void {
+  for (const [name, min, max] of ranges) {
+    const { [name]: value = min } = options;
+    if (!Number.isSafeInteger(value) || value < min || value > max)
+      refuse(`${name} is ${value}; it must be a whole number from ${min} to ${max}`);
+  }
+}
+
+export function maxMemoryOf({ maxMemory }: OpenOptions): number | undefined {
+  if (maxMemory === undefined) return undefined;
+  const isText = typeof maxMemory === "string";
+  const bytes = isText ? readSize(maxMemory) : maxMemory;
+  const min = limits.memoryEmbeddedMinBytes;
+  if (bytes !== undefined && Number.isSafeInteger(bytes) && bytes >= min) return bytes;
+  const range = `a size of at least ${sizeText(min)}, such as ${sizeExamples}`;
+  return refuse(
+    `maxMemory is ${shown(maxMemory)}; it must be ${range}${isText ? sizeSuggestion(maxMemory) : ""}`,
+  );
+}
+
+/** Returns `undefined` unless the log is in PostgreSQL. Throws TrubaError BADCONFIG. */
+function storeOptionsOf(
+  given: Partial<MemoryOptions>,
+  parts: { clock: Clock; logger: Logger },
+): StoreOptions | undefined {
+  const { log = "own", logSchema = defaultSchema }: { log?: unknown; logSchema?: unknown } = given;
+  const { keep } = optionsOf(given.documents, { keep: true }, "documents", "BADCONFIG");
+  if (keep !== undefined && keep !== "disk")
+    refuse(`documents.keep is ${shown(keep)}; it must be "disk"`);
+  const deadAfterMs = optionalMs(given.deadAfter, "deadAfter");
+  if (deadAfterMs !== undefined && (deadAfterMs < unitsMs.s || deadAfterMs > unitsMs.d))
+    refuse(`deadAfter is ${deadAfterMs} ms; it must be from 1s to 1d`);
+  const schema = readSchemaName(typeof logSchema === "string" ? logSchema : "");
+  if (typeof schema !== "string") refuse(`logSchema is ${shown(logSchema)}; it ${schema.problem}`);
+  const { logDurableStorage: hasDurableStorage = false } = given;
+  if (typeof hasDurableStorage !== "boolean")
+    refuse(`logDurableStorage is ${shown(hasDurableStorage)}; it must be true or false`);
+  if (log === "own") return undefined;
+  const connection = readLogOption(log);
+  if (given.clock !== undefined)
+    refuse("clock cannot be used with a PostgreSQL log, which takes its time from the database");
+  const store = new PostgresStore({ ...connection, schema, hasDurableStorage }, parts);
+  return { store, deadAfterMs, keepsDocuments: keep === "disk" };
+}
+
+const postgresNames = ["logSchema", "logDurableStorage", "deadAfter", "documents"] as const;
+
+/** Warns if a PostgreSQL address seems to be missing: other instances would not see the writes. */
+export function warnOfOwnLog(options: Partial<MemoryOptions>): void {
+  if ((options.log ?? "own") !== "own") return;
+  const logger = unfailingLogger(options.logger ?? consoleLogger);
+  const unused = postgresNames.filter((name) => options[name] !== undefined).join(", ");
+  const result = "this instance uses a local log that no other instance shares";
+  if ("log" in options && options.log === undefined) {
+    const remedy = 'set log to the database address, or to "own" if this is intended';
+    logger.warn({}, `log is undefined, so ${result}; ${remedy}`);
+  } else if (unused !== "") {
+    const remedy = "set log to the database address, or remove those options";
+    logger.warn({}, `options for a PostgreSQL log are set (${unused}), but ${result}; ${remedy}`);
+  }
+}
+
+export function refuse(text: string): never {
+  throw new TrubaError("BADCONFIG", text);
+}

@@ -1,0 +1,83 @@
+/** The options of `open`. */
+import type { Clock } from "../base/time/clock.ts";
+import type { Logger } from "../base/logger.ts";
+import type { SessionSettings } from "../client/definitions.ts";
+import type { Duration } from "../client/duration.ts";
+import type { TrubaOptions } from "../client/truba.ts";
+import type { LogConnection } from "./log-connection.ts";
+
+/** A session kind, as returned by `session()`. */
+export interface SessionKind {
+  readonly kind: string;
+  readonly settings: SessionSettings;
+}
+
+/** Options of `open`. */
+export interface OpenOptions extends TrubaOptions {
+  /**
+   * Lets all processes of this user on this machine open the directory. One of them runs the node,
+   * and another takes over when it ends. `"client"` never runs the node, and waits up to `timeout`
+   * for a process that does. Default false.
+   */
+  readonly shared?: boolean | "client";
+  /**
+   * The session kinds to configure, from `session()`. A previously configured kind that is omitted
+   * stops accepting new sessions, unless a client created it or `shared` is set. Default: unchanged.
+   */
+  readonly sessions?: readonly SessionKind[];
+  /**
+   * Where the log is stored: `"own"` for the data directory, or
+   * `postgres://USER@HOST[,HOST]/DATABASE` or the connection options of `pg`. An explicit
+   * `undefined`, as from an unset variable, logs a warning. Default `"own"`.
+   *
+   * PostgreSQL requires the `pg` package. Instances on the same database share their state, and the
+   * directory is only a cache.
+   */
+  readonly log?: string | LogConnection | undefined;
+  /** The schema that holds a PostgreSQL log. Default `truba`. */
+  readonly logSchema?: string;
+  /** Declares that PostgreSQL's commits are durable even with `fsync` or `full_page_writes` off. */
+  readonly logDurableStorage?: boolean;
+  /**
+   * With a PostgreSQL log: an instance that is silent this long counts as dead, and its leases and
+   * sessions are released. 1 s to 1 day. Default 10 s.
+   */
+  readonly deadAfter?: Duration;
+  /** Enables documents with a PostgreSQL log. They are stored in this instance's directory. */
+  readonly documents?: { readonly keep: "disk" };
+  /** The number of partitions, 1 to 1,024. It cannot change for an existing database. Default 4. */
+  readonly partitions?: number;
+  /** The size of a log segment in bytes, from 16 MiB to 1 GiB. Default 16 MiB. */
+  readonly segmentBytes?: number;
+  /**
+   * The disk space in bytes that new data must leave free, so that a full disk can still be
+   * drained. Default 256 MiB, or an eighth of a small disk.
+   */
+  readonly diskReserveBytes?: number;
+  /** How long to wait if the directory is locked, as in a rolling update. Default 0. */
+  readonly waitForData?: Duration;
+  /**
+   * The memory in bytes for the request ids of the last ten minutes, 1 MiB to 64 GiB. When it is
+   * full, writes with a new id wait, and get OVERLOADED after 5 s. Default 512 MiB.
+   */
+  readonly requestIdsBytes?: number;
+  /**
+   * The memory limit of the database, in bytes or as a size such as `"512MiB"`; at least 16 MiB. At
+   * the limit, new data is rejected with MEMORYFULL. Default: 90 % of the container's or machine's
+   * memory.
+   */
+  readonly maxMemory?: number | string;
+  /**
+   * Receives the node's log lines; a pino logger works. By default the console shows only failures
+   * of workers and handlers that have no `onError`, and warnings and errors with a PostgreSQL log.
+   */
+  readonly logger?: Logger;
+}
+
+/** Options of `open` for an in-memory database. */
+export interface MemoryOptions extends OpenOptions {
+  /** Keeps all data in memory. It is lost when the database is closed. */
+  readonly memory: true;
+  /** The source of time. A `VirtualClock` lets tests skip ahead. Default: the system clock. */
+  readonly clock?: Clock;
+}

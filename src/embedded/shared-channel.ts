@@ -1,0 +1,82 @@
+/** The channel to a shared directory's owner. As with any `open`, only work keeps a process alive. */
+import { limits } from "../base/limits.ts";
+import type { ProcessHold } from "../base/time/process-hold.ts";
+import type { ClientWorld } from "../client/caller.ts";
+import type { CallOptions } from "../client/channel.ts";
+import { RespChannel } from "../client/resp/resp-channel.ts";
+import type { SharedFolder } from "../node/shared-folder.ts";
+import { insertIntoInbox } from "../node/store/inbox-insert.ts";
+import type { AnyRequest, RequestOf, Verb } from "../protocol/requests.ts";
+
+export class SharedChannel extends RespChannel {
+  readonly expectsRestarts = true;
+  readonly #folder: SharedFolder;
+  readonly #hold: ProcessHold;
+  readonly #release = (): void => this.#hold.release();
+
+  constructor(
+    folder: SharedFolder,
+    { clock, random, hold }: ClientWorld & { hold: ProcessHold },
+    timeoutMs: number,
+  ) {
+    super({
+      clock,
+      random,
+      timeoutMs,
+      network: folder,
+      addresses: [folder.socket.address],
+      discover: false,
+      insert: insertIntoInbox,
+      isInNodeProcess: () => folder.isOwner,
+      // The socket of a dead owner closes. A silent owner is busy, and still has the lock.
+      patience: {
+        connectMs: limits.clientConnectMaxMs,
+        beatMs: limits.clientSilenceMs,
+        silentBeats: Infinity,
+      },
+    });
+    this.#folder = folder;
+    this.#hold = hold;
+  }
+
+  override call<V extends Verb>(verb: V, request: RequestOf<V>, options?: CallOptions) {
+    return this.#held(super.call(verb, request, options));
+  }
+
+  override atomic(requests: readonly AnyRequest[], options?: CallOptions) {
+    return this.#held(super.atomic(requests, options));
+  }
+
+  override where(key: string, options?: CallOptions) {
+    return this.#held(super.where(key, options));
+  }
+
+  override command(words: readonly string[], options?: CallOptions) {
+    return this.#held(super.command(words, options));
+  }
+
+  override askTime(): Promise<void> {
+    return this.#held(super.askTime());
+  }
+
+  override async *stream(...request: Parameters<RespChannel["stream"]>) {
+    this.#hold.acquire();
+    try {
+      yield* super.stream(...request);
+    } finally {
+      this.#hold.release();
+    }
+  }
+
+  override async close(): Promise<void> {
+    this.#hold.acquire();
+    await super.close();
+    await this.#folder.close().finally(() => this.#hold.end());
+  }
+
+  #held<T>(pending: Promise<T>): Promise<T> {
+    this.#hold.acquire();
+    pending.then(this.#release, this.#release);
+    return pending;
+  }
+}

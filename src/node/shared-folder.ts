@@ -1,0 +1,145 @@
+/**
+ * One process's access to a shared data directory. Every process is a client of the directory's
+ * socket, and the one that holds the lock also runs the node. So there is no election: a client
+ * that finds nobody listening tries the lock. A connected process does nothing for the lock.
+ */
+import { TrubaError, errorText } from "../base/errors.ts";
+import { limits } from "../base/limits.ts";
+import type { Logger } from "../base/logger.ts";
+import type { FolderSocket } from "../base/network/folder-socket.ts";
+import type { Connection } from "../base/network/network.ts";
+import { type Clock, delay } from "../base/time/clock.ts";
+import { channelClosed } from "../client/channel.ts";
+import type { Node } from "./node.ts";
+
+/** A node that listens on the socket. */
+export interface Ownership {
+  readonly node: Node;
+  /** Stops the node and releases the lock. */
+  stop(): Promise<void>;
+}
+
+interface SharedFolderParts {
+  readonly socket: FolderSocket;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Tries the lock once, or rejects with DATALOCKED. Absent if the process is only a client. */
+  readonly own: (() => Promise<Ownership>) | undefined;
+}
+
+export class SharedFolder {
+  readonly socket: FolderSocket;
+  readonly #parts: SharedFolderParts;
+  #ownership: Ownership | undefined;
+  /** The node's start or stop that is in progress. */
+  #change: Promise<void> | undefined;
+  /** Set while nobody listens. Times are monotonic. */
+  #gap: { readonly sinceMs: number; nextLockMs: number; error?: unknown } | undefined;
+  #reportedGap: object | undefined;
+  #isClosed = false;
+
+  constructor(parts: SharedFolderParts) {
+    this.#parts = parts;
+    this.socket = parts.socket;
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  get isOwner(): boolean {
+    return this.#ownership !== undefined;
+  }
+
+  /**
+   * Resolves when the directory has an owner. Rejects with the errors of `Node.open`, or after
+   * `timeoutMs` with DATALOCKED, or with NOCONNECTION if this process is only a client.
+   */
+  async open(timeoutMs: number): Promise<void> {
+    if (this.#parts.own !== undefined) this.socket.checkUser();
+    (await this.#reach(timeoutMs)).destroy();
+  }
+
+  /** Implements `Network.connect`. It waits through a takeover, so requests need no back-off. */
+  async connect(): Promise<Connection> {
+    try {
+      return await this.#reach(limits.clientRetryMaxMs);
+    } catch (error) {
+      // An idle worker has no call that would report this.
+      if (this.#gap !== this.#reportedGap && !this.#isClosed)
+        this.#parts.logger.warn({}, `waiting for the database: ${errorText(error)}`);
+      this.#reportedGap = this.#gap;
+      throw error;
+    }
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await this.#change?.catch(() => {});
+    await this.#release();
+  }
+
+  async #reach(maxMs: number): Promise<Connection> {
+    const { socket, clock, own } = this.#parts;
+    const endMs = clock.monotonicMs() + maxMs;
+    for (;;) {
+      const connection = await socket.maybeConnect();
+      if (connection !== undefined) {
+        this.#gap = undefined;
+        return connection;
+      }
+      if (this.#isClosed) throw channelClosed();
+      const nowMs = clock.monotonicMs();
+      const gap = (this.#gap ??= { sinceMs: nowMs, nextLockMs: nowMs });
+      // Trying the lock starts a process, so it is tried less often than the socket.
+      const lockEveryMs = Math.min(limits.sharedLockRetryMaxMs, 25 + (nowMs - gap.sinceMs) / 2);
+      if (own !== undefined && !this.isOwner && nowMs >= gap.nextLockMs) {
+        gap.nextLockMs = nowMs + lockEveryMs;
+        try {
+          await (this.#change ?? this.#track(this.#acquire(own)));
+          continue;
+        } catch (error) {
+          gap.error = error;
+        }
+      }
+      const isLocked = gap.error instanceof TrubaError && gap.error.code === "DATALOCKED";
+      if (gap.error !== undefined && !isLocked) throw gap.error;
+      if (nowMs >= endMs) throw isLocked ? notShared(gap.error) : noOwner(socket.directory);
+      await delay(clock, Math.min(lockEveryMs / 5, endMs - nowMs));
+    }
+  }
+
+  async #acquire(own: () => Promise<Ownership>): Promise<void> {
+    const ownership = await own();
+    this.#ownership = ownership;
+    // A server would exit and be restarted. Here, the next owner recovers the log.
+    ownership.node.onFatal((error) => {
+      const text = `the node of ${this.socket.directory} has failed, and releases the directory`;
+      this.#parts.logger.error({ error: errorText(error) }, text);
+      if (this.#ownership === ownership) void this.#track(this.#release().catch(() => {}));
+    });
+  }
+
+  async #release(): Promise<void> {
+    const ownership = this.#ownership;
+    this.#ownership = undefined;
+    await ownership?.stop();
+  }
+
+  #track(change: Promise<void>): Promise<void> {
+    const tracked = change.finally(() => {
+      if (this.#change === tracked) this.#change = undefined;
+    });
+    return (this.#change = tracked);
+  }
+}
+
+function notShared(locked: unknown): TrubaError {
+  const text = `${errorText(locked)}, which does not share it, or is still starting; every process must open it with { shared: true }, or connect to the address of a server`;
+  return new TrubaError("DATALOCKED", text);
+}
+
+function noOwner(directory: string): TrubaError {
+  const text = `no process serves data directory "${directory}"; open it with { shared: true } in one`;
+  return new TrubaError("NOCONNECTION", text);
+}
