@@ -36,6 +36,10 @@ export const rounds = {
   handlers: { command: "scripts/handler-rounds.ts --rounds #", size: [1, 10] },
   attempts: { command: "scripts/attempt-rounds.ts --tasks #", size: [1_000, 10_000] },
   deploys: { command: "scripts/deploy-rounds.ts --count 200 --seconds #", size: [1, 20] },
+  takeovers: { command: "scripts/takeover-rounds.ts --rounds #", size: [30, 100] },
+  examples: { command: "scripts/applications.ts --only example" },
+  tools: { command: "scripts/applications.ts --only tool" },
+  runtimes: { command: "scripts/applications.ts --only runtime" },
   workflows: { command: "scripts/workflow-rounds.ts --runs # --seed @", size: [500, 10_000] },
   "workflows-spread": {
     command: "scripts/workflow-rounds.ts --runs # --seed @ --spread",

@@ -40,7 +40,7 @@ recognizeCopies(TrubaError, "TrubaError");
 
 /** The code of an operating system error (`ENOENT`, `ENOSPC`, …), if it is one. */
 export function systemErrorCode(error: unknown): string | undefined {
-  if (!isError(error) || !("code" in error)) return undefined;
+  if (typeof error !== "object" || error === null || !("code" in error)) return undefined;
   return typeof error.code === "string" ? error.code : undefined;
 }
 

@@ -20,6 +20,11 @@ const busyCheckMs = 2;
 const busyBytes = 524_288;
 const busyChecksCount = 50;
 
+/** `undefined` on Bun and Deno, which lack V8's flags. They count memory as an embedded node does. */
+export function processMemory(): OwnProcess | undefined {
+  return "bun" in process.versions || "deno" in process.versions ? undefined : new ProcessMemory();
+}
+
 export class ProcessMemory implements OwnProcess {
   /** The lowest overhead (allocated bytes minus data) since the last collection of each type. */
   #sinceFull = Infinity;

@@ -10,7 +10,8 @@ export const processFacts = {
   /** In bytes. */
   memory() {
     const { rss, heapUsed, heapTotal, external } = process.memoryUsage();
-    const residentMaxBytes = process.resourceUsage().maxRSS * 1_024;
+    // Deno 2.8 does not report the peak.
+    const residentMaxBytes = Math.max(rss, (process.resourceUsage?.().maxRSS ?? 0) * 1_024);
     return { residentBytes: rss, residentMaxBytes, heapUsed, heapTotal, external };
   },
   cpu() {

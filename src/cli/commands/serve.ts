@@ -49,7 +49,7 @@ import { NodeDeliveries } from "../node-deliveries.ts";
 import { type ReloadParts, reloadNode } from "../node-reload.ts";
 import { type OptionValues, environmentNameOf, keyOf, optionNames } from "../config/options.ts";
 import { withAddressHint } from "../own-port.ts";
-import { ProcessMemory } from "../process-memory.ts";
+import { processMemory } from "../process-memory.ts";
 import { StopSignals } from "../stop-signals.ts";
 import { systemEnvironment } from "../system-environment.ts";
 import { WaitingNotice, httpAddressHint } from "../waiting-notice.ts";
@@ -121,7 +121,7 @@ export async function runServe({ flags, unplaced, version }: ServeArguments): Pr
       memory: {
         maxBytes: values.maxMemory,
         machineBytes: machineBytes(),
-        ownProcess: new ProcessMemory(),
+        ownProcess: processMemory(),
       },
       cluster: clusterOptions(values, credentials, { version, showWaiting: () => notice.show() }),
       log: loaded.postgres && {

@@ -74,6 +74,8 @@ export function serverOf(parts: FastifyParts): FastifyInstance {
       void refuse(parts, reply, new TrubaError("ERR", error.message));
     },
   });
+  // Every body is encoded already. Under jsdom, Fastify would write a Buffer as JSON again.
+  app.setReplySerializer((encoded) => encoded as string);
   app.removeAllContentTypeParsers();
   // The handler reads the body, once the request is authorised.
   app.addContentTypeParser("*", (_request, _payload, done) => done(null, undefined));

@@ -1,0 +1,13 @@
+/** The worker process. Start as many as you like. */
+import { db, mails } from "./jobs.js";
+
+const worker = mails.work({ concurrency: 4 }, ({ value }) => {
+  if (!value.to.includes("@")) throw new Error(`${value.to} is not an address`);
+  console.log(`Welcome, ${value.to}`);
+  return `sent to ${value.to}`;
+});
+
+process.once("SIGTERM", async () => {
+  await worker.stop();
+  await db.close();
+});

@@ -1,0 +1,35 @@
+/**
+ * Installs the built package into the applications of examples/, under bundlers and test runners,
+ * and on other runtimes. It needs a registry, Chromium, and micromamba for the versions of Node.js.
+ *
+ *     npm run build && node --import tsx scripts/applications.ts [--only REGEX]
+ */
+import { parseArgs } from "node:util";
+import { examples } from "../test/applications/examples.ts";
+import { checkRuntime, checkTool, runtimes, tools } from "../test/applications/tools.ts";
+import { pack } from "../test/processes/fixtures/packed.ts";
+import { TemporaryDirectory } from "../test/resources.ts";
+
+const { values } = parseArgs({ options: { only: { type: "string", default: "" } } });
+using place = new TemporaryDirectory();
+const { tarball } = pack(place.path);
+
+async function play(name: string, check: () => Promise<string | undefined>): Promise<void> {
+  if (!new RegExp(values.only).test(name)) return;
+  try {
+    const text = await check();
+    console.log(
+      text === undefined ? `skipped: ${name} does not install` : `${name}: All held: ${text}`,
+    );
+  } catch (error) {
+    console.log(`failed: ${name}:`, error);
+    process.exitCode = 1;
+  }
+}
+
+for (const [name, check] of Object.entries(examples))
+  await play(`example ${name}`, () => check(tarball));
+for (const [name, tool] of Object.entries(tools))
+  await play(`tool ${name}`, () => checkTool(tool, tarball));
+for (const [name, runtime] of Object.entries(runtimes))
+  await play(`runtime ${name}`, () => checkRuntime(runtime, tarball));
