@@ -77,9 +77,14 @@ export function processorSeconds(pid: number): number {
   return processTicks(pid) / TICKS_PER_SECOND;
 }
 
-/** CPU ticks of this process and its exited children, which include the load generator. */
-function ownTicks(): number {
-  const fields = processFields("self");
+/** Like {@link processorSeconds}, with the children that have exited. */
+export function familySeconds(pid: number): number {
+  return familyTicks(pid) / TICKS_PER_SECOND;
+}
+
+/** CPU ticks of a process and its exited children, such as a load generator. */
+function familyTicks(pid: number | "self"): number {
+  const fields = processFields(pid);
   return Number(fields[11]) + Number(fields[12]) + Number(fields[13]) + Number(fields[14]);
 }
 
@@ -132,7 +137,7 @@ export class CpuWatch {
   }
 
   #clientSoFar(): number {
-    return ownTicks() + (this.#client === undefined ? 0 : processTicks(this.#client));
+    return familyTicks("self") + (this.#client === undefined ? 0 : processTicks(this.#client));
   }
 }
 
