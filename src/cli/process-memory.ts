@@ -20,7 +20,7 @@ const busyCheckMs = 2;
 const busyBytes = 524_288;
 const busyChecksCount = 50;
 
-/** `undefined` on Bun and Deno, which lack V8's flags. They count memory as an embedded node does. */
+/** `undefined` on Bun and Deno, which lack V8's flags. Only the data counts there. */
 export function processMemory(): OwnProcess | undefined {
   return "bun" in process.versions || "deno" in process.versions ? undefined : new ProcessMemory();
 }

@@ -82,9 +82,6 @@ interface WaitingWrite {
   refuse(error: Error): void;
 }
 
-/** Runs code in an async context that was captured earlier. */
-export type InContext = <T>(run: () => T) => T;
-
 /** The clock, randomness and other dependencies of a client. */
 export interface ClientWorld {
   readonly clock: Clock;
@@ -92,8 +89,6 @@ export interface ClientWorld {
   readonly hold?: ProcessHold | undefined;
   /** Default: the console. */
   readonly logger?: Logger | undefined;
-  /** Absent in browsers, which have no async context. */
-  readonly captureContext?: () => InContext;
   /** Implements `Truba.console`. Absent in browsers. */
   readonly mountConsole?: (options?: ConsoleOptions) => ConsoleHandler;
 }
@@ -104,7 +99,6 @@ export class Caller {
   readonly random: Random;
   /** Receives errors that belong to no call. */
   readonly logger: Logger;
-  readonly captureContext: () => InContext;
   readonly #timeoutMs: number;
   readonly #ids: RequestIds;
   readonly #backoff: Backoff;
@@ -119,7 +113,6 @@ export class Caller {
     this.clock = parts.clock;
     this.random = parts.random;
     this.logger = unfailingLogger(parts.logger ?? consoleLogger);
-    this.captureContext = parts.captureContext ?? (() => (run) => run());
     this.#timeoutMs = parts.timeoutMs;
     this.#hold = parts.hold;
     this.#ids = new RequestIds(parts.random);

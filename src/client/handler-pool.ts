@@ -1,10 +1,11 @@
 /** The life cycle shared by queue workers and session handlers. */
 import { offAbort, onAbort } from "../base/abort.ts";
+import { captureContext, type InContext } from "../base/async-context.ts";
 import type { Clock } from "../base/time/clock.ts";
 import { TrubaError } from "../base/errors.ts";
 import { type Abortable, Attempt } from "./attempt.ts";
 import { Backoff, type BackoffOptions } from "./backoff.ts";
-import type { Caller, InContext } from "./caller.ts";
+import type { Caller } from "./caller.ts";
 import { ErrorReporter, type OnError } from "./error-reporter.ts";
 import { type Duration, optionalMs } from "./duration.ts";
 import type { Running } from "./feed-reader.ts";
@@ -42,7 +43,7 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
   /** `of` names the queue or kind in the log. */
   constructor(caller: Caller, running: Set<Running>, of: string, options: PoolOptions<Subject>) {
     this.#clock = caller.clock;
-    this.inContext = caller.captureContext();
+    this.inContext = captureContext();
     this.#name = options.name === undefined ? undefined : nameGiven(options.name, "name");
     this.#running = running;
     this.#signal = options.signal;

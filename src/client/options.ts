@@ -13,7 +13,7 @@ export type NamesOf<Options> = { readonly [Name in keyof Options]-?: true | "nul
 /**
  * The given options, or `{}`. `null` becomes `undefined`, unless the option is nullable. Throws
  * TrubaError `code`, citing `of`, if they are not an object or have a name outside `names`.
- * `advice` ends the message for a name that resembles no option.
+ * `advice` is added for a name that resembles no option.
  */
 export function optionsOf<Options extends object>(
   given: Options | undefined,
@@ -31,7 +31,7 @@ export function optionsOf<Options extends object>(
     if (value === undefined) continue;
     if (!Object.hasOwn(names, name)) {
       const known = Object.keys(names);
-      const hint = suggestion(name, known) || `; valid options: ${known.join(", ")}${advice}`;
+      const hint = suggestion(name, known) || `${advice}; valid options: ${known.join(", ")}`;
       throw new TrubaError(code, `${shown(name)} is not an option of ${of}${hint}`);
     }
     if (value === null && names[name] !== "nullable") options = { ...options, [name]: undefined };

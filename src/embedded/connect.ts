@@ -1,5 +1,4 @@
 /** `connect` for Node.js: the client over TCP. */
-import { captureContext } from "../base/async-context.ts";
 import { NodeNetwork } from "../base/network/node-network.ts";
 import { NodeTlsNetwork, type TlsTrust } from "../base/network/node-tls-network.ts";
 import { SystemClock } from "../base/time/system-clock.ts";
@@ -67,7 +66,7 @@ export async function connect(
     insert: insertIntoInbox,
   });
   const mountConsole = consoleOf(respBackend(channel));
-  const db = new Truba(channel, { clock, random, captureContext, mountConsole }, options);
+  const db = new Truba(channel, { clock, random, mountConsole }, options);
   return Truba.reached(db, (untilMs) => channel.ready(untilMs));
 }
 

@@ -22,7 +22,8 @@ export interface OpenOptions extends TrubaOptions {
   readonly shared?: boolean | "client";
   /**
    * The session kinds to configure, from `session()`. A previously configured kind that is omitted
-   * stops accepting new sessions, unless a client created it or `shared` is set. Default: unchanged.
+   * stops accepting new sessions, unless a client created it or `shared` is set. Default:
+   * unchanged.
    */
   readonly sessions?: readonly SessionKind[];
   /**

@@ -1,5 +1,4 @@
 /** `open` with `shared`: a client of the directory's socket, which may also run the node. */
-import { captureContext } from "../base/async-context.ts";
 import { consoleLogger } from "../base/console-logger.ts";
 import { TrubaError } from "../base/errors.ts";
 import { unfailingLogger } from "../base/logger.ts";
@@ -49,7 +48,7 @@ export async function openShared(directory: string, options: OpenOptions): Promi
       }));
   const folder = new SharedFolder({ socket, clock, logger, own });
   const hold = new ProcessHold();
-  const world = { clock, random, logger, hold, captureContext };
+  const world = { clock, random, logger, hold };
   let channel: SharedChannel | undefined;
   hold.acquire();
   try {

@@ -1,5 +1,4 @@
 /** The embedded database: a node on disk or in memory, an in-process client, and optional ports. */
-import { captureContext } from "../base/async-context.ts";
 import { isUrl } from "../base/realm.ts";
 import { TrubaError } from "../base/errors.ts";
 import { readPath } from "../base/files/user-path.ts";
@@ -94,7 +93,7 @@ async function openExclusive(
     const mountConsole = consoleOf((request, signal) => ports.answer(request, signal));
     const truba = new EmbeddedTruba(
       new LocalChannel(node, clock, stop, hold),
-      { clock, random, hold, logger: options.logger, captureContext, mountConsole },
+      { clock, random, hold, logger: options.logger, mountConsole },
       options,
       administration({
         listen: (given) => ports.listen(given),

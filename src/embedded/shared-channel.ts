@@ -1,4 +1,4 @@
-/** The channel to a shared directory's owner. As with any `open`, only work keeps a process alive. */
+/** The channel to a shared directory's owner. Only pending work keeps the process alive. */
 import { limits } from "../base/limits.ts";
 import type { ProcessHold } from "../base/time/process-hold.ts";
 import type { ClientWorld } from "../client/caller.ts";

@@ -8,12 +8,12 @@ import { Project } from "./project.ts";
 import { runReadme } from "./readme.ts";
 
 const tour = readFileSync(join(import.meta.dirname, "tour.mjs"), "utf8");
-const main = `${tour}\ntour({ listens: !process.argv[2] }).then(console.log);`;
+export const tourProgram = `${tour}\ntour({ listens: !process.argv[2] }).then(console.log);`;
 const asTest = `${tour}\ntest("tour", async () => console.log(await tour()), 200_000);`;
 
-export function writeTour(project: Pick<Project, "write">): void {
-  project.write("main.mjs", main);
-  project.write("main.ts", main);
+function writeTour(project: Project): void {
+  project.write("main.mjs", tourProgram);
+  project.write("main.ts", tourProgram);
   project.write("tour.test.js", transformSync(asTest, { format: "cjs" }).code);
   project.write("tour.spec.mjs", asTest);
 }

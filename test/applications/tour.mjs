@@ -43,7 +43,9 @@ async function work(db) {
   await jobs.create();
   await jobs.schedules.create("yearly", "late", { cron: "0 0 1 1 *" });
   const seen = new Promise((resolve) => {
-    tenant.run("worker", () => jobs.work((task) => resolve(`${tenant.getStore()} ${task.value.length}`)));
+    tenant.run("worker", () =>
+      jobs.work((task) => resolve(`${tenant.getStore()} ${task.value.length}`)),
+    );
   });
   await tenant.run("request", () => jobs.push(Buffer.alloc(50_000), { at: new Date() }));
   assert.equal(await seen, "worker 50000");

@@ -105,7 +105,7 @@ suite("the browser entry point", () => {
     assert.deepEqual(found, []);
   });
 
-  test("the import scan finds built-in modules in the Node.js entry point", () => {
-    assert.ok([...load("src/embedded/connect.ts").outside.keys()].some(isBuiltin));
+  test("the import scan finds built-in modules in code for Node.js", () => {
+    assert.ok([...load("src/base/network/node-network.ts").outside.keys()].some(isBuiltin));
   });
 });

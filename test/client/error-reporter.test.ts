@@ -34,19 +34,25 @@ suite("failures without onError", () => {
     ]);
   });
 
-  test("a worker or session handler that stops with an error is always logged", async () => {
+  test("a worker or session handler that waits, or stops with an error, is logged", async () => {
     const { lines, logger } = recordingLogger();
     await using db = await open({ memory: true, logger });
-    const worker = db.queue("jbos").work({}, () => {});
-    await assert.rejects(worker.finished());
-    const handling = db.sessions("chekout").handle(() => {});
-    await assert.rejects(handling.finished());
-    const ended = lines.filter((line) => line.includes("has stopped"));
-    assert.match(
-      ended[0] ?? "",
-      /^the handler of queue "jbos" has stopped: there is no queue "jbos"/,
+    const jobs = db.queue("jbos");
+    const worker = jobs.work(() => {});
+    await until(() =>
+      lines.some((line) =>
+        line.startsWith('the handler of queue "jbos" is waiting: there is no queue'),
+      ),
     );
-    assert.match(ended[1] ?? "", /^the handler of sessions of kind "chekout" has stopped: /);
+    const handling = db.sessions("chekout").handle(() => {});
+    await until(() => lines.some((line) => line.includes('kind "chekout" is waiting: ')));
+    await handling.stop();
+    await jobs.create();
+    await jobs.push("one");
+    await until(async () => (await jobs.count()).waiting === 0);
+    await jobs.delete();
+    await assert.rejects(worker.finished());
+    assert.match(lines.join("\n"), /^the handler of queue "jbos" has stopped: .* was deleted/m);
   });
 
   test("an onError that throws or rejects does not stop the worker", async () => {

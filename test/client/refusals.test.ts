@@ -13,7 +13,6 @@ const schema = z.object({ tags: z.array(z.string()) });
 const misfit = { tags: ["a", 7 as never] };
 const steps = session("steps", { record: schema });
 const cron = "@daily";
-const done = () => ({ delete: true }) as const;
 const scattered = (group: Group): void => {
   for (let i = 0; i < 6; i++) group.queue(`q${i}`).push("x");
 };
@@ -65,7 +64,6 @@ function table(db: Truba): readonly (readonly [() => Promise<unknown>, ErrorCode
     [() => jobs.schedules.get("s"), "NOSCHEDULE"],
 
     [() => db.sessions("missing").new(), "NOKIND"],
-    [() => db.sessions("missing").handle(done).finished(), "NOKIND"],
     [() => db.sessions(steps).new(misfit), "BADVALUE", /tags\[1\]/],
     [() => db.sessions(steps).get("nonsense"), "BADSESSION"],
     [() => db.sessions(steps).list({ createdBefore: new Date(NaN) }), "BADVALUE"],

@@ -8,6 +8,7 @@ import { after, before, suite, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 import { publint } from "publint";
+import { tourProgram } from "../applications/tools.ts";
 import { typedUsage } from "../client/workflows/typed-usage.ts";
 import { closePage, launch, noChromium, openPage } from "./fixtures/chromium.ts";
 import { graphOf } from "./fixtures/module-graph.ts";
@@ -90,7 +91,7 @@ suite("the package", { skip: notBuilt }, () => {
 
   test("the tarball holds only code, types and the manual", () => {
     const wanted =
-      /^(package\.json|README\.md|LICENSE|docs\/(?:\w+\/)?[\w-]+\.(?:md|png)|dist\/console\/\w+\.(?:html|css|svg)|dist\/.+\.js|dist\/.+\.d\.ts|dist\/(?:licences\.md|sbom\.cdx\.json))$/;
+      /^(package\.json|README\.md|LICENSE|docs\/(?:\w+\/)?[\w-]+\.(?:md|png)|dist\/.+\.c?js|dist\/.+\.d\.c?ts|dist\/(?:licences\.md|sbom\.cdx\.json))$/;
     const paths = packed.files.map(({ path }) => path);
     assert.deepEqual(
       paths.filter((path) => !wanted.test(path) || /tsconfig|\.test\./.test(path)),
@@ -103,7 +104,7 @@ suite("the package", { skip: notBuilt }, () => {
       "dist/truba.browser.js",
       "dist/licences.md",
       "dist/sbom.cdx.json",
-      "dist/console/index.html",
+      "dist/index.cjs",
     ])
       assert.ok(paths.includes(path), `${path} is missing`);
   });
@@ -115,11 +116,16 @@ suite("the package", { skip: notBuilt }, () => {
     assert.deepEqual(messages, []);
   });
 
-  test("attw resolves the types as ES modules", () => {
+  test("attw resolves the types as ES modules, and those of the library in every mode", () => {
     const manifest = fileURLToPath(import.meta.resolve("@arethetypeswrong/cli/package.json"));
     const attw = join(dirname(manifest), "dist", "index.js");
-    const { code, output } = runNode(packageRoot, attw, packed.tarball, "--profile", "esm-only");
-    assert.equal(code, 0, output);
+    for (const flags of [
+      ["--profile", "esm-only"],
+      ["--entrypoints", "."],
+    ]) {
+      const { code, output } = runNode(packageRoot, attw, packed.tarball, ...flags);
+      assert.equal(code, 0, output);
+    }
   });
 
   const installed = (title: string, run: () => void | Promise<void>, options = {}): void =>
@@ -177,7 +183,13 @@ suite("the package", { skip: notBuilt }, () => {
           console.log((await db.queue("default").push("x")).task);
           await db.close();
         });`;
-      const { output } = runNode(folder, "--no-warnings", "--input-type=commonjs", "--eval", text);
+      const { output } = runNode(
+        folder,
+        "--no-experimental-require-module",
+        "--input-type=commonjs",
+        "--eval",
+        text,
+      );
       assert.equal(output, "1\n");
     });
 
@@ -190,6 +202,23 @@ suite("the package", { skip: notBuilt }, () => {
         console.log(error instanceof Special, new Error("x") instanceof OfBrowsers, null instanceof TrubaError);`;
       const { output } = runNode(folder, "--input-type=module", "--eval", text);
       assert.equal(output, "true true\nfalse false false\n");
+    });
+
+    installed("errors, definitions and named workers work across `import` and `require`", () => {
+      const text = `const other = require("truba");
+        import("truba").then(async (own) => {
+          const [db, otherDb] = [await own.open({ memory: true }), await other.open({ memory: true })];
+          const old = otherDb.queue(own.queue("default")).work({ name: "one" }, () => {});
+          const runs = db.workflows(other.workflow("order", { result: other.json() }));
+          const fail = ({ attempt }) => Promise.reject(new other.FatalError("attempt " + attempt));
+          runs.work({ name: "one" }, (ctx) => ctx.step("fail", fail).catch(String));
+          await old.finished();
+          console.log(await runs.result((await runs.start()).id));
+          console.log(["Cancelled", "FatalError"].map((name) => new own[name]() instanceof other[name]));
+          await db.close();
+        });`;
+      const { output } = runNode(folder, "--input-type=commonjs", "--eval", text);
+      assert.equal(output, "FatalError: attempt 1\n[ true, true ]\n");
     });
 
     installed("installs the `truba` command", () => {
@@ -219,24 +248,22 @@ suite("the package", { skip: notBuilt }, () => {
     });
 
     installed(
-      "opens inside a bundled program, where listen() asks to keep it external",
+      "works inside a bundle; only listen() in an ES module needs it external",
       async () => {
-        const contents = `import { open } from "truba";
-        open({ memory: true }).then(async (db) => {
-          await db.listen({ port: 0 }).catch((error) => console.log(error.code, error.message));
-          await db.close();
-        });`;
-        for (const format of ["esm", "cjs"] as const) {
-          const outfile = join(
-            folder,
-            "bundled",
-            "app",
-            format === "esm" ? "main.mjs" : "main.cjs",
-          );
-          const stdin = { contents, resolveDir: folder };
-          const options = { bundle: true, external: ["pg"], outfile, format, stdin };
-          await build({ ...options, platform: "node", logLevel: "error" });
-          assert.match(runNode(folder, outfile).output, /^BADCONFIG .*mark "truba" as external\n$/);
+        using away = new TemporaryDirectory();
+        for (const [format, name, ...args] of [
+          ["cjs", "main.cjs"],
+          ["esm", "main.mjs", "without-listen"],
+        ] as const) {
+          const stdin = { contents: tourProgram, resolveDir: folder };
+          await build({
+            bundle: true,
+            outfile: join(away.path, name),
+            format,
+            stdin,
+            platform: "node",
+          });
+          assert.equal(runNode(away.path, name, ...args).output, "toured\n");
         }
       },
     );

@@ -106,7 +106,8 @@ async function* backupOfDirectory(
   const folder = await maybeJoinOwner(path);
   if (folder !== undefined) {
     try {
-      return yield* backupOfNode({ ...flags, address: path, folder });
+      yield* backupOfNode({ ...flags, address: path, folder });
+      return;
     } finally {
       await folder.close();
     }

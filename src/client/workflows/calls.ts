@@ -1,5 +1,5 @@
 /** The calls of `ctx` as validated data. The functions throw TrubaError BADVALUE. */
-import { captureContext } from "../../base/async-context.ts";
+import { captureContext, type InContext } from "../../base/async-context.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { Random } from "../../base/random.ts";
@@ -9,7 +9,6 @@ import { checkKindName } from "../../protocol/text-formats.ts";
 import { type CallEvent, type CallName, labelOfCall } from "../../protocol/workflow-history.ts";
 import { checkedLabel } from "../../protocol/workflow-names.ts";
 import { Backoff } from "../backoff.ts";
-import type { InContext } from "../caller.ts";
 import { delayMsOf, type Duration, optionalMs } from "../duration.ts";
 import type { Group } from "../group.ts";
 import { functionGiven, type NamesOf, optionsOf } from "../options.ts";

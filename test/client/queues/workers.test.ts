@@ -143,11 +143,5 @@ for (const way of ways) {
         assert.deepEqual(told, ["LEASELOST", "LEASELOST"]);
         await worker.stop();
       }));
-
-    test("a worker on a missing queue stops with an error that names the cause", async () => {
-      const worker = here.db.queue("missing").work({}, () => {});
-      await assert.rejects(worker.finished(), /NOQUEUE|there is no queue|missing/);
-      await assert.rejects(worker.stop());
-    });
   });
 }

@@ -1,0 +1,209 @@
+/** `db.console()` on each kind of handle. test/processes/console-mounted.test.ts has a browser. */
+import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
+import { createServer, type RequestListener } from "node:http";
+import { json } from "node:stream/consumers";
+import { after, before, suite, test } from "node:test";
+import { must } from "../../src/base/assert.ts";
+import { connect, type ConsoleOptions, open, type Truba } from "../../src/index.ts";
+import { refusal, until } from "../checks.ts";
+import { listenLocally, TemporaryDirectory } from "../resources.ts";
+
+const path = "/admin/jobs";
+const push = { queue: "default", text: "hello" };
+
+async function serve(handler: RequestListener) {
+  const server = createServer(handler);
+  const origin = `http://127.0.0.1:${await listenLocally(server)}`;
+  const get = (rest: string, init: RequestInit = {}) =>
+    fetch(origin + path + rest, { redirect: "manual", ...init });
+  const post = (verb: string, body: object, headers = {}) =>
+    get(`/v1/${verb}`, {
+      method: "POST",
+      headers: { "content-type": "application/json", ...headers },
+      body: JSON.stringify(body),
+    });
+  return { origin, get, post, [Symbol.dispose]: () => server.close().closeAllConnections() };
+}
+
+/** The problem's code, or else the status. */
+async function outcome(asked: Promise<Response>): Promise<string | number> {
+  const response = await asked;
+  const text = await response.text();
+  return response.status >= 400 ? JSON.parse(text).code : response.status;
+}
+
+for (const kind of ["embedded", "shared", "connected"] as const)
+  suite(`the mounted console, ${kind}`, () => {
+    let place: TemporaryDirectory;
+    let node: Truba;
+    let db: Truba;
+    before(async () => {
+      place = new TemporaryDirectory();
+      const opened = await open(place.path, { shared: kind === "shared" });
+      db = node = opened;
+      if (kind === "shared") db = await open(place.path, { shared: "client" });
+      if (kind === "connected")
+        db = await connect(must((await opened.listen({ port: 0, clientPort: 0 })).clientAddress));
+    });
+    after(async () => {
+      await db.close();
+      await node.close();
+      place[Symbol.dispose]();
+    });
+    const mount = (options?: ConsoleOptions) => serve(db.console({ path, ...options }));
+
+    test("it redirects to the slash, and serves the page and the API below its path only", async () => {
+      using site = await mount();
+      assert.equal((await site.get("?from=/a")).headers.get("location"), "./jobs/?from=/a");
+      const { headers } = await site.get("/");
+      assert.match(String(headers.get("content-security-policy")), /frame-ancestors 'none'/);
+      assert.equal(
+        await outcome(
+          site.get("/", { headers: { "if-none-match": must(headers.get("etag") ?? undefined) } }),
+        ),
+        304,
+      );
+      for (const rest of [
+        "/page.js",
+        "/api",
+        "/metrics",
+        "/v1/activity",
+        "/v1/queue-search?count=1",
+      ])
+        assert.equal(await outcome(site.get(rest)), 200, rest);
+      for (const rest of ["-old/", "/get", "/replace", "/test", "/ws", "/v1/streams"])
+        assert.equal(await outcome(site.get(rest)), "NOROUTE", rest);
+    });
+
+    test("its role decides what a visitor may do, and is read by default", async () => {
+      const expected = [
+        [undefined, "NOPERM", "NOPERM"],
+        ["write", 200, "NOPERM"],
+        ["admin", 200, 200],
+      ] as const;
+      for (const [role, ...outcomes] of expected) {
+        using site = await mount(role && { role });
+        assert.deepEqual(
+          [await outcome(site.post("queue.push", push)), await outcome(site.get("/v1/backup"))],
+          outcomes,
+        );
+        assert.equal(
+          JSON.parse(await (await site.get("/v1/status")).text()).mountRole,
+          role ?? "read",
+        );
+      }
+    });
+
+    test("it refuses the pages of other sites, but not their links to its page", async () => {
+      using site = await mount({ role: "write", origins: ["https://shop.example"] });
+      const crossSite = { "sec-fetch-site": "cross-site" };
+      for (const headers of [
+        { origin: "https://other.example" },
+        { origin: "null" },
+        { origin: "http://127.0.0.1:1" },
+        { "sec-fetch-site": "same-site" },
+        { origin: site.origin, ...crossSite },
+      ])
+        assert.equal(await outcome(site.post("queue.push", push, headers)), "BADORIGIN");
+      for (const origin of [site.origin, "https://shop.example"])
+        assert.equal(await outcome(site.post("queue.push", push, { origin })), 200);
+      assert.equal(await outcome(site.get("/v1/status", { headers: crossSite })), "BADORIGIN");
+      assert.equal(await outcome(site.get("/", { headers: crossSite })), 200);
+    });
+
+    test("it accepts the largest value, also after a middleware has parsed it", async () => {
+      const handler = db.console({ path, role: "write" });
+      const parsing: RequestListener = (request, response) =>
+        void json(request).then((body) => handler(Object.assign(request, { body }), response));
+      for (const [at, each] of [handler, parsing].entries()) {
+        using site = await serve(each);
+        const value = Buffer.alloc(2 ** 20, at);
+        assert.equal(
+          await outcome(site.post("record.set", { key: "large", value: value.toString("base64") })),
+          200,
+        );
+        assert.ok(value.equals(must(await db.records().get("large")).value));
+        assert.equal(
+          await outcome(site.post("record.set", { key: "large", text: "x".repeat(5e6) })),
+          "TOOLARGE",
+        );
+      }
+    });
+
+    test("it refuses a bad request as the HTTP port does", async () => {
+      using site = await mount({ role: "write" });
+      assert.equal(
+        await outcome(site.post("queue.push", push, { "content-type": "text/plain" })),
+        "BADCONTENTTYPE",
+      );
+      assert.equal(
+        await outcome(site.post("queue.push", { ...push, priority: "high" })),
+        "BADVALUE",
+      );
+      assert.equal(await outcome(site.get("/v1/queue.push")), "BADMETHOD");
+      assert.equal(await outcome(site.get("/v1/queues/%zz")), "BADVALUE");
+    });
+
+    test("a waiting pop whose visitor has left keeps no task", async () => {
+      using site = await mount({ role: "write" });
+      const jobs = db.queue("waited");
+      await jobs.create();
+      const body = JSON.stringify({ queue: "waited", waitMs: 50_000, leaseMs: 3_600_000 });
+      const headers = { "content-type": "application/json" };
+      await assert.rejects(
+        site.get("/v1/queue.pop", {
+          method: "POST",
+          headers,
+          body,
+          signal: AbortSignal.timeout(100),
+        }),
+      );
+      await site.get("/health/live");
+      await jobs.push("one");
+      await until(async () => (await jobs.pop())?.ack().then(() => true) ?? false);
+    });
+
+    test("it streams a document until the database is closed", async () => {
+      using site = await mount();
+      const { body } = await site.get("/v1/documents/plan/events");
+      let text = "";
+      const sink = new WritableStream({
+        write: (chunk) => void (text += Buffer.from(chunk).toString()),
+      });
+      const reading = body?.pipeTo(sink).catch(() => {});
+      await db.document("plan").put({ step: "first" });
+      await until(() => /event: snapshot[^]*event: change[^]*first/.test(text));
+      await db.close();
+      await reading;
+      assert.equal(await outcome(site.get("/v1/status")), "CLOSED");
+    });
+  });
+
+test("a mounted console has no higher role than the token of its connection", async () => {
+  await using node = await open({ memory: true });
+  const sha256 = createHash("sha256").update("secret").digest("hex");
+  const { clientAddress } = await node.listen({
+    port: 0,
+    clientPort: 0,
+    tokens: [{ name: "viewer", role: "read", sha256 }],
+  });
+  await using db = await connect(must(clientAddress), { token: "secret" });
+  using site = await serve(db.console({ path, role: "admin" }));
+  assert.equal(await outcome(site.post("queue.list", {})), 200);
+  assert.equal(await outcome(site.post("queue.push", push)), "NOPERM");
+});
+
+test("console names an invalid option at once", async () => {
+  await using db = await open({ memory: true });
+  for (const wrong of [
+    { role: "peer" },
+    { path: "jobs" },
+    { path: "/jobs*" },
+    { origins: ["*"] },
+    { tokens: [] },
+  ]) {
+    const { code, message } = await refusal(() => db.console(wrong as ConsoleOptions));
+    assert.match(`${code} ${message}`, new RegExp(`^BADCONFIG .*${Object.keys(wrong)[0]}`));
+  }
+});

@@ -1,0 +1,167 @@
+/** Several handles on one directory. test/processes/shared.test.ts has them in several processes. */
+import assert from "node:assert/strict";
+import * as fs from "node:fs";
+import { dirname, join } from "node:path";
+import { suite, test } from "node:test";
+import { brotliDecompressSync } from "node:zlib";
+import { maxLevel } from "../../src/base/feature-level.ts";
+import { silentLogger } from "../../src/base/logger.ts";
+import { connect, type EmbeddedTruba, open, type OpenOptions, session } from "../../src/index.ts";
+import { Gate, pluck, refusal, until } from "../checks.ts";
+import { noTasks } from "../client/ways.ts";
+import { freePort, TemporaryDirectory } from "../resources.ts";
+
+class Folder extends TemporaryDirectory {
+  readonly warnings: string[] = [];
+
+  open(options: OpenOptions = {}): Promise<EmbeddedTruba> {
+    const warn = (_: object, text: string): void => void this.warnings.push(text);
+    return open(this.path, { shared: true, logger: { ...silentLogger, warn }, ...options });
+  }
+}
+
+async function levelOf(db: EmbeddedTruba): Promise<number> {
+  return Number(/^truba_feature_level (\d+)/m.exec(await db.metrics())?.[1]);
+}
+
+suite("a shared directory", () => {
+  for (const [kind, name] of [
+    ["short", "new/data"],
+    ["long", "long-name-".repeat(20)],
+  ] as const)
+    test(`handles that open a ${kind} path together share it, and take over in turn`, async () => {
+      using place = new TemporaryDirectory();
+      const data = join(place.path, name);
+      const handles = await Promise.all([1, 2, 3].map(() => open(data, { shared: true })));
+      for (const [count, db] of handles.entries()) {
+        assert.equal((await db.queue("default").count()).waiting, count);
+        assert.equal(fs.statSync(join(data, "truba.sock")).mode & 0o777, 0o600);
+        assert.equal(await levelOf(db), maxLevel);
+        await db.queue("default").push("one");
+        await db.close();
+        assert.equal((await refusal(db.metrics())).code, "CLOSED");
+      }
+      assert.doesNotMatch(fs.readdirSync(data).join(), /sock/);
+    });
+
+  test("a client waits for an owner, and never takes the lock", async () => {
+    using folder = new Folder();
+    const alone = await refusal(folder.open({ shared: "client", timeout: 20 }));
+    assert.match(`${alone.code} ${alone.message}`, /^NOCONNECTION no process serves/);
+    const opening = folder.open({ shared: "client" });
+    const owner = await folder.open();
+    await using client = await opening;
+    assert.equal((await refusal(client.listen())).code, "BADCONFIG");
+    await owner.close();
+    const pushing = client.queue("default").push("later");
+    await (await open(folder.path)).close();
+    await using next = await folder.open();
+    await pushing;
+    assert.equal((await next.queue("default").count()).waiting, 1);
+  });
+
+  test("DATALOCKED names the option, whichever side lacks it", async () => {
+    using folder = new Folder();
+    for (const shared of [false, true]) {
+      await using _ = await folder.open({ shared });
+      const { code, message } = await refusal(folder.open({ shared: !shared, timeout: 50 }));
+      assert.equal(code, "DATALOCKED");
+      assert.match(message, /in use by this process.*\{ shared: true \}/);
+    }
+  });
+
+  test("options that would fail a takeover are refused, and other differences are reported", async () => {
+    using folder = new Folder();
+    await using _owner = await folder.open({ partitions: 2, maxMemory: "1GiB" });
+    const log = "postgres://nobody@127.0.0.1:1/none";
+    for (const wrong of [{ partitions: 3 }, { log }, { maxMemory: "much" }, { shared: "yes" }]) {
+      const { code, message } = await refusal(folder.open(wrong as OpenOptions));
+      assert.match(`${code} ${message}`, new RegExp(`^BADCONFIG ${Object.keys(wrong)[0]} is `));
+    }
+    assert.equal((await refusal(open({ memory: true, shared: true }))).code, "BADCONFIG");
+    for (const options of [{ maxMemory: 2 ** 30 }, { shared: "client" }, {}] as const)
+      await (await folder.open(options)).close();
+    assert.match(
+      folder.warnings.join("\n"),
+      /^maxMemory is not set here, but 1073741824 in [^\n]*$/,
+    );
+  });
+
+  test("each handle adds its session kinds, and a takeover closes none", async () => {
+    using folder = new Folder();
+    const owner = await folder.open({ sessions: [session("first")] });
+    await using other = await folder.open({ sessions: [session("second")] });
+    await owner.close();
+    for (const kind of ["first", "second"]) await other.sessions(kind).start("step");
+    assert.deepEqual(folder.warnings, []);
+  });
+
+  test("a kind that an exclusive open has configured is reported until it is released", async () => {
+    using folder = new Folder();
+    const changed = { sessions: [session("errand", { silence: "2h" })] };
+    for (const sessions of [[session("errand", { silence: "1h" })], []]) {
+      await (await open(folder.path, { sessions })).close();
+      await (await folder.open(changed)).close();
+      assert.match(
+        folder.warnings.join("\n"),
+        /^session kind "errand" keeps the silenceMs [^\n]*$/,
+      );
+    }
+  });
+
+  for (const [release, level] of [
+    ["0.4.0", 1],
+    ["0.5.0", 2],
+  ] as const)
+    test(`data of ${release} keeps its feature level until finishUpgrade`, async () => {
+      using folder = new Folder();
+      const sample = join(import.meta.dirname, "..", "stored", release);
+      for (const name of fs.readdirSync(sample, { recursive: true, encoding: "utf8" })) {
+        if (!name.endsWith(".br")) continue;
+        const file = join(folder.path, name.slice(0, -3));
+        fs.mkdirSync(dirname(file), { recursive: true });
+        fs.writeFileSync(file, brotliDecompressSync(fs.readFileSync(join(sample, name))));
+      }
+      const owner = await folder.open({ sessions: [session("errand")] });
+      await using other = await folder.open();
+      assert.equal(await levelOf(other), level);
+      assert.match(folder.warnings.join(), /call db\.finishUpgrade\(\)/);
+      assert.deepEqual(await other.finishUpgrade(), { level: maxLevel });
+      await owner.close();
+      assert.equal(await levelOf(other), maxLevel);
+    });
+
+  test("a handle that is not the owner makes a backup, and listens once it is", async () => {
+    using folder = new Folder();
+    using place = new TemporaryDirectory();
+    const owner = await folder.open();
+    await using other = await folder.open();
+    await other.queue("default").push(Buffer.alloc(500_000));
+    assert.ok((await other.backup(join(place.path, "backup"))).bytes > 500_000);
+    for (const wrong of [{ port: 0 }, { host: "0.0.0.0" }])
+      assert.equal((await refusal(other.listen(wrong))).code, "BADCONFIG");
+    const ports = { port: await freePort(), clientPort: await freePort() };
+    const [, listening] = await Promise.all([owner.listen(ports), other.listen(ports)]);
+    await using remote = await connect(String(listening.clientAddress));
+    await owner.close();
+    assert.deepEqual(pluck(await remote.queues(), "waiting"), [1]);
+    await listening.close();
+    await assert.rejects(fetch(listening.url));
+  });
+
+  for (const shared of [true, false])
+    test(`close lets the worker of another process finish, with shared: ${shared}`, async () => {
+      using folder = new Folder();
+      const owner = await folder.open({ shared });
+      const ports = { port: await freePort(), clientPort: await freePort() };
+      await using remote = await connect(String((await owner.listen(ports)).clientAddress));
+      const gate = new Gate();
+      const worker = remote.queue("default").work(() => gate.opened);
+      await owner.queue("default").push("invoice");
+      await until(() => worker.inHand === 1);
+      setTimeout(gate.open, 100);
+      await owner.close();
+      await using next = await open(folder.path);
+      assert.deepEqual(await next.queue("default").count(), noTasks);
+    });
+});
