@@ -11,10 +11,12 @@ export const consoleLogger: Logger = {
 };
 
 /** Escapes the line, because user text must not control the terminal or forge a log line. */
-function line(fields: object, message: string): [string, object] {
+function line(fields: object, message: string): [string, object?] {
   const safe = Object.entries(fields).map(([name, value]) => [name, safeValue(value)] as const);
-  // The console treats its first argument as a format string.
-  return [`truba: ${escaped(message).replaceAll("%", "%%")}`, Object.fromEntries(safe)];
+  const text = `truba: ${escaped(message)}`;
+  if (safe.length === 0) return [text];
+  // The console treats the first of several arguments as a format string.
+  return [text.replaceAll("%", "%%"), Object.fromEntries(safe)];
 }
 
 /** The console escapes strings, but prints error stacks unescaped, including nested ones. */
