@@ -198,6 +198,11 @@ const planted = [
     ],
   },
   {
+    title: "reports an instanceof that fails in test sandboxes",
+    text: `/** A. */\nexport const a = [] instanceof Uint8Array;\nexport const b = [] instanceof Map;\n`,
+    finds: ["2: construct"],
+  },
+  {
     title: "reports to-do comments and silenced checks",
     text: `/** A. */\n// TODO later\n// @ts-ignore\nexport const a = 1; // oxlint-disable-line\n`,
     finds: ["2: comment", "3: comment", "4: comment"],

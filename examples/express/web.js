@@ -12,15 +12,15 @@ const app = express();
 app.use(express.json());
 app.use("/admin/jobs", requireLogin, db.console({ role: "write" }));
 
-app.post("/signups", async (request, response) => {
+app.post("/signups", (request, response) => {
   const to = request.body?.email;
-  if (typeof to === "string") response.status(202).json(await mails.push({ to }));
-  else response.status(400).json({ error: "email must be text" });
+  if (typeof to !== "string") return response.status(400).json({ error: "email must be text" });
+  return mails.push({ to }).then((pushed) => response.status(202).json(pushed));
 });
 
-app.get("/signups", async (request, response) => {
-  response.json({ result: await mails.result(Number(request.query.task)) });
-});
+app.get("/signups", (request, response) =>
+  mails.result(Number(request.query.task)).then((result) => response.json({ result })),
+);
 
 const server = app.listen(PORT, "127.0.0.1", (error) => {
   if (error) throw error;

@@ -81,7 +81,7 @@ function pemOf(
 }
 
 const defaultHint =
-  "Is a node running there? Start one with: truba serve\nFor the data directory of an application, pass -d DIR";
+  "Is a node running there? Start one with: truba serve\nCommands that work with data also accept a data directory: -d DIR";
 
 /** Messages of the system, of OpenSSL and of the RESP decoder, each with a hint. */
 const hints: readonly (readonly [RegExp, string])[] = [

@@ -4,6 +4,7 @@ import { TrubaError, errorText } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { machineBytes } from "../base/machine-memory.ts";
 import { FolderSocket } from "../base/network/folder-socket.ts";
+import { ProcessHold } from "../base/time/process-hold.ts";
 import { SystemClock } from "../base/time/system-clock.ts";
 import { SharedFolder, type Ownership } from "../node/shared-folder.ts";
 import { CommandFailure, noConnectionExitCode } from "./command-failure.ts";
@@ -49,8 +50,9 @@ async function connected(
 ): Promise<FolderConnection> {
   const folder = new SharedFolder({ socket, clock: new SystemClock(), logger: consoleLogger, own });
   // Neither the socket nor a node keeps the process alive.
-  const alive = setInterval(() => {}, 2 ** 30);
-  const close = (): Promise<void> => folder.close().finally(() => clearInterval(alive));
+  const hold = new ProcessHold();
+  hold.acquire();
+  const close = (): Promise<void> => folder.close().finally(() => hold.end());
   await folder.open(timeoutMs).catch(async (error: unknown) => {
     await close();
     throw error;

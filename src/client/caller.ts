@@ -404,7 +404,8 @@ export class Caller {
 
 /**
  * The error was made where its response was read, so its stack shows only a socket or the node's
- * loop. A stack that is taken here has the functions that await the call. Some browsers cannot.
+ * loop. A stack that is taken here has the functions that await the call. Some browsers lack
+ * `captureStackTrace`.
  */
 function withCallerStack(error: unknown): unknown {
   if (error instanceof TrubaError) Error.captureStackTrace?.(error, withCallerStack);

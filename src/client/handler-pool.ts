@@ -24,7 +24,7 @@ export interface PoolOptions<Subject> {
 export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
   protected readonly backoff: Backoff;
   protected readonly concurrency: number;
-  /** The context of the `work` call. Work arrives in that of whichever call woke the node. */
+  /** Restores the context of the `work` call, since a delivery arrives in an unrelated one. */
   protected readonly inContext: InContext;
   readonly #name: string | undefined;
   #freeName: (() => void) | undefined;

@@ -14,6 +14,7 @@ import { Access, type TokenSettings, roles } from "./access.ts";
 import { ClientPort } from "./client-port.ts";
 import { CommandIndex } from "./command-index.ts";
 import { commandTable } from "./command-table.ts";
+import { NodeConsole } from "./console/node-console.ts";
 import { embeddedContext } from "./embedded-context.ts";
 import { isLocalHost } from "./http/admittance.ts";
 import { HttpPort } from "./http/http-port.ts";
@@ -68,6 +69,7 @@ export class EmbeddedPorts {
       freeBytes,
       bounds: { connectionsMaxCount: bounds.http },
     });
+    context.mounts = new NodeConsole(context, port.activity);
     try {
       const address = await port.listen({ host, port: parts.port });
       return new EmbeddedPorts({ port, address }, client);

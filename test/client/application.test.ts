@@ -92,6 +92,7 @@ for (const way of ways) {
       assert.deepEqual(seen.toSorted(), ["NOKIND", "NOQUEUE", "session", "task"]);
       await jobs.delete();
       assert.equal((await refusal(worker.finished())).code, "NOQUEUE");
+      assert.equal((await refusal(worker.stop())).code, "NOQUEUE");
     });
 
     test("a refused call has its caller in the stack, and advises no command of a protocol", async () => {

@@ -41,7 +41,8 @@ function load(entryPoint: string) {
         if (node.source !== null && !onlyTypes) follow(node.source.value);
       },
       ExportAllDeclaration: (node) => follow(node.source.value),
-      ImportExpression: () => assert.fail(`${path} imports something when it runs`),
+      ImportExpression: () =>
+        assert.notEqual(entryPoint, "src/browser.ts", `${path} imports something when it runs`),
     }).visit(program);
   };
   visit(join(root, entryPoint));
@@ -105,7 +106,7 @@ suite("the browser entry point", () => {
     assert.deepEqual(found, []);
   });
 
-  test("the import scan finds built-in modules in code for Node.js", () => {
-    assert.ok([...load("src/base/network/node-network.ts").outside.keys()].some(isBuiltin));
+  test("the import scan finds built-in modules in the Node.js entry point", () => {
+    assert.ok([...load("src/embedded/connect.ts").outside.keys()].some(isBuiltin));
   });
 });

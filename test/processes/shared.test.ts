@@ -3,8 +3,11 @@ import assert from "node:assert/strict";
 import { chownSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { must } from "../../src/base/assert.ts";
 import { open } from "../../src/index.ts";
 import { noPostgres, PostgresServer } from "../postgres/postgres-server.ts";
+import { byRound } from "../round.ts";
 import { ProcessCluster } from "./fixtures/cluster.ts";
 import { FaultShim, noShim } from "./fixtures/fault-shim.ts";
 import { Program } from "./fixtures/library-program.ts";
@@ -48,6 +51,21 @@ suite("processes that share a directory", { skip: notBuilt }, () => {
     assert.deepEqual([its?.text(), its?.deliveries], ["its", 2]);
     await ours?.ack();
     assert.equal((await db.queue("default").count()).leased, 1);
+  });
+
+  test("a held task and a document's put outlast an owner that stalls and then dies", async () => {
+    using place = new Place();
+    await using owner = place.start(opening + staying);
+    assert.ok(await owner.says(/ready/), owner.text);
+    await using db = await open(place.data, { shared: true, timeout: "1h" });
+    await db.queue("default").push("one");
+    const task = must(await db.queue("default").pop({ lease: "1h" }));
+    owner.child.kill("SIGSTOP");
+    // The long stall exceeds a remote client's silence timeout plus the grace period.
+    const killed = sleep(byRound({ short: 100, long: 22_000 })).then(() => owner.end("SIGKILL"));
+    await Promise.all([db.document("plan").put({}), killed]);
+    await task.ack();
+    assert.equal((await db.document("plan").get()).transactions, 1);
   });
 
   test("workers of node:cluster share it, and exit when idle without closing", async () => {

@@ -1,5 +1,5 @@
 /** The queue of mails, and its worker. */
-import { Injectable, type OnModuleDestroy, type OnModuleInit } from "@nestjs/common";
+import { Inject, Injectable, type OnModuleDestroy, type OnModuleInit } from "@nestjs/common";
 import { json, queue, Truba, type Worker } from "truba";
 
 interface Mail {
@@ -13,7 +13,7 @@ export class MailsService implements OnModuleInit, OnModuleDestroy {
   readonly queue;
   private worker?: Worker<Mail>;
 
-  constructor(db: Truba) {
+  constructor(@Inject(Truba) db: Truba) {
     this.queue = db.queue(mailQueue);
   }
 

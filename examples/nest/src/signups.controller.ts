@@ -5,6 +5,7 @@ import {
   Controller,
   Get,
   HttpCode,
+  Inject,
   ParseIntPipe,
   Post,
   Query,
@@ -13,7 +14,7 @@ import { MailsService } from "./mails.service";
 
 @Controller("signups")
 export class SignupsController {
-  constructor(private readonly mails: MailsService) {}
+  constructor(@Inject(MailsService) private readonly mails: MailsService) {}
 
   @Post()
   @HttpCode(202)

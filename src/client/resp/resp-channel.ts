@@ -58,7 +58,7 @@ import { type Insertion, noInbox } from "../queues/transaction.ts";
 export interface RespChannelOptions extends FailoverOptions {
   /** How long a request may take. Default: as long as its connection lasts. */
   readonly timeoutMs?: number;
-  /** Such a client dies with its node, so its work must not be reserved for a reclaim. */
+  /** A client in the node's process dies with it, so its work must not be reserved. */
   readonly isInNodeProcess?: () => boolean;
   /** Implements {@link Channel.insert} for the cluster that the heartbeat describes. */
   readonly insert?: (at: Heartbeat, insertion: Insertion) => Promise<void>;

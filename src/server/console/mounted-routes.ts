@@ -23,7 +23,7 @@ import {
 } from "../http/problem.ts";
 import { type Answer, type Route, methodsOf, parametersIn, routesAt } from "../http/route.ts";
 import { routeTable, withDescription } from "../http/route-table.ts";
-import { toWire } from "../http/wire.ts";
+import { toWire, jsonBytes } from "../http/wire.ts";
 import { metricsText } from "../metrics-text.ts";
 import type { ServerContext } from "../server-context.ts";
 
@@ -171,8 +171,4 @@ async function* untilClosed(events: PassThrough): AsyncGenerator<Uint8Array> {
   } catch {
     throw new TrubaError("CLOSED", "the client disconnected, or stopped reading");
   }
-}
-
-function jsonBytes(value: unknown): Buffer {
-  return Buffer.from(JSON.stringify(value), "utf8");
 }

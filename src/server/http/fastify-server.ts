@@ -34,7 +34,7 @@ import {
 import { type Answer, type Route, routesAt, methodsOf } from "./route.ts";
 import { securityHeaders } from "./security-headers.ts";
 import { countAnswer, roomForAnswer } from "./unread-answer.ts";
-import { toWire } from "./wire.ts";
+import { toWire, jsonBytes } from "./wire.ts";
 
 /** Limits on the number of connections, and their timeouts in milliseconds. */
 export type HttpBounds = Readonly<Record<keyof typeof httpBounds, number>>;
@@ -324,11 +324,6 @@ function refuse(parts: FastifyParts, reply: FastifyReply, error: Error | undefin
 function isToldAsText({ routes }: FastifyParts, { url, headers }: FastifyRequest): boolean {
   const [path = ""] = url.split("?");
   return !wantsJson(headers.accept) && routesAt(routes, path).some(({ exercise }) => exercise);
-}
-
-/** Bytes, because Fastify adds a charset to text and JSON media types have none (RFC 8259 §11). */
-function jsonBytes(value: unknown): Buffer {
-  return Buffer.from(JSON.stringify(value), "utf8");
 }
 
 function noCompiler(): never {

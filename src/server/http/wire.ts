@@ -142,3 +142,8 @@ function durationFrom(field: FieldFacts, name: string, text: string): number {
 function invalid(name: string, value: unknown, wanted: string): TrubaError {
   return new TrubaError("BADVALUE", `${name} is ${shown(value)}; it must be ${wanted}`);
 }
+
+/** Bytes, because Fastify adds a charset to text and JSON media types have none (RFC 8259 §11). */
+export function jsonBytes(value: unknown): Buffer {
+  return Buffer.from(JSON.stringify(value), "utf8");
+}
