@@ -58,7 +58,7 @@ export const errorKinds = {
     status: 409,
     retryable: false,
     meaning:
-      "The item already exists. Either NX was given for an existing record, a run with this id has a different input, or another session kind has this number.",
+      "The item already exists. Either NX was given for an existing record, another task has this key, a run with this id has a different input, or another session kind has this number.",
   },
   NOTFOUND: {
     status: 404,
@@ -141,7 +141,7 @@ export const errorKinds = {
   NOTASK: {
     status: 404,
     retryable: false,
-    meaning: "The queue has no task with this number, and no stored result for it.",
+    meaning: "The queue has no task with this number or key, and no stored result for it.",
   },
   TASKLEASED: {
     status: 409,

@@ -44,6 +44,12 @@ export const limits = {
   delayMaxMs: 315_576_000_000,
   /** Maximum length of a deduplication id. */
   dedupIdMaxBytes: 128,
+  /** Maximum length of a task's key. */
+  taskKeyMaxBytes: 128,
+  /** Maximum length of the text that a search of tasks looks for. */
+  taskMatchMaxBytes: 200,
+  /** Default number of tasks that a peek returns. */
+  peekDefaultCount: 10,
   /** Default time for which a queue remembers a deduplication id. */
   dedupDefaultMs: 300_000,
   /** Maximum time for which a queue remembers a deduplication id: one week. */
@@ -90,6 +96,8 @@ export const limits = {
   // Queues (internal)
   /** Maximum rows that one operation deletes, revives or releases. Larger requests are split. */
   sweepMaxRows: 1_024,
+  /** The work of one request that searches tasks, in bytes examined. It takes about 1 ms. */
+  taskSearchMaxBytes: 1_048_576,
 
   // Sessions
   /** Maximum session kinds in a configuration. */
@@ -146,6 +154,8 @@ export const limits = {
   receiptWindowMs: 3_600_000,
   /** Maximum length of a failure reason. Longer reasons are truncated. */
   reasonMaxBytes: 1_024,
+  /** Maximum length of a failure's stack. Longer stacks are truncated. */
+  stackMaxBytes: 2_048,
 
   // Workflows (internal)
   /** Extra history space reserved for recording a run's failure, cancellation and undo steps. */
@@ -154,6 +164,12 @@ export const limits = {
   historyReserveCount: 8_192,
   /** How often a worker polls an active run for signals, in case a notification was lost. */
   runCheckMs: 10_000,
+  /** Maximum number of running steps that a run names. */
+  runningStepsMaxCount: 8,
+  /** Time after which a step that no write preceded is reported as running. */
+  stepReportMs: 1_000,
+  /** The share of a history's maximum size that the stacks of errors may use. */
+  historyStacksRatio: 1 / 32,
   /** Maximum delay before retrying a run whose workflow version was too new for its worker. */
   runVersionDelayMaxMs: 10_000,
   /** Maximum length of the receipt name that makes a `ctx.atomic` group apply only once. */

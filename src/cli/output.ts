@@ -13,7 +13,22 @@ export interface TextSink {
 }
 
 /** A table column. A plain string is the title of a left-aligned column. */
-export type Column = string | { readonly title: string; readonly align?: "left" | "right" };
+export type Column = string | ColumnFacts;
+
+interface ColumnFacts {
+  readonly title: string;
+  readonly align?: "left" | "right";
+  /** How the column gives way in a narrow terminal. By default it does not. */
+  readonly mayTruncate?: boolean;
+  readonly mayOmit?: boolean;
+}
+
+/**
+ * Columns are omitted before a cell is truncated below the first width. None gets below the second.
+ */
+const comfortableWidth = 24;
+const leastWidth = 10;
+const gap = "  ";
 
 /** Columns aligned to the right. */
 export function numberColumns(...titles: string[]): Column[] {
@@ -25,26 +40,56 @@ export async function print(text: string | Buffer): Promise<void> {
   if (text !== "" && !process.stdout.write(text)) await once(process.stdout, "drain");
 }
 
-/** Titled columns, two spaces apart. Control characters are escaped, since cells are untrusted. */
+/**
+ * Titled columns, two spaces apart, fitted to the terminal as far as they allow. Control characters
+ * are escaped, since cells are untrusted.
+ */
 export function tableText(
   titles: readonly Column[],
   rows: readonly (readonly (string | number | bigint)[])[],
+  maxWidth = process.stdout.columns || Infinity,
 ): string {
-  const columns = titles.map((title) => (typeof title === "string" ? { title } : title));
-  const texts = rows.map((row) => columns.map((_, at) => cellText(row[at] ?? "")));
-  const widths = columns.map((column, at) =>
-    texts.reduce((widest, row) => Math.max(widest, width(row[at] ?? "")), width(column.title)),
-  );
-  const line = (cells: readonly string[]): string =>
-    columns
-      .map((column, at) => {
-        const text = cells[at] ?? "";
-        const blanks = " ".repeat((widths[at] ?? 0) - width(text));
-        return column.align === "right" ? blanks + text : text + blanks;
-      })
-      .join("  ")
+  const columns = titles.map((title, at) => {
+    const facts = typeof title === "string" ? { title } : title;
+    const cells = [facts.title, ...rows.map((row) => cellText(row[at] ?? ""))];
+    return { ...facts, cells, width: cells.reduce((most, cell) => Math.max(most, width(cell)), 0) };
+  });
+  const shown = fitted(columns, maxWidth);
+  const line = (at: number): string =>
+    shown
+      .map((column) => padded(column.cells[at] ?? "", column))
+      .join(gap)
       .trimEnd();
-  return [columns.map((column) => column.title), ...texts].map((row) => `${line(row)}\n`).join("");
+  return Array.from({ length: 1 + rows.length }, (_, at) => `${line(at)}\n`).join("");
+}
+
+type SizedColumn = ColumnFacts & { readonly width: number };
+
+/** Omits columns from the right, and then narrows the widest ones. */
+function fitted<Sized extends SizedColumn>(
+  all: readonly Sized[],
+  maxWidth: number,
+): readonly Sized[] {
+  if (maxWidth === Infinity) return all;
+  const columns = [...all];
+  const capped = (cap: number): Sized[] =>
+    columns.map((each) => (each.mayTruncate && each.width > cap ? { ...each, width: cap } : each));
+  const fits = (cap: number): boolean =>
+    capped(cap).reduce((sum, each) => sum + each.width + gap.length, -gap.length) <= maxWidth;
+  for (let at = columns.length - 1; at >= 0 && !fits(comfortableWidth); at--)
+    if (columns[at]?.mayOmit === true) columns.splice(at, 1);
+  let cap = maxWidth;
+  while (cap > leastWidth && !fits(cap)) cap--;
+  return capped(cap);
+}
+
+function padded(text: string, column: SizedColumn): string {
+  const spare = column.width - width(text);
+  if (spare < 0)
+    return `${Array.from(text)
+      .slice(0, column.width - 1)
+      .join("")}…`;
+  return column.align === "right" ? " ".repeat(spare) + text : text + " ".repeat(spare);
 }
 
 /** Names and values, one pair per line, the values aligned. */

@@ -4,6 +4,7 @@
  * if the last attempt failed with another error (P7).
  */
 import { offAbort, onAbort } from "../base/abort.ts";
+import { present } from "../base/present.ts";
 import type { Clock } from "../base/time/clock.ts";
 import { consoleLogger } from "../base/console-logger.ts";
 import { type ErrorCode, TrubaError } from "../base/errors.ts";
@@ -13,7 +14,9 @@ import { type Logger, unfailingLogger } from "../base/logger.ts";
 import type { ProcessHold } from "../base/time/process-hold.ts";
 import { type Random, randomUuid } from "../base/random.ts";
 import type { Accepted } from "../protocol/documents.ts";
+import { reasonOf } from "../protocol/reason.ts";
 import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../protocol/requests.ts";
+import { stackOf } from "../protocol/stack.ts";
 import { verbs } from "../protocol/verbs.ts";
 import { Backoff, pause } from "./backoff.ts";
 import type { CallOptions, Channel, GroupRefusal } from "./channel.ts";
@@ -24,6 +27,7 @@ import { withUpgradeAdvice } from "./older-server.ts";
 import type { NamesOf } from "./options.ts";
 import { checkRequestId, repeatMaxMs, RequestIds } from "./request-ids.ts";
 import { type InboxReceipt, type SqlTransaction, noInbox } from "./queues/transaction.ts";
+import { Stalls } from "./stalls.ts";
 import { readError, repeatable, leavesOutcomeUnknown, unknownOutcome } from "./unknown-outcome.ts";
 
 /** Options that limit one call. */
@@ -99,6 +103,7 @@ export class Caller {
   readonly random: Random;
   /** Receives errors that belong to no call. */
   readonly logger: Logger;
+  readonly stalls: Stalls;
   readonly #timeoutMs: number;
   readonly #ids: RequestIds;
   readonly #backoff: Backoff;
@@ -113,6 +118,7 @@ export class Caller {
     this.clock = parts.clock;
     this.random = parts.random;
     this.logger = unfailingLogger(parts.logger ?? consoleLogger);
+    this.stalls = new Stalls(parts.clock);
     this.#timeoutMs = parts.timeoutMs;
     this.#hold = parts.hold;
     this.#ids = new RequestIds(parts.random);
@@ -122,6 +128,17 @@ export class Caller {
   /** Whether the cluster has feature level 2. Below it, the library behaves like version 0.4.0. */
   get hasLevel2(): boolean {
     return (this.channel.level ?? 1) >= 2;
+  }
+
+  /** Below feature level 3, the library leaves out the fields that version 0.5.0 does not know. */
+  get hasLevel3(): boolean {
+    return (this.channel.level ?? 1) >= 3;
+  }
+
+  /** The fields of a request that describe a thrown value. */
+  failureOf(thrown: unknown): { readonly reason: string; readonly stack?: string } {
+    const stack = this.hasLevel3 ? stackOf(thrown) : undefined;
+    return { reason: reasonOf(thrown), ...present({ stack }) };
   }
 
   /** Checks and sends one request. Rejects with TrubaError, or with the signal's reason. */
@@ -141,7 +158,7 @@ export class Caller {
     const waitMs = "waitMs" in request ? request.waitMs : 0;
     const attempt = (options: CallOptions) => {
       const answer = this.channel.call(verb, sent, options);
-      return "workflow" in request ? withUpgradeAdvice(answer, this) : answer;
+      return withUpgradeAdvice(answer, this.channel, [{ verb, request } as AnyRequest]);
     };
     // A run's id chooses its partition. For a session without a tag, the request id does.
     if (limited.hasRandomId === true || (row.traits.partition === "tag" && !("tag" in request)))
@@ -190,8 +207,7 @@ export class Caller {
   ): Promise<readonly unknown[]> {
     const requests = given.map(givenPair);
     const answer = this.#once((options) => this.channel.atomic(requests, options), limited);
-    const hasWorkflow = requests.some(({ request }) => "workflow" in request);
-    return await (hasWorkflow ? withUpgradeAdvice(answer, this) : answer);
+    return await withUpgradeAdvice(answer, this.channel, requests);
   }
 
   /** As {@link Channel.insert}. It is never retried: only the caller can repeat a transaction. */

@@ -77,6 +77,8 @@ export interface QueueOptions<
   readonly rate?: Rate;
   /** How long events and results are kept, 1 s to 30 days. Default: none; 1 h with `result`. */
   readonly keep?: Duration;
+  /** Keeps done tasks with their values, for `keep`, which then defaults to 1 h. Default false. */
+  readonly keepValues?: boolean;
 }
 
 const queueNames: NamesOf<QueueOptions> = {
@@ -227,12 +229,14 @@ function queueSettings(
   name: string,
   options: QueueOptions<SchemaOrNone, SchemaOrNone>,
 ): QueueSettings {
-  const { priorities, order, deadLetter, result, ...policies } = options;
+  const { priorities, order, deadLetter, result, keepValues, ...policies } = options;
   const range = typeof priorities === "object" ? priorities : undefined;
   return {
     implementation: implementationOf(name, priorities),
     ...present({ order, priorityMin: range?.min, priorityMax: range?.max }),
-    ...(result === undefined ? {} : { keepMs: limits.keepDefaultMs }),
+    // An older server would refuse the default too.
+    ...(keepValues ? { keepValues } : {}),
+    ...(result === undefined && !keepValues ? {} : { keepMs: limits.keepDefaultMs }),
     ...(policies.rate ? { ratePeriodMs: policyDefaults.ratePeriodMs } : {}),
     ...policiesOf(policies, name),
     ...present({ deadLetter: deadLetter === true ? deadLetterOf(name) : deadLetter }),

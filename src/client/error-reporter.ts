@@ -25,7 +25,8 @@ export class ErrorReporter<Subject> {
   }
 
   /** Reports that a handler failed, or that its task or session could not be settled. */
-  failed(error: unknown, subject: Subject | undefined, facts: object): void {
+  failed(thrown: unknown, subject: Subject | undefined, facts: object): void {
+    const error = this.#caller.stalls.explained(thrown);
     if (this.#onError !== undefined) {
       this.#callOnError(this.#onError, error, subject);
       return;

@@ -19,6 +19,11 @@ import {
   taskNames,
   type TaskOptions,
   pushOptionsOf,
+  changeNames,
+  moveRequest,
+  type TaskChanges,
+  type TaskName,
+  taskRequest,
 } from "./queues/queue-options.ts";
 import {
   conditionNames,
@@ -93,7 +98,35 @@ export class GroupQueue<In> {
     const given = pushOptionsOf(value, options, taskNames, "push in a group");
     const { name, values } = this.#definition;
     const request = withBytes(values.encode(value), (bytes) => pushRequest(name, bytes, given));
-    return this.#record({ verb: "queue.push", request, key: { text: name, of: "queue" } });
+    return this.#record({ verb: "queue.push", request, key: this.#key });
+  }
+
+  /**
+   * Removes a task, like `Queue.cancel`. The result is true if it existed.
+   * @example group.queue(emailQueue).cancel({ key: "order-7" });
+   */
+  cancel(task: TaskName): Later<boolean> {
+    const request = taskRequest(this.#definition.name, task);
+    return this.#record({
+      verb: "queue.cancel",
+      request,
+      key: this.#key,
+      done: ({ cancelled }) => cancelled,
+    });
+  }
+
+  /**
+   * Changes a task, like `Queue.move`. The group is not applied if that is refused.
+   * @example group.queue(emailQueue).move(pushed.task, { delay: "1h" });
+   */
+  move(task: TaskName, options: TaskChanges): void {
+    const changes = optionsOf(options, changeNames, "move in a group");
+    const request = moveRequest(this.#definition.name, task, changes);
+    this.#record({ verb: "queue.move", request, key: this.#key });
+  }
+
+  get #key(): GroupOperation["key"] {
+    return { text: this.#definition.name, of: "queue" };
   }
 }
 

@@ -1,20 +1,34 @@
-/**
- * A 0.4.0 server rejects workflow requests as malformed. Replaces that error with upgrade advice.
- */
+/** An older server rejects newer requests as malformed. Replaces that error with upgrade advice. */
 import { TrubaError } from "../base/errors.ts";
+import { maxLevel } from "../base/feature-level.ts";
+import { type AnyRequest, isSearch } from "../protocol/requests.ts";
+import { verbs } from "../protocol/verbs.ts";
+import type { Channel } from "./channel.ts";
 
-/** Wraps the response to a workflow request. */
+/** Wraps the response to one request, or to an atomic group. */
 export function withUpgradeAdvice<T>(
   answer: Promise<T>,
-  caller: { readonly hasLevel2: boolean },
+  channel: Channel,
+  requests: readonly AnyRequest[],
 ): Promise<T> {
-  if (caller.hasLevel2) return answer;
+  const lacking = () => requests.map((asked) => lackOf(asked, channel.level ?? 1)).find(Boolean);
+  if (channel.level === maxLevel || lacking() === undefined) return answer;
   return answer.catch((cause: unknown) => {
     const isMalformed = cause instanceof TrubaError && /^(ERR|NOROUTE|BADVALUE)$/.test(cause.code);
     // A client that was still connecting knows the level only now.
-    if (!isMalformed || caller.hasLevel2) throw cause;
-    const text =
-      'workflows need feature level 2; upgrade all nodes, then run "truba upgrade finish"';
+    const lack = lacking();
+    if (!isMalformed || lack === undefined) throw cause;
+    const text = `${lack}; upgrade all nodes, then run "truba upgrade finish"`;
     throw new TrubaError("NOTSUPPORTED", text, { cause });
   });
+}
+
+function lackOf({ verb, request }: AnyRequest, level: number): string | undefined {
+  if (level < 2 && "workflow" in request) return "workflows need feature level 2";
+  if (level < 3 && verb === "queue.peek" && isSearch(request))
+    return "a search of tasks needs feature level 3";
+  const field = verbs[verb].fields.find(
+    ({ name, sinceLevel = 1 }) => sinceLevel > level && name in request,
+  );
+  return field && `${field.name} needs feature level ${field.sinceLevel}`;
 }

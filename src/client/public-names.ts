@@ -47,12 +47,15 @@ export type {
   PopOptions,
   Pushed,
   PushOptions,
+  ReviveOptions,
+  SearchOptions,
+  TaskName,
   TaskOptions,
 } from "./queues/queue-options.ts";
 export type { EventsOptions, SeenEvent } from "./queues/queue-events.ts";
 export type { QueueChanges, Rate } from "./queues/queue-policies.ts";
 export type { Queue } from "./queues/queue.ts";
-export type { SeenTask, TaskStatus } from "./queues/seen-task.ts";
+export type { FoundTask, SeenTask, TaskStatus } from "./queues/seen-task.ts";
 export type { DeleteOptions, Records, RecordValue, SetOptions, SetResult } from "./records.ts";
 export type { Session, SessionSignal } from "./sessions/session.ts";
 export type {
@@ -85,7 +88,8 @@ export {
   type WorkflowOptions,
   type WorkflowTypes,
 } from "./workflows/definition.ts";
-export { Cancelled, FatalError } from "./workflows/errors.ts";
+export { FatalError } from "./fatal-error.ts";
+export { Cancelled } from "./workflows/errors.ts";
 export type { GroupWorkflows } from "./workflows/group-workflows.ts";
 export type { BlockedRun, WorkflowWorker, WorkflowWorkOptions } from "./workflows/worker.ts";
 export type {

@@ -11,6 +11,8 @@ export interface Reply {
   readonly status: number;
   /** The Retry-After header. */
   readonly retryAfter?: string | undefined;
+  /** The header Truba-Fatal. */
+  readonly fatal?: string | undefined;
   readonly location?: string | undefined;
   readonly contentEncoding?: string | undefined;
   /** Truncated at some point after `limits.handlerAnswerMaxBytes`. */

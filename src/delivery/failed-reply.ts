@@ -16,6 +16,8 @@ export class FailedReply extends Error {
   readonly retryAfterMs: number;
   /** `undefined` if the handler is healthy and only this task or session failed. */
   readonly trouble: HandlerFault | undefined;
+  /** The handler has declined further attempts. */
+  readonly isFatal: boolean;
 
   constructor(reply: Reply, nowMs: number) {
     const { status, retryAfter = "", location } = reply;
@@ -27,9 +29,15 @@ export class FailedReply extends Error {
     const isSeconds = /^\d+$/.test(retryAfter);
     const ms = isSeconds ? Number(retryAfter) * 1_000 : Date.parse(retryAfter) - nowMs;
     this.retryAfterMs = ms > 0 ? Math.min(ms, limits.handlerWaitMaxMs) : 0;
+    this.isFatal = reply.fatal?.toLowerCase() === "true";
+    if (this.isFatal) return;
     if (status === 429 || (status === 503 && retryAfter !== "")) this.trouble = "throttled";
     else if (unavailable.has(status)) this.trouble = "unavailable";
   }
+}
+
+export function isFatalReply(error: unknown): boolean {
+  return error instanceof FailedReply && error.isFatal;
 }
 
 /** Returns an error message if the response is compressed, although `identity` was requested. */

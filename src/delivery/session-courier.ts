@@ -12,8 +12,10 @@ import {
   heartbeatsPerSilence,
 } from "../client/sessions/held-session.ts";
 import { Unstored } from "../client/sessions/next-operation.ts";
+import { reasonOf } from "../protocol/reason.ts";
 import type { DeliveredSession, WaitingSignal } from "../protocol/requests.ts";
 import type { Courier, Delivery } from "./dispatcher.ts";
+import { isFatalReply } from "./failed-reply.ts";
 import { readNextStep } from "./next-step.ts";
 import { HandlerDown, type RemoteHandler } from "./remote-handler.ts";
 import { jsonBytes } from "./webhook.ts";
@@ -111,7 +113,8 @@ export class SessionCourier implements Courier<DeliveredSession> {
     if (error instanceof Unstored) await keeper.failToStore(held, afterMs, error.cause);
     else if (error instanceof HandlerDown && keeper.caller.hasLevel2)
       await keeper.release(held, error.afterMs ?? afterMs);
-    else await keeper.fail(held, afterMs, error);
+    // The stack would show only this node's code.
+    else await keeper.fail(held, afterMs, reasonOf(error), isFatalReply(error));
   }
 }
 

@@ -6,6 +6,7 @@ import { LeaseKeeper } from "../client/queues/lease-keeper.ts";
 import { reasonOf } from "../protocol/reason.ts";
 import type { DeliveredTask } from "../protocol/requests.ts";
 import type { Courier, Delivery } from "./dispatcher.ts";
+import { isFatalReply } from "./failed-reply.ts";
 import { HandlerDown, type RemoteHandler } from "./remote-handler.ts";
 import { jsonBytes } from "./webhook.ts";
 
@@ -50,8 +51,8 @@ export class TaskCourier implements Courier<DeliveredTask> {
 
   async #settle(held: HeldTask, delivered: DeliveredTask): Promise<void> {
     const { queue } = this.#keeper;
-    const { task, lease, deliveries: attempt, pushedAtMs, group, traceparent } = delivered;
-    const data = { queue, task, attempt, lease, group, payload: jsonBytes(delivered.payload) };
+    const { task, lease, deliveries: attempt, pushedAtMs, group, key, traceparent } = delivered;
+    const data = { queue, task, attempt, lease, group, key, payload: jsonBytes(delivered.payload) };
     // The lease is left out, so every attempt has the same id and the handler can deduplicate.
     const identity = [queue, task, pushedAtMs];
     const event = { type: "task.due", identity, atMs: pushedAtMs, data, traceparent } as const;
@@ -62,7 +63,11 @@ export class TaskCourier implements Courier<DeliveredTask> {
       const delayMs = this.#handler.failed(error, { id: task, attempt });
       if (error instanceof HandlerDown)
         return this.#keeper.nack(held, { delayMs: error.afterMs ?? delayMs, uncounted: true });
-      return this.#keeper.nack(held, { delayMs, reason: reasonOf(error) });
+      return this.#keeper.nack(held, {
+        delayMs,
+        reason: reasonOf(error),
+        dead: isFatalReply(error),
+      });
     }
     return this.#keeper.ack(held);
   }

@@ -3,7 +3,7 @@
  * under the request id and counts in the digest, so it can never change. It is reworded here, after
  * it has left the state.
  */
-import type { Outcome } from "./outcome.ts";
+import { type Outcome, type ErrorOutcome, errorOutcome } from "./outcome.ts";
 
 /**
  * Each pattern matches from the start of a text, and skips names, which have no spaces, and tags,
@@ -34,6 +34,29 @@ const wordings: readonly (readonly [stored: RegExp, shown: string])[] = [
   [/^the group was applied before/, "the group was already applied"],
 ];
 
+/** Refusals since feature level 3. Only the name and the arguments are stored, as a JSON array. */
+const refusals = {
+  keyTaken: {
+    code: "EXISTS",
+    text: (queue: string, key: string, task: number) =>
+      `task ${task} of queue "${queue}" already has the key ${JSON.stringify(key)}; cancel it, or wait until it ends`,
+  },
+  noKey: {
+    code: "NOTASK",
+    text: (queue: string, key: string) =>
+      `queue "${queue}" has no task with the key ${JSON.stringify(key)}`,
+  },
+} as const;
+
+type Refusal = keyof typeof refusals;
+
+export function storedRefusal<Name extends Refusal>(
+  name: Name,
+  ...values: Parameters<(typeof refusals)[Name]["text"]>
+): ErrorOutcome {
+  return errorOutcome(refusals[name].code, JSON.stringify([name, ...values]));
+}
+
 /** Returns the outcome with its error text reworded. The result must not be stored. */
 export function reworded<T extends Outcome>(outcome: T): T {
   if (outcome.kind !== "error" && outcome.kind !== "aborted") return outcome;
@@ -41,6 +64,10 @@ export function reworded<T extends Outcome>(outcome: T): T {
 }
 
 export function rewordedText(text: string): string {
+  if (text.startsWith('["')) {
+    const [name, ...values] = JSON.parse(text) as [Refusal, ...unknown[]];
+    return Reflect.apply(refusals[name].text, undefined, values) as string;
+  }
   const wording = wordings.find(([stored]) => stored.test(text));
   return wording === undefined ? text : text.replace(...wording);
 }

@@ -93,3 +93,16 @@ export class NumberSet {
     return numbers;
   }
 }
+
+/** Adds a number to the set under `key`, or deletes it. The map keeps no empty set. */
+export function changeSet(
+  sets: Map<number, NumberSet>,
+  key: number,
+  change: "add" | "delete",
+  number: number,
+): void {
+  const set = sets.get(key) ?? new NumberSet();
+  set[change](number);
+  if (set.size > 0) sets.set(key, set);
+  else sets.delete(key);
+}

@@ -104,6 +104,7 @@ export const operationCodes = {
   reserved: define(146, { effect: "drains", level: 3 }),
   queueReclaim: define(147, "queue.reclaim"),
   sessionReclaim: define(148, "session.reclaim"),
+  queueReviveFound: define(149, { effect: "drains", level: 3 }),
 } as const;
 
 /** The codes of one machine. Their names begin with its noun. */
@@ -163,7 +164,7 @@ export interface Operation {
   /** The slot of the operation's key, which determines the partition. */
   readonly slot: number;
   /** Set if one of its fields needs a higher feature level than its code. */
-  readonly level?: number;
+  readonly level?: number | undefined;
   /** Set to 0 if this operation adds no data although its code usually does. See `growth.ts`. */
   readonly growth?: 0 | undefined;
   /** The kind of a session that is due as soon as this operation is applied. It is not encoded. */

@@ -22,6 +22,7 @@ import { type Outcome, done, recordStatuses, sessionStatuses } from "./outcome.t
  *     integer  u8 13, i64 value
  *     run      u8 14, u8 state, u8 changed, u8 id bytes, id
  *     inbox    u8 15, f64 log time, f64 signals sent
+ *     partial  u8 16, f64 count, f64 next (a count with a cursor)
  */
 export function encodeOutcome(outcome: Outcome): Buffer {
   switch (outcome.kind) {
@@ -72,9 +73,9 @@ export function encodeOutcome(outcome: Outcome): Buffer {
       return bytes;
     }
     case "count": {
-      const bytes = Buffer.alloc(9);
-      bytes[0] = 11;
+      const bytes = outcome.next === undefined ? Buffer.alloc(9, 11) : Buffer.alloc(17, 16);
       bytes.writeDoubleLE(outcome.count, 1);
+      if (outcome.next !== undefined) bytes.writeDoubleLE(outcome.next, 9);
       return bytes;
     }
     case "session": {
@@ -199,6 +200,9 @@ export function decodeNext(cursor: OutcomeCursor): Outcome {
     case 15:
       cursor.at += 16;
       return { kind: "inbox", atMs: bytes.readDoubleLE(at), sent: bytes.readDoubleLE(at + 8) };
+    case 16:
+      cursor.at += 16;
+      return { kind: "count", count: bytes.readDoubleLE(at), next: bytes.readDoubleLE(at + 8) };
     default:
       throw new Error(`a stored outcome has the unknown kind ${kind}`);
   }

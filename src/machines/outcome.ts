@@ -80,7 +80,7 @@ export interface QueueOutcome {
 export interface PushedOutcome {
   readonly kind: "pushed";
   readonly task: number;
-  /** The dedup id was already known, and `task` is the task that was first pushed with it. */
+  /** The dedup id or the key was already in use, and `task` is the task that has it. */
   readonly duplicate: boolean;
 }
 
@@ -106,6 +106,8 @@ export interface CountOutcome {
   readonly count: number;
   /** Set when a retry gets the stored outcome: the number of the original operation. */
   readonly number?: number;
+  /** Set if a revive must continue after this task, whatever the count. */
+  readonly next?: number;
 }
 
 /** A status is stored as its index in this list, so the order must not change. */

@@ -12,13 +12,19 @@ import { mergeWorkflows, checkRunCursor } from "../machines/workflows/run-reads.
 import { slotIn } from "../placement/request-slot.ts";
 import { partitionOfSlot, slotOfName } from "../placement/slots.ts";
 import { checked, checkedRequest } from "../protocol/request-check.ts";
-import type { AnyRequest, RequestOf, ResponseOf, SessionInfo } from "../protocol/requests.ts";
+import {
+  type AnyRequest,
+  type RequestOf,
+  type ResponseOf,
+  type SessionInfo,
+  isSearch,
+} from "../protocol/requests.ts";
 import { verbs } from "../protocol/verbs.ts";
 import type { RunInfo } from "../protocol/workflow-verbs.ts";
 import { type AnswerOf, type InputOf, runQuery } from "./routing/queries.ts";
 import { type QueryOptions, type PartitionRoute, availableOf } from "./routing/route.ts";
 
-type Name = "request" | "sessions";
+type Name = "request" | "sessions" | "tasks.search";
 
 /** One query, and the partitions to run it on. */
 interface Step {
@@ -98,7 +104,9 @@ function* planOf(given: AnyRequest, routes: readonly PartitionRoute[]): Plan<obj
   const slot = slotIn(asked.request, verbs[asked.verb].traits.partition);
   // A request without a key reads rows that every partition has, so any of them can serve it.
   const route = slot === undefined ? must(availableOf(routes)[0]) : routeOfSlot(routes, slot);
-  const [response] = yield { ...step, routes: [route] };
+  const [response] = yield asked.verb === "queue.peek" && isSearch(asked.request)
+    ? { routes: [route], name: "tasks.search", input: asked.request }
+    : { ...step, routes: [route] };
   return response as object;
 }
 

@@ -24,6 +24,7 @@ import type { Partition } from "../partition/partition.ts";
 import type { RequestIdBudget } from "../partition/request-id-budget.ts";
 import type { WorkSource } from "../partition/work-view.ts";
 import { partitionOfSlot, slotOf, slotOfAscii } from "../placement/slots.ts";
+import { checked } from "../protocol/request-check.ts";
 import {
   type AnyRequest,
   type DocumentRequest,
@@ -302,7 +303,10 @@ export class Requests {
     }
     if (asked.verb === "queue.purge" || asked.verb === "queue.revive") {
       const route = this.routeOf(operation.slot);
-      new Sweep({ asked, route, sink, tag }).begin(operation, requestId);
+      new Sweep({ asked: checked(asked), route, clock: this.#node.clock, sink, tag }).begin(
+        operation,
+        requestId,
+      );
       return undefined;
     }
     this.submitOperation(operation, sink, tag, requestId);

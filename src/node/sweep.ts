@@ -5,21 +5,28 @@
  *
  * Each operation gets an id derived from the request id, if any, and covers only rows that existed
  * at the first operation. A retry therefore finishes the work, returns the same total, and touches
- * no later row (P3).
+ * no later row (P3). A cursor is part of the stored outcome, so that also holds for a search.
  */
 import { createHash } from "node:crypto";
+import { type Clock, nextTurn } from "../base/time/clock.ts";
 import { canonicalRequestId } from "../machines/once/request-id.ts";
 import type { Operation } from "../machines/operation.ts";
-import { type Outcome, errorOutcome } from "../machines/outcome.ts";
-import { purgeOperation, reviveOperation } from "../machines/queues/queue-operation.ts";
+import { type Outcome, errorOutcome, outcomeOf } from "../machines/outcome.ts";
+import {
+  purgeOperation,
+  reviveOperation,
+  reviveFoundOperation,
+} from "../machines/queues/queue-operation.ts";
 import type { OutcomeSink } from "../partition/answer.ts";
 import { limits } from "../base/limits.ts";
 import type { AnyRequest } from "../protocol/requests.ts";
+import type { AnswerOf } from "./routing/queries.ts";
 import type { PartitionRoute } from "./routing/route.ts";
 
 interface SweepParts {
   readonly asked: Extract<AnyRequest, { verb: "queue.purge" | "queue.revive" }>;
   readonly route: PartitionRoute;
+  readonly clock: Clock;
   readonly sink: OutcomeSink;
   readonly tag: number;
 }
@@ -31,6 +38,7 @@ export class Sweep implements OutcomeSink {
    * The number of the sweep's first operation, or 0 if not yet known. Later rows are not touched.
    */
   #upTo = 0;
+  #after = 0;
   #requestId: string | undefined;
   #operations = 0;
 
@@ -50,17 +58,44 @@ export class Sweep implements OutcomeSink {
       return;
     }
     this.#count += outcome.count;
-    if (outcome.count < limits.sweepMaxRows) {
+    this.#after = outcome.next ?? this.#after;
+    if (outcome.next === undefined && outcome.count < limits.sweepMaxRows) {
       sink.settle(tag, { kind: "count", count: this.#count });
       return;
     }
     // For a forwarded sweep, the host includes the operation number in the outcome.
     if (this.#upTo === 0) this.#upTo = outcome.number ?? route.number;
-    const next =
-      asked.verb === "queue.purge"
-        ? purgeOperation(asked.request, this.#upTo)
-        : reviveOperation(asked.request, this.#upTo);
-    this.#submit(next, this.#nextId());
+    if (asked.verb === "queue.purge")
+      return this.#submit(purgeOperation(asked.request, this.#upTo), this.#nextId());
+    const { queue, match } = asked.request;
+    if (match === undefined)
+      return this.#submit(reviveOperation(asked.request, this.#upTo, this.#after), this.#nextId());
+    this.#reviveMatching({ queue, match }).catch((error: unknown) =>
+      this.settle(0, outcomeOf(error)),
+    );
+  }
+
+  /** Searches one slice per turn, until it finds tasks or reaches the end. */
+  async #reviveMatching(search: { queue: string; match: string }): Promise<void> {
+    const { route, clock } = this.#parts;
+    const request = {
+      ...search,
+      state: "dead",
+      count: limits.listMaxCount,
+      previewBytes: 0,
+    } as const;
+    let tasks: number[] = [];
+    let after: number | undefined = this.#after;
+    while (after !== undefined && tasks.length === 0) {
+      await nextTurn(clock);
+      const page: AnswerOf<"tasks.search"> = await route.query("tasks.search", {
+        ...request,
+        after,
+      });
+      tasks = page.tasks.map(({ task }) => task).filter((task) => task <= this.#upTo);
+      after = (page.next ?? Infinity) < this.#upTo ? page.next : undefined;
+    }
+    this.#submit(reviveFoundOperation(search, tasks, after), this.#nextId());
   }
 
   /** Reports UNKNOWNOUTCOME, because an ordinary error would imply that nothing was applied. */

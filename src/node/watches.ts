@@ -26,8 +26,9 @@ export class Watches {
   }
 
   task(request: RequestOf<"queue.task">, signal?: AbortSignal): Promise<ResponseOf<"queue.task">> {
-    const { waitMs = 0 } = checkedRequest("queue.task", request);
-    return this.#routeOf(request.queue).query("task", request, { waitMs, signal });
+    const given = checkedRequest("queue.task", request);
+    const { waitMs = 0 } = given;
+    return this.#routeOf(given.queue).query("task", given, { waitMs, signal });
   }
 
   result(request: RequestOf<"workflow.result">, signal?: AbortSignal): Promise<RunResult> {
@@ -58,8 +59,9 @@ export class Watches {
     return { credit: give, close: () => closed.abort() };
   }
 
-  async events(request: RequestOf<"queue.events">, signal?: AbortSignal): Promise<Page> {
-    const { waitMs = 0 } = checkedRequest("queue.events", request);
+  async events(given: RequestOf<"queue.events">, signal?: AbortSignal): Promise<Page> {
+    const request = checkedRequest("queue.events", given);
+    const { waitMs = 0 } = request;
     // Fix the starting point first, so that a route change during the wait skips no event.
     const first = await this.#routeOf(request.queue).query("events", { request }, { signal });
     if (waitMs === 0 || hasEventsOrGap(first.page)) return first.page;

@@ -27,6 +27,8 @@ export type FieldType =
   | "moment"
   /** An option without a value; its keyword alone means `true`. */
   | "flag"
+  /** A setting that is on or off. As a command argument it is `yes` or `no`. */
+  | "switch"
   | "choice"
   /** A list of names, joined by commas. */
   | "kinds"
@@ -63,6 +65,8 @@ export interface FieldFacts extends Details {
   /** The upper-case keyword that precedes the value. A field without one is positional. */
   readonly word?: string;
   readonly optional?: boolean;
+  /** The feature level of the release that added this option, if its verb is older. */
+  readonly sinceLevel?: 3;
   /** As a command argument, `NONE` stands for `null`. */
   readonly nullable?: boolean;
   readonly choices?: readonly string[];
@@ -84,6 +88,11 @@ export class Field<Value = unknown> {
   /** Makes this field a request option with the keyword `word`. */
   option(word: string, help = this.facts.help): Field<Value | undefined> {
     return this.with({ word, help }).optional();
+  }
+
+  /** Like {@link option}, for one that servers before version 0.6.0 do not know. */
+  level3Option(word: string, help?: string): Field<Value | undefined> {
+    return this.option(word, help).with({ sinceLevel: 3 });
   }
 
   optional(): Field<Value | undefined> {
@@ -127,6 +136,10 @@ export const number = scalar<number>("number");
 export const duration = scalar<number>("duration");
 export const moment = scalar<number>("moment");
 export const flag = scalar<boolean>("flag");
+
+export function onOff(help: string): Field<boolean> {
+  return new Field({ type: "switch", choices: ["yes", "no"], help });
+}
 
 export function name(type: NameType, help: string, details?: Details): Field<string> {
   return new Field({ type, help, ...details });

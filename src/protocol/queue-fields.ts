@@ -12,8 +12,9 @@ import {
   name,
   object,
   text,
+  onOff,
 } from "./field.ts";
-import { checkQueueName, textUpTo } from "./text-formats.ts";
+import { checkQueueName, textUpTo, unicodeUpTo } from "./text-formats.ts";
 import { checkTraceparent } from "./traceparent.ts";
 
 export const queue = name("queue", "name of the queue", {
@@ -24,7 +25,10 @@ export const queue = name("queue", "name of the queue", {
 export const task = count("task number", { min: 1, example: 41 });
 export const payload = bytes("the task's data", { sizeCode: "PAYLOADTOOLARGE" });
 export const priority = int64("priority of the task", { example: 5 });
-export const state = choice(["waiting", "delayed", "leased", "dead"], "state of the task");
+export const listedStates = ["waiting", "delayed", "leased", "dead", "done"] as const;
+export const key = text("the caller's name for the task", {
+  format: unicodeUpTo(limits.taskKeyMaxBytes),
+});
 export const delayMs = duration("delay before the task can be delivered", {
   max: limits.delayMaxMs,
 });
@@ -46,6 +50,11 @@ export const traceparent = text("W3C trace context, returned with each delivery"
   format: checkTraceparent,
 });
 export const reason = text("reason why the delivery failed");
+export const stack = text("name, message and stack frames of the error, and of its causes");
+export const stackOption = stack.level3Option(
+  "STACK",
+  `stack of the error, to store with the reason; truncated to ${limits.stackMaxBytes} bytes`,
+);
 export const progress = text("progress of the task, preferably as JSON", {
   format: textUpTo(limits.progressMaxBytes),
   example: "50",
@@ -121,6 +130,10 @@ const keepMs = duration("how long events and results are kept", {
   max: limits.keepMaxMs,
 });
 
+const keepValues = onOff(
+  "whether done tasks keep their payloads, for the keep time or else one hour (default: no)",
+);
+
 /** Settings that may be altered later. */
 export const policies = {
   maxSize: maxSize.option("MAXSIZE"),
@@ -133,6 +146,7 @@ export const policies = {
   rate: rate.orNull().option("RATE"),
   ratePeriodMs: ratePeriodMs.option("PER"),
   keepMs: keepMs.orNull().option("KEEP"),
+  keepValues: keepValues.level3Option("KEEPVALUES"),
 };
 
 export const settings = {
@@ -175,17 +189,36 @@ export const stats = {
   deadLetters: count(
     "number of this queue's tasks in its dead-letter queue; absent if there are none",
   ).optional(),
+  keepValues: keepValues.optional(),
+  done: count(
+    "number of done tasks that are kept with their payloads; absent if there are none",
+  ).optional(),
 };
 
-const labels = { group: taskGroup.optional(), traceparent: traceparent.optional() };
+const labels = {
+  group: taskGroup.optional(),
+  traceparent: traceparent.optional(),
+  key: key.optional(),
+};
+const startedAtMs = moment("when the last delivery began; only with keepValues").optional();
+const endedAtMs = moment("when the task ended").optional();
+const waitsFor = task
+  .with({ help: "the leased task with the same key, until whose end this task is delayed" })
+  .optional();
+const wholeSizes = {
+  payloadBytes: count("size of the whole payload; only in a preview").optional(),
+  resultBytes: count("size of the whole result; only in a preview").optional(),
+};
 const failure = object({
   delivery: count("delivery attempt that failed"),
   atMs: moment("when the delivery ended"),
   reason,
+  stack: stack.optional(),
 });
 const notes = {
   failures: list(failure, `the last ${limits.failuresKeptCount} failed deliveries`).optional(),
   progress: progress.optional(),
+  startedAtMs,
 };
 const dueAtMs = moment("when the task's delay or lease ends, or 0 if it has neither");
 const expiresAtMs = moment("when the task expires, or 0 if it never does");
@@ -205,7 +238,7 @@ export const deliveredTask = object({
 
 export const peekedTask = object({
   task,
-  state,
+  state: choice(listedStates, "state of the task"),
   priority,
   deliveries,
   pushedAtMs,
@@ -214,6 +247,10 @@ export const peekedTask = object({
   payload,
   ...labels,
   ...notes,
+  waitsFor,
+  endedAtMs,
+  result: result.optional(),
+  ...wholeSizes,
 });
 
 const ends = ["dead", "done", "cancelled", "expired", "moved"] as const;
@@ -223,7 +260,7 @@ const endDetails = {
   to: queue.with({ help: "queue that the task was moved to" }).optional(),
 };
 
-/** A live task has the fields of a peeked task; an ended task has the others. */
+/** A task that can be listed has the fields of a peeked task. Of others, only the end is known. */
 export const taskStatus = {
   task,
   state: choice(["waiting", "delayed", "leased", ...ends], "state of the task, or how it ended"),
@@ -235,7 +272,8 @@ export const taskStatus = {
   payload: payload.optional(),
   ...labels,
   ...notes,
-  endedAtMs: moment("when the task ended").optional(),
+  waitsFor,
+  endedAtMs,
   ...endDetails,
 };
 
@@ -247,6 +285,10 @@ export const queueEvent = object({
   atMs: moment("when the event occurred"),
   ...endDetails,
   progress: progress.optional(),
+  key: labels.key,
+  payload: payload.with({ help: "the data of a done task; only with keepValues" }).optional(),
+  startedAtMs,
+  ...wholeSizes,
 });
 
 /** If the only lease is lost, or any lease in an atomic group, the response is error LEASELOST. */

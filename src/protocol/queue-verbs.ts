@@ -32,14 +32,16 @@ import {
   result,
   settings,
   settled,
-  state,
   stats,
   task,
   taskGroup,
   taskStatus,
   traceparent,
+  key,
+  listedStates,
+  stackOption,
 } from "./queue-fields.ts";
-import { textUpTo } from "./text-formats.ts";
+import { textUpTo, unicodeUpTo } from "./text-formats.ts";
 import { defineVerbs } from "./verb-facts.ts";
 
 const leaseOption = leaseMs.option("LEASE", "lease duration (default: the queue's setting)");
@@ -52,7 +54,20 @@ const dedup = text(
   { format: textUpTo(limits.dedupIdMaxBytes), example: "order-7" },
 );
 const changed = flag("false if the queue was already in that state");
-const duplicate = flag("true if the push was ignored because of its deduplication id");
+const duplicate = flag("true if the push was ignored because of its deduplication id or key");
+/** A task is named by one of these two fields. */
+const target = {
+  task: task.with({ help: "task number, unless KEY is given" }).optional(),
+  key: key.level3Option("KEY", "key of the task, instead of its number"),
+};
+const match = text("", { format: unicodeUpTo(limits.taskMatchMaxBytes) }).level3Option(
+  "MATCH",
+  "only tasks with this text in their payload, key, group, result or errors; case-sensitive",
+);
+const previewBytes = count(
+  "return only this many bytes of each payload and result, and only a task's last reason",
+  { max: limits.valueMaxBytes },
+).level3Option("PREVIEW");
 const pushOptions = {
   priority: priority.option(
     "PRIORITY",
@@ -114,7 +129,19 @@ export const queueVerbs = defineVerbs(group, {
     kind: "write",
     traits: { partition: "queue", effect: "adds", waits: false, traced: true, level: 1 },
     help: "Add a task to a queue.",
-    request: { queue, payload, ...pushOptions },
+    request: {
+      queue,
+      payload,
+      ...pushOptions,
+      key: key.level3Option(
+        "KEY",
+        "your name for the task; unique in the queue until the task ends or dies",
+      ),
+      ifExists: choice(
+        ["keep", "replace"],
+        "if a task has this key: keep it and add nothing (default), or replace it; a leased task ends first",
+      ).level3Option("IFEXISTS"),
+    },
     response: { task, duplicate },
     errors: pushErrors,
   },
@@ -173,6 +200,7 @@ export const queueVerbs = defineVerbs(group, {
         `failure reason to store with the task; truncated to ${limits.reasonMaxBytes} bytes`,
       ),
       dead: flag("mark the task as dead instead of redelivering it").option("DEAD"),
+      stack: stackOption,
     },
     response: settled,
     errors: ["NOQUEUE", "LEASELOST"],
@@ -216,7 +244,7 @@ export const queueVerbs = defineVerbs(group, {
     traits: { partition: "queue", effect: "drains", waits: false, traced: false, level: 1 },
     since,
     help: "Cancel and remove a task in any state. If it is leased, its consumer loses the lease.",
-    request: { queue, task },
+    request: { queue, ...target },
     response: { cancelled: flag("false if the queue has no such task") },
     errors: ["NOQUEUE"],
   },
@@ -227,21 +255,21 @@ export const queueVerbs = defineVerbs(group, {
     help: "Change the queue, priority or delivery time of a task. The task must not be leased. A dead task is revived.",
     request: {
       queue,
-      task,
+      ...target,
       to: queue.option("TO", "target queue, which must have the same {tag}"),
       priority: priority.option("PRIORITY"),
       delayMs: delayMs.option("DELAY", "new delay, counted from now; 0 removes the delay"),
       atMs: pushOptions.atMs,
     },
     response: { moved: flag("always true") },
-    errors: [...pushErrors, "NOTASK", "TASKLEASED", "CROSSSLOT"],
+    errors: [...pushErrors, "NOTASK", "TASKLEASED", "CROSSSLOT", "EXISTS"],
   },
   "queue.task": {
     kind: "read",
     traits: { partition: "queue", effect: "none", waits: true, traced: false, level: 1 },
     since,
     help: "Show the state, progress, failures and result of a task. With WAIT, block until the task ends.",
-    request: { queue, task, waitMs: taking.waitMs },
+    request: { queue, ...target, waitMs: taking.waitMs },
     response: taskStatus,
     errors: ["NOQUEUE", "NOTASK"],
   },
@@ -257,6 +285,7 @@ export const queueVerbs = defineVerbs(group, {
       ).option("AFTER"),
       count: page.count,
       waitMs: taking.waitMs,
+      previewBytes,
     },
     response: {
       events: list(queueEvent),
@@ -268,19 +297,27 @@ export const queueVerbs = defineVerbs(group, {
   "queue.peek": {
     kind: "read",
     traits: { partition: "queue", effect: "none", waits: false, traced: false, level: 1 },
-    help: "List tasks without leasing them.",
+    help: "List or search tasks without leasing them.",
     request: {
       queue,
       count: page.count.with({ help: "maximum number of tasks (default: 10)" }),
-      state: state.option(
-        "STATE",
-        "state of the tasks to list (default: waiting); waiting tasks are in delivery order, others in order of task number",
-      ),
+      state: choice(
+        [...listedStates, "any"],
+        "state of the tasks to list (default: waiting; with MATCH, any); a plain list of waiting tasks is in delivery order, others are in order of task number",
+      ).option("STATE"),
       after: count(
         "task to start after; if it is no longer listed, tasks with higher numbers are returned",
       ).option("AFTER"),
+      match,
+      newest: flag("list the highest task numbers first").level3Option("NEWEST"),
+      previewBytes,
     },
-    response: { tasks: list(peekedTask) },
+    response: {
+      tasks: list(peekedTask),
+      next: count(
+        "with MATCH, NEWEST or the states done and any: the value for AFTER that continues the search, even after an empty page; absent at the end",
+      ).optional(),
+    },
     errors: ["NOQUEUE"],
   },
   "queue.count": {
@@ -340,8 +377,13 @@ export const queueVerbs = defineVerbs(group, {
     kind: "admin",
     traits: { partition: "queue", effect: "drains", waits: false, traced: false, level: 1 },
     help: "Requeue the dead tasks of a queue, including those in its dead-letter queue.",
-    request: { queue, task: task.option("TASK", "revive only this task") },
+    request: {
+      queue,
+      task: task.option("TASK", "revive only this task"),
+      key: key.level3Option("KEY", "revive only the newest dead task with this key"),
+      match,
+    },
     response: { count: count("number of tasks revived") },
-    errors: ["NOQUEUE"],
+    errors: ["NOQUEUE", "EXISTS"],
   },
 });

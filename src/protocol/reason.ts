@@ -4,10 +4,20 @@ import { limits } from "../base/limits.ts";
 /** Causes nested deeper than this are omitted, which also guards against cycles. */
 const causesMaxDepth = 4;
 
-/** Truncates a reason to `limits.reasonMaxBytes` of UTF-8, without splitting a character. */
 export function truncateReason(reason: string): string {
-  const { read } = new TextEncoder().encodeInto(reason, new Uint8Array(limits.reasonMaxBytes));
-  return reason.slice(0, read);
+  return truncated(reason, limits.reasonMaxBytes);
+}
+
+/** Truncates a text to `maxBytes` of UTF-8, without splitting a character. */
+export function truncated(text: string, maxBytes: number): string {
+  const { read } = new TextEncoder().encodeInto(text, new Uint8Array(maxBytes));
+  return text.slice(0, read);
+}
+
+/** An error's `cause`, and the first errors of an AggregateError. */
+export function causesOf(error: object): unknown[] {
+  const { cause, errors } = error as Readonly<Record<string, unknown>>;
+  return [cause, ...(Array.isArray(errors) ? errors.slice(0, 8) : [])];
 }
 
 /** Returns the message of any thrown value, followed by its causes. Never throws. */
@@ -21,10 +31,9 @@ export function reasonOf(thrown: unknown): string {
 
 function describe(thrown: unknown, depth: number): string {
   if (typeof thrown !== "object" || thrown === null) return String(thrown);
-  const { message, cause, errors, code, name } = thrown as Readonly<Record<string, unknown>>;
+  const { message, code, name } = thrown as Readonly<Record<string, unknown>>;
   if (typeof message !== "string") return objectText(thrown);
-  const inner: unknown[] = [cause, ...(Array.isArray(errors) ? errors.slice(0, 8) : [])];
-  const causes = (depth < causesMaxDepth ? inner : [])
+  const causes = (depth < causesMaxDepth ? causesOf(thrown) : [])
     .filter(hasMessage)
     .map((each) => describe(each, depth + 1))
     .filter((text) => !message.includes(text));

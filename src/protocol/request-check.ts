@@ -13,7 +13,7 @@ import { checkedCount, checkedMilliseconds, tooLarge } from "./checked-count.ts"
 import { type FieldFacts, isAnyJson } from "./field.ts";
 import { int64Max, int64Min } from "./int64.ts";
 import { timeMsOf } from "./moment.ts";
-import type { Verb } from "./requests.ts";
+import { type Verb, targetOf } from "./requests.ts";
 import { type VerbField, namedFields } from "./verb-facts.ts";
 import { verbNames, verbs } from "./verbs.ts";
 
@@ -23,7 +23,7 @@ type ValueCheck = (value: unknown) => void;
 /** Like {@link checkedRequest}, for any fields. */
 export type FieldsCheck = <Values extends object>(values: Values) => Values;
 
-const requestChecks = new Map(verbNames.map((verb) => [verb, fieldsCheck(verbs[verb].fields)]));
+const requestChecks = new Map(verbNames.map((verb) => [verb, requestCheck(verbs[verb].fields)]));
 
 /**
  * Returns the request without the fields that are not given. `null` means "not given", unless the
@@ -63,6 +63,18 @@ export function fieldsCheck(fields: readonly VerbField[]): FieldsCheck {
     if (requiredCount === required.length) return given;
     const missing = must(required.find(({ name }) => !(name in values)));
     throw new TrubaError("BADVALUE", `${missing.name} is missing`);
+  };
+}
+
+/** A task's number is a required argument unless its key is given. */
+function requestCheck(fields: readonly VerbField[]): FieldsCheck {
+  const check = fieldsCheck(fields);
+  if (!fields.some(({ name, word, optional }) => name === "task" && word === undefined && optional))
+    return check;
+  return (values) => {
+    const given = check(values);
+    targetOf(given);
+    return given;
   };
 }
 
@@ -110,6 +122,7 @@ function valueCheck(field: FieldFacts, name: string): ValueCheck {
           );
       };
     case "flag":
+    case "switch":
       return (value) => {
         if (typeof value !== "boolean") throw invalid(value, "true or false");
       };

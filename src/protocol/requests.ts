@@ -4,6 +4,7 @@
  * Durations are in milliseconds, and fields named `…AtMs` are milliseconds since 1970. Ids, leases,
  * epochs and versions are operation numbers in their partition: positive integers below 2^53.
  */
+import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import type { TypesOf } from "./verb-facts.ts";
 import { verbs } from "./verbs.ts";
@@ -51,7 +52,7 @@ export type Lease = RequestOf<"queue.check">["leases"][number];
 export type DeliveredTask = ResponseOf<"queue.pop">["tasks"][number];
 export type PeekedTask = ResponseOf<"queue.peek">["tasks"][number];
 /** `waiting` for delivery, `delayed` until later, `leased` to a consumer, or `dead`. */
-export type TaskState = PeekedTask["state"];
+export type TaskState = Exclude<PeekedTask["state"], "done">;
 /** A delivery that ended without an acknowledgement. */
 export type TaskFailure = NonNullable<PeekedTask["failures"]>[number];
 export type QueueEvent = ResponseOf<"queue.events">["events"][number];
@@ -60,7 +61,7 @@ export type QueueEvent = ResponseOf<"queue.events">["events"][number];
 export type SessionHandle = ResponseOf<"session.new">;
 export type DeliveredSession = ResponseOf<"session.take">["sessions"][number];
 /** A session without its records. */
-export type SessionInfo = Omit<ResponseOf<"session.get">, "records" | "signals">;
+export type SessionInfo = Omit<ResponseOf<"session.get">, "records" | "signals" | "lastStack">;
 /** A signal with a record, sent to an active session. */
 export type WaitingSignal = NonNullable<ResponseOf<"session.get">["signals"]>[number];
 /** `active` (held by an owner), `stored` until it is due, or `dead` after its last repeat. */
@@ -82,11 +83,34 @@ export const policyDefaults: Required<QueuePolicies> = {
   rate: null,
   ratePeriodMs: 1_000,
   keepMs: null,
+  keepValues: false,
 };
 
 /** Whether a task in this state is unfinished and not dead. */
 export function isPending(state: ResponseOf<"queue.task">["state"]): boolean {
   return state === "waiting" || state === "delayed" || state === "leased";
+}
+
+/** Whether a peek examines only a part of the queue, and returns the cursor `next`. */
+export function isSearch({ match, newest, state }: RequestOf<"queue.peek">): boolean {
+  return match !== undefined || newest === true || state === "done" || state === "any";
+}
+
+/** Returns the number or the key that names a task. Throws TrubaError BADVALUE. */
+export function targetOf({ task, key }: { task?: number; key?: string }): number | string {
+  if (task !== undefined && key !== undefined)
+    throw new TrubaError("BADVALUE", "specify either a task number or a key, not both");
+  const target = task ?? key;
+  if (target !== undefined) return target;
+  throw new TrubaError("BADVALUE", "task is missing; specify a task number or a key");
+}
+
+/** Throws TrubaError BADVALUE if a push of several tasks has the options of a key. */
+export function checkBulkPush({ key, ifExists }: { key?: string; ifExists?: string }): void {
+  if ((key ?? ifExists) === undefined) return;
+  const text =
+    "a key names one task, so pushMany has neither key nor ifExists; use push, which also works in an atomic group";
+  throw new TrubaError("BADVALUE", text);
 }
 
 export function isDocumentVerb(verb: Verb): verb is DocumentVerb {

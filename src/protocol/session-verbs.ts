@@ -14,7 +14,7 @@ import {
   taking,
   text,
 } from "./field.ts";
-import { traceparent } from "./queue-fields.ts";
+import { traceparent, stack, stackOption } from "./queue-fields.ts";
 import { checkKindName, checkTag } from "./text-formats.ts";
 import { defineVerbs } from "./verb-facts.ts";
 import { checkTakeableKindName } from "./workflow-names.ts";
@@ -208,6 +208,7 @@ export const sessionVerbs = defineVerbs(group, {
       reason: text("failure reason for retry or dead, stored as the session's last error").option(
         "REASON",
       ),
+      stack: stackOption,
       seen: count(
         "number of signals seen; the write is rejected if more signals with a record are pending",
       ).option("SEEN"),
@@ -251,7 +252,7 @@ export const sessionVerbs = defineVerbs(group, {
     traits: { partition: "session", effect: "none", waits: false, traced: false, level: 1 },
     help: "Show a session and its records.",
     request: { session },
-    response: { ...info, records, signals },
+    response: { ...info, records, signals, lastStack: stack.optional() },
     errors: ["NOSESSION"],
   },
   "session.list": {

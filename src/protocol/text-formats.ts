@@ -78,6 +78,16 @@ export function textUpTo(maxBytes: number): TextFormat {
   };
 }
 
+/** Like {@link textUpTo}, without lone surrogates, which would all become U+FFFD. */
+export function unicodeUpTo(maxBytes: number): TextFormat {
+  const checkLength = textUpTo(maxBytes);
+  return (field, text) => {
+    checkLength(field, text);
+    if (!/\p{Cs}/u.test(text)) return;
+    throw new TrubaError("BADVALUE", `${field} is ${shown(text)}; it must be valid Unicode`);
+  };
+}
+
 export function fitsBytes(text: string, maxBytes: number): boolean {
   return 3 * text.length <= maxBytes || utf8Bytes(text) <= maxBytes;
 }

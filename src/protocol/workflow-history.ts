@@ -26,6 +26,8 @@ export interface RecordedError {
   readonly name: string;
   readonly message: string;
   readonly code?: string;
+  /** Its stack frames, and those of its causes. */
+  readonly stack?: string;
 }
 
 /** Times are log time in ms. */

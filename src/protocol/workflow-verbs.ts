@@ -15,7 +15,7 @@ import {
   page,
   text,
 } from "./field.ts";
-import { traceparent } from "./queue-fields.ts";
+import { traceparent, stack } from "./queue-fields.ts";
 import { checkKindName } from "./text-formats.ts";
 import { defineVerbs } from "./verb-facts.ts";
 import { callTypes } from "./workflow-history.ts";
@@ -74,6 +74,7 @@ const error = object({
   name: text("name of the error"),
   message: text("error message, including its causes"),
   code: text("error code").optional(),
+  stack: stack.optional(),
 }).optional();
 const restarts = count("number of times that the run has restarted");
 
@@ -98,6 +99,18 @@ const inbox = {
 /** The run data that a worker receives with a run's session. */
 export const deliveredRun = object({ id, state, version, restarts, ...inbox });
 
+export const runningSteps = list(
+  object({
+    type: choice(callTypes, "the method of ctx that was called"),
+    name: text("name of the call, as in steps", { max: 2 * limits.callNameMaxBytes }),
+    attempt: count("number of the attempt", { min: 1 }),
+    startedAtMs: count("when the attempt began, in ms since 1970"),
+  }),
+  `the steps that a worker is running now, at most ${limits.runningStepsMaxCount}`,
+).with({ max: limits.runningStepsMaxCount });
+
+export type RunningStep = (typeof runningSteps)["value"][number];
+
 const info = {
   ...named,
   state,
@@ -112,6 +125,7 @@ const info = {
   error: error.with({ help: "reason why the run failed or is blocked" }),
   parent: object(named).optional(),
   cursor: text("value to pass as AFTER to list the following runs"),
+  runningSteps: runningSteps.optional(),
 };
 
 const step = {
@@ -125,7 +139,11 @@ const step = {
   output,
   child: object(named).optional(),
   errors: list(
-    object({ atMs: moment("when the error occurred"), message: text("error message") }),
+    object({
+      atMs: moment("when the error occurred"),
+      message: text("error message"),
+      stack: stack.optional(),
+    }),
     "failed attempts, and ignored signals",
   ),
 };
@@ -352,6 +370,9 @@ export const workflowVerbs = defineVerbs(group, {
       data: json("the run's result or error, or the input for a restart, as JSON").option("DATA"),
       version: version.option("VERSION", "new code version, when restarting"),
       final: flag("mark a failed run as not retryable").option("FINAL"),
+      running: json("the steps that run after this turn, as the JSON of runningSteps").level3Option(
+        "RUNNING",
+      ),
     },
     response: { ...inbox, signals: inbox.signals.with({ help: "new signals" }).optional() },
     errors: ["NOSESSION", "FENCED", "SIGNALLED", "SESSIONTOOLONG"],

@@ -61,6 +61,7 @@ export class HttpEndpoint implements Endpoint {
           resolve({
             status: response.statusCode ?? 0,
             retryAfter: response.headers["retry-after"],
+            fatal: response.headers["truba-fatal"]?.toString(),
             location: response.headers.location,
             contentEncoding: response.headers["content-encoding"],
             body: Buffer.concat(chunks),

@@ -52,6 +52,7 @@ export class VerbParser {
       const plan = positionals[i] as Plan;
       if (at >= call.count)
         throw new TrubaError("ERR", `${this.#name} requires the argument ${plan.label}`);
+      if (plan.field.optional === true && this.#optionAt(call, at) !== undefined) continue;
       if (plan.field.type === "leases") at = this.#leases(call, at, request);
       else if (plan.field.type === "payloads") at = this.#payloads(call, at, request, plan);
       else request[plan.field.name] = valueOf(plan, call, at++);
@@ -170,6 +171,8 @@ function valueOf(plan: Plan, call: Call, index: number): unknown {
       return timeMsOf(textOf(call, index), label);
     case "choice":
       return choiceOf(call, index, plan);
+    case "switch":
+      return choiceOf(call, index, plan) === "yes";
     case "flag":
     case "leases":
     case "payloads":

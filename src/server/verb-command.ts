@@ -185,9 +185,10 @@ function usageOf(field: VerbField): string {
   const { word, type, nullable = false, choices = [] } = field;
   if (type === "payloads")
     return word === undefined ? "count payload [payload ...]" : `[${word} count data [data ...]]`;
+  if (word === undefined && field.optional === true) return `[${field.name}]`;
   if (word === undefined) return type === "leases" ? "task lease [task lease ...]" : field.name;
   if (type === "flag") return `[${word}]`;
-  if (type === "choice") return `[${choices.map((choice) => `${word} ${choice}`).join(" | ")}]`;
+  if (choices.length > 0) return `[${choices.map((choice) => `${word} ${choice}`).join(" | ")}]`;
   return `[${word} ${values[type] ?? type}${nullable ? "-or-none" : ""}]`;
 }
 

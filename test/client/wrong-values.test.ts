@@ -30,6 +30,9 @@ const oddValues: readonly unknown[] = [
 /** Fields that a verb needs besides its required ones. */
 const extras: Readonly<Record<string, object>> = {
   schedules: { queue: "emails" },
+  "queue.cancel": { task: 16_000 },
+  "queue.move": { task: 16_000 },
+  "queue.task": { task: 16_000 },
   "schedule.create": { cron: "0 3 1 1 *" },
 };
 

@@ -17,7 +17,10 @@ suite("the verb table", () => {
 
   test("the options of a verb have distinct keywords", () => {
     for (const verb of partitionVerbs) {
-      const words = verbs[verb].fields.filter(({ optional }) => optional).map(({ word }) => word);
+      // The number of a task is the only argument that an option can replace.
+      const words = verbs[verb].fields
+        .filter(({ optional, name, word }) => optional && (word ?? name) !== "task")
+        .map(({ word }) => word);
       assert.equal(new Set([...words, undefined, "REQUEST"]).size, words.length + 2, verb);
     }
   });

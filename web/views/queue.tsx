@@ -162,7 +162,11 @@ function columnsOf({ queue, implementation }: Stats, state: TaskState): (Column<
       class: "number minor",
       cell: (row) => <Time ms={row.dueAtMs} />,
     },
-    { title: "Actions", class: "buttons", cell: (row) => <TaskActions queue={queue} task={row} /> },
+    {
+      title: "Actions",
+      class: "buttons",
+      cell: (row) => <TaskActions queue={queue} task={{ ...row, state }} />,
+    },
   ];
 }
 

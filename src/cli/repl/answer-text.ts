@@ -6,10 +6,12 @@
 import { isUtf8 } from "node:buffer";
 import { durationText } from "../../base/time/duration.ts";
 import { responseIn } from "../../client/resp/resp-responses.ts";
+import type { TaskFailure } from "../../protocol/requests.ts";
 import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
 import { runStates } from "../../protocol/workflow-verbs.ts";
 import { placeText } from "../commands/node-commands.ts";
-import { cellText, momentText, pairsText, tableText } from "../output.ts";
+import { cellText, momentText, pairsText, tableText, type Column } from "../output.ts";
+import { failureText } from "./failure-text.ts";
 import { fieldsOf, type ReplyFields } from "./reply-fields.ts";
 import { truncateCell, runDetailsText, runListText, runResultText } from "./run-text.ts";
 import type { TypedRequest } from "./typed-line.ts";
@@ -104,18 +106,33 @@ export function verbText(fields: ReplyFields, screen: Screen): string {
   const rows = value.map(fieldsOf);
   // A session's records are a nested list, which does not fit into a table row.
   if (rows.some((row) => row.has("records")))
-    return rows.map((row) => detailsText(row, screen)).join("\n\n");
-  return listText(rows, listColumns[name], screen);
+    return rows.map((row) => detailsAndTables(row, screen)).join("\n\n");
+  return listText(rows.map(withDeadLetters), listColumns[name], screen);
 }
 
-/** Single values as pairs, followed by a table for each list. */
+/** Single values as pairs, followed by a table for each list, and by the failures in full. */
 function detailsAndTables(fields: ReplyFields, screen: Screen): string {
   const parts: string[] = [];
-  const single = [...fields].filter(([, value]) => !isList(value));
+  const single = [...fields].filter(([name, value]) => !isList(value) && name !== "lastStack");
   if (single.length > 0) parts.push(detailsText(new Map(single), screen));
-  for (const [name, value] of fields)
-    if (isList(value)) parts.push(listText(value.map(fieldsOf), listColumns[name], screen));
+  for (const [name, value] of fields) {
+    if (name === "lastStack") parts.push(failureText("last error:", undefined, plainText(value)));
+    if (!isList(value)) continue;
+    if (name === "failures") parts.push(...value.map(deliveryFailureText));
+    else parts.push(listText(value.map(fieldsOf), listColumns[name], screen));
+  }
   return parts.join("\n\n");
+}
+
+function deliveryFailureText(failure: RespReply): string {
+  const { delivery, atMs, reason, stack } = responseIn(failure) as TaskFailure;
+  return failureText(`delivery ${delivery} failed at ${momentText(atMs)}:`, reason, stack);
+}
+
+/** As in the console, a queue's dead tasks include those that it sent to its dead-letter queue. */
+function withDeadLetters(row: ReplyFields): ReplyFields {
+  if (!row.has("deadLetters")) return row;
+  return new Map(row).set("dead", Number(row.get("dead")) + Number(row.get("deadLetters")));
 }
 
 /** Whether the value is a list of maps, which is shown as a table. */
@@ -154,6 +171,26 @@ const listColumns: Readonly<Partial<Record<string, readonly string[]>>> = {
 /** The fields that may be truncated. Names and ids never are, since other commands need them. */
 const longFields = new Set(["payload", "result", "progress", "failures", "reason", "lastError"]);
 
+/** The columns that a narrow terminal can do without. */
+const minorFields = new Set([
+  "priority",
+  "deliveries",
+  "pushedAtMs",
+  "startedAtMs",
+  "createdAtMs",
+  "expiresAtMs",
+  "endedAtMs",
+  "traceparent",
+  "implementation",
+  "order",
+  "payloadBytes",
+  "recordsCount",
+  "bytes",
+  "repeats",
+  "timeZone",
+  "keepMs",
+]);
+
 function listText(
   rows: readonly ReplyFields[],
   chosen: readonly string[] | undefined,
@@ -174,7 +211,9 @@ function listText(
   const columns = names.map((name) => ({
     title: titleOf(name),
     align: rows.every((row) => isNumber(row.get(name))) && !isMoment(name) ? "right" : "left",
-  })) satisfies { title: string; align: "left" | "right" }[];
+    mayTruncate: screen.isCompact === true && longFields.has(name),
+    mayOmit: screen.isCompact === true && minorFields.has(name),
+  })) satisfies Column[];
   const cells = rows.map((row) => names.map((name) => cell(row, name)));
   const table = tableText(columns, cells).trimEnd();
   if (!screen.hasColors) return table;

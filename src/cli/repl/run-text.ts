@@ -1,22 +1,32 @@
 /** Formats the responses of `workflow get`, `list` and `result` for people. */
 import type { ResponseOf } from "../../protocol/requests.ts";
+import { haveSameFrames } from "../../protocol/stack.ts";
 import type { RecordedError } from "../../protocol/workflow-history.ts";
 import { runText } from "../../protocol/workflow-names.ts";
 import { type RunStep, isOpenRun } from "../../protocol/workflow-verbs.ts";
 import { momentText, numberColumns, pairsText, tableText } from "../output.ts";
+import { failureText } from "./failure-text.ts";
 
 /** Values in a table are truncated to this length. */
 const cellMaxLength = 80;
 
 /** Formats the run's details, followed by tables of its steps and their errors. */
 export function runDetailsText(run: ResponseOf<"workflow.get">): string {
-  const { steps = [], parent } = run;
-  const waits = isOpenRun(run.state) ? steps.filter(({ state }) => state === "waiting") : [];
+  const { steps = [], runningSteps = [], parent } = run;
+  const isRunning = (step: RunStep) =>
+    runningSteps.some(({ type, name }) => type === step.type && name === step.name);
+  const waits = isOpenRun(run.state)
+    ? steps.filter((step) => step.state === "waiting" && !isRunning(step))
+    : [];
   const isCancelling = run.cancelRequested && run.state !== "cancelled";
   const details = givenPairs([
     ["id", run.id],
     ["state", `${run.state}${isCancelling ? ", cancel requested" : ""}`],
     ["error", errorText(run.error)],
+    ...runningSteps.map(({ type, name, attempt, startedAtMs }): Pair => [
+      "running",
+      `${type} ${name}, attempt ${attempt}, since ${momentText(startedAtMs)}`,
+    ]),
     ...waits.map((step): Pair => ["waits for", waitText(step)]),
     ["due at", waits.length === 0 ? timeText(run.dueAtMs) : undefined],
     ["version", String(run.version)],
@@ -33,7 +43,7 @@ export function runDetailsText(run: ResponseOf<"workflow.get">): string {
     ["steps", run.steps === undefined ? "no longer kept" : undefined],
   ]);
   const tables = steps.length === 0 ? [] : [stepsText(steps), errorsText(steps)];
-  return [details, ...tables].join("\n").trimEnd();
+  return [details, ...tables, ...stackTexts(run)].filter(Boolean).join("\n").trimEnd();
 }
 
 export function runListText(
@@ -42,15 +52,24 @@ export function runListText(
 ): string {
   if (runs.length === 0) return "No runs";
   return tableText(
-    ["id", "state", "started at", "ended at", ...(hasCursors ? ["cursor"] : []), "error"],
-    runs.map(({ id, state, createdAtMs, endedAtMs = 0, cursor, error }) => [
-      id,
-      state,
-      momentText(createdAtMs),
-      momentText(endedAtMs),
-      ...(hasCursors ? [cursor] : []),
-      truncateCell(error?.message),
-    ]),
+    [
+      "id",
+      "state",
+      "started at",
+      { title: "ended at", mayOmit: true },
+      ...(hasCursors ? ["cursor"] : []),
+      { title: "error", mayTruncate: true },
+    ],
+    runs.map(
+      ({ id, state, createdAtMs, endedAtMs = 0, cursor, error, runningSteps: [step] = [] }) => [
+        id,
+        step === undefined ? state : `${state} ${step.name}`,
+        momentText(createdAtMs),
+        momentText(endedAtMs),
+        ...(hasCursors ? [cursor] : []),
+        truncateCell(error?.message),
+      ],
+    ),
   ).trimEnd();
 }
 
@@ -77,7 +96,14 @@ function waitText({ type, name, attempts, untilMs, child }: RunStep): string {
 
 function stepsText(steps: readonly RunStep[]): string {
   return tableText(
-    ["step", "type", "state", "started at", ...numberColumns("took", "attempts"), "output"],
+    [
+      "step",
+      "type",
+      "state",
+      { title: "started at", mayOmit: true },
+      ...numberColumns("took", "attempts"),
+      { title: "output", mayTruncate: true },
+    ],
     steps.map(({ name, type, state, startedAtMs, endedAtMs, attempts, output }) => [
       name,
       type,
@@ -95,6 +121,18 @@ function errorsText(steps: readonly RunStep[]): string {
     errors.map(({ atMs, message }) => [name, type, momentText(atMs), message]),
   );
   return rows.length === 0 ? "" : tableText(["step", "type", "failed at", "error"], rows);
+}
+
+/** The last stack of each step, and that of the run if it is another one. */
+function stackTexts({ steps = [], error }: ResponseOf<"workflow.get">): string[] {
+  const stacks = steps.flatMap(({ type, name, errors }) => {
+    const stack = errors.findLast((each) => each.stack !== undefined)?.stack;
+    return stack === undefined ? [] : { title: `${type} ${name} failed:`, stack };
+  });
+  const own = error?.stack;
+  if (own !== undefined && !stacks.some(({ stack }) => haveSameFrames(stack, own)))
+    stacks.push({ title: "the run's error:", stack: own });
+  return stacks.map(({ title, stack }) => `${failureText(title, undefined, stack)}\n`);
 }
 
 export function errorText(error: RecordedError | undefined): string | undefined {

@@ -172,6 +172,7 @@ function verbRequest(verb: TypedVerb, given: readonly Buffer[]): TypedLine {
   let at = 0;
   const usage = `usage: ${usageOf(verb)}`;
   for (const field of positionalFields(facts)) {
+    if (field.optional === true && wordField(facts, String(given[at])) !== undefined) continue;
     let count = field.type === "leases" ? leaseWords(facts, given, at) : 1;
     if (field.type === "payloads")
       count = /^\d+$/.test(String(given[at])) ? 1 + Number(String(given[at])) : 0;

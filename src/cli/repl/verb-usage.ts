@@ -32,7 +32,7 @@ export const verbGroups: readonly string[] = [
   ...new Set(typedVerbNames.map((verb) => verb.slice(0, verb.indexOf(".")))),
 ];
 
-/** The required positional fields, in order. */
+/** The positional fields, in order. */
 export function positionalFields(facts: VerbFacts): readonly VerbField[] {
   return facts.fields.filter((field) => field.word === undefined);
 }
@@ -81,5 +81,6 @@ export function wordUsage(field: VerbField): string {
 
 /** A positional field's placeholder: its name, unless its type has a list syntax. */
 export function placeholderOf(field: VerbField): string {
+  if (field.optional === true) return `[${field.name}]`;
   return (field.item && placeholders[field.type]) ?? field.name;
 }

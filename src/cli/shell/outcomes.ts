@@ -16,7 +16,10 @@ export type Outcome = string | { readonly failure: string } | undefined;
 type Outcomes = { readonly [V in Verb]?: (response: ResponseOf<V>, given: Values) => Outcome };
 
 const queue = (given: Values) => `queue ${shown(given["queue"])}`;
-const task = (given: Values) => `task ${String(given["task"])} of ${queue(given)}`;
+const task = (given: Values) =>
+  given["key"] === undefined
+    ? `task ${String(given["task"])} of ${queue(given)}`
+    : `task with key ${shown(given["key"])} in ${queue(given)}`;
 const record = (given: Values) => `record ${shown(given["key"])}`;
 const session = (given: Values) => `session ${shown(given["session"])}`;
 const kind = (given: Values) => `kind ${shown(given["kind"])}`;
@@ -67,7 +70,10 @@ function resultOutcome({ state, error }: ResponseOf<"workflow.result">, given: V
   };
 }
 
-const duplicate = "Pushed nothing: the dedup id was already used by task";
+function duplicate({ key, dedup }: Values, earlier: number): string {
+  const used = [key && "key", dedup && "dedup id"].filter(Boolean).join(" or ");
+  return `Pushed nothing: the ${used} was already used by task ${earlier}.`;
+}
 
 const outcomes: Outcomes = {
   "record.set": written,
@@ -80,11 +86,11 @@ const outcomes: Outcomes = {
   "queue.delete": ({ deleted }, given) => found(deleted, "Deleted", queue(given)),
   "queue.push": (pushed, given) =>
     pushed.duplicate
-      ? `${duplicate} ${pushed.task}.`
+      ? duplicate(given, pushed.task)
       : `Pushed task ${pushed.task} to ${queue(given)}.`,
   "queue.pushmany": (pushed, given) =>
     pushed.duplicate
-      ? `${duplicate} ${pushed.task}.`
+      ? duplicate(given, pushed.task)
       : `Pushed ${tasks([given["payloads"]].flat().length)} to ${queue(given)}; the first is task ${pushed.task}.`,
   "queue.ack": settled("Acknowledged"),
   "queue.nack": settled("Released"),
@@ -94,7 +100,7 @@ const outcomes: Outcomes = {
   "queue.move": (_, given) => `Moved ${task(given)}.`,
   "queue.purge": ({ count }, given) => `Dropped ${tasks(count)} from ${queue(given)}.`,
   "queue.revive": ({ count }, given) =>
-    given["task"] === undefined
+    (given["task"] ?? given["key"]) === undefined
       ? `Revived ${tasks(count)} in ${queue(given)}.`
       : found(count > 0, "Revived", `dead ${task(given)}`),
   "queue.pause": (response, given) => changed(response.changed, "Paused", queue(given)),
@@ -143,7 +149,7 @@ export function outcomeOf(verb: string, response: object, given: Values): Outcom
 /** Hints for a list that is empty although no filter was given. */
 const remedies: Readonly<Partial<Record<string, string>>> = {
   "queue.list": "Create one with: truba queue create NAME",
-  "queue.peek": "Only waiting tasks are shown; try --state delayed, leased or dead.",
+  "queue.peek": "Only waiting tasks are shown; try --state any.",
   "queue.pop": "Wait for one with --wait 30s.",
   "session.list": "Open one with: truba session new KIND",
   "session.kinds": "Create one with: truba session createkind KIND",

@@ -49,18 +49,36 @@ export class VerbRequests {
     if (this.#verb.name === "record.get") return { reply: await this.#record() };
     if (!isPaged(this.#verb)) return { reply: await this.#call() };
     const size = all ? { count: String(limits.listMaxCount) } : {};
-    const reply = await this.#call(size);
+    const reply = await this.#page(size);
     const items = itemsOf(reply);
     if (items.length === 0) await this.#checkNames();
     // A byte limit can shorten a page, so only an empty page marks the end.
     while (items.length > 0) {
       const after = cursorOf(must(items.at(-1)));
-      const more = itemsOf(await this.#call({ after, count: "1", ...size }));
+      const more = itemsOf(await this.#page({ after, count: "1", ...size }));
       if (more.length === 0) break;
       if (!all) return { reply, rest: `add --all, or --after ${quoted(after)} for the next page` };
       items.push(...more);
     }
     return { reply };
+  }
+
+  /** Follows the cursor of a search until the page is full. */
+  async #page(changes: Values): Promise<RespReply> {
+    const count = Number(changes["count"] ?? this.#values["count"] ?? limits.peekDefaultCount);
+    const first = new Map(fieldsOf(await this.#call(changes)));
+    const items = itemsOf(first);
+    let next = first.get("next");
+    first.delete("next");
+    while (next !== undefined && items.length < count) {
+      const more = await this.#call({
+        after: plainText(next),
+        count: String(count - items.length),
+      });
+      items.push(...itemsOf(more));
+      next = fieldsOf(more).get("next");
+    }
+    return first;
   }
 
   async #call(changes: Values = {}): Promise<RespReply> {
@@ -153,9 +171,9 @@ function failureOf({ code, text }: RespError): CommandFailure {
     return new CommandFailure(
       "the node does not support this command or one of its options; upgrade it first",
     );
-  // The node's message names the fields of a schedule, so rewrite them as flags.
+  // The node's message names the fields of a schedule or a revive, so rewrite them as flags.
   const flagged = text.replace(/(?<=^a \w+ (?:needs exactly|takes at most) one of ).*/, (fields) =>
-    fields.replace(/\b(?!and\b)\w+/g, "--$&"),
+    fields.replace(/\b(?!and\b)\w+/g, (name) => (name === "key" ? "--task-key" : `--${name}`)),
   );
   return new CommandFailure(`${code} ${cellText(flagged)}${accessErrorHint(code)}`);
 }

@@ -45,7 +45,7 @@ function declared(verb: ShellVerb, response: object): object {
 }
 
 /** Options that cannot be the reason why a list is empty. */
-const notFilters = new Set(["count", "newest", "steps", "waitMs", "leaseMs"]);
+const notFilters = new Set(["count", "newest", "steps", "waitMs", "leaseMs", "previewBytes"]);
 
 async function printReply(verb: ShellVerb, values: Values, reply: RespReply): Promise<void> {
   const fields = fieldsOf(reply);

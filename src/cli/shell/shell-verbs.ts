@@ -53,13 +53,16 @@ export function dataField({ fields }: ShellVerb): VerbField | undefined {
 
 /** Whether the verb returns one page of a list and accepts a cursor for the next page. */
 export function isPaged({ request, response }: ShellVerb): boolean {
-  return "after" in request && "count" in request && Object.keys(response).length === 1;
+  const lists = Object.keys(response).filter((name) => name !== "next");
+  return "after" in request && "count" in request && lists.length === 1;
 }
 
 /** Flag names for fields whose own names would be unclear. */
 const renamed: Readonly<Partial<Record<string, string>>> = {
   implementation: "type",
   dedupMs: "dedup-window",
+  // `--key` is the private key of a TLS connection.
+  key: "task-key",
 };
 
 /** `--max-deliveries` for `maxDeliveries`, `--delay` for `delayMs`; `QUEUE` for an argument. */

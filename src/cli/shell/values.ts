@@ -16,6 +16,7 @@ import { int64Max, int64Min, parseInt64 } from "../../protocol/int64.ts";
 import { timeMsOf } from "../../protocol/moment.ts";
 import type { VerbField } from "../../protocol/verb-facts.ts";
 import { badUsage } from "../command-failure.ts";
+import type { ConnectionFlags } from "../connection-flags.ts";
 import { cellText } from "../output.ts";
 import { pathArgument } from "../path-argument.ts";
 import { dataField, detached, labelOf, type ShellVerb } from "./shell-verbs.ts";
@@ -46,7 +47,7 @@ export function checkedWord(field: VerbField, text: string): string {
   if (type === "leases" && !/^\d+$/.test(text)) refuse("the number of a task or of its lease");
   if (type === "int64" && parseInt64(text) === undefined)
     refuse(`a whole number from ${int64Min} to ${int64Max}`);
-  if (type === "choice" && !choices.includes(text.toLowerCase()))
+  if (choices.length > 0 && !choices.includes(text.toLowerCase()))
     refuse(`one of ${choices.join(", ")}`, suggestion(text, choices));
   if (type === "moment" && !isMoment(text))
     refuse("a time such as 2026-01-31T12:00:00Z, or milliseconds since 1970");
@@ -59,6 +60,20 @@ function isMoment(text: string): boolean {
   } catch {
     return false;
   }
+}
+
+/** Throws CommandFailure if a task has no name or two, or if its key was given as `--key`. */
+export function checkTaskName(
+  { fields }: ShellVerb,
+  values: Values,
+  { key, cert }: ConnectionFlags,
+): void {
+  if (!fields.some(({ word }) => word === "KEY")) return;
+  if (key !== undefined && cert === undefined)
+    throw badUsage("--key is the private key for --cert; give a task's key with --task-key");
+  const needsName = fields.some(({ name, word }) => name === "task" && word === undefined);
+  if (needsName && (values["task"] === undefined) === (values["key"] === undefined))
+    throw badUsage("give either TASK or --task-key");
 }
 
 /** Reads the data field from `file`, or from standard input for `-`. Throws CommandFailure. */
@@ -99,16 +114,39 @@ async function readData({ type }: VerbField, file: string): Promise<Word | Word[
   const bytes = Buffer.concat(chunks);
   if (type === "bytes") return bytes;
   if (type === "payloads") {
-    const lines = bytes
-      .toString("latin1")
-      .split(/\r?\n/)
-      .filter((line) => line !== "");
+    const lines = /\.(jsonl|ndjson)$/i.test(file)
+      ? jsonLines(decoded(bytes, source), source)
+      : rawLines(bytes);
     if (lines.length === 0) throw badUsage(`${source} is empty; it must have one value per line`);
-    return lines.map((line) => Buffer.from(line, "latin1"));
+    return lines;
   }
+  return decoded(bytes, source);
+}
+
+function rawLines(bytes: Buffer): Buffer[] {
+  const lines = bytes.toString("latin1").split(/\r?\n/);
+  return lines.filter((line) => line !== "").map((line) => Buffer.from(line, "latin1"));
+}
+
+function decoded(bytes: Buffer, source: string): string {
   const reading = readText(bytes);
   if ("text" in reading) return reading.text;
   throw badUsage(`${source} ${reading.problem}`);
+}
+
+/** Returns the lines that are not blank. Throws CommandFailure unless each of them is JSON. */
+function jsonLines(text: string, source: string): string[] {
+  return text.split(/\r\n?|\n/).flatMap((line, at) => {
+    if (line.trim() === "") return [];
+    try {
+      JSON.parse(line);
+      return line;
+    } catch (error) {
+      throw badUsage(
+        `line ${at + 1} of ${source} is not JSON: ${cellText(errorText(error))}; nothing was sent`,
+      );
+    }
+  });
 }
 
 /** Builds the request's RESP arguments; see protocol/verb-facts.ts. Throws CommandFailure. */

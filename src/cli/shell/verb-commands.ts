@@ -15,7 +15,7 @@ import {
   shellVerbs,
   withFlagNames,
 } from "./shell-verbs.ts";
-import { checkedWord, type Values, withData } from "./values.ts";
+import { checkedWord, type Values, withData, checkTaskName } from "./values.ts";
 
 const exitCodes =
   "\nExit codes: 0 success, 1 rejected or not found, 2 usage error, 3 no connection to a node";
@@ -70,6 +70,7 @@ function defineVerb(command: Command, verb: ShellVerb): void {
         command.getOptionValue(option.attributeName()),
       ]),
     ]);
+    checkTaskName(verb, given, complete.opts());
     const values = await withData(
       verb,
       given,
@@ -92,6 +93,7 @@ const placeholders: Partial<Record<FieldType, string>> = {
   count: "N",
   int64: "N",
   moment: "TIME",
+  switch: "yes|no",
   bytes: "DATA",
   payloads: "DATA...",
 };

@@ -14,8 +14,8 @@ export interface TaskHolder {
   gone(held: HeldTask): void;
   /** Called with 1 when one of its tasks begins to wait for a full node, and with -1 afterwards. */
   waitsChanged(change: 1 | -1): void;
-  /** Called when a reclaim of its tasks has ended, so that prefetched tasks may start again. */
-  reclaimEnded(): void;
+  /** Called after a reclaim of its tasks, or an overdue check: prefetched tasks may start again. */
+  mayStart(): void;
 }
 
 export class HeldTask {
@@ -26,6 +26,7 @@ export class HeldTask {
   readonly pushedAtMs: number;
   readonly payload: Uint8Array;
   readonly group: string | undefined;
+  readonly key: string | undefined;
   readonly traceparent: string | undefined;
   /** The original duration of the lease. */
   readonly leaseMs: number;
@@ -64,6 +65,7 @@ export class HeldTask {
     this.pushedAtMs = delivered.pushedAtMs;
     this.payload = delivered.payload;
     this.group = delivered.group;
+    this.key = delivered.key;
     this.traceparent = delivered.traceparent;
     this.leaseEndsAtMs = delivered.leaseEndsAtMs;
     this.leaseMs = leaseMs;

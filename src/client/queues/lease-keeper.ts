@@ -38,11 +38,12 @@ interface SettlementBatch {
 }
 
 const acknowledge: Manner = { verb: "queue.ack" };
+const checkMinMs = 10;
 
 export class LeaseKeeper {
   readonly queue: string;
   readonly ends: TaskEnds;
-  readonly #caller: Caller;
+  readonly caller: Caller;
   readonly #held = new Set<HeldTask>();
   readonly #reclaims: Reclaims<HeldTask>;
   /** The last loss of the connection that holds all tasks. */
@@ -55,6 +56,10 @@ export class LeaseKeeper {
   #inFlight = 0;
   #idle: (() => void)[] = [];
   #watch: Timer | undefined;
+  /** When {@link #watch} is due, by the monotonic clock. */
+  #checkDueMs = Infinity;
+  /** The holders that start no task until the overdue check is done. */
+  readonly #postponed = new Set<TaskHolder>();
   /** True while the node is asked for its time, because leases appear to have expired. */
   #ending = false;
   #shortestLeaseMs = Infinity;
@@ -63,7 +68,7 @@ export class LeaseKeeper {
   #waitingCount = 0;
 
   constructor(caller: Caller, queue: string) {
-    this.#caller = caller;
+    this.caller = caller;
     this.queue = queue;
     this.#reclaims = new Reclaims(caller);
     this.ends = new TaskEnds(caller, queue);
@@ -76,7 +81,7 @@ export class LeaseKeeper {
 
   /** Starts tracking a task that was delivered to this client. */
   hold(delivered: DeliveredTask, holder: TaskHolder | undefined): HeldTask {
-    const { channel } = this.#caller;
+    const { channel } = this.caller;
     const { leaseEndsAtMs, leaseMs } = delivered;
     const lentMs = leaseMs ?? Math.max(1, leaseEndsAtMs - channel.serverNowMs());
     const held = new HeldTask(delivered, lentMs, holder);
@@ -98,7 +103,24 @@ export class LeaseKeeper {
 
   /** Whether the lease has ended by estimated log time. Such a task must not be handed out. */
   hasEnded(held: HeldTask): boolean {
-    return held.leaseEndsAtMs <= this.#caller.channel.serverNowMs();
+    return held.leaseEndsAtMs <= this.caller.channel.serverNowMs();
+  }
+
+  /**
+   * Returns true if the holder must not start another task yet. Synchronous handlers would
+   * otherwise follow each other without a turn of the event loop, so that no acknowledgement is
+   * sent in time.
+   */
+  maybePostpone(holder: TaskHolder): boolean {
+    if (this.#postponed.has(holder)) return true;
+    const { clock } = this.caller;
+    if (clock.monotonicMs() - this.#checkDueMs < this.#checkEveryMs) return false;
+    this.#postponed.add(holder);
+    clock.after(checkMinMs, () => {
+      this.#postponed.delete(holder);
+      holder.mayStart();
+    });
+    return true;
   }
 
   /** Throws TrubaError LEASELOST if the task is not held; rejects with it if the node says so. */
@@ -135,7 +157,7 @@ export class LeaseKeeper {
    * its code threw, so the delivery counts if the task was popped or its loop exited.
    */
   beforeClose(): void {
-    const hasConnection = this.#caller.channel.onLoss !== undefined;
+    const hasConnection = this.caller.channel.onLoss !== undefined;
     const reason = "its consumer was closed without settling it";
     this.#isClosing = true;
     for (const held of this.#held) {
@@ -170,7 +192,7 @@ export class LeaseKeeper {
     if (held.onFull !== undefined) held.onFull(refusal);
     else if (this.#waitingCount === 1) {
       const text = `a finished task of queue "${this.queue}" waits: ${reasonOf(refusal)}`;
-      this.#caller.logger.warn({ task: held.task }, text);
+      this.caller.logger.warn({ task: held.task }, text);
     }
   }
 
@@ -200,7 +222,7 @@ export class LeaseKeeper {
     this.#mustBeHeld(held);
     const { task, lease } = held;
     try {
-      await this.#caller.call("queue.progress", { queue: this.queue, task, lease, progress });
+      await this.caller.call("queue.progress", { queue: this.queue, task, lease, progress });
     } catch (error) {
       // A progress report that was not awaited may arrive after the settlement.
       if (held.fate === "acknowledged" || held.fate === "given back") return;
@@ -258,7 +280,7 @@ export class LeaseKeeper {
   /** For a client without a connection. Stopping and closing do not wait for this. */
   #nackLater(tasks: readonly HeldTask[], manner: NackFields): void {
     const request = { queue: this.queue, leases: tasks.map(leaseOf), ...manner };
-    this.#caller.call("queue.nack", request).catch(() => {
+    this.caller.call("queue.nack", request).catch(() => {
       // The node requeues the tasks when their reservation ends.
     });
   }
@@ -273,7 +295,7 @@ export class LeaseKeeper {
       const unsettled = (): HeldTask[] => items.filter(({ fate }) => fate === "held");
       const end = (lost: readonly HeldTask[], why: string): void => {
         for (const held of lost) this.lose(held, leaseLost(queue, held, why));
-        for (const holder of new Set(items.map((held) => held.holder))) holder?.reclaimEnded();
+        for (const holder of new Set(items.map((held) => held.holder))) holder?.mayStart();
       };
       this.#reclaims.start({
         items,
@@ -307,7 +329,7 @@ export class LeaseKeeper {
     const ack = (): Promise<void> => this.#add(this.#batchOf(manner), held);
     try {
       this.keepWaiting(held, refusal);
-      await this.#caller.whileFull(ack, (error) => this.keepWaiting(held, error), held);
+      await this.caller.whileFull(ack, (error) => this.keepWaiting(held, error), held);
     } finally {
       this.endWait(held);
     }
@@ -315,11 +337,16 @@ export class LeaseKeeper {
 
   #mustBeHeld(held: HeldTask): void {
     // Read the time once for all settlements of a turn.
-    if (this.#batches.length === 0) this.#turnMs = this.#caller.channel.serverNowMs();
+    if (this.#batches.length === 0) this.#turnMs = this.caller.channel.serverNowMs();
     const hasEnded = held.fate === "held" && held.leaseEndsAtMs <= this.#turnMs;
     // If log time is only an estimate, let the node decide.
-    if (hasEnded && this.#caller.channel.askTime === undefined) this.#expire(held);
+    if (hasEnded && !this.#hasStalled() && this.caller.channel.askTime === undefined)
+      this.#expire(held);
     held.mustBeHeld(this.queue);
+  }
+
+  #hasStalled(): boolean {
+    return this.caller.stalls.noteCheck(this.#checkDueMs, this.#shortestLeaseMs);
   }
 
   #expire(held: HeldTask): void {
@@ -340,13 +367,17 @@ export class LeaseKeeper {
 
   #open(manner: Manner): SettlementBatch {
     const batch: SettlementBatch = { manner, settlements: [] };
-    if (this.#batches.length === 0) this.#caller.clock.soon(() => this.#send());
+    if (this.#batches.length === 0) this.caller.clock.soon(() => this.#send());
     this.#batches.push(batch);
     return batch;
   }
 
   #add(batch: SettlementBatch, held: HeldTask): Promise<void> {
-    return new Promise((resolve, reject) => batch.settlements.push({ held, resolve, reject }));
+    return new Promise((resolve, reject) => {
+      batch.settlements.push({ held, resolve, reject });
+      // After a stall, the request must reach the node before its timers fire.
+      if (held.leaseEndsAtMs <= this.#turnMs) this.#send();
+    });
   }
 
   #send(): void {
@@ -365,7 +396,7 @@ export class LeaseKeeper {
     this.#inFlight++;
     try {
       const request = manner === acknowledge ? plain : { ...plain, ...fieldsOf(manner) };
-      const response = await this.#caller.call(verb, request);
+      const response = await this.caller.call(verb, request);
       const endsAtMs = "leaseEndsAtMs" in response ? response.leaseEndsAtMs : 0;
       this.#answer(manner, batch, response.lost, endsAtMs);
       if (leaseMs !== undefined && endsAtMs > 0) {
@@ -408,21 +439,27 @@ export class LeaseKeeper {
     }
   }
 
+  get #checkEveryMs(): number {
+    return Math.min(1_000, Math.max(checkMinMs, this.#shortestLeaseMs / 10));
+  }
+
   #scheduleCheck(): void {
     if (this.#watch !== undefined || this.#held.size === 0) return;
-    const everyMs = Math.min(1_000, Math.max(10, this.#shortestLeaseMs / 10));
-    this.#watch = this.#caller.clock.after(everyMs, () => {
+    this.#checkDueMs = this.caller.clock.monotonicMs() + this.#checkEveryMs;
+    this.#watch = this.caller.clock.after(this.#checkEveryMs, () => {
       this.#watch = undefined;
       this.#checkLeases();
+      this.#checkDueMs = Infinity;
       if (this.#held.size === 0) this.#shortestLeaseMs = Infinity;
       this.#scheduleCheck();
     });
   }
 
   #checkLeases(): void {
-    const { channel } = this.#caller;
+    const { channel } = this.caller;
     const nowMs = channel.serverNowMs();
-    const ownMs = this.#caller.clock.monotonicMs();
+    const ownMs = this.caller.clock.monotonicMs();
+    const hasStalled = this.#hasStalled();
     let hasEnded = false;
     for (const held of this.#held) {
       const leftMs = held.leaseEndsAtMs - nowMs;
@@ -431,7 +468,7 @@ export class LeaseKeeper {
       const leastMs = Math.min(leftMs, held.seenMs + held.grantedMs - ownMs);
       const isKept = held.kept || held.waitsForSpace;
       if (held.buffered && leastMs < held.leaseMs / 2) this.refuse(held);
-      else if (leftMs <= 0) hasEnded = true;
+      else if (leftMs <= 0 && !(isKept && hasStalled)) hasEnded = true;
       else if (held.unstored !== undefined && !isKept && leastMs < held.leaseMs / 4)
         this.#drop(held, deadBy(held.unstored.error));
       else if (isKept && !held.extending && leastMs < (held.leaseMs * 2) / 3) this.#renew(held);
@@ -444,7 +481,7 @@ export class LeaseKeeper {
    * come too late, so the node is asked for its time.
    */
   #stamped(stampMs: number, leaseMs: number): void {
-    const { channel } = this.#caller;
+    const { channel } = this.caller;
     if (channel.askTime === undefined) return;
     if (stampMs > channel.serverNowMs() + leaseMs / 8) void this.#dropExpired();
   }
@@ -453,9 +490,11 @@ export class LeaseKeeper {
   async #dropExpired(): Promise<void> {
     if (this.#ending) return;
     this.#ending = true;
-    await this.#caller.channel.askTime?.();
+    await this.caller.channel.askTime?.();
     this.#ending = false;
-    for (const held of this.#held) if (this.hasEnded(held)) this.#expire(held);
+    const hasStalled = this.#hasStalled();
+    for (const held of this.#held)
+      if (this.hasEnded(held) && !(hasStalled && held.extending)) this.#expire(held);
   }
 
   #renew(held: HeldTask): void {
@@ -498,6 +537,7 @@ function sameManner(a: Manner, b: Manner): boolean {
     a.delayMs === b.delayMs &&
     a.uncounted === b.uncounted &&
     a.reason === b.reason &&
+    a.stack === b.stack &&
     a.dead === b.dead &&
     a.leaseMs === b.leaseMs
   );

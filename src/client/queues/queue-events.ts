@@ -19,7 +19,12 @@ export interface EventsOptions {
 }
 
 /** A queue event. Event numbers are consecutive, so a gap means that events were discarded. */
-export interface SeenEvent<Result> extends Omit<QueueEvent, "result" | "progress"> {
+export interface SeenEvent<Result, Out = unknown> extends Omit<
+  QueueEvent,
+  "payload" | "result" | "progress"
+> {
+  /** The value of a done task, if the queue has `keepValues`. */
+  readonly value?: Out;
   readonly result?: Result;
   readonly progress?: unknown;
 }
@@ -55,11 +60,11 @@ export async function* eventPages(
   }
 }
 
-export function eventsOf<Result>(
+export function eventsOf<Result, Out>(
   caller: Caller,
-  definition: QueueDefinition<never, unknown, Result>,
+  definition: QueueDefinition<never, Out, Result>,
   { after, signal }: EventsOptions,
-): AsyncIterableIterator<SeenEvent<Result>> {
+): AsyncIterableIterator<SeenEvent<Result, Out>> {
   const queue = definition.name;
   // Fetch the cursor now, since a generator starts only at its first `next`, which reports errors.
   const start =
@@ -67,13 +72,13 @@ export function eventsOf<Result>(
       ? readWithRetry(caller, "queue.events", { queue }, { signal })
       : Promise.resolve({ last: after });
   start.catch(() => {});
-  async function* iterate(): AsyncGenerator<SeenEvent<Result>> {
+  async function* iterate(): AsyncGenerator<SeenEvent<Result, Out>> {
     try {
       const from = { queue, after: (await start).last };
       for await (const { events } of eventPages(caller, from, { signal })) {
         for (const event of events) {
           signal?.throwIfAborted();
-          yield await decoded<SeenEvent<Result>>(event, definition);
+          yield await decoded<SeenEvent<Result, Out>>(event, definition);
         }
       }
     } catch (error) {

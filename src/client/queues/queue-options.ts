@@ -1,8 +1,10 @@
 /** The options of queue methods, and their conversion to push requests. */
+import { TrubaError } from "../../base/errors.ts";
+import { shown } from "../../base/shown-value.ts";
 import type { Int64, RequestOf, TaskState } from "../../protocol/requests.ts";
 import { type CallLimits, limitNames, writeNames, type WriteOptions } from "../caller.ts";
 import { type Duration, momentMs, optionalDelayMs, optionalMs } from "../duration.ts";
-import { type NamesOf, optionsOf } from "../options.ts";
+import { type NamesOf, optionsOf, nameGiven } from "../options.ts";
 import { type InTransaction, transactionNames } from "./transaction.ts";
 
 /** Options of `push`. */
@@ -21,6 +23,16 @@ export interface PushOptions extends WriteOptions {
   /** A second push with this id in the queue's window adds nothing and returns the first task. */
   readonly dedup?: string;
   /**
+   * Your name for the task, up to 128 bytes. It is unique in the queue until the task ends or dies.
+   * Not for `pushMany`.
+   */
+  readonly key?: string;
+  /**
+   * If a task has this key, `"keep"` adds nothing and returns that task. `"replace"` cancels it; if
+   * it is leased, the new task waits for its end instead. Default `"keep"`.
+   */
+  readonly ifExists?: "keep" | "replace";
+  /**
    * A group name of up to 128 bytes. A group's tasks are delivered in order, one at a time; groups
    * take turns.
    */
@@ -37,6 +49,8 @@ export const taskNames: NamesOf<TaskOptions> = {
   delay: true,
   expiry: true,
   dedup: true,
+  key: true,
+  ifExists: true,
   at: true,
   group: true,
   traceparent: true,
@@ -51,7 +65,7 @@ export const pushNames: NamesOf<PushOptions & InTransaction> = {
 export interface Pushed {
   /** The task's number. */
   readonly task: number;
-  /** True if the dedup id was already used. `task` is then the earlier task, which may be gone. */
+  /** True if the key or dedup id was in use. `task` is then the earlier task. */
   readonly duplicate: boolean;
 }
 
@@ -84,30 +98,90 @@ export interface MoveOptions extends WriteOptions, Pick<TaskOptions, "priority" 
   readonly to?: string | { readonly name: string };
 }
 
-export const moveNames: NamesOf<MoveOptions> = {
+/** Options of a move in an atomic group. */
+export type TaskChanges = Omit<MoveOptions, keyof WriteOptions>;
+
+export const changeNames: NamesOf<TaskChanges> = {
   to: true,
   priority: true,
   delay: true,
   at: true,
+};
+export const moveNames: NamesOf<MoveOptions> = { ...changeNames, ...writeNames };
+
+/** Options of `revive`. At most one of them selects tasks; the default is all. */
+export interface ReviveOptions extends WriteOptions {
+  /** Only the task with this number. */
+  readonly task?: number;
+  /** Only the newest dead task with this key. */
+  readonly key?: string;
+  /** Only the tasks that `peek` finds with this text. */
+  readonly match?: string;
+}
+
+export const reviveNames: NamesOf<ReviveOptions> = {
+  task: true,
+  key: true,
+  match: true,
   ...writeNames,
 };
 
 /** Options of `peek`. */
-export interface PeekOptions extends CallLimits {
+export interface PeekOptions<State = TaskState> extends CallLimits {
   /** The maximum number of tasks, 1 to 1,000. */
   readonly count?: number;
-  /** Only tasks in this state. Default: the tasks that would be delivered next. */
-  readonly state?: TaskState;
-  /** Start after the task with this number. Requires `state`. */
+  /**
+   * Only tasks in this state, which may also be `"done"` (with `keepValues`) or `"any"`. Default:
+   * the tasks that would be delivered next; with `match`, any.
+   */
+  readonly state?: State;
+  /** Start after the task with this number. */
   readonly after?: number;
+  /** Lists the highest task numbers first. */
+  readonly newest?: boolean;
 }
 
-export const peekNames: NamesOf<PeekOptions> = {
+/** Options of a `peek` that searches. */
+export interface SearchOptions extends PeekOptions<TaskState | "done" | "any"> {
+  /** Only tasks with this text in their payload, key, group, result or errors. Case-sensitive. */
+  readonly match?: string;
+  /** Truncates payloads and results, so that they may no longer fit their schema. */
+  readonly previewBytes?: number;
+}
+
+export const peekNames: NamesOf<SearchOptions> = {
+  match: true,
+  newest: true,
+  previewBytes: true,
   count: true,
   state: true,
   after: true,
   ...limitNames,
 };
+
+/** A task's number, as `push` returns it, or its key. */
+export type TaskName = number | { readonly key: string };
+
+/** Throws TrubaError BADVALUE. */
+export function taskRequest(queue: string, task: TaskName): RequestOf<"queue.cancel"> {
+  if (typeof task === "number" && Number.isSafeInteger(task) && task > 0) return { queue, task };
+  if (typeof task === "object" && (task?.key ?? null) !== null)
+    return { queue, ...optionsOf(task, { key: true }, "a task's name") };
+  throw new TrubaError(
+    "BADVALUE",
+    `task is ${shown(task)}; it must be a task number, as in the task field that push returns, or { key }`,
+  );
+}
+
+export function moveRequest(
+  queue: string,
+  task: TaskName,
+  changes: TaskChanges,
+): RequestOf<"queue.move"> {
+  const { to = queue } = changes;
+  const name = nameGiven(typeof to === "object" && to !== null ? to.name : to, "to");
+  return pushFields({ ...taskRequest(queue, task), to: name }, changes);
+}
 
 type PushFields = Omit<RequestOf<"queue.push">, "queue" | "payload">;
 
@@ -124,7 +198,7 @@ export function pushFields<Request extends object>(
   request: Request,
   options: TaskOptions,
 ): Request & PushFields {
-  const { priority, delay, at, expiry, dedup, group, traceparent } = options;
+  const { priority, delay, at, expiry, dedup, group, traceparent, key, ifExists } = options;
   const fields: Request & { -readonly [Name in keyof PushFields]: PushFields[Name] } = request;
   const delayMs = optionalDelayMs(delay, "delay");
   const expiryMs = optionalMs(expiry, "expiry");
@@ -135,6 +209,8 @@ export function pushFields<Request extends object>(
   if (dedup !== undefined) fields.dedup = dedup;
   if (group !== undefined) fields.group = group;
   if (traceparent !== undefined) fields.traceparent = traceparent;
+  if (key !== undefined) fields.key = key;
+  if (ifExists !== undefined) fields.ifExists = ifExists;
   return fields;
 }
 

@@ -24,6 +24,7 @@ export interface QueueChanges {
   readonly concurrency?: number | null;
   readonly rate?: Rate | null;
   readonly keep?: Duration | null;
+  readonly keepValues?: boolean;
 }
 
 export const policyOptionNames: NamesOf<QueueChanges> = {
@@ -36,12 +37,13 @@ export const policyOptionNames: NamesOf<QueueChanges> = {
   concurrency: "nullable",
   rate: "nullable",
   keep: "nullable",
+  keepValues: true,
 };
 
 /** Throws TrubaError BADVALUE for a wrong duration or rate. */
 export function policiesOf(changes: QueueChanges, queue: string): QueuePolicies {
   const { maxSize, maxPayload, lease, maxDeliveries, deadLetter, dedupWindow } = changes;
-  const { concurrency, rate, keep } = changes;
+  const { concurrency, rate, keep, keepValues } = changes;
   const of = `of queue "${queue}"`;
   return present({
     maxSize,
@@ -53,6 +55,7 @@ export function policiesOf(changes: QueueChanges, queue: string): QueuePolicies 
     concurrency,
     ...(rate === undefined ? {} : rateOf(rate, `the rate ${of}`)),
     keepMs: keep === null ? null : optionalMs(keep, `keep ${of}`),
+    keepValues,
   });
 }
 

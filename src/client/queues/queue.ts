@@ -1,9 +1,16 @@
 /** The public API of a queue. */
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
-import { present } from "../../base/present.ts";
+import { present, without } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
-import { type DeliveredTask, policyDefaults, type QueueStats } from "../../protocol/requests.ts";
+import { nextTurn } from "../../base/time/clock.ts";
+import {
+  type DeliveredTask,
+  policyDefaults,
+  type QueueStats,
+  checkBulkPush,
+  type PeekedTask,
+} from "../../protocol/requests.ts";
 import {
   type Caller,
   type CallLimits,
@@ -16,7 +23,7 @@ import type { QueueDefinition } from "../definitions.ts";
 import { optionalMs } from "../duration.ts";
 import type { Running } from "../feed-reader.ts";
 import type { LeaseKeeper } from "./lease-keeper.ts";
-import { handlerGiven, nameGiven, optionsOf } from "../options.ts";
+import { handlerGiven, optionsOf } from "../options.ts";
 import { eventsOf, type EventsOptions, type SeenEvent } from "./queue-events.ts";
 import {
   createNames,
@@ -33,10 +40,16 @@ import {
   type PushOptions,
   pushRequest,
   pushOptionsOf,
+  moveRequest,
+  reviveNames,
+  type ReviveOptions,
+  type SearchOptions,
+  type TaskName,
+  taskRequest,
 } from "./queue-options.ts";
 import { policiesOf, policyOptionNames, type QueueChanges } from "./queue-policies.ts";
 import { Schedules } from "../schedules.ts";
-import { decoded, resultOf, type SeenTask, type TaskStatus } from "./seen-task.ts";
+import { decoded, resultOf, type SeenTask, type TaskStatus, type FoundTask } from "./seen-task.ts";
 import { Task, taskOf } from "./task.ts";
 import type { ResultOptions } from "./task-ends.ts";
 import {
@@ -100,7 +113,10 @@ export class Queue<In, Out, Result = unknown> {
     const { created } = await this.#caller.call("queue.create", request, given);
     if (created || !alter) return created;
     const { implementation: _, order: __, priorityMin: ___, priorityMax: ____, ...own } = settings;
-    const policies = { queue: this.name, ...policyDefaults, ...own };
+    const defaults = this.#caller.hasLevel3
+      ? policyDefaults
+      : without(policyDefaults, "keepValues");
+    const policies = { queue: this.name, ...defaults, ...own };
     await this.#caller.call("queue.alter", policies, { signal });
     return false;
   }
@@ -170,6 +186,7 @@ export class Queue<In, Out, Result = unknown> {
     options?: PushOptions & Partial<InTransaction>,
   ): Promise<(Pushed | InboxReceipt)[]> {
     const given = optionsOf(options, pushNames, "pushMany");
+    checkBulkPush(given);
     const tx = transactionOf(given);
     if (!Array.isArray(values) || values.length > limits.pushMaxCount) {
       const got = Array.isArray(values) ? `${values.length} values` : shown(values);
@@ -192,38 +209,35 @@ export class Queue<In, Out, Result = unknown> {
   }
 
   /**
-   * Removes a task in any state; true if it existed. Its consumer loses the lease.
-   * @example await emails.cancel(pushed.task);
+   * Removes a task in any state; true if it existed. Its consumer loses the lease. A key removes
+   * both a leased task and its replacement.
+   * @example await emails.cancel({ key: "order-7" });
    */
-  async cancel(task: number, options?: WriteOptions): Promise<boolean> {
+  async cancel(task: TaskName, options?: WriteOptions): Promise<boolean> {
     const limited = optionsOf(options, writeNames, "cancel");
-    return (await this.#caller.call("queue.cancel", this.#taskRequest(task), limited)).cancelled;
+    return (await this.#caller.call("queue.cancel", taskRequest(this.name, task), limited))
+      .cancelled;
   }
 
   /**
-   * Changes a task's time, priority or queue, and revives it if dead. Rejects with NOTASK or
-   * TASKLEASED.
+   * Changes a task's time, priority or queue, and revives it if dead. Rejects with NOTASK,
+   * TASKLEASED, or EXISTS if its key is taken.
    * @example await emails.move(pushed.task, { delay: "1h" });
    */
-  async move(task: number, options: MoveOptions): Promise<void> {
+  async move(task: TaskName, options: MoveOptions): Promise<void> {
     const given = optionsOf(options, moveNames, "move");
-    const { to = this.name } = given;
-    const name = nameGiven(typeof to === "object" && to !== null ? to.name : to, "to");
-    await this.#caller.call(
-      "queue.move",
-      pushFields({ ...this.#taskRequest(task), to: name }, given),
-      given,
-    );
+    await this.#caller.call("queue.move", moveRequest(this.name, task, given), given);
   }
 
   /**
-   * Reads a task's state, progress, result and each `TaskFailure`.
+   * Reads a task's state, progress, result and each `TaskFailure`, by its `TaskName`: a number or
+   * `{ key }`.
    * @example console.log((await emails.task(pushed.task))?.state);
    */
-  async task(task: number, options?: CallLimits): Promise<TaskStatus<Out, Result> | undefined> {
+  async task(task: TaskName, options?: CallLimits): Promise<TaskStatus<Out, Result> | undefined> {
     const limited = optionsOf(options, limitNames, "task");
     try {
-      const status = await this.#caller.call("queue.task", this.#taskRequest(task), limited);
+      const status = await this.#caller.call("queue.task", taskRequest(this.name, task), limited);
       return await decoded<TaskStatus<Out, Result>>(status, this.#definition);
     } catch (error) {
       if (error instanceof TrubaError && error.code === "NOTASK") return undefined;
@@ -234,13 +248,13 @@ export class Queue<In, Out, Result = unknown> {
   /**
    * Waits until any consumer completes the task, and resolves with its result. Rejects with
    * TASKFAILED if it ends in another way, NOTASK if it is unknown, and NOEVENTS if the queue has no
-   * `keep`.
+   * `keep`. A key follows a task that is replaced.
    * @example const receipt = await emails.result(pushed.task, { onProgress: console.log });
    */
-  async result(task: number, options?: ResultOptions): Promise<Result> {
+  async result(task: TaskName, options?: ResultOptions): Promise<Result> {
     const given = optionsOf(options, { onProgress: true, ...limitNames }, "result");
     return resultOf(
-      await this.#keeper.ends.wait(this.#taskRequest(task).task, given),
+      await this.#keeper.ends.wait(taskRequest(this.name, task), given),
       this.#definition,
     );
   }
@@ -249,7 +263,7 @@ export class Queue<In, Out, Result = unknown> {
    * Yields the queue's events in order, starting now or after `after`. Requires `keep`.
    * @example for await (const { type, task } of emails.events()) console.log(type, task);
    */
-  events(options?: EventsOptions): AsyncIterableIterator<SeenEvent<Result>> {
+  events(options?: EventsOptions): AsyncIterableIterator<SeenEvent<Result, Out>> {
     const given = optionsOf(options, { after: true, ...limitNames }, "events");
     return eventsOf(this.#caller, this.#definition, given);
   }
@@ -314,12 +328,32 @@ export class Queue<In, Out, Result = unknown> {
    * Lists tasks without leasing them: the next to be delivered, or those in `state` by number.
    * @example for (const { value } of await emails.peek({ state: "dead" })) console.log(value.to);
    */
-  async peek(options?: PeekOptions): Promise<SeenTask<Out>[]> {
+  peek(options?: PeekOptions): Promise<SeenTask<Out>[]>;
+  /**
+   * Searches until it has found `count` tasks, or has examined all. It does not block the node.
+   * @example const [failed] = await emails.peek({ state: "dead", match: "ann", newest: true });
+   */
+  peek(options: SearchOptions): Promise<FoundTask<Out, Result>[]>;
+  async peek(options?: SearchOptions): Promise<FoundTask<Out, Result>[]> {
     const given = optionsOf(options, peekNames, "peek");
-    const { count, state, after } = given;
-    const request = { queue: this.name, ...present({ count, state, after }) };
-    const { tasks } = await this.#caller.call("queue.peek", request, given);
-    return Promise.all(tasks.map((task) => decoded<SeenTask<Out>>(task, this.#definition)));
+    const { count = limits.peekDefaultCount, state, match, newest, previewBytes } = given;
+    const tasks: PeekedTask[] = [];
+    let rest = { count, ...present({ after: given.after }) };
+    for (;;) {
+      const request = {
+        queue: this.name,
+        ...rest,
+        ...present({ state, match, newest, previewBytes }),
+      };
+      const page = await this.#caller.call("queue.peek", request, given);
+      if (tasks.push(...page.tasks) >= count || page.next === undefined) break;
+      rest = { count: count - tasks.length, after: page.next };
+      // An embedded node answers without returning to the event loop.
+      await nextTurn(this.#caller.clock);
+    }
+    return Promise.all(
+      tasks.map((task) => decoded<FoundTask<Out, Result>>(task, this.#definition)),
+    );
   }
 
   /**
@@ -374,20 +408,14 @@ export class Queue<In, Out, Result = unknown> {
   }
 
   /**
-   * Requeues one dead task or all, also from the dead-letter queue. Returns how many.
-   * @example const revived = await emails.revive();
+   * Requeues dead tasks, also from the dead-letter queue. Returns how many. A task whose key is
+   * taken is skipped; if it was named, the call rejects with EXISTS.
+   * @example const revived = await emails.revive({ match: "mailbox unavailable" });
    */
-  async revive(options?: { readonly task?: number } & WriteOptions): Promise<number> {
-    const given = optionsOf(options, { task: true, ...writeNames }, "revive");
-    const request = { queue: this.name, ...present({ task: given.task }) };
+  async revive(options?: ReviveOptions): Promise<number> {
+    const given = optionsOf(options, reviveNames, "revive");
+    const { task, key, match } = given;
+    const request = { queue: this.name, ...present({ task, key, match }) };
     return (await this.#caller.call("queue.revive", request, given)).count;
-  }
-
-  #taskRequest(task: number): { queue: string; task: number } {
-    if (Number.isSafeInteger(task) && task > 0) return { queue: this.name, task };
-    throw new TrubaError(
-      "BADVALUE",
-      `task is ${shown(task)}; it must be a task number, as in the task field that push returns`,
-    );
   }
 }

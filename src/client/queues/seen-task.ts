@@ -1,13 +1,20 @@
 /** Read-only views of tasks, with payloads, results and progress decoded. */
 import { TrubaError } from "../../base/errors.ts";
-import type { PeekedTask, ResponseOf } from "../../protocol/requests.ts";
+import { present } from "../../base/present.ts";
+import { type PeekedTask, type ResponseOf, type TaskState } from "../../protocol/requests.ts";
 import type { QueueDefinition } from "../definitions.ts";
 import { readable, type ReadableValue, withValue } from "../values.ts";
 
 /** A task as returned by `peek`, without a lease. */
-export interface SeenTask<Out> extends Omit<PeekedTask, "payload" | "progress">, ReadableValue {
+export interface SeenTask<Out> extends FoundTask<Out, never> {
+  readonly state: TaskState;
+}
+
+/** A task that a search has found. Unlike a {@link SeenTask}, it may be done. */
+export interface FoundTask<Out, Result> extends Omit<PeekedTask, keyof Encoded>, ReadableValue {
   /** The pushed value. Throws TrubaError BADVALUE if it does not fit the schema. */
   readonly value: Out;
+  readonly result?: Result;
   readonly progress?: unknown;
 }
 
@@ -31,11 +38,15 @@ export async function decoded<Seen>(
   { values, results }: QueueDefinition<never, unknown>,
 ): Promise<Seen> {
   const facts = progress === undefined ? rest : { ...rest, progress: progressOf(progress) };
-  if (payload !== undefined)
-    return readable(await withValue(facts, "value", () => values.decode(payload)), payload) as Seen;
-  if (result === undefined) return facts as Seen;
+  const seen =
+    payload === undefined
+      ? facts
+      : readable(await withValue(facts, "value", () => values.decode(payload)), payload);
+  if (result === undefined) return seen as Seen;
   const decode = (): unknown => (results === undefined ? result : results.decode(result));
-  return (await withValue(facts, "result", decode)) as Seen;
+  // Spreading would lose the methods, and a field that throws.
+  const field = Object.getOwnPropertyDescriptors(await withValue({}, "result", decode));
+  return Object.defineProperties(seen, field) as Seen;
 }
 
 /** The library writes JSON; other clients may write any text. */
@@ -58,7 +69,7 @@ export async function resultOf<Result>(
     const where = to === undefined ? "" : ` to queue "${to}"`;
     const why = reason === undefined ? "" : `: ${reason}`;
     throw new TrubaError("TASKFAILED", `${subject} is ${state}${where}${why}`, {
-      cause: { state, reason, to },
+      cause: { state, reason, to, ...present({ stack: end.failures?.at(-1)?.stack }) },
     });
   }
   if (results === undefined) return (result ?? new Uint8Array()) as Result;

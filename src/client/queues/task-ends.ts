@@ -4,7 +4,12 @@
  * end.
  */
 import { offAbort, onAbort } from "../../base/abort.ts";
-import { isPending, type QueueEvent, type ResponseOf } from "../../protocol/requests.ts";
+import {
+  isPending,
+  type QueueEvent,
+  type ResponseOf,
+  type RequestOf,
+} from "../../protocol/requests.ts";
 import type { Caller, CallLimits } from "../caller.ts";
 import { eventPages, readWithRetry } from "./queue-events.ts";
 import { progressOf } from "./seen-task.ts";
@@ -38,7 +43,19 @@ export class TaskEnds {
   }
 
   /** Rejects with TrubaError, with the signal's reason, or with an error of `onProgress`. */
-  async wait(task: number, options: ResultOptions): Promise<TaskReport> {
+  async wait(request: RequestOf<"queue.task">, options: ResultOptions): Promise<TaskReport> {
+    if (request.task !== undefined) return this.#waitFor(request.task, options);
+    let end: TaskReport | undefined;
+    // A replaced task ends as cancelled, and its key then names the replacement.
+    while (end === undefined || end.state === "cancelled") {
+      const { task } = await readWithRetry(this.#caller, "queue.task", request, options);
+      if (task === end?.task) break;
+      end = await this.#waitFor(task, options);
+    }
+    return end;
+  }
+
+  async #waitFor(task: number, options: ResultOptions): Promise<TaskReport> {
     const { signal } = options;
     signal?.throwIfAborted();
     const waiter: ResultWaiter = { ...options, task, resolve() {}, reject() {} };

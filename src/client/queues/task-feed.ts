@@ -67,6 +67,7 @@ export class TaskFeed implements TaskHolder {
     for (let held = this.#waiting.first; held !== undefined; held = this.#waiting.first) {
       // Until the task is reclaimed, another worker may be running it.
       if (!this.isClosed && this.#keeper.isReclaiming(held)) return undefined;
+      if (!this.isClosed && this.#keeper.maybePostpone(this)) return undefined;
       this.#waiting.shift();
       if (held.fate !== "held") continue;
       held.buffered = false;
@@ -89,7 +90,7 @@ export class TaskFeed implements TaskHolder {
     if (change < 0) this.#listener.ready();
   }
 
-  reclaimEnded(): void {
+  mayStart(): void {
     this.#listener.ready();
   }
 

@@ -3,8 +3,8 @@ import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
-import { reasonOf } from "../../protocol/reason.ts";
 import type { Int64 } from "../../protocol/requests.ts";
+import type { Caller } from "../caller.ts";
 import { type Duration, optionalDelayMs, optionalMs } from "../duration.ts";
 import { givenRequest } from "../given-request.ts";
 import type { HeldTask } from "./held-task.ts";
@@ -17,7 +17,7 @@ import { jsonOf, rawValues, textOf, type ValueCodec } from "../values.ts";
 export interface NackOptions {
   /** How long to wait before redelivery. Default: no delay. */
   readonly delay?: Duration;
-  /** Why it failed, as text or an error. Kept with the task and shown by `peek`. */
+  /** Why it failed, as text or an error. The task keeps it, with the error's stack. */
   readonly reason?: unknown;
   /** Marks the task dead immediately, with no further deliveries. */
   readonly dead?: boolean;
@@ -136,6 +136,11 @@ export class Task<Out> implements AsyncDisposable {
     return this.#held.group;
   }
 
+  /** The key that it was pushed with. */
+  get key(): string | undefined {
+    return this.#held.key;
+  }
+
   /** The W3C trace context of its push. */
   get traceparent(): string | undefined {
     return this.#held.traceparent;
@@ -186,7 +191,7 @@ export class Task<Out> implements AsyncDisposable {
    * @example await task.nack({ delay: "1m", reason: "the mailbox is full" });
    */
   async nack(options?: NackOptions): Promise<void> {
-    const fields = nackFields(options);
+    const fields = nackFields(this.#keeper.caller, options);
     const leases = [{ task: this.task, lease: this.lease }];
     // The keeper lets go of the task before it sends, so a bad option must fail first.
     givenRequest("queue.nack", { queue: this.#keeper.queue, leases, ...fields });
@@ -221,12 +226,12 @@ export class Task<Out> implements AsyncDisposable {
 }
 
 /** The options of a nack as fields of its request. */
-export function nackFields(options: NackOptions | undefined): NackFields {
+export function nackFields(caller: Caller, options: NackOptions | undefined): NackFields {
   const { delay, reason, dead, uncounted } = optionsOf(options, nackNames, "nack");
   const delayMs = optionalDelayMs(delay, "delay");
   return present({
     delayMs,
-    reason: reason === undefined ? reason : reasonOf(reason),
+    ...(reason === undefined ? undefined : caller.failureOf(reason)),
     dead,
     uncounted,
   });

@@ -1,6 +1,7 @@
 /** Runs a handler for each task of a queue. */
 import type { HandlerContext } from "../attempt.ts";
 import type { BackoffOptions } from "../backoff.ts";
+import { FatalError } from "../fatal-error.ts";
 import type { ConsumerParts } from "./consumer.ts";
 import type { Duration } from "../duration.ts";
 import { HandlerPool } from "../handler-pool.ts";
@@ -54,8 +55,8 @@ export const workNames: NamesOf<WorkOptions> = {
 
 /**
  * Returning acknowledges the task; with a `result` schema the returned value is its result.
- * Throwing gives it back with back-off and the error as reason. A handler may also settle its task
- * itself.
+ * Throwing gives it back with back-off and the error as reason; a `FatalError` makes it dead. A
+ * handler may also settle its task itself.
  */
 export type TaskHandler<Out> = (task: Task<Out>, context: HandlerContext) => unknown;
 
@@ -158,7 +159,9 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
     // A handler that was interrupted by shutdown does not count as failed.
     if (isDone || this.isClosed) return this.#parts.keeper.giveBack(held);
     const delay = this.backoff.delayMs(held.deliveries);
-    return this.#parts.keeper.nack(held, nackFields({ delay, reason }));
+    const { caller, keeper } = this.#parts;
+    const next = reason instanceof FatalError ? { dead: true } : { delay };
+    return keeper.nack(held, nackFields(caller, { ...next, reason }));
   }
 
   /** `stop` and `finished` wait for the settlement; the next handler does not. */

@@ -48,7 +48,7 @@ export function writeRequest(
   out.fixed(name);
   for (const { field, word } of fields) {
     const value = request[field.name];
-    if (value === undefined || value === false) continue;
+    if (isOmitted(field, value)) continue;
     if (word !== undefined) out.fixed(word);
     if (field.type === "leases") writeLeases(out, value as readonly Lease[]);
     else if (field.type === "payloads") writePayloads(out, value as readonly Uint8Array[]);
@@ -59,8 +59,12 @@ export function writeRequest(
   out.text(requestId);
 }
 
+function isOmitted(field: VerbField, value: unknown): boolean {
+  return value === undefined || (value === false && field.type !== "switch");
+}
+
 function wordsOf(field: VerbField, word: Buffer | undefined, value: unknown): number {
-  if (value === undefined || value === false) return 0;
+  if (isOmitted(field, value)) return 0;
   const own = word === undefined ? 0 : 1;
   if (field.type === "flag") return own;
   if (field.type === "leases") return own + (value as readonly Lease[]).length * 2;
@@ -77,6 +81,7 @@ function writeValue(out: RequestBuffer, field: VerbField, value: unknown): void 
   if (value === null) out.text(none);
   else if (field.type === "bytes") out.raw(value as Uint8Array);
   else if (field.type === "duration" && field.inMs !== true) out.text(secondsText(value as number));
+  else if (field.type === "switch") out.text(value === true ? "yes" : "no");
   else if (field.type === "kinds") out.text((value as readonly string[]).join(","));
   else out.text((value as string | number | bigint).toString());
 }

@@ -46,7 +46,8 @@ export const handleNames: NamesOf<HandleOptions> = {
 
 /**
  * Returns the next operation, or nothing after using the session's own methods. If it throws, or
- * returns nothing while the session is open, the session is stored with back-off.
+ * returns nothing while the session is open, the session is stored with back-off. A `FatalError`
+ * makes it dead.
  */
 export type SessionHandler<In, Out> = (
   session: Session<In, Out>,

@@ -16,6 +16,7 @@ import type {
 } from "../../protocol/requests.ts";
 import { type Caller, isUnstorable, refusedCode, type WriteOptions } from "../caller.ts";
 import type { Loss, SendReclaim } from "../channel.ts";
+import { FatalError } from "../fatal-error.ts";
 import { Reclaims } from "../reclaims.ts";
 import { type Answer, Unstored } from "./next-operation.ts";
 import type { Traced } from "../traced-caller.ts";
@@ -25,6 +26,7 @@ export type SessionFate = "held" | "grouped" | "deleted" | "stored" | "lost";
 
 /** The number of heartbeats per silence timeout. */
 export const heartbeatsPerSilence = 3;
+const heartbeatCheckMs = 250;
 
 /** A record that is written together with the end of a delivery. */
 export interface LastRecord {
@@ -118,6 +120,9 @@ export class SessionKeeper {
   /** The held sessions that get automatic heartbeats. */
   readonly #touched = new Set<HeldSession>();
   #watch: Timer | undefined;
+  /** When {@link #watch} is due, by the monotonic clock. */
+  #checkDueMs = Infinity;
+  #shortestSilenceMs = Infinity;
 
   constructor(caller: Caller) {
     this.caller = caller;
@@ -135,6 +140,8 @@ export class SessionKeeper {
   ): HeldSession {
     const held = new HeldSession(handle, options.detached, this.caller.channel.serverNowMs());
     held.touchEveryMs = options.touchEveryMs;
+    const silenceMs = (held.touchEveryMs ?? Infinity) * heartbeatsPerSilence;
+    this.#shortestSilenceMs = Math.min(this.#shortestSilenceMs, silenceMs);
     held.after = "after" in options ? options.after : this.lastLoss;
     this.#track(held);
     return held;
@@ -229,9 +236,16 @@ export class SessionKeeper {
     return this.caller.hasLevel2 ? failures + 1 : repeats;
   }
 
-  /** Stores the session, with the error's text as its last error. */
-  fail(held: HeldSession, afterMs: number, error: unknown): Promise<unknown> {
-    return this.#leaveOrStore(held, "retry", { afterMs, reason: reasonOf(error) });
+  /** Stores the session, with the error as its last one. A FatalError makes it dead. */
+  fail(
+    held: HeldSession,
+    afterMs: number,
+    error: unknown,
+    isFatal = error instanceof FatalError,
+  ): Promise<unknown> {
+    const failure = this.caller.failureOf(error);
+    if (isFatal && this.caller.hasLevel2) return this.#leave(held, { next: "dead", ...failure });
+    return this.#leaveOrStore(held, "retry", { afterMs, ...failure });
   }
 
   /** Marks the session dead when a finished step cannot be recorded, so it is not repeated. */
@@ -350,7 +364,7 @@ export class SessionKeeper {
   #leaveOrStore(
     held: HeldSession,
     next: "retry" | "release",
-    fields: Pick<Turn, "afterMs" | "reason">,
+    fields: Pick<Turn, "afterMs" | "reason" | "stack">,
   ): Promise<unknown> {
     if (this.caller.hasLevel2) return this.#leave(held, { next, ...fields });
     this.end(held, "stored");
@@ -392,22 +406,30 @@ export class SessionKeeper {
 
   #scheduleHeartbeats(): void {
     if (this.#watch !== undefined || this.#touched.size === 0) return;
-    this.#watch = this.caller.clock.after(250, () => {
+    const { clock } = this.caller;
+    this.#checkDueMs = clock.monotonicMs() + heartbeatCheckMs;
+    this.#watch = clock.after(heartbeatCheckMs, () => {
       this.#watch = undefined;
       this.#sendHeartbeats();
+      this.#checkDueMs = Infinity;
       this.#scheduleHeartbeats();
     });
   }
 
   #sendHeartbeats(): void {
-    const { channel } = this.caller;
+    const { channel, stalls } = this.caller;
+    const hasStalled = stalls.noteCheck(this.#checkDueMs, this.#shortestSilenceMs);
     const nowMs = channel.serverNowMs();
     for (const held of this.#touched) {
       const { touchEveryMs = Infinity } = held;
       const silentMs = nowMs - held.lastHeartbeatMs;
       if (silentMs < touchEveryMs) continue;
-      // If log time is only an estimate, let the node decide.
-      if (silentMs >= touchEveryMs * heartbeatsPerSilence && channel.askTime === undefined) {
+      // If log time is only an estimate, or the node has stalled too, let the node decide.
+      if (
+        silentMs >= touchEveryMs * heartbeatsPerSilence &&
+        channel.askTime === undefined &&
+        !hasStalled
+      ) {
         const text = `session ${held.session} was silent for ${silentMs} ms of log time`;
         this.lose(held, new TrubaError("FENCED", text));
         continue;

@@ -118,6 +118,8 @@ export interface SeenSession<Out> extends Omit<SessionInfo, "records"> {
   readonly records: readonly Out[];
   /** For an active session: its pending signals, if any. */
   readonly signals?: readonly SessionSignal<Out>[];
+  /** The name, stack frames and causes of the error that `lastError` describes. */
+  readonly lastStack?: string;
 }
 
 /** Sessions of one kind. Records are written as `In` and read as `Out`. */

@@ -64,6 +64,8 @@ export type Call<Asked = unknown> = Ask &
     begun?: Extract<CallEvent, { event: "begun" }>;
     /** Failed attempts so far. */
     attempts: number;
+    /** When its latest attempt in this delivery began. */
+    startedAtMs?: number;
     /** Log time of the next attempt, or the deadline of a wait that has begun. */
     untilMs: number;
   };

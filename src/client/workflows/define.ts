@@ -15,7 +15,9 @@ export function defineWhereAvailable(
 ): Promise<TrubaError | undefined> {
   return caller.retried(async (options) => {
     try {
-      await withUpgradeAdvice(caller.channel.call("workflow.define", request, options), caller);
+      const verb = "workflow.define";
+      const { channel } = caller;
+      await withUpgradeAdvice(channel.call(verb, request, options), channel, [{ verb, request }]);
       return undefined;
     } catch (error) {
       if (error instanceof TrubaError && error.code === "NOQUORUM") return error;

@@ -61,6 +61,8 @@ export class RunDelivery {
   #applying: Call[] = [];
   #wake: (() => void) | undefined;
   #isNotified = false;
+  /** A step has started without a write before it, as the first of a delivery does. */
+  #hasUnnamedSteps = false;
 
   constructor(host: DeliveryHost, held: HeldSession, delivered: DeliveredSession) {
     const { keeper, definition, code } = host;
@@ -208,7 +210,12 @@ export class RunDelivery {
     const due = this.#host.isTaking() ? this.#due() : [];
     const isBusy = due.length > 0 || this.#steps.running.size > 0;
     const writes = turns.isStale || (isBusy && turns.hasUnwritten);
-    if (writes) await turns.flush();
+    if (writes) {
+      turns.running = this.#steps.describe(due);
+      await turns.flush();
+    }
+    if (writes || due.length > 0)
+      this.#hasUnnamedSteps = !writes && this.#host.keeper.caller.hasLevel3;
     // After a stall, another worker may own the run and may have recorded these steps.
     if (due.length > 0 && turns.nowMs - turns.heldAtMs >= this.#host.settings.silenceMs) {
       turns.isStale = true;
@@ -333,7 +340,8 @@ export class RunDelivery {
   /** Resolves when a step has ended, or the node should be asked. */
   async #waitForChange(deadlineMs: number): Promise<void> {
     if (this.#isNotified) return void (this.#isNotified = false);
-    const delayMs = Math.min(Math.max(1, deadlineMs - this.#turns.nowMs), limits.runCheckMs);
+    const checkMs = this.#hasUnnamedSteps ? limits.stepReportMs : limits.runCheckMs;
+    const delayMs = Math.min(Math.max(1, deadlineMs - this.#turns.nowMs), checkMs);
     const timer = this.#host.keeper.caller.clock.after(delayMs, this.#askNode);
     await new Promise<void>((resolve) => {
       this.#wake = resolve;

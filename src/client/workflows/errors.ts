@@ -1,13 +1,5 @@
-/** The errors that a workflow's code throws or catches. */
+/** The error that a workflow's code catches when its run is cancelled. */
 import { recognizeCopies } from "../../base/realm.ts";
-
-/**
- * Throw this in a step to fail it without further attempts.
- * @example await ctx.step("charge", () => { throw new FatalError("the card was declined"); });
- */
-export class FatalError extends Error {
-  override readonly name = "FatalError";
-}
 
 /** Thrown by `ctx` calls in a cancelled run. Completed steps are undone when the code ends. */
 export class Cancelled extends Error {
@@ -18,5 +10,4 @@ export class Cancelled extends Error {
   }
 }
 
-recognizeCopies(FatalError, "FatalError");
 recognizeCopies(Cancelled, "Cancelled");

@@ -2,6 +2,7 @@
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { Logger } from "../../base/logger.ts";
+import { without } from "../../base/present.ts";
 import {
   type CallEvent,
   type CallName,
@@ -67,7 +68,7 @@ export class HistoryWriter {
     { value, ...happened }: CallOutcome,
   ): Entry | undefined {
     const event = { type, name, occurrence, atMs: this.#parts.turns.nowMs, ...happened };
-    const entry = entryOf(event, value);
+    const entry = entryOf(this.#withFittingStack(event), value);
     return this.reserve(event, 1, entry.record.length) ? entry : undefined;
   }
 
@@ -102,6 +103,18 @@ export class HistoryWriter {
         `the history of ${of} is half full, and each wake replays all of it; use ctx.restart in long loops`,
       );
     return replay.apply(JSON.parse(text) as HistoryEvent, recordsCount - 2);
+  }
+
+  /**
+   * Stacks must not fill the history of a run that fails often. Half of their share is kept for
+   * last attempts, whose errors may end the run.
+   */
+  #withFittingStack(event: CallEvent): CallEvent {
+    if (!("error" in event) || event.error.stack === undefined) return event;
+    const { replay, maxBytes } = this.#parts;
+    const share = (maxBytes * limits.historyStacksRatio) / (event.event === "error" ? 1 : 2);
+    if (replay.stacksLength + event.error.stack.length <= share) return event;
+    return { ...event, error: without(event.error, "stack") };
   }
 }
 

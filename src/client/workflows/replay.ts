@@ -63,6 +63,8 @@ export class Replay {
   readonly open = new Map<string, Call>();
   end: End | undefined;
   isCancelled = false;
+  /** The total length of the stacks in the history. */
+  stacksLength = 0;
   /** Called when `ctx` is used outside the workflow's own code, which no replay would repeat. */
   onStrayCall: (() => void) | undefined;
   readonly #parts: ReplayParts;
@@ -129,6 +131,7 @@ export class Replay {
     const call = this.open.get(keyOfCall(event));
     if (call === undefined) throw this.#mismatch(callText(event));
     call.places.push(place);
+    if ("error" in event) this.stacksLength += event.error.stack?.length ?? 0;
     if (event.event === "begun") this.#begin(call, event);
     else if (event.event === "attempt") {
       call.attempts++;

@@ -1,8 +1,12 @@
 /** Runs the step attempts of one run, and turns their outcomes into history events. */
+import { must } from "../../base/assert.ts";
 import { errorText, TrubaError } from "../../base/errors.ts";
-import type { CallName } from "../../protocol/workflow-history.ts";
+import { limits } from "../../base/limits.ts";
+import { type CallName, labelOfCall } from "../../protocol/workflow-history.ts";
+import type { RunningStep } from "../../protocol/workflow-verbs.ts";
 import { type Abortable, type Attempt, HandlerTimeout } from "../attempt.ts";
 import type { Caller } from "../caller.ts";
+import { FatalError } from "../fatal-error.ts";
 import { jsonText } from "../json-value.ts";
 import { inStepSpan } from "../traced-caller.ts";
 import { type Call, callText, type Retries, type StepAsk } from "./calls.ts";
@@ -51,6 +55,18 @@ export class Steps {
     });
   }
 
+  /** The first steps among those that run and those about to, as a turn names them. */
+  describe(starting: readonly Call[]): RunningStep[] {
+    const nowMs = this.#parts.nowMs();
+    const calls = [...this.running, ...starting.filter(({ type }) => type !== "atomic")];
+    return calls.slice(0, limits.runningStepsMaxCount).map((call) => ({
+      type: call.type,
+      name: labelOfCall(call),
+      attempt: call.attempts + 1,
+      startedAtMs: this.running.has(call) ? must(call.startedAtMs) : nowMs,
+    }));
+  }
+
   /** The oldest attempt that has ended and was not taken before. */
   takeEnded(): EndedAttempt | undefined {
     const ended = this.#ended.shift();
@@ -83,6 +99,7 @@ export class Steps {
     };
     const facts = { operation: call.type, destination: call.name, id: parts.id };
     const startedAtMs = parts.nowMs();
+    call.startedAtMs = startedAtMs;
     try {
       const result = await inStepSpan(parts.caller, { ...facts, attempt: context.attempt }, () =>
         attempt.run(() => call.work(context)),
@@ -107,7 +124,7 @@ interface Times {
   readonly atMs: number;
 }
 
-/** Recognizes FatalError by name, because another bundle of the library has its own class. */
+/** Also recognizes FatalError by name, because an older copy of the library does not mark it. */
 export function failedAttempt(
   call: Call<Retries>,
   thrown: unknown,
@@ -116,7 +133,8 @@ export function failedAttempt(
 ): CallOutcome {
   const error = recordedError(thrown);
   const attempts = call.attempts + 1;
-  if (isFatal || error.name === "FatalError" || attempts >= call.maxAttempts)
+  const wasDeclined = thrown instanceof FatalError || error.name === "FatalError";
+  if (isFatal || wasDeclined || attempts >= call.maxAttempts)
     return { event: "error", ...times, error };
   const untilMs = times.atMs + call.backoff.delayMs(attempts);
   return { event: "attempt", ...times, error, untilMs };

@@ -12,7 +12,11 @@ import type {
   RequestOf,
   ResponseOf,
 } from "../../protocol/requests.ts";
-import type { DeliveredRun, RunSignal } from "../../protocol/workflow-verbs.ts";
+import {
+  type DeliveredRun,
+  type RunSignal,
+  type RunningStep,
+} from "../../protocol/workflow-verbs.ts";
 import { type Caller, refusedCode } from "../caller.ts";
 import type { HeldSession, SessionKeeper } from "../sessions/held-session.ts";
 import { Unstored } from "../sessions/next-operation.ts";
@@ -46,6 +50,8 @@ export class Turns {
   seen: number;
   /** The node may know more than {@link signals} and {@link knownAtMs} show. */
   isStale = false;
+  /** The steps that the next writes name as running. */
+  running: readonly RunningStep[] = [];
   /** The size of the history, including unwritten records. */
   recordsCount: number;
   bytes: number;
@@ -174,12 +180,14 @@ export class Turns {
   ): Promise<readonly unknown[]> {
     const { session, epoch } = this.#held;
     const used = entries.flatMap((entry) => entry.used?.index ?? []);
+    const namesSteps = this.running.length > 0 && end.next === undefined && this.#caller.hasLevel3;
     const request = {
       session,
       epoch,
       seen: this.seen,
       ...(entries.length > 0 && { records: entries.map(({ record }) => record) }),
       ...(used.length > 0 && { used: JSON.stringify(used) }),
+      ...(namesSteps && { running: JSON.stringify(this.running) }),
       ...end,
     };
     const requests: AnyRequest[] = [{ verb: "workflow.turn", request }, ...others];

@@ -3,7 +3,7 @@
  * time decides the order, so the outcome does not depend on when the worker runs.
  */
 import { TrubaError } from "../../base/errors.ts";
-import { present } from "../../base/present.ts";
+import { present, without } from "../../base/present.ts";
 import type { CallName, RecordedError } from "../../protocol/workflow-history.ts";
 import { isOpenRun, type RunSignal } from "../../protocol/workflow-verbs.ts";
 import type { Caller } from "../caller.ts";
@@ -133,7 +133,7 @@ export class Waits {
     } catch (error) {
       // A client without the schema can send an invalid signal, which must not fail the run.
       this.#parts.report(error, call);
-      return { event: "ignored", error: recordedError(error) };
+      return { event: "ignored", error: without(recordedError(error), "stack") };
     }
   }
 }

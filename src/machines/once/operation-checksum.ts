@@ -30,7 +30,9 @@ const senders: ReadonlyMap<number, Sender> = new Map([
 /** Computes the checksum of an operation's code and body, excluding the sender's fields. */
 export function operationChecksum({ buffer, code, bodyStart, end }: OperationReader): number {
   const sender = senders.get(code);
-  const start = sender === undefined ? bodyStart : skipSender(sender, buffer, bodyStart);
+  let start = sender === undefined ? bodyStart : skipSender(sender, buffer, bodyStart);
+  // A retry's search finds other tasks, because the first attempt has revived some.
+  if (code === operationCodes.queueReviveFound) start += 10 + 8 * buffer.readUInt16LE(start + 8);
   const body =
     code === operationCodes.group
       ? groupChecksum(buffer, start, end)

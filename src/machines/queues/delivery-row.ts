@@ -2,7 +2,8 @@
  * A task's delivery state, in a separate row. A task without one is waiting and undelivered.
  *
  *     key    f64 number of the task
- *     body    0  u8   0 waiting, 1 delayed, 2 leased, 3 dead; 5 delayed by the wall clock
+ *     body    0  u8   0 waiting, 1 delayed, 2 leased, 3 dead; 5 delayed by the wall clock;
+ *                     plus 8 if it is also delayed until the leased task of its key ends
  *             1  u32  deliveries so far
  *             5  f64  log time at which the delay or the lease ends, ms; 0 = neither
  *                     for a waiting task: its turn (`task-groups.ts`); 0 = none
@@ -22,6 +23,7 @@ const leasedBytes = 21;
 const heldBytes = 45;
 const stateMask = 3;
 const delayedByWall = 5;
+const flagBlocked = 8;
 
 export const waiting = 0;
 export const delayed = 1;
@@ -53,14 +55,17 @@ export class DeliveryRows {
 
   /** Returns the state in a delivery row. Address 0 (no row) means that the task is waiting. */
   stateAt(address: number): number {
-    if (address === 0) return waiting;
-    return (this.table.slab.buffer(address)[this.table.bodyStart(address)] as number) & stateMask;
+    return this.#stateByte(address) & stateMask;
   }
 
   /** Whether the task is delayed until a wall-clock time. */
   isWallClockDelay(address: number): boolean {
-    if (address === 0) return false;
-    return this.table.slab.buffer(address)[this.table.bodyStart(address)] === delayedByWall;
+    return (this.#stateByte(address) & ~flagBlocked) === delayedByWall;
+  }
+
+  /** Whether the task waits for the end of the task that it replaces. */
+  isBlocked(address: number): boolean {
+    return (this.#stateByte(address) & flagBlocked) !== 0;
   }
 
   /** Returns the turn of a waiting task (see `task-groups.ts`), or 0. */
@@ -122,6 +127,20 @@ export class DeliveryRows {
     this.#put(number, waiting, deliveries, turn);
   }
 
+  /** Delays an undelivered task until {@link unblock}. It keeps its own due time, if any. */
+  block(number: number): void {
+    const address = this.find(number);
+    this.#put(number, this.#stateByte(address) | delayed | flagBlocked, 0, this.dueAt(address));
+  }
+
+  unblock(number: number, nowMs: number): void {
+    const address = this.find(number);
+    const dueAtMs = this.dueAt(address);
+    if (this.isWallClockDelay(address)) this.putUntil(number, 0, dueAtMs);
+    else if (dueAtMs > nowMs) this.putDelayed(number, 0, dueAtMs);
+    else this.putWaiting(number, 0);
+  }
+
   putDead(number: number, deliveries: number): void {
     this.#put(number, dead, deliveries, 0);
   }
@@ -169,6 +188,11 @@ export class DeliveryRows {
   remove(number: number): void {
     this.#keyView.setFloat64(0, number, true);
     this.table.remove(this.#key, 0, keyBytes);
+  }
+
+  #stateByte(address: number): number {
+    if (address === 0) return waiting;
+    return this.table.slab.buffer(address)[this.table.bodyStart(address)] as number;
   }
 
   #put(number: number, state: number, deliveries: number, dueAtMs: number): void {

@@ -1,12 +1,16 @@
-/** Ends an unacknowledged delivery. The task is requeued or delayed, or it expires or dies. */
+/** Ends an unacknowledged delivery. The task is requeued or replaced, or it expires or dies. */
 import { assert } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
+import { present, without } from "../../base/present.ts";
+import type { TaskFailure } from "../../protocol/requests.ts";
+import { haveSameFrames } from "../../protocol/stack.ts";
 import type { Moment } from "../machine.ts";
+import { queuedTask } from "./key-rules.ts";
 import { insertQueue } from "./queue-admin.ts";
 import { defaultRules, fittedPriority } from "./queue-rules.ts";
 import type { QueueTables } from "./queue-tables.ts";
 import type { QueueState } from "./queue.ts";
-import { announce, announceEnd, cancelled, endTask, expired } from "./task-end.ts";
+import { announce, announceEnd, cancelled, endTask, expired, replaced } from "./task-end.ts";
 
 export interface GiveBackOptions {
   readonly delayMs: number;
@@ -16,6 +20,7 @@ export interface GiveBackOptions {
   readonly dead?: boolean;
   /** The failure reason reported by the holder, which is always recorded. */
   readonly reason?: string | undefined;
+  readonly stack?: string | undefined;
   /** The node's own reason. Recorded if the task has notes or dies, or its queue keeps events. */
   readonly cause?: string;
 }
@@ -56,7 +61,10 @@ export function giveBack(
   const reason = options.reason ?? (recordsCause ? options.cause : undefined);
   if (reason !== undefined) {
     const failure = { delivery: counted, atMs: moment.timestamp, reason };
-    const failures = [...(notes?.failures ?? []), failure].slice(-limits.failuresKeptCount);
+    const failures = withFailure(notes?.failures ?? [], {
+      ...failure,
+      ...present({ stack: options.stack }),
+    });
     tables.notes.put(number, { ...notes, failures });
   }
   const detail = reason === undefined ? undefined : Buffer.from(reason, "utf8");
@@ -64,13 +72,24 @@ export function giveBack(
     tables.context.work.tasks.failed++;
     announce(tables, moment, queue, number, { type: "failed", detail });
   }
+  const key = tables.tasks.uniqueKeyOf(task);
   if (dies) {
     announceEnd(tables, moment, number, task, { type: "dead", detail });
     deadLetterTask(tables, moment, { number, task, queue, deliveries });
   } else if (expiry !== 0 && expiry <= moment.timestamp) endTask(tables, moment, number, expired);
+  else if (key !== undefined && queuedTask(tables, moment, queue, key) !== 0)
+    endTask(tables, moment, number, replaced);
   else if (options.delayMs > 0)
     tables.deliveries.putDelayed(number, deliveries, moment.timestamp + options.delayMs);
   else tables.deliveries.putWaiting(number, deliveries);
+}
+
+/** Most tasks fail in the same place each time, so only the last copy of a stack is kept. */
+function withFailure(earlier: readonly TaskFailure[], failure: TaskFailure): TaskFailure[] {
+  const isRepeated = ({ stack }: TaskFailure): boolean =>
+    stack !== undefined && failure.stack !== undefined && haveSameFrames(stack, failure.stack);
+  const kept = earlier.map((each) => (isRepeated(each) ? without(each, "stack") : each));
+  return [...kept, failure].slice(-limits.failuresKeptCount);
 }
 
 /**
@@ -105,6 +124,8 @@ function deadLetterTask(
     tables.deliveries.putDead(number, deliveries);
     return;
   }
+  // Without an origin, its key would have to be free in the dead-letter queue.
+  const isMarked = queue.rules.marksDead || row.key !== undefined;
   const payload = tables.tasks.payload(task);
   tables.removeTask(number, task);
   tables.tasks.put(
@@ -113,7 +134,7 @@ function deadLetterTask(
       queue: target.number,
       priority: fittedPriority(target.rules, priority),
       expiresAtMs: 0,
-      origin: queue.rules.marksDead ? { queue: queue.number, priority, deliveries } : undefined,
+      origin: isMarked ? { queue: queue.number, priority, deliveries } : undefined,
     },
     payload,
     0,

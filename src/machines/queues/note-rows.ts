@@ -1,5 +1,6 @@
 /**
- * A task's failures and progress, stored in a separate row. Most tasks have no such row.
+ * A task's failures, progress and start time, stored in a separate row. Most tasks have no such
+ * row.
  *
  *     key    f64 number of the task
  *     body   {@link TaskNotes} as JSON
@@ -15,6 +16,8 @@ const keyBytes = 8;
 export interface TaskNotes {
   readonly failures?: readonly TaskFailure[];
   readonly progress?: string;
+  /** When the last delivery began. Only queues with `keepValues` record it. */
+  readonly startedAtMs?: number;
 }
 
 export class NoteRows {
@@ -26,12 +29,16 @@ export class NoteRows {
   }
 
   of(number: number): TaskNotes | undefined {
+    const json = this.jsonOf(number);
+    return json && (JSON.parse(json.toString()) as TaskNotes);
+  }
+
+  /** Returns the row's body without a copy. It is valid until the row changes. */
+  jsonOf(number: number): Buffer | undefined {
     const table = this.#table;
     const address = this.#find(number);
     if (address === 0) return undefined;
-    const buffer = table.slab.buffer(address);
-    const text = buffer.toString("utf8", table.bodyStart(address), table.bodyEnd(address));
-    return JSON.parse(text) as TaskNotes;
+    return table.slab.buffer(address).subarray(table.bodyStart(address), table.bodyEnd(address));
   }
 
   slots(ofTask: SlotByNumber): TableSlots {
@@ -43,9 +50,9 @@ export class NoteRows {
     return address === 0 ? 0 : this.#table.bodyEnd(address) - this.#table.bodyStart(address);
   }
 
-  put(number: number, { failures, progress }: TaskNotes): void {
+  put(number: number, { failures, progress, startedAtMs }: TaskNotes): void {
     const table = this.#table;
-    const body = Buffer.from(JSON.stringify({ failures, progress }), "utf8");
+    const body = Buffer.from(JSON.stringify({ failures, progress, startedAtMs }), "utf8");
     this.#key.writeDoubleLE(number);
     const address = table.prepare(this.#key, 0, keyBytes, body.length);
     body.copy(table.slab.buffer(address), table.bodyStart(address));

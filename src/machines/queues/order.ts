@@ -3,13 +3,13 @@ import type { Int64 } from "../../protocol/requests.ts";
 import { NumberSet } from "../number-set.ts";
 
 export interface Order {
+  /** The task numbers of all priorities. Only the order changes them. */
+  readonly numbers: NumberSet;
   add(priority: Int64, number: number): void;
   /** Removes a task, which must be present. */
   leave(priority: Int64, number: number): void;
   /** Returns the next task without removing it, or 0 if there is none. */
   first(): number;
-  /** Returns the lowest task number across all priorities, or 0 if there is none. */
-  lowest(): number;
   /** Visits the non-empty lists in order until `visit` returns false. It must not modify them. */
   each(visit: (fifo: TaskList) => boolean): void;
 }

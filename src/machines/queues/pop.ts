@@ -56,6 +56,8 @@ export function popTasks(
     bytes += tables.tasks.payloadBytes(task);
     if (tasks.length > 0 && bytes > limits.takeMaxBytes) break;
     tasks.push(leaseTask(tables, number, task, terms));
+    if (queue.rules.keepValues)
+      tables.notes.put(number, { ...tables.notes.of(number), startedAtMs: moment.timestamp });
   }
   if (queue.rules.rate !== null && tasks.length > 0) {
     const untilMs = moment.timestamp + queue.rules.ratePeriodMs;

@@ -12,8 +12,7 @@ export class PriorityOrder implements Order {
   readonly #fifos = new Map<Int64, TaskList>();
   /** High and low word of each priority. */
   readonly #priorities = new SortedRows(2);
-  /** The task numbers of all priorities. */
-  readonly #numbers = new NumberSet();
+  readonly numbers = new NumberSet();
   /** The most recently used list. */
   #latest: TaskList | undefined;
 
@@ -23,13 +22,13 @@ export class PriorityOrder implements Order {
 
   add(priority: Int64, number: number): void {
     this.#fifoFor(priority).add(number);
-    this.#numbers.add(number);
+    this.numbers.add(number);
   }
 
   leave(priority: Int64, number: number): void {
     const fifo = must(this.#find(priority), "the task's priority has no list");
     fifo.delete(number);
-    this.#numbers.delete(number);
+    this.numbers.delete(number);
     if (fifo.size > 0) return;
     this.#fifos.delete(priority);
     this.#latest = undefined;
@@ -41,10 +40,6 @@ export class PriorityOrder implements Order {
     const { size } = this.#priorities;
     if (size === 0) return 0;
     return this.#fifoAt(this.#priorities.first(0), this.#priorities.first(1)).first;
-  }
-
-  lowest(): number {
-    return this.#numbers.first;
   }
 
   each(visit: (fifo: TaskList) => boolean): void {

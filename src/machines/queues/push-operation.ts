@@ -2,7 +2,7 @@
 import { TrubaError } from "../../base/errors.ts";
 import { slotOfAscii } from "../../placement/slots.ts";
 import { canonicalInt64 } from "../../protocol/int64.ts";
-import type { RequestOf } from "../../protocol/requests.ts";
+import { type RequestOf, checkBulkPush } from "../../protocol/requests.ts";
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
 import { writeInt64 } from "./int64.ts";
 import {
@@ -11,17 +11,22 @@ import {
   pushDelay,
   pushExpiry,
   pushGroup,
+  pushKey,
   pushMany,
   pushPriority,
 } from "./push.ts";
 
 export function pushOperation(
-  request: RequestOf<"queue.push" | "queue.pushmany">,
+  request: Omit<RequestOf<"queue.push">, "payload">,
   payload: Buffer | Buffer[],
 ): Operation {
   const { queue, delayMs = 0, expiryMs = 0, dedup, group, traceparent } = request;
   const priority = canonicalInt64(request.priority ?? 0);
   const atMs = checkedAt(request);
+  const { key, ifExists } = request;
+  if (Array.isArray(payload)) checkBulkPush(request);
+  if (ifExists !== undefined && key === undefined)
+    throw new TrubaError("BADVALUE", `ifExists is "${ifExists}", which requires a key`);
   const encode = (writer: OperationWriter): void => {
     writeLabel(writer, traceparent);
     writer.shortAscii(queue);
@@ -32,6 +37,7 @@ export function pushOperation(
         (dedup === undefined ? 0 : pushDedup) |
         (atMs === 0 ? 0 : pushAt) |
         (group === undefined ? 0 : pushGroup) |
+        (key === undefined ? 0 : pushKey) |
         (Array.isArray(payload) ? pushMany : 0),
     );
     if (priority !== 0) writeInt64(writer, priority);
@@ -40,12 +46,14 @@ export function pushOperation(
     if (atMs !== 0) writer.f64(atMs);
     writeLabel(writer, group);
     writeLabel(writer, dedup);
+    if (key !== undefined) writer.u8(ifExists === "replace" ? 1 : 0);
+    writeLabel(writer, key);
     if (Array.isArray(payload)) writePayloads(writer, payload);
     else writer.bytesOf(payload);
   };
   const { queuePush, queuePushTraced } = operationCodes;
   const code = traceparent === undefined ? queuePush : queuePushTraced;
-  return { code, slot: slotOfAscii(queue), encode };
+  return { code, slot: slotOfAscii(queue), encode, level: key === undefined ? undefined : 3 };
 }
 
 /** Returns the absolute due time of a push or move, or 0 if it has none. Throws BADVALUE. */
@@ -54,7 +62,7 @@ export function checkedAt({ atMs, delayMs }: { atMs?: number; delayMs?: number }
   throw new TrubaError("BADVALUE", "specify either a delay or an absolute time (at), not both");
 }
 
-function writeLabel(writer: OperationWriter, label: string | undefined): void {
+export function writeLabel(writer: OperationWriter, label: string | undefined): void {
   if (label !== undefined) writer.short(Buffer.from(label));
 }
 

@@ -5,10 +5,12 @@ import type { Moment } from "../machine.ts";
 import type { OperationReader } from "../operation.ts";
 import { type ErrorOutcome, type PushedOutcome, errorOutcome } from "../outcome.ts";
 import { readInt64 } from "./int64.ts";
+import { queuedTask } from "./key-rules.ts";
 import { queueFor, readName } from "./queue-admin.ts";
 import { priorityProblem } from "./queue-rules.ts";
 import type { QueueTables } from "./queue-tables.ts";
 import type { QueueState } from "./queue.ts";
+import { endTask, replaced } from "./task-end.ts";
 
 export const pushPriority = 1;
 export const pushDelay = 2;
@@ -17,6 +19,7 @@ export const pushDedup = 8;
 export const pushAt = 16;
 export const pushGroup = 32;
 export const pushMany = 64;
+export const pushKey = 128;
 
 /** The options of a push. A time that was not specified is 0. */
 interface Push {
@@ -29,7 +32,7 @@ interface Push {
 
 /**
  * Body: name, u8 flags as above, [i64 priority], [f64 delay ms], [f64 expiry ms], [f64 moment ms],
- * [u8 bytes, group], [u8 bytes, dedup id], payload.
+ * [u8 bytes, group], [u8 bytes, dedup id], [u8 1 to replace, u8 bytes, key], payload.
  *
  * Instead of the payload, a bulk push has u16 count, u32 bytes of the largest payload, and each
  * payload after its u32 length. Its tasks get consecutive operation numbers.
@@ -52,6 +55,9 @@ export function pushTask(
   };
   const idBytes = (flags & pushDedup) === 0 ? 0 : operation.u8();
   const idStart = operation.skip(idBytes);
+  const hasKey = (flags & pushKey) !== 0;
+  const replaces = hasKey && operation.u8() === 1;
+  const key = hasKey ? readBytes(operation, operation.u8()) : undefined;
   const { buffer, at, end } = operation;
   const queue = queueFor(tables, moment, name);
   if ("kind" in queue) return queue;
@@ -60,9 +66,18 @@ export function pushTask(
     const task = tables.dedup.find(queue.number, buffer, idStart, idBytes, timestamp);
     if (task !== 0) return { kind: "pushed", task, duplicate: true };
   }
+  const queued = key === undefined ? 0 : queuedTask(tables, moment, queue, key);
+  const running = key === undefined ? 0 : tables.keys.leased(queue.number, key);
+  if (!replaces && (queued !== 0 || running !== 0))
+    return { kind: "pushed", task: queued || running, duplicate: true };
   const isBulk = (flags & pushMany) !== 0;
   const count = isBulk ? operation.u16() : 1;
-  const refused = pushError(queue, push, isBulk ? operation.u32() : end - at, count);
+  const refused = pushError(
+    queue,
+    push,
+    isBulk ? operation.u32() : end - at,
+    queued === 0 ? count : 0,
+  );
   if (refused !== undefined) return refused;
   if (idBytes > 0 && queue.rules.dedupMs > 0) {
     const id = { source: buffer, start: idStart, bytes: idBytes };
@@ -71,6 +86,7 @@ export function pushTask(
   for (let task = number; task < number + count; task++) {
     if (push.atMs > 0) tables.deliveries.putUntil(task, 0, push.atMs);
     else if (push.delayMs > 0) tables.deliveries.putDelayed(task, 0, timestamp + push.delayMs);
+    if (running !== 0) tables.deliveries.block(task);
     const start = operation.skip(isBulk ? operation.u32() : end - at);
     const row = {
       number: task,
@@ -81,10 +97,13 @@ export function pushTask(
       origin: undefined,
       group: push.group,
       traceparent,
+      key,
     };
     tables.tasks.put(row, buffer, start, operation.at);
   }
   moment.number += count - 1;
+  // Only now, so that the queue does not report that it is empty.
+  if (queued !== 0) endTask(tables, moment, queued, replaced);
   tables.context.work.tasks.added += count;
   return { kind: "pushed", task: number, duplicate: false };
 }
@@ -115,7 +134,8 @@ export function pushError(
       "QUEUEFULL",
       `queue "${name}" has tasks in ${limits.taskGroupsMaxCount} groups, the limit`,
     );
-  if (rules.maxSize === null || queue.size + count <= rules.maxSize) return undefined;
+  if (rules.maxSize === null || count === 0 || queue.size + count <= rules.maxSize)
+    return undefined;
   const more = count === 1 ? "" : ` and no room for ${count} more`;
   return errorOutcome(
     "QUEUEFULL",

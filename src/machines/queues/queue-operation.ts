@@ -4,15 +4,16 @@ import { TrubaError } from "../../base/errors.ts";
 import { slotOfAscii } from "../../placement/slots.ts";
 import { canonicalInt64 } from "../../protocol/int64.ts";
 import { truncateReason } from "../../protocol/reason.ts";
-import type { RequestOf, VerbOf } from "../../protocol/requests.ts";
+import { type RequestOf, type VerbOf, targetOf } from "../../protocol/requests.ts";
+import { checkedStack } from "../../protocol/stack.ts";
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
 import { type Owner, writeOwner } from "../owner.ts";
 import { writeInt64 } from "./int64.ts";
-import { checkedAt, pushOperation } from "./push-operation.ts";
+import { checkedAt, pushOperation, writeLabel } from "./push-operation.ts";
 import { pushAt, pushDelay, pushPriority } from "./push.ts";
 import { encodeRules, policyNames, rulesOf } from "./queue-rules.ts";
 import { checkDeadLetter, checkedRules } from "./queue-settings-check.ts";
-import { nackDead, nackReason, nackUncounted } from "./settle.ts";
+import { nackDead, nackReason, nackUncounted, nackStack } from "./settle.ts";
 
 export type QueueVerb = VerbOf<"queue">;
 
@@ -35,8 +36,7 @@ const builders: Builders<Exclude<QueueVerb, VerbOf<"queue", "read">>> = {
     onLeases(request, operationCodes.queueReclaim, (writer) => writeOwner(writer, owner)),
   "queue.check": (request) => onLeases(request, operationCodes.queueCheck),
   "queue.progress": progressOperation,
-  "queue.cancel": ({ queue, task }) =>
-    named(queue, operationCodes.queueCancel, (writer) => writer.f64(task)),
+  "queue.cancel": cancelOperation,
   "queue.move": moveOperation,
   "queue.purge": (request) => purgeOperation(request, 0),
   "queue.pause": ({ queue }) => named(queue, operationCodes.queuePause, (writer) => writer.u8(1)),
@@ -86,12 +86,47 @@ export function purgeOperation(request: RequestOf<"queue.purge">, upTo: number):
   });
 }
 
-/** `upTo` has the same meaning as in {@link purgeOperation}. */
-export function reviveOperation(request: RequestOf<"queue.revive">, upTo: number): Operation {
-  return named(request.queue, operationCodes.queueRevive, (writer) => {
-    writer.f64(request.task ?? 0);
+/**
+ * `upTo` has the same meaning as in {@link purgeOperation}. `after` is the last cursor that an
+ * operation of the sweep has returned. With `match`, this operation only begins the sweep.
+ */
+export function reviveOperation(
+  request: RequestOf<"queue.revive">,
+  upTo: number,
+  after = 0,
+): Operation {
+  const { queue, task, key, match } = request;
+  if ([task, key, match].filter((given) => given !== undefined).length > 1)
+    throw new TrubaError("BADVALUE", "a revive takes at most one of task, key and match");
+  if (match !== undefined) return reviveFoundOperation({ queue, match }, [], 0);
+  const hasTail = after > 0 || key !== undefined;
+  const operation = named(queue, operationCodes.queueRevive, (writer) => {
+    writer.f64(task ?? 0);
     writer.f64(upTo);
+    if (hasTail) writer.f64(after);
+    writeLabel(writer, key);
   });
+  return atLevel3If(hasTail, operation);
+}
+
+/** `next` is the cursor of the search that found the tasks, unless it has ended. */
+export function reviveFoundOperation(
+  { queue, match }: { readonly queue: string; readonly match: string },
+  tasks: readonly number[],
+  next: number | undefined,
+): Operation {
+  const encode = (writer: OperationWriter): void => {
+    writer.f64(next ?? Infinity);
+    writer.u16(tasks.length);
+    for (const task of tasks) writer.f64(task);
+    writer.shortAscii(queue);
+    writeLabel(writer, match);
+  };
+  return { code: operationCodes.queueReviveFound, slot: slotOfAscii(queue), encode };
+}
+
+function atLevel3If(hasNewField: boolean, operation: Operation): Operation {
+  return hasNewField ? { ...operation, level: 3 } : operation;
 }
 
 /** Builds an operation from the queue's name and the bytes that `body` writes. */
@@ -126,10 +161,11 @@ function writeDetail(writer: OperationWriter, detail: Buffer): void {
 
 function createOperation(request: RequestOf<"queue.create">): Operation {
   const rules = encodeRules(checkedRules(request));
-  return named(request.queue, operationCodes.queueCreate, (writer) => {
+  const operation = named(request.queue, operationCodes.queueCreate, (writer) => {
     writer.u8(request.ifAbsent === true ? 1 : 0);
     writer.bytesOf(rules);
   });
+  return atLevel3If(request.keepValues === true, operation);
 }
 
 function alterOperation(request: RequestOf<"queue.alter">): Operation {
@@ -138,15 +174,30 @@ function alterOperation(request: RequestOf<"queue.alter">): Operation {
   for (const [bit, policy] of policyNames.entries())
     if (request[policy] !== undefined) mask |= 1 << bit;
   const rules = encodeRules(rulesOf(request));
-  return named(request.queue, operationCodes.queueAlter, (writer) => {
+  const operation = named(request.queue, operationCodes.queueAlter, (writer) => {
     writer.u8(mask < 0x80 ? mask : 0x80 | (mask & 0x7f));
     if (mask >= 0x80) writer.u8(mask >> 7);
     writer.bytesOf(rules);
   });
+  return atLevel3If(request.keepValues === true, operation);
+}
+
+function cancelOperation(request: RequestOf<"queue.cancel">): Operation {
+  const target = targetOf(request);
+  const operation = named(request.queue, operationCodes.queueCancel, (writer) =>
+    writeTarget(writer, target),
+  );
+  return atLevel3If(typeof target === "string", operation);
+}
+
+function writeTarget(writer: OperationWriter, target: number | string): void {
+  writer.f64(typeof target === "number" ? target : 0);
+  if (typeof target === "string") writeLabel(writer, target);
 }
 
 function moveOperation(request: RequestOf<"queue.move">): Operation {
-  const { queue, task, to = queue, delayMs } = request;
+  const { queue, to = queue, delayMs } = request;
+  const target = targetOf(request);
   if (slotOfAscii(to) !== slotOfAscii(queue))
     throw new TrubaError(
       "CROSSSLOT",
@@ -159,13 +210,14 @@ function moveOperation(request: RequestOf<"queue.move">): Operation {
     (request.priority === undefined ? 0 : pushPriority) |
     (delayMs === undefined ? 0 : pushDelay) |
     (atMs === 0 ? 0 : pushAt);
-  return named(queue, operationCodes.queueMove, (writer) => {
+  const operation = named(queue, operationCodes.queueMove, (writer) => {
     writer.shortAscii(to);
-    writer.f64(task);
+    writeTarget(writer, target);
     writer.u8(flags);
     writeInt64(writer, priority);
     writer.f64(timeMs);
   });
+  return atLevel3If(typeof target === "string", operation);
 }
 
 function ackOperation(request: RequestOf<"queue.ack">): Operation {
@@ -190,13 +242,17 @@ function nackOperation(request: RequestOf<"queue.nack">): Operation {
   const { uncounted, dead, delayMs = 0 } = request;
   const reason =
     request.reason === undefined ? undefined : Buffer.from(truncateReason(request.reason));
-  return onLeases(request, operationCodes.queueNack, (writer) => {
+  const stack = checkedStack(request);
+  const operation = onLeases(request, operationCodes.queueNack, (writer) => {
     writer.u8(
       (uncounted === true ? nackUncounted : 0) |
         (dead === true ? nackDead : 0) |
-        (reason === undefined ? 0 : nackReason),
+        (reason === undefined ? 0 : nackReason) |
+        (stack === "" ? 0 : nackStack),
     );
     writer.f64(delayMs);
     if (reason !== undefined) writeDetail(writer, reason);
+    if (stack !== "") writeDetail(writer, Buffer.from(stack));
   });
+  return atLevel3If(stack !== "", operation);
 }

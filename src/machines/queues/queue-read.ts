@@ -1,27 +1,32 @@
 /** Queue reads. They bypass the log and read the current tables synchronously. */
-import { assert, must } from "../../base/assert.ts";
+import { must } from "../../base/assert.ts";
 import { prefixLength } from "../../base/bisect.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
+import { present } from "../../base/present.ts";
 import { checkedCount } from "../../protocol/checked-count.ts";
-import type {
-  PeekedTask,
-  QueueEvent,
-  QueueStats,
-  RequestOf,
-  ResponseOf,
-  TaskState,
-  VerbOf,
+import {
+  type PeekedTask,
+  type QueueEvent,
+  type QueueStats,
+  type RequestOf,
+  type ResponseOf,
+  type TaskState,
+  type VerbOf,
+  isSearch,
+  targetOf,
 } from "../../protocol/requests.ts";
 import { dead, delayed, leased, taskStates, waiting } from "./delivery-row.ts";
+import { taskOfKey } from "./key-rules.ts";
 import { defaultName } from "./queue-admin.ts";
 import { type QueueRules, defaultRules } from "./queue-rules.ts";
 import type { QueueTables } from "./queue-tables.ts";
 import type { QueueState } from "./queue.ts";
+import { searchTasks } from "./task-search.ts";
+import { eventView, statusView, taskView } from "./task-view.ts";
 
 export type QueueReadVerb = VerbOf<"queue", "read">;
 
-const peekDefaultCount = 10;
 const listDefaultCount = 100;
 
 type Readers = { readonly [V in QueueReadVerb]: (request: RequestOf<V>) => ResponseOf<V> };
@@ -55,31 +60,37 @@ export class QueueReader {
 
   #peek(request: RequestOf<"queue.peek">): ResponseOf<"queue.peek"> {
     const queue = this.#queue(request.queue);
-    const count = request.count ?? peekDefaultCount;
-    const state = request.state ?? "waiting";
-    const after = request.after ?? 0;
+    const count = request.count ?? limits.peekDefaultCount;
     const tasks: PeekedTask[] = [];
     if (queue === undefined) return { tasks };
+    const found = isSearch(request)
+      ? searchTasks(this.#tables, queue, { ...request, count })
+      : undefined;
+    // Peeking at large tasks costs no more than a pop, and searching them no more than a slice.
+    const maxBytes = found === undefined ? limits.takeMaxBytes : limits.taskSearchMaxBytes;
     let bytes = 0;
-    // Apply the byte limit of a pop, so that peeking at large tasks costs no more than a pop.
-    for (const number of this.#numbers(queue, state, { after, count })) {
-      const task = this.#tables.tasks.find(number);
-      bytes += this.#tables.tasks.payloadBytes(task) + this.#tables.notes.bytesOf(number);
-      if (tasks.length > 0 && bytes > limits.takeMaxBytes) break;
-      tasks.push(this.#peeked(queue, number, task));
+    let next = found?.next;
+    for (const number of found?.numbers ?? this.#numbers(queue, request, count)) {
+      const task = must(taskView(this.#tables, queue, number, request.previewBytes));
+      bytes += valueBytes(task) + this.#tables.notes.bytesOf(number);
+      if (tasks.length > 0 && bytes > maxBytes) {
+        next = found && tasks.at(-1)?.task;
+        break;
+      }
+      tasks.push(task);
     }
-    return { tasks };
+    return { tasks, ...present({ next }) };
   }
 
   #numbers(
     queue: QueueState,
-    state: TaskState,
-    { after, count }: { after: number; count: number },
+    { state = "waiting", after = 0 }: RequestOf<"queue.peek">,
+    count: number,
   ): number[] {
     const own: number[] = [];
     const collect = (number: number): boolean => own.push(number) < count;
     if (state === "waiting") this.#walkWaiting(queue, after, collect);
-    else queue.walk(taskStates.indexOf(state), after, collect);
+    else queue.walk(taskStates.indexOf(state as TaskState), after, collect);
     if (state !== "dead") return own;
     const letters: number[] = [];
     this.#tables.deadLetters.get(queue.number)?.each(after, (each) => letters.push(each) < count);
@@ -107,43 +118,21 @@ export class QueueReader {
     });
   }
 
-  /** Viewed from its original queue, a dead letter is dead, with its former priority and count. */
-  #peeked(queue: QueueState, number: number, task: number): PeekedTask {
-    const { tasks, deliveries, notes } = this.#tables;
-    const delivery = deliveries.find(number);
-    const origin = tasks.queueOf(task) === queue.number ? undefined : tasks.originOf(task);
-    const state = origin === undefined ? deliveries.stateAt(delivery) : dead;
-    return {
-      task: number,
-      state: must(taskStates[state]),
-      priority: origin?.priority ?? tasks.priorityOf(task),
-      deliveries: origin?.deliveries ?? deliveries.deliveriesAt(delivery),
-      pushedAtMs: tasks.pushedAtMs(task),
-      dueAtMs: state === delayed || state === leased ? deliveries.dueAt(delivery) : 0,
-      expiresAtMs: tasks.expiresAtMs(task),
-      payload: tasks.payload(task),
-      ...tasks.labelsOf(task),
-      ...notes.of(number),
-    };
-  }
-
   #task(request: RequestOf<"queue.task">): ResponseOf<"queue.task"> {
+    const tables = this.#tables;
+    const target = targetOf(request);
+    const isNumber = typeof target === "number";
     const queue = this.#queue(request.queue);
-    const number = request.task;
-    const task = queue === undefined ? 0 : this.#tables.taskOf(queue, number);
-    if (task !== 0) return this.#peeked(must(queue), number, task);
-    const end = queue && this.#tables.events.endOf(queue.number, number);
-    if (end === undefined)
-      throw new TrubaError(
-        "NOTASK",
-        `queue "${request.queue}" has no task ${number}; finished tasks are retained only for the queue's keep time`,
-      );
-    const { event: _, task: __, type: state, atMs, ...details } = end;
-    assert(
-      state !== "failed" && state !== "progress" && state !== "empty",
-      "the event does not end a task",
+    if (queue !== undefined) {
+      const number = isNumber ? target : taskOfKey(tables, queue, Buffer.from(target));
+      const view = statusView(tables, queue, number);
+      if (view !== undefined) return view;
+    }
+    const which = isNumber ? target : `with the key ${JSON.stringify(target)}`;
+    throw new TrubaError(
+      "NOTASK",
+      `queue "${request.queue}" has no task ${which}; finished tasks are retained only for the queue's keep time`,
     );
-    return { task: number, state, endedAtMs: atMs, ...details };
   }
 
   #events(request: RequestOf<"queue.events">): ResponseOf<"queue.events"> {
@@ -158,8 +147,9 @@ export class QueueReader {
     const after = checkedCount("after", request.after ?? newest, 0, newest);
     const events: QueueEvent[] = [];
     let bytes = 0;
-    const isAll = this.#tables.events.each(queue.number, after, (event) => {
-      bytes += event.result?.length ?? 0;
+    const isAll = this.#tables.events.each(queue.number, after, (stored) => {
+      const event = eventView(this.#tables, stored, request.previewBytes);
+      bytes += valueBytes(event);
       return events.push(event) < count && bytes < limits.takeMaxBytes;
     });
     const last = isAll ? newest : must(events.at(-1)).event;
@@ -192,7 +182,7 @@ export class QueueReader {
   }
 
   #optionalStats({ rules, groups, number }: QueueState): Partial<QueueStats> {
-    const { concurrency, rate, ratePeriodMs, keepMs } = rules;
+    const { concurrency, rate, ratePeriodMs, keepMs, keepValues } = rules;
     const deadLetters = this.#tables.deadLetters.get(number)?.size;
     return {
       ...(concurrency === null ? {} : { concurrency }),
@@ -200,8 +190,14 @@ export class QueueReader {
       ...(keepMs === null ? {} : { keepMs }),
       ...(groups === undefined || groups.count === 0 ? {} : { groups: groups.count }),
       ...(deadLetters === undefined ? {} : { deadLetters }),
+      ...(keepValues && { keepValues }),
+      ...present({ done: this.#tables.done.byQueue.get(number)?.size }),
     };
   }
+}
+
+function valueBytes({ payload, result }: PeekedTask | QueueEvent): number {
+  return (payload?.length ?? 0) + (result?.length ?? 0);
 }
 
 function countsOf(queue: QueueState | undefined): ResponseOf<"queue.count"> {

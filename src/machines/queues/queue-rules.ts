@@ -3,7 +3,8 @@
  *
  *      0  u8   0 fifo, 1 priority, 2 range
  *      1  u8   flags: 1 highest first, 2 has a priority range, 4 has a maximum size,
- *              8 has a maximum payload, 16 marks its dead letters, 32 has the optional last part
+ *              8 has a maximum payload, 16 marks its dead letters, 32 has the optional last part,
+ *              64 keeps values
  *      2  i64  lowest priority         10  i64  highest priority
  *     18  u32  maximum size            22  u32  maximum payload, bytes
  *     26  f64  lease, ms               34  u32  maximum deliveries, 0 = unlimited
@@ -37,6 +38,7 @@ export interface QueueRules {
   readonly rate: number | null;
   readonly ratePeriodMs: number;
   readonly keepMs: number | null;
+  readonly keepValues: boolean;
   /** Whether dead letters record this queue as origin. False if version ≤ 0.4 set `deadLetter`. */
   readonly marksDead: boolean;
 }
@@ -64,6 +66,7 @@ export const policyNames = [
   "rate",
   "ratePeriodMs",
   "keepMs",
+  "keepValues",
 ] as const satisfies readonly (keyof QueuePolicies)[];
 
 const flagHighest = 1;
@@ -72,6 +75,7 @@ const flagMaxSize = 4;
 const flagMaxPayload = 8;
 const flagMarksDead = 16;
 const flagTail = 32;
+const flagKeepValues = 64;
 const fixedBytes = 47;
 const tailBytes = 24;
 const tailNames = ["concurrency", "rate", "ratePeriodMs", "keepMs"] as const;
@@ -88,6 +92,7 @@ export function encodeRules(rules: QueueRules): Buffer {
     (rules.maxSize === null ? 0 : flagMaxSize) |
     (rules.maxPayloadBytes === null ? 0 : flagMaxPayload) |
     (rules.marksDead ? flagMarksDead : 0) |
+    (rules.keepValues ? flagKeepValues : 0) |
     (hasTail ? flagTail : 0);
   setInt64At(bytes, 2, rules.priorityMin ?? 0);
   setInt64At(bytes, 10, rules.priorityMax ?? 0);
@@ -128,6 +133,7 @@ export function decodeRules(bytes: Buffer, at: number): QueueRules {
     rate: hasTail ? bytes.readUInt32LE(tail + 4) || null : null,
     ratePeriodMs: hasTail ? bytes.readDoubleLE(tail + 8) : defaultRules.ratePeriodMs,
     keepMs: hasTail ? bytes.readDoubleLE(tail + 16) || null : null,
+    keepValues: (flags & flagKeepValues) !== 0,
     marksDead: (flags & flagMarksDead) !== 0,
   };
 }

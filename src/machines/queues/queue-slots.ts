@@ -5,14 +5,15 @@ import { type RowSlot, type TableSlots, slotsByKey } from "../row-slots.ts";
 import type { QueueTables } from "./queue-tables.ts";
 
 export function queueRowSlots(tables: QueueTables): TableSlots[] {
-  const { queues, tasks } = tables;
+  const { queues, tasks, done } = tables;
   const slots = new Map(
     tables.names.map((name) => [must(tables.named(name)).number, slotOfAscii(name)]),
   );
   const ofQueue = (number: number): RowSlot => slots.get(number) ?? "none";
   const ofTask = (number: number): RowSlot => {
-    const task = tasks.find(number);
-    return task === 0 ? "none" : ofQueue(tasks.queueOf(task));
+    const rows = tasks.find(number) === 0 ? done.rows : tasks;
+    const task = rows.find(number);
+    return task === 0 ? "none" : ofQueue(rows.queueOf(task));
   };
   return [
     // Every new partition inherits the last queue number, as it does the operation number.
@@ -21,6 +22,7 @@ export function queueRowSlots(tables: QueueTables): TableSlots[] {
       slotOf: (address) => (queues.isQueue(address) ? ofQueue(queues.numberOf(address)) : "all"),
     },
     { table: tasks.table, slotOf: (address) => ofQueue(tasks.queueOf(address)) },
+    slotsByKey(done.rows.table, ofTask),
     slotsByKey(tables.deliveries.table, ofTask),
     tables.notes.slots(ofTask),
     slotsByKey(tables.dedup.table, ofQueue),

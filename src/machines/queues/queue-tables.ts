@@ -10,11 +10,12 @@ import { must } from "../../base/assert.ts";
 import type { State } from "../../state/state.ts";
 import type { Moment } from "../machine.ts";
 import type { MachineContext } from "../notices.ts";
-import { NumberSet } from "../number-set.ts";
+import { NumberSet, changeSet } from "../number-set.ts";
 import { Holdings } from "../owner.ts";
 import { SortedRows } from "../sorted-rows.ts";
 import { DedupRows } from "./dedup-rows.ts";
 import { DeliveryRows, delayed, leased, waiting } from "./delivery-row.ts";
+import { DoneTasks } from "./done-tasks.ts";
 import { EventRows } from "./event-rows.ts";
 import { NoteRows } from "./note-rows.ts";
 import { QueueState, orderOf } from "./queue.ts";
@@ -22,6 +23,7 @@ import { QueueRows } from "./queue-row.ts";
 import { defaultRules } from "./queue-rules.ts";
 import { RateRows } from "./rate-rows.ts";
 import { TaskGroups, absent } from "./task-groups.ts";
+import { TaskKeys } from "./task-keys.ts";
 import { TaskRows } from "./task-row.ts";
 
 /** Task counts across all queues, and the number of queues. */
@@ -42,6 +44,8 @@ export class QueueTables {
   readonly notes: NoteRows;
   readonly rates: RateRows;
   readonly events: EventRows;
+  readonly done: DoneTasks;
+  readonly keys: TaskKeys;
   /** Rows of (lease deadline, task number). */
   readonly leases = new SortedRows(2);
   readonly delays = new SortedRows(2);
@@ -79,7 +83,11 @@ export class QueueTables {
     this.dedup = new DedupRows(state);
     this.notes = new NoteRows(state);
     this.rates = new RateRows(state, (queue) => this.#limitLifted(this.#byNumber.get(queue)));
-    this.events = new EventRows(state);
+    this.done = new DoneTasks(state);
+    this.events = new EventRows(state, (task) => {
+      if (this.done.maybeRemove(task)) this.notes.remove(task);
+    });
+    this.keys = new TaskKeys(this.tasks);
     this.queues.table.onChange = (before, after) => this.#queueChanged(before, after);
     this.tasks.table.onChange = (before, after) => this.#taskChanged(before, after);
     this.deliveries.table.onChange = (before, after) => this.#deliveryChanged(before, after);
@@ -106,6 +114,7 @@ export class QueueTables {
     this.dedup.loaded();
     this.rates.loaded();
     this.events.loaded();
+    this.done.loaded();
     this.#loading = false;
   }
 
@@ -261,6 +270,7 @@ export class QueueTables {
       if (!this.tasks.isPlain(before)) {
         this.#regroup(queue, before, state, absent);
         this.#indexDeadLetter(before, "delete");
+        this.keys.index(before, state, "delete");
       }
       if (after === 0) this.#maybeForget(queue);
     }
@@ -274,6 +284,7 @@ export class QueueTables {
       if (isPlain) return;
       this.#regroup(queue, after, absent, state);
       this.#indexDeadLetter(after, "add");
+      this.keys.index(after, state, "add");
     }
   }
 
@@ -292,11 +303,8 @@ export class QueueTables {
 
   #indexDeadLetter(task: number, change: "add" | "delete"): void {
     const origin = this.tasks.originOf(task)?.queue;
-    if (origin === undefined) return;
-    const letters = this.deadLetters.get(origin) ?? new NumberSet();
-    letters[change](this.tasks.numberOf(task));
-    if (letters.size > 0) this.deadLetters.set(origin, letters);
-    else this.deadLetters.delete(origin);
+    if (origin !== undefined)
+      changeSet(this.deadLetters, origin, change, this.tasks.numberOf(task));
   }
 
   #limitLifted(queue: QueueState | undefined): void {
@@ -323,7 +331,10 @@ export class QueueTables {
     const queue = this.queueOf(task);
     this.#leave(queue, from, task, number);
     this.#enter(queue, to, task, number);
+    if (this.tasks.isPlain(task)) return;
     this.#regroup(queue, task, from, to);
+    this.keys.index(task, from, "delete");
+    this.keys.index(task, to, "add");
   }
 
   /** Indexes a delivery's deadline and owner. */
@@ -333,7 +344,7 @@ export class QueueTables {
     if (state === leased) {
       this.leases.add(deliveries.dueAt(address), number);
       if (deliveries.isHeld(address)) this.holdings.add(deliveries.ownerAt(address), number);
-    } else if (state === delayed) this.#delaysOf(address).add(deliveries.dueAt(address), number);
+    } else if (state === delayed) this.#delaysOf(address)?.add(deliveries.dueAt(address), number);
   }
 
   #unindexDelivery(address: number, number: number): void {
@@ -342,10 +353,13 @@ export class QueueTables {
     if (state === leased) {
       this.leases.delete(deliveries.dueAt(address), number);
       if (deliveries.isHeld(address)) this.holdings.remove(deliveries.ownerAt(address), number);
-    } else if (state === delayed) this.#delaysOf(address).delete(deliveries.dueAt(address), number);
+    } else if (state === delayed)
+      this.#delaysOf(address)?.delete(deliveries.dueAt(address), number);
   }
 
-  #delaysOf(delivery: number): SortedRows {
+  /** The delay of a blocked task does not end by itself. */
+  #delaysOf(delivery: number): SortedRows | undefined {
+    if (this.deliveries.isBlocked(delivery)) return undefined;
     return this.deliveries.isWallClockDelay(delivery) ? this.wallClockDelays : this.delays;
   }
 

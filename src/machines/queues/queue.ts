@@ -99,7 +99,7 @@ export class QueueState {
   lowest(): number {
     const { order, groups } = this;
     return [
-      order.lowest(),
+      order.numbers.first,
       groups?.waiting.first ?? 0,
       this.#delayed.first,
       this.#leased.first,
@@ -128,7 +128,7 @@ export class QueueState {
   }
 
   #walkUngrouped(after: number, upTo: number, visit: (number: number) => boolean): void {
-    if (this.order.lowest() > upTo) return;
+    if (this.order.numbers.first > upTo) return;
     this.order.each((fifo) => {
       let proceed = true;
       fifo.each(after, (number) => {
@@ -143,6 +143,12 @@ export class QueueState {
   /** Visits a non-waiting state's tasks above `after`, by number, until `visit` returns false. */
   walk(state: number, after: number, visit: (number: number) => boolean): void {
     this.#numbersIn(state).each(after, visit);
+  }
+
+  /** The sets that together hold the tasks of a state. The caller must not change them. */
+  setsOf(state: number): NumberSet[] {
+    if (state !== waiting) return [this.#numbersIn(state)];
+    return [this.order.numbers, ...(this.groups === undefined ? [] : [this.groups.waiting])];
   }
 
   #numbersIn(state: number): NumberSet {

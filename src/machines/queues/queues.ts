@@ -27,9 +27,11 @@ import { QueueReader, type QueueReadVerb } from "./queue-read.ts";
 import { type QueueRanking, isUnattended, rankQueues } from "./queue-search.ts";
 import { queueRowSlots } from "./queue-slots.ts";
 import { type QueueTotals, QueueTables } from "./queue-tables.ts";
+import { reviveFoundTasks, reviveTasks } from "./revive.ts";
 import { settleTasks } from "./settle.ts";
-import { dropTasksOfDeletedQueues, purgeTasks, reviveTasks } from "./sweep.ts";
+import { dropTasksOfDeletedQueues, purgeTasks } from "./sweep.ts";
 import { endTask, expired } from "./task-end.ts";
+import { statusView } from "./task-view.ts";
 
 export class QueueMachine implements TimedMachine, Holder {
   readonly codes = codesOf("queue");
@@ -87,9 +89,10 @@ export class QueueMachine implements TimedMachine, Holder {
 
   /** The estimated heap memory of the indexes. */
   get indexBytes(): number {
-    const { totals, dedup, groupsCount } = this.#tables;
+    const { totals, dedup, groupsCount, keys, done } = this.#tables;
     const tasks = totals.waiting + totals.delayed + totals.leased + totals.dead;
-    return sortedEntryBytes * tasks + mapEntryBytes * (dedup.table.count + 3 * groupsCount);
+    const sortedCount = tasks + keys.size + done.rows.table.count;
+    return sortedEntryBytes * sortedCount + mapEntryBytes * (dedup.table.count + 3 * groupsCount);
   }
 
   /** Task counts across all queues, by state. */
@@ -100,6 +103,12 @@ export class QueueMachine implements TimedMachine, Holder {
   /** Serves a read from the current state. Throws TrubaError for a missing queue or task. */
   read<V extends QueueReadVerb>(verb: V, request: RequestOf<V>): ResponseOf<V> {
     return this.#reader.read(verb, request);
+  }
+
+  /** Like a read of `queue.task`, but `undefined` for a missing queue or task. */
+  statusOf(queue: string, task: number): ResponseOf<"queue.task"> | undefined {
+    const found = this.#tables.named(queue);
+    return found && statusView(this.#tables, found, task);
   }
 
   rank(search: QueueSearch, nowMs: number): QueueRanking {
@@ -149,6 +158,8 @@ export class QueueMachine implements TimedMachine, Holder {
         return purgeTasks(tables, operation, moment);
       case operationCodes.queueRevive:
         return reviveTasks(tables, operation, moment);
+      case operationCodes.queueReviveFound:
+        return reviveFoundTasks(tables, operation, moment);
       default:
         return code satisfies never;
     }

@@ -19,8 +19,7 @@ export class RangeOrder implements Order {
   readonly #pages: (TaskList | undefined)[][] = [];
   /** The indexes of the non-empty lists. */
   readonly #nonEmpty: BitTree;
-  /** The task numbers of all priorities. */
-  readonly #numbers = new NumberSet();
+  readonly numbers = new NumberSet();
 
   constructor(order: QueueOrder, range: { readonly min: Int64; readonly max: Int64 }) {
     this.#lowestFirst = order === "lowest";
@@ -32,24 +31,20 @@ export class RangeOrder implements Order {
 
   add(priority: Int64, number: number): void {
     this.#fifoForAdding(priority).add(number);
-    this.#numbers.add(number);
+    this.numbers.add(number);
   }
 
   leave(priority: Int64, number: number): void {
     const place = differenceOf(priority, this.#min);
     const fifo = this.#fifoAt(place);
     fifo.delete(number);
-    this.#numbers.delete(number);
+    this.numbers.delete(number);
     if (fifo.size === 0) this.#nonEmpty.delete(place);
   }
 
   first(): number {
     const place = this.#next(-1);
     return place < 0 ? 0 : this.#fifoAt(place).first;
-  }
-
-  lowest(): number {
-    return this.#numbers.first;
   }
 
   each(visit: (fifo: TaskList) => boolean): void {

@@ -14,11 +14,12 @@ import { announce, done, endTask } from "./task-end.ts";
 export const nackUncounted = 1;
 export const nackDead = 2;
 export const nackReason = 4;
+export const nackStack = 8;
 
 /**
  * Body: name, then
  *
- *     nack      u8 flags as above, f64 delay ms, [u32 bytes, reason]
+ *     nack      u8 flags as above, f64 delay ms, [u32 bytes, reason], [u32 bytes, stack]
  *     result    u32 bytes, result (for an ack with a result)
  *     progress  u32 bytes, progress
  *     extend    f64 lease ms, 0 = the queue's default
@@ -71,12 +72,14 @@ export function settleTasks(
 
 function readNack(operation: OperationReader): GiveBackOptions {
   const flags = operation.u8();
-  const hasReason = (flags & nackReason) !== 0;
+  const text = (flag: number): string | undefined =>
+    (flags & flag) === 0 ? undefined : readBytes(operation, operation.u32()).toString("utf8");
   return {
     uncounted: (flags & nackUncounted) !== 0,
     dead: (flags & nackDead) !== 0,
     delayMs: operation.f64(),
-    reason: hasReason ? readBytes(operation, operation.u32()).toString("utf8") : undefined,
+    reason: text(nackReason),
+    stack: text(nackStack),
   };
 }
 

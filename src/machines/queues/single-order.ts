@@ -3,25 +3,21 @@ import type { Int64 } from "../../protocol/requests.ts";
 import { type Order, TaskList } from "./order.ts";
 
 export class SingleOrder implements Order {
-  readonly #fifo = new TaskList(0);
+  readonly numbers = new TaskList(0);
 
   add(_priority: Int64, number: number): void {
-    this.#fifo.add(number);
+    this.numbers.add(number);
   }
 
   leave(_priority: Int64, number: number): void {
-    this.#fifo.delete(number);
+    this.numbers.delete(number);
   }
 
   first(): number {
-    return this.#fifo.first;
-  }
-
-  lowest(): number {
-    return this.#fifo.first;
+    return this.numbers.first;
   }
 
   each(visit: (fifo: TaskList) => boolean): void {
-    if (this.#fifo.size > 0) visit(this.#fifo);
+    if (this.numbers.size > 0) visit(this.numbers);
   }
 }

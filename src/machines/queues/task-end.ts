@@ -1,8 +1,8 @@
-/** Removes a task from its queue, records the event, and advances the task's group. */
+/** Removes a task from its queue, records the event, and advances the task's group and key. */
 import { limits } from "../../base/limits.ts";
 import type { QueueEvent } from "../../protocol/requests.ts";
 import type { Moment } from "../machine.ts";
-import { dead, waiting } from "./delivery-row.ts";
+import { dead, leased, waiting } from "./delivery-row.ts";
 import type { QueueTables } from "./queue-tables.ts";
 import type { QueueState } from "./queue.ts";
 
@@ -14,6 +14,7 @@ export interface TaskEventDetails {
 
 export const done: TaskEventDetails = { type: "done" };
 export const cancelled: TaskEventDetails = { type: "cancelled" };
+export const replaced: TaskEventDetails = { type: "cancelled", detail: Buffer.from("replaced") };
 export const expired: TaskEventDetails = { type: "expired" };
 const empty: TaskEventDetails = { type: "empty" };
 
@@ -28,8 +29,10 @@ export function endTask(
   if (end === cancelled) notifyHolder(tables, number, task);
   else if (end.type === "done") tables.context.work.tasks.done++;
   announceEnd(tables, moment, number, task, end);
+  if (end.type === "done" && tables.queueOf(task).rules.keepValues)
+    tables.done.add(tables.tasks, task);
+  else tables.notes.remove(number);
   tables.removeTask(number, task);
-  tables.notes.remove(number);
 }
 
 function notifyHolder(tables: QueueTables, number: number, task: number): void {
@@ -42,7 +45,7 @@ function notifyHolder(tables: QueueTables, number: number, task: number): void {
 }
 
 /**
- * Records the end of a task and advances its group. Must be called before the task's rows are
+ * Records the end of a task and advances its group and key. Must be called before its rows are
  * removed, moved or marked as dead.
  */
 export function announceEnd(
@@ -59,6 +62,11 @@ export function announceEnd(
   const isLast = queue.rules.keepMs !== null && queue.size === 1;
   if (isLast && deliveries.stateAt(deliveries.find(number)) !== dead)
     announce(tables, moment, queue, 0, empty);
+  const key = tables.tasks.uniqueKeyOf(task);
+  if (key !== undefined && deliveries.stateAt(deliveries.find(number)) === leased) {
+    const replacement = tables.keys.queued(queue.number, key);
+    if (replacement !== 0) deliveries.unblock(replacement, moment.timestamp);
+  }
   if (queue.groups === undefined || !tables.tasks.isGrouped(task)) return;
   const next = queue.groups.successor(number, task);
   if (next === 0) return;
@@ -68,7 +76,7 @@ export function announceEnd(
     deliveries.putTurn(next, deliveries.deliveriesAt(delivery), ++moment.number);
 }
 
-/** Reports an event, and stores it if the queue keeps events. A result is always stored. */
+/** Reports an event, and stores it if the queue keeps events, or if it has a value to keep. */
 export function announce(
   tables: QueueTables,
   { timestamp: atMs }: Moment,
@@ -77,10 +85,11 @@ export function announce(
   { type, detail }: TaskEventDetails,
 ): void {
   tables.onEvent?.(queue.name, task);
-  const { keepMs } = queue.rules;
-  if (keepMs === null && (type !== "done" || detail === undefined)) return;
+  const { keepMs, keepValues } = queue.rules;
+  if (keepMs === null && (type !== "done" || (detail === undefined && !keepValues))) return;
   // Round up to whole seconds, so that one `due` operation removes a full second of events.
   const untilMs = Math.ceil((atMs + (keepMs ?? limits.keepDefaultMs)) / 1_000) * 1_000;
   const deliveries = tables.deliveries.deliveriesAt(tables.deliveries.find(task));
-  tables.events.add(queue.number, { type, task, deliveries, detail, atMs, untilMs });
+  const key = task === 0 ? undefined : tables.tasks.keyOf(tables.tasks.find(task));
+  tables.events.add(queue.number, { type, task, deliveries, detail, key, atMs, untilMs });
 }

@@ -6,10 +6,10 @@
  *     body    0  f64  number of its queue
  *             8  u48  log time at which it was pushed, ms
  *            14  u8   flags: 1 has a priority (else 0), 2 has an expiry, 4 is a dead letter,
- *                     8 has a group, 16 has a traceparent
+ *                     8 has a group, 16 has a traceparent, 32 has a key
  *            15       [i64 priority], [f64 expiry, log time in ms],
  *                     [f64 queue in which it died, i64 priority and u32 deliveries there],
- *                     [u8 bytes, group], [u8 bytes, traceparent], payload
+ *                     [u8 bytes, group], [u8 bytes, traceparent], [u8 bytes, key], payload
  */
 import { viewOf } from "../../base/bytes.ts";
 import type { Int64 } from "../../protocol/requests.ts";
@@ -26,8 +26,9 @@ const flagExpiry = 2;
 const flagOrigin = 4;
 const flagGroup = 8;
 const flagTrace = 16;
+const flagKey = 32;
 /** A pseudo-flag that locates the payload, which follows all optional parts. */
-const flagPayload = 32;
+const flagPayload = 64;
 const originBytes = 20;
 
 /** The queue in which a dead letter died, and its priority and deliveries there. */
@@ -36,6 +37,8 @@ interface Origin {
   readonly priority: Int64;
   readonly deliveries: number;
 }
+
+type Labels = Partial<Record<"group" | "traceparent" | "key", string>>;
 
 export interface NewTask {
   readonly number: number;
@@ -47,6 +50,7 @@ export interface NewTask {
   readonly origin: Origin | undefined;
   readonly group: Buffer | undefined;
   readonly traceparent: Buffer | undefined;
+  readonly key: Buffer | undefined;
 }
 
 export class TaskRows {
@@ -54,8 +58,8 @@ export class TaskRows {
   readonly #key = Buffer.alloc(keyBytes);
   readonly #keyView = viewOf(this.#key);
 
-  constructor(state: State) {
-    this.table = state.addMovableTable(tableId);
+  constructor(state: State, id = tableId) {
+    this.table = state.addMovableTable(id);
   }
 
   /** The task's address, or 0. */
@@ -68,14 +72,15 @@ export class TaskRows {
     const { table } = this;
     const hasPriority = task.priority !== 0;
     const hasExpiry = task.expiresAtMs > 0;
-    const { origin, group, traceparent } = task;
+    const { origin, group, traceparent, key } = task;
     const headBytes =
       fixedBytes +
       (hasPriority ? 8 : 0) +
       (hasExpiry ? 8 : 0) +
       (origin === undefined ? 0 : originBytes) +
       (group === undefined ? 0 : 1 + group.length) +
-      (traceparent === undefined ? 0 : 1 + traceparent.length);
+      (traceparent === undefined ? 0 : 1 + traceparent.length) +
+      (key === undefined ? 0 : 1 + key.length);
     this.#keyView.setFloat64(0, task.number, true);
     const address = table.prepare(this.#key, 0, keyBytes, headBytes + end - start);
     const buffer = table.slab.buffer(address);
@@ -87,7 +92,8 @@ export class TaskRows {
       (hasExpiry ? flagExpiry : 0) |
       (origin === undefined ? 0 : flagOrigin) |
       (group === undefined ? 0 : flagGroup) |
-      (traceparent === undefined ? 0 : flagTrace);
+      (traceparent === undefined ? 0 : flagTrace) |
+      (key === undefined ? 0 : flagKey);
     at += fixedBytes;
     if (hasPriority) {
       setInt64At(buffer, at, task.priority);
@@ -101,6 +107,7 @@ export class TaskRows {
     }
     if (group !== undefined) at = writeText(buffer, at, group);
     if (traceparent !== undefined) at = writeText(buffer, at, traceparent);
+    if (key !== undefined) at = writeText(buffer, at, key);
     source.copy(buffer, at, start, end);
     table.put(address);
   }
@@ -109,6 +116,7 @@ export class TaskRows {
   read(address: number): NewTask {
     const group = this.groupOf(address);
     const traceparent = this.traceparentOf(address);
+    const key = this.keyOf(address);
     return {
       number: this.numberOf(address),
       queue: this.queueOf(address),
@@ -118,6 +126,7 @@ export class TaskRows {
       origin: this.originOf(address),
       group: group === undefined ? undefined : Buffer.from(group),
       traceparent: traceparent === undefined ? undefined : Buffer.from(traceparent),
+      key: key && Buffer.from(key),
     };
   }
 
@@ -154,7 +163,7 @@ export class TaskRows {
     return buffer.readDoubleLE(body + fixedBytes + ((flags & flagPriority) === 0 ? 0 : 8));
   }
 
-  /** Whether the task has no origin, no group and no traceparent. */
+  /** Whether the task has no origin, group, traceparent or key. */
   isPlain(address: number): boolean {
     return this.#flagsOf(address) < flagOrigin;
   }
@@ -183,16 +192,38 @@ export class TaskRows {
     return this.#text(address, flagTrace);
   }
 
-  /** Returns the task's group and traceparent, if it has them, as response fields. */
-  labelsOf(address: number): { readonly group?: string; readonly traceparent?: string } {
+  /** Returns the caller's key without a copy. It is valid until the row changes. */
+  keyOf(address: number): Buffer | undefined {
+    if ((this.#flagsOf(address) & flagKey) === 0) return undefined;
+    return textAt(this.table.slab.buffer(address), this.#startOf(address, flagKey));
+  }
+
+  /** Like {@link keyOf}, but `undefined` for a dead letter, which keeps its key only as a label. */
+  uniqueKeyOf(address: number): Buffer | undefined {
+    const isUnique = (this.#flagsOf(address) & (flagKey | flagOrigin)) === flagKey;
+    return isUnique ? this.keyOf(address) : undefined;
+  }
+
+  /** Returns the task's group, traceparent and key, if it has them, as response fields. */
+  labelsOf(address: number): Labels {
+    const labels: Labels = {};
     const group = this.groupOf(address);
     const traceparent = this.traceparentOf(address);
-    if (group === undefined) return traceparent === undefined ? {} : { traceparent };
-    return traceparent === undefined ? { group } : { group, traceparent };
+    const key = this.#text(address, flagKey);
+    if (group !== undefined) labels.group = group;
+    if (traceparent !== undefined) labels.traceparent = traceparent;
+    if (key !== undefined) labels.key = key;
+    return labels;
   }
 
   payloadBytes(address: number): number {
     return this.table.bodyEnd(address) - this.#startOf(address, flagPayload);
+  }
+
+  /** Returns the payload without a copy. It is valid until the row changes. */
+  payloadView(address: number): Buffer {
+    const start = this.#startOf(address, flagPayload);
+    return this.table.slab.buffer(address).subarray(start, this.table.bodyEnd(address));
   }
 
   /** Returns a copy of the payload. */
@@ -227,12 +258,18 @@ export class TaskRows {
     if ((before & flagOrigin) !== 0) at += originBytes;
     if ((before & flagGroup) !== 0) at += 1 + (buffer[at] as number);
     if ((before & flagTrace) !== 0) at += 1 + (buffer[at] as number);
+    if ((before & flagKey) !== 0) at += 1 + (buffer[at] as number);
     return at;
   }
 }
 
+/** Returns what {@link writeText} wrote, without a copy. */
+export function textAt(buffer: Buffer, at: number): Buffer {
+  return buffer.subarray(at + 1, at + 1 + (buffer[at] as number));
+}
+
 /** Writes a u8 length and the text, and returns the end offset. */
-function writeText(buffer: Buffer, at: number, text: Buffer): number {
+export function writeText(buffer: Buffer, at: number, text: Buffer): number {
   buffer[at] = text.length;
   buffer.set(text, at + 1);
   return at + 1 + text.length;

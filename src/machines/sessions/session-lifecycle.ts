@@ -36,6 +36,7 @@ export interface Turn {
   readonly next: NonNullable<RequestOf<"session.turn">["next"]>;
   readonly afterMs: number;
   readonly reason: string;
+  readonly stack?: string;
   /** The number of signals that the owner has seen, or Infinity if it did not specify one. */
   readonly seen: number;
 }
@@ -137,7 +138,7 @@ export class SessionLifecycle {
     if (turn.next === "hold") return this.#put("appended", this.#touched(written, moment));
     if (turn.next === "release") return this.release(written, moment, turn.afterMs);
     if (turn.next !== "sleep") this.#count("failed", session.kind);
-    notes.setText(number, "reason", turn.reason);
+    notes.setLastError(number, turn.reason, turn.stack);
     notes.setFailures(number, turn.next === "retry" ? notes.failures(number) + 1 : 0);
     const dueAtMs = moment.timestamp + turn.afterMs;
     if (turn.next === "retry") return this.#endDelivery(written, dueAtMs, moment);
@@ -156,7 +157,7 @@ export class SessionLifecycle {
   /** Stores a session for its owner. `reason` replaces the last error; empty if nothing failed. */
   store(session: SessionRow, afterMs: number, reason: string, moment: Moment): SessionOutcome {
     if (afterMs === notHandled) return this.release(session, moment);
-    this.#tables.notes.setText(session.number, "reason", reason);
+    this.#tables.notes.setLastError(session.number, reason);
     if (reason === "") this.#tables.notes.setFailures(session.number, 0);
     else this.#count("failed", session.kind);
     return this.postponeDelivery(session, afterMs, moment);
@@ -250,8 +251,8 @@ export class SessionLifecycle {
     const { notes, context } = this.#tables;
     if (context.level() >= 2) {
       const defaultReason = `it was given up after ${session.repeats} deliveries`;
-      const reason = cause ?? notes.text(session.number, "reason") ?? defaultReason;
-      notes.setText(session.number, "reason", reason);
+      if (cause !== undefined || notes.text(session.number, "reason") === undefined)
+        notes.setLastError(session.number, cause ?? defaultReason);
     }
     return this.#put("dead", { ...session, state: "dead", dueAtMs: 0 });
   }

@@ -6,6 +6,8 @@
  *           1          the reason for the last failure, as text
  *           2          signals received while active: u32 pending records, u32 their bytes
  *           3 …        those records
+ *           65,533     for a run: its running steps, as JSON (feature level 3)
+ *           65,534     the stack of the last failure, as text (feature level 3)
  *           65,535     f64 consecutive deliveries that ended with a retry (feature level 2)
  *           65,536 …   f64 log time of each of those signals (feature level 2)
  */
@@ -21,11 +23,13 @@ const places = {
   reason: 1,
   signals: 2,
   firstRecord: 3,
+  runningSteps: 0xfffd,
+  stack: 0xfffe,
   failures: 0xffff,
   firstTime: 0x1_0000,
 } as const;
 
-type TextNote = "traceparent" | "reason";
+type TextNote = "traceparent" | "reason" | "stack" | "runningSteps";
 
 export interface RecordsSize {
   readonly recordsCount: number;
@@ -53,6 +57,12 @@ export class SessionNotes {
   setText(session: number, note: TextNote, text: string): void {
     if (text === "") this.#rows.maybeRemove(session, places[note]);
     else this.#rows.put(session, places[note], Buffer.from(text));
+  }
+
+  /** Replaces the last failure. An empty reason removes it. */
+  setLastError(session: number, reason: string, stack = ""): void {
+    this.setText(session, "reason", reason);
+    this.setText(session, "stack", reason === "" ? "" : stack);
   }
 
   /** Returns the count and size of the signal records that are pending until the delivery ends. */
@@ -105,7 +115,8 @@ export class SessionNotes {
 
   dropAll(session: number): void {
     this.setText(session, "traceparent", "");
-    this.setText(session, "reason", "");
+    this.setText(session, "runningSteps", "");
+    this.setLastError(session, "");
     this.setFailures(session, 0);
     this.takeSignals(session);
   }

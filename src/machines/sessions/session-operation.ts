@@ -193,7 +193,11 @@ function withData(code: number, request: RequestOf<"session.append">): Operation
 function turnOperation(request: RequestOf<"session.turn">): Operation {
   const turn = checkedTurn(request);
   const operation = held(operationCodes.sessionTurn, request, (writer) => writeTurn(writer, turn));
-  return turn.records.length === 0 ? { ...operation, growth: 0 } : operation;
+  return {
+    ...operation,
+    growth: turn.records.length === 0 ? 0 : undefined,
+    level: turn.stack ? 3 : undefined,
+  };
 }
 
 /** Its slot is unused: a take applies to whichever partition it is sent to. */

@@ -1,4 +1,5 @@
 /** Session reads, served from the current state. */
+import { present } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
 import type { KindInfo, RequestOf, ResponseOf, SessionInfo } from "../../protocol/requests.ts";
 import { isKindName } from "../../protocol/text-formats.ts";
@@ -56,6 +57,7 @@ export function getSession(
     ...infoOf(found, kinds, notes),
     records: records.read(number, found.recordsCount),
     ...(signals.length === 0 ? {} : { signals }),
+    ...present({ lastStack: notes.text(number, "stack") }),
   };
 }
 

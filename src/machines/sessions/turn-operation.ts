@@ -2,7 +2,8 @@
  * Encodes the part of a `turn` operation that follows the session's id and epoch.
  *
  *     u8 next state (see `turnEnds`), u8 1 to replace the records, f64 after ms,
- *     f64 signals seen (Infinity = not set), u16 bytes, reason, u16 records, each u32 bytes, record
+ *     f64 signals seen (Infinity = not set), u16 bytes, reason, u16 records, each u32 bytes, record,
+ *     [stack, from feature level 3]
  */
 import { must } from "../../base/assert.ts";
 import { asBuffer } from "../../base/bytes.ts";
@@ -12,6 +13,7 @@ import { checkedCount } from "../../protocol/checked-count.ts";
 import { truncateReason } from "../../protocol/reason.ts";
 import type { RequestOf } from "../../protocol/requests.ts";
 import { turnEnds } from "../../protocol/session-verbs.ts";
+import { checkedStack } from "../../protocol/stack.ts";
 import type { OperationReader, OperationWriter } from "../operation.ts";
 import type { Turn } from "./session-lifecycle.ts";
 
@@ -32,7 +34,7 @@ export function checkedTurn(request: RequestOf<"session.turn">): Turn {
   const replaces = request.replace === true;
   checkedCount("the number of records", records.length, +replaces, limits.sessionRecordsMaxCount);
   const checked = { records: records.map(asBuffer), reason: truncateReason(reason) };
-  return { ...checked, replaces, next, afterMs, seen };
+  return { ...checked, replaces, next, afterMs, seen, stack: checkedStack(request) };
 }
 
 export function writeTurn(writer: OperationWriter, turn: Turn): void {
@@ -48,6 +50,7 @@ export function writeTurn(writer: OperationWriter, turn: Turn): void {
     writer.u32(record.length);
     writer.bytesOf(record);
   }
+  if (turn.stack) writer.bytesOf(Buffer.from(turn.stack));
 }
 
 /** The records share the operation's buffer. */
@@ -61,5 +64,6 @@ export function readTurn(operation: OperationReader): Turn {
     seen: operation.f64(),
     reason: bytes(operation.u16()).toString(),
     records: Array.from({ length: operation.u16() }, () => bytes(operation.u32())),
+    stack: operation.buffer.toString("utf8", operation.at, operation.end),
   };
 }

@@ -16,6 +16,7 @@ import {
   isFinished,
   type runTurnEnds,
   workflowDefaults,
+  type RunningStep,
 } from "../../protocol/workflow-verbs.ts";
 import type { Moment } from "../machine.ts";
 import type { ErrorOutcome, Outcome, RunOutcome } from "../outcome.ts";
@@ -77,6 +78,8 @@ export interface RunTurn {
   /** 0 keeps the current version. */
   readonly version: number;
   readonly isFinal: boolean;
+  /** The running steps as JSON, or empty. */
+  readonly running: string;
 }
 
 type Result = RunOutcome | ErrorOutcome;
@@ -189,6 +192,11 @@ export class RunLifecycle {
     );
     if (written.kind === "error") return written;
     if (next === "blocked") this.#tables.sessions.notes.setFailures(session.number, failures + 1);
+    this.#tables.sessions.notes.setText(
+      session.number,
+      "runningSteps",
+      next === "hold" ? turn.running : "",
+    );
     const run = turn.used.reduce((each, index) => notes.removeSignal(each, index), before);
     const after = this.#afterTurn(run, turn, { wakes, moment });
     if (after !== before) runs.put(after);
@@ -199,9 +207,18 @@ export class RunLifecycle {
   /** Fails a run whose session died because too many consecutive workers crashed or hung on it. */
   died(number: number, moment: Moment): void {
     const { runs, sessions } = this.#tables;
-    const message = `its worker was lost ${limits.repeatsDefaultCount} times in a row without progress; last: ${sessions.notes.text(number, "reason")}`;
+    const steps = (this.runningSteps(number) ?? []).map(
+      ({ type, name }) => `, in ${type} "${name}"`,
+    );
+    const message = `its worker was lost ${limits.repeatsDefaultCount} times in a row without progress; last: ${sessions.notes.text(number, "reason")}${steps.join("")}`;
     const error = JSON.stringify({ name: "TrubaError", message, code: "REPEATLIMIT" });
     runs.put(this.#end(must(runs.get(number)), "failed", error, moment));
+  }
+
+  /** The steps that the run's last turn has named. They outlast a lost worker. */
+  runningSteps(number: number): RunningStep[] | undefined {
+    const json = this.#tables.sessions.notes.text(number, "runningSteps");
+    return json === undefined ? undefined : (JSON.parse(json) as RunningStep[]);
   }
 
   inbox(run: RunRow, from: number, { timestamp }: Moment): RunInbox {

@@ -2,7 +2,7 @@
 import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
-import { present } from "../../base/present.ts";
+import { present, without } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
 import type { AnyRequest, RequestOf, ResponseOf, VerbOf } from "../../protocol/requests.ts";
 import { type RecordedError, decodeHistory } from "../../protocol/workflow-history.ts";
@@ -107,6 +107,7 @@ export class RunReads {
       ...present({
         input: JSON.stringify(history?.input),
         output: this.#output(run),
+        error: this.#error(run),
         steps: history && stepsOf(history.events, isFinished(run)),
       }),
       signals: unused.map(({ name, atMs }) => ({ name, atMs })),
@@ -154,6 +155,9 @@ export class RunReads {
     const { state, version, restarts, createdAtMs, cancelRequested } = run;
     const parent = this.#tables.runs.get(run.parent);
     const session = isFinished(run) ? undefined : this.#life.sessionOf(run);
+    const error = this.#error(run);
+    const runningSteps =
+      session?.state === "active" ? this.#life.runningSteps(run.number) : undefined;
     // A run without a deadline is stored with the maximum delay, which is not a real due time.
     const isDue = session?.state === "stored" && session.dueAtMs < createdAtMs + limits.delayMaxMs;
     return {
@@ -166,10 +170,12 @@ export class RunReads {
       ...present({
         endedAtMs: run.endedAtMs || undefined,
         dueAtMs: isDue ? session.dueAtMs : undefined,
-        error: this.#error(run),
+        // Lists stay small without it.
+        error: error && without(error, "stack"),
         parent: parent && this.#life.nameOf(parent),
       }),
       cursor: sessionIdText(run.number, tagOfRun(run.id)),
+      ...present({ runningSteps }),
     };
   }
 
@@ -184,10 +190,10 @@ export class RunReads {
 
   #error(run: RunRow): RecordedError | undefined {
     if (run.state !== "failed" && run.state !== "blocked") return undefined;
-    const { name, message, code } = JSON.parse(
+    const { name, message, code, stack } = JSON.parse(
       must(this.#tables.notes.outcome(run)),
     ) as RecordedError;
-    return { name, message, ...present({ code }) };
+    return { name, message, ...present({ code }), ...(typeof stack === "string" && { stack }) };
   }
 }
 

@@ -7,6 +7,7 @@ import {
   callTypes,
   keyOfCall,
   labelOfCall,
+  type RecordedError,
 } from "../../protocol/workflow-history.ts";
 import type { RunStep } from "../../protocol/workflow-verbs.ts";
 
@@ -51,12 +52,15 @@ function begun(event: CallEvent): RunStep {
   return { type: event.type, name, state: "waiting", attempts: 0, startedAtMs, errors: [] };
 }
 
+function stepError(atMs: number, { message, stack }: RecordedError): RunStep["errors"][number] {
+  return { atMs, message, ...(typeof stack === "string" && { stack }) };
+}
+
 function withEvent(before: RunStep, event: CallEvent): RunStep {
   const { untilMs: _, endedAtMs: __, ...step } = before;
   const { atMs } = event;
   const attempts = step.attempts + ("startedAtMs" in event ? 1 : 0);
-  const errors =
-    "error" in event ? [...step.errors, { atMs, message: event.error.message }] : step.errors;
+  const errors = "error" in event ? [...step.errors, stepError(atMs, event.error)] : step.errors;
   switch (event.event) {
     case "begun":
       return {

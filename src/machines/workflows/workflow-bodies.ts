@@ -8,9 +8,10 @@
  *                      u8 1 to create, u32 version, u32 checksum of the input, f64 parent, JSON
  *     cancel, retry, remove    text workflow, text id
  *     signal           text workflow, text id, text name, JSON
- *     turn             text tag, f64 number, f64 epoch, f64 signals seen, u8 next, u8 1 if final,
- *                      u32 version, f64 until, u16 used signals, each f64 index,
- *                      u16 records, each u32 bytes and record, JSON
+ *     turn             text tag, f64 number, f64 epoch, f64 signals seen, u8 next,
+ *                      u8 flags (1 final, 2 has running steps), u32 version, f64 until,
+ *                      u16 used signals, each f64 index, u16 records, each u32 bytes and record,
+ *                      [u16 bytes, running steps], JSON
  *     receipt          text receipt, u16 slot, u8 action, f64 until
  *
  * The traceparent comes first in `start`, where `once` skips it: a retry may have another trace.
@@ -25,6 +26,9 @@ import { type Receipt, receiptActions } from "./receipts.ts";
 import type { RunTurn, Start } from "./run-lifecycle.ts";
 import type { NewSignal } from "./run-notes.ts";
 import type { RunName } from "./run-errors.ts";
+
+const turnFinal = 1;
+const turnRunning = 2;
 
 interface Definition {
   readonly workflow: string;
@@ -113,7 +117,7 @@ export function writeRunTurn(writer: OperationWriter, held: HeldTurn): void {
   writer.f64(held.epoch);
   writer.f64(turn.seen);
   writer.u8(runTurnEnds.indexOf(turn.next));
-  writer.u8(+turn.isFinal);
+  writer.u8((turn.isFinal ? turnFinal : 0) | (turn.running === "" ? 0 : turnRunning));
   writer.u32(turn.version);
   writer.f64(turn.untilMs);
   writer.u16(turn.used.length);
@@ -123,23 +127,34 @@ export function writeRunTurn(writer: OperationWriter, held: HeldTurn): void {
     writer.u32(record.length);
     writer.bytesOf(record);
   }
+  if (turn.running !== "") {
+    writer.u16(Buffer.byteLength(turn.running));
+    writeJson(writer, turn.running);
+  }
   writeJson(writer, turn.data);
 }
 
 /** The tag and the records share the operation's buffer. */
 export function readRunTurn(operation: OperationReader): HeldTurn {
+  const tag = bytes(operation, operation.u8());
+  const number = operation.f64();
+  const epoch = operation.f64();
+  const seen = operation.f64();
+  const next = must(runTurnEnds[operation.u8()]);
+  const flags = operation.u8();
   return {
-    tag: bytes(operation, operation.u8()),
-    number: operation.f64(),
-    epoch: operation.f64(),
+    tag,
+    number,
+    epoch,
     turn: {
-      seen: operation.f64(),
-      next: must(runTurnEnds[operation.u8()]),
-      isFinal: operation.u8() === 1,
+      seen,
+      next,
+      isFinal: (flags & turnFinal) !== 0,
       version: operation.u32(),
       untilMs: operation.f64(),
       used: readList(operation, () => operation.f64()),
       records: readList(operation, () => bytes(operation, operation.u32())),
+      running: (flags & turnRunning) === 0 ? "" : bytes(operation, operation.u16()).toString(),
       data: json(operation),
     },
   };

@@ -10,9 +10,11 @@ import { canonicalText } from "../../patch/canonical.ts";
 import { parseJson } from "../../patch/json-text.ts";
 import { slotOf } from "../../placement/slots.ts";
 import { checkedCount, tooLarge } from "../../protocol/checked-count.ts";
+import { fieldsCheck } from "../../protocol/request-check.ts";
 import type { AnyRequest, RequestOf, ResponseOf, VerbOf } from "../../protocol/requests.ts";
+import { namedFields } from "../../protocol/verb-facts.ts";
 import { kindOfWorkflow, tagOfRun } from "../../protocol/workflow-names.ts";
-import { workflowDefaults } from "../../protocol/workflow-verbs.ts";
+import { workflowDefaults, runningSteps } from "../../protocol/workflow-verbs.ts";
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
 import type { Outcome } from "../outcome.ts";
 import { parseSessionId } from "../sessions/session-id.ts";
@@ -138,11 +140,13 @@ function turnOperation(request: RequestOf<"workflow.turn">): Operation {
     data,
     version,
     isFinal: request.final === true,
+    running: checkedRunning(request.running),
   };
   return {
     code: operationCodes.workflowTurn,
     slot: slotOf(tag),
     growth: records.length === 0 && data === undefined ? 0 : undefined,
+    level: turn.running === "" ? undefined : 3,
     encode: (writer) => writeRunTurn(writer, { number, tag, epoch, turn }),
   };
 }
@@ -172,6 +176,15 @@ function checkedJson(field: string, text: string | undefined): Json | undefined 
   const bytes = Buffer.byteLength(text);
   if (bytes > limits.runValueMaxBytes) throw tooLarge(field, bytes, limits.runValueMaxBytes);
   return parseJson(text, field);
+}
+
+const checkRunning = fieldsCheck(namedFields({ running: runningSteps }));
+
+/** Returns the JSON of the known members only, which bounds its size. */
+function checkedRunning(text: string | undefined): string {
+  if (text === undefined) return "";
+  const { running } = checkRunning({ running: checkedJson("running", text) });
+  return JSON.stringify(running, ["type", "name", "attempt", "startedAtMs"]);
 }
 
 function checkedIndexes(used: Json): number[] {

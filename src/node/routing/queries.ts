@@ -72,16 +72,27 @@ export const queries = {
     return { sessions, usedBytes };
   },
 
-  /** Waits until a task has finished. */
+  /** Has its own name, because an older host would ignore the fields of the search. */
+  "tasks.search": ({ stack }: Partition, request: RequestOf<"queue.peek">) =>
+    stack.queues.read("queue.peek", request),
+
+  /** Waits until a task has finished. A key follows a task that is replaced before it ends. */
   task(
     _: Partition,
     request: RequestOf<"queue.task">,
     until: Until,
   ): Promise<ResponseOf<"queue.task">> {
+    let watched = 0;
     return until({
       subject: request.queue,
-      task: request.task,
-      read: ({ stack }) => stack.queues.read("queue.task", request),
+      read({ stack: { queues } }) {
+        const before = queues.statusOf(request.queue, watched);
+        if (before !== undefined && before.state !== "cancelled") return before;
+        const status = queues.read("queue.task", request);
+        watched = status.task;
+        return status;
+      },
+      taskOf: ({ task }) => task,
       isAnswer: ({ state }) => !isPending(state),
     });
   },

@@ -13,7 +13,7 @@ export interface WaitingRead<Answer> {
   /** See {@link Watcher}. */
   readonly subject: string;
   /** The task to wait for. If absent, any event of the queue wakes the read. */
-  readonly task?: number;
+  taskOf?(answer: Answer): number;
   read(partition: Partition): Answer;
   isAnswer(answer: Answer): boolean;
 }
@@ -43,14 +43,15 @@ export class WaitingReads {
       const answer = wait.read(partition);
       const leftMs = endMs - this.#clock.monotonicMs();
       if (leftMs <= 0 || wait.isAnswer(answer)) return answer;
-      await this.#waitForEvent(partition, wait, { leftMs: Math.ceil(leftMs), signal });
+      const watched = { subject: wait.subject, task: wait.taskOf?.(answer) };
+      await this.#waitForEvent(partition, watched, { leftMs: Math.ceil(leftMs), signal });
     }
   }
 
   /** Resolves when an event occurs, the wait times out, or the signal aborts. */
   #waitForEvent(
     partition: Partition,
-    { subject, task }: WaitingRead<unknown>,
+    { subject, task }: { subject: string; task: number | undefined },
     { leftMs, signal }: { leftMs: number; signal: AbortSignal | undefined },
   ): Promise<void> {
     partition.mustAcceptWaiters();

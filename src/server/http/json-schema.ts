@@ -109,6 +109,7 @@ function typeSchema(field: FieldFacts, side: Side): JsonSchema {
         description: `${help}, in ms since 1970, or as 2026-01-31T12:00:00Z`,
       };
     case "flag":
+    case "switch":
       return { type: "boolean" };
     case "choice":
       return { type: "string", enum: must(field.choices) };

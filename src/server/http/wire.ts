@@ -72,7 +72,8 @@ function queryValue(field: FieldFacts | undefined, given: unknown): unknown {
   const { type, item } = field;
   if ((type === "count" || type === "duration") && /^(0|-?[1-9]\d{0,15})$/.test(given))
     return Number(given);
-  if (type === "flag" && (given === "true" || given === "false")) return given === "true";
+  if ((type === "flag" || type === "switch") && (given === "true" || given === "false"))
+    return given === "true";
   return item === undefined ? given : given.split(",");
 }
 

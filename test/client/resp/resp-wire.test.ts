@@ -85,6 +85,8 @@ function valuesOf(field: VerbField): fc.Arbitrary<unknown> {
     case "list":
     case "object":
       throw new Error(`${field.name} has no words`);
+    case "switch":
+      return fc.boolean();
     case "flag":
       return fc.constant(true);
     case "choice":

@@ -144,7 +144,11 @@ describe("a failed run", () => {
     });
     await w.start();
     const { state, error } = await w.after("30d");
-    assert.deepEqual([state, error], ["failed", { name: "Error", message: "down" }]);
+    assert.deepEqual(
+      [state, error],
+      ["failed", { name: "Error", message: "down", stack: error?.stack }],
+    );
+    assert.match(error?.stack ?? "", /^Error: down\n.*flaky/s);
     await w.runs.retry("r");
     assert.equal((await w.after()).state, "failed");
     isDown = false;

@@ -78,7 +78,7 @@ function checkRandomChanges(
       leave(number);
       if (draws.oneIn(3)) enter(number, priority);
     }
-    assert.equal(list.lowest(), standing.size === 0 ? 0 : Math.min(...standing.keys()));
+    assert.equal(list.numbers.first, standing.size === 0 ? 0 : Math.min(...standing.keys()));
     if (draws.oneIn(20)) assert.deepEqual(allOf(list), sorted(standing, order), "all");
   }
   for (const number of sorted(standing, order)) {

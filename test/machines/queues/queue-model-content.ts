@@ -19,6 +19,9 @@ export interface ModelTask {
   readonly pushedAtMs: number;
   expiresAtMs: number;
   readonly payload: string;
+  readonly key: string | undefined;
+  /** The leased task that this one replaces. */
+  waitsFor?: number | undefined;
   state: TaskState;
   deliveries: number;
   due: number;

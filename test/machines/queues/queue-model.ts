@@ -3,6 +3,7 @@
  * the real machine. All priorities are bigints.
  */
 import { must } from "../../../src/base/assert.ts";
+import { present } from "../../../src/base/present.ts";
 import type { Outcome } from "../../../src/machines/outcome.ts";
 import type { Owner } from "../../../src/machines/owner.ts";
 import type { Lease, QueueSettings, RequestOf, TaskState } from "../../../src/protocol/requests.ts";
@@ -46,11 +47,21 @@ export class QueueModel {
     return this.content.tasks.filter(({ origin }) => origin?.queue === number);
   }
 
+  /** The task that a number or a key names in this queue. */
+  find({ queue, task: number, key }: RequestOf<"queue.cancel">): ModelTask | undefined {
+    const pending = (["waiting", "delayed", "leased"] as const).flatMap((state) =>
+      this.tasksOf(queue, state),
+    );
+    const all = [...pending, ...this.#deadOf(queue).toReversed()];
+    if (key === undefined) return all.find((task) => task.number === number);
+    return all.find((task) => this.#hasKey(task, queue, key));
+  }
+
   get nextDue(): number {
     const { tasks, dedup } = this.content;
     if (tasks.some((task) => this.#isGone(task))) return this.timestamp;
     const dues = tasks.flatMap((task) => [
-      ...(task.due > 0 ? [task.due] : []),
+      ...(task.due > 0 && task.waitsFor === undefined ? [task.due] : []),
       ...(task.expiresAtMs > 0 && isFree(task) ? [task.expiresAtMs] : []),
     ]);
     return Math.min(Infinity, ...dues, ...dedup.map(({ end }) => end));
@@ -120,6 +131,10 @@ export class QueueModel {
         return this.#purge(asked.request);
       case "queue.revive":
         return this.#revive(asked.request);
+      case "queue.cancel":
+        return this.#cancel(asked.request);
+      case "queue.move":
+        return this.#move(asked.request);
       case "queue.peek":
       case "queue.count":
       case "queue.stats":
@@ -128,8 +143,6 @@ export class QueueModel {
       case "queue.events":
       case "queue.pushmany":
       case "queue.progress":
-      case "queue.cancel":
-      case "queue.move":
       case "queue.reclaim":
         throw new Error(`${asked.verb} is not in this model`);
       default:
@@ -178,14 +191,16 @@ export class QueueModel {
         of === queue.number && id === request.dedup && end > this.timestamp,
     );
     if (known !== undefined) return { kind: "pushed", task: known.task, duplicate: true };
+    const { queued, running } = this.#holders(queue.number, request.key);
+    const holder = queued ?? running;
+    if (holder !== undefined && request.ifExists !== "replace")
+      return { kind: "pushed", task: holder.number, duplicate: true };
     if (request.payload.length > (settings.maxPayloadBytes ?? 1_048_576))
       return error("PAYLOADTOOLARGE");
     const priority = BigInt(request.priority ?? 0);
     if (!takes(settings, priority)) return error("PRIORITYOUTOFRANGE");
-    const size = this.content.tasks.filter(
-      (task) => task.queue === queue.number && task.state !== "dead",
-    ).length;
-    if (size >= (settings.maxSize ?? Infinity)) return error("QUEUEFULL");
+    if (queued !== undefined) this.#drop(queued);
+    else if (this.#isFull(queue)) return error("QUEUEFULL");
     const dedupMs = settings.dedupMs ?? 300_000;
     if (request.dedup !== undefined && dedupMs > 0) {
       const old = this.content.dedup.find(
@@ -203,7 +218,9 @@ export class QueueModel {
       pushedAtMs: this.timestamp,
       expiresAtMs: request.expiryMs === undefined ? 0 : this.timestamp + request.expiryMs,
       payload: Buffer.from(request.payload).toString("latin1"),
-      state: delayMs > 0 ? "delayed" : "waiting",
+      key: request.key,
+      waitsFor: running?.number,
+      state: delayMs > 0 || running !== undefined ? "delayed" : "waiting",
       deliveries: 0,
       due: delayMs > 0 ? this.timestamp + delayMs : 0,
       lease: 0,
@@ -241,6 +258,7 @@ export class QueueModel {
         leaseEndsAtMs: due,
         payload: Buffer.from(task.payload, "latin1"),
         leaseMs,
+        ...present({ key: task.key }),
       })),
     };
   }
@@ -291,11 +309,14 @@ export class QueueModel {
     if (uncounted) task.deliveries--;
     const most = queue.settings.maxDeliveries ?? 20;
     if (most > 0 && task.deliveries >= most) {
+      this.#unblock(task);
       task.state = "dead";
       task.expiresAtMs = 0;
       const { deadLetter } = queue.settings;
       if (typeof deadLetter === "string") this.#bury(task, deadLetter);
     } else if (task.expiresAtMs > 0 && task.expiresAtMs <= this.timestamp) this.#drop(task);
+    else if (task.origin === undefined && this.#holders(task.queue, task.key).queued)
+      this.#drop(task);
     else if (delayMs > 0) Object.assign(task, { state: "delayed", due: this.timestamp + delayMs });
     else task.state = "waiting";
   }
@@ -324,19 +345,61 @@ export class QueueModel {
     return { kind: "count", count: gone.length };
   }
 
-  #revive({ queue: name, task: one }: RequestOf<"queue.revive">): Outcome {
+  #revive({ queue: name, task: one, key }: RequestOf<"queue.revive">): Outcome {
     if (this.#named(name) === undefined)
       return name === "default" ? { kind: "count", count: 0 } : error("NOQUEUE");
-    const letters = this.lettersOf(name).filter(({ state }) => state !== "leased");
-    const dead = [...this.tasksOf(name, "dead"), ...letters].filter(
-      ({ number }) => one === undefined || number === one,
+    const { number: queue } = must(this.#named(name));
+    const newest = (of: string | undefined) =>
+      this.#deadOf(name).findLast((task) => this.#hasKey(task, name, of));
+    const named = key === undefined ? one : (newest(key)?.number ?? 0);
+    const dead = this.#deadOf(name).filter(
+      ({ number, state }) => state !== "leased" && number === (named ?? number),
     );
+    let count = 0;
     for (const task of dead.slice(0, sweepRows)) {
-      if (letters.includes(task)) Object.assign(task, task.origin);
+      if (named === undefined && (newest(task.key)?.number ?? 0) > task.number) continue;
+      if (this.#hasKey(task, name, task.key) && this.#isTaken(queue, task.key)) {
+        if (named === undefined) continue;
+        return error("EXISTS");
+      }
+      if (task.queue !== queue) Object.assign(task, task.origin);
       task.state = "waiting";
       task.deliveries = 0;
+      count++;
     }
-    return { kind: "count", count: Math.min(dead.length, sweepRows) };
+    return { kind: "count", count };
+  }
+
+  #cancel(request: RequestOf<"queue.cancel">): Outcome {
+    if (this.#orDefault(request.queue) === undefined) return error("NOQUEUE");
+    const task = this.find(request);
+    const replaced = this.content.tasks.find(({ number }) => number === task?.waitsFor);
+    if (replaced !== undefined && request.key !== undefined) this.#drop(replaced);
+    if (task !== undefined) this.#drop(task);
+    return changed(task !== undefined);
+  }
+
+  /** Requires a priority and a delay. */
+  #move(request: RequestOf<"queue.move">): Outcome {
+    const to = this.#orDefault(request.queue) && this.#named(request.to ?? request.queue);
+    if (to === undefined) return error("NOQUEUE");
+    const task = this.find(request);
+    if (task === undefined) return error("NOTASK");
+    if (task.state === "leased") return error("TASKLEASED");
+    const stays = task.queue === to.number;
+    const priority = BigInt(must(request.priority));
+    if (!stays && task.payload.length > (to.settings.maxPayloadBytes ?? Infinity))
+      return error("PAYLOADTOOLARGE");
+    if (!takes(to.settings, priority)) return error("PRIORITYOUTOFRANGE");
+    if (!stays && this.#isFull(to)) return error("QUEUEFULL");
+    const takesKey = !stays || (task.state === "dead" && task.origin === undefined);
+    if (takesKey && this.#isTaken(to.number, task.key)) return error("EXISTS");
+    if (!stays || task.state === "dead") task.deliveries = 0;
+    if (!stays) Object.assign(task, { queue: to.number, origin: undefined, waitsFor: undefined });
+    task.priority = priority;
+    task.due = request.delayMs === 0 ? 0 : this.timestamp + must(request.delayMs);
+    task.state = task.due > 0 || task.waitsFor !== undefined ? "delayed" : "waiting";
+    return changed(true);
   }
 
   #release(of: (task: ModelTask) => boolean): Outcome {
@@ -350,7 +413,7 @@ export class QueueModel {
     const now = this.timestamp;
     const inState = (state: TaskState): ModelTask[] =>
       this.content.tasks
-        .filter((task) => task.state === state && task.due <= now)
+        .filter((task) => task.state === state && task.due <= now && task.waitsFor === undefined)
         .sort((a, b) => a.due - b.due || a.number - b.number);
     for (const task of inState("leased")) this.#giveBack(task, 0, false);
     for (const task of inState("delayed")) Object.assign(task, { state: "waiting", due: 0 });
@@ -366,7 +429,58 @@ export class QueueModel {
     return !this.content.queues.some(({ number }) => number === task.queue);
   }
 
+  #isFull({ number, settings }: ModelQueue): boolean {
+    const { length } = this.content.tasks.filter(
+      (task) => task.queue === number && task.state !== "dead",
+    );
+    return length >= (settings.maxSize ?? Infinity);
+  }
+
+  /** The pending tasks of a key, after dropping an expired one. */
+  #holders(queue: number, key: string | undefined) {
+    const own = this.content.tasks.filter(
+      (task) =>
+        key !== undefined && task.key === key && task.queue === queue && task.origin === undefined,
+    );
+    const queued = own.find(isFree);
+    const hasExpired =
+      queued !== undefined && queued.expiresAtMs > 0 && queued.expiresAtMs <= this.timestamp;
+    if (hasExpired) this.#drop(queued);
+    return {
+      queued: hasExpired ? undefined : queued,
+      running: own.find(({ state }) => state === "leased"),
+    };
+  }
+
+  #isTaken(queue: number, key: string | undefined): boolean {
+    const { queued, running } = this.#holders(queue, key);
+    return (queued ?? running) !== undefined;
+  }
+
+  /** The key of a dead letter belongs to the queue in which it died. */
+  #hasKey(task: ModelTask, name: string, key: string | undefined): boolean {
+    return (
+      key !== undefined &&
+      task.key === key &&
+      (task.origin ?? task).queue === this.#named(name)?.number
+    );
+  }
+
+  #deadOf(name: string): ModelTask[] {
+    return [...this.tasksOf(name, "dead"), ...this.lettersOf(name)].sort(
+      (a, b) => a.number - b.number,
+    );
+  }
+
+  #unblock({ number }: ModelTask): void {
+    const next = this.content.tasks.find(({ waitsFor }) => waitsFor === number);
+    if (next === undefined) return;
+    next.waitsFor = undefined;
+    if (next.due <= this.timestamp) Object.assign(next, { state: "waiting", due: 0 });
+  }
+
   #drop(task: ModelTask): void {
+    this.#unblock(task);
     this.content.tasks = this.content.tasks.filter((each) => each !== task);
   }
 

@@ -50,6 +50,7 @@ const edges: readonly Int64[] = [
   2n ** 63n - 2n,
   2n ** 63n - 1n,
 ];
+const keys = ["a", "b", "é"] as const;
 const states: readonly TaskState[] = ["waiting", "delayed", "leased", "dead"];
 
 /** Generates random requests from clients, leaders and operators. */
@@ -57,9 +58,11 @@ class Callers {
   readonly draws: Draws;
   /** All leases so far, including those that have ended. */
   readonly #leases: (Lease & { readonly queue: string })[] = [];
+  readonly #usesKeys: boolean;
   #pushed = 0;
 
-  constructor(draws: Draws) {
+  constructor(draws: Draws, usesKeys: boolean) {
+    this.#usesKeys = usesKeys;
     this.draws = draws;
   }
 
@@ -88,6 +91,7 @@ class Callers {
     const { draws } = this;
     if (!plain && draws.oneIn(5)) return this.#admin();
     const queue = draws.pick(busyNames);
+    if (this.#usesKeys && draws.oneIn(6)) return this.#change(queue);
     if (draws.oneIn(3)) return this.#settle();
     if (draws.oneIn(2)) {
       const request = {
@@ -104,7 +108,23 @@ class Callers {
       ...(draws.oneIn(5) ? { delayMs: draws.pick([0, 1, 500, 20_000]) } : {}),
       ...(draws.oneIn(6) ? { expiryMs: draws.pick([1, 400, 30_000]) } : {}),
       ...(draws.oneIn(5) ? { dedup: draws.pick(["a", "b", "é"]) } : {}),
+      ...(this.#usesKeys && !draws.oneIn(5)
+        ? { key: draws.pick(keys), ifExists: draws.oneIn(3) ? "keep" : "replace" }
+        : {}),
     });
+  }
+
+  /** Cancels, revives or moves one task. */
+  #change(queue: string): AnyQueueRequest {
+    const { draws } = this;
+    const recent = this.#leases.at(-1 - draws.below(8));
+    const named =
+      recent !== undefined && draws.oneIn(2)
+        ? { queue: recent.queue, task: recent.task }
+        : { queue, key: draws.pick(keys) };
+    if (draws.oneIn(2)) return ask(draws.pick(["queue.cancel", "queue.revive"] as const), named);
+    const to = named.queue === "jobs" && draws.oneIn(2) ? "{jobs}.dead" : named.queue;
+    return ask("queue.move", { ...named, to, priority: 0, delayMs: draws.pick([0, 500]) });
   }
 
   #settle(): AnyQueueRequest {
@@ -247,6 +267,8 @@ function compareReads(replica: QueueReplica, model: QueueModel): void {
             dueAtMs: task.due,
             expiresAtMs: task.expiresAtMs,
             payload: Buffer.from(task.payload, "latin1"),
+            key: task.key,
+            waitsFor: task.waitsFor,
           })),
         ),
         `${state} in ${queue}`,
@@ -262,8 +284,28 @@ function compareReads(replica: QueueReplica, model: QueueModel): void {
   assert.deepEqual(queues.totals, totals);
 }
 
-async function checkRandomHistory(draws: Draws): Promise<void> {
-  const callers = new Callers(draws);
+/** Each key has at most one waiting and one leased task, and names the model's task. */
+function checkKeys({ queues }: QueueReplica, model: QueueModel): void {
+  for (const { name: queue } of model.content.queues.filter(
+    ({ name }) => !name.endsWith(".dead"),
+  )) {
+    const { tasks } = queues.read("queue.peek", { queue, state: "any", count: 1_000 });
+    for (const key of keys) {
+      const pending = tasks.filter((task) => task.key === key && task.state !== "dead");
+      const [running, ...alsoRunning] = pending.filter(({ state }) => state === "leased");
+      const [queued, ...alsoQueued] = pending.filter(({ state }) => state !== "leased");
+      assert.deepEqual([alsoRunning, alsoQueued], [[], []]);
+      if (queued !== undefined) assert.equal(queued.waitsFor, running?.task);
+      const named = model.find({ queue, key });
+      const read = () => queues.read("queue.task", { queue, key });
+      if (named === undefined) assert.throws(read, { code: "NOTASK" });
+      else assert.equal(read().task, named.number);
+    }
+  }
+}
+
+async function checkRandomHistory(draws: Draws, usesKeys = false): Promise<void> {
+  const callers = new Callers(draws, usesKeys);
   const steady = new QueueReplica(draws.seed);
   let other = new QueueReplica(draws.seed + 1);
   const model = new QueueModel();
@@ -295,6 +337,7 @@ async function checkRandomHistory(draws: Draws): Promise<void> {
     behind.push({ timestamp, steps, text });
     steps.forEach((each, at) => callers.learn(each, must(outcomes[at])));
     assert.equal(steady.stack.nextDue(), model.nextDue, "first deadline");
+    if (usesKeys) checkKeys(other, model);
   };
 
   const restart = (): void => {
@@ -328,5 +371,11 @@ async function checkRandomHistory(draws: Draws): Promise<void> {
 suite("random queue operations (P3, P4, P5)", () => {
   test("Q7: a randomly restarting replica, a steady replica and the queue model always agree", async () => {
     await forSeedsAsync(1, byRound({ short: 5, long: 80 }), checkRandomHistory);
+  });
+
+  test("Q32: they also agree on tasks with keys, of which at most one waits and one is leased", async () => {
+    await forSeedsAsync(1, byRound({ short: 10, long: 400 }), (draws) =>
+      checkRandomHistory(draws, true),
+    );
   });
 });

@@ -46,11 +46,11 @@ export function queueRoutes(requests: Requests): readonly Route[] {
     route("queue.ack", `POST ${path}/ack`, "Acknowledge tasks as done and remove them"),
     route("queue.nack", `POST ${path}/nack`, "Return tasks to their original positions"),
     route("queue.extend", `POST ${path}/extend`, "Renew task leases"),
-    route("queue.peek", `GET ${path}/peek`, "List tasks without leasing them"),
+    route("queue.peek", `GET ${path}/peek`, "List or search tasks without leasing them"),
     route("queue.purge", `POST ${path}/purge`, "Delete tasks that are not leased"),
     route("queue.pause", `POST ${path}/pause`, "Pause delivery from a queue"),
     route("queue.resume", `POST ${path}/resume`, "Resume delivery from a queue"),
-    route("queue.revive", `POST ${path}/revive`, "Requeue one or all dead tasks"),
+    route("queue.revive", `POST ${path}/revive`, "Requeue one dead task, those that match, or all"),
   ];
 }
 
@@ -65,9 +65,13 @@ function createRoute(requests: Requests, route: Route): Route {
         if (!(error instanceof TrubaError) || error.code !== "QUEUEEXISTS") throw error;
         const queue = must(call.parameters["queue"]);
         const stats = await requests.call("queue.stats", { queue }, { owner: detached });
-        const found = toWire({ concurrency: null, rate: null, keepMs: null, ...stats }) as Readonly<
-          Record<string, unknown>
-        >;
+        const found = toWire({
+          concurrency: null,
+          rate: null,
+          keepMs: null,
+          keepValues: false,
+          ...stats,
+        }) as Readonly<Record<string, unknown>>;
         const wanted: Readonly<Record<string, unknown>> = {
           implementation: "fifo",
           order: "lowest",
@@ -108,7 +112,10 @@ function pushRoute(requests: Requests): Route {
     once: true,
     answers: {
       201: { description: "the task", json: pushed.response },
-      200: { description: "the existing task with the same dedup id", json: pushed.response },
+      200: {
+        description: "the existing task with the same dedup id or key",
+        json: pushed.response,
+      },
     },
     errors: verbs["queue.push"].errors,
     handle: (call) =>

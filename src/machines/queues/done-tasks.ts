@@ -1,0 +1,44 @@
+/**
+ * The acknowledged tasks of queues with `keepValues`, in the layout of `task-row.ts`. Each stays,
+ * with its notes, for as long as its `done` event.
+ */
+import type { State } from "../../state/state.ts";
+import { type NumberSet, changeSet } from "../number-set.ts";
+import { TaskRows } from "./task-row.ts";
+
+const tableId = 38;
+
+export class DoneTasks {
+  readonly rows: TaskRows;
+  /** The task numbers, by the number of their queue. */
+  readonly byQueue = new Map<number, NumberSet>();
+
+  constructor(state: State) {
+    this.rows = new TaskRows(state, tableId);
+    this.rows.table.onChange = (before, after) => {
+      if (before !== 0) this.#index(before, "delete");
+      if (after !== 0) this.#index(after, "add");
+    };
+  }
+
+  loaded(): void {
+    this.rows.table.each((address) => this.#index(address, "add"));
+  }
+
+  /** Copies a row of the table of tasks. */
+  add(tasks: TaskRows, task: number): void {
+    const payload = tasks.payloadView(task);
+    this.rows.put(tasks.read(task), payload, 0, payload.length);
+  }
+
+  /** Returns whether the task was kept. */
+  maybeRemove(number: number): boolean {
+    const task = this.rows.find(number);
+    if (task !== 0) this.rows.removeAt(task);
+    return task !== 0;
+  }
+
+  #index(task: number, change: "add" | "delete"): void {
+    changeSet(this.byQueue, this.rows.queueOf(task), change, this.rows.numberOf(task));
+  }
+}

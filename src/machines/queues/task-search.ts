@@ -1,0 +1,114 @@
+/**
+ * Searches the tasks of a queue in order of their numbers. There is no index of their contents, so
+ * one call does a bounded amount of work, and returns a cursor.
+ */
+import { asBuffer } from "../../base/bytes.ts";
+import { limits } from "../../base/limits.ts";
+import { withoutFrames } from "../../protocol/stack.ts";
+import type { RequestOf } from "../../protocol/requests.ts";
+import type { NumberSet } from "../number-set.ts";
+import { taskStates } from "./delivery-row.ts";
+import type { QueueTables } from "./queue-tables.ts";
+import type { QueueState } from "./queue.ts";
+
+type Search = RequestOf<"queue.peek">;
+
+/** The cost of each kind of work, in bytes that could be searched in the same time. */
+const costs = { task: 256, foundTask: 4_096, parsedByte: 4 };
+
+/** `next` is the last task that was examined. It is absent once all of them have been. */
+export function searchTasks(
+  tables: QueueTables,
+  queue: QueueState,
+  search: Search & { readonly count: number },
+): { numbers: number[]; next?: number } {
+  const { match, newest = false, count, state = match === undefined ? "waiting" : "any" } = search;
+  const sets = setsOf(tables, queue, state);
+  const filter = match === undefined ? undefined : new TaskFilter(tables, match);
+  const numbers: number[] = [];
+  let last = search.after || (newest ? Infinity : 0);
+  let cost = 0;
+  for (;;) {
+    const number = newest ? previousIn(sets, last) : nextIn(sets, last);
+    if (number === 0 || number === Infinity) return { numbers };
+    const isSpent = cost + (filter?.cost ?? 0) >= limits.taskSearchMaxBytes;
+    if (isSpent || numbers.length === count) return { numbers, next: last };
+    last = number;
+    cost += costs.task;
+    if (filter?.matches(number) === false) continue;
+    numbers.push(number);
+    cost += costs.foundTask + costs.parsedByte * tables.notes.bytesOf(number);
+  }
+}
+
+/** Looks for a text in the payload, key, group, result and failures of tasks. */
+class TaskFilter {
+  /** The work so far. */
+  cost = 0;
+  readonly #tables: QueueTables;
+  readonly #text: string;
+  readonly #bytes: Buffer;
+  /** The text as it appears inside the JSON of a task's notes. */
+  readonly #escaped: Buffer;
+
+  constructor(tables: QueueTables, text: string) {
+    this.#tables = tables;
+    this.#text = text;
+    this.#bytes = Buffer.from(text);
+    this.#escaped = Buffer.from(JSON.stringify(text).slice(1, -1));
+  }
+
+  matches(number: number): boolean {
+    const { tasks, done, events } = this.#tables;
+    const live = tasks.find(number);
+    const rows = live === 0 ? done.rows : tasks;
+    const task = live || rows.find(number);
+    return (
+      this.#has(rows.payloadView(task)) ||
+      this.#has(rows.keyOf(task)) ||
+      rows.groupOf(task)?.includes(this.#text) === true ||
+      this.#hasFailure(number) ||
+      (live === 0 && this.#hasResult(events.endOf(rows.queueOf(task), number)?.result))
+    );
+  }
+
+  #has(bytes: Buffer | undefined, wanted = this.#bytes): boolean {
+    if (bytes === undefined) return false;
+    this.cost += costs.task + bytes.length;
+    return bytes.includes(wanted);
+  }
+
+  #hasResult(result: Uint8Array | undefined): boolean {
+    this.cost += 2 * costs.task;
+    return this.#has(result && asBuffer(result));
+  }
+
+  /** Skips the frames of a stack, or else an order's number would match a line's. */
+  #hasFailure(number: number): boolean {
+    const { notes } = this.#tables;
+    if (!this.#has(notes.jsonOf(number), this.#escaped)) return false;
+    this.cost += costs.foundTask + costs.parsedByte * notes.bytesOf(number);
+    return (notes.of(number)?.failures ?? []).some(
+      ({ reason, stack = "" }) =>
+        reason.includes(this.#text) || withoutFrames(stack).includes(this.#text),
+    );
+  }
+}
+
+function setsOf(tables: QueueTables, queue: QueueState, wanted: Search["state"]): NumberSet[] {
+  const isWanted = (state: Search["state"]): boolean => wanted === state || wanted === "any";
+  const sets: (NumberSet | undefined)[] = taskStates.flatMap((name, state) =>
+    isWanted(name) ? queue.setsOf(state) : [],
+  );
+  if (isWanted("dead")) sets.push(tables.deadLetters.get(queue.number));
+  if (isWanted("done")) sets.push(tables.done.byQueue.get(queue.number));
+  return sets.filter((set): set is NumberSet => set !== undefined && set.size > 0);
+}
+
+function nextIn(sets: readonly NumberSet[], after: number): number {
+  return sets.reduce((least, set) => Math.min(least, set.nextAbove(after)), Infinity);
+}
+
+function previousIn(sets: readonly NumberSet[], before: number): number {
+  return sets.reduce((most, set) => Math.max(most, set.previousBelow(before)), 0);
+}

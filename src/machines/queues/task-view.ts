@@ -1,0 +1,117 @@
+/** A task or an event as reads report it. Views share no memory with the tables. */
+import { assert, must } from "../../base/assert.ts";
+import { present, without } from "../../base/present.ts";
+import type { PeekedTask, QueueEvent, ResponseOf } from "../../protocol/requests.ts";
+import { dead, delayed, leased, taskStates } from "./delivery-row.ts";
+import type { TaskNotes } from "./note-rows.ts";
+import type { QueueTables } from "./queue-tables.ts";
+import type { QueueState } from "./queue.ts";
+import type { TaskRows } from "./task-row.ts";
+
+/** Returns `undefined` unless the task is in the queue, is its dead letter, or is done and kept. */
+export function taskView(
+  tables: QueueTables,
+  queue: QueueState,
+  number: number,
+  previewBytes?: number,
+): PeekedTask | undefined {
+  const { tasks, deliveries, keys } = tables;
+  const task = tables.taskOf(queue, number);
+  if (task === 0) return doneView(tables, queue, number, previewBytes);
+  const delivery = deliveries.find(number);
+  // Viewed from its original queue, a dead letter is dead, with its former priority and count.
+  const origin = tasks.queueOf(task) === queue.number ? undefined : tasks.originOf(task);
+  const state = origin === undefined ? deliveries.stateAt(delivery) : dead;
+  return {
+    task: number,
+    state: must(taskStates[state]),
+    priority: origin?.priority ?? tasks.priorityOf(task),
+    deliveries: origin?.deliveries ?? deliveries.deliveriesAt(delivery),
+    pushedAtMs: tasks.pushedAtMs(task),
+    dueAtMs: state === delayed || state === leased ? deliveries.dueAt(delivery) : 0,
+    expiresAtMs: tasks.expiresAtMs(task),
+    ...payloadFields(tasks, task, previewBytes),
+    ...tasks.labelsOf(task),
+    ...noteFields(tables.notes.of(number), previewBytes),
+    ...(deliveries.isBlocked(delivery) && {
+      waitsFor: keys.leased(queue.number, must(tasks.keyOf(task))),
+    }),
+  };
+}
+
+/** Like {@link taskView}, or else how the task has ended, while that event is retained. */
+export function statusView(
+  tables: QueueTables,
+  queue: QueueState,
+  number: number,
+): ResponseOf<"queue.task"> | undefined {
+  const listed = taskView(tables, queue, number);
+  if (listed !== undefined) return listed;
+  const end = tables.events.endOf(queue.number, number);
+  if (end === undefined) return undefined;
+  const { event: _, task: __, type: state, atMs, ...details } = end;
+  assert(
+    state !== "failed" && state !== "progress" && state !== "empty",
+    "the event does not end a task",
+  );
+  return { task: number, state, endedAtMs: atMs, ...details, ...resultFields(end) };
+}
+
+export function eventView(
+  { done, notes }: QueueTables,
+  event: QueueEvent,
+  previewBytes?: number,
+): QueueEvent {
+  if (event.type !== "done") return event;
+  const task = done.rows.find(event.task);
+  const view = { ...event, ...resultFields(event, previewBytes) };
+  if (task === 0) return view;
+  const started = present({ startedAtMs: notes.of(event.task)?.startedAtMs });
+  return { ...view, ...payloadFields(done.rows, task, previewBytes), ...started };
+}
+
+function doneView(
+  { done: { rows }, events, notes }: QueueTables,
+  queue: QueueState,
+  number: number,
+  previewBytes: number | undefined,
+): PeekedTask | undefined {
+  const task = rows.find(number);
+  if (task === 0 || rows.queueOf(task) !== queue.number) return undefined;
+  const end = must(events.endOf(queue.number, number), "a kept task has no event");
+  return {
+    task: number,
+    state: "done",
+    priority: rows.priorityOf(task),
+    deliveries: end.deliveries,
+    pushedAtMs: rows.pushedAtMs(task),
+    dueAtMs: 0,
+    expiresAtMs: 0,
+    ...payloadFields(rows, task, previewBytes),
+    ...rows.labelsOf(task),
+    ...noteFields(notes.of(number), previewBytes),
+    endedAtMs: end.atMs,
+    ...resultFields(end, previewBytes),
+  };
+}
+
+function payloadFields(rows: TaskRows, task: number, previewBytes: number | undefined) {
+  const whole = rows.payloadView(task);
+  const payload = Buffer.from(whole.subarray(0, previewBytes));
+  return previewBytes === undefined ? { payload } : { payload, payloadBytes: whole.length };
+}
+
+function resultFields({ result: whole }: QueueEvent, previewBytes?: number) {
+  if (whole === undefined) return undefined;
+  const result = Buffer.from(whole.subarray(0, previewBytes));
+  return previewBytes === undefined ? { result } : { result, resultBytes: whole.length };
+}
+
+function noteFields(
+  notes: TaskNotes | undefined,
+  previewBytes: number | undefined,
+): TaskNotes | undefined {
+  const last = notes?.failures?.at(-1);
+  if (previewBytes === undefined || last === undefined) return notes;
+  return { ...notes, failures: [without(last, "stack")] };
+}
