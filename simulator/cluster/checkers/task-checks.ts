@@ -61,7 +61,7 @@ export function checkTasks(
     );
 }
 
-function eventsByTask(queues: QueueMachine, queue: string): Map<number, QueueEvent[]> {
+export function eventsByTask(queues: QueueMachine, queue: string): Map<number, QueueEvent[]> {
   const byTask = new Map<number, QueueEvent[]>();
   for (let after = 0; ;) {
     const { events, last, missed } = queues.read("queue.events", { queue, after });

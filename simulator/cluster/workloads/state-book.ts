@@ -5,6 +5,7 @@ import { chance, randomBelow } from "../../../src/base/random.ts";
 import type { Random } from "../../../src/base/random.ts";
 import { formatUuid, makeUuidV7 } from "../../../src/base/uuid.ts";
 import { partitionOfSlot, slotOf } from "../../../src/placement/slots.ts";
+import type { CheckReport } from "./machine-workload.ts";
 import { stampBytes, stampedValue } from "./stamped-value.ts";
 import { StateRequest } from "./state-request.ts";
 import type { StateListener, StatePlan } from "./state-request.ts";
@@ -41,6 +42,15 @@ export class StateBook {
     });
     this.calls.push(request);
     return request;
+  }
+
+  /** Counts the calls by their fate. */
+  report(): CheckReport {
+    const { calls } = this;
+    const answered = calls.filter(({ fate }) => fate === "answered").length;
+    const refused = calls.filter(({ fate }) => fate === "refused").length;
+    const unknown = calls.length - answered - refused;
+    return { calls: calls.length, answered, refused, unknown, histories: 0, undecided: 0 };
   }
 
   /** Returns a unique value of at most `maxBytes`. */

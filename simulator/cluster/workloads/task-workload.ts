@@ -78,10 +78,7 @@ export class TaskWorkload implements MachineWorkload {
       for (const { stack } of end.replicas(partition))
         checkTasks(plan, own, stack.queues, (call) => end.ownerStopped(call));
     }
-    const answered = calls.filter(({ fate }) => fate === "answered").length;
-    const refused = calls.filter(({ fate }) => fate === "refused").length;
-    const unknown = calls.length - answered - refused;
-    return { calls: calls.length, answered, refused, unknown, histories: 0, undecided: 0 };
+    return this.#book.report();
   }
 }
 

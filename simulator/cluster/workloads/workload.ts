@@ -10,6 +10,7 @@ import type { Random } from "../../../src/base/random.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { Client, repeatMaxMs } from "./client.ts";
 import type { ClientShape } from "./client.ts";
+import { KeyWorkload } from "./key-workload.ts";
 import type { Request } from "./request.ts";
 import type { FeatureUse } from "./feature-use.ts";
 import type { ClusterPort } from "../cluster-port.ts";
@@ -82,7 +83,7 @@ export class Workload {
   readonly records: RecordWorkload;
   readonly states: StateWorkload;
   readonly #schedules: ScheduleWorkload | undefined;
-  readonly #tasks: TaskWorkload | undefined;
+  readonly #tasks: TaskWorkload | KeyWorkload | undefined;
   readonly #options: WorkloadOptions;
   readonly #machines: readonly MachineWorkload[];
   readonly #clients: {
@@ -144,12 +145,16 @@ export class Workload {
     this.#reader = new Client({ ...surroundings, shape: patient }, new SeededRandom(random.u32()));
     if (options.slowestWallMs !== undefined && chance(random, 1 / 3))
       this.#schedules = new ScheduleWorkload(random, cluster.partitions, options.slowestWallMs);
-    if (oracle !== undefined && chance(random, 1 / 3)) {
-      const book = new StateBook(clock, cluster.partitions, (request) =>
+    const newBook = (): StateBook =>
+      new StateBook(clock, cluster.partitions, (request) =>
         trace(textOfState(request), request.partition),
       );
-      this.#tasks = new TaskWorkload(random, book);
-    }
+    const hasKeys = (): boolean =>
+      cluster.hosts.some((host) => (cluster.nodeOn(host)?.requests.level ?? 0) >= 3);
+    if (oracle !== undefined && chance(random, 1 / 3))
+      this.#tasks = new TaskWorkload(random, newBook());
+    else if (oracle !== undefined && chance(random, 1 / 2))
+      this.#tasks = new KeyWorkload(random, newBook(), hasKeys);
     this.#machines = [this.records, this.states, this.#schedules ?? [], this.#tasks ?? []].flat();
     if (this.#schedules !== undefined) trace("the run has schedules");
     trace(`clients: ${JSON.stringify(this.shape)}, records: ${JSON.stringify(this.records.shape)}`);

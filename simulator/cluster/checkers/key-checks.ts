@@ -1,0 +1,55 @@
+/**
+ * Checks of task keys in a drained queue, where nothing is cancelled or revived. Task and lease
+ * numbers are operation numbers, so they order pushes and deliveries.
+ */
+import type { QueueMachine } from "../../../src/machines/queues/queues.ts";
+import type { DeliveredTask, QueueEvent } from "../../../src/protocol/requests.ts";
+import { SimulationError } from "../../node-state.ts";
+import { type StateCall, outcomeOf, stepsOf } from "../workloads/state-call.ts";
+import { eventsByTask } from "./task-checks.ts";
+
+/** Throws SimulationError. */
+export function checkKeys(queue: string, calls: readonly StateCall[], queues: QueueMachine): void {
+  const fail = (text: string): never => {
+    throw new SimulationError(`key: in ${queue}, ${text}`);
+  };
+  const { waiting, delayed, leased } = queues.read("queue.count", { queue });
+  if (waiting + delayed + leased > 0) fail(`${waiting + delayed + leased} tasks are never worked`);
+  const ends = [...eventsByTask(queues, queue).values()]
+    .flatMap((events) => events.at(-1) ?? [])
+    .filter(({ task }) => task !== 0)
+    .sort((a, b) => a.task - b.task);
+  const deliveries: DeliveredTask[] = [];
+  for (const { call, index, step } of stepsOf(calls)) {
+    const outcome = outcomeOf(call, index);
+    if (outcome?.kind === "tasks") deliveries.push(...outcome.tasks);
+    if (outcome?.kind !== "pushed" || step.verb !== "queue.push") continue;
+    const { key, ifExists } = step.request;
+    if (outcome.duplicate && ifExists === "replace") fail(`a replacement of ${key} was ignored`);
+    if (!ends.some((end) => end.task === outcome.task && end.key === key))
+      fail(`task ${outcome.task} with key ${key} is gone without an event`);
+  }
+  for (const key of new Set(ends.map((end) => end.key))) {
+    const problem = problemOf(
+      ends.filter((end) => end.key === key),
+      deliveries.filter((delivery) => delivery.key === key),
+    );
+    if (problem !== undefined) fail(`key ${key}: ${problem}`);
+  }
+}
+
+/** `ends` has the last event of each task of one key, in push order. */
+function problemOf(
+  ends: readonly QueueEvent[],
+  deliveries: readonly DeliveredTask[],
+): string | undefined {
+  for (const { task, lease, leaseEndsAtMs, leaseMs = 0 } of deliveries) {
+    const newer = ends.find((end) => end.task > task && end.task < lease);
+    if (newer !== undefined) return `task ${task} still waited after the push of ${newer.task}`;
+    const older = ends.find((end) => end.task < task && end.atMs > leaseEndsAtMs - leaseMs);
+    if (older !== undefined) return `task ${task} is delivered before ${older.task} has ended`;
+  }
+  const last = ends.at(-1);
+  if (last?.type === "done" || last?.type === "dead") return undefined;
+  return `the last task, ${last?.task}, is ${last?.type}`;
+}

@@ -1,0 +1,133 @@
+/** Load on queues whose tasks have keys. Few keys are used, so most pushes meet an earlier task. */
+import { must } from "../../../src/base/assert.ts";
+import { limits } from "../../../src/base/limits.ts";
+import { type Random, chance, randomBelow } from "../../../src/base/random.ts";
+import type { AnyRequest, Lease } from "../../../src/protocol/requests.ts";
+import { checkKeys } from "../checkers/key-checks.ts";
+import type { CheckReport, EndState, MachineWorkload } from "./machine-workload.ts";
+import { pick } from "./queue-shape.ts";
+import type { Request } from "./request.ts";
+import type { StateBook } from "./state-book.ts";
+import type { StatePlan } from "./state-request.ts";
+
+interface KeyedQueue {
+  readonly queue: string;
+  readonly partition: number;
+  /** Deliveries that no client has settled yet; any client may. */
+  readonly held: Lease[];
+  isCreated: boolean;
+}
+
+const leaseMs = 1_000;
+/** Longer than any lease or delay, so a queue that stays silent for this long is drained. */
+const drainWaitMs = 3_000;
+
+export class KeyWorkload implements MachineWorkload {
+  readonly #book: StateBook;
+  readonly #random: Random;
+  readonly #queues: readonly KeyedQueue[];
+  readonly #hasKeys: () => boolean;
+
+  /** `hasKeys` says whether the cluster has reached the feature level of keys. */
+  constructor(random: Random, book: StateBook, hasKeys: () => boolean) {
+    this.#book = book;
+    this.#random = random;
+    this.#hasKeys = hasKeys;
+    this.#queues = book.tags.map((tag, partition) => ({
+      queue: `{${tag}}keyed`,
+      partition,
+      held: [],
+      isCreated: false,
+    }));
+  }
+
+  next(client: number, random: Random): readonly Request[] {
+    if (!this.#hasKeys()) return [];
+    const played = must(this.#queues[randomBelow(random, this.#queues.length)]);
+    const step = stepOf(played, random);
+    // No such lease exists, so the group undoes its first step.
+    const check = {
+      verb: "queue.check",
+      request: { queue: played.queue, leases: [{ task: 1, lease: 1 }] },
+    } as const;
+    const group = played.isCreated && step.verb !== "queue.pop" && chance(random, 0.1);
+    const steps = group ? [step, check] : [step];
+    return [this.#request(played, { client, steps, group, detached: chance(random, 0.5) })];
+  }
+
+  last(): readonly Request[] {
+    return [];
+  }
+
+  drain(perform: (request: Request, done: () => void) => void, done: () => void): void {
+    const left = this.#queues.filter(({ isCreated }) => isCreated);
+    const work = (): void => {
+      const played = left.at(-1);
+      if (played === undefined) return done();
+      const { queue, held } = played;
+      const step: AnyRequest =
+        held.length > 0
+          ? { verb: "queue.ack", request: { queue, leases: held.splice(0, limits.takeMaxCount) } }
+          : {
+              verb: "queue.pop",
+              request: { queue, count: 4, waitMs: drainWaitMs, leaseMs: 60_000 },
+            };
+      const request = this.#request(played, { client: 0, steps: [step], detached: true });
+      perform(request, () => {
+        if (step.verb === "queue.pop" && held.length === 0) left.pop();
+        work();
+      });
+    };
+    work();
+  }
+
+  check(end: EndState): CheckReport {
+    for (const { queue, partition } of this.#queues.filter(({ isCreated }) => isCreated)) {
+      const own = this.#book.calls.filter((call) => call.partition === partition);
+      for (const { stack } of end.replicas(partition)) checkKeys(queue, own, stack.queues);
+    }
+    return this.#book.report();
+  }
+
+  #request(played: KeyedQueue, plan: Omit<StatePlan, "partition">): Request {
+    const isPop = plan.steps[0]?.verb === "queue.pop";
+    const requestId = isPop ? undefined : this.#book.requestId(this.#random);
+    return this.#book.request(
+      { ...plan, partition: played.partition, requestId },
+      ({ answers }) => {
+        const outcome = answers[0]?.outcome;
+        if (outcome?.kind === "queue") played.isCreated = true;
+        if (outcome?.kind === "tasks")
+          for (const { task, lease } of outcome.tasks) played.held.push({ task, lease });
+      },
+    );
+  }
+}
+
+function stepOf({ queue, held, isCreated }: KeyedQueue, random: Random): AnyRequest {
+  if (!isCreated) {
+    const kept = { keepMs: limits.keepMaxMs, keepValues: true };
+    return {
+      verb: "queue.create",
+      request: { queue, leaseMs, maxDeliveries: 0, ifAbsent: true, ...kept },
+    };
+  }
+  const delayMs = pick(random, [0, 0, 200]);
+  if (held.length > 0 && chance(random, 0.3)) {
+    const leases = held.splice(randomBelow(random, held.length), 1);
+    if (chance(random, 0.5)) return { verb: "queue.ack", request: { queue, leases } };
+    const failure = { reason: "failed", stack: "Error: failed\n    at work" };
+    return {
+      verb: "queue.nack",
+      request: { queue, leases, delayMs, dead: chance(random, 0.2), ...failure },
+    };
+  }
+  if (chance(random, 0.4)) return { verb: "queue.pop", request: { queue, count: 4 } };
+  const key = pick(random, ["a", "a", "b", "c"]);
+  const ifExists = chance(random, 0.7) ? "replace" : "keep";
+  const group = chance(random, 0.2) ? { group: pick(random, ["g", "h"]) } : {};
+  return {
+    verb: "queue.push",
+    request: { queue, payload: Buffer.of(1), key, ifExists, delayMs, ...group },
+  };
+}
