@@ -51,7 +51,7 @@ export const postgresFiles = filesOf(`
   client/schedules client/queues/failures client/queues/queues client/queues/tasks
   client/queues/workers client/sessions/lifecycle client/sessions/session-signals
   client/sessions/session-turns client/sessions/sessions client/workflows/schedules
-  client/workflows/ways client/http/reclaim delivery/attempts
+  client/workflows/ways client/http/reclaim delivery/attempts client/failures client/queues/keys
 `);
 
 /** The quick tier's process suites: one or two cheap ones for each surface and engine. */
@@ -78,7 +78,7 @@ export const slowUnitFiles = filesOf(`
   node/routing/forwarding node/routing/gateway-work node/store-checkpoints partition/equals
   postgres/connecting postgres/slow-line runner server/bounds server/bursts server/follower
   server/forwarding server/gateway server/http/access server/http/api-page server/http/events
-  client/http/reclaim server/health
+  client/http/reclaim client/queues/keys server/health
   server/members server/redis-habits server/spread-status server/takes server/transcripts
   simulator/cluster simulator/documents simulator/handlers simulator/store simulator/workload
   state/checkpoint-store-crash stored wal/crash-points wal/retire

@@ -78,7 +78,7 @@ function fitted<Sized extends SizedColumn>(
     capped(cap).reduce((sum, each) => sum + each.width + gap.length, -gap.length) <= maxWidth;
   for (let at = columns.length - 1; at >= 0 && !fits(comfortableWidth); at--)
     if (columns[at]?.mayOmit === true) columns.splice(at, 1);
-  let cap = maxWidth;
+  let cap = Math.max(maxWidth, leastWidth);
   while (cap > leastWidth && !fits(cap)) cap--;
   return capped(cap);
 }

@@ -5,6 +5,16 @@ import { createLogger } from "../../src/cli/log.ts";
 import { jsonLine, pairsText, ProgressLine, tableText } from "../../src/cli/output.ts";
 
 suite("output", () => {
+  test("a narrow table omits minor columns and truncates long cells, but never an id", () => {
+    const columns = ["id", { title: "when", mayOmit: true }, { title: "text", mayTruncate: true }];
+    const rowAt = (width: number) =>
+      tableText(columns, [["order-1017", "yesterday", "я".repeat(40)]], width).split("\n")[1];
+    assert.equal(rowAt(63), `order-1017  yesterday  ${"я".repeat(40)}`);
+    assert.equal(rowAt(50), `order-1017  yesterday  ${"я".repeat(26)}…`);
+    assert.equal(rowAt(40), `order-1017  ${"я".repeat(27)}…`);
+    assert.equal(rowAt(5), `order-1017  ${"я".repeat(9)}…`);
+  });
+
   test("tables align columns, right-align numbers and have no trailing spaces", () => {
     const columns = [
       { title: "Name" },

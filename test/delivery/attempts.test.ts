@@ -71,6 +71,15 @@ for (const source of ["tasks", "sessions"] as const) {
       assert.deepEqual(await work.all("dead"), [{ text: "a", attempts: 2, reason }]);
     });
 
+    test("an error with Truba-Fatal makes the work dead at once, and does not pause the rest", async () => {
+      await using work = await workWorld(source, 20);
+      await work.add("bad", "good");
+      work.serve((text) => (text === "bad" ? [429, { "Truba-Fatal": "true" }] : 200));
+      await until(async () => (await work.all("dead")).length === 1 && work.done.length === 1);
+      const [dead] = await work.all("dead");
+      assert.deepEqual([dead?.text, dead?.attempts, work.status().up], ["bad", 1, true]);
+    });
+
     test("work is not taken before a slot is free, and a stop returns running work uncounted", async () => {
       await using work = await workWorld(source, 1, { concurrency: 1 });
       await work.add("a", "b");

@@ -1,11 +1,22 @@
 /** Runs `truba queue` and the other data commands of the built program against a real node. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { splitWords } from "../../src/cli/repl/words.ts";
-import { workflow } from "../../src/client/public-names.ts";
+import { workflow, FatalError, queue } from "../../src/client/public-names.ts";
 import { connect } from "../../src/embedded/connect.ts";
-import { type Ended, freePort, main, notBuilt, run, ServerProcess } from "./fixtures/program.ts";
+import { until } from "../checks.ts";
+import {
+  type Ended,
+  freePort,
+  main,
+  notBuilt,
+  run,
+  ServerProcess,
+  TemporaryDirectory,
+} from "./fixtures/program.ts";
 
 describe("the shell", { skip: notBuilt, concurrency: 2 }, () => {
   let node: ServerProcess;
@@ -60,6 +71,81 @@ describe("the shell", { skip: notBuilt, concurrency: 2 }, () => {
     const [, task, lease] =
       /\n *(\d+) +(\d+) .* -5\n$/.exec(await succeeds("queue pop jobs")) ?? [];
     assert.equal(await succeeds(`queue ack jobs ${task} ${lease}`), "Acknowledged 1 task.\n");
+  });
+
+  test("a dead task is found among thousands, shown whole, revived, and cancelled by its key", async () => {
+    const mails = db.queue(queue("receipts", { deadLetter: true }));
+    await mails.create();
+    await succeeds("queue push receipts ord_1017 --task-key user-7");
+    assert.match(
+      await succeeds("queue push receipts again --task-key user-7"),
+      /the key was already used/,
+    );
+    const reason = new TypeError(`${"a long reason ".repeat(30)}\u202e: the tax id is missing`);
+    await (await mails.pop())?.nack({ dead: true, reason });
+    await mails.pushMany(Array<string>(5_000).fill("other"));
+    assert.match(await succeeds("queue list"), /\nreceipts .* 5000 +0 +0 +1 /);
+    assert.match(
+      await succeeds("queue peek receipts --match 1017 --newest"),
+      /^task.*\n.* dead .*user-7.*\n$/,
+    );
+    assert.match(
+      await succeeds("queue task receipts --task-key user-7"),
+      /\\u202e: the tax id is missing\n {2}TypeError: a long.*\n {6}at .*:\d+:\d+/,
+    );
+    assert.match(await succeeds("queue revive receipts --match 'tax id'"), /^Revived 1 task /);
+    await fails("queue cancel receipts --key user-7", 2, /give a task's key with --task-key/);
+    await fails("queue cancel receipts", 2, /either TASK or --task-key/);
+    assert.match(
+      await succeeds("queue cancel receipts --task-key user-7"),
+      /^Cancelled task with key "user-7"/,
+    );
+  });
+
+  test("get shows the stack of a session and of a step, and the step that is running", async () => {
+    const decline = (): never => {
+      throw new FatalError("declined");
+    };
+    const payments = db.sessions("payment");
+    await payments.create();
+    await using _handling = payments.handle({ onError() {} }, decline);
+    const session = await payments.start("a");
+    const runs = db.workflows("stuck");
+    const worker = runs.work(async (ctx) => {
+      await ctx.step("charge", decline).catch(() => {});
+      await ctx.step(
+        "apologize",
+        ({ signal }) => new Promise((_, reject) => signal.addEventListener("abort", reject)),
+      );
+    });
+    await runs.start(undefined, { id: "r" });
+    await until(
+      async () =>
+        (await payments.get(session)).state === "dead" && "runningSteps" in (await runs.get("r")),
+    );
+    assert.match(
+      await succeeds(`session get ${session}`),
+      /\n {2}FatalError: declined\n {6}at .*decline/,
+    );
+    assert.match(
+      await succeeds("workflow get stuck r"),
+      /\nrunning +step apologize, attempt 1, since [^]*\nstep charge failed:\n {2}FatalError: declined\n {6}at .*decline/,
+    );
+    worker.close();
+  });
+
+  test("a .jsonl file is pushed without its byte order mark, or not at all if a line is broken", async () => {
+    using place = new TemporaryDirectory();
+    const file = join(place.path, "tasks.jsonl");
+    await db.queue("lines").create();
+    writeFileSync(file, '{"a":1}\n\n{"a":\n');
+    await fails(`queue pushmany lines --file ${file}`, 2, /line 3 of --file .* is not JSON/);
+    writeFileSync(file, '\ufeff{"a":1}\r\n \r\n"я"\r\n');
+    await succeeds(`queue pushmany lines --file ${file}`);
+    assert.deepEqual(
+      (await db.queue("lines").peek()).map(({ value }) => String(value)),
+      ['{"a":1}', '"я"'],
+    );
   });
 
   test("a new session stays active for a later command", async () => {
