@@ -223,6 +223,21 @@ tests:
               runbook: docs/operations/runbook.md#tasks-or-sessions-are-dead
   - interval: 1m
     input_series:
+      - series: truba_tasks{job="truba",instance="a",state="dead"}
+        values: 0x26
+      - series: truba_dead_letters{job="truba",instance="a"}
+        values: 0x9 1x16
+    alert_rule_test:
+      - { alertname: TrubaDeadTasks, eval_time: 24m }
+      - alertname: TrubaDeadTasks
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: { job: truba, severity: warning }
+            exp_annotations:
+              summary: truba has dead tasks
+              runbook: docs/operations/runbook.md#tasks-or-sessions-are-dead
+  - interval: 1m
+    input_series:
       - series: truba_sessions{job="truba",instance="a",state="dead"}
         values: 0x9 1x16
     alert_rule_test:

@@ -139,7 +139,7 @@ groups:
           summary: Nobody takes the due sessions of {{ $labels.kind }}
           runbook: docs/operations/runbook.md#a-handler-is-down
       - alert: TrubaDeadTasks
-        expr: max by (job) (truba_tasks{state="dead"}) > 0
+        expr: max by (job) (truba_tasks{state="dead"} or truba_dead_letters) > 0
         for: 15m
         labels: { severity: warning }
         annotations:

@@ -414,6 +414,20 @@ export const limits = {
   activityIntervalMs: 10_000,
   /** Number of intervals that `/v1/activity` keeps: one hour. */
   activityIntervalsCount: 360,
+  /** Rows of 24 bytes for the charts of a partition's queues: one per busy queue and interval. */
+  queueActivityMaxRows: 65_536,
+  /** Maximum leases that are read to count the tasks of a queue's workers. */
+  heldTasksReadMaxCount: 10_000,
+  /** Maximum workers that one node lists for a queue. */
+  workersShownMaxCount: 100,
+  /** Maximum characters in the name of a subscription. The library cuts a worker's name to it. */
+  workerNameMaxLength: 100,
+  /** Maximum queues whose workers a node reports to the other nodes at a time. */
+  workerReportsMaxCount: 16,
+  /** How long the nodes keep reporting a queue's workers after the last request for them. */
+  workerReportsKeptMs: 10_000,
+  /** How long a request for a queue's workers waits for the other nodes' first reports. */
+  workerReportsWaitMaxMs: 4_000,
 
   // Write pipeline
   /** Maximum uncommitted data per node. Beyond it, writers wait and their sockets are not read. */

@@ -15,6 +15,7 @@ export class NodeDeliveries extends Deliveries {
     handlers: readonly ConfiguredHandler[],
   ) {
     const channel = new LocalChannel(node, environment.clock, () => Promise.resolve());
+    channel.via = "handler";
     const routes = handlers.map((handler) => ({ ...handler, endpoint: new HttpEndpoint(handler) }));
     super(environment, channel, routes);
     this.#endpoints = routes.map(({ endpoint }) => endpoint);

@@ -14,7 +14,9 @@ import type {
 import type { MemoryReport, Placement } from "./cluster-view.ts";
 import type { Credentials } from "./hello-check.ts";
 import type { Link } from "./link.ts";
+import type { Status } from "./messages.ts";
 import type { PartitionReplica, Roster } from "./roster.ts";
+import type { WorkerReport } from "./worker-report.ts";
 
 export interface ClusterOptions extends Credentials {
   /** The Truba version. */
@@ -98,6 +100,7 @@ export interface ClusterNode {
   readonly run: number;
   readonly build: Build;
   readonly memory: { readonly report: MemoryReport | undefined; readonly spareBytes: number };
+  readonly workers: { report(others: readonly Status[]): WorkerReport | undefined };
   readonly backups: { serve(link: Link): void };
   readonly condition: string;
   readonly checkpoints: { readonly segmentsCount: number };

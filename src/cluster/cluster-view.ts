@@ -4,6 +4,7 @@ import type { Address } from "../base/network/network.ts";
 import type { InboxSummary } from "../log/inbox.ts";
 import type { MemberHealth, ReplicaProblem } from "../protocol/cluster-status.ts";
 import type { PartitionTotals } from "./partition-totals.ts";
+import type { WorkerReport } from "./worker-report.ts";
 
 /** `full`: every member holds every partition. `spread`: only a partition's voters hold it. */
 export type Placement = "full" | "spread";
@@ -25,6 +26,8 @@ export interface MemoryReport extends MemoryBudget {
 export interface KnownNode extends Build {
   /** The node's last memory report. Absent for this node and for version 0.4.0. */
   readonly memory?: MemoryReport | undefined;
+  /** Another node's last report of workers, if it had one. */
+  readonly workers?: WorkerReport | undefined;
   readonly node: number;
   readonly name: string;
   /** The address for clients and peers; `undefined` if the node has none or has not reported it. */

@@ -12,6 +12,7 @@ import { addressText } from "../client/addresses.ts";
 import type { MemoryReport } from "./cluster-view.ts";
 import type { PackedReport } from "./replica-report.ts";
 import { type Claim, type NodeFacts, type Roster, noAddress } from "./roster.ts";
+import { type WorkerReport, sampleWorkerReport } from "./worker-report.ts";
 
 export const helloStart = "PEER 1 ";
 
@@ -99,8 +100,9 @@ export interface Status extends Claim {
    * Entries that the sender's replicas lack. A receiver with other partitions cannot compute it.
    */
   readonly lag?: number;
-  /** Versions before 0.6.0 neither send nor read it. */
+  /** Versions before 0.6.0 neither send nor read this field and the next. */
   readonly health?: HealthReport;
+  readonly workers?: WorkerReport | undefined;
 }
 
 /** What one node observes. It does not change while the cluster is healthy, even under load. */
@@ -204,11 +206,13 @@ export function readStatus(text: string | Buffer, previous?: Status): Status {
     spareBytes = 0,
     lag = 0,
     health = healthReport,
+    workers = sampleWorkerReport,
   } = status;
   const hasVoters = Array.isArray(voters) && voters.every((ids) => isLike(ids ?? [], [0]));
   const hasReplicas = isLike(replicas, [[[0]]]) && isLike([spareBytes, lag], [0]);
   const hasLinks = isLike(linked, [{ node: 0, address: noAddress }]);
-  if (hasVoters && hasReplicas && hasLinks && isLike(health, healthReport)) return status;
+  const hasReports = isLike(health, healthReport) && isLike(workers, sampleWorkerReport);
+  if (hasVoters && hasReplicas && hasLinks && hasReports) return status;
   throw new TrubaError("DATADAMAGED", "a peer's status has a malformed field");
 }
 

@@ -140,6 +140,7 @@ export class RosterView implements ClusterView {
         version,
         maxLevel,
         memory: statuses.last(node)?.memory,
+        workers: statuses.last(node)?.workers,
         isSelf,
         isUp,
         role: isUp && leaders.includes(node) ? "leader" : "follower",

@@ -150,6 +150,7 @@ export class StatusReporter {
       linked: statuses.current.map(({ facts }) => ({ node: facts.node, address: facts.address })),
       drained: own.isDrained,
       health: this.#parts.health.ownReport,
+      workers: node.workers.report(statuses.current),
       ...(directory.forwards && {
         replicas: reports.all().map(packReport),
         spareBytes: reports.spareBytes,

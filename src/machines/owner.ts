@@ -39,6 +39,11 @@ export function isSameOwner(a: Owner, b: Owner): boolean {
   return a.connection === b.connection && a.run === b.run && a.node === b.node;
 }
 
+/** A text that is equal for the same owner. */
+export function ownerText({ run, connection }: Owner): string {
+  return `${run}:${connection}`;
+}
+
 /** Whether the owner's client has announced that it reclaims its work after reconnecting. */
 export function isReclaiming(owner: Owner): boolean {
   return owner.connection < 0;

@@ -236,6 +236,7 @@ export class MachineStack {
     let readBytes = 0;
     const noticesBefore = this.notices.pending.length;
     this.#workBeforeGroup.copyFrom(this.work);
+    this.queues.activity.beginGroup();
     this.#state.undo.begin();
     for (let index = 0; index < count; index++) {
       at = inner.open(operation.buffer, at);
@@ -248,12 +249,14 @@ export class MachineStack {
         this.#state.undo.rollback();
         this.notices.pending.length = noticesBefore;
         this.work.copyFrom(this.#workBeforeGroup);
+        this.queues.activity.rollBackGroup();
         return { kind: "aborted", index, code: reason.code, text: reason.text };
       }
       outcomes.push(outcome);
     }
     assert(at === operation.end, "a group has trailing bytes");
     this.#state.undo.commit();
+    this.queues.activity.commitGroup();
     return { kind: "group", outcomes };
   }
 

@@ -45,6 +45,8 @@ export interface LocalNode extends PlacingNode {
 }
 
 export class LocalChannel implements Channel {
+  /** How the list of a queue's workers describes this channel. */
+  via: "embedded" | "handler" = "embedded";
   readonly #node: LocalNode;
   readonly #requests: Requests;
   readonly #documents: DocumentService;
@@ -74,6 +76,7 @@ export class LocalChannel implements Channel {
     this.#clock = clock;
     this.#owner = requests.openOwner({
       isInProcess: true,
+      describe: () => ({ via: this.via }),
       cutOff: (partition) => {
         requests.owners.giveBack(this.#owner, partition);
         const spares = (name: string) => requests.routeOf(slotOfName(name)).id !== partition;

@@ -53,6 +53,7 @@ import type { PartitionRoute } from "./routing/route.ts";
 import { Routing } from "./routing/routing.ts";
 import { StoreEngine } from "./store/store-engine.ts";
 import { type TurnCallbacks, TurnLoop } from "./turns.ts";
+import { WorkerLists } from "./worker-lists.ts";
 
 export type { NodeOptions } from "./node-start.ts";
 
@@ -83,6 +84,7 @@ export class Node {
   readonly backups: Backups;
   readonly memory: MemoryLimit;
   readonly logWatch: LogWatch;
+  readonly workers: WorkerLists;
   readonly #environment: Environment;
   readonly #directory: OpenedDirectory;
   /** Whether other nodes also have replicas. */
@@ -118,6 +120,7 @@ export class Node {
     this.#condition = new NodeCondition(() => this.#conditionChanged());
     this.memory = this.#makeMemoryLimit(clock, options.memory);
     this.logWatch = new LogWatch(this, logger);
+    this.workers = new WorkerLists(clock, () => this.requests);
     const idRoom = new RequestIdBudget(clock, options.requestIdsBytes);
     const logClock = new LogClock(clock, this.identity.membership !== undefined);
     this.peers = this.#makePeers(options.cluster ?? closedCluster(environment), logClock);
@@ -532,6 +535,7 @@ export class Node {
     return new StoreEngine(this.#environment, store, {
       build: this.build,
       memory: this.memory,
+      workers: this.workers,
       logClock,
       disk,
       replicas: () => this.#replicas,

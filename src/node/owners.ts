@@ -5,7 +5,15 @@ import { type Owner, isDetached, isReclaiming, noRun } from "../machines/owner.t
 import type { OutcomeSink } from "../partition/answer.ts";
 import { closed, disconnected, reserved, restarted, stopped } from "../partition/own-operations.ts";
 import type { Notice } from "../protocol/notice.ts";
+import type { QueueWorker } from "../protocol/overview.ts";
 import type { PartitionRoute } from "./routing/route.ts";
+
+/** What identifies a connection to an operator. */
+export interface ClientFacts {
+  readonly via: QueueWorker["via"];
+  readonly address?: string | undefined;
+  readonly client?: string | undefined;
+}
 
 /** An owner's connection. */
 export interface OwnerListener {
@@ -16,6 +24,7 @@ export interface OwnerListener {
   /** Must notify the client, and close the owner or give back its work in this partition. */
   cutOff(partition: number): void;
   notice?(notice: Notice): void;
+  describe?(): ClientFacts;
 }
 
 export class Owners {
@@ -23,6 +32,7 @@ export class Owners {
   isStopping = false;
   readonly #self: Omit<Owner, "connection">;
   readonly #routes: readonly PartitionRoute[];
+  readonly #logTimeMs: () => number;
   #connections = 0;
   /** Maps each connection to the partitions on which it may hold work. */
   readonly #held = new Map<number, Set<number>>();
@@ -30,6 +40,8 @@ export class Owners {
   readonly #everHeld = new Set<number>();
   /** Keyed by connection. */
   readonly #listeners = new Map<number, OwnerListener>();
+  /** By connection: the queue that it has last asked for tasks, and when it first asked any. */
+  readonly #takers = new Map<number, { owner: Owner; queue: string; sinceMs: number }>();
   /** The connections whose work is reserved when they close. */
   readonly #reconnecting = new Set<number>();
 
@@ -43,7 +55,12 @@ export class Owners {
     },
   };
 
-  constructor(self: Omit<Owner, "connection">, routes: readonly PartitionRoute[]) {
+  constructor(
+    self: Omit<Owner, "connection">,
+    routes: readonly PartitionRoute[],
+    logTimeMs: () => number,
+  ) {
+    this.#logTimeMs = logTimeMs;
     this.#self = self;
     this.#routes = routes;
   }
@@ -73,6 +90,25 @@ export class Owners {
     else held.add(partition);
   }
 
+  /** Notes a pop or subscription, so that a worker can be listed while it is busy. */
+  asksForTasks(owner: Owner, queue: string): void {
+    const { connection } = owner;
+    const taker = this.#takers.get(connection);
+    if (taker !== undefined) taker.queue = queue;
+    else if (this.#listeners.has(connection))
+      this.#takers.set(connection, { owner, queue, sinceMs: this.#logTimeMs() });
+  }
+
+  /** The connections whose last pop or subscription was for this queue. */
+  lastTakersOf(queue: string): Owner[] {
+    return [...this.#takers.values()].filter((it) => it.queue === queue).map(({ owner }) => owner);
+  }
+
+  describe({ connection }: Owner): ClientFacts & { readonly sinceMs: number | undefined } {
+    const facts = this.#listeners.get(connection)?.describe?.() ?? { via: "detached" };
+    return { ...facts, sinceMs: this.#takers.get(connection)?.sinceMs };
+  }
+
   /** Releases the owner's work in one partition, uncounted. The owner stays usable. */
   giveBack(owner: Owner, partition: number): void {
     this.#release(owner, partition, true);
@@ -91,6 +127,7 @@ export class Owners {
     this.#reconnecting.delete(owner.connection);
     this.#listeners.delete(owner.connection);
     this.#held.delete(owner.connection);
+    this.#takers.delete(owner.connection);
   }
 
   /**

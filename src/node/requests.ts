@@ -91,7 +91,11 @@ export class Requests {
 
   constructor(node: RequestedNode) {
     this.#node = node;
-    this.owners = new Owners({ node: node.identity.nodeId, run: node.run }, node.routes);
+    this.owners = new Owners(
+      { node: node.identity.nodeId, run: node.run },
+      node.routes,
+      () => this.logTimeMs,
+    );
     const refuses = (): boolean => node.routes.every(({ refusesWrites }) => refusesWrites);
     this.capacity = new Backpressure(node.load, refuses, node.pipelineMaxBytes, node.routes);
     this.watches = new Watches(node.clock, (slot) => this.routeOf(slot));
@@ -100,6 +104,7 @@ export class Requests {
       routes: node.routes,
       submit: (operation, sink, tag) => this.submitOperation(operation, sink, tag),
       holds: (owner, partition) => this.owners.mayHold(owner, partition),
+      asksForTasks: (owner, queue) => this.owners.asksForTasks(owner, queue),
     });
   }
 

@@ -24,6 +24,7 @@ import type { PartitionRoute } from "./routing/route.ts";
 export interface WaitingParts {
   readonly routes: readonly PartitionRoute[];
   readonly source: WorkSource;
+  readonly taker?: Waiter["taker"];
   /**
    * Builds a pop or take of `count` items, of which the consumer can start `startable` immediately.
    */
@@ -120,6 +121,10 @@ export class WaitingTake implements Waiter {
       this.giveUp();
       throw error;
     }
+  }
+
+  get taker(): Waiter["taker"] {
+    return this.#parts.taker;
   }
 
   /** Cancels the wait. */
@@ -230,6 +235,10 @@ export class CreditWaiter implements Waiter {
       this.close();
       throw error;
     }
+  }
+
+  get taker(): Waiter["taker"] {
+    return this.#parts.taker;
   }
 
   credit(count: number, ahead = this.#ahead): void {

@@ -43,6 +43,7 @@ interface TakesParts {
   submit(operation: Operation, sink: OutcomeSink, tag: number): void;
   /** Records that the owner may hold work in the partition. */
   holds(owner: Owner, partition: number): void;
+  asksForTasks(owner: Owner, queue: string): void;
 }
 
 interface TakenWork {
@@ -94,6 +95,7 @@ export class WorkDispatcher {
     this.#mustNotBePaused();
     const waitMs = request.waitMs ?? 0;
     this.#parts.holds(owner, route.id);
+    this.#parts.asksForTasks(owner, request.queue);
     // The log decides whether a missing queue is an error. `default` is created by its first push.
     const { queue } = request;
     if (waitMs === 0 || isMissing(route, queue)) {
@@ -101,7 +103,7 @@ export class WorkDispatcher {
       return undefined;
     }
     return this.#wait(
-      { routes: [route], source: { queue }, operation, giveBack: this.giveBack },
+      { routes: [route], source: { queue }, taker: { owner }, operation, giveBack: this.giveBack },
       { count: request.count ?? 1, waitMs },
       { sink, tag },
     );
@@ -133,6 +135,7 @@ export class WorkDispatcher {
   tasks(
     request: {
       readonly queue: string;
+      readonly name?: string | undefined;
       readonly leaseMs?: number | undefined;
       readonly credit: number;
       readonly ahead?: number | undefined;
@@ -141,14 +144,17 @@ export class WorkDispatcher {
     sink: ItemsSink<DeliveredTask>,
   ): TakeSubscription {
     const { queue, leaseMs } = request;
+    checkName(request.name);
     const pop = leaseMs === undefined ? { queue } : { queue, leaseMs };
     const { route, operation } = this.#queue(pop, owner);
     if (isMissing(route, queue))
       throw new TrubaError("NOQUEUE", `there is no queue ${JSON.stringify(queue)}`);
     this.#parts.holds(owner, route.id);
+    this.#parts.asksForTasks(owner, queue);
     const parts: WaitingParts = {
       routes: [route],
       source: { queue },
+      taker: { owner, name: request.name },
       operation: (count, startable) => operation(count, route.level < 2 ? count : startable),
       mayPrefetch: () => route.level < 2 || route.waiters.work.mayPrefetchNext(queue),
       giveBack: this.giveBack,
@@ -279,6 +285,14 @@ export class WorkDispatcher {
 /** Whether the local replica lacks the queue. For a forwarded partition, a hint reports that. */
 function isMissing({ local }: PartitionRoute, queue: string): boolean {
   return queue !== "default" && local?.stack.queues.has(queue) === false;
+}
+
+function checkName(name = ""): void {
+  if (name.length <= limits.workerNameMaxLength) return;
+  throw new TrubaError(
+    "BADVALUE",
+    `name has ${name.length} characters; the limit is ${limits.workerNameMaxLength}`,
+  );
 }
 
 function checkCredit(count: number, least: number, name = "credit"): void {

@@ -16,6 +16,7 @@ import type { Clock } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
 import type { Operation } from "../machines/operation.ts";
 import type { ErrorOutcome, Outcome } from "../machines/outcome.ts";
+import type { Owner } from "../machines/owner.ts";
 import type { MachineStack } from "../machines/stack.ts";
 import type { OutcomeSink } from "./answer.ts";
 import { FairShare } from "./fair-share.ts";
@@ -25,6 +26,8 @@ import { Watchers } from "./watchers.ts";
 import { type WorkSource, type WorkView, hostLost, keyOf, localWork } from "./work-view.ts";
 
 export interface Waiter {
+  /** Who waits, for the list of a queue's workers. */
+  readonly taker?: { readonly owner: Owner; readonly name?: string | undefined } | undefined;
   /** How many items the waiter would accept now. With 0, it still stays in the wait queue. */
   wanted(): number;
   /** Creates the pop or take operation for `count` items. */
@@ -118,6 +121,10 @@ export class Waiters implements OutcomeSink {
 
   get work(): WorkView {
     return (this.#forwarded ?? this.#local).work;
+  }
+
+  of(source: WorkSource): Iterable<Waiter> {
+    return this.#waitQueues.get(keyOf(source))?.waiters ?? [];
   }
 
   /** Whether any waiter is waiting for this source. */

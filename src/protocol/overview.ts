@@ -1,4 +1,4 @@
-/** The requests and responses of `/v1/activity` and `/v1/queue-search`. */
+/** The requests and responses of the routes for dashboards. */
 import { limits } from "../base/limits.ts";
 import { type ValuesOf, choice, count, flag, list, moment, object, text } from "./field.ts";
 import { stats } from "./queue-fields.ts";
@@ -17,6 +17,34 @@ export const activity = {
   tasks: object(workSeries),
   sessions: object(workSeries),
   runs: object(workSeries),
+};
+
+export const queueActivity = {
+  timesMs: activity.timesMs,
+  intervalMs: activity.intervalMs,
+  tasks: activity.tasks,
+  incomplete: flag("set if the queue's partition did not respond").optional(),
+};
+
+const worker = {
+  node: text("the node that the worker is connected to"),
+  via: choice(
+    ["resp", "http", "embedded", "handler", "detached"],
+    "handler is an HTTP handler; detached stands for all waiting pops that have no holder",
+  ),
+  address: text("the client's address, as the node sees it").optional(),
+  client: text("the connection's name, or the User-Agent of a stream").optional(),
+  name: text("the names of its subscriptions, separated by commas").optional(),
+  sinceMs: moment("when the connection first asked any queue for tasks").optional(),
+  waits: count("its subscriptions and waiting pops; with 0, it only holds tasks"),
+  held: count("tasks that it holds, prefetched ones included; absent if unknown").optional(),
+};
+
+export const queueWorkers = {
+  workers: list(object(worker), "one for each connection"),
+  unlistedCount: count(`workers beyond the first ${limits.workersShownMaxCount} of each node`),
+  otherHeld: count("leased tasks that count for no listed worker; absent if unknown").optional(),
+  unreportedNodes: list(text("a node whose workers are missing from the list")),
 };
 
 export const queueSorts = ["name", "waiting", "delayed", "leased", "dead", "bytes"] as const;
@@ -47,6 +75,9 @@ export const foundQueues = {
 /** The work counts for one interval. */
 export type WorkCounts = Readonly<Record<keyof typeof workSeries, number>>;
 export type Activity = ValuesOf<typeof activity>;
+export type QueueActivity = ValuesOf<typeof queueActivity>;
+export type QueueWorkers = ValuesOf<typeof queueWorkers>;
+export type QueueWorker = ValuesOf<typeof worker>;
 /** The console passes `undefined` to clear a field. */
 export type QueueSearch = {
   readonly [Name in keyof typeof queueSearch]?: (typeof queueSearch)[Name]["value"];

@@ -6,7 +6,9 @@ import { json } from "node:stream/consumers";
 import { after, before, suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { connect, type ConsoleOptions, open, type Truba } from "../../src/index.ts";
+import type { QueueWorkers } from "../../src/protocol/overview.ts";
 import { refusal, until } from "../checks.ts";
+import { eventually } from "../processes/fixtures/eventually.ts";
 import { listenLocally, TemporaryDirectory } from "../resources.ts";
 
 const path = "/admin/jobs";
@@ -52,6 +54,23 @@ for (const kind of ["embedded", "shared", "connected"] as const)
       place[Symbol.dispose]();
     });
     const mount = (options?: ConsoleOptions) => serve(db.console({ path, ...options }));
+
+    test("it reports a queue's workers and activity", async () => {
+      using site = await mount();
+      await db.queue("staffed").create();
+      await using _worker = db.queue("staffed").work({ name: "mailer" }, () => {});
+      const list = async () =>
+        ((await (await site.get("/v1/queue-workers?queue=staffed")).json()) as QueueWorkers)
+          .workers;
+      await eventually(async () => (await list()).length > 0);
+      assert.deepEqual(
+        (await list()).map(({ name, via, address }) => [name, via, address !== undefined]),
+        [["mailer", kind === "embedded" ? kind : "resp", kind === "connected"]],
+      );
+      assert.equal(await outcome(site.get("/v1/queue-activity?queue=staffed")), 200);
+      assert.equal(await outcome(site.get("/v1/queue-activity?queue=a+b")), "BADQUEUENAME");
+      assert.equal(await outcome(site.get("/v1/queue-workers?queue=none")), "NOQUEUE");
+    });
 
     test("it redirects to the slash, and serves the page and the API below its path only", async () => {
       using site = await mount();

@@ -6,12 +6,15 @@ import { must } from "../../src/base/assert.ts";
 import { delay } from "../../src/base/time/clock.ts";
 import { limits } from "../../src/base/limits.ts";
 import { detached } from "../../src/machines/owner.ts";
+import { LocalChannel } from "../../src/node/local-channel.ts";
 import type { Activity, QueueSearch } from "../../src/protocol/overview.ts";
 import type { RequestOf, ResponseOf, Verb } from "../../src/protocol/requests.ts";
 import { kindOfWorkflow } from "../../src/protocol/workflow-names.ts";
 import { ActivityRecorder } from "../../src/server/activity-recorder.ts";
 import { HttpPort } from "../../src/server/http/http-port.ts";
+import { metricsText } from "../../src/server/metrics-text.ts";
 import { searchQueues } from "../../src/server/queue-search.ts";
+import { activityOfQueue, workersOfQueue } from "../../src/server/queue-status.ts";
 import { TestedNode } from "../tested-node.ts";
 import { MemberWorld } from "./member-world.ts";
 import { serverContext } from "./ports.ts";
@@ -189,6 +192,19 @@ suite("the recorded activity", () => {
     recorder.stop();
   });
 
+  test("dead letters are not backlog, and have a metric", async () => {
+    await using world = await openWorld();
+    await world.create({ queue: "{a}letters" }, 1);
+    await world.create({ queue: "{a}sent", maxDeliveries: 1, deadLetter: "{a}letters" }, 5);
+    for (let i = 0; i < 2; i++) await world.call("queue.nack", await world.pop("{a}sent"));
+    const recorder = new ActivityRecorder(world.context);
+    await world.clock.drive(recorder.run());
+    await world.pass(intervalMs);
+    recorder.stop();
+    assert.deepEqual(recorder.since(0).tasks.backlog, [4]);
+    assert.match(await metricsText(world.context.node), /^truba_dead_letters 2$/m);
+  });
+
   test("activity recording starts when the HTTP port opens and keeps one hour", async () => {
     await using world = await openWorld();
     const { context } = world;
@@ -243,5 +259,95 @@ suite("the recorded activity", () => {
         [50, 70, 73],
       ],
     );
+  });
+});
+
+suite("the activity and workers of one queue", () => {
+  test("a queue's activity omits other queues, aborted groups and a deleted namesake", async () => {
+    await using world = await openWorld();
+    const { call, clock, context } = world;
+    const queue = "{a}jobs";
+    const read = async () => (await clock.drive(activityOfQueue(context, { queue }))).tasks;
+    await world.pass(intervalMs - (context.node.requests.logTimeMs % intervalMs));
+    await world.create({ queue }, 4);
+    await world.create({ queue: "{a}other" }, 9);
+    await world.pass(2 * intervalMs);
+    await call("queue.ack", await world.pop(queue));
+    for (let i = 0; i < 2; i++) await call("queue.nack", await world.pop(queue));
+    const push = { verb: "queue.push", request: { queue, payload } } as const;
+    const ack = { verb: "queue.ack", request: await world.pop(queue) } as const;
+    const check = { verb: "record.check", request: { key: "{a}key", ifVersion: 7 } } as const;
+    const { requests } = context.node;
+    await clock.drive(requests.atomic([push], { owner: detached }));
+    await assert.rejects(clock.drive(requests.atomic([push, ack, check], { owner: detached })), {
+      code: "EXECABORT",
+    });
+    await world.pass(intervalMs);
+    await call("queue.purge", { queue });
+    assert.deepEqual(await read(), {
+      added: [4, 0, 1],
+      done: [0, 0, 1],
+      failed: [0, 0, 2],
+      backlog: [4, 4, 3],
+    });
+
+    await call("queue.delete", { queue });
+    await assert.rejects(read(), { code: "NOQUEUE" });
+    await world.create({ queue }, 1);
+    await world.pass(intervalMs);
+    assert.deepEqual(await read(), { added: [1], done: [0], failed: [0], backlog: [1] });
+  });
+
+  test("a node without a replica shows both, and reports end when nobody asks", async () => {
+    await using world = new MemberWorld();
+    const cluster = { rebalanceAfterMs: 3_600_000, deadAfterMs: 3_600_000 };
+    for (const host of "abc")
+      await world.add(host, {
+        placement: "spread",
+        replicationFactor: 1,
+        cluster,
+        founds: host === "a",
+      });
+    await world.pass(1_000);
+    const queue = "default";
+    const [b, c] = [world.context("b"), world.context("c")];
+    const subscribe = (name: string, credit: number) =>
+      new LocalChannel(c.node, c.clock, () => Promise.resolve()).tasks(
+        { queue, name, credit },
+        { items() {}, ended() {} },
+      );
+    subscribe("busy", 1);
+    for (let i = 0; i < limits.workersShownMaxCount + 1; i++) subscribe("idle", 0);
+    await world.command("b", [
+      ["QUEUE.PUSH", queue, "x"],
+      ["QUEUE.PUSH", queue, "y"],
+    ]);
+    await world.pass(intervalMs);
+    const activity = () => world.time.drive(activityOfQueue(b, { queue }));
+    assert.deepEqual(sums((await activity()).tasks), [2, 0, 0, 1]);
+
+    const list = () => world.time.drive(workersOfQueue(b, { queue }));
+    const { workers, ...rest } = await list();
+    assert.deepEqual(
+      workers.slice(0, 2).map(({ node, name, held }) => [node, name, held]),
+      [
+        ["c", "busy", 1],
+        ["c", "idle", 0],
+      ],
+    );
+    assert.deepEqual(rest, { unlistedCount: 2, otherHeld: 0, unreportedNodes: [] });
+    await world.pass(limits.workerReportsKeptMs + 2_000);
+    assert.deepEqual(
+      world
+        .context("a")
+        .node.cluster.nodes()
+        .flatMap((it) => it.workers ?? []),
+      [],
+    );
+
+    world.kill("a");
+    const partial = await list();
+    assert.deepEqual([partial.unreportedNodes, partial.otherHeld], [["a"], undefined]);
+    assert.equal((await activity()).incomplete, true);
   });
 });

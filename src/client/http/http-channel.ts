@@ -141,7 +141,8 @@ export class HttpChannel implements Channel {
 
   tasks(demand: TaskDemand, sink: SubscriptionSink<DeliveredTask>): HttpStream {
     const { queue, leaseMs, credit, ahead } = demand;
-    const query = queryText({ credit, leaseMs, ahead, reclaims: this.#reclaims });
+    const name = this.level >= 3 ? demand.name : undefined;
+    const query = queryText({ credit, leaseMs, ahead, name, reclaims: this.#reclaims });
     return this.#stream(`/v1/queues/${encodeURIComponent(queue)}/tasks${query}`, sink);
   }
 

@@ -1,5 +1,6 @@
 /** A bounded buffer of a queue's delivered tasks, for consumers and workers. */
 import { Fifo } from "../../base/fifo.ts";
+import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
 import type { DeliveredTask } from "../../protocol/requests.ts";
 import type { Caller } from "../caller.ts";
@@ -13,6 +14,7 @@ export interface TaskFeedOptions {
   /** The maximum number of tasks that are buffered or handed out. */
   readonly prefetch: number;
   readonly lease: Duration | undefined;
+  readonly name?: string | undefined;
   /** How many more tasks could start now, given `started` unsettled ones. */
   freeHandlers(started: number): number;
   /** If set, the feed waits for a missing queue, and calls this after each attempt. */
@@ -37,7 +39,11 @@ export class TaskFeed implements TaskHolder {
     const { prefetch, lease } = options;
     this.#keeper = keeper;
     this.#listener = listener;
-    const request = { queue: keeper.queue, ...present({ leaseMs: optionalMs(lease, "lease") }) };
+    const name = options.name?.slice(0, limits.workerNameMaxLength);
+    const request = {
+      queue: keeper.queue,
+      ...present({ leaseMs: optionalMs(lease, "lease"), name }),
+    };
     this.#subscription = new LastingSubscription({
       caller,
       credit: prefetch,

@@ -13,7 +13,10 @@ import { processing } from "../traced-caller.ts";
 
 /** Options of `work`. */
 export interface WorkOptions {
-  /** Stops this process's earlier worker of the same name, as a hot reload needs. */
+  /**
+   * Stops this process's earlier worker of the same name, as a hot reload needs. The console shows
+   * it among the queue's workers.
+   */
   readonly name?: string;
   /** The maximum number of handlers running at a time. Default 1. */
   readonly concurrency?: number;
@@ -80,6 +83,7 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
     const feed = {
       prefetch: Math.max(prefetch, this.concurrency),
       lease: options.lease,
+      name: options.name,
       freeHandlers: () => this.#freeHandlers,
       onMissing: (error: Error) => this.reportMissing(error),
     };

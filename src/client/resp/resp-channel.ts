@@ -226,11 +226,11 @@ export class RespChannel implements Channel {
   }
 
   tasks(demand: TaskDemand, sink: SubscriptionSink<DeliveredTask>): RespSubscription {
-    const { queue, leaseMs, credit, ahead } = demand;
+    const { queue, leaseMs, credit, ahead, name } = demand;
     const lease = leaseMs === undefined ? [] : ["LEASE", secondsText(leaseMs)];
     const tooLate = (tasks: readonly DeliveredTask[]): void => giveBackTasks(this, queue, tasks);
     const words = ["QUEUE.SUBSCRIBE", queue, ...lease];
-    return this.#subscribe({ words, queue, credit, ahead, sink, tooLate });
+    return this.#subscribe({ words, queue, name, credit, ahead, sink, tooLate });
   }
 
   sessions(demand: SessionDemand, sink: SubscriptionSink<DeliveredSession>): RespSubscription {

@@ -20,6 +20,8 @@ export interface RespSubscriptionParts {
   readonly words: readonly string[];
   /** The queue, for a subscription to tasks or events. */
   readonly queue?: string;
+  /** See `TaskDemand.name`. */
+  readonly name?: string | undefined;
   /** Absent for a document, which needs none. */
   readonly credit?: number;
   readonly ahead?: number | undefined;
@@ -65,9 +67,12 @@ export class RespSubscription implements Subscription, Unsent {
   /** Subscribes over a connection. The channel reports the loss of that connection. */
   send(link: RespLink): void {
     if (this.#state !== "open") return;
-    const { words, credit } = this.#parts;
+    const { words, credit, name } = this.#parts;
+    const named = name && (link.heartbeat?.level ?? 1) >= 3 ? ["NAME", name] : [];
     this.#link = link;
-    link.write(credit === undefined ? words : [...words, "CREDIT", ...this.#takeCredit()]);
+    link.write(
+      credit === undefined ? words : [...words, ...named, "CREDIT", ...this.#takeCredit()],
+    );
     link.expect({ reply: (value) => this.#opened(link, value) });
   }
 

@@ -70,6 +70,7 @@ export function giveBack(
   const detail = reason === undefined ? undefined : Buffer.from(reason, "utf8");
   if (!options.uncounted) {
     tables.context.work.tasks.failed++;
+    tables.activity.count(queue, "failed");
     announce(tables, moment, queue, number, { type: "failed", detail });
   }
   const key = tables.tasks.uniqueKeyOf(task);

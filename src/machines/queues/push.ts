@@ -105,6 +105,7 @@ export function pushTask(
   // Only now, so that the queue does not report that it is empty.
   if (queued !== 0) endTask(tables, moment, queued, replaced);
   tables.context.work.tasks.added += count;
+  tables.activity.count(queue, "added", count);
   return { kind: "pushed", task: number, duplicate: false };
 }
 

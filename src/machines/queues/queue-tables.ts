@@ -13,6 +13,7 @@ import type { MachineContext } from "../notices.ts";
 import { NumberSet, changeSet } from "../number-set.ts";
 import { Holdings } from "../owner.ts";
 import { SortedRows } from "../sorted-rows.ts";
+import { ActivityRing } from "./activity-ring.ts";
 import { DedupRows } from "./dedup-rows.ts";
 import { DeliveryRows, delayed, leased, waiting } from "./delivery-row.ts";
 import { DoneTasks } from "./done-tasks.ts";
@@ -54,6 +55,7 @@ export class QueueTables {
   /** Rows of (expiry time, task number) for waiting and delayed tasks. */
   readonly expiries = new SortedRows(2);
   readonly holdings = new Holdings();
+  readonly activity: ActivityRing;
   /** The numbers of deleted queues that still have tasks. */
   readonly #deleted = new NumberSet();
   /** Called when the queue has a task that is ready for delivery. */
@@ -77,6 +79,7 @@ export class QueueTables {
   constructor(state: State, moment: Moment, context: MachineContext) {
     this.#moment = moment;
     this.context = context;
+    this.activity = new ActivityRing(moment);
     this.queues = new QueueRows(state);
     this.tasks = new TaskRows(state);
     this.deliveries = new DeliveryRows(state);
@@ -106,6 +109,7 @@ export class QueueTables {
 
   loaded(): void {
     this.#loading = true;
+    this.activity.loaded();
     this.queues.table.each((address) => this.#queueChanged(0, address));
     this.tasks.table.each((address) => this.#taskChanged(0, address));
     this.deliveries.table.each((address) =>
@@ -366,6 +370,7 @@ export class QueueTables {
   #enter(queue: QueueState, state: number, task: number, number: number): void {
     const priority = this.tasks.priorityOf(task);
     if (queue.unblockedCount === 0) queue.offeredSinceMs = this.#moment.timestamp;
+    if (!this.#loading) this.activity.touch(queue);
     queue.counts[state] = queue.count(state) + 1;
     if (state !== waiting || !this.#isGrouped(queue, task)) queue.enter(state, priority, number);
     if (state === waiting || state === delayed) {
@@ -378,6 +383,7 @@ export class QueueTables {
   }
 
   #leave(queue: QueueState, state: number, task: number, number: number): void {
+    this.activity.touch(queue);
     queue.counts[state] = queue.count(state) - 1;
     if (state === leased) queue.offeredSinceMs = this.#moment.timestamp;
     if (state === leased && queue.rules.concurrency !== null) this.#notifyReady(queue);

@@ -26,6 +26,8 @@ export class QueueState {
    * lease. Not part of the replicated state: a loaded queue starts with the time of its checkpoint.
    */
   offeredSinceMs = 0;
+  /** The queue's newest row in activity-ring.ts. */
+  activityRow = -1;
   /** The waiting tasks without a group. */
   readonly order: Order;
   /** Created when the queue receives its first grouped task. */

@@ -18,11 +18,13 @@ import { type Holder, type Owner, type Release, reservationFor } from "../owner.
 import type { Outcome } from "../outcome.ts";
 import type { TableSlots } from "../row-slots.ts";
 import { sortedEntryBytes } from "../sorted-rows.ts";
+import type { ActivityRing } from "./activity-ring.ts";
 import { giveBack, holderDisconnected, leaseEnded, notHandled } from "./give-back.ts";
 import { mayPrefetch, popTasks } from "./pop.ts";
 import { cancelTask, moveTask } from "./move.ts";
 import { pushTask, readBytes } from "./push.ts";
 import { alterQueue, createQueue, deleteQueue, pauseQueue } from "./queue-admin.ts";
+import { QueueDashboard } from "./queue-dashboard.ts";
 import { QueueReader, type QueueReadVerb } from "./queue-read.ts";
 import { type QueueRanking, isUnattended, rankQueues } from "./queue-search.ts";
 import { queueRowSlots } from "./queue-slots.ts";
@@ -35,6 +37,8 @@ import { statusView } from "./task-view.ts";
 
 export class QueueMachine implements TimedMachine, Holder {
   readonly codes = codesOf("queue");
+  readonly activity: ActivityRing;
+  readonly dashboard: QueueDashboard;
   readonly #moment: Moment;
   readonly #tables: QueueTables;
   readonly #reader: QueueReader;
@@ -42,6 +46,8 @@ export class QueueMachine implements TimedMachine, Holder {
   constructor(state: State, moment: Moment, context: MachineContext) {
     this.#moment = moment;
     this.#tables = new QueueTables(state, moment, context);
+    this.activity = this.#tables.activity;
+    this.dashboard = new QueueDashboard(this.#tables);
     this.#reader = new QueueReader(this.#tables);
   }
 

@@ -27,7 +27,10 @@ export function endTask(
   task = tables.tasks.find(number),
 ): void {
   if (end === cancelled) notifyHolder(tables, number, task);
-  else if (end.type === "done") tables.context.work.tasks.done++;
+  else if (end.type === "done") {
+    tables.context.work.tasks.done++;
+    tables.activity.count(tables.queueOf(task), "done");
+  }
   announceEnd(tables, moment, number, task, end);
   if (end.type === "done" && tables.queueOf(task).rules.keepValues)
     tables.done.add(tables.tasks, task);

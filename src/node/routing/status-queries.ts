@@ -44,6 +44,13 @@ export const statusQueries = {
   "queues.describe": ({ stack }: Partition, input: { names: readonly string[]; nowMs: number }) =>
     stack.queues.describe(input.names, input.nowMs),
 
+  "queue.activity": (
+    { stack }: Partition,
+    input: { queue: string; sinceMs: number; nowMs: number },
+  ) => stack.queues.dashboard.activity(input),
+
+  "queue.holders": ({ stack }: Partition, queue: string) => stack.queues.dashboard.holders(queue),
+
   /**
    * Returns `undefined` while the replica is replaying or has no leader, because its counters lag.
    */
@@ -53,7 +60,7 @@ export const statusQueries = {
     return {
       partition: partition.id,
       seed: partition.state.seed,
-      tasks: { ...work.tasks, backlog: queues.totals.waiting },
+      tasks: { ...work.tasks, backlog: queues.totals.waiting - queues.dashboard.deadLettersCount },
       sessions: { ...work.sessions, backlog: dueIn(kindsIn(partition, nowMs)) },
       runs: { ...work.runs, backlog: dueIn(workflowsIn(partition, nowMs)) },
     };

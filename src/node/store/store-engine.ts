@@ -13,6 +13,7 @@ import type { LogClock } from "../../partition/log-clock.ts";
 import { ended } from "../../partition/own-operations.ts";
 import type { Replicas } from "../replicas.ts";
 import type { DiskReplicas } from "../disk-replicas.ts";
+import type { WorkerLists } from "../worker-lists.ts";
 import { InboxReader } from "./inbox-reader.ts";
 import { LostWrites } from "./lost-writes.ts";
 import { StoreCheckpoints, finishUploads } from "./store-checkpoints.ts";
@@ -23,6 +24,7 @@ import type { OpenedStore } from "./store-start.ts";
 export interface StoreHost {
   readonly build: Build;
   readonly memory: { readonly report: MemoryReport | undefined };
+  readonly workers: WorkerLists;
   readonly logClock: LogClock;
   readonly disk: DiskReplicas;
   readonly replicas: () => Replicas;
@@ -88,6 +90,7 @@ export class StoreEngine {
       level: () => Math.max(opened.level, ...replicas().partitions.map(({ level }) => level)),
       partitions: () => replicas().partitions,
       facts: () => this.#facts(),
+      workers: host.workers,
       database: () => this.#database(),
     });
     this.#lost = this.logs.map((log) => new LostWrites(log, logger));

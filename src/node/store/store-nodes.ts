@@ -15,12 +15,13 @@ import { checkUpgrade } from "../../cluster/upgrade-check.ts";
 import type { LogStore, NodeRow } from "../../log/log-store.ts";
 import type { Partition } from "../../partition/partition.ts";
 import type { NodeWatch } from "../../partition/failure-detector.ts";
+import type { WorkerLists } from "../worker-lists.ts";
 
 /** The content of a row, as JSON. */
 export interface StoreNodeFacts
   extends
     Partial<Build>,
-    Pick<KnownNode, "name" | "address" | "http" | "role" | "term" | "lag" | "memory"> {
+    Pick<KnownNode, "name" | "address" | "http" | "role" | "term" | "lag" | "memory" | "workers"> {
   /** The node's name as a document author. Default: `name`. */
   readonly source?: string | undefined;
   /** When this run of the node started, by the store's clock. */
@@ -34,6 +35,7 @@ interface StoreNodesParts {
   readonly clock: Clock;
   readonly node: number;
   readonly deadAfterMs: number;
+  readonly workers: WorkerLists;
   level(): number;
   partitions(): readonly Partition[];
   facts(): StoreNodeFacts;
@@ -75,8 +77,11 @@ export class StoreNodes implements ClusterView, NodeWatch {
   sendHeartbeat(): Promise<void> {
     const { store, node, clock } = this.#parts;
     const askedMs = clock.monotonicMs();
+    const workers = this.#parts.workers.report(
+      this.#others.filter(({ ageMs }) => ageMs <= limits.peerSilenceMaxMs),
+    );
     this.#beating ??= store
-      .beat(node, JSON.stringify(this.#parts.facts()))
+      .beat(node, JSON.stringify({ ...this.#parts.facts(), workers }))
       .then((rows) => this.#read(rows, askedMs))
       .catch(() => {})
       .finally(() => (this.#beating = undefined));

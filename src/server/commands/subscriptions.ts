@@ -206,6 +206,12 @@ export const subscriptionCommands: readonly Command[] = [
         help: "lease duration (default: the queue's lease)",
       },
       aheadField,
+      {
+        name: "name",
+        type: "text",
+        word: "NAME",
+        help: "a name for the list of the queue's workers",
+      },
     ],
     help: "Subscribe to a queue. Leased tasks are pushed as `>3 truba.tasks id tasks`; the last push is `>4 truba.ended id code text`. RESP3 only.",
     keys: [1, 1, 1],
@@ -215,7 +221,8 @@ export const subscriptionCommands: readonly Command[] = [
       const queue = textIn(parsed, "queue");
       const request = { queue, credit: count, leaseMs: numberIn(parsed, "leaseMs") };
       const ahead = numberIn(parsed, "ahead");
-      return context.node.requests.takes.tasks({ ...request, ahead }, owner, sink);
+      const name = parsed["name"] === undefined ? undefined : textIn(parsed, "name");
+      return context.node.requests.takes.tasks({ ...request, ahead, name }, owner, sink);
     },
   }),
   subscribe({

@@ -78,6 +78,10 @@ export class FastifyCall implements HttpCall {
     return this.#parts.request.socket.localAddress;
   }
 
+  get remoteHost(): string | undefined {
+    return this.#parts.request.socket.remoteAddress;
+  }
+
   /** Reads the request and validates it against the route's definition. Throws TrubaError. */
   async read(): Promise<void> {
     const { route, request } = this.#parts;

@@ -219,6 +219,11 @@ function machineMetrics(node: Node): readonly Metric[] {
       samplesBy("state", totals().tasks),
     ),
     metric(
+      "truba_dead_letters",
+      "Dead tasks in dead-letter queues. `truba_tasks` counts them as waiting.",
+      () => total(({ stack }) => stack.queues.dashboard.deadLettersCount),
+    ),
+    metric(
       "truba_queue_tasks",
       `Tasks by queue and state, for the first ${limits.queuesShownMaxCount} queues by name.`,
       () =>

@@ -98,6 +98,8 @@ export interface HttpCall {
   readonly parameters: Readonly<Record<string, string>>;
   /** The local address that received the request. */
   readonly localHost?: string | undefined;
+  /** The address of the client, or of its proxy. */
+  readonly remoteHost?: string | undefined;
   readonly query: Readonly<Record<string, unknown>>;
   readonly headers: IncomingHttpHeaders;
   /** The values of the body, if it is JSON. */

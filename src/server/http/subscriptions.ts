@@ -9,6 +9,7 @@ import { randomUUID } from "node:crypto";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { Owner } from "../../machines/owner.ts";
+import type { ClientFacts } from "../../node/owners.ts";
 import type { Requests } from "../../node/requests.ts";
 import type { ItemsSink, TakeSubscription } from "../../node/work-dispatcher.ts";
 import type { EventOutput } from "./event-output.ts";
@@ -25,6 +26,7 @@ export interface Subscribed {
   readonly ahead?: number | undefined;
   /** The client reclaims its work, so the work is reserved if the node ends the stream. */
   readonly reclaims?: boolean | undefined;
+  readonly from?: Omit<ClientFacts, "via">;
   /** Throws TrubaError. */
   begin(
     owner: Owner,
@@ -106,6 +108,7 @@ class EventSubscription {
     this.#event = subscribed.event;
     this.owner = requests.openOwner({
       reclaims: subscribed.reclaims === true,
+      describe: () => ({ via: "http", ...subscribed.from }),
       cutOff: () => this.end(new TrubaError("NOCONNECTION", cutOff)),
       notice: (notice) => output.send("notice", toWire(notice)),
     });

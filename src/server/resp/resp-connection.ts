@@ -1,6 +1,7 @@
 /** One RESP connection. Replies are sent in request order, with one socket write per turn. */
 import { unreachable } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
+import { addressText } from "../../client/addresses.ts";
 import { type ErrorOutcome, done, errorOutcome, outcomeOf } from "../../machines/outcome.ts";
 import type { Owner } from "../../machines/owner.ts";
 import { RespDecoder } from "../../protocol/resp-decoder.ts";
@@ -37,6 +38,12 @@ export class RespConnection extends ClientConnection implements RespClient {
     this.#owner ??= this.context.node.requests.openOwner({
       reclaims: this.#reclaims,
       cutOff: () => this.destroy(),
+      describe: () => ({
+        via: "resp",
+        // The client of a Unix socket has no address.
+        address: this.remote.port === 0 ? undefined : addressText(this.remote),
+        client: this.name,
+      }),
       notice: (notice) => {
         if (this.getsNotices && this.reply.resp3) this.subscriptions.notify(notice);
       },

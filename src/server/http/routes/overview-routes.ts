@@ -1,12 +1,25 @@
-/** Dashboard routes: queue search and the last hour's activity. They need no majority. */
-import { count } from "../../../protocol/field.ts";
-import { activity, foundQueues, queueSearch } from "../../../protocol/overview.ts";
+/** Dashboard routes: queue search, workers and the last hour's activity. They need no majority. */
+import { type ValuesOf, count, flag } from "../../../protocol/field.ts";
+import {
+  activity,
+  foundQueues,
+  queueActivity,
+  queueSearch,
+  queueWorkers,
+} from "../../../protocol/overview.ts";
+import { verbs } from "../../../protocol/verbs.ts";
 import type { ActivityRecorder } from "../../activity-recorder.ts";
 import { searchQueues } from "../../queue-search.ts";
+import { activityOfQueue, workersOfQueue } from "../../queue-status.ts";
 import type { ServerContext } from "../../server-context.ts";
 import { type Route, jsonAnswer } from "../route.ts";
 
 const sinceMs = count("only intervals that end after this log time, in ms since 1970").optional();
+const wait = flag("wait a few seconds for the other nodes' reports (default: true)").optional();
+// The name is not in the path, because a browser would rewrite one such as `..`.
+const { queue } = verbs["queue.stats"].request;
+const activityQuery = { queue, sinceMs };
+const workersQuery = { queue, wait };
 
 export function overviewRoutes(context: ServerContext, recorder: ActivityRecorder): Route[] {
   return [
@@ -26,6 +39,34 @@ export function overviewRoutes(context: ServerContext, recorder: ActivityRecorde
         },
       },
       handle: async ({ query }) => jsonAnswer(await searchQueues(context, query)),
+    },
+    {
+      method: "GET",
+      path: "/v1/queue-activity",
+      group: "queues",
+      role: "read",
+      summary: "Get a queue's activity over the last hour",
+      description:
+        "The history is kept in the memory of the queue's replicas, and starts at the checkpoint that they have loaded.",
+      query: activityQuery,
+      answers: { 200: { description: "one item per interval, oldest first", json: queueActivity } },
+      errors: ["BADQUEUENAME", "NOQUEUE"],
+      handle: async ({ query }) =>
+        jsonAnswer(await activityOfQueue(context, query as ValuesOf<typeof activityQuery>)),
+    },
+    {
+      method: "GET",
+      path: "/v1/queue-workers",
+      group: "queues",
+      role: "read",
+      summary: "List a queue's workers at all nodes",
+      description:
+        "Lists the connections that wait for the queue's tasks or hold some. The reports of other nodes may be two seconds old.",
+      query: workersQuery,
+      answers: { 200: { description: "the workers, by node", json: queueWorkers } },
+      errors: ["BADQUEUENAME", "NOQUEUE"],
+      handle: async ({ query }) =>
+        jsonAnswer(await workersOfQueue(context, query as ValuesOf<typeof workersQuery>)),
     },
     {
       method: "GET",

@@ -108,7 +108,8 @@ function answerAt(routes: readonly Route[], given: string, call: HttpCall) {
   return route.handle({
     parameters: parametersIn(route.path, url.pathname),
     query: fromQuery(route, Object.fromEntries(url.searchParams)),
-    headers: {},
+    headers: { "user-agent": call.headers["user-agent"] },
+    remoteHost: call.remoteHost,
     json: undefined,
     bytes: undefined,
     requestId: undefined,

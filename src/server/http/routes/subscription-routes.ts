@@ -45,7 +45,8 @@ const stream = (what: string): string =>
   ].join(" ");
 
 const { leaseMs } = verbs["queue.pop"].request;
-const taskQuery = { credit, leaseMs, ahead, reclaims };
+const name = text("a name for the list of the queue's workers").optional();
+const taskQuery = { credit, leaseMs, ahead, reclaims, name };
 const sessionQuery = { kinds: verbs["session.take"].request.kinds, credit, reclaims };
 
 const parameters = {
@@ -90,8 +91,13 @@ export function subscriptionRoutes(
             credit: query.credit,
             ahead: query.ahead,
             reclaims: query.reclaims,
+            from: { address: call.remoteHost, client: call.headers["user-agent"] },
             begin: (owner, lent, sink) =>
-              takes.tasks({ queue, leaseMs: query.leaseMs, ...lent }, owner, sink),
+              takes.tasks(
+                { queue, leaseMs: query.leaseMs, name: query.name, ...lent },
+                owner,
+                sink,
+              ),
           },
         );
       },

@@ -1,0 +1,55 @@
+/** Reads for the console and the metrics, which no verb offers. */
+import { limits } from "../../base/limits.ts";
+import type { QueueActivity } from "../../protocol/overview.ts";
+import { ownerText } from "../owner.ts";
+import { leased, waiting } from "./delivery-row.ts";
+import type { QueueTables } from "./queue-tables.ts";
+import type { QueueState } from "./queue.ts";
+
+export interface QueueHolders {
+  readonly leased: number;
+  /** Task counts by {@link ownerText}, among the first `limits.heldTasksReadMaxCount` leases. */
+  readonly byOwner: Readonly<Record<string, number>>;
+}
+
+/** The reads of one queue return `undefined` if it does not exist. */
+export class QueueDashboard {
+  readonly #tables: QueueTables;
+
+  constructor(tables: QueueTables) {
+    this.#tables = tables;
+  }
+
+  /** The waiting tasks that have died in another queue. Visits only queues with such tasks. */
+  get deadLettersCount(): number {
+    const tables = this.#tables;
+    const byTarget = new Map<QueueState, number>();
+    for (const { first, size } of tables.deadLetters.values()) {
+      const target = tables.queueOf(tables.tasks.find(first));
+      if (!target.wasDeleted) byTarget.set(target, (byTarget.get(target) ?? 0) + size);
+    }
+    let count = 0;
+    // A worker of the dead-letter queue may hold some of them.
+    for (const [target, size] of byTarget) count += Math.min(size, target.count(waiting));
+    return count;
+  }
+
+  activity(asked: { queue: string; sinceMs: number; nowMs: number }): QueueActivity | undefined {
+    const queue = this.#tables.named(asked.queue);
+    return queue && this.#tables.activity.read(queue, asked);
+  }
+
+  holders(name: string): QueueHolders | undefined {
+    const { deliveries } = this.#tables;
+    const queue = this.#tables.named(name);
+    if (queue === undefined) return undefined;
+    const counts = new Map<string, number>();
+    let readCount = 0;
+    queue.walk(leased, 0, (number) => {
+      const owner = ownerText(deliveries.ownerAt(deliveries.find(number)));
+      counts.set(owner, (counts.get(owner) ?? 0) + 1);
+      return ++readCount < limits.heldTasksReadMaxCount;
+    });
+    return { leased: queue.count(leased), byOwner: Object.fromEntries(counts) };
+  }
+}

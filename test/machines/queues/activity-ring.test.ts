@@ -1,0 +1,43 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { must } from "../../../src/base/assert.ts";
+import { limits } from "../../../src/base/limits.ts";
+import { ActivityRing } from "../../../src/machines/queues/activity-ring.ts";
+import { defaultRules } from "../../../src/machines/queues/queue-rules.ts";
+import { QueueState } from "../../../src/machines/queues/queue.ts";
+
+/** Adds `n` tasks to each queue in interval `n`, and reads the first queue's history. */
+function record({ queuesCount, intervalsCount }: { queuesCount: number; intervalsCount: number }) {
+  const moment = { number: 0, timestamp: 0, position: 0, seed: 0 };
+  const ring = new ActivityRing(moment);
+  const row = { name: Buffer.from("q"), createdAtMs: 0, paused: false, rules: defaultRules };
+  const queues = Array.from(
+    { length: queuesCount },
+    (_, number) => new QueueState({ ...row, number }),
+  );
+  for (let n = 0; n < intervalsCount; n++) {
+    for (const queue of queues) ring.count(queue, "added", n);
+    moment.timestamp += limits.activityIntervalMs;
+  }
+  const { added } = ring.read(must(queues[0]), { sinceMs: 0, nowMs: moment.timestamp }).tasks;
+  return { added, bytes: ring.bytes };
+}
+
+const range = (from: number, to: number) => Array.from({ length: to - from }, (_, at) => from + at);
+
+suite("the ring of queue activity", () => {
+  test("the ring keeps an hour, and stops growing after it", () => {
+    const { bytes } = record({ queuesCount: 3, intervalsCount: 361 });
+    assert.deepEqual(record({ queuesCount: 3, intervalsCount: 5_000 }), {
+      added: range(4_640, 5_000),
+      bytes,
+    });
+  });
+
+  test("a full ring reports only the intervals that it has whole", () => {
+    assert.deepEqual(record({ queuesCount: 1_000, intervalsCount: 100 }), {
+      added: range(35, 100),
+      bytes: 24 * limits.queueActivityMaxRows,
+    });
+  });
+});
