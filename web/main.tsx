@@ -1,7 +1,7 @@
 /** The entry point of the console. */
-import { render } from "preact";
 import { href } from "./address.ts";
 import { App } from "./app.tsx";
+import { renderPage } from "./render-page.ts";
 
 // `/documents?name=NAME` is an alias of `/#/documents/NAME`.
 if (location.pathname.endsWith("/documents")) {
@@ -9,4 +9,4 @@ if (location.pathname.endsWith("/documents")) {
   history.replaceState(null, "", `./${href(["documents", name])}`);
 }
 
-render(<App />, document.body);
+renderPage(<App />);

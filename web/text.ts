@@ -50,3 +50,11 @@ export function timeText(ms: number): string {
 export function sum(values: readonly number[]): number {
   return values.reduce((total, value) => total + value, 0);
 }
+
+/** Shows direction controls as escapes, as the shell does. U+202E would reverse a line. */
+export function withVisibleControls(text: string): string {
+  return text.replace(
+    /\p{Bidi_Control}/gu,
+    (control) => `\\u${control.charCodeAt(0).toString(16).padStart(4, "0")}`,
+  );
+}

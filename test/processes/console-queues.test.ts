@@ -189,6 +189,49 @@ suite("queues in the console", { skip: notBuilt || noChromium }, () => {
     await checkPage(ui.page, "queue-history");
   });
 
+  test("shows direction controls as escapes, in names, payloads and reasons", async () => {
+    const { db, ui } = shared;
+    const [task] = await deadTasks(db, "reversed", ["pay \u202Egpj.exe"], "no \u2067user");
+    for (const [fragment, text] of [
+      ["queues/reversed?state=dead", String.raw`pay \u202egpj.exe`],
+      [`queues/reversed/${task}`, String.raw`no \u2067user`],
+      ["records/a\u202Eb", String.raw`a\u202eb`],
+    ] as const) {
+      await ui.switchTo(fragment);
+      const shown = (await ui.page.title()) + (await ui.page.locator("main").innerText());
+      assert.doesNotMatch(shown, /\p{Bidi_Control}/u);
+      await ui.sees(text);
+    }
+  });
+
+  test("fills the pages of the history with tasks, although the queue was often empty", async () => {
+    const { db, ui } = shared;
+    const tasks = db.queue(queue("trickle", { keep: "1h" }));
+    await tasks.create();
+    const numbers: number[] = [];
+    for (let i = 0; i < 50; i++) {
+      numbers.unshift((await tasks.push("x")).task);
+      await must(await tasks.pop()).ack();
+    }
+    await ui.switchTo("queues/trickle?state=history");
+    await ui.seesRows("Events", numbers.slice(0, 25));
+    await ui.link("Older").click();
+    await ui.seesRows("Events", numbers.slice(25));
+    assert.equal(await ui.link("Older").count(), 0);
+  });
+
+  test("lists an idle worker until it stops", async () => {
+    const { db, ui } = shared;
+    await db.queue("staffed").create();
+    await using worker = db.queue("staffed").work({ name: markup }, () => {});
+    await ui.switchTo("queues/staffed?state=workers");
+    await ui.seesRows("Workers", [markup]);
+    await checkPage(ui.page, "queue-workers");
+    await worker.stop();
+    await ui.switchTo("queues/staffed?state=workers");
+    await ui.sees("No worker is connected");
+  });
+
   test("searches, sorts and pages queues, and keeps the search and order over a reload", async () => {
     const { db, ui } = shared;
     const names = Array.from({ length: 30 }, (_, at) => `region-${10 + at}`);
@@ -211,7 +254,7 @@ suite("queues in the console", { skip: notBuilt || noChromium }, () => {
     await ui.sees("No queue matches");
   });
 
-  test("the overview charts work that was done before the page was opened", async () => {
+  test("the overview and a queue chart work that was done before the page was opened", async () => {
     const { ui } = shared;
     const { origin } = new URL(ui.page.url());
     await eventually(async () => {
@@ -223,5 +266,10 @@ suite("queues in the console", { skip: notBuilt || noChromium }, () => {
       const name = await ui.page.getByRole("img", { name: title }).getAttribute("aria-label");
       assert.match(name ?? "", /at its highest: tasks [0.]*[1-9]/);
     }
+    await ui.switchTo("queues/many?state=activity");
+    await ui.page
+      .getByRole("img", { name: /highest: done 0, failed [\d.]*[1-9].*, added [\d.]*[1-9]/ })
+      .waitFor();
+    await checkPage(ui.page, "queue-activity");
   });
 });

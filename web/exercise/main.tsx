@@ -2,11 +2,11 @@
  * The test page of the course exercise. It uses only /replace, /get, /vclock and /ws, by relative
  * URLs, so /d/NAME/test shows the document NAME.
  */
-import { render } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { must } from "../../src/base/assert.ts";
 import { useRefreshed } from "../documents/refreshing.ts";
 import { storeToken, storedToken } from "../http.ts";
+import { renderPage } from "../render-page.ts";
 import { base64Of } from "../values.ts";
 
 const retryMs = 2_000;
@@ -178,4 +178,4 @@ function submitting(field: string, use: (text: string) => void) {
   };
 }
 
-render(<TestPage />, document.body);
+renderPage(<TestPage />);

@@ -3,6 +3,9 @@ import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import uPlot from "uplot";
 import { must } from "../../src/base/assert.ts";
 
+/** The length of the intervals in which a node counts work. */
+export const activityEveryMs = 10_000;
+
 const height = 170;
 /**
  * The minimum time span, so that a new node's few samples are not stretched over the full width.

@@ -4,7 +4,7 @@ import { useContext, useLayoutEffect } from "preact/hooks";
 import { NoResponseError, errorText, isNotFound } from "../http.ts";
 import { NodeContext } from "../node-context.ts";
 import type { Polled } from "../polling.ts";
-import { countText } from "../text.ts";
+import { countText, withVisibleControls } from "../text.ts";
 
 export type Tone = "good" | "mild" | "bad" | "active";
 
@@ -20,7 +20,7 @@ interface TitleProps {
 export function Title({ children, parents = [], badges, actions }: TitleProps) {
   const cluster = useContext(NodeContext)?.status.cluster ?? "Truba";
   useLayoutEffect(() => {
-    document.title = `${children} · ${cluster}`;
+    document.title = withVisibleControls(`${children} · ${cluster}`);
   }, [children, cluster]);
   return (
     <div class="title">

@@ -4,7 +4,7 @@ import { href } from "../address.ts";
 import { type Finding, type TroubledQueues, findingsOf } from "../attention.ts";
 import { sendForJson } from "../http.ts";
 import { useStatus } from "../node-context.ts";
-import { Chart } from "../parts/chart.tsx";
+import { Chart, activityEveryMs } from "../parts/chart.tsx";
 import { CopyButton } from "../parts/copy-button.tsx";
 import { Badge, Card, Facts, Loaded, Title } from "../parts/layout.tsx";
 import { usePolled } from "../polling.ts";
@@ -13,8 +13,6 @@ import { searchQueues } from "./queues.tsx";
 
 /** How many queues are listed per problem. The rest share one link. */
 const namedQueuesCount = 5;
-/** The node takes a sample every ten seconds. */
-const activityEveryMs = 10_000;
 
 export function Overview() {
   const status = useStatus();

@@ -1,22 +1,34 @@
-/** One queue: its tasks by state, its events, and its settings. */
+/** One queue: its tasks by state, its events, charts and workers, and its settings. */
 import type { TaskState } from "../../src/protocol/requests.ts";
 import { type Address, href, oneOf, wholeNumberOf } from "../address.ts";
 import { deadCount } from "../attention.ts";
 import { Badge, Card, Empty, Loaded, Missing, Tabs, Title } from "../parts/layout.tsx";
 import { type Column, Pager, Table, rowsPerPage } from "../parts/table.tsx";
 import { Find } from "../parts/search.tsx";
-import { BytesLine, State, Time } from "../parts/value.tsx";
+import { BytesLine, Time } from "../parts/value.tsx";
 import { usePolled } from "../polling.ts";
 import { capitalized } from "../text.ts";
 import { type Answer, call } from "../verbs.ts";
 import { HandlerNotice } from "./handler-notice.tsx";
 import { QueueActions, StateActions, TaskActions } from "./queue-actions.tsx";
+import { QueueCharts } from "./queue-charts.tsx";
+import { History } from "./queue-history.tsx";
 import { QueueSettings } from "./queue-settings.tsx";
+import { Workers } from "./queue-workers.tsx";
 
 type Stats = Answer<"queue.stats">;
 type Peeked = Answer<"queue.peek">["tasks"][number];
 
-const tabs = ["waiting", "delayed", "leased", "dead", "history", "settings"] as const;
+const tabs = [
+  "waiting",
+  "delayed",
+  "leased",
+  "dead",
+  "history",
+  "activity",
+  "workers",
+  "settings",
+] as const;
 
 const emptyTexts: Readonly<Record<TaskState, string>> = {
   waiting: "No task is waiting. A pushed task appears here until a worker takes it.",
@@ -51,13 +63,13 @@ export function Queue({ queue, query }: { queue: string; query: Address["query"]
                 count: countOf(loaded, state),
               }))}
             />
+            {tab === "activity" && <QueueCharts queue={queue} />}
+            {tab === "workers" && <Workers queue={queue} />}
             {tab === "settings" && <QueueSettings stats={loaded} />}
             {tab === "history" && (
               <History stats={loaded} before={wholeNumberOf(query["before"])} />
             )}
-            {tab !== "settings" && tab !== "history" && (
-              <Tasks stats={loaded} state={tab} query={query} />
-            )}
+            {isState(tab) && <Tasks stats={loaded} state={tab} query={query} />}
           </Card>
         )}
       </Loaded>
@@ -65,8 +77,10 @@ export function Queue({ queue, query }: { queue: string; query: Address["query"]
   );
 }
 
+const isState = (tab: string): tab is TaskState => tab in emptyTexts;
+
 function countOf(stats: Stats, tab: (typeof tabs)[number]): number | undefined {
-  if (tab === "history" || tab === "settings") return undefined;
+  if (!isState(tab)) return undefined;
   return tab === "dead" ? deadCount(stats) : stats[tab];
 }
 
@@ -167,89 +181,5 @@ function columnsOf({ queue, implementation }: Stats, state: TaskState): (Column<
       class: "buttons",
       cell: (row) => <TaskActions queue={queue} task={{ ...row, state }} />,
     },
-  ];
-}
-
-function History({
-  stats: { queue, keepMs },
-  before,
-}: {
-  stats: Stats;
-  before: number | undefined;
-}) {
-  if (keepMs !== undefined) return <Events queue={queue} before={before} />;
-  return (
-    <Empty>
-      This queue forgets a task when it is done. To see results here, set “Keep history” in the{" "}
-      <a href={href(["queues", queue], { state: "settings" })}>settings</a>.
-    </Empty>
-  );
-}
-
-/** Newest first. Events have consecutive numbers, so a page is a range. */
-function Events({ queue, before }: { queue: string; before: number | undefined }) {
-  const polled = usePolled(
-    async (signal) => {
-      const last = before ?? (await call("queue.events", { queue }, signal)).last;
-      const after = Math.max(0, last - rowsPerPage);
-      const { events, missed } = await call(
-        "queue.events",
-        { queue, after, count: rowsPerPage },
-        signal,
-      );
-      const page = events.filter(({ event }) => event <= last).toReversed();
-      return { events: page, older: after > 0 && missed === 0 ? after : undefined };
-    },
-    [queue, before],
-  );
-  const to = (page: { before?: number }) => href(["queues", queue], { state: "history", ...page });
-  return (
-    <Loaded polled={polled}>
-      {({ events, older }) => (
-        <>
-          {events.length === 0 ? (
-            <Empty>
-              No events are kept. Results and failures appear here as workers report them.
-            </Empty>
-          ) : (
-            <Table
-              label="Events"
-              rows={events}
-              keyOf={({ event }) => event}
-              columns={eventColumns(queue)}
-            />
-          )}
-          <Pager
-            links={{
-              Newest: before !== undefined && to({}),
-              Older: older !== undefined && to({ before: older }),
-            }}
-          />
-        </>
-      )}
-    </Loaded>
-  );
-}
-
-function eventColumns(queue: string): Column<Answer<"queue.events">["events"][number]>[] {
-  return [
-    {
-      title: "Task",
-      class: "short",
-      cell: ({ task }) =>
-        task === 0 ? "none" : <a href={href(["queues", queue, task])}>{task}</a>,
-    },
-    { title: "Event", cell: ({ type }) => <State state={type} /> },
-    {
-      title: "Result or reason",
-      class: "fill",
-      cell: ({ result, reason, progress, to }) =>
-        result === undefined ? (
-          <span class="line">{reason ?? progress ?? (to && `to ${to}`)}</span>
-        ) : (
-          <BytesLine base64={result} />
-        ),
-    },
-    { title: "When", class: "number minor", cell: ({ atMs }) => <Time ms={atMs} /> },
   ];
 }

@@ -1,0 +1,42 @@
+/** The last hour of one queue. */
+import type { QueueActivity } from "../../src/protocol/overview.ts";
+import { queryText } from "../address.ts";
+import { sendForJson } from "../http.ts";
+import { Chart, activityEveryMs } from "../parts/chart.tsx";
+import { Empty, Loaded, Notice } from "../parts/layout.tsx";
+import { usePolled } from "../polling.ts";
+
+export function QueueCharts({ queue }: { queue: string }) {
+  const polled = usePolled(
+    (signal) => sendForJson<QueueActivity>(`v1/queue-activity${queryText({ queue })}`, { signal }),
+    [queue],
+    activityEveryMs,
+  );
+  return <Loaded polled={polled}>{(activity) => <Charts {...activity} />}</Loaded>;
+}
+
+function Charts({ timesMs, intervalMs, tasks, incomplete }: QueueActivity) {
+  if (incomplete)
+    return (
+      <Notice mild>
+        The node that holds this queue is not responding, or runs an older version.
+      </Notice>
+    );
+  if (timesMs.length === 0)
+    return <Empty>The charts begin with the next interval of ten seconds.</Empty>;
+  const rates = (["done", "failed", "added"] as const).map((label) => ({
+    label,
+    values: tasks[label].map((count) => (count * 1_000) / intervalMs),
+  }));
+  return (
+    <div class="charts">
+      <Chart title="Throughput" unit="tasks per second" timesMs={timesMs} lines={rates} />
+      <Chart
+        title="Backlog"
+        unit="tasks"
+        timesMs={timesMs}
+        lines={[{ label: "waiting", values: tasks.backlog }]}
+      />
+    </div>
+  );
+}

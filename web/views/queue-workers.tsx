@@ -1,0 +1,78 @@
+/** The workers of one queue at all nodes, and what the list cannot show. */
+import type { QueueWorker, QueueWorkers } from "../../src/protocol/overview.ts";
+import { queryText } from "../address.ts";
+import { sendForJson } from "../http.ts";
+import { Empty, Loaded } from "../parts/layout.tsx";
+import { type Column, Table } from "../parts/table.tsx";
+import { Time } from "../parts/value.tsx";
+import { usePolled } from "../polling.ts";
+import { countText, counted } from "../text.ts";
+
+const viaTexts: Readonly<Record<QueueWorker["via"], string>> = {
+  resp: "RESP",
+  http: "HTTP stream",
+  embedded: "in the node's process",
+  handler: "HTTP handler",
+  detached: "waiting pops, over HTTP or detached",
+};
+
+const columns: readonly Column<QueueWorker>[] = [
+  {
+    title: "Worker",
+    class: "name",
+    cell: ({ name, client }) => name ?? client ?? <span class="quiet">unnamed</span>,
+  },
+  {
+    title: "Connection",
+    cell: ({ via, address, name, client, waits }) =>
+      [viaTexts[via], address, name && client, waits > 1 && counted(waits, "worker")]
+        .filter(Boolean)
+        .join(" · "),
+  },
+  { title: "Node", cell: ({ node }) => node },
+  { title: "Since", class: "number minor", cell: ({ sinceMs }) => <Time ms={sinceMs} /> },
+  {
+    title: "Holds",
+    class: "number",
+    cell: ({ held }) => (held === undefined ? "unknown" : countText(held)),
+  },
+];
+
+export function Workers({ queue }: { queue: string }) {
+  const url = `v1/queue-workers${queryText({ queue, wait: false })}`;
+  const polled = usePolled((signal) => sendForJson<QueueWorkers>(url, { signal }), [url]);
+  return <Loaded polled={polled}>{(list) => <List {...list} />}</Loaded>;
+}
+
+function List({ workers, unlistedCount, otherHeld = 0, unreportedNodes }: QueueWorkers) {
+  return (
+    <>
+      {workers.length > 0 && (
+        <Table
+          label="Workers"
+          rows={workers}
+          keyOf={(row) => workers.indexOf(row)}
+          columns={columns}
+        />
+      )}
+      {workers.length === 0 && unreportedNodes.length === 0 && (
+        <Empty>
+          No worker is connected. A client appears here while it waits for a task or holds one.
+        </Empty>
+      )}
+      {unreportedNodes.length > 0 && (
+        <p class="quiet">
+          Waiting for the workers at {unreportedNodes.join(", ")}. A node reports them within a few
+          seconds, unless it is down or runs an older version.
+        </p>
+      )}
+      {unlistedCount > 0 && <p class="quiet">The list omits {counted(unlistedCount, "worker")}.</p>}
+      {otherHeld > 0 && (
+        <p class="quiet">
+          The holder of {counted(otherHeld, "leased task")} is unknown. For example, a pop over HTTP
+          leaves no connection behind, and a worker may be reconnecting.
+        </p>
+      )}
+    </>
+  );
+}
