@@ -135,8 +135,10 @@ function Connect() {
   const { clientAddress: address, mountRole } = useStatus();
   if (mountRole !== undefined) return null;
   const base = new URL(".", location.href).href.slice(0, -1);
+  // Only the entry point for browsers connects over HTTP.
+  const entry = address === undefined ? "truba/browser" : "truba";
   const commands = {
-    "Node.js": `import { connect } from "truba";\nconst truba = await connect("${address ?? base}");`,
+    "Node.js": `import { connect } from "${entry}";\nconst truba = await connect("${address ?? base}");`,
     ...(address !== undefined && {
       Shell: `npx truba queue list --address ${address}`,
       "Redis client": `redis-cli -u redis://${address} QUEUE.PUSH default hello`,
