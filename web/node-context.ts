@@ -32,3 +32,8 @@ export function useRole(needed: "write" | "admin"): boolean {
   const role = mountRole ?? token?.role ?? "admin";
   return role === "admin" || role === needed;
 }
+
+/** Whether the cluster has keys and `keepValues`, and all its nodes can search tasks. */
+export function useLevel3(): boolean {
+  return useStatus().level >= 3;
+}

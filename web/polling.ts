@@ -8,6 +8,9 @@ const pollEveryMs = 2_000;
 const answerMaxMs = 10_000;
 /** The pause after a request is at least this many times its duration, to spare the node. */
 const restFactor = 10;
+/** A view of large values pauses longer: ten seconds for each megabyte, up to a limit. */
+const charactersPerMs = 100;
+const largeRestMaxMs = 30_000;
 const reloadEvent = "truba-reload";
 
 /** After an error other than 404, `value` is still the last value that was loaded. */
@@ -22,6 +25,12 @@ export const LoadsContext = createContext<(change: 1 | -1) => void>(() => {});
 /** Makes every view load its data now. */
 export function reloadAll(): void {
   dispatchEvent(new Event(reloadEvent));
+}
+
+/** Calls `listener` on each {@link reloadAll}, until the returned function is called. */
+export function onReload(listener: () => void): () => void {
+  addEventListener(reloadEvent, listener);
+  return () => removeEventListener(reloadEvent, listener);
 }
 
 /** `keys` are the inputs of `load`. A value that was loaded for other keys is never returned. */
@@ -57,16 +66,18 @@ export function usePolled<Value>(
       }));
       // Stop polling, because the node would count each retry as a failed sign-in.
       if (needsToken(outcome.error)) return;
-      const restMs = Math.max(everyMs, restFactor * (performance.now() - startMs));
+      const size = JSON.stringify(outcome.value ?? null).length;
+      const largeMs = Math.min(size / charactersPerMs, largeRestMaxMs);
+      const restMs = Math.max(everyMs, largeMs, restFactor * (performance.now() - startMs));
       timer = setTimeout(reload, "error" in outcome ? pollEveryMs : restMs);
     };
     const reload = (): void => void (document.hidden || poll());
     void poll();
-    addEventListener(reloadEvent, reload);
+    const stopReloads = onReload(reload);
     addEventListener("visibilitychange", reload);
     return () => {
       stop();
-      removeEventListener(reloadEvent, reload);
+      stopReloads();
       removeEventListener("visibilitychange", reload);
     };
   }, [key]);

@@ -1,18 +1,24 @@
 /** Payloads, results and records arrive as base64. They may be JSON, other text, or binary. */
 import { toBase64 } from "../src/client/http/base64.ts";
 
+/** How much of each payload and result a list loads. */
+export const previewBytes = 400;
+
 export function base64Of(text: string): string {
   return toBase64(new TextEncoder().encode(text));
 }
 
 /**
  * Decodes UTF-8. Returns `undefined` for invalid bytes, or control characters except white space.
+ * If `isCut`, an incomplete last character is dropped.
  */
-export function textOf(bytes: Uint8Array): string | undefined {
+export function textOf(bytes: Uint8Array, isCut = false): string | undefined {
   if (bytes.some((byte) => byte < 0x20 && byte !== 0x09 && byte !== 0x0a && byte !== 0x0d))
     return undefined;
   try {
-    return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
+    return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes, {
+      stream: isCut,
+    });
   } catch {
     return undefined;
   }

@@ -37,7 +37,7 @@ suite("queues in the console", { skip: notBuilt || noChromium }, () => {
     await ui.visit("");
     await checkPage(ui.page, "overview");
     await ui.link(`2 dead tasks in ${markup}`).click();
-    await ui.seesRows("Tasks", [first, second]);
+    await ui.seesRows("Tasks", [second, first]);
     await checkPage(ui.page, "queue-dead");
     await ui.link(String(first)).click();
     await ui.sees(`no such user ${markup}`);
@@ -59,7 +59,7 @@ suite("queues in the console", { skip: notBuilt || noChromium }, () => {
   test("pages through dead tasks, and shows the count before reviving or purging all", async () => {
     const { db, ui } = shared;
     const payloads = Array.from({ length: 30 }, (_, at) => `task ${at}`);
-    const numbers = await deadTasks(db, "many", payloads, "broken");
+    const numbers = (await deadTasks(db, "many", payloads, "broken")).toReversed();
     await ui.visit("queues/many?state=dead");
     await ui.seesRows("Tasks", numbers.slice(0, 25));
     await ui.link("Next").click();
@@ -121,8 +121,9 @@ suite("queues in the console", { skip: notBuilt || noChromium }, () => {
     assert.equal((await db.queue("{shop}other").peek())[0]?.priority, 3);
 
     await ui.visit("queues/{shop}other");
-    await ui.page.getByLabel("Task number").fill(String(task));
+    await ui.page.getByLabel("Find any task").fill(String(task));
     await ui.button("Find").click();
+    await ui.link(`Task ${task}`).click();
     await ui.page.getByRole("heading", { name: `Task ${task}` }).waitFor();
     await ui.button(`Cancel task ${task}`).click();
     await ui.submit("Cancel 1 task");

@@ -63,7 +63,7 @@ suite(
       await checkPage(ui.page, "runs");
       await ui.link(id).click();
       const steps = ui.page.getByRole("region", { name: "Timeline" }).locator("ol > li");
-      await steps.nth(1).getByText(markup).waitFor();
+      await steps.nth(1).getByText(markup, { exact: true }).waitFor();
       assert.match(
         await steps.first().innerText(),
         /^charge step\sdone\s[\d.]+ m?s 3 attempts\s.*bank is busy/s,

@@ -6,8 +6,13 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { after, before, suite, test } from "node:test";
 import type { Browser } from "playwright-core";
+import { SystemClock } from "../../src/base/time/system-clock.ts";
 import { connect, open, workflow } from "../../src/index.ts";
+import { detached } from "../../src/machines/owner.ts";
+import { HttpPort } from "../../src/server/http/http-port.ts";
 import { matchesPath } from "../../src/server/http/route.ts";
+import { openNode, stopNode } from "../node-builder.ts";
+import { serverContext } from "../server/ports.ts";
 import { checkPage, launch, noChromium, overflowOf } from "./fixtures/chromium.ts";
 import { ProcessCluster } from "./fixtures/cluster.ts";
 import { ConsolePage } from "./fixtures/console.ts";
@@ -98,6 +103,8 @@ suite("the console", { skip: notBuilt || noChromium }, () => {
     );
     await using server = await ServerProcess.start({ http: anyPort, settings });
     await using db = await connect(server.address, { token: "admin-secret" });
+    await db.queue("default").push("doomed");
+    await (await db.queue("default").pop())?.nack({ dead: true });
     const task = await db.queue("default").push("hello");
     await db.queue("default").schedules.create("nightly", "x", { cron: "0 3 * * *" });
     await db.records().set("key", "value");
@@ -116,12 +123,16 @@ suite("the console", { skip: notBuilt || noChromium }, () => {
     await signIn("read-secret");
     await ui.seesRows("Tasks", [task.task]);
 
-    const actions = ui.page.locator("main").getByRole("button", { name: /^(?!Copy|Find)/ });
+    const actions = ui.page
+      .locator("main")
+      .getByRole("button", { name: /^(?!Copy|Find)/ })
+      .or(ui.page.getByRole("checkbox"));
     const views = [
       "queues",
       "queues/default",
       `queues/default/${task.task}`,
       "queues/default?state=settings",
+      "queues/default?match=doomed",
       "workflows/order",
       "workflows/order/one",
       `sessions/${encodeURIComponent(session)}`,
@@ -146,6 +157,38 @@ suite("the console", { skip: notBuilt || noChromium }, () => {
       await signIn(token);
       await ui.loaded();
     }
+  });
+
+  test("at feature level 2, tasks can be pushed, found and revived, and nothing newer is offered", async () => {
+    const node = await openNode({ maxLevel: 2 });
+    const context = serverContext(node, new SystemClock());
+    const http = new HttpPort({
+      context,
+      access: context.access,
+      origins: [],
+      processMetrics: false,
+    });
+    await using _node = { [Symbol.asyncDispose]: () => http.close().then(() => stopNode(node)) };
+    const { port } = await http.listen({ host: "127.0.0.1", port: 0 });
+    await using ui = await ConsolePage.open(
+      browser,
+      `http://127.0.0.1:${port}/#/queues/default?state=settings`,
+    );
+    await ui.button("Push a task").click();
+    assert.doesNotMatch(await ui.page.locator("main").innerText(), /done|key/i);
+    await ui.submit("Push", { Payload: "order 7" });
+    await ui.reports("Pushed task");
+    const [queue, options] = ["default", { owner: detached }];
+    const { tasks } = await node.requests.call("queue.pop", { queue }, options);
+    const leases = tasks.map(({ task, lease }) => ({ task, lease }));
+    await node.requests.call("queue.nack", { queue, leases, dead: true }, options);
+    for (const query of ["state=dead", "match=order"]) {
+      await ui.switchTo(`queues/default?${query}`);
+      await ui.page.getByLabel("Select task").check();
+    }
+    assert.equal(await ui.button("Revive all that match").count(), 0);
+    await ui.button("Revive selected").click();
+    await ui.reports("Revived 1 task.");
   });
 
   test("the overview links to the reason why a handler is paused", async () => {

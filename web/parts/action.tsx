@@ -175,7 +175,7 @@ function Input({ name, field }: { name: string; field: Field<unknown> }) {
       {choices && (
         <select {...shared}>
           {choices.map((choice) => (
-            <option>{choice}</option>
+            <option selected={choice === initial}>{choice}</option>
           ))}
         </select>
       )}

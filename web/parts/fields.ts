@@ -13,7 +13,9 @@ export interface Field<Value> {
 }
 
 export type Fields = Readonly<Record<string, Field<unknown>>>;
-export type ValuesOf<F extends Fields> = { readonly [N in keyof F]: ReturnType<F[N]["read"]> };
+export type ValuesOf<F extends Fields> = {
+  readonly [N in keyof F]: ReturnType<NonNullable<F[N]>["read"]>;
+};
 
 type Details = Omit<Field<unknown>, "label" | "read">;
 
@@ -25,8 +27,14 @@ export function textField(label: string, details?: Details): Field<string> {
 export function choiceField<const Choice extends string>(
   label: string,
   choices: readonly Choice[],
+  details?: Details,
 ): Field<Choice> {
-  return { label, choices, read: (text) => text as Choice };
+  return { label, ...details, choices, read: (text) => text as Choice };
+}
+
+export function switchField(label: string, isOn: boolean, hint: string): Field<boolean> {
+  const initial = isOn ? "yes" : "no";
+  return { label, hint, initial, choices: ["no", "yes"], read: (text) => text === "yes" };
 }
 
 /** Defines a field that is `undefined` when empty. `parse` returns `undefined` for invalid text. */

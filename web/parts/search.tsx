@@ -1,5 +1,6 @@
 /** Search fields that navigate to an address, so that every search has a URL. */
 import { useLayoutEffect, useRef } from "preact/hooks";
+import { reloadAll } from "../polling.ts";
 
 /** Filters as the user types, without adding a browser history entry for each keystroke. */
 export function Filter(props: { label: string; value: string; hrefOf: (text: string) => string }) {
@@ -21,16 +22,32 @@ export function Filter(props: { label: string; value: string; hrefOf: (text: str
   );
 }
 
-/** Navigates to the item with the typed id. */
-export function Find({ label, hrefOf }: { label: string; hrefOf: (text: string) => string }) {
+/** Navigates to the typed id or search. `value` is the search that is being shown. */
+export function Find(props: {
+  label: string;
+  value?: string | undefined;
+  hrefOf: (text: string) => string;
+}) {
+  const { label, value = "", hrefOf } = props;
   const field = useRef<HTMLInputElement>(null);
+  useLayoutEffect(() => {
+    if (field.current) field.current.value = value;
+  }, [value]);
   const submit = (event: Event): void => {
     event.preventDefault();
-    location.assign(hrefOf(field.current?.value.trim() ?? ""));
+    const to = hrefOf(field.current?.value.trim() ?? "");
+    if (to === location.hash) reloadAll();
+    else location.assign(to);
   };
   return (
     <form class="row find" onSubmit={submit}>
-      <input ref={field} type="search" aria-label={label} placeholder={label} required />
+      <input
+        ref={field}
+        type="search"
+        aria-label={label}
+        placeholder={label}
+        required={value === ""}
+      />
       <button>Find</button>
     </form>
   );

@@ -12,12 +12,19 @@ const lineMaxLength = 200;
 /** A longer value is truncated until the user asks for all of it. */
 const blockMaxLength = 4_000;
 
-/** The beginning of a value, on one line. */
-export function BytesLine({ base64 }: { base64: string }) {
+/** The beginning of a value, on one line. `wholeBytes` is its size, if this is a preview. */
+export function BytesLine({
+  base64,
+  wholeBytes,
+}: {
+  base64: string;
+  wholeBytes?: number | undefined;
+}) {
   const [text, size] = useMemo(() => {
     const bytes = fromBase64(base64);
-    return [textOf(bytes), bytes.length] as const;
-  }, [base64]);
+    const whole = wholeBytes ?? bytes.length;
+    return [textOf(bytes, bytes.length < whole), whole] as const;
+  }, [base64, wholeBytes]);
   if (text) return <code class="line">{text.slice(0, lineMaxLength)}</code>;
   return <span class="quiet">{size === 0 ? "empty" : `binary, ${sizeText(size)}`}</span>;
 }

@@ -2,27 +2,49 @@
 import type { TaskState } from "../../src/protocol/requests.ts";
 import { href } from "../address.ts";
 import { deadCount } from "../attention.ts";
+import { useLevel3 } from "../node-context.ts";
 import { Action } from "../parts/action.tsx";
-import { durationField, priorityField, textField, wordField } from "../parts/fields.ts";
+import {
+  choiceField,
+  durationField,
+  priorityField,
+  textField,
+  wordField,
+} from "../parts/fields.ts";
 import { counted } from "../text.ts";
 import { base64Of } from "../values.ts";
 import { type Answer, call } from "../verbs.ts";
+import { ReviveAll } from "./revive-actions.tsx";
 
 type Stats = Answer<"queue.stats">;
 
 export function QueueActions({ stats: { queue, paused } }: { stats: Stats }) {
+  const hasLevel3 = useLevel3();
   const fields = {
     text: textField("Payload", { multiline: true, hint: "Text or JSON, stored as you type it." }),
     priority: priorityField("Priority", { hint: "Only queues with priorities use it." }),
     delayMs: durationField("Delay", { hint: "For example 30s or 2h." }),
+    ...(hasLevel3 && {
+      key: wordField("Key", { hint: "Your name for the task, unique until it ends." }),
+      ifExists: choiceField("If the key exists", ["keep", "replace"], {
+        hint: "What happens to the task that has it.",
+      }),
+    }),
   };
   return (
     <>
       <Action
         ask={{ title: `Push a task to ${queue}`, fields, submit: "Push" }}
-        run={async ({ text, ...options }) => {
-          const { task } = await call("queue.push", { queue, payload: base64Of(text), ...options });
-          return `Pushed task ${task}.`;
+        run={async ({ text, ifExists, ...options }) => {
+          const { task, duplicate } = await call("queue.push", {
+            queue,
+            payload: base64Of(text),
+            ...options,
+            ifExists: options.key === undefined ? undefined : ifExists,
+          });
+          return duplicate
+            ? `Nothing was pushed: task ${task} has this key.`
+            : `Pushed task ${task}.`;
         }}
       >
         Push a task
@@ -43,7 +65,6 @@ export function QueueActions({ stats: { queue, paused } }: { stats: Stats }) {
 
 export function StateActions({ stats, state }: { stats: Stats; state: TaskState }) {
   const { queue } = stats;
-  const revivable = counted(deadCount(stats), "task");
   const isDead = state === "dead";
   const purgeable = isDead ? stats.dead : stats.waiting + stats.delayed;
   const purged = isDead
@@ -51,20 +72,7 @@ export function StateActions({ stats, state }: { stats: Stats; state: TaskState 
     : `${counted(stats.waiting, "waiting task")} and ${counted(stats.delayed, "delayed task")} of ${queue}`;
   return (
     <div class="actions">
-      {isDead && deadCount(stats) > 0 && (
-        <Action
-          ask={{
-            title: "Revive all dead tasks?",
-            text: `Workers will get ${revivable} of ${queue} again.`,
-            submit: `Revive ${revivable}`,
-          }}
-          run={async () =>
-            `Revived ${counted((await call("queue.revive", { queue })).count, "task")}.`
-          }
-        >
-          Revive all
-        </Action>
-      )}
+      {isDead && deadCount(stats) > 0 && <ReviveAll queue={queue} count={deadCount(stats)} />}
       {state !== "leased" && purgeable > 0 && (
         <Action
           destructive

@@ -4,6 +4,7 @@ import { Empty, Loaded } from "../parts/layout.tsx";
 import { type Column, Pager, Table, rowsPerPage } from "../parts/table.tsx";
 import { BytesLine, State, Time } from "../parts/value.tsx";
 import { usePolled } from "../polling.ts";
+import { previewBytes } from "../values.ts";
 import { type Answer, call } from "../verbs.ts";
 
 type Stats = Answer<"queue.stats">;
@@ -19,7 +20,7 @@ export function History({
   if (keepMs !== undefined) return <Events queue={queue} before={before} />;
   return (
     <Empty>
-      This queue forgets a task when it is done. To see results here, set “Keep history” in the{" "}
+      This queue keeps no events. To see results and failures here, set “Keep history” in the{" "}
       <a href={href(["queues", queue], { state: "settings" })}>settings</a>.
     </Empty>
   );
@@ -37,7 +38,7 @@ async function loadPage(queue: string, before: number | undefined, signal: Abort
   for (let after = Math.max(0, end - 2 * (rowsPerPage + 1)); after < end;) {
     const { events, last } = await call(
       "queue.events",
-      { queue, after, count: end - after },
+      { queue, after, count: end - after, previewBytes },
       signal,
     );
     found.push(...events.filter(({ event, type }) => event <= end && type !== "empty"));
@@ -89,12 +90,16 @@ function eventColumns(queue: string): Column<QueueEvent>[] {
     {
       title: "Result or reason",
       class: "fill",
-      cell: ({ result, reason, progress, to }) =>
-        result === undefined ? (
-          <span class="line">{reason ?? progress ?? (to && `to ${to}`)}</span>
-        ) : (
-          <BytesLine base64={result} />
-        ),
+      cell: ({ result, resultBytes, reason, progress, to, key }) => (
+        <>
+          {result === undefined ? (
+            <span class="line">{reason ?? progress ?? (to && `to ${to}`)}</span>
+          ) : (
+            <BytesLine base64={result} wholeBytes={resultBytes} />
+          )}
+          {key !== undefined && <small class="line">Key: {key}</small>}
+        </>
+      ),
     },
     { title: "When", class: "number minor", cell: ({ atMs }) => <Time ms={atMs} /> },
   ];

@@ -1,11 +1,13 @@
 /** The settings of a queue, and the form that alters its policies. */
 import { sizeText } from "../../src/base/size.ts";
+import { useLevel3 } from "../node-context.ts";
 import { Action } from "../parts/action.tsx";
 import {
-  type Field,
+  type Fields,
   durationField,
   initialDuration,
   sizeField,
+  switchField,
   wholeNumberField,
   wordField,
 } from "../parts/fields.ts";
@@ -18,7 +20,7 @@ type Stats = Answer<"queue.stats">;
 
 export function QueueSettings({ stats }: { stats: Stats }) {
   const { queue, implementation, order, priorityMin, priorityMax } = stats;
-  const fields = fieldsOf(stats);
+  const fields = fieldsOf(stats, useLevel3());
   const range = priorityMin === null ? undefined : `${priorityMin} to ${priorityMax}`;
   return (
     <div class="stack">
@@ -41,8 +43,8 @@ export function QueueSettings({ stats }: { stats: Stats }) {
           }}
           run={async (values) => {
             // Send only changed fields, to preserve other users' edits made since the form opened.
-            const changes = Object.entries<Field<unknown>>(fields).flatMap(([name, field]) => {
-              const value = values[name as keyof typeof values];
+            const changes = Object.entries(fields).flatMap(([name, field]) => {
+              const value = values[name];
               return value === field.read(field.initial ?? "") ? [] : [[name, value ?? null]];
             });
             if (changes.length === 0) return "Nothing was changed.";
@@ -64,7 +66,7 @@ const detailsOf = (value: number | string | null | undefined, hint: string, requ
   required,
 });
 
-function fieldsOf(stats: Stats) {
+function fieldsOf(stats: Stats, hasLevel3: boolean): Fields {
   const { leaseMs, dedupMs, ratePeriodMs = 1_000, keepMs } = stats;
   return {
     leaseMs: durationField(
@@ -80,6 +82,13 @@ function fieldsOf(stats: Stats) {
       "Keep history",
       detailsOf(initialDuration(keepMs), "How long to keep results and events, such as 1h."),
     ),
+    ...(hasLevel3 && {
+      keepValues: switchField(
+        "Keep done tasks",
+        stats.keepValues === true,
+        "With their payloads, as long as the history or else 1h.",
+      ),
+    }),
     maxSize: wholeNumberField(
       "Max tasks",
       detailsOf(stats.maxSize, "Further pushes are rejected."),

@@ -1,45 +1,53 @@
 /** One queue: its tasks by state, its events, charts and workers, and its settings. */
-import type { TaskState } from "../../src/protocol/requests.ts";
 import { type Address, href, oneOf, wholeNumberOf } from "../address.ts";
 import { deadCount } from "../attention.ts";
+import { useLevel3 } from "../node-context.ts";
 import { Badge, Card, Empty, Loaded, Missing, Tabs, Title } from "../parts/layout.tsx";
-import { type Column, Pager, Table, rowsPerPage } from "../parts/table.tsx";
+import { Pager } from "../parts/table.tsx";
 import { Find } from "../parts/search.tsx";
-import { BytesLine, Time } from "../parts/value.tsx";
 import { usePolled } from "../polling.ts";
+import { type ListedTask, loadInOrder, loadNewest } from "../task-pages.ts";
 import { capitalized } from "../text.ts";
 import { type Answer, call } from "../verbs.ts";
 import { HandlerNotice } from "./handler-notice.tsx";
-import { QueueActions, StateActions, TaskActions } from "./queue-actions.tsx";
+import { QueueActions, StateActions } from "./queue-actions.tsx";
 import { QueueCharts } from "./queue-charts.tsx";
 import { History } from "./queue-history.tsx";
 import { QueueSettings } from "./queue-settings.tsx";
 import { Workers } from "./queue-workers.tsx";
+import { TaskSearch } from "./task-search.tsx";
+import { TaskTable } from "./task-table.tsx";
 
 type Stats = Answer<"queue.stats">;
-type Peeked = Answer<"queue.peek">["tasks"][number];
+type State = ListedTask["state"];
+type Tab = (typeof allTabs)[number];
 
-const tabs = [
+const allTabs = [
   "waiting",
   "delayed",
   "leased",
   "dead",
+  "done",
   "history",
   "activity",
   "workers",
   "settings",
 ] as const;
 
-const emptyTexts: Readonly<Record<TaskState, string>> = {
+const emptyTexts: Readonly<Record<State, string>> = {
   waiting: "No task is waiting. A pushed task appears here until a worker takes it.",
   delayed: "No task is delayed. A task appears here while it waits for its time or for a retry.",
   leased: "No worker holds a task. A task appears here while a worker runs it.",
   dead: "No task is dead. A task appears here when its last delivery has failed.",
+  done: "No task is done. A task appears here when a worker has finished it.",
 };
 
 export function Queue({ queue, query }: { queue: string; query: Address["query"] }) {
   const polled = usePolled((signal) => call("queue.stats", { queue }, signal), [queue]);
+  const hasLevel3 = useLevel3();
+  const tabs = allTabs.filter((each) => each !== "done" || hasLevel3);
   const tab = oneOf(tabs, query["state"]) ?? "waiting";
+  const searchesAll = Boolean(query["match"]) && tab !== "dead";
   const stats = polled.value;
   return (
     <>
@@ -59,7 +67,7 @@ export function Queue({ queue, query }: { queue: string; query: Address["query"]
               tabs={tabs.map((state) => ({
                 title: capitalized(state),
                 href: href(["queues", queue], { state }),
-                isCurrent: state === tab,
+                isCurrent: state === tab && !searchesAll,
                 count: countOf(loaded, state),
               }))}
             />
@@ -77,109 +85,88 @@ export function Queue({ queue, query }: { queue: string; query: Address["query"]
   );
 }
 
-const isState = (tab: string): tab is TaskState => tab in emptyTexts;
+const isState = (tab: string): tab is State => tab in emptyTexts;
 
-function countOf(stats: Stats, tab: (typeof tabs)[number]): number | undefined {
+function countOf(stats: Stats, tab: Tab): number | undefined {
   if (!isState(tab)) return undefined;
+  if (tab === "done") return stats.done ?? (stats.keepValues ? 0 : undefined);
   return tab === "dead" ? deadCount(stats) : stats[tab];
 }
 
-function Tasks({
-  stats,
-  state,
-  query,
-}: {
-  stats: Stats;
-  state: TaskState;
-  query: Address["query"];
-}) {
+/** A search covers all states, except in the tab of the dead tasks. */
+function Tasks({ stats, state, query }: { stats: Stats; state: State; query: Address["query"] }) {
   const { queue } = stats;
+  const match = query["match"] || undefined;
   const after = wholeNumberOf(query["after"]);
-  const polled = usePolled(
-    async (signal) => {
-      const { tasks } = await call(
-        "queue.peek",
-        { queue, state, after, count: rowsPerPage },
-        signal,
-      );
-      const last = tasks.at(-1)?.task;
-      // A page of large tasks can be short without being the last, so probe for one more task.
-      const probe = { queue, state, after: last, count: 1 };
-      const hasNext =
-        last !== undefined && (await call("queue.peek", probe, signal)).tasks.length > 0;
-      return { tasks, next: hasNext ? last : undefined };
-    },
-    [queue, state, after],
-  );
-  const to = (page: { after?: number }) => href(["queues", queue], { state, ...page });
+  const scope = state === "dead" ? state : undefined;
+  const key = JSON.stringify([state, match, after]);
   return (
     <>
       <div class="row toolbar">
-        <Find label="Task number" hrefOf={(task) => href(["queues", queue, task])} />
-        <StateActions stats={stats} state={state} />
+        <Find
+          label={`Find ${scope ? "dead tasks" : "any task"}: text, key, number`}
+          value={match}
+          hrefOf={(text) => href(["queues", queue], { state: scope, match: text })}
+        />
+        {match === undefined && state !== "done" && <StateActions stats={stats} state={state} />}
       </div>
-      <Loaded polled={polled}>
-        {({ tasks, next }) => (
-          <>
-            {tasks.length === 0 ? (
-              <Empty>
-                {after === undefined ? emptyTexts[state] : "There are no further tasks."}
-              </Empty>
-            ) : (
-              <Table
-                label="Tasks"
-                rows={tasks}
-                keyOf={({ task }) => task}
-                columns={columnsOf(stats, state)}
-              />
-            )}
-            <Pager
-              links={{
-                First: after !== undefined && to({}),
-                Next: next !== undefined && to({ after: next }),
-              }}
-            />
-          </>
-        )}
-      </Loaded>
+      {match === undefined ? (
+        <TaskList key={key} stats={stats} state={state} after={after} />
+      ) : (
+        <TaskSearch
+          key={key}
+          stats={stats}
+          query={{ queue, state: scope ?? "any", match, after }}
+        />
+      )}
     </>
   );
 }
 
-function columnsOf({ queue, implementation }: Stats, state: TaskState): (Column<Peeked> | false)[] {
-  return [
-    {
-      title: "Task",
-      class: "short",
-      cell: ({ task }) => <a href={href(["queues", queue, task])}>{task}</a>,
-    },
-    {
-      title: "Payload",
-      class: "fill",
-      cell: ({ payload, failures, progress }) => (
+function TaskList({
+  stats,
+  state,
+  after,
+}: {
+  stats: Stats;
+  state: State;
+  after: number | undefined;
+}) {
+  const { queue } = stats;
+  const isNewest = useLevel3() && (state === "dead" || state === "done");
+  const load = isNewest ? loadNewest : loadInOrder;
+  const polled = usePolled(
+    (signal) => load({ queue, state, after }, signal),
+    [queue, state, after, isNewest],
+  );
+  const to = (page: { after?: number }) => href(["queues", queue], { state, ...page });
+  const empty =
+    state === "done" && !stats.keepValues ? (
+      <>
+        This queue forgets a payload when its task is done. To find done tasks here, set “Keep done
+        tasks” in the <a href={href(["queues", queue], { state: "settings" })}>settings</a>.
+      </>
+    ) : (
+      emptyTexts[state]
+    );
+  return (
+    <Loaded polled={polled}>
+      {({ tasks, next }) => (
         <>
-          <BytesLine base64={payload} />
-          {failures && <span class="line bad">{failures.at(-1)?.reason}</span>}
-          {progress !== undefined && <small class="line">Progress: {progress}</small>}
+          {tasks.length === 0 ? (
+            <Empty>{after === undefined ? empty : "There are no further tasks."}</Empty>
+          ) : (
+            <TaskTable stats={stats} state={state} tasks={tasks} />
+          )}
+          <Pager
+            note={isNewest ? "newest first" : undefined}
+            links={{
+              First: after !== undefined && to({}),
+              Next: next !== undefined && to({ after: next }),
+            }}
+          />
         </>
-      ),
-    },
-    implementation !== "fifo" && {
-      title: "Priority",
-      class: "number minor",
-      cell: (row) => row.priority,
-    },
-    { title: "Deliveries", class: "number minor", cell: (row) => row.deliveries },
-    { title: "Pushed", class: "number minor", cell: (row) => <Time ms={row.pushedAtMs} /> },
-    (state === "delayed" || state === "leased") && {
-      title: state === "delayed" ? "Due" : "Lease ends",
-      class: "number minor",
-      cell: (row) => <Time ms={row.dueAtMs} />,
-    },
-    {
-      title: "Actions",
-      class: "buttons",
-      cell: (row) => <TaskActions queue={queue} task={{ ...row, state }} />,
-    },
-  ];
+      )}
+    </Loaded>
+  );
 }

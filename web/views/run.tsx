@@ -5,6 +5,7 @@ import { useNowMs } from "../node-context.ts";
 import { Action } from "../parts/action.tsx";
 import { jsonField, textField } from "../parts/fields.ts";
 import { Badge, Card, Empty, Facts, Loaded, Missing, Notice, Title } from "../parts/layout.tsx";
+import { StackTrace } from "../parts/stack-trace.tsx";
 import { State, TextBlock, Time } from "../parts/value.tsx";
 import { usePolled } from "../polling.ts";
 import { counted, spanText } from "../text.ts";
@@ -61,6 +62,11 @@ function Details({ run }: { run: RunDetails }) {
             " — The run continues when a worker has code that matches its history."}
         </Notice>
       )}
+      {error?.stack !== undefined && (
+        <Card>
+          <StackTrace stack={error.stack} isOpen />
+        </Card>
+      )}
       {isOpenRun(run.state) && (
         <Card title="Waits for">
           <Waits run={run} />
@@ -106,30 +112,47 @@ function waitingSteps({ steps = [], state }: RunDetails): RunStep[] {
 
 function Waits({ run }: { run: RunDetails }) {
   if (run.state === "blocked") return <>code that matches its history</>;
-  const waits = waitingSteps(run);
-  if (waits.length === 0) return <>{run.dueAtMs === undefined ? "a running step" : "a worker"}</>;
-  return waits.map(({ type, name, attempts, untilMs, child }) => {
-    const when = untilMs !== undefined && <Time ms={untilMs} />;
-    if (child !== undefined)
-      return (
+  const { runningSteps = [] } = run;
+  const waits = waitingSteps(run).filter(
+    (step) => !runningSteps.some(({ type, name }) => type === step.type && name === step.name),
+  );
+  if (waits.length + runningSteps.length === 0)
+    return <>{run.dueAtMs === undefined ? "a running step" : "a worker"}</>;
+  return (
+    <>
+      {runningSteps.map(({ name, attempt, startedAtMs }) => (
         <div>
-          the run <RunLink run={child} />
+          the running step <b>{name}</b>: attempt {attempt}, started <Time ms={startedAtMs} />
         </div>
-      );
-    if (type === "sleep") return <div>a sleep that ends {when}</div>;
-    if (type !== "waitFor")
-      return (
-        <div>
-          attempt {attempts + 1} of {name}, {when}
-        </div>
-      );
+      ))}
+      {waits.map((step) => (
+        <Wait step={step} />
+      ))}
+    </>
+  );
+}
+
+function Wait({ step: { type, name, attempts, untilMs, child } }: { step: RunStep }) {
+  const when = untilMs !== undefined && <Time ms={untilMs} />;
+  if (child !== undefined)
     return (
       <div>
-        the signal <b>{name}</b>
-        {when && <>; times out {when}</>}
+        the run <RunLink run={child} />
       </div>
     );
-  });
+  if (type === "sleep") return <div>a sleep that ends {when}</div>;
+  if (type !== "waitFor")
+    return (
+      <div>
+        attempt {attempts + 1} of {name}, {when}
+      </div>
+    );
+  return (
+    <div>
+      the signal <b>{name}</b>
+      {when && <>; times out {when}</>}
+    </div>
+  );
 }
 
 function Timeline({ run }: { run: RunDetails }) {
@@ -162,12 +185,19 @@ function Timeline({ run }: { run: RunDetails }) {
             </span>
             {errors.length > 0 && (
               <ul class="errors">
-                {errors.map(({ atMs, message }) => (
+                {errors.map(({ atMs, message, stack }) => (
                   <li>
                     <small>
                       <Time ms={atMs} />
                     </small>
                     <p>{message}</p>
+                    <StackTrace
+                      stack={stack}
+                      isOpen={
+                        state === "waiting" &&
+                        stack === errors.findLast((each) => each.stack)?.stack
+                      }
+                    />
                   </li>
                 ))}
               </ul>

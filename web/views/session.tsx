@@ -4,6 +4,7 @@ import { href } from "../address.ts";
 import { Action } from "../parts/action.tsx";
 import { textField } from "../parts/fields.ts";
 import { Card, Empty, Facts, Loaded, Missing, Notice, Title } from "../parts/layout.tsx";
+import { StackTrace } from "../parts/stack-trace.tsx";
 import { BytesBlock, State, Time } from "../parts/value.tsx";
 import { usePolled } from "../polling.ts";
 import { counted } from "../text.ts";
@@ -43,6 +44,11 @@ function Details({ details }: { details: SessionDetails }) {
   return (
     <>
       {lastError !== undefined && <Notice mild={state !== "dead"}>Last error: {lastError}</Notice>}
+      {details.lastStack !== undefined && (
+        <Card>
+          <StackTrace stack={details.lastStack} isOpen />
+        </Card>
+      )}
       <Card>
         <Facts
           facts={[

@@ -1,6 +1,7 @@
 /** One task: its payload, failures, progress and result. */
 import { href, wholeNumberOf } from "../address.ts";
 import { Card, Facts, Loaded, Missing, Title } from "../parts/layout.tsx";
+import { StackTrace } from "../parts/stack-trace.tsx";
 import { BytesBlock, State, TextBlock, Time } from "../parts/value.tsx";
 import { usePolled } from "../polling.ts";
 import { type Answer, call } from "../verbs.ts";
@@ -37,7 +38,7 @@ export function Task({ queue, task: typed }: { queue: string; task: string }) {
           </Missing>
         }
       >
-        {(task) => <Details task={task} />}
+        {(task) => <Details queue={queue} task={task} />}
       </Loaded>
     </>
   );
@@ -45,19 +46,26 @@ export function Task({ queue, task: typed }: { queue: string; task: string }) {
 
 const timeIfSet = (ms: number | undefined) => (ms ? <Time ms={ms} exact /> : undefined);
 
-function Details({ task }: { task: Answer<"queue.task"> }) {
-  const { payload, failures = [], progress, result, to } = task;
+function Details({ queue, task }: { queue: string; task: Answer<"queue.task"> }) {
+  const { payload, failures = [], progress, result, to, waitsFor } = task;
+  const lastTraced = failures.findLast(({ stack }) => stack !== undefined);
   return (
     <>
       <Card>
         <Facts
           facts={[
+            ["Key", task.key],
+            [
+              "Waits for",
+              waitsFor && <a href={href(["queues", queue, waitsFor])}>task {waitsFor}</a>,
+            ],
             ["Deliveries", task.deliveries],
             ["Priority", task.priority],
             ["Group", task.group],
             ["Pushed", timeIfSet(task.pushedAtMs)],
             [task.state === "leased" ? "Lease ends" : "Due", timeIfSet(task.dueAtMs)],
             ["Expires", timeIfSet(task.expiresAtMs)],
+            ["Started", timeIfSet(task.startedAtMs)],
             ["Ended", timeIfSet(task.endedAtMs)],
             ["Reason", task.reason],
             ["Moved to", to && <a href={href(["queues", to, task.task])}>{to}</a>],
@@ -68,12 +76,13 @@ function Details({ task }: { task: Answer<"queue.task"> }) {
       {failures.length > 0 && (
         <Card title="Failures" note="newest first">
           <ul class="errors">
-            {failures.toReversed().map(({ delivery, atMs, reason }) => (
+            {failures.toReversed().map((failure) => (
               <li>
                 <small>
-                  Delivery {delivery}, <Time ms={atMs} />
+                  Delivery {failure.delivery}, <Time ms={failure.atMs} />
                 </small>
-                <p>{reason || "No reason was given."}</p>
+                <p>{failure.reason || "No reason was given."}</p>
+                <StackTrace stack={failure.stack} isOpen={failure === lastTraced} />
               </li>
             ))}
           </ul>

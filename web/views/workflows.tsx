@@ -132,10 +132,13 @@ const runColumns: readonly Column<Answer<"workflow.list">["runs"][number]>[] = [
   {
     title: "Run",
     class: "fill",
-    cell: ({ workflow, id, error }) => (
+    cell: ({ workflow, id, error, runningSteps = [] }) => (
       <>
         <a href={href(["workflows", workflow, id])}>{id}</a>
         {error && <span class="line bad">{error.message}</span>}
+        {runningSteps.length > 0 && (
+          <small class="line">Running: {runningSteps.map(({ name }) => name).join(", ")}</small>
+        )}
       </>
     ),
   },
