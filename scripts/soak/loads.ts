@@ -44,14 +44,17 @@ export const loads: Record<LoadName, (context: LoadContext) => Promise<Lane>> = 
 
 async function tasks({ truba, db, tag, onError }: LoadContext): Promise<Lane> {
   const text = truba.json<string>();
-  const queue = db.queue(truba.queue(`${tag}tasks`, { schema: text, result: text, keep }));
+  const queue = db.queue(
+    truba.queue(`${tag}tasks`, { schema: text, result: text, keep, keepValues: true }),
+  );
   await queue.create();
   const worker = queue.work({ onError }, ({ value }) => value);
   return {
     async operate() {
       const value = payload(1 / 2);
-      const { task } = await queue.push(value);
-      assert.ok((await queue.result(task)) === value, "a task has a wrong result");
+      const key = randomUUID();
+      await queue.push(value, { key });
+      assert.ok((await queue.result({ key })) === value, "a task has a wrong result");
     },
     stop: () => worker.stop(),
   };

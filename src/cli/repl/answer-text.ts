@@ -175,6 +175,7 @@ const longFields = new Set(["payload", "result", "progress", "failures", "reason
 const minorFields = new Set([
   "priority",
   "deliveries",
+  "atMs",
   "pushedAtMs",
   "startedAtMs",
   "createdAtMs",

@@ -1,7 +1,7 @@
 /** Reads for the console and the metrics, which no verb offers. */
 import { limits } from "../../base/limits.ts";
 import type { QueueActivity } from "../../protocol/overview.ts";
-import { ownerText } from "../owner.ts";
+import { detached, ownerText } from "../owner.ts";
 import { leased, waiting } from "./delivery-row.ts";
 import type { QueueTables } from "./queue-tables.ts";
 import type { QueueState } from "./queue.ts";
@@ -46,7 +46,10 @@ export class QueueDashboard {
     const counts = new Map<string, number>();
     let readCount = 0;
     queue.walk(leased, 0, (number) => {
-      const owner = ownerText(deliveries.ownerAt(deliveries.find(number)));
+      const delivery = deliveries.find(number);
+      const owner = ownerText(
+        deliveries.isHeld(delivery) ? deliveries.ownerAt(delivery) : detached,
+      );
       counts.set(owner, (counts.get(owner) ?? 0) + 1);
       return ++readCount < limits.heldTasksReadMaxCount;
     });

@@ -76,13 +76,24 @@ class Sample {
   async #queue(isDeleted: boolean): Promise<void> {
     const queue = this.#name();
     const [deadLetter, other] = [`{${queue}}.dead`, `{${queue}}.other`];
-    const policies = { deadLetter, keepMs: 60_000, rate: 100, ratePeriodMs: 60_000 };
+    const policies = {
+      deadLetter,
+      keepMs: 60_000,
+      keepValues: true,
+      rate: 100,
+      ratePeriodMs: 60_000,
+    };
     await this.#write("queue.create", { queue, ...policies });
     await this.#write("queue.create", { queue: other });
     let task = 0;
     for (let i = 0; i < 8; i++) {
       const extra = [{}, { group: "g" }, { dedup: `d${i}` }, { delayMs: 30_000 }][i % 4];
-      ({ task } = await this.#write("queue.push", { queue, payload: Buffer.of(i), ...extra }));
+      ({ task } = await this.#write("queue.push", {
+        queue,
+        payload: Buffer.of(i),
+        key: `k${i}`,
+        ...extra,
+      }));
     }
     await this.#write("queue.move", { queue, task, to: other });
     const { tasks } = await this.#world.call("queue.pop", { queue, count: 4 });
@@ -151,7 +162,7 @@ class Sample {
     for (const queue of this.queues) {
       // The other queues keep no events.
       if (!queue.startsWith("{")) all.push(await world.call("queue.events", { queue, after: 0 }));
-      for (const state of ["waiting", "delayed", "dead"] as const)
+      for (const state of ["waiting", "delayed", "dead", "done"] as const)
         all.push(await world.call("queue.peek", { queue, state }));
     }
     return all;
