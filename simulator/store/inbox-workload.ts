@@ -1,7 +1,7 @@
 /**
  * SQL transactions that push, an operator who creates their queues and locks rows, and the check
- * that each committed row becomes exactly one task. Nobody consumes the tasks, so the final state
- * shows them all, whatever a failover has lost.
+ * that each committed row becomes exactly one task, in order. Nobody consumes the tasks, so the
+ * final state shows them all, whatever a failover has lost.
  */
 import { must } from "../../src/base/assert.ts";
 import { TrubaError } from "../../src/base/errors.ts";
@@ -46,6 +46,9 @@ export class InboxWorkload {
   readonly #targets: readonly string[];
   /** The payloads of each row, by its id. No two are equal. */
   readonly #payloads = new Map<string, readonly string[]>();
+  /** For each row's id, how many commits preceded its insertion, and which commit was its own. */
+  readonly #turns = new Map<string, { inserted: number; committed: number }>();
+  #commitsCount = 0;
   /** Transactions that have not ended. */
   #openCount = 0;
   #phase: "pushing" | "draining" | "cleaning" | "stopped" = "pushing";
@@ -111,6 +114,7 @@ export class InboxWorkload {
       }
     for (const key of found.keys())
       throw new Violation(-1, `Inbox: ${key} exists, but its row is refused or not committed`);
+    for (const queue of queues) this.#checkOrder(node, queue, accepted);
     this.counts.pushes = accepted.length;
   }
 
@@ -132,6 +136,22 @@ export class InboxWorkload {
     this.#phase = "stopped";
   }
 
+  /** A row follows the earlier rows of its transaction, and all that had committed before it. */
+  #checkOrder(node: Node, queue: string, accepted: readonly TableRow[]): void {
+    const { displaced } = this.#cluster.database.inbox;
+    const texts = tasksOf(node, queue).map(({ payload }) => Buffer.from(payload).toString());
+    const rows = accepted
+      .filter(({ id, target }) => target === queue && !displaced.has(id))
+      .map(({ id, number }) => {
+        const place = texts.indexOf(must(this.#payloads.get(id)?.[0]));
+        return { number, place, ...must(this.#turns.get(id)) };
+      });
+    for (const [index, row] of rows.entries())
+      for (const { number, place, committed } of rows.slice(0, index))
+        if (place > row.place && (committed === row.committed || committed <= row.inserted))
+          throw new Violation(-1, `Inbox: row ${row.number} overtook row ${number} in ${queue}`);
+  }
+
   #transact({ longMs, jumps }: { longMs: number; jumps: number }): void {
     const { database, time, weather, trace } = this.#cluster;
     const random = this.#random;
@@ -139,15 +159,23 @@ export class InboxWorkload {
     if (this.#payloads.size + count > rowsMaxCount) return;
     if (chance(random, jumps)) database.inbox.skipNumbers(2 * limits.inboxLookBackCount);
     const pushes = Array.from({ length: count }, () => this.#push());
-    const commit = database.inbox.insert(pushes);
+    const transaction = database.inbox.begin();
+    // The others are inserted just before the commit.
+    const earlyCount = 1 + randomBelow(random, count);
+    transaction.insert(pushes.slice(0, earlyCount));
+    const begun = this.#commitsCount;
     const { server } = database;
-    const text = `${count} rows up to number ${database.inbox.content.lastNumber}`;
+    const text = `${count} rows, ${earlyCount} of them up to number ${database.inbox.content.lastNumber}`;
     this.#openCount++;
     time.after(randomBelow(random, 1 + (chance(random, 0.3) ? longMs : 2)), () => {
       this.#openCount--;
-      if (server !== database.server || chance(random, 0.1)) return;
+      if (server !== database.server || chance(random, 0.1)) return transaction.rollBack();
       trace.say("client", -1, `a transaction commits ${text}`);
-      commit();
+      transaction.insert(pushes.slice(earlyCount));
+      const committed = ++this.#commitsCount;
+      for (const [index, { id }] of pushes.entries())
+        this.#turns.set(id, { inserted: index < earlyCount ? begun : committed - 1, committed });
+      transaction.commit();
       // A commit is visible before its wait for the standby ends, if that wait is cancelled.
       if (weather.isSynchronous && chance(random, 0.8)) database.replicate();
     });

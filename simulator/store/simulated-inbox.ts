@@ -28,6 +28,12 @@ export interface InboxContent {
   readonly committed: readonly TableRow[];
 }
 
+interface SimulatedTransaction {
+  readonly insert: (pushes: readonly InboxPush[]) => void;
+  readonly commit: () => void;
+  readonly rollBack: () => void;
+}
+
 /** Appends, and returns the end of the log; `undefined`: the log lacks the node's cursor. */
 type Append = (log: number, batches: readonly Buffer[]) => number | undefined;
 
@@ -35,10 +41,14 @@ export class SimulatedInbox {
   content: InboxContent = { rows: [], lastNumber: 0, committed: [] };
   /** The numbers of the rows that an operator's open transaction has locked. */
   readonly locked = new Set<number>();
+  /** For the checker: the ids of rows that lost their place, by a refusal or an operator's lock. */
+  readonly displaced = new Set<string>();
   /** Notification listeners of the connected nodes. */
   readonly listeners = new Set<() => void>();
   readonly #wallMs: () => number;
   #quietUntilMs = 0;
+  readonly #open = new Set<number>();
+  #lastTransaction = 0;
 
   constructor(wallMs: () => number) {
     this.#wallMs = wallMs;
@@ -49,22 +59,40 @@ export class SimulatedInbox {
     this.content = { ...this.content, lastNumber: this.content.lastNumber + count };
   }
 
-  /** Numbers the rows and returns a commit function. The rows are invisible until it is called. */
-  insert(pushes: readonly InboxPush[]): () => void {
-    const createdMs = this.#wallMs();
-    const first = this.content.lastNumber + 1;
-    const added = pushes.map((push, index) => ({ ...push, number: first + index, createdMs }));
-    const quietMs = this.#quietUntilMs - createdMs;
-    this.skipNumbers(added.length);
-    return () => {
-      const { rows, lastNumber, committed } = this.content;
-      this.content = {
-        rows: [...rows, ...added].sort(byNumber),
-        lastNumber,
-        committed: [...committed, ...added],
-      };
-      if (quietMs < 0 || quietMs > 1_000) for (const listener of this.listeners) listener();
+  /** Begins a transaction. Its rows get their numbers at once, and are invisible until it commits. */
+  begin(): SimulatedTransaction {
+    const id = ++this.#lastTransaction;
+    const added: TableRow[] = [];
+    let notifies = false;
+    this.#open.add(id);
+    return {
+      insert: (pushes) => {
+        const createdMs = this.#wallMs();
+        const first = this.content.lastNumber + 1;
+        added.push(...pushes.map((push, index) => ({ ...push, number: first + index, createdMs })));
+        this.skipNumbers(pushes.length);
+        const quietMs = this.#quietUntilMs - createdMs;
+        notifies ||= quietMs < 0 || quietMs > 1_000;
+      },
+      commit: () => {
+        const { rows, lastNumber, committed } = this.content;
+        this.#open.delete(id);
+        this.content = {
+          rows: [...rows, ...added].sort(byNumber),
+          lastNumber,
+          committed: [...committed, ...added],
+        };
+        if (notifies) for (const listener of this.listeners) listener();
+      },
+      rollBack: () => void this.#open.delete(id),
     };
+  }
+
+  /** Inserts the rows in a new transaction, and returns the function that commits it. */
+  insert(pushes: readonly InboxPush[]): () => void {
+    const transaction = this.begin();
+    transaction.insert(pushes);
+    return transaction.commit;
   }
 
   /** An operator's DELETE. */
@@ -86,7 +114,10 @@ export class SimulatedInbox {
   }
 
   /** Reads the due rows. After a failed claim, locked rows are skipped. */
-  read({ after, count, retries }: InboxRead, positions: readonly number[]): InboxAnswer {
+  read(asked: InboxRead, positions: readonly number[]): InboxAnswer {
+    const { count, retries, open: known = [] } = asked;
+    const ended = known.filter(([id]) => !this.#open.has(id));
+    const after = Math.min(asked.after, ...ended.map(([, start]) => start));
     const isFree = ({ number, claim }: TableRow): boolean => !claim && !this.locked.has(number);
     const waiting = this.content.rows.filter((row) => row.number > after && isWaiting(row));
     const again = retries.flatMap(([target, wanted]) =>
@@ -96,6 +127,7 @@ export class SimulatedInbox {
         .slice(0, wanted),
     );
     const fresh = positions.includes(0) ? waiting.filter(isFree) : waiting;
+    if (fresh !== waiting) for (const row of waiting) if (!isFree(row)) this.displaced.add(row.id);
     const due = [...fresh.slice(0, count), ...again].sort(byNumber);
     const rows = [];
     let bytes = 0;
@@ -106,7 +138,9 @@ export class SimulatedInbox {
     }
     const isQuiet = rows.filter(({ wasRefused }) => !wasRefused).length > 1;
     if (isQuiet) this.#quietUntilMs = this.#wallMs() + limits.inboxQuietMs;
-    return { positions, first: waiting[0]?.number ?? 0, rows, isQuiet };
+    const first = waiting[0]?.number ?? 0;
+    const open = [...this.#open].filter((id) => first > 0 || known.some(([each]) => each === id));
+    return { positions, first, rows, isQuiet, ...(open.length > 0 && { open }) };
   }
 
   summary(): InboxSummary {
@@ -177,6 +211,7 @@ export class SimulatedInbox {
   }
 
   #refused(row: TableRow, error: string): TableRow {
+    this.displaced.add(row.id);
     const retryOrder = /^NO(QUEUE|KIND) /.test(error) ? 0 : this.#wallMs();
     return { ...row, claim: undefined, error, retryOrder };
   }

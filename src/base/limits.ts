@@ -708,7 +708,7 @@ export const limits = {
   inboxReadMaxCount: 500,
   /** Maximum inbox payload data read per round trip. At least one row is always read. */
   inboxReadBytes: 1_048_576,
-  /** How many row numbers an inbox read looks back for late commits. A full scan finds the rest. */
+  /** How many row numbers an inbox read looks back, for schemas that list no open transactions. */
   inboxLookBackCount: 1_000,
   /** Maximum interval between full inbox scans. They run every second unless they are slow. */
   inboxSummaryMaxMs: 30_000,

@@ -60,6 +60,8 @@ export interface InboxSettlement extends ClaimedRows {
 export interface InboxRead {
   /** Only waiting rows with a higher number are read. */
   readonly after: number;
+  /** Transactions from `InboxAnswer.open`. Each one that has ended lowers `after` to its own. */
+  readonly open?: readonly (readonly [id: number, after: number])[];
   /** The maximum number of waiting rows to read. With 0, the response still reports `first`. */
   readonly count: number;
   /** How many refused rows to read for each target, least recently tried first. */
@@ -80,6 +82,11 @@ export interface InboxAnswer {
   readonly positions: readonly Position[];
   /** The number of the first waiting row above `after`, or 0 if there is none. */
   readonly first: number;
+  /**
+   * The transactions of the request that were still open when `first` was read, and all others that
+   * may yet commit a row below `first`. Absent if there are none, or the schema is too old to tell.
+   */
+  readonly open?: readonly number[];
   /** Unclaimed rows in ascending order, up to the row that reaches `limits.inboxReadBytes`. */
   readonly rows: readonly InboxRow[];
   /** If set, pushes send no notifications for `limits.inboxQuietMs`, so the node must poll. */

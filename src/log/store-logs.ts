@@ -32,6 +32,8 @@ export interface StoreLogsParts {
   readonly inbox: {
     request(): InboxRequest | undefined;
     answered(request: InboxRequest, answer: InboxAnswer): void;
+    /** Called when the store may have returned to an earlier state. */
+    rewind(): void;
   };
   /** Requests a call of {@link StoreLogs.flush} soon. */
   wake(): void;
@@ -120,7 +122,8 @@ export class StoreLogs {
     this.#trouble = undefined;
     this.#failures = 0;
     // A new server may have lost batches that were not read back yet. A new term resends them.
-    if (answer.server !== this.#server) for (const log of this.logs) log.endTerm();
+    const isNewServer = answer.server !== this.#server;
+    if (isNewServer) for (const log of this.logs) log.endTerm();
     this.#server = answer.server;
     this.#parts.onTime(answer.wallMs);
     for (const [index, request] of exchange.logs.entries()) {
@@ -131,6 +134,8 @@ export class StoreLogs {
     }
     if (exchange.inbox !== undefined && answer.inbox !== undefined)
       this.#parts.inbox.answered(exchange.inbox, answer.inbox);
+    if (isNewServer || answer.logs.some(({ cursor }) => cursor === "lost"))
+      this.#parts.inbox.rewind();
     if (!store.notifies) {
       this.#poll ??= clock.after(limits.storePollMs, () => {
         this.#poll = undefined;

@@ -16,10 +16,37 @@ type Head = [state: LogAnswer["cursor"], oldEnd: number, newEnd: number, stampMs
 /** `list` has five numbers per entry: the index of its request, position, mark, stamp, length. */
 type Answer = [server: number, isStandby: boolean, wallMs: number, heads: Head[], list: number[]];
 type Listed = [number, string, string, string, string, payload: string | null, boolean];
-type InboxColumn = [positions: number[], first: number | null, Listed[] | null, isQuiet: boolean];
+type InboxColumn = [
+  positions: number[],
+  first: number | null,
+  Listed[] | null,
+  isQuiet: boolean,
+  open?: number[] | null,
+];
 
-/** The arguments of `exchange`. `exchange_2` takes these and {@link inboxArguments}. */
-export function exchangeArguments({ node, mark, floorMs, isBarrier, logs }: Exchange): unknown[] {
+/** Which exchange procedure is called. Version 1 has no inbox. */
+export type ExchangeVersion = 1 | 2 | 3;
+
+/** The CALL statement for the quoted schema `s`, and its parameters. */
+export function exchangeCall(
+  s: string,
+  version: ExchangeVersion,
+  exchange: Exchange,
+): [text: string, values: unknown[]] {
+  const values = exchangeArguments(exchange);
+  if (version >= 2) values.push(...inboxArguments(exchange));
+  const open = exchange.inbox?.read.open ?? [];
+  if (version >= 3)
+    values.push(
+      open.map(([id]) => id),
+      open.map(([, after]) => after),
+    );
+  const list = `${values.map((_, index) => `$${index + 1}`).join(", ")}, NULL, NULL`;
+  const call = version === 1 ? `exchange(${list})` : `exchange_${version}(${list}, NULL)`;
+  return [`CALL ${s}.${call}`, values];
+}
+
+function exchangeArguments({ node, mark, floorMs, isBarrier, logs }: Exchange): unknown[] {
   const { sent, lengths } = packed(logs.flatMap((request) => request.batches));
   const arrays = [
     logs.map(({ log }) => log),
@@ -32,7 +59,7 @@ export function exchangeArguments({ node, mark, floorMs, isBarrier, logs }: Exch
   return [node, mark, floorMs, isBarrier, ...arrays.map((items) => `{${items.join(",")}}`), sent];
 }
 
-export function inboxArguments({ inbox }: Exchange): unknown[] {
+function inboxArguments({ inbox }: Exchange): unknown[] {
   if (inbox === undefined) return [null, null, null, null, null, null, null];
   const { settlements, invalid, claims, read } = inbox;
   const appending = [...settlements, ...claims].filter(({ batch }) => batch !== undefined);
@@ -110,12 +137,12 @@ function packed(batches: readonly Buffer[]): { sent: Buffer; lengths: number[] }
 
 function inboxAnswer(column: string | null | undefined): InboxAnswer | undefined {
   if (typeof column !== "string") return undefined;
-  const [positions, first, listed, isQuiet] = jsonOf(column) as InboxColumn;
+  const [positions, first, listed, isQuiet, open] = jsonOf(column) as InboxColumn;
   const rows = (listed ?? []).map(([number, id, verb, target, options, bytes, wasRefused]) => {
     const payload = bytes === null ? undefined : Buffer.from(bytes, "base64");
     return { number, id, verb, target, options, payload, wasRefused };
   });
-  return { positions, first: first ?? 0, rows, isQuiet };
+  return { positions, first: first ?? 0, rows, isQuiet, ...(open && { open }) };
 }
 
 function fetchedEntries({ logs }: Exchange, list: number[], bytes: Buffer): StoreEntry[][] {

@@ -4,19 +4,38 @@
  * arguments. It never waits for a row lock, so an operator's open transaction cannot block the log.
  */
 import { limits } from "../base/limits.ts";
-import { byIndex, unsynced, wallMsSql } from "./schema.ts";
+import { byIndex, quoted, unsynced, wallMsSql } from "./schema.ts";
 
-export function exchangeProcedure(s: string, channel: string): string {
+/** The parts in which the versions of the procedure differ. */
+const versions = {
+  2: { parameters: "", variables: "", above: "above", results: "", findLowest },
+  3: {
+    parameters: "\n  open_ids xid8[], open_above bigint[],",
+    variables: " snap pg_snapshot; still_open bigint[];",
+    // Evaluated in each statement, so that a transaction's end and its rows are seen together.
+    above: `(SELECT least(above, min(o.start)) FROM unnest(open_ids, open_above) o(id, start)
+      WHERE pg_visible_in_snapshot(o.id, pg_current_snapshot()))`,
+    results: ", still_open",
+    findLowest: findLowestAndOpen,
+  },
+} as const;
+
+type Version = keyof typeof versions;
+
+/** Truba 0.5.0 calls version 2. Version 3 also tracks open transactions: see `InboxRead.open`. */
+export function exchangeProcedure(schema: string, version: Version): string {
+  const s = quoted(schema);
+  const { parameters, variables, results } = versions[version];
   return `-- As exchange, with entries in base64, and with the inbox's part unless above is NULL.
-CREATE PROCEDURE ${s}.exchange_2(
+CREATE PROCEDURE ${s}.exchange_${version}(
   node bigint, new_mark bigint, floor_ms bigint, is_barrier boolean, logs int[], seen bigint[],
   seen_marks bigint[], max_bytes int[], counts int[], lengths int[], sent bytea,
-  invalid json, steps json, appending int[], inbox_sent bytea, above bigint, wanted int, retries json,
+  invalid json, steps json, appending int[], inbox_sent bytea, above bigint, wanted int, retries json,${parameters}
   INOUT answer json, INOUT fetched text, INOUT inbox_answer json
 ) LANGUAGE plpgsql AS $$
 DECLARE
   step record; r record; a record; at int; batches bytea[]; positions bigint[] := '{}';
-  lowest bigint; listed json; is_quiet boolean := false;
+  lowest bigint; listed json; is_quiet boolean := false;${variables}
 BEGIN
   IF steps IS NOT NULL OR invalid IS NOT NULL THEN
     -- All locks first, in the order in which exchange takes them.
@@ -35,14 +54,14 @@ ${steps(s)}
     counts, lengths, sent, answer, fetched);
   fetched := encode(decode(fetched, 'hex'), 'base64');
   IF above IS NULL THEN RETURN; END IF;
-  IF cardinality(appending) > 0 THEN PERFORM ${unsynced}, pg_notify('${channel}', node::text); END IF;
+  IF cardinality(appending) > 0 THEN PERFORM ${unsynced}, pg_notify('${schema}', node::text); END IF;
   -- Releases entries before inbox is locked again.
   COMMIT;
   PERFORM ${byIndex},
     set_config('lock_timeout', '5s', true), ${unsynced};
-${read(s)}
+${read(s, version)}
   IF is_quiet THEN PERFORM setval('${s}.inbox_quiet', ${wallMsSql}::bigint + ${limits.inboxQuietMs}); END IF;
-  inbox_answer := json_build_array(positions, lowest, listed, is_quiet);
+  inbox_answer := json_build_array(positions, lowest, listed, is_quiet${results});
 END $$;`;
 }
 
@@ -96,9 +115,9 @@ function steps(s: string): string {
  * deleting. Its lock does not conflict with those of other nodes, because skipping their rows would
  * reorder the pushes. Finding several waiting rows indicates concurrent transactions.
  */
-function read(s: string): string {
-  const waiting = `${s}.inbox w WHERE number > above AND error IS NULL AND position IS NULL`;
-  return `  SELECT number INTO lowest FROM ${waiting} ORDER BY number LIMIT 1;
+function read(s: string, version: Version): string {
+  const waiting = `${s}.inbox w WHERE number > ${versions[version].above} AND error IS NULL AND position IS NULL`;
+  return `  ${versions[version].findLowest(waiting)}
   IF lowest IS NOT NULL OR retries IS NOT NULL THEN
     SELECT json_agg(json_build_array(
         number, id, verb, target, options::text, encode(payload, 'base64'), error IS NOT NULL) ORDER BY number),
@@ -118,5 +137,26 @@ function read(s: string): string {
             ORDER BY retry_order, number LIMIT x.count FOR UPDATE SKIP LOCKED) again
         ) due ORDER BY number LIMIT ${limits.inboxReadMaxCount}
       ) sized WHERE coalesce(before, 0) < ${limits.inboxReadBytes};
+  END IF;`;
+}
+
+function findLowest(waiting: string): string {
+  return `SELECT number INTO lowest FROM ${waiting} ORDER BY number LIMIT 1;`;
+}
+
+/**
+ * A snapshot lists only the open transactions below its xmax. Any other that has numbered a row by
+ * now has an id between xmax and the one that is assigned here.
+ */
+function findLowestAndOpen(waiting: string): string {
+  return `SELECT (SELECT number FROM ${waiting} ORDER BY number LIMIT 1), pg_current_snapshot()
+    INTO lowest, snap;
+  IF lowest IS NOT NULL THEN
+    SELECT array_agg(id) INTO still_open FROM (
+      SELECT pg_snapshot_xip(snap)::text::bigint UNION ALL
+      SELECT generate_series(pg_snapshot_xmax(snap)::text::bigint, pg_current_xact_id()::text::bigint - 1)) o(id);
+  ELSIF cardinality(open_ids) > 0 THEN
+    SELECT array_agg(id::text::bigint) INTO still_open FROM unnest(open_ids) id
+      WHERE NOT pg_visible_in_snapshot(id, snap);
   END IF;`;
 }

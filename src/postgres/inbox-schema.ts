@@ -14,7 +14,18 @@ export const inboxNotification = "inbox";
 /** `schema` must have passed `readSchemaName`. */
 export function inboxSql(schema: string): string {
   const s = quoted(schema);
-  return [table(s), add(s, schema), ...pushFunctions(s), exchangeProcedure(s, schema)].join("\n\n");
+  return [table(s), add(s, schema), ...pushFunctions(s), exchangeProcedure(schema, 2)].join("\n\n");
+}
+
+/** What version 0.6.0 adds to the inbox. Replacing `inbox_add` keeps its privileges. */
+export function inboxUpdateSql(schema: string): string {
+  const s = quoted(schema);
+  return [add(s, schema), exchangeProcedure(schema, 3)].join("\n\n");
+}
+
+export function inboxUpdateGrantsSql({ schema, role }: { schema: string; role: string }): string {
+  const s = quoted(schema);
+  return `GRANT EXECUTE ON ROUTINE ${s}.exchange_3 TO ${quoted(role)};`;
 }
 
 export function inboxGrantsSql({ schema, role }: { schema: string; role: string }): string {
@@ -47,9 +58,11 @@ CREATE SEQUENCE ${s}.inbox_quiet;`;
 function add(s: string, channel: string): string {
   return `-- Transactions that notify commit one at a time. So they do not notify while a busy node polls,
 -- which it does until the time in inbox_quiet.
-CREATE FUNCTION ${s}.inbox_add(
+CREATE OR REPLACE FUNCTION ${s}.inbox_add(
   new_id text, cluster_id text, new_verb text, new_target text, new_options text, new_payload bytea
 ) RETURNS uuid LANGUAGE plpgsql AS $$
+-- The transaction gets its id before the row gets its number, so that exchange_3 can track it.
+DECLARE own_id xid8 := pg_current_xact_id();
 BEGIN
   INSERT INTO ${s}.inbox (id, verb, target, options, payload)
     SELECT new_id::uuid, new_verb, new_target, new_options::json, new_payload

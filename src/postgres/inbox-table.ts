@@ -9,18 +9,19 @@ import type {
   StoreInbox,
   StoredRow,
 } from "../log/inbox.ts";
+import type { ExchangeVersion } from "./exchange-call.ts";
 import type { Lane } from "./lane.ts";
 import { ownerRemedy, quoted } from "./schema.ts";
 import { type PostgresSession, type Row, jsonOf } from "./session.ts";
 
 /** A privilege list in `has_table_privilege` means "any of", so each one is checked separately. */
-const usableSql = `SELECT EXISTS (
-  SELECT FROM pg_proc p, pg_class t, pg_class q
-  WHERE (p.pronamespace, p.proname, t.relnamespace, t.relname, q.relnamespace, q.relname)
-    = (to_regnamespace($1), 'exchange_2', to_regnamespace($1), 'inbox', to_regnamespace($1), 'inbox_quiet')
+const versionSql = `SELECT max(right(p.proname, 1)) FROM pg_proc p, pg_class t, pg_class q
+  WHERE (p.pronamespace, t.relnamespace, t.relname, q.relnamespace, q.relname)
+    = (to_regnamespace($1), to_regnamespace($1), 'inbox', to_regnamespace($1), 'inbox_quiet')
+  AND p.proname IN ('exchange_2', 'exchange_3')
   AND has_function_privilege(p.oid, 'EXECUTE') AND has_table_privilege(q.oid, 'UPDATE')
   AND has_table_privilege(t.oid, 'SELECT') AND has_table_privilege(t.oid, 'UPDATE')
-  AND has_table_privilege(t.oid, 'DELETE'))`;
+  AND has_table_privilege(t.oid, 'DELETE')`;
 
 /** SQL that checks the role's privilege on the inbox of schema $1. NULL if there is no inbox. */
 export function inboxRightSql(right: "SELECT" | "INSERT"): string {
@@ -30,8 +31,8 @@ export function inboxRightSql(right: "SELECT" | "INSERT"): string {
 
 export class InboxTable implements StoreInbox {
   readonly schema: string;
-  /** Whether the schema is migrated, and the role has the privileges to use the inbox. */
-  isUsable = false;
+  /** The newest exchange procedure that the schema has and the role may use. */
+  version: ExchangeVersion = 1;
   listener: () => void = () => {};
   readonly #side: Lane;
 
@@ -40,10 +41,14 @@ export class InboxTable implements StoreInbox {
     this.schema = schema;
   }
 
+  get isUsable(): boolean {
+    return this.version > 1;
+  }
+
   /** Called for each new connection: a restore may have brought back an older schema. */
   async detect(session: PostgresSession): Promise<boolean> {
-    const [[usable] = []] = await session.query(usableSql, [quoted(this.schema)]);
-    this.isUsable = usable === "t";
+    const [[version] = []] = await session.query(versionSql, [quoted(this.schema)]);
+    this.version = Number(version ?? 1) as ExchangeVersion;
     return this.isUsable;
   }
 
@@ -53,7 +58,7 @@ export class InboxTable implements StoreInbox {
 
   summary(): Promise<InboxSummary | undefined> {
     return this.#side.run(async (session) => {
-      if (!this.isUsable && !(await this.detect(session))) return undefined;
+      if (this.version < 3 && !(await this.detect(session))) return undefined;
       const groups = await session.query(
         `SELECT log, position, CASE WHEN error IS NOT NULL THEN target END, count(*), min(number),
            date_part('epoch', clock_timestamp() - min(created)) * 1000, max(error),

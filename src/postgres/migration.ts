@@ -1,9 +1,9 @@
 /**
- * Creates the schema, or extends a schema of an earlier version. Existing objects are never changed
- * or removed, so instances of the earlier version can still run and start.
+ * Creates the schema, or extends a schema of an earlier version. Existing objects keep their
+ * signatures and meaning, so instances of the earlier version can still run and start.
  */
 import { TrubaError, errorText, systemErrorCode } from "../base/errors.ts";
-import { inboxGrantsSql, inboxSql } from "./inbox-schema.ts";
+import { inboxGrantsSql, inboxSql, inboxUpdateGrantsSql, inboxUpdateSql } from "./inbox-schema.ts";
 import { type Primary, readFacts } from "./primary.ts";
 import { grantsSql, quoted, schemaFormat, schemaSql } from "./schema.ts";
 
@@ -11,6 +11,7 @@ import { grantsSql, quoted, schemaFormat, schemaSql } from "./schema.ts";
 const parts = [
   { routine: "log_format", sql: schemaSql, grants: grantsSql },
   { routine: "exchange_2", sql: inboxSql, grants: inboxGrantsSql },
+  { routine: "exchange_3", sql: inboxUpdateSql, grants: inboxUpdateGrantsSql },
 ] as const;
 
 /** A script for a schema owner to run. It works on an empty database and on any schema version. */
@@ -39,10 +40,11 @@ export function ensureSchema(
   return withPrivilegeErrors(primary, schema, async () => {
     if (!facts.hasTables && (await maybeCreate(primary, schema))) return "created";
     await checkFormat(primary, schema);
-    if (await hasInbox(primary, schema)) return "current";
-    if (!facts.mayCreate) return "outdated";
-    await primary.session.query(inboxSql(schema)).catch(async (error: unknown) => {
-      if (primary.session.isBroken || !(await hasInbox(primary, schema))) throw error;
+    const missing = await missingSql(primary, schema);
+    if (missing === "") return "current";
+    if (!facts.mayCreate || !(await mayReplace(primary, schema))) return "outdated";
+    await primary.session.query(missing).catch(async (error: unknown) => {
+      if (primary.session.isBroken || (await missingSql(primary, schema)) !== "") throw error;
     });
     return "migrated";
   });
@@ -81,8 +83,19 @@ async function maybeCreate({ session, facts }: Primary, schema: string): Promise
   }
 }
 
-async function hasInbox({ session }: Primary, schema: string): Promise<boolean> {
-  const name = `${quoted(schema)}.exchange_2`;
-  const [[found] = []] = await session.query("SELECT to_regproc($1) IS NOT NULL", [name]);
-  return found === "t";
+/** The SQL of the parts that the schema lacks. */
+async function missingSql({ session }: Primary, schema: string): Promise<string> {
+  const [found = []] = await session.query(
+    `SELECT ${parts.map(({ routine }) => `to_regproc('${quoted(schema)}.${routine}')`).join()}`,
+  );
+  return parts.flatMap(({ sql }, index) => (found[index] === null ? sql(schema) : [])).join("\n");
+}
+
+/** The migration replaces `inbox_add`, which only its owner may do. */
+async function mayReplace({ session }: Primary, schema: string): Promise<boolean> {
+  const [[isOwner] = []] = await session.query(
+    "SELECT pg_has_role(proowner, 'USAGE') FROM pg_proc WHERE oid = to_regproc($1)",
+    [`${quoted(schema)}.inbox_add`],
+  );
+  return isOwner !== "f";
 }

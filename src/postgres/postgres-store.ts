@@ -16,7 +16,7 @@ import type {
   StoreCluster,
 } from "../log/log-store.ts";
 import { CheckpointTables } from "./checkpoint-tables.ts";
-import { exchangeAnswer, exchangeArguments, inboxArguments } from "./exchange-call.ts";
+import { exchangeAnswer, exchangeCall } from "./exchange-call.ts";
 import { inboxNotification } from "./inbox-schema.ts";
 import { InboxTable } from "./inbox-table.ts";
 import { Lane } from "./lane.ts";
@@ -83,19 +83,11 @@ export class PostgresStore implements LogStore {
   exchange(exchange: Exchange): Promise<ExchangeAnswer> {
     this.#ownPayload = String(exchange.node);
     return this.#main.run(async (session) => {
-      const { isUsable: isMigrated } = this.inbox;
-      const common = "$1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11";
-      const call = isMigrated
-        ? `exchange_2(${common}, $12, $13, $14, $15, $16, $17, $18, NULL, NULL, NULL)`
-        : `exchange(${common}, NULL, NULL)`;
-      const values = [
-        ...exchangeArguments(exchange),
-        ...(isMigrated ? inboxArguments(exchange) : []),
-      ];
-      const [row] = await session.query(`CALL ${this.#schema}.${call}`, values);
+      const { version } = this.inbox;
+      const [row] = await session.query(...exchangeCall(this.#schema, version, exchange));
       // If the wait for the standby is cancelled, the commit succeeds with only a warning.
       if (session.warning !== undefined) throw new TrubaError("UNKNOWNOUTCOME", session.warning);
-      const answer = exchangeAnswer(exchange, must(row), isMigrated ? "base64" : "hex");
+      const answer = exchangeAnswer(exchange, must(row), version === 1 ? "hex" : "base64");
       // After a failover, the other connection may still point to the old primary.
       if (answer.server !== (this.#server ?? answer.server)) this.#side.disconnect();
       this.#server = answer.server;
@@ -189,6 +181,9 @@ export class PostgresStore implements LogStore {
   #warn({ facts }: Primary): void {
     if (!this.inbox.isUsable) {
       const text = `role ${facts.role} lacks the privileges to create or use the inbox of ${this.name}, so pushes with the tx option will not work; ${ownerRemedy}`;
+      this.#logger.warn({}, text);
+    } else if (this.inbox.version < 3) {
+      const text = `role ${facts.role} lacks the privileges to migrate ${this.name} or to use its new routines, so the pushes of long transactions can arrive out of order; ${ownerRemedy}`;
       this.#logger.warn({}, text);
     }
     if (facts.settings["synchronous_standby_names"] !== "") return;

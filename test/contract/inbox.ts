@@ -106,7 +106,9 @@ export function inboxContract(name: string, make: () => InboxUnderTest): void {
         { verb: "session.new", target: "o'kind", payload: undefined },
       ]);
       const rows = it.pushes.map((push, i) => ({ ...push, number: i + 1, wasRefused: false }));
-      assert.deepEqual(await it.exchange({}), { positions: [], first: 1, rows, isQuiet: true });
+      // Other tests have transactions open in the same database.
+      const { open: _, ...answer } = await it.exchange({});
+      assert.deepEqual(answer, { positions: [], first: 1, rows, isQuiet: true });
     });
 
     test("a read respects after and count, and reports the first row's number without reading it", async (t) => {
@@ -116,7 +118,9 @@ export function inboxContract(name: string, make: () => InboxUnderTest): void {
         [3, 4],
         [5, 0],
       ] as const) {
-        const answer = await it.exchange({ read: { after, count: 0, retries: [] } });
+        const { open: _, ...answer } = await it.exchange({
+          read: { after, count: 0, retries: [] },
+        });
         assert.deepEqual(answer, { positions: [], first, rows: [], isQuiet: false });
       }
     });

@@ -199,7 +199,7 @@ async function logOver(store: LogStore): Promise<LogUnderTest> {
     now: () => 0,
     onTime() {},
     onEntry() {},
-    inbox: { request: () => undefined, answered() {} },
+    inbox: { request: () => undefined, answered() {}, rewind() {} },
     wake() {},
     onFatal: assert.ifError,
   });

@@ -199,6 +199,28 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
     assert.equal((await jobs.count()).waiting, 2_702);
   });
 
+  for (const [where, between] of [
+    ["within a transaction", "SAVEPOINT later"],
+    ["from one transaction to the next", "COMMIT; BEGIN"],
+  ])
+    test(`pushes keep their order ${where}, with thousands of others in between`, async () => {
+      await using it = await started();
+      const push = `SELECT ${it.log.schema}.push`;
+      const others = `${push}('default', 'x') FROM generate_series(1, 2500)`;
+      for (let n = 0; n < 6; n += 2) {
+        await using older = await begun(server);
+        await older.query("SELECT pg_current_xact_id()");
+        await using tx = await begun(server);
+        await tx.query("SAVEPOINT first");
+        await it.db.queue("jobs").push(String(n), { tx });
+        await older.query(`SAVEPOINT s; ${others}; ROLLBACK TO s; ${others}; COMMIT`);
+        await untilRows(it.log, 0);
+        await tx.query(`${between}; ${push}('jobs', '${n + 1}'); COMMIT`);
+        await untilRows(it.log, 0);
+      }
+      assert.deepEqual(await texts(it.db, "jobs"), numbers(6));
+    });
+
   test("rows wait while no instance runs, and three instances push each once, in order", async () => {
     const first = await started();
     const { log } = first;

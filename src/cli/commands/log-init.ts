@@ -38,7 +38,7 @@ async function create(options: PostgresOptions): Promise<void> {
     const result = await ensureSchema(primary, options.schema);
     const name = `schema ${options.schema} of ${options.address.text}`;
     if (result === "outdated") {
-      const text = `role ${primary.facts.role} lacks permission to add the inbox to ${name}; ${ownerRemedy}`;
+      const text = `role ${primary.facts.role} lacks permission to migrate ${name}; ${ownerRemedy}`;
       throw new TrubaError("BADCONFIG", text);
     }
     process.stdout.write(`${name} ${results[result]}\n`);

@@ -4,9 +4,8 @@
  * Claims make it safe for any number of nodes to do this. To avoid wasted work, only the oldest
  * node does. Another node takes over if the first waiting row stays unclaimed.
  *
- * An exchange reads only near the newest rows. While any database transaction stays open, deleted
- * rows remain in the index, so reading from the start would get slower and slower. Once a second, a
- * summary query on the second connection scans the whole table. It finds late commits, rejected
+ * An exchange reads only near the newest rows (inbox-cursor.ts). Once a second, a summary query on
+ * the second connection scans the whole table. It finds rows that sent no notification, rejected
  * rows, and the claims of dead nodes.
  */
 import { must } from "../../base/assert.ts";
@@ -25,6 +24,7 @@ import type {
   StoreInbox,
 } from "../../log/inbox.ts";
 import type { Partition } from "../../partition/partition.ts";
+import { InboxCursor } from "./inbox-cursor.ts";
 import { announce, claimsOf, settlementOf } from "./inbox-entries.ts";
 import { InboxRetries } from "./inbox-retries.ts";
 
@@ -63,10 +63,7 @@ export class InboxReader {
   #rows: readonly InboxRow[] = [];
   /** Claims that have not been settled yet. */
   #claimed: ClaimedRows[] = [];
-  /** The row number after which the next read starts. */
-  #after = 0;
-  /** The lowest number of a waiting row that a summary has found. */
-  #found = Infinity;
+  #cursor = new InboxCursor();
   #first = { number: 0, sinceMs: 0 };
   #isOldest = false;
   #takenOverUntilMs = -Infinity;
@@ -137,7 +134,7 @@ export class InboxReader {
     }
     this.#rows = answer.rows;
     this.#retries.read(answer.rows);
-    this.#after = Math.max(read.after, answer.first - limits.inboxLookBackCount);
+    this.#cursor.advance(read, answer);
     const isBusy = answer.isQuiet && nowMs < this.#quietUntilMs;
     if (answer.isQuiet) this.#quietUntilMs = nowMs + limits.inboxQuietMs;
     if (this.#claimed.length > 0) this.#scheduleExchange(settleMs);
@@ -147,6 +144,12 @@ export class InboxReader {
     // A push that sent no notification may commit much later. Poll, with backoff up to a second.
     const sinceQuietMs = nowMs - this.#quietUntilMs;
     if (sinceQuietMs < 1_000) this.#scheduleExchange(Math.max(1, sinceQuietMs));
+  }
+
+  /** Reads from the start again, because a failover or restore reuses numbers of rows. */
+  rewind(): void {
+    this.#cursor = new InboxCursor();
+    this.#rows = [];
   }
 
   stop(): void {
@@ -159,7 +162,7 @@ export class InboxReader {
   }
 
   #summarized({ first, refused, claimed }: InboxSummary): void {
-    if (first > 0) this.#found = Math.min(this.#found, first);
+    if (first > 0) this.#cursor.include(first);
     if (++this.#summariesCount % fallbackEveryCount === 0 || this.#isOldest) {
       this.#retries.probe(refused);
       for (const claim of claimed) this.#adopt(claim);
@@ -194,10 +197,8 @@ export class InboxReader {
   }
 
   #read(admits: boolean): InboxRead {
-    const after = Math.min(this.#after, this.#found - 1);
-    this.#found = Infinity;
     const count = admits && this.#reads ? limits.inboxReadMaxCount : 0;
-    return { after, count, retries: admits ? this.#retries.take() : [] };
+    return { ...this.#cursor.nextStart(), count, retries: admits ? this.#retries.take() : [] };
   }
 
   /** Takes over reading if the same row stays first for too long. */

@@ -146,8 +146,32 @@ suite("the inbox reader", () => {
     assert.equal(it.rowsCount(), 0);
   });
 
-  test("the next summary finds a row that commits outside the look-back window", async () => {
+  test("reads stay near the newest rows until a long transaction ends, and track only open ones", async (t) => {
     const it = await started();
+    const read = t.mock.method(it.table, "read");
+    const lastRead = () => read.mock.calls.at(-1)?.arguments[0];
+    const commit = it.insert();
+    for (let n = 0; n < 20; n++) {
+      const other = it.table.begin();
+      it.table.skipNumbers(limits.inboxLookBackCount);
+      it.insert()();
+      await it.pass(5);
+      other.rollBack();
+      await it.pass(15);
+    }
+    it.insert()();
+    await it.pass(20);
+    assert.deepEqual(lastRead()?.open, [[1, 0]]);
+    assert.ok(Number(lastRead()?.after) > 19 * limits.inboxLookBackCount);
+    commit();
+    await it.pass(20);
+    assert.deepEqual([it.rowsCount(), lastRead()?.open], [0, []]);
+  });
+
+  test("in a schema that lists no open transactions, the next summary finds a late commit", async () => {
+    const it = await started();
+    const read = it.table.read.bind(it.table);
+    it.table.read = (asked, positions) => ({ ...read(asked, positions), open: [] });
     const commit = it.insert();
     it.table.skipNumbers(limits.inboxLookBackCount);
     it.insert()();
