@@ -6,7 +6,8 @@ RUN npm ci --ignore-scripts --no-audit --no-fund
 COPY . ./
 RUN npm run build \
     && npm pack --ignore-scripts --silent \
-    && npm install --global --prefix /opt/truba --ignore-scripts --no-audit ./truba-*.tgz
+    && npm install --global --prefix /opt/truba --ignore-scripts --no-audit ./truba-*.tgz \
+        "pg@$(node -p 'require("./package.json").devDependencies.pg')"
 
 FROM node:22-bookworm-slim
 COPY --from=build /opt/truba /usr/local

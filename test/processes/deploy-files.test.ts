@@ -178,6 +178,9 @@ suite(
       const root = buildImage(directory.path);
       fs.rmSync(join(directory.path, "build"), { recursive: true });
       const program = join(root, "usr/local/bin/truba");
+      const log = `postgres://app@127.0.0.1:${await freePort()}/appdb`;
+      const init = () => execFileSync(program, ["log", "init", "--log", log], { stdio: "pipe" });
+      assert.throws(init, /ECONNREFUSED/, "the program finds its PostgreSQL driver");
       await using deployment = await Deployment.install(composeNodes(), program);
       await assertLifecycle(deployment);
       assert.equal((await fetch(`http://${deployment.node(0).http}/`)).status, 200);
