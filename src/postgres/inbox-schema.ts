@@ -33,6 +33,7 @@ export function inboxGrantsSql({ schema, role }: { schema: string; role: string 
   const to = `TO ${quoted(role)};`;
   return `GRANT SELECT, INSERT, UPDATE, DELETE ON ${s}.inbox ${to}
 GRANT SELECT, UPDATE ON SEQUENCE ${s}.inbox_quiet ${to}
+GRANT SELECT ON SEQUENCE ${s}.inbox_number_seq ${to}
 GRANT EXECUTE ON ROUTINE ${s}.inbox_add, ${s}.exchange_2,
   ${pushSignatures(s).join(",\n  ")} ${to}`;
 }

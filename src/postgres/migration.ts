@@ -25,7 +25,9 @@ export function migrationScript({ schema, role }: { schema: string; role: string
     role === ""
       ? "-- With --log postgres://ROLE@HOST/DATABASE the rights of that role follow here."
       : parts.map((part) => part.grants({ schema, role })).join("\n");
-  return `BEGIN;\nCREATE SCHEMA IF NOT EXISTS ${s};\n${blocks.join("\n\n")}\n\n${grants}\nCOMMIT;\n`;
+  // CREATE SCHEMA IF NOT EXISTS needs a privilege on the database even if the schema exists.
+  const create = `DO $$ BEGIN IF to_regnamespace('${s}') IS NULL THEN CREATE SCHEMA ${s}; END IF; END $$;`;
+  return `BEGIN;\n${create}\n${blocks.join("\n\n")}\n\n${grants}\nCOMMIT;\n`;
 }
 
 /**

@@ -31,7 +31,7 @@ export function grantsSql({ schema, role }: { schema: string; role: string }): s
   return `GRANT USAGE ON SCHEMA ${s} ${to}
 GRANT SELECT, INSERT, UPDATE, DELETE
   ON ${s}.cluster, ${s}.entries, ${s}.checkpoints, ${s}.runs, ${s}.nodes ${to}
-GRANT UPDATE ON SEQUENCE ${s}.fence ${to}
+GRANT SELECT, UPDATE ON SEQUENCE ${s}.fence ${to}
 GRANT EXECUTE
   ON ROUTINE ${s}.log_format, ${s}.append, ${s}.exchange, ${s}.commit_checkpoint ${to}`;
 }

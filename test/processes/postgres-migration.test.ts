@@ -111,6 +111,7 @@ suite("schema migration", { skip: noPostgres, concurrency: true }, () => {
       "utf8",
     );
     const grants = page.match(/^GRANT .*$/gm)?.join("") ?? "";
+    await server.sql(`REVOKE EXECUTE ON ALL ROUTINES IN SCHEMA ${schema} FROM PUBLIC`);
     await server.sql(grants.replaceAll(/\b(truba|shop)\b/g, schema));
     await committed(log, async (tx) => {
       await a.db.queue("default").push("with tx", { tx });
@@ -119,6 +120,21 @@ suite("schema migration", { skip: noPostgres, concurrency: true }, () => {
     await untilRows(owner, 0);
     assert.deepEqual(await texts(a), ["with tx", "from SQL"]);
     await assert.rejects(sql(log.url, `TABLE ${schema}.entries`), { code: "42501" });
+  });
+
+  test("the schema's owner can run the printed script, whose role can then push and dump", async () => {
+    const log = await roleFor(freshLog(server));
+    const { schema } = log;
+    const owner = await roleFor({ ...log, schema: `${schema}_owner` });
+    await server.sql(`CREATE SCHEMA ${schema} AUTHORIZATION ${owner.schema}`);
+    await sql(owner.url, "ALTER DEFAULT PRIVILEGES REVOKE EXECUTE ON ROUTINES FROM PUBLIC");
+    await sql(owner.url, migrationScript({ schema, role: schema }));
+    await using a = await instance(log);
+    assert.doesNotMatch(a.said.join(), /lacks the privileges/);
+    await sql(log.url, `SELECT ${schema}.push('default', 'from SQL')`);
+    await untilRows(log, 0);
+    assert.deepEqual(await texts(a), ["from SQL"]);
+    assert.match(await server.tool("pg_dump", `-n ${schema} ${log.url}`), /dump complete/);
   });
 
   test("a refused start leaves the database unchanged", async () => {
