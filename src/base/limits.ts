@@ -698,6 +698,10 @@ export const limits = {
   storeHoldBackMaxMs: 600_000,
   /** Polling interval when LISTEN/NOTIFY is unavailable. */
   storePollMs: 50,
+  /** Behind a proxy: how long a new connection waits for its test notification to be sent. */
+  storeProbeSendMaxMs: 2_000,
+  /** How long it then waits for the notification to arrive, before it decides to poll. */
+  storeProbeWaitMs: 200,
   /** Maximum delay between attempts to reconnect to the database. */
   storeRetryMaxMs: 500,
   /** Largest query that a connection sends before it has measured its upload speed. */

@@ -101,6 +101,8 @@ export interface Channel {
   readonly ignoresDocumentIds?: boolean;
   /** The node has last reported that it is ready, so a NOQUORUM concerns only some partitions. */
   readonly isNodeReady?: boolean;
+  /** Whether this is an embedded instance that refuses requests because its database is away. */
+  readonly lacksDatabase?: boolean;
   /** How often the channel has switched to another node. */
   readonly moves?: number;
   /** The channel is looking for another node, which the next request would go to. */

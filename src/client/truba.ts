@@ -1,6 +1,6 @@
 /** The public API of the database, over any channel: in process, TCP or HTTP. */
 import type { StandardSchemaV1 } from "@standard-schema/spec";
-import { nextTurn } from "../base/time/clock.ts";
+import { type Timer, nextTurn } from "../base/time/clock.ts";
 import { TrubaError } from "../base/errors.ts";
 import type { Json } from "../base/json.ts";
 import { limits } from "../base/limits.ts";
@@ -273,11 +273,26 @@ export class Truba implements AsyncDisposable {
     // Give handlers a turn to react to their abort signals.
     await nextTurn(this.#caller.clock);
     for (const keeper of this.#leaseKeepers.values()) keeper.beforeClose();
-    await Promise.all([...this.#leaseKeepers.values()].map((keeper) => keeper.settled()));
+    await this.#tasksSettled();
     await this.#caller.channel.close();
     const error = new TrubaError("CLOSED", "the database was closed");
     for (const keeper of this.#leaseKeepers.values()) keeper.loseAll(error);
     this.#sessionKeeper.loseAll(error);
+  }
+
+  /** Waits for the acknowledgements in flight, but not for the end of a database's outage. */
+  #tasksSettled(): Promise<unknown> {
+    const { channel, clock } = this.#caller;
+    const settled = Promise.all([...this.#leaseKeepers.values()].map((keeper) => keeper.settled()));
+    let timer: Timer | undefined;
+    const outage = new Promise<void>((resolve) => {
+      const check = (): void => {
+        if (channel.lacksDatabase === true) resolve();
+        else timer = clock.after(limits.storeRetryMaxMs, check);
+      };
+      check();
+    });
+    return Promise.race([settled, outage]).finally(() => timer?.cancel());
   }
 
   #leaseKeeper(queueName: string): LeaseKeeper {

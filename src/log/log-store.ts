@@ -6,6 +6,7 @@
  * Any call may reject. Its effects may then have happened fully or in part, or may still happen.
  * The next call reconnects.
  */
+import { TrubaError } from "../base/errors.ts";
 import type { InboxAnswer, InboxPush, InboxRequest, StoreInbox } from "./inbox.ts";
 import type { LogEntry, Position } from "./shared-log.ts";
 import type { CheckpointTarget, StoredCheckpoints } from "./stored-checkpoints.ts";
@@ -133,3 +134,6 @@ export interface StoreImport extends CheckpointTarget {
   /** Rejects with TrubaError UNKNOWNOUTCOME if the commit was not confirmed. */
   commit(): Promise<void>;
 }
+
+/** The store responds, but no longer holds this log. Unlike an outage, that may never end. */
+export class MissingLogError extends TrubaError {}

@@ -98,6 +98,8 @@ export interface SharedLog {
   readonly dropsGivenBatches?: boolean;
   /** Explains why {@link reachedTerm} is 0. Only for engines that do not rely on a majority. */
   readonly outage?: string;
+  /** Whether the cause of {@link outage} is that the log was deleted from its store. */
+  readonly isMissing?: boolean;
   /**
    * Sets the listener for new committed entries and for changes of role, leader or term. It may
    * also be called spuriously.

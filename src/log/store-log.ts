@@ -36,6 +36,8 @@ export interface StoreLogHost {
   want(): void;
   /** Explains why the log cannot be read or written at the moment. */
   outage(): string;
+  /** Whether the store no longer holds the log. */
+  isMissing(): boolean;
 }
 
 export class StoreLog implements SharedLog {
@@ -160,6 +162,10 @@ export class StoreLog implements SharedLog {
 
   get outage(): string {
     return this.#host.outage();
+  }
+
+  get isMissing(): boolean {
+    return this.#host.isMissing();
   }
 
   onChange(listener: () => void): void {

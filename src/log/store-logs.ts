@@ -13,7 +13,13 @@ import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
 import { type Random, randomSafeInteger } from "../base/random.ts";
 import type { InboxAnswer, InboxRequest } from "./inbox.ts";
-import type { Exchange, ExchangeAnswer, LogStore, StoreEntry } from "./log-store.ts";
+import {
+  type Exchange,
+  type ExchangeAnswer,
+  type LogStore,
+  MissingLogError,
+  type StoreEntry,
+} from "./log-store.ts";
 import { StoreLog } from "./store-log.ts";
 
 export interface StoreLogsParts {
@@ -49,13 +55,18 @@ export class StoreLogs {
   #busy = false;
   #server: string | undefined;
   #trouble: string | undefined;
+  #isMissing = false;
   #failures = 0;
   #poll: Timer | undefined;
   #stopped = false;
 
   constructor(parts: StoreLogsParts) {
     this.#parts = parts;
-    const host = { want: () => this.want(), outage: () => this.#outage() };
+    const host = {
+      want: () => this.want(),
+      outage: () => this.#outage(),
+      isMissing: () => this.#isMissing,
+    };
     this.logs = Array.from({ length: parts.partitions }, (_, id) => new StoreLog(id, host));
     parts.store.onNews(host.want);
   }
@@ -120,6 +131,7 @@ export class StoreLogs {
     const { store, logger, clock } = this.#parts;
     if (this.#trouble !== undefined) logger.info({}, `${store.name} is available again`);
     this.#trouble = undefined;
+    this.#isMissing = false;
     this.#failures = 0;
     // A new server may have lost batches that were not read back yet. A new term resends them.
     const isNewServer = answer.server !== this.#server;
@@ -152,6 +164,7 @@ export class StoreLogs {
     const { logger, clock } = this.#parts;
     const isNew = this.#trouble !== errorText(error);
     this.#trouble = errorText(error);
+    this.#isMissing = error instanceof MissingLogError;
     if (isNew) logger.warn({}, `${this.#outage()}; retrying`);
     for (const log of this.logs) log.endTerm();
     clock.after(Math.min(this.#failures++ * limits.storePollMs, limits.storeRetryMaxMs), () => {

@@ -117,6 +117,13 @@ export class LocalChannel implements Channel {
     }
   }
 
+  get lacksDatabase(): boolean {
+    const { cluster, requests } = this.#node;
+    return (
+      cluster.database?.trouble !== undefined && requests.routeOf(0).admit()?.code === "NOQUORUM"
+    );
+  }
+
   insert(insertion: Insertion): Promise<void> {
     this.#mustBeOpen();
     const { cluster, identity } = this.#node;

@@ -514,6 +514,10 @@ export class Partition implements ProposalTarget {
     this.#leaderlessTicks = this.log.reachedTerm > 0 ? 0 : this.#leaderlessTicks + 1;
     // An unavailable database returns after its failover, so with a database sent writes wait.
     if (this.#isLeaderless && this.log.outage === undefined) this.#outbox.dismiss(undecided);
+    if (this.#isLeaderless && this.log.isMissing === true)
+      this.#outbox.dismiss(
+        errorOutcome("UNKNOWNOUTCOME", `${this.log.outage}; the write was already sent`),
+      );
     if (this.#isLeaderless) this.#gather.refuse(this.#noLeader());
     const { watch, onCutOff } = this.#parts;
     // Wait for at least two ticks: a single leaderless tick may be an ordinary election.

@@ -8,12 +8,13 @@ import { TrubaError } from "../base/errors.ts";
 import { firstLevel } from "../base/feature-level.ts";
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
-import type {
-  Exchange,
-  ExchangeAnswer,
-  LogStore,
-  NodeRow,
-  StoreCluster,
+import {
+  type Exchange,
+  type ExchangeAnswer,
+  type LogStore,
+  MissingLogError,
+  type NodeRow,
+  type StoreCluster,
 } from "../log/log-store.ts";
 import { CheckpointTables } from "./checkpoint-tables.ts";
 import { exchangeAnswer, exchangeCall } from "./exchange-call.ts";
@@ -21,7 +22,14 @@ import { inboxNotification } from "./inbox-schema.ts";
 import { InboxTable } from "./inbox-table.ts";
 import { Lane } from "./lane.ts";
 import { checkFormat, ensureSchema, withPrivilegeErrors } from "./migration.ts";
-import { type PostgresOptions, type Primary, connectPrimary, readFacts } from "./primary.ts";
+import { receivesNotifications } from "./notification-probe.ts";
+import {
+  type PostgresOptions,
+  type Primary,
+  connectPrimary,
+  isDirect,
+  readFacts,
+} from "./primary.ts";
 import { ownerRemedy, quoted, unsynced, wallMsSql } from "./schema.ts";
 import type { PostgresSession } from "./session.ts";
 import { checkSchemaComplete } from "./schema-completeness.ts";
@@ -130,15 +138,19 @@ export class PostgresStore implements LogStore {
   }
 
   async #connect(listens: boolean): Promise<PostgresSession> {
-    const { session, facts } = await connectPrimary(this.#options, this.#clock);
+    const primary = await connectPrimary(this.#options, this.#clock);
+    const { session } = primary;
     try {
       if (this.#clusterId !== undefined) {
         await checkSchemaComplete(session, { schema: this.#options.schema, mayBeNew: false });
         await this.#checkCluster(session, this.#clusterId);
         await this.inbox.detect(session);
       }
-      // Behind a pooler, LISTEN succeeds but the notifications go to other clients or are lost.
-      if (listens && facts.pid === session.announcedPid) await this.#listen(session);
+      if (
+        listens &&
+        (isDirect(primary) || (await receivesNotifications(session, this.#side, this.#clock)))
+      )
+        await this.#listen(session);
       return session;
     } catch (error) {
       session.end();
@@ -149,8 +161,11 @@ export class PostgresStore implements LogStore {
   async #checkCluster(session: PostgresSession, known: string): Promise<void> {
     const { clusterId } = await this.#readCluster(session);
     if (clusterId === known) return;
-    const text = `the cluster id at ${session.host} changed from ${known} to ${clusterId || "none"}; check the database address`;
-    throw new TrubaError("BADCONFIG", text);
+    const text =
+      clusterId === ""
+        ? `the tables of schema ${this.#options.schema} were emptied; restore them, or restart with an empty data directory to begin a new log`
+        : `the cluster id at ${session.host} changed from ${known} to ${clusterId}; check the database address`;
+    throw new MissingLogError("BADCONFIG", text);
   }
 
   async #findCluster(primary: Primary): Promise<(StoreCluster & { wallMs: number }) | undefined> {

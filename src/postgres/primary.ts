@@ -3,7 +3,7 @@ import type { Clock } from "../base/time/clock.ts";
 import { TrubaError, errorText, systemErrorCode } from "../base/errors.ts";
 import type { PostgresAddress } from "./address.ts";
 import { type DriverOptions, hostOf, newClient } from "./driver.ts";
-import { ownerRemedy, quoted } from "./schema.ts";
+import { ownerRemedy } from "./schema.ts";
 import { PostgresSession, jsonOf } from "./session.ts";
 import { tlsAdvice } from "./tls-advice.ts";
 
@@ -46,8 +46,8 @@ const refusedLogin = /^(28...|3D000|42501|ERR_SOCKET_BAD_PORT|SASL: .*)$/;
 
 /**
  * Connects to the first host that is a primary. Rejects with TrubaError BADCONFIG, which lists all
- * problems. Rejects with NOQUORUM if a host that may be the primary is unreachable, or the password
- * function fails.
+ * problems. Rejects with NOQUORUM if a host that may be the primary is unreachable or still a
+ * standby, or the password function fails.
  */
 export async function connectPrimary(options: PostgresOptions, clock: Clock): Promise<Primary> {
   const reasons: string[] = [];
@@ -59,7 +59,10 @@ export async function connectPrimary(options: PostgresOptions, clock: Clock): Pr
     try {
       session = await PostgresSession.open(client, clock);
       const primary = { session, facts: await readFacts(session, options.schema) };
-      if (!primary.facts.isStandby) return checked(primary, options);
+      if (!primary.facts.isStandby)
+        return checked(await withReadCommitted(primary, options.schema), options);
+      // During a failover, a standby is about to become the primary.
+      isUnreachable = true;
       reasons.push(`${host} is a read-only standby; use the primary's address, or list all hosts`);
       session.end();
     } catch (error) {
@@ -81,6 +84,20 @@ export async function connectPrimary(options: PostgresOptions, clock: Clock): Pr
 export async function readFacts(session: PostgresSession, schema: string): Promise<ServerFacts> {
   const [[facts] = []] = await session.query(factsSql, [schema]);
   return jsonOf(facts) as ServerFacts;
+}
+
+/** Whether the session has no proxy, which would announce a process id of its own. */
+export function isDirect({ session, facts }: Primary): boolean {
+  return facts.pid === session.announcedPid;
+}
+
+/** Not behind a proxy: a pooler would pass the setting on to the application's transactions. */
+async function withReadCommitted(primary: Primary, schema: string): Promise<Primary> {
+  const { session, facts } = primary;
+  if (facts.settings["default_transaction_isolation"] === "read committed" || !isDirect(primary))
+    return primary;
+  await session.query("SET default_transaction_isolation = 'read committed'");
+  return { session, facts: await readFacts(session, schema) };
 }
 
 function checked(primary: Primary, { schema, hasDurableStorage }: PostgresOptions): Primary {
@@ -107,9 +124,9 @@ function checked(primary: Primary, { schema, hasDurableStorage }: PostgresOption
     ["default_transaction_read_only", "off"],
   ] as const) {
     if (settings[name] === needed) continue;
-    const remedy = `ALTER ROLE ${quoted(role)} SET ${name} = '${needed}'`;
+    const remedy = `give Truba a role of its own, and run ALTER ROLE … SET ${name} = '${needed}' for that role`;
     problems.push(
-      `role ${role} has ${name} = ${settings[name]}; the log requires ${needed}; run ${remedy}`,
+      `role ${role} has ${name} = ${settings[name]}; the log requires ${needed}; ${remedy}`,
     );
   }
   if (!hasTables && !mayCreate) {

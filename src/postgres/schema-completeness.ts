@@ -3,6 +3,7 @@
  * anything else, and add them after all rows. So a schema with all its primary keys is complete.
  */
 import { TrubaError, systemErrorCode } from "../base/errors.ts";
+import { MissingLogError } from "../log/log-store.ts";
 import { quoted } from "./schema.ts";
 import type { PostgresSession } from "./session.ts";
 
@@ -20,7 +21,7 @@ export function incompleteTablesSql(schema: string): string {
 export function refuseIncomplete(schema: string, incomplete: string | null | undefined): void {
   if (typeof incomplete !== "string") return;
   const text = `schema ${schema} is incomplete (missing table or primary key: ${incomplete}); wait for its restore to finish, or restore it again`;
-  throw new TrubaError("NOQUORUM", text);
+  throw new MissingLogError("NOQUORUM", text);
 }
 
 /**

@@ -1,6 +1,7 @@
 /** In-process nodes on a real database, each with a client and an in-memory disk. */
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
+import { limits } from "../../src/base/limits.ts";
 import { type Logger, silentLogger } from "../../src/base/logger.ts";
 import { MemoryFileSystem } from "../../src/base/files/memory-file-system.ts";
 import { SystemClock } from "../../src/base/time/system-clock.ts";
@@ -32,6 +33,8 @@ interface InstanceSetup extends Pick<
 > {
   /** Default: an hour, so that a stall does not count as a node's death. */
   readonly deadAfterMs?: number;
+  /** How long the client retries a call. */
+  readonly timeoutMs?: number;
 }
 
 export function freshLog({ url }: { readonly url: string }): Log {
@@ -49,6 +52,7 @@ export async function instance(log: Log, given: InstanceSetup = {}): Promise<Ins
     clock = new SystemClock(),
     files = new MemoryFileSystem(),
     deadAfterMs = 3_600_000,
+    timeoutMs = limits.clientTimeoutMs,
     ...setup
   } = given;
   const said: string[] = [];
@@ -66,6 +70,6 @@ export async function instance(log: Log, given: InstanceSetup = {}): Promise<Ins
     log: { store: storeOf(log, logger), deadAfterMs },
   });
   const channel = new LocalChannel(node, clock, () => stopNode(node));
-  const db = new Truba(channel, { clock, random, logger });
+  const db = new Truba(channel, { clock, random, logger }, { timeout: timeoutMs });
   return { node, db, channel, said, [Symbol.asyncDispose]: () => db.close() };
 }

@@ -41,7 +41,7 @@ suite("PostgreSQL failovers", { skip: noPostgres, concurrency: true }, () => {
     await using primary = await PostgresServer.create();
     await using standby = await primary.standby();
     await assert.rejects(instance(freshLog(standby)), {
-      code: "BADCONFIG",
+      code: "NOQUORUM",
       message: `127.0.0.1:${standby.port} is a read-only standby; use the primary's address, or list all hosts`,
     });
     const log = freshLog({ url: urlOf([primary.port, standby.port]) });

@@ -96,6 +96,22 @@ suite("restoring a schema dump", { skip: noPostgres, concurrency: true }, () => 
     });
   }
 
+  test("the manual's command restores a dump whether or not the schema exists", async () => {
+    const page = readFileSync(new URL("../../docs/operations/engines.md", import.meta.url), "utf8");
+    const flags = /^pg_restore (.*) -d appdb/m.exec(page)?.[1];
+    const log = freshLog(server);
+    {
+      await using a = await instance(log);
+      await dump(a, log);
+    }
+    await server.sql(`DROP SCHEMA ${log.schema} CASCADE`);
+    for (let round = 0; round < 2; round++) {
+      await server.tool("pg_restore", `${flags} -d ${server.url} ${log.schema}.dump`);
+      await using restored = await instance(log);
+      await hasTheDump(restored);
+    }
+  });
+
   test("calls and starts between two statements of a restore fail without disturbing it", async (t) => {
     const log = freshLog(server);
     {

@@ -198,9 +198,7 @@ suite("serving on PostgreSQL", { skip: noPostgres || notBuilt, concurrency: true
     await own.start();
     await eventually(async () => (await got(b, "/health/ready")).startsWith("200"));
 
-    await own.sql(
-      "CREATE ROLE app LOGIN; ALTER ROLE app SET default_transaction_isolation = 'repeatable read'",
-    );
+    await own.sql("CREATE ROLE app LOGIN; ALTER ROLE app SET default_transaction_read_only = on");
     await own.set("fsync", "off");
     await own.set("full_page_writes", "off");
     const { code, stderr } = await runServe({
@@ -210,7 +208,7 @@ suite("serving on PostgreSQL", { skip: noPostgres || notBuilt, concurrency: true
     assert.equal(code, 2);
     assert.match(
       stderr,
-      /fsync = off.*\n.*full_page_writes = off.*\n.*the log requires read committed.*\nrole app lacks the privilege to create schema other in postgres/,
+      /fsync = off.*\n.*full_page_writes = off.*\n.*the log requires off; give Truba a role of its own.*\nrole app lacks the privilege to create schema other in postgres/,
     );
     const init = await run(["log", "init", "--log", own.url, "--log-durable-storage"]);
     assert.match(init.stdout, /is already up to date/);
