@@ -1,11 +1,13 @@
 /**
  * Installs the built package into the applications of examples/, under bundlers and test runners,
- * and on other runtimes. It needs a registry, Chromium, and micromamba for the versions of Node.js.
+ * beside ORMs, and on other runtimes. It needs a registry, Chromium, PostgreSQL, and micromamba for
+ * the versions of Node.js.
  *
  *     npm run build && node --import tsx scripts/applications.ts [--only REGEX]
  */
 import { parseArgs } from "node:util";
 import { examples } from "../test/applications/examples.ts";
+import { checkOrm, orms } from "../test/applications/orms.ts";
 import { checkRuntime, checkTool, runtimes, tools } from "../test/applications/tools.ts";
 import { pack } from "../test/processes/fixtures/packed.ts";
 import { TemporaryDirectory } from "../test/resources.ts";
@@ -31,5 +33,7 @@ for (const [name, check] of Object.entries(examples))
   await play(`example ${name}`, () => check(tarball));
 for (const [name, tool] of Object.entries(tools))
   await play(`tool ${name}`, () => checkTool(tool, tarball));
+for (const [name, orm] of Object.entries(orms))
+  await play(`orm ${name}`, () => checkOrm(orm, tarball));
 for (const [name, runtime] of Object.entries(runtimes))
   await play(`runtime ${name}`, () => checkRuntime(runtime, tarball));

@@ -39,6 +39,7 @@ export const rounds = {
   takeovers: { command: "scripts/takeover-rounds.ts --rounds #", size: [30, 100] },
   examples: { command: "scripts/applications.ts --only example" },
   tools: { command: "scripts/applications.ts --only tool" },
+  orms: { command: "scripts/applications.ts --only orm" },
   runtimes: { command: "scripts/applications.ts --only runtime" },
   workflows: { command: "scripts/workflow-rounds.ts --runs # --seed @", size: [500, 10_000] },
   "workflows-spread": {

@@ -708,6 +708,8 @@ export const limits = {
   storeUnmeasuredBytes: 131_072,
   /** How long a dead node stays in the node list. */
   storeNodeKeptMs: 600_000,
+  /** How long a push with `tx` that breaks its definition waits for the settings of its queue. */
+  inboxSettingsWaitMs: 3_000,
   /** Maximum inbox rows read per round trip. */
   inboxReadMaxCount: 500,
   /** Maximum inbox payload data read per round trip. At least one row is always read. */

@@ -15,7 +15,13 @@ import type { ProcessHold } from "../base/time/process-hold.ts";
 import { type Random, randomUuid } from "../base/random.ts";
 import type { Accepted } from "../protocol/documents.ts";
 import { reasonOf } from "../protocol/reason.ts";
-import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../protocol/requests.ts";
+import type {
+  AnyRequest,
+  QueueSettings,
+  RequestOf,
+  ResponseOf,
+  Verb,
+} from "../protocol/requests.ts";
 import { stackOf } from "../protocol/stack.ts";
 import { verbs } from "../protocol/verbs.ts";
 import { Backoff, pause } from "./backoff.ts";
@@ -26,6 +32,7 @@ import { givenPair, givenRequest } from "./given-request.ts";
 import { withUpgradeAdvice } from "./older-server.ts";
 import type { NamesOf } from "./options.ts";
 import { checkRequestId, repeatMaxMs, RequestIds } from "./request-ids.ts";
+import { PushLimits } from "./queues/push-limits.ts";
 import { type InboxReceipt, type SqlTransaction, noInbox } from "./queues/transaction.ts";
 import { Stalls } from "./stalls.ts";
 import { readError, repeatable, leavesOutcomeUnknown, unknownOutcome } from "./unknown-outcome.ts";
@@ -105,6 +112,7 @@ export class Caller {
   readonly logger: Logger;
   readonly stalls: Stalls;
   readonly #timeoutMs: number;
+  readonly #pushLimits: PushLimits;
   readonly #ids: RequestIds;
   readonly #backoff: Backoff;
   /** Writes in flight. Further writes queue up, so a bulk load runs completely and in order. */
@@ -121,6 +129,7 @@ export class Caller {
     this.stalls = new Stalls(parts.clock);
     this.#timeoutMs = parts.timeoutMs;
     this.#hold = parts.hold;
+    this.#pushLimits = new PushLimits(parts);
     this.#ids = new RequestIds(parts.random);
     this.#backoff = new Backoff(parts.random, limits.clientRetryMinMs, limits.clientRetryMaxMs);
   }
@@ -211,10 +220,16 @@ export class Caller {
   }
 
   /** As {@link Channel.insert}. It is never retried: only the caller can repeat a transaction. */
-  async insert(tx: SqlTransaction, asked: AnyRequest): Promise<InboxReceipt> {
+  async insert(
+    tx: SqlTransaction,
+    given: AnyRequest,
+    settings: QueueSettings = {},
+  ): Promise<InboxReceipt> {
     if (this.channel.insert === undefined) throw noInbox();
+    const asked = givenPair(given);
+    await this.#pushLimits.check(asked, settings);
     const id = randomUuid(this.random);
-    await this.channel.insert({ tx, asked: givenPair(asked), id });
+    await this.channel.insert({ tx, asked, id });
     return { inboxId: id };
   }
 

@@ -135,4 +135,5 @@ export type {
   InTransaction,
   ResultIn,
   SqlTransaction,
+  AnyTransaction,
 } from "./queues/transaction.ts";

@@ -7,7 +7,13 @@ import { TrubaError } from "../base/errors.ts";
 import { isError } from "../base/realm.ts";
 import { shown } from "../base/shown-value.ts";
 import { reasonOf } from "../protocol/reason.ts";
-import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../protocol/requests.ts";
+import type {
+  AnyRequest,
+  QueueSettings,
+  RequestOf,
+  ResponseOf,
+  Verb,
+} from "../protocol/requests.ts";
 import { isTraceparent } from "../protocol/traceparent.ts";
 import { verbs } from "../protocol/verbs.ts";
 import { Caller, type WriteOptions } from "./caller.ts";
@@ -89,9 +95,13 @@ export class TracedCaller extends Caller {
     });
   }
 
-  override insert(tx: SqlTransaction, { verb, request }: AnyRequest): Promise<InboxReceipt> {
+  override insert(
+    tx: SqlTransaction,
+    { verb, request }: AnyRequest,
+    settings?: QueueSettings,
+  ): Promise<InboxReceipt> {
     return this.#inSpan("producer", factsOf(verb, request), this.#api.context.active(), (trace) =>
-      super.insert(tx, { verb, request: sentIn(trace, verb, request) } as AnyRequest),
+      super.insert(tx, { verb, request: sentIn(trace, verb, request) } as AnyRequest, settings),
     );
   }
 

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { after, before, suite, test } from "node:test";
+import { Pool } from "pg";
 import { silentLogger } from "../../src/base/logger.ts";
 import { type Truba, connect, open, queue, session } from "../../src/index.ts";
 import { inboxWarnings } from "../../src/server/database-status.ts";
@@ -144,11 +145,42 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
     );
     await assert.rejects(jobs.push("x", { tx: {} as never }), /tx is an object without query/);
     await assert.rejects(jobs.push("x", { tx: null as never }), /tx is null/);
+    const pool = new Pool({ connectionString: server.url });
+    await assert.rejects(jobs.push("x", { tx: pool }), {
+      code: "BADVALUE",
+      message: /^tx is a pg Pool/,
+    });
     await assert.rejects(jobs.push("x", { tx, signal: AbortSignal.abort("stop") }), /stop/);
     await jobs.push("good", { tx });
     await tx.query("COMMIT");
     await untilRows(it.log, 0);
     assert.deepEqual(await texts(it.db, "jobs"), ["good"]);
+  });
+
+  test("a push that breaks its definition is refused before the commit, unless the queue allows it", async () => {
+    await using it = await started();
+    const small = it.db.queue(queue("small", { maxPayload: 4, priorities: { min: 1, max: 3 } }));
+    const tooLarge = {
+      code: "PAYLOADTOOLARGE",
+      message: 'payload is 5 bytes; queue "small" allows 4',
+    };
+    const outOfRange = { code: "PRIORITYOUTOFRANGE" };
+    await committed(server, async (tx) => {
+      // The queue exists only in the second round.
+      for (let round = 0; round < 2; round++) {
+        await assert.rejects(small.push("12345", { tx, priority: 1 }), tooLarge);
+        await assert.rejects(small.pushMany(["1", "12345"], { tx, priority: 1 }), tooLarge);
+        await assert.rejects(small.push("x", { tx, priority: 4n }), outOfRange);
+        await assert.rejects(small.push("x", { tx }), outOfRange);
+        await small.create();
+      }
+      await assert.rejects(it.db.queue("jobs").push("x", { tx, priority: 1 }), outOfRange);
+      await it.db.queue("small").push("name", { tx, priority: 1 });
+      await small.alter({ maxPayload: 5 });
+      await Promise.all(["12345", "1234"].map((text) => small.push(text, { tx, priority: 3 })));
+    });
+    await untilRows(it.log, 0);
+    assert.deepEqual(await texts(it.db, "small"), ["name", "12345", "1234"]);
   });
 
   test("the SQL function's errors name the argument, its value and its limit", async () => {

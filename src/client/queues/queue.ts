@@ -56,7 +56,7 @@ import {
   type InboxReceipt,
   type InTransaction,
   type ResultIn,
-  type SqlTransaction,
+  type AnyTransaction,
   transactionOf,
 } from "./transaction.ts";
 import { pooledBytes } from "../values.ts";
@@ -145,7 +145,7 @@ export class Queue<In, Out, Result = unknown> {
    * Adds a task when the SQL transaction `tx` commits: see {@link InTransaction}.
    * @example await emails.push({ to: "ann" }, { tx: client });
    */
-  push<Tx extends SqlTransaction | undefined>(
+  push<Tx extends AnyTransaction | undefined>(
     value: In,
     options: PushOptions & InTransaction<Tx>,
   ): Promise<ResultIn<Tx, Pushed>>;
@@ -163,7 +163,12 @@ export class Queue<In, Out, Result = unknown> {
     const encoded = this.#definition.values.encode(value, pooledBytes);
     const payload = encoded instanceof Promise ? await encoded : encoded;
     const request = pushRequest(this.name, payload, given);
-    if (tx !== undefined) return await this.#caller.insert(tx, { verb: "queue.push", request });
+    if (tx !== undefined)
+      return await this.#caller.insert(
+        tx,
+        { verb: "queue.push", request },
+        this.#definition.settings,
+      );
     return await this.#caller.call("queue.push", request, given);
   }
 
@@ -171,7 +176,7 @@ export class Queue<In, Out, Result = unknown> {
    * Adds the tasks when `tx` commits. They share one row of the inbox, and so one receipt.
    * @example await emails.pushMany([{ to: "ann" }, { to: "bob" }], { tx: client });
    */
-  pushMany<Tx extends SqlTransaction | undefined>(
+  pushMany<Tx extends AnyTransaction | undefined>(
     values: readonly In[],
     options: PushOptions & InTransaction<Tx>,
   ): Promise<ResultIn<Tx, Pushed>[]>;
@@ -201,7 +206,11 @@ export class Queue<In, Out, Result = unknown> {
     );
     const request = pushFields({ queue: this.name, payloads }, given);
     if (tx !== undefined) {
-      const receipt = await this.#caller.insert(tx, { verb: "queue.pushmany", request });
+      const receipt = await this.#caller.insert(
+        tx,
+        { verb: "queue.pushmany", request },
+        this.#definition.settings,
+      );
       return payloads.map(() => receipt);
     }
     const { task, duplicate } = await this.#caller.call("queue.pushmany", request, given);

@@ -1,17 +1,14 @@
 /** Pushes that commit or roll back with the caller's own SQL transaction. */
 import { TrubaError } from "../../base/errors.ts";
-import { shown } from "../../base/shown-value.ts";
 import type { AnyRequest } from "../../protocol/requests.ts";
 import type { NamesOf } from "../options.ts";
+import {
+  type AnyTransaction,
+  type SqlTransaction,
+  adaptedTransaction,
+} from "./transaction-libraries.ts";
 
-/**
- * A connection to the log's PostgreSQL database, inside a transaction: a `pg` client, or an adapter
- * for a query builder.
- */
-export interface SqlTransaction {
-  /** Runs a statement with the parameters `$1`, `$2`, …, and rejects if it fails. */
-  query(text: string, values: unknown[]): PromiseLike<unknown>;
-}
+export type { AnyTransaction, SqlTransaction };
 
 /** The option of `push`, `pushMany` and `start` for a log in PostgreSQL. */
 export interface InTransaction<Tx = SqlTransaction | undefined> {
@@ -56,12 +53,8 @@ interface Given extends Partial<InTransaction> {
 export function transactionOf({ tx, requestId, signal }: Given): SqlTransaction | undefined {
   if (tx === undefined) return undefined;
   signal?.throwIfAborted();
-  if (typeof (tx as Partial<SqlTransaction> | null)?.query !== "function") {
-    const given = typeof tx === "object" && tx !== null ? "an object without query" : shown(tx);
-    const text = `tx is ${given}; it must have a method query(text, values), as a pg client does`;
-    throw new TrubaError("BADVALUE", text);
-  }
-  if (requestId === undefined) return tx;
+  const adapted = adaptedTransaction(tx);
+  if (requestId === undefined) return adapted;
   const text = "requestId cannot be used with tx: the push happens once per commit";
   throw new TrubaError("BADVALUE", text);
 }

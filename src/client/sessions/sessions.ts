@@ -31,7 +31,7 @@ import {
   type InboxReceipt,
   type InTransaction,
   type ResultIn,
-  type SqlTransaction,
+  type AnyTransaction,
   transactionOf,
   transactionNames,
 } from "../queues/transaction.ts";
@@ -190,7 +190,7 @@ export class Sessions<In, Out> {
    * Starts a session when the SQL transaction `tx` commits: see {@link InTransaction}.
    * @example await checkouts.start({ step: "reserved" }, { tx: client });
    */
-  start<Tx extends SqlTransaction | undefined>(
+  start<Tx extends AnyTransaction | undefined>(
     data: In | undefined,
     options: StartOptions & WriteOptions & InTransaction<Tx>,
   ): Promise<ResultIn<Tx, string>>;

@@ -20,7 +20,7 @@ import { Schedules } from "../schedules.ts";
 import {
   type InboxReceipt,
   type InTransaction,
-  type SqlTransaction,
+  type AnyTransaction,
   transactionOf,
   transactionNames,
 } from "../queues/transaction.ts";
@@ -131,7 +131,7 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
    * Starts a run when the SQL transaction `tx` commits: see {@link InTransaction}.
    * @example await orders.start({ sku: "pear" }, { tx: client });
    */
-  start<Tx extends SqlTransaction | undefined>(
+  start<Tx extends AnyTransaction | undefined>(
     input: Types["input"]["in"],
     options: RunOptions & InTransaction<Tx>,
   ): Promise<Tx extends undefined ? Started : InboxReceipt & Pick<Started, "id">>;

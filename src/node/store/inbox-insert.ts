@@ -1,5 +1,5 @@
 /** Implements a push with `tx` as one statement in the caller's transaction. It needs no node. */
-import { TrubaError, errorText, systemErrorCode } from "../../base/errors.ts";
+import { TrubaError } from "../../base/errors.ts";
 import { type Insertion, noInbox } from "../../client/queues/transaction.ts";
 import { inboxAddCall } from "../../postgres/inbox-schema.ts";
 import { inboxPushOf } from "./inbox-row.ts";
@@ -34,8 +34,30 @@ export async function insertIntoInbox(
   try {
     await tx.query(inboxAddCall(schema), [id, clusterId, verb, target, options, payload]);
   } catch (cause) {
-    if (!wrongDatabase.test(systemErrorCode(cause) ?? "")) throw cause;
-    const text = `tx cannot reach the inbox of this log: ${errorText(cause)}; begin the transaction in the log's database, or have the database owner run "truba log init" there`;
+    const { code = "", message } = databaseErrorOf(cause);
+    if (!wrongDatabase.test(code)) throw cause;
+    const text = `tx cannot reach the inbox of this log: ${message}; begin the transaction in the log's database, or have the database owner run "truba log init" there`;
     throw new TrubaError("BADCONFIG", text, { cause });
   }
+}
+
+interface DatabaseError {
+  readonly code?: string | undefined;
+  readonly message?: string | undefined;
+}
+
+/** Drizzle keeps the database's error in `cause`, and Prisma in `meta`. */
+interface WrappingError extends DatabaseError {
+  readonly cause?: DatabaseError;
+  readonly meta?: DatabaseError & {
+    readonly driverAdapterError?: { cause?: { originalCode?: string; originalMessage?: string } };
+  };
+}
+
+function databaseErrorOf(thrown: unknown): DatabaseError {
+  const error = Object(thrown) as WrappingError;
+  const adapted = error.meta?.driverAdapterError?.cause;
+  if (adapted !== undefined)
+    return { code: adapted.originalCode, message: adapted.originalMessage };
+  return [error.meta, error, error.cause].find((each) => each?.code !== undefined) ?? error;
 }

@@ -1,0 +1,87 @@
+/**
+ * Checks a push with `tx` against its queue's limits. The queue itself sees the push only after the
+ * commit, when a refusal can no longer reach the caller.
+ *
+ * A definition may be partial, or older than an `alter`. So a push that breaks it is judged by the
+ * queue's real settings. All other pushes need no node.
+ */
+import { TrubaError } from "../../base/errors.ts";
+import { limits } from "../../base/limits.ts";
+import type { Clock, Timer } from "../../base/time/clock.ts";
+import type { AnyRequest, Int64, QueueSettings } from "../../protocol/requests.ts";
+import type { Channel } from "../channel.ts";
+
+type Limits = {
+  readonly [Name in "implementation" | "priorityMin" | "priorityMax" | "maxPayloadBytes"]?:
+    | QueueSettings[Name]
+    | null
+    | undefined;
+};
+
+interface Push {
+  readonly queue: string;
+  readonly priority?: Int64 | undefined;
+  readonly payloads: readonly Uint8Array[];
+}
+
+export class PushLimits {
+  readonly #channel: Channel;
+  readonly #clock: Clock;
+  /** The limits of the queues that accept more than their definitions. */
+  readonly #wider = new Map<string, Limits>();
+  /** The read in progress for each queue. Later pushes wait for it too, to keep their order. */
+  readonly #reads = new Map<string, Promise<Limits | undefined>>();
+
+  constructor({ channel, clock }: { channel: Channel; clock: Clock }) {
+    this.#channel = channel;
+    this.#clock = clock;
+  }
+
+  /** Rejects with TrubaError PAYLOADTOOLARGE or PRIORITYOUTOFRANGE. */
+  async check({ verb, request }: AnyRequest, defined: Limits): Promise<void> {
+    if (verb !== "queue.push" && verb !== "queue.pushmany") return;
+    const { queue, priority } = request;
+    const push = {
+      queue,
+      priority,
+      payloads: verb === "queue.push" ? [request.payload] : request.payloads,
+    };
+    if (!this.#reads.has(queue)) {
+      if (refusalOf(push, this.#wider.get(queue) ?? defined) === undefined) return;
+      this.#reads.set(queue, this.#read(queue));
+    }
+    // If the queue cannot be asked, only stated limits count: FIFO is merely the default.
+    const known = (await this.#reads.get(queue)) ?? { ...defined, implementation: undefined };
+    this.#reads.delete(queue);
+    const refusal = refusalOf(push, known);
+    if (refusal !== undefined) throw refusal;
+    this.#wider.set(queue, known);
+  }
+
+  #read(queue: string): Promise<Limits | undefined> {
+    let timer: Timer | undefined;
+    return new Promise<Limits | undefined>((resolve, reject) => {
+      timer = this.#clock.after(limits.inboxSettingsWaitMs, () => resolve(undefined));
+      this.#channel.call("queue.stats", { queue }, {}).then(resolve, reject);
+    })
+      .catch(() => undefined)
+      .finally(() => timer?.cancel());
+  }
+}
+
+function refusalOf({ queue, priority = 0, payloads }: Push, known: Limits): TrubaError | undefined {
+  const { implementation, priorityMin, priorityMax, maxPayloadBytes } = known;
+  const large = payloads.find(({ length }) => length > (maxPayloadBytes ?? Infinity));
+  if (large !== undefined) {
+    const text = `payload is ${large.length} bytes; queue "${queue}" allows ${maxPayloadBytes}`;
+    return new TrubaError("PAYLOADTOOLARGE", text);
+  }
+  const isFifo = implementation === "fifo";
+  const [min, max] = isFifo ? [0, 0] : [priorityMin ?? -Infinity, priorityMax ?? Infinity];
+  if (priority >= min && priority <= max) return undefined;
+  const allowed = isFifo ? "has no priorities, and allows only 0" : `allows ${min} to ${max}`;
+  return new TrubaError(
+    "PRIORITYOUTOFRANGE",
+    `priority is ${priority}; queue "${queue}" ${allowed}`,
+  );
+}

@@ -1,0 +1,122 @@
+/**
+ * Recognizes the transactions of SQL libraries by their public members, without importing them. A
+ * pool or root object is refused: it would commit the push at once, on another connection.
+ */
+import { TrubaError } from "../../base/errors.ts";
+import { isBytes } from "../../base/realm.ts";
+import { shown } from "../../base/shown-value.ts";
+import { toBase64 } from "../http/base64.ts";
+
+/**
+ * A connection to the log's PostgreSQL database, inside a transaction: a `pg` client, or an adapter
+ * for another library.
+ */
+export interface SqlTransaction {
+  /** Runs a statement with the parameters `$1`, `$2`, …, and rejects if it fails. */
+  query(text: string, values: unknown[]): PromiseLike<unknown>;
+}
+
+type Query = SqlTransaction["query"];
+type HasMethods<Name extends string> = Readonly<Record<Name, (...values: never[]) => unknown>>;
+
+/** A {@link SqlTransaction}, or a transaction of Drizzle, Knex, Kysely, postgres.js or Prisma. */
+export type AnyTransaction =
+  | SqlTransaction
+  | HasMethods<"execute" | "rollback">
+  | HasMethods<"raw" | "commit">
+  | HasMethods<"executeQuery">
+  | HasMethods<"unsafe" | "savepoint">
+  | HasMethods<"unsafe" | "release">
+  | HasMethods<"$executeRawUnsafe">;
+
+type Members = Readonly<Record<string, unknown>>;
+
+interface Library {
+  /** The methods that identify its objects. The first runs a statement. */
+  readonly methods: readonly [string, ...string[]];
+  isRoot(tx: Members): boolean;
+  /** For the error: what the root object is, and what to pass instead. */
+  readonly root: string;
+  readonly remedy: string;
+  /** The arguments of the first method. */
+  argumentsOf(...statement: Parameters<Query>): unknown[];
+}
+
+/** Truba's statements use each parameter once and in order, and have no other `$` or `?`. */
+const parameter = /\$(\d+)/g;
+
+const libraries: readonly Library[] = [
+  {
+    methods: ["query"],
+    isRoot: (tx) => "totalCount" in tx && "idleCount" in tx,
+    root: "a pg Pool",
+    remedy: "the client from pool.connect() that ran BEGIN",
+    argumentsOf: (text, values) => [text, values],
+  },
+  {
+    methods: ["$executeRawUnsafe"],
+    isRoot: (tx) => tx["$connect"] !== undefined,
+    root: "a PrismaClient",
+    remedy: "the tx of prisma.$transaction(async (tx) => …)",
+    argumentsOf: (text, values) => [text, ...values],
+  },
+  {
+    methods: ["unsafe"],
+    isRoot: (tx) => !("savepoint" in tx || "release" in tx),
+    root: "the pool of postgres.js",
+    remedy: "the tx of sql.begin(async (tx) => …)",
+    argumentsOf: (text, values) => [text, values],
+  },
+  {
+    methods: ["raw", "transaction"],
+    isRoot: (tx) => tx["isTransaction"] !== true,
+    root: "a Knex instance",
+    remedy: "the tx of knex.transaction(async (tx) => …)",
+    argumentsOf: (text, values) => [text.replaceAll(parameter, "?"), values],
+  },
+  {
+    methods: ["executeQuery", "selectFrom"],
+    isRoot: (tx) => tx["isTransaction"] !== true,
+    root: "a Kysely instance",
+    remedy: "the tx of db.transaction().execute(async (tx) => …)",
+    argumentsOf: (sql, parameters) => {
+      const query = { kind: "RawNode", sqlFragments: [sql], parameters: [] };
+      return [{ sql, parameters, query, queryId: { queryId: "truba" } }];
+    },
+  },
+  {
+    methods: ["execute", "transaction"],
+    isRoot: (tx) => !("rollback" in tx),
+    root: "a Drizzle database",
+    remedy: "the tx of db.transaction(async (tx) => …)",
+    // Only a template from Drizzle's own package can carry parameters.
+    argumentsOf: (text, values) => [
+      text.replaceAll(parameter, (_, number: string) => literalOf(values[Number(number) - 1])),
+    ],
+  },
+];
+
+/** Throws TrubaError BADVALUE unless `given` is an {@link AnyTransaction}. */
+export function adaptedTransaction(given: unknown): SqlTransaction {
+  const tx = Object(given) as Members;
+  const library = libraries.find(({ methods }) =>
+    methods.every((name) => typeof tx[name] === "function"),
+  );
+  if (library === undefined) {
+    const text = `tx is ${tx === given ? "an object without query" : shown(given)}; it must be a transaction of pg, Drizzle, Knex, Kysely, postgres.js or Prisma, or have a method query(text, values)`;
+    throw new TrubaError("BADVALUE", text);
+  }
+  if (library.isRoot(tx)) {
+    const text = `tx is ${library.root}, which would commit outside your transaction; pass ${library.remedy}`;
+    throw new TrubaError("BADVALUE", text);
+  }
+  const run = tx[library.methods[0]] as (...values: unknown[]) => ReturnType<Query>;
+  return { query: (text, values) => run.apply(tx, library.argumentsOf(text, values)) };
+}
+
+/** Text, bytes or NULL as SQL. Base64 needs no escaping, whatever the session's settings are. */
+function literalOf(value: unknown): string {
+  if (typeof value === "string")
+    return `convert_from(${literalOf(new TextEncoder().encode(value))}, 'UTF8')`;
+  return isBytes(value) ? `decode('${toBase64(value)}', 'base64')` : "NULL";
+}
