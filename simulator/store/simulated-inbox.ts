@@ -140,7 +140,15 @@ export class SimulatedInbox {
     if (isQuiet) this.#quietUntilMs = this.#wallMs() + limits.inboxQuietMs;
     const first = waiting[0]?.number ?? 0;
     const open = [...this.#open].filter((id) => first > 0 || known.some(([each]) => each === id));
-    return { positions, first, rows, isQuiet, ...(open.length > 0 && { open }) };
+    const last = waiting.at(-1)?.number;
+    return {
+      positions,
+      first,
+      rows,
+      isQuiet,
+      ...(last && { last }),
+      ...(open.length > 0 && { open }),
+    };
   }
 
   summary(): InboxSummary {

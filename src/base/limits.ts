@@ -710,6 +710,8 @@ export const limits = {
   storeNodeKeptMs: 600_000,
   /** How long a push with `tx` that breaks its definition waits for the settings of its queue. */
   inboxSettingsWaitMs: 3_000,
+  /** How long a lookup by key waits for the inbox rows that committed before it. */
+  inboxBarrierMaxMs: 5_000,
   /** Maximum inbox rows read per round trip. */
   inboxReadMaxCount: 500,
   /** Maximum inbox payload data read per round trip. At least one row is always read. */

@@ -113,6 +113,8 @@ export class Caller {
   readonly stalls: Stalls;
   readonly #timeoutMs: number;
   readonly #pushLimits: PushLimits;
+  /** The queues to which this client has pushed a key in an SQL transaction. */
+  readonly #keyedInInbox = new Set<string>();
   readonly #ids: RequestIds;
   readonly #backoff: Backoff;
   /** Writes in flight. Further writes queue up, so a bulk load runs completely and in order. */
@@ -230,7 +232,26 @@ export class Caller {
     await this.#pushLimits.check(asked, settings);
     const id = randomUuid(this.random);
     await this.channel.insert({ tx, asked, id });
+    if (asked.verb === "queue.push" && asked.request.key !== undefined)
+      this.#keyedInInbox.add(asked.request.queue);
     return { inboxId: id };
+  }
+
+  /** As {@link call}, for a task that may still be in the inbox. A lookup by key waits for that. */
+  async callOnTask<V extends "queue.cancel" | "queue.move">(
+    verb: V,
+    request: RequestOf<V>,
+    limited: WriteOptions,
+  ): Promise<ResponseOf<V>> {
+    const { queue, key } = request;
+    if (key !== undefined && this.#keyedInInbox.has(queue))
+      await this.call("queue.task", { queue, key }, { signal: limited.signal }).catch(
+        (error: unknown) => {
+          // The write itself reports a missing task or queue.
+          if (isTriedAgain(error)) throw error;
+        },
+      );
+    return this.call(verb, request, limited);
   }
 
   /**

@@ -82,6 +82,8 @@ export interface InboxAnswer {
   readonly positions: readonly Position[];
   /** The number of the first waiting row above `after`, or 0 if there is none. */
   readonly first: number;
+  /** The number of the last waiting row. Absent if there is none, or the schema is too old. */
+  readonly last?: number;
   /**
    * The transactions of the request that were still open when `first` was read, and all others that
    * may yet commit a row below `first`. Absent if there are none, or the schema is too old to tell.

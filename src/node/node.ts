@@ -186,7 +186,16 @@ export class Node {
     this.routing = this.#makeRouting(clock, options);
     const { run, identity, load, routes } = this;
     const pipelineMaxBytes = this.memory.bufferBytes(limits.pipelineMaxBytes, 1 / 64);
-    const shared = { clock, random, load, idRoom, identity, run, pipelineMaxBytes };
+    const shared = {
+      clock,
+      random,
+      load,
+      idRoom,
+      identity,
+      run,
+      pipelineMaxBytes,
+      store: this.store,
+    };
     const replicaCount = (): number => this.cluster.replicas;
     const documents = (): Documents => this.documents;
     this.requests = new Requests({ ...shared, replicas, routes, isAlone, replicaCount, documents });

@@ -74,6 +74,8 @@ export interface RequestedNode {
   /** The pending operations of all partitions. */
   readonly load: PipelineLoad;
   readonly pipelineMaxBytes: number;
+  /** Set if the log is in a database. */
+  readonly store?: { inboxBarrier(): Promise<void> } | undefined;
   /** Whether no other node accepts writes, so that the local state has every acknowledged write. */
   isAlone(): boolean;
   /** The number of nodes that are guaranteed to hold a committed write. */
@@ -165,7 +167,10 @@ export class Requests {
     signal?.throwIfAborted();
     const isLocal = context.consistency === "local" && !("waitMs" in request);
     const asked = { verb, request } as AnyRequest;
-    const { routes } = this.#node;
+    const { routes, store } = this.#node;
+    // An SQL transaction that has just committed may have pushed a task with this key.
+    if (store !== undefined && verb === "queue.task" && "key" in request && this.level >= 3)
+      await store.inboxBarrier();
     if (isLocal)
       try {
         const response = await queryRequest(asked, routes, { isLocal, signal });

@@ -22,6 +22,7 @@ type InboxColumn = [
   Listed[] | null,
   isQuiet: boolean,
   open?: number[] | null,
+  last?: number | null,
 ];
 
 /** Which exchange procedure is called. Version 1 has no inbox. */
@@ -137,12 +138,19 @@ function packed(batches: readonly Buffer[]): { sent: Buffer; lengths: number[] }
 
 function inboxAnswer(column: string | null | undefined): InboxAnswer | undefined {
   if (typeof column !== "string") return undefined;
-  const [positions, first, listed, isQuiet, open] = jsonOf(column) as InboxColumn;
+  const [positions, first, listed, isQuiet, open, last] = jsonOf(column) as InboxColumn;
   const rows = (listed ?? []).map(([number, id, verb, target, options, bytes, wasRefused]) => {
     const payload = bytes === null ? undefined : Buffer.from(bytes, "base64");
     return { number, id, verb, target, options, payload, wasRefused };
   });
-  return { positions, first: first ?? 0, rows, isQuiet, ...(open && { open }) };
+  return {
+    positions,
+    first: first ?? 0,
+    rows,
+    isQuiet,
+    ...(open && { open }),
+    ...(last && { last }),
+  };
 }
 
 function fetchedEntries({ logs }: Exchange, list: number[], bytes: Buffer): StoreEntry[][] {

@@ -11,11 +11,11 @@ const versions = {
   2: { parameters: "", variables: "", above: "above", results: "", findLowest },
   3: {
     parameters: "\n  open_ids xid8[], open_above bigint[],",
-    variables: " snap pg_snapshot; still_open bigint[];",
+    variables: " snap pg_snapshot; still_open bigint[]; highest bigint;",
     // Evaluated in each statement, so that a transaction's end and its rows are seen together.
     above: `(SELECT least(above, min(o.start)) FROM unnest(open_ids, open_above) o(id, start)
       WHERE pg_visible_in_snapshot(o.id, pg_current_snapshot()))`,
-    results: ", still_open",
+    results: ", still_open, highest",
     findLowest: findLowestAndOpen,
   },
 } as const;
@@ -152,6 +152,7 @@ function findLowestAndOpen(waiting: string): string {
   return `SELECT (SELECT number FROM ${waiting} ORDER BY number LIMIT 1), pg_current_snapshot()
     INTO lowest, snap;
   IF lowest IS NOT NULL THEN
+    SELECT number INTO highest FROM ${waiting} ORDER BY number DESC LIMIT 1;
     SELECT array_agg(id) INTO still_open FROM (
       SELECT pg_snapshot_xip(snap)::text::bigint UNION ALL
       SELECT generate_series(pg_snapshot_xmax(snap)::text::bigint, pg_current_xact_id()::text::bigint - 1)) o(id);

@@ -5,7 +5,7 @@
  * A push only inserts a row. It holds no lock that another push or a node needs.
  */
 import { exchangeProcedure } from "./inbox-procedure.ts";
-import { pushFunctions, pushSignatures } from "./push-function.ts";
+import { keyedPush, plainPush, pushFunctions, pushSignatures } from "./push-function.ts";
 import { quoted, wallMsSql } from "./schema.ts";
 
 /** The NOTIFY payload that announces a push. */
@@ -14,18 +14,29 @@ export const inboxNotification = "inbox";
 /** `schema` must have passed `readSchemaName`. */
 export function inboxSql(schema: string): string {
   const s = quoted(schema);
-  return [table(s), add(s, schema), ...pushFunctions(s), exchangeProcedure(schema, 2)].join("\n\n");
+  return [
+    table(s),
+    add(s, schema),
+    ...pushFunctions(s, plainPush),
+    exchangeProcedure(schema, 2),
+  ].join("\n\n");
 }
 
 /** What version 0.6.0 adds to the inbox. Replacing `inbox_add` keeps its privileges. */
 export function inboxUpdateSql(schema: string): string {
   const s = quoted(schema);
-  return [add(s, schema), exchangeProcedure(schema, 3)].join("\n\n");
+  return [
+    add(s, schema),
+    `CREATE DOMAIN ${keyedPush.queueType(s)} AS text;`,
+    ...pushFunctions(s, keyedPush),
+    exchangeProcedure(schema, 3),
+  ].join("\n\n");
 }
 
 export function inboxUpdateGrantsSql({ schema, role }: { schema: string; role: string }): string {
   const s = quoted(schema);
-  return `GRANT EXECUTE ON ROUTINE ${s}.exchange_3 TO ${quoted(role)};`;
+  return `GRANT EXECUTE ON ROUTINE ${s}.exchange_3,
+  ${pushSignatures(s, keyedPush).join(",\n  ")} TO ${quoted(role)};`;
 }
 
 export function inboxGrantsSql({ schema, role }: { schema: string; role: string }): string {
@@ -35,7 +46,7 @@ export function inboxGrantsSql({ schema, role }: { schema: string; role: string 
 GRANT SELECT, UPDATE ON SEQUENCE ${s}.inbox_quiet ${to}
 GRANT SELECT ON SEQUENCE ${s}.inbox_number_seq ${to}
 GRANT EXECUTE ON ROUTINE ${s}.inbox_add, ${s}.exchange_2,
-  ${pushSignatures(s).join(",\n  ")} ${to}`;
+  ${pushSignatures(s, plainPush).join(",\n  ")} ${to}`;
 }
 
 /** Parameters: id, cluster id, verb, target, options, payload. Text and bytea suit any driver. */

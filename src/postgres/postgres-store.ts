@@ -198,7 +198,7 @@ export class PostgresStore implements LogStore {
       const text = `role ${facts.role} lacks the privileges to create or use the inbox of ${this.name}, so pushes with the tx option will not work; ${ownerRemedy}`;
       this.#logger.warn({}, text);
     } else if (this.inbox.version < 3) {
-      const text = `role ${facts.role} lacks the privileges to migrate ${this.name} or to use its new routines, so the pushes of long transactions can arrive out of order; ${ownerRemedy}`;
+      const text = `role ${facts.role} lacks the privileges to migrate ${this.name} or to use its new routines, so the pushes of long transactions can arrive out of order, and the SQL function push accepts no key; ${ownerRemedy}`;
       this.#logger.warn({}, text);
     }
     if (facts.settings["synchronous_standby_names"] !== "") return;

@@ -18,26 +18,65 @@ const pushOptions = [
   ["task_group", "text"],
 ] as const;
 
-/** The signatures of all overloads, for GRANT. */
-export function pushSignatures(s: string): string[] {
-  const options = pushOptions.map(([, type]) => type).join(", ");
-  return Object.keys(payloadTypes).map((type) => `${s}.push(text, ${type}, ${options})`);
+/** One set of overloads. */
+interface Form {
+  queueType(s: string): string;
+  readonly options: readonly (readonly [name: string, type: string])[];
+  /** SQL for the row's verb, and what the form adds to the checks and to the row's options. */
+  readonly verb: string;
+  readonly checks: string;
+  readonly fields: string;
 }
 
-export function pushFunctions(s: string): string[] {
-  const options = pushOptions.map(([name, type]) => `${name} ${type} = NULL`).join(", ");
-  const names = pushOptions.map(([name]) => name).join(", ");
+export const plainPush: Form = {
+  queueType: () => "text",
+  options: pushOptions,
+  verb: "'queue.push'",
+  checks: "",
+  fields: "",
+};
+
+/**
+ * Dropping the plain overloads would lose their grants and dependent objects, and longer ones with
+ * the same types would make every call ambiguous. PostgreSQL prefers `text` to a domain over it, so
+ * it chooses these only for a call that has `key` or `if_exists`.
+ */
+export const keyedPush: Form = {
+  queueType: (s) => `${s}.queue_name`,
+  options: [...pushOptions, ["key", "text"], ["if_exists", "text"]],
+  verb: "CASE WHEN key IS NULL THEN 'queue.push' ELSE 'queue.pushkey' END",
+  checks: `
+    ${checkLabel("key", limits.taskKeyMaxBytes)}
+    WHEN if_exists NOT IN ('keep', 'replace')
+      THEN format('if_exists is %L; it must be keep or replace', left(if_exists, 200))
+    WHEN if_exists IS NOT NULL AND key IS NULL THEN 'if_exists is given, but key is NULL; give a key'`,
+  fields: ", 'key', key, 'ifExists', if_exists",
+};
+
+/** The signatures of the form's overloads, for GRANT. */
+export function pushSignatures(s: string, form: Form): string[] {
+  const options = form.options.map(([, type]) => type).join(", ");
+  return Object.keys(payloadTypes).map(
+    (type) => `${s}.push(${form.queueType(s)}, ${type}, ${options})`,
+  );
+}
+
+export function pushFunctions(s: string, form: Form): string[] {
+  const options = form.options.map(([name, type]) => `${name} ${type} = NULL`).join(", ");
+  const names = form.options.map(([name]) => name).join(", ");
   return Object.entries(payloadTypes).map(([type, bytes]) => {
     const body =
-      type === "bytea" ? pushBody(s) : `BEGIN RETURN ${s}.push(queue, ${bytes}, ${names}); END`;
-    return `CREATE FUNCTION ${s}.push(queue text, payload ${type},
+      type === "bytea"
+        ? pushBody(s, form)
+        : `BEGIN RETURN ${s}.push(queue, ${bytes}, ${names}); END`;
+    return `CREATE FUNCTION ${s}.push(queue ${form.queueType(s)}, payload ${type},
   ${options}
 ) RETURNS uuid LANGUAGE plpgsql AS $$\n${body} $$;`;
   });
 }
 
 /** Checks the fixed limits up front, because a row that exceeds one could never be pushed. */
-function pushBody(s: string): string {
+function pushBody(s: string, { verb, checks, fields }: Form): string {
   const { queueNameMaxBytes, valueMaxBytes, dedupIdMaxBytes, taskGroupMaxBytes } = limits;
   return `DECLARE problem text := CASE
     WHEN queue IS NULL OR length(queue) NOT BETWEEN 1 AND ${queueNameMaxBytes} OR queue ~ '[^!-~]'
@@ -51,14 +90,14 @@ function pushBody(s: string): string {
     ${checkInterval("delay", 0)}
     ${checkInterval("expiry", 1)}
     ${checkLabel("dedup", dedupIdMaxBytes)}
-    ${checkLabel("task_group", taskGroupMaxBytes)}
+    ${checkLabel("task_group", taskGroupMaxBytes)}${checks}
   END;
 BEGIN
   IF problem IS NOT NULL THEN RAISE invalid_parameter_value USING MESSAGE = problem; END IF;
-  RETURN ${s}.inbox_add(gen_random_uuid()::text, NULL, 'queue.push', queue, json_strip_nulls(json_build_object(
+  RETURN ${s}.inbox_add(gen_random_uuid()::text, NULL, ${verb}, queue, json_strip_nulls(json_build_object(
     'priority', priority::text, 'delayMs', ${ms("delay")},
     'atMs', ${ms("run_at")}, 'expiryMs', ${ms("expiry")},
-    'dedup', dedup, 'group', task_group))::text, payload);
+    'dedup', dedup, 'group', task_group${fields}))::text, payload);
 END`;
 }
 

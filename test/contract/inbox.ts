@@ -108,7 +108,7 @@ export function inboxContract(name: string, make: () => InboxUnderTest): void {
       const rows = it.pushes.map((push, i) => ({ ...push, number: i + 1, wasRefused: false }));
       // Other tests have transactions open in the same database.
       const { open: _, ...answer } = await it.exchange({});
-      assert.deepEqual(answer, { positions: [], first: 1, rows, isQuiet: true });
+      assert.deepEqual(answer, { positions: [], first: 1, last: 3, rows, isQuiet: true });
     });
 
     test("a read respects after and count, and reports the first row's number without reading it", async (t) => {
@@ -121,7 +121,13 @@ export function inboxContract(name: string, make: () => InboxUnderTest): void {
         const { open: _, ...answer } = await it.exchange({
           read: { after, count: 0, retries: [] },
         });
-        assert.deepEqual(answer, { positions: [], first, rows: [], isQuiet: false });
+        assert.deepEqual(answer, {
+          positions: [],
+          first,
+          ...(first > 0 && { last: 5 }),
+          rows: [],
+          isQuiet: false,
+        });
       }
     });
 

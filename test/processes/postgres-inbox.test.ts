@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { after, before, suite, test } from "node:test";
 import { Pool } from "pg";
 import { silentLogger } from "../../src/base/logger.ts";
-import { type Truba, connect, open, queue, session } from "../../src/index.ts";
+import { type Truba, connect, json, open, queue, session } from "../../src/index.ts";
 import { inboxWarnings } from "../../src/server/database-status.ts";
 import { ExampleFolder, examplesOf } from "../docs-examples.ts";
 import { type Instance, type Log, freshLog, instance } from "../postgres/instances.ts";
@@ -83,6 +83,62 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
     );
     const delayed = ["at", "delay", '{"at" : 1}', '{"b": 2}'];
     assert.deepEqual(await texts(it.db, "ranked", "delayed"), delayed);
+  });
+
+  test(
+    "a task with a key is found, moved, cancelled and awaited right after its commit",
+    { skip: notBuilt },
+    async () => {
+      await using it = await started();
+      const { url, schema } = it.log;
+      using folder = new TemporaryDirectory();
+      const flags = ["--log", url, "--log-schema", schema, "--partitions", "1"];
+      await using younger = await ServerProcess.start({ data: folder.path, flags });
+      await using connected = await connect(younger.address);
+      await using tx = await begun(server);
+      const echo = queue("echo", { result: json<string>() });
+      await it.db.queue(echo).create();
+      await using _ = it.db.queue(echo).work((task) => task.text());
+      for (const [key, db] of Object.entries({ embedded: it.db, connected })) {
+        const commit = async (name: string, text: string): Promise<void> => {
+          // More rows than one read takes, so that the task is still in the inbox after the commit.
+          await tx.query(`SELECT ${schema}.push('default', 'x') FROM generate_series(1, 600)`);
+          await db.queue(name).push(text, { tx, key });
+          await tx.query("COMMIT; BEGIN");
+        };
+        const jobs = db.queue("jobs");
+        await commit("jobs", "cancelled");
+        assert.equal(await jobs.cancel({ key }), true);
+        assert.equal(await jobs.cancel({ key }), false);
+        await commit("jobs", "moved");
+        await jobs.move({ key }, { delay: "1h" });
+        assert.equal((await jobs.task({ key }))?.state, "delayed");
+        for (const text of ["first", "not the kept result"]) {
+          await commit("echo", text);
+          assert.equal(await db.queue(echo).result({ key }), text);
+        }
+      }
+    },
+  );
+
+  test("a key keeps the first push of a transaction, and replace keeps the last", async () => {
+    await using it = await started();
+    const push = `SELECT ${it.log.schema}.push`;
+    await committed(server, async (tx) => {
+      for (const n of [1, 2]) {
+        await it.db.queue("jobs").push(`a${n}`, { tx, key: "a" });
+        await tx.query(`${push}('jobs', 'b${n}', key => 'b')`);
+        await it.db.queue("jobs").push(`c${n}`, { tx, key: "c", ifExists: "replace" });
+        await tx.query(`${push}($1, $2::jsonb, key => $3, if_exists => 'replace')`, [
+          "jobs",
+          n,
+          "é",
+        ]);
+      }
+      await tx.query(`${push}('jobs'::varchar, 'no key', key => NULL)`);
+    });
+    assert.equal((await it.db.queue("jobs").task({ key: "é" }))?.state, "waiting");
+    assert.deepEqual(await texts(it.db, "jobs"), ["a1", "b1", "c2", "2", "no key"]);
   });
 
   test("a session that is started with tx reaches its handler", async () => {
@@ -194,6 +250,9 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
       ["'q', 'x', expiry => '0s'", /expiry is 00:00:00; it must be from 1 ms/],
       ["'q', 'x', run_at => 'infinity'", /run_at is infinity; it must be in the years/],
       ["'q', 'x', delay => '1s', run_at => now()", /use one of them/],
+      ["'q', 'x', key => repeat('é', 65)", /key is 'é+'; it must be 1 to 128 bytes/],
+      ["'q', 'x', key => 'k', if_exists => 'skip'", /if_exists is 'skip'; it must be keep or/],
+      ["'q', 'x', if_exists => 'keep'", /if_exists is given, but key is NULL/],
       ["'q', 'x', dedup => ''", /dedup is ''; it must be 1 to 128 bytes/],
       ["'q', 'x', task_group => repeat('é', 65)", /task_group is 'é+'; it must be 1 to 128/],
     ] as const) {

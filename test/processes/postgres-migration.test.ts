@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { after, before, suite, test } from "node:test";
 import { MemoryFileSystem } from "../../src/base/files/memory-file-system.ts";
 import { finishUpgrade } from "../../src/node/upgrade.ts";
+import { inboxGrantsSql } from "../../src/postgres/inbox-schema.ts";
 import { migrationScript } from "../../src/postgres/migration.ts";
 import { grantsSql, schemaSql } from "../../src/postgres/schema.ts";
 import { type Instance, type Log, freshLog, instance } from "../postgres/instances.ts";
@@ -74,6 +75,45 @@ suite("schema migration", { skip: noPostgres, concurrency: true }, () => {
     assert.deepEqual(await texts(a, "later"), ["refused", "refused in the state"]);
   });
 
+  test("the migration of a released inbox keeps its calls and grants, and keys wait for level 3", async () => {
+    const owner = freshLog(server);
+    const { schema } = owner;
+    const log = await roleFor(owner);
+    await server.sql(stored("inbox-1").replaceAll("inbox_1", schema));
+    await server.sql(`DELETE FROM ${schema}.inbox;
+      GRANT ALL ON SCHEMA ${schema} TO ${schema};
+      ${grantsSql({ schema, role: schema })} ${inboxGrantsSql({ schema, role: schema })}
+      CREATE VIEW ${schema}.dependent AS SELECT ${schema}.push('jobs', 'view')`);
+    const released = await objectsOf(schema);
+    await using a = await instance(log);
+    assert.match(a.said.join(), /lacks the privileges to migrate.*truba log init --print/);
+    await a.db.queue("jobs").create();
+    await server.sql(`${migrationScript({ schema, role: "" })}
+      REVOKE EXECUTE ON ALL ROUTINES IN SCHEMA ${schema} FROM PUBLIC`);
+    const migrated = await objectsOf(schema);
+    const changed = released.filter((each) => !migrated.includes(each));
+    assert.deepEqual(
+      changed.map((text) => /\.(\w+)/.exec(text)?.[1]),
+      ["inbox_add"],
+    );
+
+    await committed(log, async (tx) => {
+      const refusal = { code: "NOTSUPPORTED", message: /^key needs feature level 3/ };
+      await assert.rejects(a.db.queue("jobs").push("x", { tx, key: "k" }), refusal);
+      for (const name of ["$1", "$1::text", "$1::varchar", "$1::name", "$1::char(4)"])
+        for (const payload of ["'1'", "'1'::varchar", "'1'::bytea", "'1'::json", "'1'::jsonb"])
+          for (const rest of ["", ", NULL", ", 0", ", task_group => 'g'"])
+            await tx.query(`SELECT ${schema}.push(${name}, ${payload}${rest})`, ["jobs"]);
+    });
+    await server.sql(`TABLE ${schema}.dependent; SELECT ${schema}.push('jobs', 'x', key => 'k')`);
+    await untilRows(log, 1, "verb = 'queue.pushkey' AND error LIKE 'NOTSUPPORTED key needs%'");
+    await untilRows(log, 1);
+    assert.equal((await a.db.queue("jobs").count()).waiting, 101);
+    await finishUpgrade(a.node, []);
+    await untilRows(log, 0);
+    assert.equal((await a.db.queue("jobs").task({ key: "k" }))?.state, "waiting");
+  });
+
   test("a role that may not migrate keeps working, and uses the inbox after an owner migrates", async () => {
     const owner = freshLog(server);
     const { schema } = owner;
@@ -131,7 +171,7 @@ suite("schema migration", { skip: noPostgres, concurrency: true }, () => {
     await sql(owner.url, migrationScript({ schema, role: schema }));
     await using a = await instance(log);
     assert.doesNotMatch(a.said.join(), /lacks the privileges/);
-    await sql(log.url, `SELECT ${schema}.push('default', 'from SQL')`);
+    await sql(log.url, `SELECT ${schema}.push('default', 'from SQL', key => 'k')`);
     await untilRows(log, 0);
     assert.deepEqual(await texts(a), ["from SQL"]);
     assert.match(await server.tool("pg_dump", `-n ${schema} ${log.url}`), /dump complete/);

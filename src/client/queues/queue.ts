@@ -224,7 +224,7 @@ export class Queue<In, Out, Result = unknown> {
    */
   async cancel(task: TaskName, options?: WriteOptions): Promise<boolean> {
     const limited = optionsOf(options, writeNames, "cancel");
-    return (await this.#caller.call("queue.cancel", taskRequest(this.name, task), limited))
+    return (await this.#caller.callOnTask("queue.cancel", taskRequest(this.name, task), limited))
       .cancelled;
   }
 
@@ -235,7 +235,7 @@ export class Queue<In, Out, Result = unknown> {
    */
   async move(task: TaskName, options: MoveOptions): Promise<void> {
     const given = optionsOf(options, moveNames, "move");
-    await this.#caller.call("queue.move", moveRequest(this.name, task, given), given);
+    await this.#caller.callOnTask("queue.move", moveRequest(this.name, task, given), given);
   }
 
   /**

@@ -10,7 +10,7 @@ import {
   type Operation,
   OperationReader,
   OperationWriter,
-  levelOfCode,
+  levelOfOperation,
 } from "../../machines/operation.ts";
 import { reworded } from "../../machines/error-wording.ts";
 import type { OfflinePartition } from "../../partition/offline-partition.ts";
@@ -95,7 +95,7 @@ export class RestoredInbox {
 function push({ stack, moment }: OfflinePartition, row: InboxPush): Refusal | undefined {
   const operation = operationOrRefusal(row);
   if (!("slot" in operation)) return operation;
-  if (levelOfCode(operation.code) > stack.level.current)
+  if (levelOfOperation(operation) > stack.level.current)
     return {
       code: "NOTSUPPORTED",
       text: `${row.verb} needs a higher feature level than the backup's`,

@@ -16,12 +16,12 @@ import { type Operation, OperationWriter } from "../../machines/operation.ts";
 import { batchHeaderBytes, writeBatchHeader } from "../../partition/batch.ts";
 import type { Partition } from "../../partition/partition.ts";
 import { partitionOfSlot, slotOf } from "../../placement/slots.ts";
-import { operationOfPush } from "./inbox-row.ts";
+import { checkPushLevel, operationOfPush } from "./inbox-row.ts";
 
 /** Builds one claim per partition that has rows. An invalid row does not delay the others. */
 export function claimsOf(
   rows: readonly InboxRow[],
-  { partitions, random }: { partitions: number; random: Random },
+  { partitions, random }: { partitions: readonly Pick<Partition, "level">[]; random: Random },
 ): Pick<InboxRequest, "claims" | "invalid"> {
   const byLog = new Map<number, { number: number; id: string; operation: Operation }[]>();
   const invalid: InboxRequest["invalid"][number][] = [];
@@ -29,7 +29,8 @@ export function claimsOf(
     const { number, id } = row;
     try {
       const operation = operationOfPush(row);
-      const log = partitionOfSlot(operation.slot, partitions);
+      const log = partitionOfSlot(operation.slot, partitions.length);
+      checkPushLevel(row, must(partitions[log]).level);
       const pushes = byLog.get(log) ?? [];
       pushes.push({ number, id, operation });
       byLog.set(log, pushes);

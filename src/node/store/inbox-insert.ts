@@ -2,7 +2,7 @@
 import { TrubaError } from "../../base/errors.ts";
 import { type Insertion, noInbox } from "../../client/queues/transaction.ts";
 import { inboxAddCall } from "../../postgres/inbox-schema.ts";
-import { inboxPushOf } from "./inbox-row.ts";
+import { checkPushLevel, inboxPushOf } from "./inbox-row.ts";
 
 /** The client's information about its cluster. */
 interface InboxAddress {
@@ -26,11 +26,9 @@ export async function insertIntoInbox(
   { tx, asked, id }: Insertion,
 ): Promise<void> {
   if (schema === undefined) throw noInbox();
-  if (level < 2) {
-    const text = `tx needs feature level 2, but the cluster is at level ${level}; upgrade all instances, then run "truba upgrade finish"`;
-    throw new TrubaError("NOTSUPPORTED", text);
-  }
-  const { verb, target, options, payload = null } = inboxPushOf(asked, id);
+  const push = inboxPushOf(asked, id);
+  checkPushLevel(push, level);
+  const { verb, target, options, payload = null } = push;
   try {
     await tx.query(inboxAddCall(schema), [id, clusterId, verb, target, options, payload]);
   } catch (cause) {

@@ -24,6 +24,7 @@ import type {
   StoreInbox,
 } from "../../log/inbox.ts";
 import type { Partition } from "../../partition/partition.ts";
+import { InboxBarriers } from "./inbox-barriers.ts";
 import { InboxCursor } from "./inbox-cursor.ts";
 import { announce, claimsOf, settlementOf } from "./inbox-entries.ts";
 import { InboxRetries } from "./inbox-retries.ts";
@@ -54,6 +55,7 @@ export class InboxReader {
   /** The latest summary, or `undefined` if there is no usable inbox. */
   summary: InboxSummary | undefined;
   readonly #parts: InboxReaderParts;
+  readonly #barriers: InboxBarriers;
   readonly #retries: InboxRetries;
   /** Whether the next exchange should include an inbox request. */
   #isDue = false;
@@ -75,6 +77,7 @@ export class InboxReader {
 
   constructor(parts: InboxReaderParts) {
     this.#parts = parts;
+    this.#barriers = new InboxBarriers(parts.clock);
     this.#retries = new InboxRetries(parts);
     parts.inbox.onNews(() => this.#scheduleExchange(this.#reads ? 0 : limits.inboxStalledMs));
   }
@@ -95,6 +98,14 @@ export class InboxReader {
     if (summary === "failed") return;
     this.summary = summary;
     if (summary !== undefined && !this.#stopped) this.#summarized(summary);
+  }
+
+  /** See {@link InboxBarriers}. A read barrier afterwards covers the rows' tasks. Never rejects. */
+  async barrier(): Promise<void> {
+    if (this.#stopped || !this.#parts.inbox.isUsable) return;
+    const passed = this.#barriers.wait();
+    this.#scheduleExchange(0);
+    await passed;
   }
 
   /** Builds the inbox's part of the exchange that is starting. */
@@ -118,7 +129,8 @@ export class InboxReader {
     const admits =
       this.#claimed.length <= partitions.length &&
       partitions.every((partition) => partition.admit() === undefined);
-    const claims = claimsOf(admits ? rows : [], { partitions: partitions.length, random });
+    const claims = claimsOf(admits ? rows : [], { partitions, random });
+    this.#barriers.asked();
     return { settlements, ...claims, read: this.#read(admits) };
   }
 
@@ -137,7 +149,8 @@ export class InboxReader {
     this.#cursor.advance(read, answer);
     const isBusy = answer.isQuiet && nowMs < this.#quietUntilMs;
     if (answer.isQuiet) this.#quietUntilMs = nowMs + limits.inboxQuietMs;
-    if (this.#claimed.length > 0) this.#scheduleExchange(settleMs);
+    this.#barriers.answered(answer);
+    if (this.#claimed.length > 0 || this.#barriers.isWaiting) this.#scheduleExchange(settleMs);
     if (isBlocked(claims, answer)) return this.#scheduleExchange(limits.inboxStalledMs);
     if (answer.rows.length > 0) return this.#scheduleExchange(isBusy ? gatherMs(answer.rows) : 0);
     if (read.count === 0) this.#maybeTakeOver(answer.first, nowMs);
@@ -154,6 +167,7 @@ export class InboxReader {
 
   stop(): void {
     this.#stopped = true;
+    this.#barriers.releaseAll();
     this.#timer?.timer.cancel();
   }
 

@@ -4,11 +4,13 @@
  *
  *     verb             target          payload
  *     queue.push       QUEUE           the task's payload
+ *     queue.pushkey    QUEUE           the same, for a task with a key
  *     queue.pushmany   QUEUE           for each task: u32 bytes (little-endian), then the bytes
  *     session.new      session KIND    the first record, if any
  *     workflow.start   workflow NAME   the input as JSON, if any
  *
  * The options are the other fields of the request, as JSON. The 64-bit priority is a string.
+ * Version 0.5.0 would ignore the option `key`, but refuses a row whose verb it does not know.
  */
 import { asBuffer } from "../../base/bytes.ts";
 import { TrubaError, errorText } from "../../base/errors.ts";
@@ -19,6 +21,7 @@ import { detached } from "../../machines/owner.ts";
 import type { AnyRequest } from "../../protocol/requests.ts";
 import { operationOf } from "../request-operation.ts";
 
+const keyedVerb = "queue.pushkey";
 const lengthBytes = 4;
 /** Retries are grouped by target, so prefixes keep kinds and workflows distinct from queues. */
 const kindPrefix = "session ";
@@ -38,7 +41,8 @@ export function inboxPushOf(asked: AnyRequest, id: string): InboxPush {
   });
   if (asked.verb === "queue.push") {
     const { queue, payload, ...options } = asked.request;
-    return row(queue, options, payload);
+    const push = row(queue, options, payload);
+    return options.key === undefined ? push : { ...push, verb: keyedVerb };
   }
   if (asked.verb === "queue.pushmany") {
     const { queue, payloads, ...options } = asked.request;
@@ -69,6 +73,14 @@ export function operationOfPush(push: InboxPush): Operation {
   }
 }
 
+/** Throws TrubaError NOTSUPPORTED if the push may not enter a log at this feature level. */
+export function checkPushLevel({ verb }: InboxPush, level: number): void {
+  const [feature, needed] = verb === keyedVerb ? ["key", 3] : ["tx", 2];
+  if (level >= needed) return;
+  const text = `${feature} needs feature level ${needed}, but the cluster is at level ${level}; upgrade all instances, then run "truba upgrade finish"`;
+  throw new TrubaError("NOTSUPPORTED", text);
+}
+
 /** A default tag comes from the id, so that every node picks the same partition. */
 function operationFor(asked: AnyRequest, id: string): Operation {
   return operationOf(asked, { owner: detached, tag: id.slice(0, 8) });
@@ -86,9 +98,12 @@ function requestOf({ verb, target, options, payload }: InboxPush): AnyRequest {
     const workflow = target.replace(workflowPrefix, "");
     return { verb, request: { ...given, workflow, ...(payload && { input: payload.toString() }) } };
   }
-  if (verb !== "queue.push" && verb !== "queue.pushmany") throw unknownVerb(verb);
+  if (verb !== "queue.push" && verb !== keyedVerb && verb !== "queue.pushmany")
+    throw unknownVerb(verb);
   if (payload === undefined) throw new Error("it has no payload");
-  if (verb === "queue.push") return { verb, request: { ...given, queue: target, payload } };
+  if ("key" in given && verb !== keyedVerb) throw new Error(`a key needs the verb ${keyedVerb}`);
+  if (verb !== "queue.pushmany")
+    return { verb: "queue.push", request: { ...given, queue: target, payload } };
   return { verb, request: { ...given, queue: target, payloads: split(payload) } };
 }
 
@@ -115,6 +130,6 @@ function split(all: Buffer): Buffer[] {
 }
 
 function unknownVerb(verb: string): TrubaError {
-  const text = `verb is ${shown(verb)}; the inbox accepts queue.push, queue.pushmany, session.new and workflow.start`;
+  const text = `verb is ${shown(verb)}; the inbox accepts queue.push, queue.pushkey, queue.pushmany, session.new and workflow.start`;
   return new TrubaError("NOTSUPPORTED", text);
 }

@@ -140,6 +140,11 @@ export class StoreEngine {
     void this.#inbox.check();
   }
 
+  /** See {@link InboxReader.barrier}. */
+  inboxBarrier(): Promise<void> {
+    return this.#inbox.barrier();
+  }
+
   /** Publishes this node's addresses to the other nodes. */
   advertise(addresses: Addresses): Promise<void> {
     this.#addresses = addresses;

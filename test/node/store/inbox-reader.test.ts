@@ -63,6 +63,7 @@ async function started({ isOldest = true, notifies = true } = {}) {
   await clock.advanceSettled(1);
   return {
     table,
+    reader,
     world,
     partition,
     exchange,
@@ -180,6 +181,37 @@ suite("the inbox reader", () => {
     await it.pass(800);
     assert.equal(it.rowsCount(), 1);
     await it.pass(200);
+    assert.equal(it.rowsCount(), 0);
+  });
+
+  test("a barrier waits for earlier rows but not for later ones, and gives up on a blocked inbox", async () => {
+    const it = await started();
+    const passedAt: number[] = [];
+    const wait = () => void it.reader.barrier().then(() => passedAt.push(it.world.end));
+    it.insert(3 * limits.inboxReadMaxCount)();
+    wait();
+    for (let ms = 0; ms < 6; ms++) {
+      await it.pass(1);
+      it.insert(limits.inboxReadMaxCount)();
+    }
+    assert.deepEqual(passedAt, [3]);
+    it.partition.mayPropose = false;
+    wait();
+    await it.pass(limits.inboxBarrierMaxMs - 1);
+    assert.equal(passedAt.length, 1);
+    await it.pass(2);
+    assert.equal(passedAt.length, 2);
+  });
+
+  test("after a rewind, the next read finds a row whose number was used before", async () => {
+    const it = await started();
+    it.table.skipNumbers(2 * limits.inboxLookBackCount);
+    it.insert()();
+    await it.pass(100);
+    it.table.content = { ...it.table.content, lastNumber: 0 };
+    it.reader.rewind();
+    it.insert()();
+    await it.pass(100);
     assert.equal(it.rowsCount(), 0);
   });
 

@@ -62,6 +62,8 @@ const malformed: readonly (readonly [Partial<InboxPush>, RegExp])[] = [
   [{ options: '{"priority":"high"}' }, /^BADVALUE the row is malformed/],
   [{ options: '{"delayMs":"soon"}' }, /^BADVALUE .*delayMs/],
   [{ options: '{"dedup":7}' }, /^BADVALUE /],
+  [{ options: '{"key":"k"}' }, /^BADVALUE .*a key needs the verb queue.pushkey/],
+  [{ verb: "queue.pushkey", options: '{"key":"k"}' }, /^NOTSUPPORTED key needs feature level 3/],
   [{ verb: "queue.pushmany", payload: Buffer.of(9, 0, 0, 0, 1) }, /^BADVALUE .*cut short/],
   [{ verb: "queue.pushmany", payload: Buffer.of(1) }, /^BADVALUE the row is malformed/],
   [{ verb: "workflow.start", target: "workflow w" }, /^BADJSON input is not JSON/],
@@ -70,7 +72,10 @@ const malformed: readonly (readonly [Partial<InboxPush>, RegExp])[] = [
 
 function claimed(pushes: readonly InboxPush[]) {
   const rows = pushes.map((push, index) => ({ ...push, number: index + 1, wasRefused: false }));
-  return claimsOf(rows, { partitions: 1, random: new SeededRandom(1) });
+  return claimsOf(rows, {
+    partitions: [{ level: 2 }],
+    random: new SeededRandom(1),
+  });
 }
 
 function sameOperation(asked: AnyRequest): void {
