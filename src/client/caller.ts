@@ -33,7 +33,8 @@ import { withUpgradeAdvice } from "./older-server.ts";
 import type { NamesOf } from "./options.ts";
 import { checkRequestId, repeatMaxMs, RequestIds } from "./request-ids.ts";
 import { PushLimits } from "./queues/push-limits.ts";
-import { type InboxReceipt, type SqlTransaction, noInbox } from "./queues/transaction.ts";
+import { type InboxReceipt, noInbox } from "./queues/transaction.ts";
+import type { SqlTransaction } from "./queues/transaction-libraries.ts";
 import { Stalls } from "./stalls.ts";
 import { readError, repeatable, leavesOutcomeUnknown, unknownOutcome } from "./unknown-outcome.ts";
 

@@ -130,10 +130,5 @@ export type {
   TaskState,
 } from "../protocol/requests.ts";
 export type { ScheduleInfo } from "../protocol/schedule-verbs.ts";
-export type {
-  InboxReceipt,
-  InTransaction,
-  ResultIn,
-  SqlTransaction,
-  AnyTransaction,
-} from "./queues/transaction.ts";
+export type { InboxReceipt, InTransaction, ResultIn } from "./queues/transaction.ts";
+export type { SqlTransaction, AnyTransaction } from "./queues/transaction-libraries.ts";

@@ -17,7 +17,8 @@ import type {
 import { isTraceparent } from "../protocol/traceparent.ts";
 import { verbs } from "../protocol/verbs.ts";
 import { Caller, type WriteOptions } from "./caller.ts";
-import type { InboxReceipt, SqlTransaction } from "./queues/transaction.ts";
+import type { InboxReceipt } from "./queues/transaction.ts";
+import type { SqlTransaction } from "./queues/transaction-libraries.ts";
 
 interface SpanContext {
   readonly traceId: string;

@@ -56,9 +56,9 @@ import {
   type InboxReceipt,
   type InTransaction,
   type ResultIn,
-  type AnyTransaction,
   transactionOf,
 } from "./transaction.ts";
+import type { AnyTransaction } from "./transaction-libraries.ts";
 import { pooledBytes } from "../values.ts";
 import { type TaskHandler, Worker, workNames, type WorkOptions } from "./worker.ts";
 

@@ -8,8 +8,6 @@ import {
   adaptedTransaction,
 } from "./transaction-libraries.ts";
 
-export type { AnyTransaction, SqlTransaction };
-
 /** The option of `push`, `pushMany` and `start` for a log in PostgreSQL. */
 export interface InTransaction<Tx = SqlTransaction | undefined> {
   /**
@@ -44,7 +42,7 @@ export interface Insertion {
 export const transactionNames: NamesOf<InTransaction> = { tx: "nullable" };
 
 /** The options that {@link transactionOf} reads. */
-interface Given extends Partial<InTransaction> {
+interface Given extends Partial<InTransaction<AnyTransaction | undefined>> {
   readonly requestId?: string | undefined;
   readonly signal?: AbortSignal | undefined;
 }

@@ -31,10 +31,10 @@ import {
   type InboxReceipt,
   type InTransaction,
   type ResultIn,
-  type AnyTransaction,
   transactionOf,
   transactionNames,
 } from "../queues/transaction.ts";
+import type { AnyTransaction } from "../queues/transaction-libraries.ts";
 import { withValue } from "../values.ts";
 
 /** Options of `new`. */

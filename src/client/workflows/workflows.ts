@@ -20,10 +20,10 @@ import { Schedules } from "../schedules.ts";
 import {
   type InboxReceipt,
   type InTransaction,
-  type AnyTransaction,
   transactionOf,
   transactionNames,
 } from "../queues/transaction.ts";
+import type { AnyTransaction } from "../queues/transaction-libraries.ts";
 import { pooledBytes, textOf } from "../values.ts";
 import type { WorkflowFunction } from "./context.ts";
 import {
