@@ -156,10 +156,13 @@ function logCommand(
     const { requests } = client.context.node;
     const count = numberIn(request, "count") ?? 1;
     const hasWait = (request["waitMs"] ?? 0) !== 0;
+    // A sweep submits its operations one after another, so a later write could pass some of them.
+    const isSweep =
+      verb === "queue.purge" || (verb === "queue.revive" && request["task"] === undefined);
     return {
       scope: requests.slot(verb, request),
       waits: alwaysWaits || (isTake && hasWait),
-      holdsWrites: alwaysWaits && !hasWait,
+      holdsWrites: isSweep || (alwaysWaits && !hasWait),
       answerMaxBytes: delivers ? Math.min(count * limits.valueMaxBytes, answerMaxBytes) : 0,
       begin: (requestId, sink, tag) =>
         requests.submit(

@@ -119,6 +119,15 @@ suite("pipelines", () => {
     }
   });
 
+  test("a pipelined pop does not pass a purge of many tasks", async () => {
+    await using server = await TestServer.start();
+    const wire = server.connect();
+    await wire.deliver(request("QUEUE.PUSH", "default", "purged").repeat(1_100));
+    wire.take();
+    await wire.deliver(request("QUEUE.PURGE", "default") + request("QUEUE.POP", "default"));
+    assert.match(wire.take(), /:1100\r\n.*tasks\r\n\*0\r\n$/s);
+  });
+
   test("a pipeline of only writes or only reads gets its replies in one socket write", async () => {
     await using server = await TestServer.start({ partitions: 16 });
     const wire = server.connect();

@@ -57,6 +57,7 @@ export class LogRequests {
     };
     if (request.waits) this.#waitInTurn(request, answer);
     else {
+      if (request.holdsWrites === true) this.#client.order.blockWrites(request.scope);
       const tag = queue.expect(answer);
       this.#begin(request, requestId, tag);
     }
