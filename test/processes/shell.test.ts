@@ -18,6 +18,10 @@ import {
   TemporaryDirectory,
 } from "./fixtures/program.ts";
 
+function decline(): never {
+  throw new FatalError("declined");
+}
+
 describe("the shell", { skip: notBuilt, concurrency: 2 }, () => {
   let node: ServerProcess;
   let db: Awaited<ReturnType<typeof connect>>;
@@ -103,9 +107,6 @@ describe("the shell", { skip: notBuilt, concurrency: 2 }, () => {
   });
 
   test("get shows the stack of a session and of a step, and the step that is running", async () => {
-    const decline = (): never => {
-      throw new FatalError("declined");
-    };
     const payments = db.sessions("payment");
     await payments.create();
     await using _handling = payments.handle({ onError() {} }, decline);
