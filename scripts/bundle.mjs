@@ -11,7 +11,12 @@ import { listBundledPackages } from "./bundled-packages.mjs";
  * Not minified, so that stack traces point at readable code.
  * @type {import("esbuild").BuildOptions}
  */
-const node = { platform: "node", target: "node20.19" };
+const node = {
+  platform: "node",
+  target: "node20.19",
+  // Otherwise esbuild turns a literal with `\p{…}` into `new RegExp`, which runs on each use.
+  supported: { "regexp-unicode-property-escapes": true },
+};
 
 /** Browsers start, signal and read the runs of workflows, but do not replay them. */
 export const replacedInBrowsers = {

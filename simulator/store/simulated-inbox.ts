@@ -59,7 +59,9 @@ export class SimulatedInbox {
     this.content = { ...this.content, lastNumber: this.content.lastNumber + count };
   }
 
-  /** Begins a transaction. Its rows get their numbers at once, and are invisible until it commits. */
+  /**
+   * Begins a transaction. Its rows get their numbers at once, and are invisible until it commits.
+   */
   begin(): SimulatedTransaction {
     const id = ++this.#lastTransaction;
     const added: TableRow[] = [];

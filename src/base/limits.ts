@@ -96,8 +96,8 @@ export const limits = {
   // Queues (internal)
   /** Maximum rows that one operation deletes, revives or releases. Larger requests are split. */
   sweepMaxRows: 1_024,
-  /** The work of one request that searches tasks, in bytes examined. It takes about 1 ms. */
-  taskSearchMaxBytes: 1_048_576,
+  /** The work of one request that searches tasks, in bytes examined. */
+  taskSearchMaxBytes: 262_144,
 
   // Sessions
   /** Maximum session kinds in a configuration. */

@@ -278,6 +278,13 @@ export class OperationWriter {
     for (let i = 0; i < text.length; i++) this.#buffer[this.#at++] = text.charCodeAt(i);
   }
 
+  /** Like {@link short}, but for text of up to 255 bytes in UTF-8. */
+  shortText(text: string): void {
+    for (let i = 0; i < text.length; i++)
+      if (text.charCodeAt(i) > 0x7f) return this.short(Buffer.from(text));
+    this.shortAscii(text);
+  }
+
   bytesOf(source: Buffer, start = 0, end = source.length): void {
     const bytes = end - start;
     this.#ensureCapacity(bytes);

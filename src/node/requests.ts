@@ -116,7 +116,7 @@ export class Requests {
 
   /** The feature level that every partition has applied here. */
   get level(): number {
-    return Math.min(...this.#node.routes.map(({ level }) => level));
+    return this.#node.routes.reduce((least, { level }) => Math.min(least, level), Infinity);
   }
 
   /** The log time, which measures leases and expiries and is reported to clients. */

@@ -116,6 +116,13 @@ export class RowIndex {
     }
   }
 
+  /** Returns the slot that holds this hash and address, or -1 if there is none. */
+  slotOf(hash: number, address: number): number {
+    let slot = this.find(hash);
+    while (slot >= 0 && this.addressAt(slot) !== address) slot = this.next(hash, slot);
+    return slot;
+  }
+
   addressAt(slot: number): number {
     const { slots } = this.#parts[slot >>> slotsMaxBits] as Part;
     return slots[(slot & 0xffff) * 2 + 1] as number;

@@ -37,8 +37,8 @@ export class Table {
   rewrittenBytes = 0;
   readonly slab: Slab;
   onChange: ChangeHook | undefined;
-  /** Receives a moved row's new address. If unset, rows never move and addresses stay valid. */
-  onMove: ((address: number) => void) | undefined;
+  /** Receives a moved row's new and old address. If unset, rows never move. */
+  onMove: ((address: number, before: number) => void) | undefined;
   readonly #privateOrder: KeyOrder;
   #order: KeyOrder;
   readonly #undo: UndoList;
@@ -268,7 +268,7 @@ export class Table {
       this.#index.replaceAt(this.#slotOfAddress(address), moved);
       if (this.#changed.at(place) === address) this.#changed.replaceAt(place, moved);
       slab.free(address);
-      onMove(moved);
+      onMove(moved, address);
     });
   }
 

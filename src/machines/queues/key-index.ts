@@ -1,6 +1,6 @@
 /**
- * Finds tasks or events by their queue and key. It holds only a hash of each key, because the key
- * itself is in the row. So the caller must check each candidate, and then the result does not
+ * Finds dead tasks or events by their queue and key. It holds only a hash of each key, because the
+ * key itself is in the row. So the caller must check each candidate, and then the result does not
  * depend on the hash function, which differs between replicas.
  */
 import { keyHash } from "../../state/row.ts";

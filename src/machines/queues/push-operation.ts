@@ -63,7 +63,7 @@ export function checkedAt({ atMs, delayMs }: { atMs?: number; delayMs?: number }
 }
 
 export function writeLabel(writer: OperationWriter, label: string | undefined): void {
-  if (label !== undefined) writer.short(Buffer.from(label));
+  if (label !== undefined) writer.shortText(label);
 }
 
 function writePayloads(writer: OperationWriter, payloads: readonly Buffer[]): void {

@@ -3,27 +3,31 @@
  *
  * In each queue a key has at most one leased task, at most one that is waiting or delayed, and any
  * number of dead ones. `key-rules.ts` keeps it so. A dead letter belongs to the queue in which it
- * died.
+ * died. Every push with a key reads the first two, so they are hash indexes of row addresses.
  */
+import { assert } from "../../base/assert.ts";
+import { RowIndex } from "../../state/row-index.ts";
+import { keyHash } from "../../state/row.ts";
 import { dead, leased } from "./delivery-row.ts";
 import { KeyIndex } from "./key-index.ts";
-import type { TaskRows } from "./task-row.ts";
+import { type TaskRows, textAt } from "./task-row.ts";
 
 export class TaskKeys {
   readonly #tasks: TaskRows;
-  readonly #leased: KeyIndex;
-  readonly #queued: KeyIndex;
+  readonly #words: Uint32Array;
+  readonly #leased = new RowIndex();
+  readonly #queued = new RowIndex();
   readonly #dead: KeyIndex;
 
   constructor(tasks: TaskRows) {
     this.#tasks = tasks;
-    this.#leased = new KeyIndex(tasks.table);
-    this.#queued = new KeyIndex(tasks.table);
+    this.#words = tasks.table.order.words;
     this.#dead = new KeyIndex(tasks.table);
+    tasks.table.onMove = (address, before) => this.#rowMoved(address, before);
   }
 
   get size(): number {
-    return this.#leased.size + this.#queued.size + this.#dead.size;
+    return this.#leased.count + this.#queued.count + this.#dead.size;
   }
 
   /** Returns the key's waiting or delayed task, or 0. */
@@ -38,27 +42,61 @@ export class TaskKeys {
 
   /** Returns the key's newest dead task, or 0. */
   dead(queue: number, key: Buffer): number {
-    return this.#find(this.#dead, queue, key);
+    return this.#dead.find(queue, key, (number) => this.#hasKey(this.#tasks.find(number), key));
   }
 
   /** Records that the task at this address has entered or left a state. */
   index(task: number, state: number, change: "add" | "delete"): void {
     const tasks = this.#tasks;
-    const key = tasks.keyOf(task);
-    if (key === undefined) return;
+    const at = tasks.keyAt(task);
+    if (at === 0) return;
     const origin = tasks.originOf(task)?.queue;
-    const live = state === leased ? this.#leased : this.#queued;
-    const index = origin !== undefined || state === dead ? this.#dead : live;
-    index[change](origin ?? tasks.queueOf(task), key, tasks.numberOf(task));
+    if (origin !== undefined || state === dead) {
+      const key = textAt(tasks.table.slab.buffer(task), at);
+      return this.#dead[change](origin ?? tasks.queueOf(task), key, tasks.numberOf(task));
+    }
+    const index = state === leased ? this.#leased : this.#queued;
+    const hash = this.#hashOfRow(task, at);
+    if (change === "add") return index.insert(hash, task);
+    const slot = index.slotOf(hash, task);
+    assert(slot >= 0, "the task is not in the index of keys");
+    index.removeAt(slot);
   }
 
-  #find(index: KeyIndex, queue: number, key: Buffer): number {
-    if (index.size === 0) return 0;
+  #rowMoved(task: number, before: number): void {
+    const at = this.#tasks.keyAt(task);
+    if (at === 0) return;
+    for (const index of [this.#queued, this.#leased]) {
+      const slot = index.slotOf(this.#hashOfRow(task, at), before);
+      if (slot >= 0) index.replaceAt(slot, task);
+    }
+  }
+
+  #find(index: RowIndex, queue: number, key: Buffer): number {
+    if (index.count === 0) return 0;
     const tasks = this.#tasks;
-    return index.find(
-      queue,
-      key,
-      (number) => tasks.keyOf(tasks.find(number))?.equals(key) === true,
-    );
+    const hash = this.#hash(queue, key, 0, key.length);
+    for (let slot = index.find(hash); slot >= 0; slot = index.next(hash, slot)) {
+      const task = index.addressAt(slot);
+      if (tasks.queueOf(task) === queue && this.#hasKey(task, key)) return tasks.numberOf(task);
+    }
+    return 0;
+  }
+
+  #hasKey(task: number, key: Buffer): boolean {
+    const buffer = this.#tasks.table.slab.buffer(task);
+    const at = this.#tasks.keyAt(task);
+    if (buffer[at] !== key.length) return false;
+    for (let i = 0; i < key.length; i++) if (buffer[at + 1 + i] !== key[i]) return false;
+    return true;
+  }
+
+  #hashOfRow(task: number, at: number): number {
+    const buffer = this.#tasks.table.slab.buffer(task);
+    return this.#hash(this.#tasks.queueOf(task), buffer, at + 1, buffer[at] as number);
+  }
+
+  #hash(queue: number, source: Buffer, start: number, bytes: number): number {
+    return (keyHash(source, start, bytes, this.#words) ^ Math.imul(queue, 0x9e3779b1)) >>> 0;
   }
 }

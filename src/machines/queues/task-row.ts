@@ -194,8 +194,13 @@ export class TaskRows {
 
   /** Returns the caller's key without a copy. It is valid until the row changes. */
   keyOf(address: number): Buffer | undefined {
-    if ((this.#flagsOf(address) & flagKey) === 0) return undefined;
-    return textAt(this.table.slab.buffer(address), this.#startOf(address, flagKey));
+    const at = this.keyAt(address);
+    return at === 0 ? undefined : textAt(this.table.slab.buffer(address), at);
+  }
+
+  /** Returns the offset of the key's u8 length in the row's buffer, or 0 if it has no key. */
+  keyAt(address: number): number {
+    return (this.#flagsOf(address) & flagKey) === 0 ? 0 : this.#startOf(address, flagKey);
   }
 
   /** Like {@link keyOf}, but `undefined` for a dead letter, which keeps its key only as a label. */

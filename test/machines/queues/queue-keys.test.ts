@@ -3,6 +3,7 @@ import { suite, test } from "node:test";
 import { reworded } from "../../../src/machines/error-wording.ts";
 import { Slab } from "../../../src/state/slab.ts";
 import { pluck } from "../../checks.ts";
+import { RestlessClock } from "../../state/restless-clock.ts";
 import { QueueWorld, ask, changed, codeOf, counted, newWorld, pictureOf } from "./queue-world.ts";
 
 const queue = "jobs";
@@ -16,6 +17,28 @@ const kill = (world: QueueWorld) =>
   world.do("queue.nack", { queue, leases: [world.popOne(queue)], dead: true });
 
 suite("task keys", () => {
+  test("a key finds its task after memory is compacted", async () => {
+    const slab = new Slab();
+    const world = new QueueWorld(slab);
+    world.create({ queue });
+    const kept = new Map<string, number>();
+    const keys = Array.from({ length: 2_000 }, (_, n) => `ключ-${n}`);
+    for (const own of keys)
+      kept.set(own, world.push({ queue, key: own, payload: "x".repeat(4_000) }));
+    for (const own of keys.filter((_, n) => n % 50 !== 0)) {
+      world.do("queue.cancel", { queue, key: own });
+      kept.delete(own);
+    }
+    for (let count = 0; count < 20; count++) world.popOne(queue);
+    const bytes = slab.memoryBytes;
+    await world.replica.state.compact(new RestlessClock(1));
+    assert.ok(slab.memoryBytes < bytes);
+    for (const [own, task] of kept) {
+      assert.equal(world.push({ queue, key: own }), task);
+      assert.deepEqual(world.do("queue.cancel", { queue, key: own }), changed(true));
+    }
+  });
+
   test("Q30: a key is taken for as long as its task exists, and only in its queue", () => {
     const world = newWorld();
     const task = world.push({ ...keeping, delayMs: 86_400_000 });

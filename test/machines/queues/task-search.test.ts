@@ -69,8 +69,8 @@ suite("searching tasks", () => {
 
   test("Q35: one request examines a bounded part of many or of large tasks", () => {
     for (const [count, bytes] of [
-      [5_000, 1],
-      [8, 400_000],
+      [1_250, 1],
+      [8, 100_000],
     ] as const) {
       const world = new QueueWorld(new Slab());
       world.create({ queue });
