@@ -194,10 +194,13 @@ suite("a run", () => {
     replica.turn(held, "hold", { records: [record] });
     lose(19);
     assert.equal(replica.get("{a}child").state, "running");
+    const step = { type: "step", name: "resize", attempt: 1, startedAtMs: 1 };
+    replica.turn(held, "hold", { running: JSON.stringify([step]) });
     replica.apply(disconnected(alice));
     const { state, error } = replica.get("{a}child");
     assert.deepEqual([state, error?.code], ["failed", "REPEATLIMIT"]);
     assert.match(must(error).message, /^its worker was lost 20 times in a row .*; last: its /);
+    assert.match(must(error).message, /, in step "resize"$/);
     assert.deepEqual(pluck(must(replica.take()).run.signals, "type"), ["failed"]);
   });
 
