@@ -103,13 +103,13 @@ suite("failover over HTTP", () => {
     const nodes = [await TestNode.start(), await TestNode.start()];
     t.after(() => Promise.all(nodes.map((node) => node.stop())));
     const urls = await Promise.all(nodes.map((node) => node.httpUrl()));
-    let patches = 0;
+    const patched: string[] = [];
     await using db = await connectHttp(urls.join(), {
       timeout: "2s",
       async fetch(address, init) {
         const response = await fetch(address, init);
         const isPatch = init.method === "PATCH" && !address.includes("dry-run");
-        if (isPatch && ++patches === 1) throw new TypeError("Failed to fetch");
+        if (isPatch && patched.push(address) === 1) throw new TypeError("Failed to fetch");
         if (!address.endsWith("/v1/status")) return response;
         // The two nodes simulate members of one cluster that have not exchanged the patch yet.
         return Response.json({ ...((await response.json()) as object), clusterId: "13" });
@@ -117,8 +117,10 @@ suite("failover over HTTP", () => {
     });
     const patch = [{ op: "add", path: "/a", value: 1 }] as const;
     await assert.rejects(db.document("default").patch(patch), { code: "UNKNOWNOUTCOME" });
-    assert.equal(patches, 1);
-    assert.equal((await db.document("default").patch(patch)).source, nodes[1]?.node.identity.name);
+    assert.equal(patched.length, 1);
+    // The client begins with whichever node responds first.
+    const other = nodes[urls.findIndex((url) => !patched[0]?.startsWith(url))];
+    assert.equal((await db.document("default").patch(patch)).source, other?.node.identity.name);
   });
 });
 

@@ -127,21 +127,23 @@ for (const way of ways) {
       await worker.stop();
     });
 
-    test("onError reports a lease lost during the handler, once for each delivery", () =>
+    const skip = way === "in process" && "the lease outlasts the stall; see busy-handlers.test.ts";
+    test("onError reports a lease lost during the handler, once for each delivery", { skip }, () =>
       withoutStall(async () => {
-        const jobs = await here.queue(queue("blocked", { lease: "100ms", maxDeliveries: 2 }));
+        const jobs = await here.queue(queue("blocked", { lease: "200ms", maxDeliveries: 2 }));
         await jobs.push("x");
         const told: string[] = [];
         const onError = (error: unknown): void => void told.push((error as TrubaError).code);
         await using worker = jobs.work({ onError }, async () => {
           // Blocks the event loop, so that the lease cannot be extended.
-          for (const endMs = performance.now() + 250; performance.now() < endMs;);
+          for (const endMs = performance.now() + 350; performance.now() < endMs;);
           await sleep(5);
         });
         await until(async () => (await jobs.count()).dead === 1, "it is dead");
         await until(() => told.length === 2, "both are told");
         assert.deepEqual(told, ["LEASELOST", "LEASELOST"]);
         await worker.stop();
-      }));
+      }),
+    );
   });
 }
