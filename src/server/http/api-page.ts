@@ -77,14 +77,14 @@ function operationHtml({
 /** A command to paste into a shell, with examples for the required inputs. */
 function curlOf(path: string, method: string, operation: OpenApiOperation): string {
   const { parameters = [], requestBody, responses } = operation;
-  const required = parameters.filter((each) => each.required);
+  const needed = parameters.filter((each) => each.required || each.example !== undefined);
   const valueOf = (name: string): string => {
-    const example = required.find((each) => each.name === name)?.example ?? name;
+    const example = needed.find((each) => each.name === name)?.example ?? name;
     // Lists are comma-separated.
     const parts: readonly unknown[] = Array.isArray(example) ? example : [example];
     return encodeURIComponent(parts.map(plain).join(","));
   };
-  const query = required
+  const query = needed
     .filter((each) => each.in === "query")
     .map((each) => `${each.name}=${valueOf(each.name)}`)
     .join("&");

@@ -128,7 +128,9 @@ function parametersOf(route: Route): readonly Parameter[] {
   ): void => {
     const { description = name, examples: _, ...rest } = schema;
     const list = schema.type === "array" ? { style: "form", explode: false } : {};
-    const example = required ? { example: exampleOf(schema) } : {};
+    // Either `task` or `key` is required, which OpenAPI cannot express for parameters.
+    const isNeeded = required || (name === "task" && route.query?.["key"] !== undefined);
+    const example = isNeeded ? { example: exampleOf(schema) } : {};
     found.push({ name, in: place, required, description, schema: rest, ...example, ...list });
   };
   for (const [name, field] of Object.entries(route.parameters ?? {}))
