@@ -20,7 +20,9 @@ interface KeyedQueue {
 
 const leaseMs = 1_000;
 /** Longer than any lease or delay, so a queue that stays silent for this long is drained. */
-const drainWaitMs = 3_000;
+const drainedMs = 3_000;
+/** Shorter than a client's timeout. */
+const drainWaitMs = 100;
 
 export class KeyWorkload implements MachineWorkload {
   readonly #book: StateBook;
@@ -52,7 +54,9 @@ export class KeyWorkload implements MachineWorkload {
     } as const;
     const group = played.isCreated && step.verb !== "queue.pop" && chance(random, 0.1);
     const steps = group ? [step, check] : [step];
-    return [this.#request(played, { client, steps, group, detached: chance(random, 0.5) })];
+    const detached = chance(random, 0.5);
+    const requestId = step.verb === "queue.pop" ? undefined : this.#book.requestId(this.#random);
+    return [this.#request(played, { client, steps, group, detached, requestId })];
   }
 
   last(): readonly Request[] {
@@ -61,6 +65,7 @@ export class KeyWorkload implements MachineWorkload {
 
   drain(perform: (request: Request, done: () => void) => void, done: () => void): void {
     const left = this.#queues.filter(({ isCreated }) => isCreated);
+    let silentMs = 0;
     const work = (): void => {
       const played = left.at(-1);
       if (played === undefined) return done();
@@ -72,9 +77,14 @@ export class KeyWorkload implements MachineWorkload {
               verb: "queue.pop",
               request: { queue, count: 4, waitMs: drainWaitMs, leaseMs: 60_000 },
             };
+      // It has no request id, because the book makes some that a node must refuse.
       const request = this.#request(played, { client: 0, steps: [step], detached: true });
       perform(request, () => {
-        if (step.verb === "queue.pop" && held.length === 0) left.pop();
+        silentMs = step.verb === "queue.pop" && held.length === 0 ? silentMs + drainWaitMs : 0;
+        if (silentMs >= drainedMs) {
+          left.pop();
+          silentMs = 0;
+        }
         work();
       });
     };
@@ -90,17 +100,12 @@ export class KeyWorkload implements MachineWorkload {
   }
 
   #request(played: KeyedQueue, plan: Omit<StatePlan, "partition">): Request {
-    const isPop = plan.steps[0]?.verb === "queue.pop";
-    const requestId = isPop ? undefined : this.#book.requestId(this.#random);
-    return this.#book.request(
-      { ...plan, partition: played.partition, requestId },
-      ({ answers }) => {
-        const outcome = answers[0]?.outcome;
-        if (outcome?.kind === "queue") played.isCreated = true;
-        if (outcome?.kind === "tasks")
-          for (const { task, lease } of outcome.tasks) played.held.push({ task, lease });
-      },
-    );
+    return this.#book.request({ ...plan, partition: played.partition }, ({ answers }) => {
+      const outcome = answers[0]?.outcome;
+      if (outcome?.kind === "queue") played.isCreated = true;
+      if (outcome?.kind === "tasks")
+        for (const { task, lease } of outcome.tasks) played.held.push({ task, lease });
+    });
   }
 }
 
