@@ -55,6 +55,8 @@ export class SimulatedStore implements LogStore {
   };
   /** No call gets through. */
   isCut = false;
+  /** When a heartbeat last reached the database, by the global clock. */
+  heartbeatAtMs = Infinity;
   readonly #parts: SimulatedStoreParts;
   readonly #database: SimulatedDatabase;
   /** This connection's entry in each of the database's listener sets. */
@@ -110,7 +112,10 @@ export class SimulatedStore implements LogStore {
   }
 
   beat(node: number, facts: string): Promise<NodeRow[]> {
-    return this.#call(() => this.#database.beat(node, facts));
+    return this.#call(() => {
+      this.heartbeatAtMs = this.#parts.time.monotonicMs();
+      return this.#database.beat(node, facts);
+    });
   }
 
   leave(node: number): Promise<void> {

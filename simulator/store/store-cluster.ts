@@ -39,6 +39,7 @@ export class StoreCluster implements ClusterPort, StoreWorld {
   readonly #digests = new Map<string, number>();
   readonly #seen = new WeakMap<Node, { replica: Partition; position: number }[]>();
   readonly #downListeners: ((host: number) => void)[] = [];
+  readonly #suspectedListeners: ((host: number) => void)[] = [];
   /** The ends of the logs in each dump that will be restored. A read may miss later entries. */
   readonly #dumps = new Set<readonly number[]>();
   #violation: SimulationError | undefined;
@@ -84,6 +85,7 @@ export class StoreCluster implements ClusterPort, StoreWorld {
   /** Lets time pass. Throws the first violation. */
   async pass(ms: number): Promise<void> {
     for (let passed = 0; passed < ms; passed += stepMs) {
+      this.#reportSilentHosts();
       await this.time.advanceSettled(stepMs);
       if (this.#violation !== undefined) throw this.#violation;
     }
@@ -101,6 +103,10 @@ export class StoreCluster implements ClusterPort, StoreWorld {
 
   onHostDown(listener: (host: number) => void): void {
     this.#downListeners.push(listener);
+  }
+
+  onHostSuspected(listener: (host: number) => void): void {
+    this.#suspectedListeners.push(listener);
   }
 
   ranTask({ node, number }: StoreHost): void {
@@ -132,6 +138,14 @@ export class StoreCluster implements ClusterPort, StoreWorld {
 
   violate(error: SimulationError): void {
     this.#violation ??= error;
+  }
+
+  /** A node without heartbeats may be declared dead while it runs, which releases its work. */
+  #reportSilentHosts(): void {
+    const sinceMs = this.time.monotonicMs() - this.swarm.deadAfterMs;
+    for (const { number, process } of this.machines)
+      if (process !== undefined && process.store.heartbeatAtMs <= sinceMs)
+        for (const listener of this.#suspectedListeners) listener(number);
   }
 
   #check(host: number, { id, position, number, timestamp, digest, log }: Partition): void {

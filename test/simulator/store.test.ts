@@ -70,6 +70,10 @@ suite("nodes on a simulated database", () => {
     assert.equal((await runStoreSeed(127)).violation, undefined);
   });
 
+  test("the checks allow a node that is cut off from the database to lose its sessions", async () => {
+    assert.equal((await runStoreSeed(1_798_544_345)).violation, undefined);
+  });
+
   test("without notifications, another node sees a new entry after one poll", async () => {
     const { cluster, copy, write } = await calm();
     const { number } = copy(1);
