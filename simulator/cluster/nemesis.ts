@@ -41,6 +41,8 @@ export class Nemesis {
   readonly counts = new Map<FaultName, number>();
   readonly #world: NemesisWorld;
   readonly #faults: Readonly<Record<FaultName, () => boolean>>;
+  /** Hosts with flipped bits that were not killed yet. Only a restart detects the damage. */
+  readonly #damaged = new Set<Host>();
   #stopped = false;
   /** Set to silence the leader of the next joint configuration. */
   #awaitsJoint = false;
@@ -80,6 +82,8 @@ export class Nemesis {
   /** No more faults; the caller heals the ongoing ones. */
   stop(): void {
     this.#stopped = true;
+    for (const host of this.#damaged) host.die("kill");
+    this.#damaged.clear();
   }
 
   /** Called after a host's node may have changed. */
@@ -322,7 +326,11 @@ export class Nemesis {
     const flips = 1 + randomBelow(random, 8);
     for (let flip = 0; flip < flips; flip++)
       host.files.flipBit(path, from + randomBelow(random, to - from), randomBelow(random, 8));
-    this.#later(300, () => host.die("kill"));
+    if (!this.#stopped) this.#damaged.add(host);
+    this.#later(300, () => {
+      this.#damaged.delete(host);
+      host.die("kill");
+    });
     return this.#say(`rot on h${host.number}: ${flips} bits in ${path}`);
   }
 

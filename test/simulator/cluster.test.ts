@@ -202,6 +202,11 @@ suite("simulated cluster runs", () => {
     }
   });
 
+  test("a host that is damaged just before the faults end restarts before the drills", async () => {
+    const { violation } = await runSeed(1_798_550_143);
+    assert.equal(violation?.text, undefined);
+  });
+
   test("the trace detects a livelock when messages repeat without time advancing", () => {
     const clock = new SimulatedClock();
     const trace = new Trace(() => clock.monotonicMs());
