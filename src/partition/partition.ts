@@ -697,13 +697,18 @@ export class Partition implements ProposalTarget {
   }
 
   #levelChanges(): OwnOperation[] {
-    const target = this.#parts.targetLevel?.() ?? firstLevel;
-    return target > this.level ? [levelOperation(target)] : [];
+    return this.#targetLevel > this.level ? [levelOperation(this.#targetLevel)] : [];
+  }
+
+  get #targetLevel(): number {
+    return this.#parts.targetLevel?.() ?? firstLevel;
   }
 
   /** Rejects an operation above the applied feature level, as older versions may read the log. */
   whyUnsupported(needed: number): ErrorOutcome | undefined {
     if (needed <= this.level) return undefined;
+    // The upgrade is finished, and this replica is about to apply it.
+    if (needed <= this.#targetLevel) return this.#catchingUp();
     const text = `the request needs feature level ${needed}, and the cluster is at level ${this.level}; upgrade all nodes, then run "truba upgrade finish"`;
     return errorOutcome("NOTSUPPORTED", text);
   }
@@ -717,13 +722,13 @@ export class Partition implements ProposalTarget {
     if (this.#stopped) return stopped;
     if (this.isAbsent) return this.#noReplica();
     if (this.#isLeaderless) return this.#noLeader();
-    if (!this.serves)
-      return errorOutcome(
-        "LOADING",
-        `this replica of partition ${this.id} is still catching up`,
-        limits.notLeaderRetryAfterMs,
-      );
+    if (!this.serves) return this.#catchingUp();
     return this.#stall.refusal;
+  }
+
+  #catchingUp(): ErrorOutcome {
+    const text = `this replica of partition ${this.id} is still catching up`;
+    return errorOutcome("LOADING", text, limits.notLeaderRetryAfterMs);
   }
 
   #noReplica(): ErrorOutcome {

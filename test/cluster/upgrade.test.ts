@@ -89,6 +89,20 @@ suite("feature levels", () => {
     await assert.rejects(restart(c, released), { code: "BADCONFIG", message: /feature level 3/ });
   });
 
+  test("a replica that has not applied a finished upgrade asks its clients to retry", async () => {
+    const { world, a, b, c, restart } = await oldCluster({ ...old, maxLevel: 2 });
+    for (const machine of [a, b, c]) await restart(machine);
+    const options = { owner: detached };
+    await world.time.drive(a.node.requests.call("queue.create", { queue: "q" }, options));
+    await world.time.drive(a.node.cluster.agreeOnLevel({ level: 3, without: [] }));
+    assert.equal(levels(a), "22");
+    const request = { queue: "q", payload: Buffer.of(1), key: "k" };
+    const push = () => world.time.drive(a.node.requests.call("queue.push", request, options));
+    await assert.rejects(push(), { code: "LOADING", retryable: true });
+    await world.within(2_000, () => levels(a) === "33");
+    assert.equal((await push()).duplicate, false);
+  });
+
   test("the released feature levels get no new operations", () => {
     const needed = Object.values(operationCodes).map(levelOfCode);
     const countAt = (level: number) => needed.filter((each) => each === level).length;

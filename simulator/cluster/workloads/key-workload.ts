@@ -2,6 +2,7 @@
 import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
 import { type Random, chance, randomBelow } from "../../../src/base/random.ts";
+import type { Node } from "../../../src/node/node.ts";
 import type { AnyRequest, Lease } from "../../../src/protocol/requests.ts";
 import { checkKeys } from "../checkers/key-checks.ts";
 import type { CheckReport, EndState, MachineWorkload } from "./machine-workload.ts";
@@ -28,13 +29,13 @@ export class KeyWorkload implements MachineWorkload {
   readonly #book: StateBook;
   readonly #random: Random;
   readonly #queues: readonly KeyedQueue[];
-  readonly #hasKeys: () => boolean;
+  readonly #nodes: () => readonly Node[];
 
-  /** `hasKeys` says whether the cluster has reached the feature level of keys. */
-  constructor(random: Random, book: StateBook, hasKeys: () => boolean) {
+  /** `nodes` returns the nodes that are running. */
+  constructor(random: Random, book: StateBook, nodes: () => readonly Node[]) {
     this.#book = book;
     this.#random = random;
-    this.#hasKeys = hasKeys;
+    this.#nodes = nodes;
     this.#queues = book.tags.map((tag, partition) => ({
       queue: `{${tag}}keyed`,
       partition,
@@ -44,7 +45,7 @@ export class KeyWorkload implements MachineWorkload {
   }
 
   next(client: number, random: Random): readonly Request[] {
-    if (!this.#hasKeys()) return [];
+    if (!acceptKeys(this.#nodes())) return [];
     const played = must(this.#queues[randomBelow(random, this.#queues.length)]);
     const step = stepOf(played, random);
     // No such lease exists, so the group undoes its first step.
@@ -107,6 +108,15 @@ export class KeyWorkload implements MachineWorkload {
         for (const { task, lease } of outcome.tasks) played.held.push({ task, lease });
     });
   }
+}
+
+/** Keys need feature level 3. A node that has not heard of the upgrade answers NOTSUPPORTED. */
+function acceptKeys(nodes: readonly Node[]): boolean {
+  const isAnyUnaware = nodes.some(
+    ({ cluster, partitions }) =>
+      cluster.level < 3 && partitions.some(({ serves, level }) => serves && level < 3),
+  );
+  return !isAnyUnaware && nodes.some(({ requests }) => requests.level >= 3);
 }
 
 function stepOf({ queue, held, isCreated }: KeyedQueue, random: Random): AnyRequest {

@@ -29,6 +29,7 @@ import { StateWorkload } from "./state-workload.ts";
 import { TaskWorkload } from "./task-workload.ts";
 import type { KindSettings } from "../../../src/machines/sessions/kinds.ts";
 import { AbsentLog } from "../../../src/partition/absent-log.ts";
+import type { Node } from "../../../src/node/node.ts";
 import type { Partition } from "../../../src/partition/partition.ts";
 
 export interface WorkloadShape extends ClientShape {
@@ -149,12 +150,11 @@ export class Workload {
       new StateBook(clock, cluster.partitions, (request) =>
         trace(textOfState(request), request.partition),
       );
-    const hasKeys = (): boolean =>
-      cluster.hosts.some((host) => (cluster.nodeOn(host)?.requests.level ?? 0) >= 3);
+    const nodes = (): Node[] => cluster.hosts.flatMap((host) => cluster.nodeOn(host) ?? []);
     if (oracle !== undefined && chance(random, 1 / 3))
       this.#tasks = new TaskWorkload(random, newBook());
     else if (oracle !== undefined && chance(random, 1 / 2))
-      this.#tasks = new KeyWorkload(random, newBook(), hasKeys);
+      this.#tasks = new KeyWorkload(random, newBook(), nodes);
     this.#machines = [this.records, this.states, this.#schedules ?? [], this.#tasks ?? []].flat();
     if (this.#schedules !== undefined) trace("the run has schedules");
     trace(`clients: ${JSON.stringify(this.shape)}, records: ${JSON.stringify(this.records.shape)}`);
