@@ -17,6 +17,7 @@ import { SimulatedFileSystem } from "../simulated-file-system.ts";
 import type { SimulatedNetwork } from "../simulated-network.ts";
 
 const usualDirectory = "/srv/data";
+export const walSegmentBytes = 65_536;
 
 export interface HostWorld {
   readonly time: Clock;
@@ -171,7 +172,7 @@ export class MemberHost {
       port: { advertised: address, listen: (accept) => network.listen(address, accept) },
       ...this.options.cluster,
     };
-    const options = { dataDirectory, name, walSegmentBytes: 65_536, ...this.options, cluster };
+    const options = { dataDirectory, name, walSegmentBytes, ...this.options, cluster };
     const node = await Node.open(environment, options);
     if (this.#process !== process) return;
     process.node = node;

@@ -6,8 +6,9 @@ import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { backUpFolder } from "../../src/node/backup/folder-backup.ts";
 import { recoverCluster } from "../../src/node/backup/recover.ts";
 import { readOrMakeIdentity } from "../../src/node/identity.ts";
+import { withLimits } from "../cluster/small-limits.ts";
 import { Violation } from "../cluster/violation.ts";
-import type { MemberHost } from "./member-host.ts";
+import { type MemberHost, walSegmentBytes } from "./member-host.ts";
 import type { MemberWorld } from "./member-world.ts";
 
 /** The survivors are stopped. The first gets the new directory. Throws Violation. */
@@ -16,7 +17,10 @@ export async function recoverOnto(
   survivors: readonly MemberHost[],
 ): Promise<void> {
   world.trace.say("members", -1, `recovery from ${survivors.map(({ name }) => name).join(", ")}`);
-  const outcome = await world.outcome(recover(world, survivors));
+  // The new directory's first segment must be as small as those of a simulated node.
+  const outcome = await withLimits({ walSegmentMinBytes: walSegmentBytes }, () =>
+    world.outcome(recover(world, survivors)),
+  );
   if (outcome?.status !== "fulfilled")
     throw new Violation(-1, `Recover: ${String(outcome?.reason ?? "it does not end")}`);
 }

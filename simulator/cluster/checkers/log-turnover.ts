@@ -67,10 +67,8 @@ async function fillLog(world: TurnoverWorld, writer: Node, write: Write): Promis
     .nodes()
     .map(({ wal }) => [wal, wal.activeSegment + filledSegmentsCount] as const);
   const bytes = Math.min(writer.wal.segmentBytes / 4, 16_000);
-  // A recovered node's first segment was written offline, and is larger than the simulated ones.
-  const maxCount = writesMaxCount + limits.walSegmentMinBytes / bytes;
   for (let count = 0; ends.every(([wal, end]) => wal.activeSegment < end); count++) {
-    if (count > maxCount) throw new Violation(-1, "P8: the writes do not reach the log");
+    if (count > writesMaxCount) throw new Violation(-1, "P8: the writes do not reach the log");
     const state = { isDone: false };
     const writing = write(writer, String(count).padEnd(bytes, ".")).finally(() => {
       state.isDone = true;
