@@ -2,7 +2,7 @@
  * Stores histories of workflows as this version writes them, with every kind of event. Every later
  * version must replay and show them. A stored file is never regenerated.
  *
- *     node --import tsx scripts/store-histories.ts test/stored/histories-1.json
+ *     node --import tsx scripts/store-histories.ts test/stored/histories-VERSION.json
  */
 import { writeFileSync } from "node:fs";
 import { FatalError } from "../src/index.ts";
@@ -19,6 +19,8 @@ if (target === undefined) {
   console.error("usage: node --import tsx scripts/store-histories.ts FILE");
   process.exit(2);
 }
+// Stack frames would store the paths of this checkout.
+Error.stackTraceLimit = 0;
 using _ = keepAlive();
 await using opened = await sampleWorld();
 const { world, db } = opened;
@@ -28,10 +30,11 @@ db.workflows("part").work((_ctx, fails) =>
   fails ? Promise.reject(new FatalError("out of stock")) : Promise.resolve({ parts: 2 }),
 );
 
-const ids = ["retried", "cancelled"];
+const ids = ["retried", "cancelled", "scoped"];
 for (const id of ids) await runs.start({ sku: "pear" }, { id });
 await world.clock.advance("2m");
 await runs.cancel("cancelled");
+await runs.signal("scoped", "dated", { at: 7 });
 // The first one does not fit its schema.
 for (const value of [7, "ann"]) await db.workflows("sample").signal("retried", "approved", value);
 await world.clock.advance("1m");

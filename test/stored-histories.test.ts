@@ -11,30 +11,30 @@ import {
   sampleWorld,
 } from "./client/workflows/stored-workflow.ts";
 
-const path = join(import.meta.dirname, "stored", "histories-1.json");
+for (const file of ["histories-1.json", "histories-0.6.0.json"])
+  suite(`a stored history of format 1, in ${file} (P10)`, () => {
+    const path = join(import.meta.dirname, "stored", file);
+    for (const { records, ...shown } of JSON.parse(readFileSync(path, "utf8")) as StoredRun[])
+      test(`replays the run "${shown.id}" to the same result, and repeats no effect`, async () => {
+        await using opened = await sampleWorld();
+        const { world, db } = opened;
+        const { id } = shown;
+        const runs = db.workflows(sample);
+        const [first, ...events] = records.map((record) => Buffer.from(JSON.stringify(record)));
+        await world.call("workflow.define", { workflow: "sample" });
+        await runs.start({ sku: "pear" }, { id });
+        const { sessions } = await world.call("session.take", { kinds: ["workflow sample"] });
+        const { session, epoch, records: begun } = must(sessions[0]);
+        assert.deepEqual(begun, [first]);
+        const turn = { session, epoch, seen: 0, records: events, next: "release" } as const;
+        await world.call("workflow.turn", turn);
 
-suite("a stored history of format 1 (P10)", () => {
-  for (const { records, ...shown } of JSON.parse(readFileSync(path, "utf8")) as StoredRun[])
-    test(`replays the run "${shown.id}" to the same result, and repeats no effect`, async () => {
-      await using opened = await sampleWorld();
-      const { world, db } = opened;
-      const { id } = shown;
-      const runs = db.workflows(sample);
-      const [first, ...events] = records.map((record) => Buffer.from(JSON.stringify(record)));
-      await world.call("workflow.define", { workflow: "sample" });
-      await runs.start({ sku: "pear" }, { id });
-      const { sessions } = await world.call("session.take", { kinds: ["workflow sample"] });
-      const { session, epoch, records: begun } = must(sessions[0]);
-      assert.deepEqual(begun, [first]);
-      const turn = { session, epoch, seen: 0, records: events, next: "release" } as const;
-      await world.call("workflow.turn", turn);
-
-      const ran: string[] = [];
-      assert.deepEqual(await runs.check(sampleCode(ran)), []);
-      runs.work(sampleCode(ran));
-      await world.clock.advance(0);
-      const { state, result, steps } = await runs.get(id);
-      assert.deepEqual(JSON.parse(JSON.stringify({ id, state, result, steps })), shown);
-      assert.deepEqual(ran, []);
-    });
-});
+        const ran: string[] = [];
+        assert.deepEqual(await runs.check(sampleCode(ran)), []);
+        runs.work(sampleCode(ran));
+        await world.clock.advance(0);
+        const { state, result, steps } = await runs.get(id);
+        assert.deepEqual(JSON.parse(JSON.stringify({ id, state, result, steps })), shown);
+        assert.deepEqual(ran, []);
+      });
+  });

@@ -148,6 +148,12 @@ export const limits = {
   stepAttemptsDefaultCount: 10,
   /** Highest number of attempts that can be set on a step. */
   stepAttemptsMaxCount: 1_000,
+  /** Default time that a stopped scope waits for a step that ignores its signal. */
+  stepGraceDefaultMs: 30_000,
+  /** A run that has lost this many workers in a row without progress is executed alone. */
+  runLossesBeforeIsolationCount: 5,
+  /** Maximum time that such a run waits for other runs, and that they then wait for it. */
+  runIsolationMaxMs: 60_000,
   /** Default number of runs that a worker executes concurrently. */
   runsDefaultCount: 16,
   /** How long a `ctx.atomic` group is accepted after its worker last updated the run: one hour. */

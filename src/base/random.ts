@@ -28,5 +28,10 @@ export function randomHex(random: Random, bytes: number): string {
 
 /** A version 4 UUID. */
 export function randomUuid(random: Random): string {
-  return randomHex(random, 16).replace(/^(.{8})(.{4}).(.{3}).(.{3})/, "$1-$2-4$3-8$4-");
+  return uuidOfHex(randomHex(random, 16));
+}
+
+/** Formats 32 random hexadecimal digits as a version 4 UUID. */
+export function uuidOfHex(digits: string): string {
+  return digits.replace(/^(.{8})(.{4}).(.{3}).(.{3})/, "$1-$2-4$3-8$4-");
 }

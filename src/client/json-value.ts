@@ -5,8 +5,11 @@
 import { errorText, TrubaError } from "../base/errors.ts";
 import { isDate } from "../base/realm.ts";
 
-/** Throws TrubaError BADVALUE, citing `of`, if the value would not survive a round trip. */
-export function jsonText(value: unknown, of: string): string {
+/**
+ * Throws TrubaError BADVALUE, citing `of`, if the value would not survive a round trip. In the
+ * result of finished work, `undefined` items become null: `Promise.all` of void calls returns them.
+ */
+export function jsonText(value: unknown, of: string, isResult = false): string {
   let text: string | undefined;
   try {
     text = JSON.stringify(value) as string | undefined;
@@ -15,7 +18,7 @@ export function jsonText(value: unknown, of: string): string {
     const why = errorText(error).split("\n", 1)[0];
     throw new TrubaError("BADVALUE", `${of} cannot be written as JSON: ${why}`, { cause: error });
   }
-  const lost = lostIn(value, "");
+  const lost = lostIn(value, "", isResult);
   if (text !== undefined && lost === undefined) return text;
   const place = lost === undefined || lost.path === "" ? of : `${lost.path} of ${of}`;
   throw new TrubaError(
@@ -32,7 +35,7 @@ interface Lost {
 }
 
 /** Finds the first part of `given` that JSON would change. `key` is its property name. */
-function lostIn(given: unknown, key: string): Lost | undefined {
+function lostIn(given: unknown, key: string, isResult: boolean): Lost | undefined {
   const value = asWritten(given, key);
   const kind = typeof value;
   if (kind === "number" && !Number.isFinite(value)) return { path: "", what: String(value) };
@@ -43,7 +46,8 @@ function lostIn(given: unknown, key: string): Lost | undefined {
     return isDate(given) ? { path: "", what: "a Date without a time" } : undefined;
   if (Array.isArray(value)) {
     for (let i = 0; i < value.length; i++) {
-      const lost = lostIn(value[i], String(i));
+      if (isResult && value[i] === undefined) continue;
+      const lost = lostIn(value[i], String(i), isResult);
       if (lost !== undefined) return under(i, lost);
     }
     return undefined;
@@ -52,7 +56,7 @@ function lostIn(given: unknown, key: string): Lost | undefined {
   for (const name of Object.keys(value)) {
     const part = (value as Readonly<Record<string, unknown>>)[name];
     if (part === undefined || typeof part === "function" || typeof part === "symbol") continue;
-    const lost = lostIn(part, name);
+    const lost = lostIn(part, name, isResult);
     if (lost !== undefined) return under(name, lost);
   }
   return undefined;

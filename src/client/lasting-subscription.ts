@@ -9,6 +9,8 @@ export interface LastingOptions<Item> {
   readonly caller: Caller;
   /** The maximum number of items that the consumer holds at a time. */
   readonly credit: number;
+  /** The part of the credit that items of an earlier subscription still use. */
+  readonly used?: number;
   /** May throw the same errors that `ended` reports. */
   subscribe(credit: number, sink: SubscriptionSink<Item>, ahead?: number): Subscription;
   /** The part of the credit currently used for prefetching; `undefined`: not sent to the node. */
@@ -41,7 +43,7 @@ export class LastingSubscription<Item> {
 
   constructor(options: LastingOptions<Item>) {
     this.#options = options;
-    this.#free = options.credit;
+    this.#free = options.credit - (options.used ?? 0);
     // Deferred, because the owner's constructor is still running.
     options.caller.clock.soon(() => this.#subscribe());
   }

@@ -27,6 +27,7 @@ function lackOf({ verb, request }: AnyRequest, level: number): string | undefine
   if (level < 2 && "workflow" in request) return "workflows need feature level 2";
   if (level < 3 && verb === "queue.peek" && isSearch(request))
     return "a search of tasks needs feature level 3";
+  if (level < 3 && verb === "workflow.delete") return "deleting a workflow needs feature level 3";
   const field = verbs[verb].fields.find(
     ({ name, sinceLevel = 1 }) => sinceLevel > level && name in request,
   );

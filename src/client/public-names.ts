@@ -75,24 +75,30 @@ export { Truba, type TrubaOptions } from "./truba.ts";
 export type { ReadableValue } from "./values.ts";
 export type { TaskHandler, Worker, WorkOptions } from "./queues/worker.ts";
 export type {
+  ChildOptions,
   Recorded,
+  ScopeOptions,
   StepContext,
   StepOptions,
+  UnfinishedStepOptions,
   WaitOptions,
   WorkflowContext,
   WorkflowFunction,
 } from "./workflows/context.ts";
 export {
+  type NewRunOptions,
+  type StartingOptions,
   workflow,
   type WorkflowDefinition,
   type WorkflowOptions,
   type WorkflowTypes,
 } from "./workflows/definition.ts";
 export { FatalError } from "./fatal-error.ts";
-export { Cancelled } from "./workflows/errors.ts";
+export { Cancelled, TimeoutError } from "./workflows/errors.ts";
 export type { GroupWorkflows } from "./workflows/group-workflows.ts";
 export type { BlockedRun, WorkflowWorker, WorkflowWorkOptions } from "./workflows/worker.ts";
 export type {
+  RetryOptions,
   RunListOptions,
   RunOptions,
   SeenRun,

@@ -48,6 +48,7 @@ import {
   workflowGiven,
   type WorkflowTypes,
 } from "./workflows/definition.ts";
+import { Isolation } from "./workflows/isolation.ts";
 import { Workflows } from "./workflows/workflows.ts";
 
 /** Options of every client, however it is connected. */
@@ -71,6 +72,7 @@ export function clientTimeoutMs({ timeout = limits.clientTimeoutMs }: TrubaOptio
 export class Truba implements AsyncDisposable {
   readonly #caller: Caller;
   readonly #sessionKeeper: SessionKeeper;
+  readonly #isolation: Isolation;
   readonly #leaseKeepers = new Map<string, LeaseKeeper>();
   readonly #running: Set<Running>;
   readonly #mountConsole: ClientWorld["mountConsole"];
@@ -101,6 +103,7 @@ export class Truba implements AsyncDisposable {
       opentelemetry === undefined ? new Caller(parts) : new TracedCaller(parts, opentelemetry);
     this.#running = new HeldSet(world.hold);
     this.#sessionKeeper = new SessionKeeper(this.#caller);
+    this.#isolation = new Isolation(this.#sessionKeeper);
     channel.onLoss?.((loss) => this.#sessionKeeper.disconnected(loss));
     channel.onNotice?.((notice) => {
       if (notice.type === "cancelled") this.#leaseKeepers.get(notice.queue)?.cancelled(notice);
@@ -152,7 +155,12 @@ export class Truba implements AsyncDisposable {
   workflows<Types extends WorkflowTypes = WorkflowTypes>(
     definition: WorkflowDefinition<Types> | string,
   ): Workflows<Types> {
-    return new Workflows(workflowGiven(definition), this.#sessionKeeper, this.#running);
+    return new Workflows(
+      workflowGiven(definition),
+      this.#sessionKeeper,
+      this.#running,
+      this.#isolation,
+    );
   }
 
   /**

@@ -3,6 +3,7 @@
  * under the request id and counts in the digest, so it can never change. It is reworded here, after
  * it has left the state.
  */
+import { runText } from "../protocol/workflow-names.ts";
 import { type Outcome, type ErrorOutcome, errorOutcome } from "./outcome.ts";
 
 /**
@@ -45,6 +46,21 @@ const refusals = {
     code: "NOTASK",
     text: (queue: string, key: string) =>
       `queue "${queue}" has no task with the key ${JSON.stringify(key)}`,
+  },
+  workflowInUse: {
+    code: "RUNSTATE",
+    text: (workflow: string, count: number) =>
+      `workflow "${workflow}" has unfinished or failed runs (${count}); cancel or remove them first`,
+  },
+  finalRun: {
+    code: "RUNSTATE",
+    text: (workflow: string, id: string) =>
+      `${runText({ workflow, id })} cannot be retried: its code caught the error and made further calls, or a scope has undone its work; cancel or remove it`,
+  },
+  needsNewCode: {
+    code: "RUNSTATE",
+    text: (workflow: string, id: string) =>
+      `${runText({ workflow, id })} would fail again: it has no failed call to repeat, and no worker has started since; deploy a correction first, or retry with force`,
   },
 } as const;
 

@@ -105,6 +105,9 @@ export const operationCodes = {
   queueReclaim: define(147, "queue.reclaim"),
   sessionReclaim: define(148, "session.reclaim"),
   queueReviveFound: define(149, { effect: "drains", level: 3 }),
+  workflowSignalOrStart: define(150, { effect: "adds", level: 3 }),
+  workflowFail: define(151, "workflow.fail"),
+  workflowDelete: define(152, "workflow.delete"),
 } as const;
 
 /** The codes of one machine. Their names begin with its noun. */
@@ -157,6 +160,12 @@ export function requestIdIn(operation: Buffer): Buffer | undefined {
   return bytes === 0 ? undefined : operation.subarray(6, 6 + bytes);
 }
 
+export interface DueRun {
+  readonly kind: string;
+  /** 0 if it is not known yet. */
+  readonly version: number;
+}
+
 /** An operation built from a request. It knows its slot and how to encode itself. */
 export interface Operation {
   /** One of {@link operationCodes}. */
@@ -167,8 +176,8 @@ export interface Operation {
   readonly level?: number | undefined;
   /** Set to 0 if this operation adds no data although its code usually does. See `growth.ts`. */
   readonly growth?: 0 | undefined;
-  /** The kind of a session that is due as soon as this operation is applied. It is not encoded. */
-  readonly dueKind?: string;
+  /** A run that is due as soon as this operation is applied. It is not encoded. */
+  readonly dueRun?: DueRun | undefined;
   /** Writes the body, between the writer's `begin` and `end`. */
   encode(writer: OperationWriter): void;
 }

@@ -97,7 +97,8 @@ export function encodeOutcome(outcome: Outcome): Buffer {
     }
     case "run": {
       const id = Buffer.from(outcome.id);
-      const head = Buffer.of(14, runStates.indexOf(outcome.state), +outcome.changed, id.length);
+      const change = outcome.created ? 2 : +outcome.changed;
+      const head = Buffer.of(14, runStates.indexOf(outcome.state), change, id.length);
       return Buffer.concat([head, id]);
     }
     case "inbox": {
@@ -195,7 +196,14 @@ export function decodeNext(cursor: OutcomeCursor): Outcome {
       cursor.at += 3 + bytes.readUInt8(at + 2);
       const state = must(runStates[bytes.readUInt8(at)]);
       const id = bytes.toString("utf8", at + 3, cursor.at);
-      return { kind: "run", id, state, changed: bytes[at + 1] === 1 };
+      const change = bytes[at + 1];
+      return {
+        kind: "run",
+        id,
+        state,
+        changed: change !== 0,
+        ...(change === 2 && { created: true }),
+      };
     }
     case 15:
       cursor.at += 16;

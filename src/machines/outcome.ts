@@ -148,6 +148,8 @@ export interface RunOutcome {
   readonly id: string;
   readonly state: RunState;
   readonly changed: boolean;
+  /** A signal has started the run (feature level 3). */
+  readonly created?: true;
 }
 
 /** The outcome of a run's turn. The signals are never stored: the next turn returns them. */

@@ -45,6 +45,7 @@ import { Backpressure } from "./backpressure.ts";
 import type { PartitionRoute } from "./routing/route.ts";
 import { Sweep } from "./sweep.ts";
 import { WorkDispatcher } from "./work-dispatcher.ts";
+import { deleteWorkflow } from "./workflow-deletion.ts";
 import { Watches } from "./watches.ts";
 
 export interface RequestContext {
@@ -306,6 +307,11 @@ export class Requests {
       return this.takes.take(asked.request, context.owner, sink, tag);
     const operation = this.operation(verb, request, context.owner, context);
     const requestId = requestIdOf(context);
+    if (asked.verb === "workflow.delete") {
+      const deleted = deleteWorkflow(asked.request, operation, this.#node.routes);
+      void deleted.then((outcome) => sink.settle(tag, outcome));
+      return undefined;
+    }
     if (verbs[verb].traits.partition === "all") {
       const everywhere = new AllPartitionsSink(this.#node.routes.length, sink, tag);
       for (const route of this.#node.routes) route.submit(operation, everywhere, 0, requestId);
@@ -325,11 +331,11 @@ export class Requests {
 
   /** Passes an operation to its partition. It is encoded at once, so the caller may reuse it. */
   submitOperation(operation: Operation, sink: OutcomeSink, tag: number, requestId?: Buffer): void {
-    const { slot, dueKind } = operation;
+    const { slot, dueRun } = operation;
     const route = this.routeOf(slot);
     route.submit(operation, sink, tag, requestId);
     // A waiting worker's take then shares the entry, which saves a commit.
-    if (dueKind !== undefined) route.waiters.expectSession(dueKind);
+    if (dueRun !== undefined) route.waiters.expectRun(dueRun);
   }
 
   /**

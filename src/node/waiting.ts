@@ -42,9 +42,8 @@ export interface WaitingParts {
  */
 function oldestFirst({ routes, source }: WaitingParts): readonly PartitionRoute[] {
   if (!("kinds" in source)) return routes;
-  const dueMs = ({ waiters }: PartitionRoute): number =>
-    Math.min(waiters.work.nextStored(source.kinds), Number.MAX_SAFE_INTEGER);
-  return routes.toSorted((a, b) => dueMs(a) - dueMs(b));
+  const ranked = routes.map((route) => ({ route, rank: route.waiters.rankOf(source.kinds) }));
+  return ranked.sort((a, b) => a.rank - b.rank).map(({ route }) => route);
 }
 
 function enterWaitQueues(parts: WaitingParts, waiter: Waiter): void {

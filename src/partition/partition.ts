@@ -182,7 +182,8 @@ export class Partition implements ProposalTarget {
     this.#stack = new MachineStack(this.state, this.#moment, parts);
     this.#stack.notices.isWanted = true;
     this.#stack.workflows.events.listener = (workflow, event) => {
-      if (this.ledTerm > 0) parts.runCounters?.add(workflow, event);
+      if (event === "deleted") parts.runCounters?.forget(workflow);
+      else if (this.ledTerm > 0) parts.runCounters?.add(workflow, event);
     };
     const { clock, logClock, log } = parts;
     const followed = new LogTime(clock);

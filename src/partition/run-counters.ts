@@ -16,6 +16,10 @@ export class RunCounters {
     return this.#byWorkflow.get(workflow) ?? { started: 0, done: 0, failed: 0, cancelled: 0 };
   }
 
+  forget(workflow: string): void {
+    this.#byWorkflow.delete(workflow);
+  }
+
   add(workflow: string, event: RunEvent): void {
     const counts = this.of(workflow);
     counts[event]++;

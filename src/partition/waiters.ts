@@ -14,10 +14,11 @@
 import { must } from "../base/assert.ts";
 import type { Clock } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
-import type { Operation } from "../machines/operation.ts";
+import type { DueRun, Operation } from "../machines/operation.ts";
 import type { ErrorOutcome, Outcome } from "../machines/outcome.ts";
 import type { Owner } from "../machines/owner.ts";
 import type { MachineStack } from "../machines/stack.ts";
+import { parseTakenKind } from "../protocol/workflow-names.ts";
 import type { OutcomeSink } from "./answer.ts";
 import { FairShare } from "./fair-share.ts";
 import { LogAlarm } from "./log-alarm.ts";
@@ -185,10 +186,22 @@ export class Waiters implements OutcomeSink {
       this.#serve(waitQueue, this.#partition.time.now(), count);
   }
 
-  /** Like {@link expect}, for a session of this kind that this node has just proposed. */
-  expectSession(kind: string): void {
-    const waitQueue = this.#waitQueues.get(keyOf({ kinds: [kind] }));
-    if (waitQueue !== undefined) this.#serve(waitQueue, this.#partition.time.now(), 1);
+  /** Like {@link expect}, for a run that this node has just proposed. */
+  expectRun(run: DueRun): void {
+    for (const waitQueue of this.#waitQueues.values()) {
+      const { source, claimed } = waitQueue;
+      if (!("kinds" in source)) continue;
+      const { kind, version } = parseTakenKind(must(source.kinds[0]));
+      if (kind !== run.kind || version < run.version) continue;
+      this.#serve(waitQueue, this.#partition.time.now(), 1);
+      if (waitQueue.claimed > claimed) return;
+    }
+  }
+
+  /** Orders partitions for a take of these kinds: the lowest rank is asked first. */
+  rankOf(kinds: readonly string[]): number {
+    const dueMs = this.work.nextStored(kinds, this.#partition.time.now());
+    return Math.min(dueMs, Number.MAX_SAFE_INTEGER);
   }
 
   /** Removes a waiter. Requests already made for it are still settled. */

@@ -14,8 +14,8 @@ export interface WorkView {
   missing(source: WorkSource): ErrorOutcome | undefined;
   readyCount(queue: string): number;
   mayPrefetchNext(queue: string): boolean;
-  /** Log time at which the first stored session of these kinds is due; Infinity if none. */
-  nextStored(kinds: readonly string[]): number;
+  /** When the first stored session of these kinds is due: see `SessionMachine.nextStored`. */
+  nextStored(kinds: readonly string[], resumesAtMs?: number): number;
   /** Counts the due sessions of these kinds, capped per kind at one take. Hints lack this count. */
   dueCount?(kinds: readonly string[], nowMs: number): number;
 }
@@ -34,7 +34,7 @@ export function localWork({ queues, sessions }: MachineStack): WorkView {
       "queue" in source && isMissing(queues, source.queue) ? queueDeleted(source.queue) : undefined,
     readyCount: (queue) => queues.readyCount(queue),
     mayPrefetchNext: (queue) => queues.mayPrefetchNext(queue),
-    nextStored: (kinds) => sessions.nextStored(kinds),
+    nextStored: (kinds, resumesAtMs) => sessions.nextStored(kinds, resumesAtMs),
     dueCount: (kinds, nowMs) =>
       kinds.reduce((sum, kind) => sum + sessions.dueCount(kind, nowMs, limits.takeMaxCount), 0),
   };

@@ -5,12 +5,15 @@
  *     then            one {@link HistoryEvent} each, in the order in which the code saw them
  *
  * Workers write and replay the events; reads display them. Applying the log never parses one.
+ *
+ * Version 0.5.0 ignores unknown fields, but cannot read a history with an unknown event. So a
+ * {@link Note} is stored as a `failed` event that skips nothing, with its type in the field `note`.
  */
 import { TrubaError } from "../base/errors.ts";
 
 const format = 1;
 
-export const callTypes = ["step", "undo", "atomic", "sleep", "waitFor", "child"] as const;
+export const callTypes = ["step", "undo", "atomic", "sleep", "waitFor", "child", "scope"] as const;
 export type CallType = (typeof callTypes)[number];
 
 /** Identifies a call of a `ctx` method consistently across replays. */
@@ -26,14 +29,56 @@ export interface RecordedError {
   readonly name: string;
   readonly message: string;
   readonly code?: string;
+  /** The code was a number. Version 0.5.0 accepts only text in `code`. */
+  readonly hasNumericCode?: true;
   /** Its stack frames, and those of its causes. */
   readonly stack?: string;
 }
 
+/** The error of a failed run, with what decides whether a retry can help. */
+export interface RunError extends RecordedError {
+  /** A retry with the same code would fail in the same way. */
+  readonly needsNewCode?: true;
+  /** The child whose failure has failed the run. */
+  readonly child?: { readonly workflow: string; readonly id: string };
+}
+
+/** How a schema's output differs from the JSON value that it has checked. */
+export type SchemaChange =
+  | { readonly value?: unknown }
+  | { readonly date: number }
+  /** The part cannot be stored, so the schema makes it again in each replay. */
+  | { readonly computed: true }
+  | { readonly length: number; readonly items: Readonly<Record<string, SchemaChange>> }
+  /** `names` is present if the members or their order differ. */
+  | {
+      readonly names?: readonly string[];
+      readonly members: Readonly<Record<string, SchemaChange>>;
+    };
+
 /** Times are log time in ms. */
-export type CallEvent = CallName & { readonly atMs: number } & (
+interface EventFacts {
+  readonly atMs: number;
+  /** Absent if a worker of version 0.5.0 has written the event. */
+  readonly rules?: 2;
+  /** The history was more than half full with this event. */
+  readonly isLong?: true;
+}
+
+interface CallFacts extends CallName, EventFacts {
+  /** The key of the call's scope, unless that is the whole run. */
+  readonly scope?: string;
+  /** When the code received the outcome, if that was after `atMs`. */
+  readonly receivedAtMs?: number;
+  readonly hasUndo?: true;
+  /** The attempt timed out or was aborted, so it may have had its effect. */
+  readonly isUnfinished?: true;
+}
+
+export type CallEvent = CallFacts &
+  (
     | {
-        /** A sleep, wait or child run has started. Steps do not record their start. */
+        /** A sleep, wait, child run or scope has started. Steps do not record their start. */
         readonly event: "begun";
         readonly untilMs?: number;
         readonly child?: { readonly workflow: string; readonly id: string };
@@ -47,6 +92,7 @@ export type CallEvent = CallName & { readonly atMs: number } & (
       }
     /** A signal did not match its schema, so the wait continues. */
     | { readonly event: "ignored"; readonly error: RecordedError }
+    /** A wait ends with this event. A scope begins to stop, and ends with `error`. */
     | { readonly event: "timeout" }
     | { readonly event: "error"; readonly startedAtMs?: number; readonly error: RecordedError }
     | {
@@ -57,16 +103,43 @@ export type CallEvent = CallName & { readonly atMs: number } & (
         /** For an atomic group on another partition: the slot of its receipt. */
         readonly slot?: number;
         readonly value?: unknown;
+        readonly change?: SchemaChange;
       }
   );
 
-export type HistoryEvent =
-  | CallEvent
-  /** The run was cancelled. Calls after this event throw `Cancelled`. */
-  | { readonly event: "cancel"; readonly atMs: number }
-  /** The run failed. A later replay skips the records at `skips`, so their calls run again. */
-  | { readonly event: "failed"; readonly atMs: number; readonly skips: readonly number[] };
+/** Values that the code gets without a call. Each is stored once, and holds for the whole run. */
+export interface FixedValues {
+  readonly input?: SchemaChange;
+  /** `ctx.now()` before the first outcome. */
+  readonly startedAtMs?: number;
+  /** The source of `ctx.uuid()`. */
+  readonly seed?: string;
+}
 
+export type Note =
+  | ({ readonly event: "values" } & FixedValues)
+  /** An attempt of a step with `undoUnfinished` is about to start. `call` is the step's key. */
+  | { readonly event: "started"; readonly call: string }
+  | {
+      /** The steps and children that a scope or a rollback was stopping have all ended. */
+      readonly event: "stop";
+      readonly scope?: string;
+      /** For display: the keys of the recorded calls that get no outcome. */
+      readonly dropped: readonly string[];
+      /** A child has failed to undo its steps. */
+      readonly error?: RecordedError;
+    };
+
+export type RunEvent =
+  | Note
+  /** The run was cancelled. Calls after this event throw `Cancelled`. */
+  | { readonly event: "cancel" }
+  /** The run failed. A later replay skips the records at `skips`, so their calls run again. */
+  | { readonly event: "failed"; readonly skips: readonly number[] };
+
+export type HistoryEvent = CallEvent | (RunEvent & EventFacts);
+
+const notes: readonly HistoryEvent["event"][] = ["values", "started", "stop"];
 const events: readonly HistoryEvent["event"][] = [
   "begun",
   "attempt",
@@ -76,6 +149,7 @@ const events: readonly HistoryEvent["event"][] = [
   "done",
   "cancel",
   "failed",
+  ...notes,
 ];
 
 export interface History {
@@ -91,8 +165,22 @@ export function firstRecord(input: string | undefined): string {
 
 /** `value` is JSON text. */
 export function encodeEvent(event: HistoryEvent, value?: string): string {
-  const text = JSON.stringify(event);
+  const isNote = notes.includes(event.event);
+  const text = JSON.stringify(
+    isNote ? { ...event, event: "failed", skips: [], note: event.event } : event,
+  );
   return value === undefined ? text : `${text.slice(0, -1)},"value":${value}}`;
+}
+
+/** Does not check the event. */
+export function decodeEvent(text: string): HistoryEvent {
+  const stored = JSON.parse(text) as HistoryEvent & { readonly note?: Note["event"] };
+  return stored.note === undefined ? stored : ({ ...stored, event: stored.note } as HistoryEvent);
+}
+
+/** The places of the events that replays skip. */
+export function skippedPlaces(history: readonly HistoryEvent[]): Set<number> {
+  return new Set(history.flatMap((each) => (each.event === "failed" ? each.skips : [])));
 }
 
 /** Throws TrubaError DATAVERSION for a history that this version cannot read. */
@@ -100,8 +188,9 @@ export function decodeHistory(records: readonly Uint8Array[]): History {
   const decoder = new TextDecoder();
   const [first, ...others] = records.map((record, place): unknown => {
     try {
-      const parsed: unknown = JSON.parse(decoder.decode(record));
-      if (place === 0 || events.includes((parsed as HistoryEvent).event)) return parsed;
+      if (place === 0) return JSON.parse(decoder.decode(record));
+      const event = decodeEvent(decoder.decode(record));
+      if (events.includes(event.event)) return event;
     } catch {
       // Any client may write a turn, so a record may contain arbitrary data.
     }

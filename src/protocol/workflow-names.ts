@@ -17,9 +17,20 @@ export function workflowOfKind(kind: string): string | undefined {
   return kind.startsWith(kindPrefix) ? kind.slice(kindPrefix.length) : undefined;
 }
 
+/** The name by which a worker takes only the runs up to its version. Needs feature level 3. */
+export function takenKind(workflow: string, version: number): string {
+  return `${kindOfWorkflow(workflow)} ${version}`;
+}
+
+/** The inverse of {@link takenKind}. Any other name takes all versions. */
+export function parseTakenKind(name: string): { kind: string; version: number } {
+  const [, kind = name, version = Infinity] = /^(workflow \S+) ([1-9]\d{0,9})$/.exec(name) ?? [];
+  return { kind, version: Number(version) };
+}
+
 /** Workers take runs as sessions, so a take may name a workflow's kind. Throws BADVALUE. */
 export function checkTakeableKindName(field: string, name: string): void {
-  if (!isKindName(workflowOfKind(name))) checkKindName(field, name);
+  if (!isKindName(workflowOfKind(parseTakenKind(name).kind))) checkKindName(field, name);
 }
 
 /** Validates a call name, signal name or run id. Throws TrubaError BADVALUE. */

@@ -88,7 +88,7 @@ const inbox = {
         runSignalTypes,
         "a signal, a cancellation request, or the way in which a child run ended",
       ),
-      name: text("name of the signal, or id of the child run"),
+      name: text("name of the signal, id of the child run, or timeout for a deadline's cancel"),
       atMs: moment("when the signal was sent"),
       data: json("value of the signal, or result or error of the child run, as JSON").optional(),
     }),
@@ -111,6 +111,8 @@ export const runningSteps = list(
 
 export type RunningStep = (typeof runningSteps)["value"][number];
 
+export const handledChildren = list(object(named)).with({ max: limits.historyRecordsMaxCount });
+
 const info = {
   ...named,
   state,
@@ -122,10 +124,11 @@ const info = {
     "when the run is next due for a worker, unless a signal wakes it earlier",
   ).optional(),
   cancelRequested: flag("whether cancellation has been requested"),
-  error: error.with({ help: "reason why the run failed or is blocked" }),
+  error: error.with({ help: "reason why the run failed, is blocked or has timed out" }),
   parent: object(named).optional(),
   cursor: text("value to pass as AFTER to list the following runs"),
   runningSteps: runningSteps.optional(),
+  deadlineAtMs: moment("when the run is cancelled if it is still open").optional(),
 };
 
 const step = {
@@ -146,6 +149,7 @@ const step = {
     }),
     "failed attempts, and ignored signals",
   ),
+  scope: text("name of the scope that the call belongs to").optional(),
 };
 
 const settings = {
@@ -225,6 +229,13 @@ export const workflowVerbs = defineVerbs(group, {
         code: "BADSESSION",
       }).option("PARENT"),
       traceparent: traceparent.option("TRACEPARENT", "W3C trace context for the run's spans"),
+      delayMs: duration("delay before the run begins", { max: limits.delayMaxMs }).level3Option(
+        "DELAY",
+      ),
+      timeoutMs: duration("cancel the run if it is still open this long after its delay", {
+        min: 1,
+        max: limits.delayMaxMs,
+      }).level3Option("TIMEOUT"),
     },
     response: { id, created: flag("false if the run already existed") },
     errors: ["NOWORKFLOW", "EXISTS", "TOOMANY", "BADJSON", "TOOLARGE", "SESSIONTOOLONG"],
@@ -240,9 +251,17 @@ export const workflowVerbs = defineVerbs(group, {
         example: "approved",
       }),
       data: json("value of the signal, as JSON", { example: '{"by":"ann"}' }).option("DATA"),
+      start: input.level3Option(
+        "START",
+        "start the run with this JSON input if it is missing, or ends without consuming the signal",
+      ),
+      version: version.level3Option("VERSION", "code version for a run that the signal starts"),
+      create: flag(
+        "when starting a run, create the workflow if no worker has defined it yet",
+      ).level3Option("CREATE"),
     },
-    response: { state },
-    errors: ["NORUN", "RUNSTATE", "TOOMANY", "BADJSON", "TOOLARGE"],
+    response: { state, created: flag("present if the signal has started the run").optional() },
+    errors: ["NORUN", "NOWORKFLOW", "RUNSTATE", "TOOMANY", "BADJSON", "TOOLARGE"],
   },
   "workflow.get": {
     kind: "read",
@@ -261,6 +280,7 @@ export const workflowVerbs = defineVerbs(group, {
         object({ name: text("name of the signal"), atMs: moment("when the signal was sent") }),
         "signals that the run has not consumed yet",
       ),
+      droppedSignals: count("number of signals that a finished run has not consumed").optional(),
     },
     errors: ["NORUN", "DATAVERSION"],
   },
@@ -305,7 +325,12 @@ export const workflowVerbs = defineVerbs(group, {
     kind: "write",
     traits: { partition: "id", effect: "drains", waits: false, traced: true, level: 2 },
     help: "Resume a failed run at its failed step, or retry a blocked run immediately.",
-    request: named,
+    request: {
+      ...named,
+      force: flag("retry even if the run would fail again with unchanged code").level3Option(
+        "FORCE",
+      ),
+    },
     response: { state },
     errors: ["NORUN", "RUNSTATE"],
   },
@@ -341,6 +366,15 @@ export const workflowVerbs = defineVerbs(group, {
     response: { created: flag("false if the workflow already existed") },
     errors: ["EXISTS", "TOOMANY"],
   },
+  "workflow.delete": {
+    kind: "admin",
+    since: "0.6.0",
+    traits: { partition: "all", effect: "drains", waits: false, traced: false, level: 3 },
+    help: "Delete a workflow and its finished runs. It must have no other runs and no schedules.",
+    request: { workflow },
+    response: { deleted: flag("false if there is no such workflow") },
+    errors: ["RUNSTATE"],
+  },
   "workflow.history": {
     kind: "read",
     traits: { partition: "id", effect: "none", waits: false, traced: false, level: 2 },
@@ -357,7 +391,7 @@ export const workflowVerbs = defineVerbs(group, {
       session,
       epoch: count("epoch of the worker that holds the run"),
       seen: count(
-        "number of signals that the worker has seen; it cannot end the run if more were sent",
+        "number of signals that the worker has seen; it cannot end the run if it has missed a cancel",
       ),
       records: records
         .with({ type: "payloads", max: limits.historyRecordsMaxCount })
@@ -373,9 +407,23 @@ export const workflowVerbs = defineVerbs(group, {
       running: json("the steps that run after this turn, as the JSON of runningSteps").level3Option(
         "RUNNING",
       ),
+      handled: json(
+        "the failed children whose errors the code has received, as JSON objects with workflow and id",
+      ).level3Option("HANDLED"),
     },
     response: { ...inbox, signals: inbox.signals.with({ help: "new signals" }).optional() },
     errors: ["NOSESSION", "FENCED", "SIGNALLED", "SESSIONTOOLONG"],
+  },
+  "workflow.fail": {
+    kind: "write",
+    since: "0.6.0",
+    traits: { partition: "session", effect: "advances", waits: false, traced: false, level: 3 },
+    help: "For workers: fail a waiting run whose code has continued outside a step.",
+    request: {
+      session,
+      data: json("the error, as JSON", { example: '{"name":"Error","message":"no"}' }),
+    },
+    response: { failed: flag("false if the run is not waiting") },
   },
   "workflow.receipt": {
     kind: "write",

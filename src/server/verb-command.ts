@@ -158,7 +158,9 @@ function logCommand(
     const hasWait = (request["waitMs"] ?? 0) !== 0;
     // A sweep submits its operations one after another, so a later write could pass some of them.
     const isSweep =
-      verb === "queue.purge" || (verb === "queue.revive" && request["task"] === undefined);
+      verb === "queue.purge" ||
+      verb === "workflow.delete" ||
+      (verb === "queue.revive" && request["task"] === undefined);
     return {
       scope: requests.slot(verb, request),
       waits: alwaysWaits || (isTake && hasWait),

@@ -79,6 +79,43 @@ suite(
       assert.equal(charges, 3);
     });
 
+    test("shows the calls of parallel scopes under their scope, with deadlines and undos", async () => {
+      const { db, ui } = shared;
+      const trips = db.workflows("trip");
+      await using _worker = trips.work(quiet, async (run) => {
+        const booking = run.scope("booking", async (ctx) => {
+          await ctx.step("hotel", () => sleep(100, "room 12"), { undo: () => sleep(100) });
+          await ctx.scope(markup, { timeout: 200 }, (inner) => inner.waitFor("seat"));
+        });
+        const review = run.scope("review", { timeout: "1h" }, (ctx) => ctx.waitFor("approved"));
+        await Promise.all([booking.catch(() => run.step("apologize", () => {})), review]);
+      });
+      await trips.start(undefined, { id: "7", timeout: "3d" });
+      await ui.visit("workflows/trip/7");
+      const steps = ui.page.getByRole("region", { name: "Timeline" }).locator("ol > li");
+      await steps.getByText("apologize").waitFor();
+      const rowOf = async (row: typeof steps) =>
+        [
+          await row.getAttribute("aria-level"),
+          ...(await row.locator(".call, .badge").allInnerTexts()),
+        ]
+          .map((cell) => cell?.trim())
+          .join(" ");
+      assert.deepEqual(await Promise.all((await steps.all()).map(rowOf)), [
+        "1 booking scope failed",
+        "2 hotel step done",
+        `2 ${markup} scope timeout`,
+        "3 seat waitFor dropped",
+        "2 hotel undo done",
+        "1 review scope waiting",
+        "2 approved waitFor waiting",
+        "1 apologize step done",
+      ]);
+      await ui.sees(/the scope review; times out in (1 h|60 min)/);
+      await checkPage(ui.page, "run-scopes");
+      await trips.remove("7");
+    });
+
     test("lists runs newest first, finds one by id, and cancels and removes it", async () => {
       const { db, ui } = shared;
       const naps = db.workflows(workflow("nap"));

@@ -182,6 +182,20 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
     assert.equal((await orders.list()).length, 2);
   });
 
+  test("a run that a transaction starts has its delay and timeout, from feature level 3 on", async () => {
+    await using it = await started();
+    await using old = await instance(freshLog(server), { maxLevel: 2 });
+    await using tx = await begun(server);
+    const options = { tx, id: "late", delay: 60_000, timeout: 1_000 };
+    const refusal = { code: "NOTSUPPORTED", message: /delay or timeout needs feature level 3/ };
+    await assert.rejects(old.db.workflows("order").start(1, options), refusal);
+    await it.db.workflows("order").start(1, options);
+    await tx.query("COMMIT");
+    await untilRows(it.log, 0);
+    const { createdAtMs, dueAtMs, deadlineAtMs } = await it.db.workflows("order").get("late");
+    assert.deepEqual([dueAtMs, deadlineAtMs], [createdAtMs + 60_000, createdAtMs + 61_000]);
+  });
+
   test("feature level 1 rejects tx without using the transaction", async () => {
     await using it = await instance(freshLog(server), { maxLevel: 1 });
     const tx = { query: () => assert.fail("the transaction was used") };

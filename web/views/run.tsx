@@ -1,4 +1,5 @@
 /** One run of a workflow: what it waits for, a timeline of its steps, its input and its result. */
+import { isAwaited, nestedSteps } from "../../src/protocol/nested-steps.ts";
 import { type RunStep, isFinished, isOpenRun } from "../../src/protocol/workflow-verbs.ts";
 import { href } from "../address.ts";
 import { useNowMs } from "../node-context.ts";
@@ -51,7 +52,7 @@ export function Run({ workflow, id }: { workflow: string; id: string }) {
 }
 
 function Details({ run }: { run: RunDetails }) {
-  const { error, parent, input, output, signals, endedAtMs } = run;
+  const { error, parent, input, output, signals, endedAtMs, deadlineAtMs } = run;
   const unused = signals.map(({ name }) => name).join(", ");
   return (
     <>
@@ -78,10 +79,15 @@ function Details({ run }: { run: RunDetails }) {
             ["Started", <Time ms={run.createdAtMs} exact />],
             ["Ended", endedAtMs && <Time ms={endedAtMs} exact />],
             ["Took", endedAtMs && spanText(endedAtMs - run.createdAtMs)],
+            [
+              "Times out",
+              isOpenRun(run.state) && deadlineAtMs ? <Time ms={deadlineAtMs} /> : undefined,
+            ],
             ["Version", run.version],
             ["Restarts", run.restarts || undefined],
             ["Parent", parent && <RunLink run={parent} />],
             ["Unused signals", unused || undefined],
+            ["Dropped signals", run.droppedSignals],
           ]}
         />
       </Card>
@@ -107,7 +113,7 @@ function RunLink({ run: { workflow, id } }: { run: { workflow: string; id: strin
 }
 
 function waitingSteps({ steps = [], state }: RunDetails): RunStep[] {
-  return isOpenRun(state) ? steps.filter((step) => step.state === "waiting") : [];
+  return isOpenRun(state) ? steps.filter(isAwaited) : [];
 }
 
 function Waits({ run }: { run: RunDetails }) {
@@ -116,6 +122,12 @@ function Waits({ run }: { run: RunDetails }) {
   const waits = waitingSteps(run).filter(
     (step) => !runningSteps.some(({ type, name }) => type === step.type && name === step.name),
   );
+  if (run.state === "waiting" && run.steps?.length === 0 && run.dueAtMs !== undefined)
+    return (
+      <>
+        its delay, which ends <Time ms={run.dueAtMs} />
+      </>
+    );
   if (waits.length + runningSteps.length === 0)
     return <>{run.dueAtMs === undefined ? "a running step" : "a worker"}</>;
   return (
@@ -138,6 +150,12 @@ function Wait({ step: { type, name, attempts, untilMs, child } }: { step: RunSte
     return (
       <div>
         the run <RunLink run={child} />
+      </div>
+    );
+  if (type === "scope")
+    return (
+      <div>
+        the scope <b>{name}</b>; times out {when}
       </div>
     );
   if (type === "sleep") return <div>a sleep that ends {when}</div>;
@@ -165,12 +183,16 @@ function Timeline({ run }: { run: RunDetails }) {
   const percent = (ms: number): string => `${(100 * ms) / Math.max(1, endMs - run.createdAtMs)}%`;
   return (
     <ol class="timeline">
-      {steps.map((step) => {
+      {nestedSteps(steps).map((step) => {
         const { type, name, state, attempts, startedAtMs, errors, output, child } = step;
         const tookMs = Math.max(0, (step.endedAtMs ?? endMs) - startedAtMs);
         return (
-          <li key={`${type} ${name}`}>
-            <span>
+          <li
+            key={`${type} ${name}`}
+            aria-level={step.depth + 1}
+            style={{ "--depth": Math.min(step.depth, 6) }}
+          >
+            <span class="call">
               <b>{name}</b> <small>{type}</small> {child && <RunLink run={child} />}
             </span>
             <State state={state} />

@@ -4,7 +4,7 @@ import { runStates } from "../../src/protocol/workflow-verbs.ts";
 import { type Address, href, oneOf } from "../address.ts";
 import { useStatus } from "../node-context.ts";
 import { Action } from "../parts/action.tsx";
-import { jsonField, wordField } from "../parts/fields.ts";
+import { durationField, jsonField, wordField } from "../parts/fields.ts";
 import { Card, Empty, Loaded, Missing, Tabs, Title } from "../parts/layout.tsx";
 import { Find } from "../parts/search.tsx";
 import { type Column, CountLink, Pager, Table, rowsPerPage } from "../parts/table.tsx";
@@ -161,6 +161,8 @@ function Start({ workflow }: { workflow: string }) {
   const fields = {
     input: jsonField("Input", { multiline: true, hint: "JSON, or empty." }),
     id: wordField("Id", { hint: "Leave empty to generate an id." }),
+    delayMs: durationField("Delay"),
+    timeoutMs: durationField("Timeout", { hint: "Cancels the run after this time." }),
   };
   return (
     <Action

@@ -1,4 +1,5 @@
 /** Formats the responses of `workflow get`, `list` and `result` for people. */
+import { isAwaited, nestedSteps } from "../../protocol/nested-steps.ts";
 import type { ResponseOf } from "../../protocol/requests.ts";
 import { haveSameFrames } from "../../protocol/stack.ts";
 import type { RecordedError } from "../../protocol/workflow-history.ts";
@@ -16,7 +17,7 @@ export function runDetailsText(run: ResponseOf<"workflow.get">): string {
   const isRunning = (step: RunStep) =>
     runningSteps.some(({ type, name }) => type === step.type && name === step.name);
   const waits = isOpenRun(run.state)
-    ? steps.filter((step) => step.state === "waiting" && !isRunning(step))
+    ? steps.filter((step) => isAwaited(step) && !isRunning(step))
     : [];
   const isCancelling = run.cancelRequested && run.state !== "cancelled";
   const details = givenPairs([
@@ -29,6 +30,7 @@ export function runDetailsText(run: ResponseOf<"workflow.get">): string {
     ]),
     ...waits.map((step): Pair => ["waits for", waitText(step)]),
     ["due at", waits.length === 0 ? timeText(run.dueAtMs) : undefined],
+    ["times out at", isOpenRun(run.state) ? timeText(run.deadlineAtMs) : undefined],
     ["version", String(run.version)],
     ["restarts", run.restarts === 0 ? undefined : String(run.restarts)],
     ["parent", parent && runText(parent)],
@@ -40,6 +42,7 @@ export function runDetailsText(run: ResponseOf<"workflow.get">): string {
       "unused signal",
       `${name}, sent at ${momentText(atMs)}`,
     ]),
+    ["dropped signals", run.droppedSignals?.toString()],
     ["steps", run.steps === undefined ? "no longer kept" : undefined],
   ]);
   const tables = steps.length === 0 ? [] : [stepsText(steps), errorsText(steps)];
@@ -90,6 +93,7 @@ function givenPairs(pairs: readonly Pair[]): string {
 function waitText({ type, name, attempts, untilMs, child }: RunStep): string {
   if (child !== undefined) return runText(child);
   const time = timeText(untilMs);
+  if (type === "scope") return `the end of scope ${name}, until ${time}`;
   if (type === "waitFor") return `signal ${name}${time === undefined ? "" : `, until ${time}`}`;
   return `${type === "sleep" ? "the end of a sleep" : `attempt ${attempts + 1} of ${name}`}, at ${time}`;
 }
@@ -104,15 +108,17 @@ function stepsText(steps: readonly RunStep[]): string {
       ...numberColumns("took", "attempts"),
       { title: "output", mayTruncate: true },
     ],
-    steps.map(({ name, type, state, startedAtMs, endedAtMs, attempts, output }) => [
-      name,
-      type,
-      state,
-      momentText(startedAtMs),
-      endedAtMs === undefined ? "-" : `${((endedAtMs - startedAtMs) / 1_000).toFixed(3)} s`,
-      attempts || "-",
-      truncateCell(output),
-    ]),
+    nestedSteps(steps).map(
+      ({ name, depth, type, state, startedAtMs, endedAtMs, attempts, output }) => [
+        "  ".repeat(depth) + name,
+        type,
+        state,
+        momentText(startedAtMs),
+        endedAtMs === undefined ? "-" : `${((endedAtMs - startedAtMs) / 1_000).toFixed(3)} s`,
+        attempts || "-",
+        truncateCell(output),
+      ],
+    ),
   );
 }
 

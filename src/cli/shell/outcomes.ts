@@ -122,7 +122,8 @@ const outcomes: Outcomes = {
   "session.closekind": ({ closed }, given) => changed(closed, "Closed", kind(given)),
 
   "workflow.start": ({ id, created }, given) => changed(created, "Started", run({ ...given, id })),
-  "workflow.signal": (_, given) => `Sent signal ${shown(given["name"])} to ${run(given)}.`,
+  "workflow.signal": ({ created }, given) =>
+    `Sent signal ${shown(given["name"])} to ${created ? "the new " : ""}${run(given)}.`,
   "workflow.result": resultOutcome,
   "workflow.cancel": ({ cancelled, state }, given) =>
     cancelled
@@ -130,6 +131,8 @@ const outcomes: Outcomes = {
       : `Nothing to do: ${run(given)} is ${state === "done" || state === "cancelled" ? state : "being cancelled"}.`,
   "workflow.retry": ({ state }, given) => `Retried ${run(given)}; it is ${state}.`,
   "workflow.remove": ({ removed }, given) => found(removed, "Removed", run(given)),
+  "workflow.delete": ({ deleted }, given) =>
+    found(deleted, "Deleted", `workflow ${shown(given["workflow"])}`),
   "workflow.define": ({ created }, given) =>
     defined(created, `workflow ${shown(given["workflow"])}`, given),
 

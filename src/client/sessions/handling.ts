@@ -63,6 +63,7 @@ export class Handling<In, Out> extends SessionPool<Session<never, unknown>> {
   readonly #parts: HandlingParts<In, Out>;
   readonly #handler: SessionHandler<In, Out>;
   readonly #stopped = new AbortController();
+  #wasKindMissing = false;
 
   constructor(
     parts: HandlingParts<In, Out>,
@@ -80,6 +81,11 @@ export class Handling<In, Out> extends SessionPool<Session<never, unknown>> {
     super.unsubscribe();
   }
 
+  /** A partition may get a new kind only after the pool has subscribed. */
+  protected awaitsKind(): boolean {
+    return this.#wasKindMissing;
+  }
+
   /** Resolves with the kind's silence timeout in ms, once the kind exists. */
   async #awaitKind(): Promise<number> {
     const { keeper, kind: name } = this.#parts;
@@ -88,7 +94,7 @@ export class Handling<In, Out> extends SessionPool<Session<never, unknown>> {
       const { kinds } = await caller.call("session.kinds", {});
       const named = kinds.filter(({ kind }) => kind === name);
       if (named.length > 0) return Math.min(...named.map(({ silenceMs }) => silenceMs));
-      this.awaitsKind = true;
+      this.#wasKindMissing = true;
       this.reportMissing(new TrubaError("NOKIND", `session kind "${name}" does not exist`));
       await pause(caller.clock, caller.waitMs(attempts, undefined), this.#stopped.signal);
     }

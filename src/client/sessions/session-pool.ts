@@ -13,12 +13,15 @@ export interface SessionPoolParts {
   readonly running: Set<Running>;
 }
 
+type Subscription = LastingSubscription<DeliveredSession>;
+
 export abstract class SessionPool<Subject> extends HandlerPool<Subject> {
-  /** Set if a partition may get the kind only after the pool has subscribed. */
-  protected awaitsKind = false;
   readonly #parts: SessionPoolParts;
-  #subscription: LastingSubscription<DeliveredSession> | undefined;
-  readonly #held = new Set<HeldSession>();
+  #subscription: Subscription | undefined;
+  /** Each with the subscriptions whose credit it uses: its own, and those made after a pause. */
+  readonly #held = new Map<HeldSession, Subscription[]>();
+  #touchEveryMs: number | undefined;
+  #isPaused = false;
 
   constructor(parts: SessionPoolParts, of: string, options: PoolOptions<Subject>) {
     super(parts.keeper.caller, parts.running, of, options);
@@ -48,36 +51,66 @@ export abstract class SessionPool<Subject> extends HandlerPool<Subject> {
   protected begin(silenceOf: () => Promise<number>): void {
     this.start();
     silenceOf().then(
-      (silenceMs) => this.#subscribe(silenceMs / heartbeatsPerSilence),
+      (silenceMs) => {
+        this.#touchEveryMs = silenceMs / heartbeatsPerSilence;
+        this.#subscribe();
+      },
       (error: unknown) => this.fail(error as Error),
     );
   }
 
-  #subscribe(touchEveryMs: number): void {
-    if (!this.isTaking) return;
-    const { keeper, kind } = this.#parts;
+  /** Stops or resumes deliveries. Those that are on their way still arrive. */
+  protected pause(isPaused: boolean): void {
+    this.#isPaused = isPaused;
+    if (!isPaused) return this.#subscribe();
+    this.#subscription?.close();
+    this.#subscription = undefined;
+  }
+
+  /** The name by which the next subscription takes sessions. */
+  protected takenKind(): string {
+    return this.#parts.kind;
+  }
+
+  /** Called if a partition lacks the kind. Returns whether to subscribe again. */
+  protected abstract awaitsKind(): boolean;
+
+  #subscribe(): void {
+    const touchEveryMs = this.#touchEveryMs;
+    if (!this.isTaking || this.#isPaused || this.#subscription || touchEveryMs === undefined)
+      return;
+    const { keeper } = this.#parts;
     const { channel } = keeper.caller;
-    this.#subscription = new LastingSubscription({
+    const subscription: Subscription = new LastingSubscription({
       caller: keeper.caller,
       credit: this.concurrency,
-      subscribe: (credit, sink) => channel.sessions({ kinds: [kind], credit }, sink),
+      used: this.#held.size,
+      subscribe: (credit, sink) => channel.sessions({ kinds: [this.takenKind()], credit }, sink),
       items: (sessions) => {
-        for (const one of sessions) this.#take(one, touchEveryMs);
+        for (const one of sessions) this.#take(one, touchEveryMs, subscription);
       },
       // A session's credit returns only after its last write.
       settled: () => Promise.resolve(),
-      lost: (loss) => keeper.disconnected(loss, this.#held),
-      retries: ({ code }) => code === "NOKIND" && this.awaitsKind,
+      lost: (loss) => {
+        const own = [...this.#held].flatMap(([held, [first]]) =>
+          first === subscription ? held : [],
+        );
+        keeper.disconnected(loss, new Set(own));
+      },
+      retries: ({ code }) => code === "NOKIND" && this.awaitsKind(),
       ended: (error) => this.fail(error),
     });
+    this.#subscription = subscription;
+    for (const subscriptions of this.#held.values()) subscriptions.push(subscription);
   }
 
-  #take(delivered: DeliveredSession, touchEveryMs: number): void {
+  #take(delivered: DeliveredSession, touchEveryMs: number, from: Subscription): void {
     const held = this.#parts.keeper.hold(delivered, { detached: false, touchEveryMs });
-    this.#held.add(held);
+    const subscriptions = [from];
+    this.#held.set(held, subscriptions);
     void this.inContext(() => this.handle(held, delivered)).finally(() => {
       this.#held.delete(held);
-      this.#subscription?.giveBack(1);
+      for (const subscription of subscriptions) subscription.giveBack(1);
       this.maybeFinish();
     });
   }

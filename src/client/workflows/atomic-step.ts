@@ -13,7 +13,8 @@ import { Group, refusalOf } from "../group.ts";
 import { isSessionLoss, type SessionKeeper } from "../sessions/held-session.ts";
 import { Unstored } from "../sessions/next-operation.ts";
 import { placeOfGroup } from "../resp/request-place.ts";
-import type { AtomicAsk, Call } from "./calls.ts";
+import type { Call } from "./call-tree.ts";
+import type { AtomicAsk } from "./calls.ts";
 import type { HistoryWriter } from "./history-writer.ts";
 import type { Turns } from "./turns.ts";
 
@@ -89,7 +90,7 @@ export class AtomicSteps {
   }
 
   /** Writes the history record of a group whose receipt exists. */
-  async #record(call: CallName, startedAtMs: number, slot: number): Promise<void> {
+  async #record(call: Call, startedAtMs: number, slot: number): Promise<void> {
     const { turns, history } = this.#parts;
     const entry = history.entry(call, { event: "done", startedAtMs, slot });
     if (entry === undefined) return;

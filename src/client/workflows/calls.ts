@@ -6,13 +6,20 @@ import type { Random } from "../../base/random.ts";
 import { isDate } from "../../base/realm.ts";
 import { shown } from "../../base/shown-value.ts";
 import { checkKindName } from "../../protocol/text-formats.ts";
-import { type CallEvent, type CallName, labelOfCall } from "../../protocol/workflow-history.ts";
+import { type CallName, labelOfCall } from "../../protocol/workflow-history.ts";
 import { checkedLabel } from "../../protocol/workflow-names.ts";
 import { Backoff } from "../backoff.ts";
 import { delayMsOf, type Duration, optionalMs } from "../duration.ts";
 import type { Group } from "../group.ts";
 import { functionGiven, type NamesOf, optionsOf } from "../options.ts";
-import type { StepContext, StepOptions, WaitOptions } from "./context.ts";
+import type {
+  ChildOptions,
+  ScopeOptions,
+  StepContext,
+  StepOptions,
+  UnfinishedStepOptions,
+  WaitOptions,
+} from "./context.ts";
 import { type WorkflowDefinition, workflowGiven } from "./definition.ts";
 
 export interface Retries {
@@ -21,12 +28,25 @@ export interface Retries {
   readonly timeoutMs: number | undefined;
 }
 
-export interface StepAsk extends Retries {
+/** How steps are stopped. A scope passes these on to the steps and scopes in it. */
+export interface StopRules {
+  readonly graceMs: number | undefined;
+  readonly undoesUnfinished: boolean;
+}
+
+export interface UndoAsk extends Retries {
+  readonly work: NonNullable<StepOptions<unknown>["undo"]>;
+  readonly inContext: InContext;
+}
+
+export interface StepAsk extends Retries, StopRules {
   readonly type: "step" | "undo";
   readonly work: (step: StepContext) => unknown;
-  readonly undo: StepOptions<unknown>["undo"];
+  readonly undo: UndoAsk | undefined;
   /** The async context of the `ctx.step` call. */
   readonly inContext: InContext;
+  /** For the undo of an unfinished step: that step, whose key it gets. */
+  readonly keyed?: CallName | undefined;
 }
 
 export interface AtomicAsk extends Retries {
@@ -48,50 +68,45 @@ export interface ChildAsk {
   readonly type: "child";
   readonly definition: WorkflowDefinition;
   readonly input: unknown;
+  readonly undo: UndoAsk | undefined;
 }
 
-export type Ask = { readonly name: string } & (StepAsk | AtomicAsk | WaitAsk | ChildAsk);
+export interface ScopeAsk extends StopRules {
+  readonly type: "scope";
+  readonly deadline: WaitAsk["deadline"];
+}
 
-/** A call whose outcome the workflow code has not received yet. */
-export type Call<Asked = unknown> = Ask &
-  Asked & {
-    readonly occurrence: number;
-    readonly key: string;
-    readonly resolve: (value: unknown) => void;
-    readonly reject: (error: unknown) => void;
-    /** The indexes of its events in the history. */
-    readonly places: number[];
-    begun?: Extract<CallEvent, { event: "begun" }>;
-    /** Failed attempts so far. */
-    attempts: number;
-    /** When its latest attempt in this delivery began. */
-    startedAtMs?: number;
-    /** Log time of the next attempt, or the deadline of a wait that has begun. */
-    untilMs: number;
-  };
+export type Ask = { readonly name: string } & (StepAsk | AtomicAsk | WaitAsk | ChildAsk | ScopeAsk);
 
-const stepNames: NamesOf<StepOptions<unknown>> = {
+const stepNames: NamesOf<UnfinishedStepOptions<unknown>> = {
   attempts: true,
   backoff: true,
   timeout: true,
   undo: true,
+  grace: true,
+  undoUnfinished: true,
 };
 
 export function stepAsk(
   name: string,
   work: StepAsk["work"],
-  options: StepOptions<unknown> | undefined,
-  random: Random,
+  options: Partial<UnfinishedStepOptions<unknown>> | undefined,
+  { random, inherited }: { readonly random: Random; readonly inherited: StopRules },
 ): Ask {
   const of = `step "${checkedName("a step", name)}"`;
-  const { undo, ...retries } = optionsOf(options, stepNames, of);
+  const given = optionsOf(options, stepNames, of);
+  if (given.undoUnfinished === true) functionGiven(given.undo, `undo of ${of}`);
+  const retries = retriesOf(given, of, random);
+  const { graceMs, undoesUnfinished } = stopRulesOf(given, of, inherited);
   return {
     type: "step",
     name,
     work: functionGiven(work, `the work of ${of}`),
-    undo: undo === undefined ? undo : functionGiven(undo, `undo of ${of}`),
+    undo: undoAsk(given.undo, of, retries),
     inContext: captureContext(),
-    ...retriesOf(retries, of, random),
+    graceMs,
+    undoesUnfinished: undoesUnfinished && given.undo !== undefined,
+    ...retries,
   };
 }
 
@@ -123,15 +138,37 @@ export function waitAsk(
   return { type: "waitFor", name, deadline, signals, isList: typeof names !== "string" };
 }
 
-export function childAsk(name: string, child: WorkflowDefinition | string, input: unknown): Ask {
+export function childAsk(
+  name: string,
+  child: WorkflowDefinition | string,
+  input: unknown,
+  {
+    options,
+    random,
+  }: { readonly options: ChildOptions<unknown> | undefined; readonly random: Random },
+): Ask {
   const definition = workflowGiven(child);
   checkKindName("workflow", definition.name);
-  return { type: "child", name: checkedName("a child", name), definition, input };
+  const of = `child "${checkedName("a child", name)}"`;
+  const undo = undoAsk(optionsOf(options, { undo: true }, of).undo, of, retriesOf({}, of, random));
+  return { type: "child", name, definition, input, undo };
 }
 
-/** Whether the worker does the call itself, in attempts. */
-export function isWork(call: Call): call is Call<StepAsk> | Call<AtomicAsk> {
-  return "maxAttempts" in call;
+export function scopeAsk(
+  name: string,
+  options: ScopeOptions | undefined,
+  inherited: StopRules,
+): Ask & ScopeAsk {
+  const of = `scope "${checkedName("a scope", name)}"`;
+  const given = optionsOf(options, { timeout: true, grace: true, undoUnfinished: true }, of);
+  const { timeout } = given;
+  const deadline = timeout === undefined ? () => Infinity : deadlineOf(timeout, `timeout of ${of}`);
+  const { graceMs = limits.stepGraceDefaultMs, undoesUnfinished } = stopRulesOf(
+    given,
+    of,
+    inherited,
+  );
+  return { type: "scope", name, deadline, graceMs, undoesUnfinished };
 }
 
 /** `step "charge#2"` */
@@ -141,6 +178,25 @@ export function callText(call: CallName): string {
 
 function checkedName(of: string, name: unknown): string {
   return checkedLabel(`the name of ${of}`, name, limits.callNameMaxBytes);
+}
+
+function undoAsk(
+  undo: UndoAsk["work"] | undefined,
+  of: string,
+  retries: Retries,
+): UndoAsk | undefined {
+  if (undo === undefined) return undefined;
+  return { work: functionGiven(undo, `undo of ${of}`), inContext: captureContext(), ...retries };
+}
+
+function stopRulesOf(options: ScopeOptions, of: string, inherited: StopRules): StopRules {
+  const { grace, undoUnfinished = inherited.undoesUnfinished } = options;
+  if (typeof undoUnfinished !== "boolean") {
+    const text = `undoUnfinished of ${of} is ${shown(undoUnfinished)}; it must be true or false`;
+    throw new TrubaError("BADVALUE", text);
+  }
+  const graceMs = optionalMs(grace, `grace of ${of}`) ?? inherited.graceMs;
+  return { graceMs, undoesUnfinished: undoUnfinished };
 }
 
 function retriesOf(options: StepOptions<unknown>, of: string, random: Random): Retries {

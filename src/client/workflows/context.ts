@@ -22,7 +22,7 @@ type DataName<Value, Name extends keyof Value> = Value[Name] extends Function ? 
 export interface StepContext {
   /** The attempt number, from 1. A crash does not count as an attempt. */
   readonly attempt: number;
-  /** Aborted on timeout or cancel, when the run is lost, and when the database is closed. */
+  /** Aborted on timeout, cancel or stop, when the run is lost, and when the database is closed. */
   readonly signal: AbortSignal;
   /**
    * An idempotency key for external services: unique to this step and the same in every attempt.
@@ -38,8 +38,37 @@ export interface StepOptions<Result> {
   readonly backoff?: BackoffOptions;
   /** The time limit of one attempt, after which it fails and its signal aborts. Default: none. */
   readonly timeout?: Duration;
-  /** Compensates for the completed step, in `ctx.rollback()` and after a cancel. */
+  /** Compensates for the completed step, in a stopped scope, in `rollback` and after a cancel. */
   readonly undo?: (result: Result, step: StepContext) => unknown;
+  /** How long a stop waits for the step if it ignores its signal. Default: as in its scope. */
+  readonly grace?: Duration;
+}
+
+/** Options of a step whose undo can do without its result. */
+export interface UnfinishedStepOptions<Result> extends StepOptions<Result | undefined> {
+  /**
+   * Also undoes the step if an attempt timed out, was aborted or lost its worker. Its undo then
+   * gets `undefined` and the step's own `key`. Default: as in its scope, or false.
+   */
+  readonly undoUnfinished: boolean;
+}
+
+/** Options of `ctx.child`. */
+export interface ChildOptions<Result> {
+  /** Compensates for the finished child. It runs as a step of the parent. */
+  readonly undo?: (result: Result, step: StepContext) => unknown;
+}
+
+/** Options of `ctx.scope`. Inner scopes inherit `grace` and `undoUnfinished`. */
+export interface ScopeOptions {
+  /** After this time, or at this date, the scope stops and throws `TimeoutError`. Default: none. */
+  readonly timeout?: Duration | Date;
+  /** How long a stop waits for a step that ignores its signal. Default 30 s. */
+  readonly grace?: Duration;
+  /**
+   * Sets `undoUnfinished` for its steps, whose undos must then accept `undefined`. Default false.
+   */
+  readonly undoUnfinished?: boolean;
 }
 
 /** Options of `ctx.waitFor`. */
@@ -66,13 +95,26 @@ type NamedSignal<Types extends WorkflowTypes, Names extends SignalName<Types>> =
 /**
  * The first argument of a workflow. The workflow's code is replayed from the start after every wait
  * or crash, and these calls then return their recorded outcomes. So the code must await nothing
- * else, and must use clocks, random numbers and I/O only inside steps.
+ * else, and must use other clocks, random numbers and I/O only inside steps.
  */
 export interface WorkflowContext<Types extends WorkflowTypes = WorkflowTypes> {
   /** The id of the run. */
   readonly id: string;
   /** The version of the workflow that the run was started with. */
   readonly version: number;
+  /** Whether half of the history's records or bytes are used. A loop should then restart. */
+  readonly isLong: boolean;
+  /**
+   * The time at which the code began or last received an outcome, in ms since 1970. Each replay
+   * gets the same time.
+   * @example await ctx.sleep(new Date(ctx.now() + 60_000));
+   */
+  now(): number;
+  /**
+   * Returns a new random UUID, which is the same in each replay.
+   * @example const reference = ctx.uuid();
+   */
+  uuid(): string;
   /**
    * Runs `work` at least once, and records its result once. If the last attempt fails, it throws
    * an Error with the name, message and code of that attempt's error.
@@ -81,7 +123,20 @@ export interface WorkflowContext<Types extends WorkflowTypes = WorkflowTypes> {
   step<Result>(
     name: string,
     work: (step: StepContext) => Result | PromiseLike<Result>,
-    options?: StepOptions<Recorded<Result>>,
+    options?: StepOptions<Recorded<Result>> & { readonly undoUnfinished?: false },
+  ): Promise<Recorded<Result>>;
+  /**
+   * Runs a step that is undone even if it has not finished.
+   * @example
+   * await ctx.step("charge", ({ key }) => charge(key), {
+   *   undoUnfinished: true,
+   *   undo: (payment, { key }) => console.log("refunding", payment ?? key),
+   * });
+   */
+  step<Result>(
+    name: string,
+    work: (step: StepContext) => Result | PromiseLike<Result>,
+    options: UnfinishedStepOptions<Recorded<Result>>,
   ): Promise<Recorded<Result>>;
   /**
    * Waits for a duration or until a date, at most ten years. A sleeping run occupies no worker.
@@ -123,7 +178,7 @@ export interface WorkflowContext<Types extends WorkflowTypes = WorkflowTypes> {
   child<Child extends WorkflowTypes = WorkflowTypes>(
     name: string,
     workflow: WorkflowDefinition<Child> | string,
-    ...input: ValueArguments<Child["input"]["in"]>
+    ...input: ValueArguments<Child["input"]["in"], ChildOptions<Child["result"]["out"]>>
   ): Promise<Child["result"]["out"]>;
   /**
    * Applies an atomic group exactly once, on any one partition. If the group is rejected, throws
@@ -132,7 +187,27 @@ export interface WorkflowContext<Types extends WorkflowTypes = WorkflowTypes> {
    */
   atomic<T>(name: string, record: ((group: Group) => T) & Synchronous<T>): Promise<void>;
   /**
-   * Runs the undos of the completed steps in reverse order. Throws if one of them fails.
+   * Runs `work` with a `ctx` of its own, whose calls end with it. If `work` throws or times out,
+   * they are all stopped and undone before the scope throws. If it returns, only its open calls
+   * are.
+   * @example
+   * await ctx.scope("payment", { timeout: "10m" }, async (inner) => {
+   *   await inner.step("charge", ({ key }) => charge(key), { undo: refund });
+   *   await inner.waitFor("approved");
+   * });
+   */
+  scope<Result>(
+    name: string,
+    options: ScopeOptions,
+    work: (ctx: WorkflowContext<Types>) => Result | PromiseLike<Result>,
+  ): Promise<Result>;
+  scope<Result>(
+    name: string,
+    work: (ctx: WorkflowContext<Types>) => Result | PromiseLike<Result>,
+  ): Promise<Result>;
+  /**
+   * Stops the open children, scopes and steps with an undo, and then runs the undos of this scope
+   * in reverse order. Throws if one of them fails.
    * @example
    * if ((await ctx.waitFor(["approved", "declined"])).name === "declined") await ctx.rollback();
    */

@@ -5,7 +5,7 @@ import { present } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
 import type { RequestOf } from "../../protocol/requests.ts";
 import type { WorkflowSettings } from "../../protocol/workflow-verbs.ts";
-import { type Duration, optionalMs } from "../duration.ts";
+import { type Duration, optionalDelayMs, optionalMs } from "../duration.ts";
 import { jsonText } from "../json-value.ts";
 import { nameGiven, type NamesOf, optionsOf } from "../options.ts";
 import { SchemaValues } from "../values.ts";
@@ -83,9 +83,13 @@ export class WorkflowValue {
     this.#name = name;
   }
 
+  get hasSchema(): boolean {
+    return this.#values !== undefined;
+  }
+
   /** Returns `undefined` for `undefined`. The schema checks the value after a JSON round trip. */
-  async encode(value: unknown): Promise<string | undefined> {
-    const text = value === undefined ? value : jsonText(value, this.#name);
+  async encode(value: unknown, isResult = false): Promise<string | undefined> {
+    const text = value === undefined ? value : jsonText(value, this.#name, isResult);
     await this.#values?.check(parsed(text));
     return text;
   }
@@ -160,23 +164,59 @@ export function parsed(text: string | undefined): unknown {
   return text === undefined ? text : JSON.parse(text);
 }
 
+/** Options of `start` that also apply in an atomic group. */
+export interface NewRunOptions {
+  /**
+   * The run's id, unique in its workflow until `keep` after the run ends. Up to 64 bytes, or 200
+   * with a `{tag}` that decides its partition. Default: a generated id.
+   */
+  readonly id?: string;
+  /** How long the run waits before its code begins. Signals do not shorten that. Default: none. */
+  readonly delay?: Duration;
+  /**
+   * Cancels the run if it is still open this long after its delay, restarts included. Default:
+   * none.
+   */
+  readonly timeout?: Duration;
+}
+
+export const newRunNames: NamesOf<NewRunOptions> = { id: true, delay: true, timeout: true };
+
+/** The option of `signal` that starts the run if need be. */
+export interface StartingOptions<Input> {
+  /**
+   * The input of a new run, or `null`. If the run is missing or finished, the signal starts it. If
+   * its code returns without consuming the signal, it restarts with this input.
+   */
+  readonly start: Input;
+}
+
 export async function startRequest(
   { name, input, settings: { version } }: WorkflowDefinition,
   value: unknown,
-  id: string | undefined,
+  { id, delay, timeout }: NewRunOptions,
 ): Promise<RequestOf<"workflow.start">> {
   if (id !== undefined) nameGiven(id, "the id of a run");
-  const given = present({ id, version, input: await input.encode(value) });
+  const delayMs = optionalDelayMs(delay, "delay") || undefined;
+  const timeoutMs = optionalMs(timeout, "timeout");
+  const given = present({ id, version, delayMs, timeoutMs, input: await input.encode(value) });
   return { workflow: name, create: true, ...given };
 }
 
 export async function signalRequest(
   definition: WorkflowDefinition,
-  { id, name }: { readonly id: string; readonly name: string },
+  { id, name, start }: { readonly id: string; readonly name: string; readonly start: unknown },
   value: unknown,
 ): Promise<RequestOf<"workflow.signal">> {
   const data = await definition.signal(nameGiven(name, "the name of a signal")).encode(value);
-  return { ...runRequest(definition, id), name, ...present({ data }) };
+  const request = { ...runRequest(definition, id), name, ...present({ data }) };
+  if (start === undefined) return request;
+  const { version } = definition.settings;
+  return {
+    ...request,
+    create: true,
+    ...present({ version, start: await definition.input.encode(start) }),
+  };
 }
 
 export function runRequest({ name }: WorkflowDefinition, id: string): RequestOf<"workflow.get"> {

@@ -9,44 +9,29 @@ import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { microtasksDone } from "../../base/time/microtasks.ts";
-import { present } from "../../base/present.ts";
 import type { DeliveredSession } from "../../protocol/requests.ts";
 import type { CallName } from "../../protocol/workflow-history.ts";
 import { runText } from "../../protocol/workflow-names.ts";
-import type { DeliveredRun, RunSignal, WorkflowSettings } from "../../protocol/workflow-verbs.ts";
-import type { Abortable, Attempt } from "../attempt.ts";
-import { refusalOf } from "../group.ts";
-import type { HeldSession, SessionKeeper } from "../sessions/held-session.ts";
-import { Unstored } from "../sessions/next-operation.ts";
+import type { DeliveredRun } from "../../protocol/workflow-verbs.ts";
+import type { HeldSession } from "../sessions/held-session.ts";
 import { inStepSpan } from "../traced-caller.ts";
 import { AtomicSteps, GroupFailure } from "./atomic-step.ts";
-import { type AtomicAsk, type Call, callText, isWork } from "./calls.ts";
-import type { WorkflowFunction } from "./context.ts";
-import type { WorkflowDefinition } from "./definition.ts";
-import { checkValueSize, entryOf, HistoryWriter } from "./history-writer.ts";
-import { recordedError } from "./recorded-error.ts";
-import { Blocked, type End, NewerRun, Replay } from "./replay.ts";
+import { type Call, isWork, stopperOf } from "./call-tree.ts";
+import { type AtomicAsk, callText } from "./calls.ts";
+import { DeliveryEnd, type DeliveryHost } from "./delivery-end.ts";
+import { type CallOutcome, HistoryWriter } from "./history-writer.ts";
+import { Replay } from "./replay.ts";
 import { RunKeys } from "./run-keys.ts";
 import { type EndedAttempt, failedAttempt, Steps } from "./steps.ts";
-import { type TurnEnd, Turns } from "./turns.ts";
+import { Stops } from "./stops.ts";
+import { Turns } from "./turns.ts";
 import { Waits } from "./waits.ts";
 
-/** The worker, as a delivery sees it. */
-export interface DeliveryHost {
-  readonly keeper: SessionKeeper;
-  readonly definition: WorkflowDefinition;
-  readonly code: WorkflowFunction;
-  readonly settings: WorkflowSettings;
-  /** False once the worker stops: no further step starts. */
-  isTaking(): boolean;
-  isClosed(): boolean;
-  readonly attempt: (holders: readonly Abortable[], timeoutMs: number | undefined) => Attempt;
-  /** The delay of a run that is blocked for the n-th time in a row. */
-  blockedDelayMs(times: number): number;
-  report(error: unknown, id: string, call?: CallName): void;
-}
-
 export class RunDelivery {
+  /** Set to release the run once its running steps have ended. */
+  isDraining = false;
+  /** Set to release the run after its next steps. */
+  isIsolated = false;
   readonly #host: DeliveryHost;
   readonly #held: HeldSession;
   readonly #delivered: DeliveredSession;
@@ -56,7 +41,13 @@ export class RunDelivery {
   readonly #history: HistoryWriter;
   readonly #steps: Steps;
   readonly #waits: Waits;
+  readonly #stops: Stops;
   readonly #atomics: AtomicSteps;
+  readonly #end: DeliveryEnd;
+  /** The steps whose next or running attempt has a `started` event. */
+  readonly #announced = new Set<Call>();
+  /** The history ends with a failure, and no step has started since. */
+  #followsFailure = false;
   /** The atomic group that is being applied, if any. */
   #applying: Call[] = [];
   #wake: (() => void) | undefined;
@@ -76,8 +67,9 @@ export class RunDelivery {
       if (!host.isTaking()) throw error;
       if (tries === 1) report(error);
     };
-    const replay = new Replay({ definition, code, id, version, random: caller.random });
     const turns = new Turns({ keeper, held, onFull }, delivered);
+    const { random } = caller;
+    const replay = new Replay({ definition, code, id, version, random, nowMs: turns.nowMs });
     const of = runText({ workflow: definition.name, id });
     const history = new HistoryWriter({
       replay,
@@ -102,8 +94,22 @@ export class RunDelivery {
       keyOf,
       nowMs,
       wake: this.#notify,
+      report,
     });
     this.#waits = new Waits({ caller, definition, replay, turns, history, keys, report });
+    const due = (): Call[] => this.#due();
+    this.#stops = new Stops({
+      caller,
+      replay,
+      turns,
+      history,
+      keys,
+      steps: this.#steps,
+      waits: this.#waits,
+      due,
+    });
+    const blockedCount = delivered.failures ?? 0;
+    this.#end = new DeliveryEnd({ host, held, id, blockedCount, replay, turns, history });
     this.#atomics = new AtomicSteps({ keeper, turns, history, keyOf });
     held.onNudge = this.#askNode;
     replay.onStrayCall = () => this.#strayCall();
@@ -114,21 +120,30 @@ export class RunDelivery {
     try {
       await this.#work();
     } catch (error) {
-      await this.#giveUp(error).catch((last: unknown) => {
+      await this.#end.giveUp(error).catch((last: unknown) => {
         // The node stores the run when its silence timeout expires.
         this.#host.keeper.lose(this.#held, last as Error);
       });
-      this.#steps.abort(error);
+      this.#steps.abortAll(error);
       while (this.#steps.running.size > 0)
         if (this.#steps.takeEnded() === undefined) await this.#waitForChange(Infinity);
     }
+  }
+
+  get #mayStart(): boolean {
+    return this.#host.isTaking() && !this.isDraining;
   }
 
   async #work(): Promise<void> {
     const last = (await this.#replay.run(this.#delivered.records)).at(-1);
     if (last?.event === "done" && last.slot !== undefined)
       await this.#atomics.expireReceipt(last, last.slot);
-    for (const call of [...this.#replay.open.values()].filter((each) => each.type === "atomic")) {
+    this.#followsFailure = last?.event === "failed";
+    for (const call of [...this.#replay.calls.open.values()].filter(
+      (each) => each.type === "atomic",
+    )) {
+      await this.#history.addValues();
+      if (this.#turns.hasUnwritten) await this.#turns.flush();
       this.#applying = [call];
       await this.#atomics.takeOver(call);
       this.#applying = [];
@@ -149,66 +164,98 @@ export class RunDelivery {
 
   /** Passes the next outcome to the code, if there is one. */
   async #advance(): Promise<boolean> {
-    const cancel = this.#cancelRequest;
+    if (this.#replay.values.unrecorded !== undefined) await this.#history.addValues();
     const ended = this.#steps.takeEnded();
-    if (ended !== undefined) await this.#record(ended, cancel !== undefined);
-    else if (cancel !== undefined) return this.#cancel(cancel);
-    return ended !== undefined || this.#waits.advance();
+    if (ended !== undefined) {
+      await this.#record(ended);
+      return true;
+    }
+    const cancel = this.#turns.cancelRequest;
+    if (cancel !== undefined) return this.#stops.cancel(cancel);
+    return (await this.#waits.advance()) || (this.#replay.scopes.isUsed && this.#stops.advance());
   }
 
-  async #record(ended: EndedAttempt, isCancelling: boolean): Promise<void> {
-    const { call, happened, unrecordable } = ended;
-    // An attempt that was aborted from outside has not failed.
-    const wasAborted = this.#host.isClosed() || (isCancelling && call.type === "step");
-    if (happened.event !== "done" && wasAborted) return;
-    if (happened.event === "attempt") this.#host.report(ended.error, this.#run.id, call);
+  async #record(ended: EndedAttempt): Promise<void> {
+    const { call, unrecordable } = ended;
+    const happened = this.#outcomeOf(ended);
+    this.#announced.delete(call);
+    this.isDraining ||= this.isIsolated;
+    if (happened === undefined) return;
     if (unrecordable !== undefined) this.#replay.fail(unrecordable);
     // A step whose outcome cannot be recorded must not start again, even after the code has ended.
     if (unrecordable !== undefined || !(await this.#history.add(call, happened)))
-      this.#replay.open.delete(call.key);
+      this.#replay.calls.open.delete(call.key);
   }
 
-  get #cancelRequest(): RunSignal | undefined {
-    for (const signal of this.#turns.signals) if (signal.type === "cancel") return signal;
-    return undefined;
+  /** An attempt that was aborted from outside has not failed, and never ends its call. */
+  #outcomeOf({ call, happened, error, wasAborted }: EndedAttempt): CallOutcome | undefined {
+    if (happened.event !== "attempt" && happened.event !== "error") return happened;
+    const isCancelled = this.#turns.cancelRequest !== undefined && call.type === "step";
+    if (this.#host.isClosed() || isCancelled) return undefined;
+    if (stopperOf(call) !== undefined) {
+      const times = { startedAtMs: must(happened.startedAtMs), untilMs: this.#turns.nowMs };
+      return { ...happened, event: "attempt", ...times, ...(wasAborted && { isUnfinished: true }) };
+    }
+    if (wasAborted) return undefined;
+    const { end } = this.#replay;
+    const isUnheard = end !== undefined && end.next !== "failed";
+    if (happened.event === "attempt" || isUnheard) this.#host.report(error, this.#run.id, call);
+    return happened;
   }
 
-  /** The code learns of a cancel only after steps and children end, so that all are undone. */
-  async #cancel(request: RunSignal): Promise<boolean> {
-    this.#steps.abort();
-    const hasChildren = await this.#waits.cancelChildren();
-    if (hasChildren || [...this.#steps.running].some(({ type }) => type === "step")) return false;
-    await this.#history.addCancel(request);
-    return true;
-  }
-
-  /** The calls that are still to be done, or waited for. */
+  /** The work that has yet to start, now or after a back-off. */
   #pending(): Call[] {
-    const { open, end } = this.#replay;
-    if (end?.next === "failed") return [];
-    const isCancelling = this.#cancelRequest !== undefined;
-    return [...open.values()].filter((call) => {
-      if (this.#steps.running.has(call)) return false;
-      if (call.type === "undo") return true;
-      // At the code's end, waits are dropped, and a step gets its first attempt only.
-      return !isCancelling && (end === undefined || (isWork(call) && call.attempts === 0));
+    const { calls, end } = this.#replay;
+    if (end?.isAbrupt) return [];
+    const isCancelling = this.#turns.cancelRequest !== undefined;
+    return [...calls.open.values()].filter((call) => {
+      if (!isWork(call) || this.#steps.running.has(call)) return false;
+      const hasFailed = end?.next === "failed";
+      // A failed run undoes nothing, but a scope that has begun to stop completes that.
+      if (call.type === "undo")
+        return !hasFailed || call.scope.path.some(({ state }) => state === "stopping");
+      return (
+        !hasFailed && !isCancelling && call.isDeferred !== true && stopperOf(call) === undefined
+      );
     });
   }
 
   #due(): Call[] {
-    return this.#pending().filter((call) => isWork(call) && call.untilMs <= this.#turns.knownAtMs);
+    const { knownAtMs } = this.#turns;
+    // A write may show that a scope's deadline has passed, before its timeout is recorded.
+    const isLate = ({ type, scope }: Call): boolean =>
+      type !== "undo" &&
+      scope.path.some(({ call }) => call !== undefined && call.untilMs <= knownAtMs);
+    return this.#pending().filter((call) => call.untilMs <= knownAtMs && !isLate(call));
   }
 
   #deadlineMs(): number {
-    const waiting = this.#pending().filter(({ untilMs }) => untilMs > this.#turns.knownAtMs);
+    const waits = this.#turns.cancelRequest === undefined ? this.#waits.active : [];
+    const timed = [...this.#pending(), ...waits, this.#stops];
+    const waiting = timed.filter(({ untilMs }) => untilMs > this.#turns.knownAtMs);
     return waiting.reduce((first, { untilMs }) => Math.min(first, untilMs), Infinity);
+  }
+
+  /** A step with `undoUnfinished` is recorded before it starts, in case its worker is lost. */
+  #mustAnnounce(call: Call): boolean {
+    return this.#replay.undos.needsStart(call) && !this.#announced.has(call);
+  }
+
+  async #announce(call: Call): Promise<void> {
+    this.#announced.add(call);
+    if (this.#history.reserve(call, 2, 0))
+      await this.#history.addOfRun({ event: "started", call: call.key });
   }
 
   /** Writes what must be durable, and starts the work that is due. False if there was none. */
   async #startWork(): Promise<boolean> {
     const turns = this.#turns;
-    const due = this.#host.isTaking() ? this.#due() : [];
+    const due = this.#mayStart ? this.#due() : [];
+    for (const call of due) if (this.#mustAnnounce(call)) await this.#announce(call);
     const isBusy = due.length > 0 || this.#steps.running.size > 0;
+    // Further signals must not keep a run from leaving. The node refuses an end that misses a
+    // cancel.
+    if (!isBusy && (this.#replay.end !== undefined || !this.#mayStart)) return false;
     const writes = turns.isStale || (isBusy && turns.hasUnwritten);
     if (writes) {
       turns.running = this.#steps.describe(due);
@@ -222,13 +269,14 @@ export class RunDelivery {
       return true;
     }
     // The write may have brought a cancel, and the worker may have stopped meanwhile.
-    const starting = writes && due.length > 0 && this.#host.isTaking() ? this.#due() : due;
-    if (!this.#host.isTaking()) return writes;
+    const starting = writes && due.length > 0 ? this.#due() : due;
+    if (!this.#mayStart) return writes;
+    if (starting.length > 0) this.#followsFailure = false;
     for (const call of starting) {
-      if (call.type !== "step" && call.type !== "undo") continue;
+      if ((call.type !== "step" && call.type !== "undo") || this.#mustAnnounce(call)) continue;
       // Reserve history space for the outcome, or the step would run without being recorded.
       if (this.#history.reserve(call, this.#steps.running.size + 1, 0)) this.#steps.start(call);
-      else this.#replay.open.delete(call.key);
+      else this.#replay.calls.open.delete(call.key);
     }
     const atomic = starting.find((call) => call.type === "atomic");
     if (atomic !== undefined && this.#replay.end?.next !== "failed")
@@ -260,69 +308,26 @@ export class RunDelivery {
       isRecorded = await this.#history.add(call, happened);
     }
     this.#applying = [];
-    if (!isRecorded) this.#replay.open.delete(call.key);
+    if (!isRecorded) this.#replay.calls.open.delete(call.key);
   }
 
   /** Releases the idle run. Returns false if new signals must be processed first. */
   async #leave(): Promise<boolean> {
-    const { end } = this.#replay;
-    if (this.#due().length > 0) return this.#turns.leave({ next: "release" });
-    if (end !== undefined && this.#pending().length === 0 && this.#cancelRequest === undefined)
-      return this.#finish(end);
-    const deadlineMs = this.#deadlineMs();
-    // A date may be arbitrarily far away; a run that wakes early just waits again.
-    const untilMs = deadlineMs < this.#turns.nowMs + limits.delayMaxMs ? deadlineMs : undefined;
-    return this.#turns.leave({ next: "waiting", ...present({ untilMs }) });
-  }
-
-  async #finish({ next, value }: End): Promise<boolean> {
-    if (next === "failed") return this.#fail(value);
-    if (next === "cancelled") return this.#turns.leave({ next });
-    const { definition } = this.#host;
-    let data: string | undefined;
-    try {
-      data = await (next === "done" ? definition.result : definition.input).encode(value);
-      checkValueSize(data, next === "done" ? "the result of the run" : "the input of restart");
-    } catch (error) {
-      this.#replay.overrule(error);
-      return false;
-    }
-    const version = next === "restart" ? this.#host.settings.version : undefined;
-    return this.#turns.leave({ next, ...present({ data, version }) });
-  }
-
-  async #fail(error: unknown): Promise<boolean> {
-    const skips = this.#replay.retrySkips;
-    const end: TurnEnd = { next: "failed", data: errorJson(error), final: skips === undefined };
-    const event = { event: "failed", atMs: this.#turns.nowMs, skips: skips ?? [] } as const;
-    const hasLeft = await this.#turns.leave(end, skips?.length ? entryOf(event) : undefined);
-    if (hasLeft) this.#host.report(error, this.#run.id);
-    return hasLeft;
-  }
-
-  async #block(error: Blocked): Promise<void> {
-    const maxDelayMs = error instanceof NewerRun ? limits.runVersionDelayMaxMs : Infinity;
-    const times = (this.#delivered.failures ?? 0) + 1;
-    const untilMs = this.#turns.nowMs + Math.min(this.#host.blockedDelayMs(times), maxDelayMs);
-    await this.#turns.leave({ next: "blocked", data: errorJson(error), untilMs });
-  }
-
-  /** Releases or fails the run after an error that did not come from the workflow code. */
-  async #giveUp(error: unknown): Promise<void> {
-    const { keeper } = this.#host;
-    const cause = error instanceof Unstored ? error.cause : error;
-    const wasRemoved = (this.#held.lostBy as TrubaError | undefined)?.code === "NOSESSION";
-    if (!wasRemoved && !(error instanceof NewerRun)) this.#host.report(cause, this.#run.id);
-    if (this.#held.fate !== "held") return;
-    if (error instanceof Blocked) return this.#block(error);
-    // A retry would run the step again, only to have the same write rejected.
-    if (isPermanent(error)) return this.#turns.failAfterRefusal(errorJson(cause));
-    await keeper.release(this.#held, this.#host.isTaking() ? limits.clientRetryMaxMs : 0);
-    keeper.lose(this.#held, cause as Error);
+    const { end, scopes } = this.#replay;
+    const turns = this.#turns;
+    if (this.#due().length > 0) return turns.leave({ next: "release" });
+    const isStopping =
+      turns.cancelRequest !== undefined || (!end?.isAbrupt && scopes.ending.length > 0);
+    if (end === undefined || isStopping || this.#pending().length > 0)
+      return this.#end.wait(this.#deadlineMs());
+    return this.#end.finish(
+      end,
+      this.#followsFailure && turns.records.length === this.#delivered.records.length,
+    );
   }
 
   #strayCall(): void {
-    const steps = [...this.#steps.running, ...this.#applying]
+    const steps = [...this.#steps.running.keys(), ...this.#applying]
       .slice(0, 3)
       .map(callText)
       .join(" or ");
@@ -358,14 +363,4 @@ export class RunDelivery {
     this.#turns.isStale = true;
     this.#notify();
   };
-}
-
-function errorJson(error: unknown): string {
-  return JSON.stringify(recordedError(error));
-}
-
-/** Whether the node rejected a write because of its contents. */
-function isPermanent(error: unknown): boolean {
-  if (error instanceof Unstored) return true;
-  return error instanceof TrubaError && (refusalOf(error)?.index ?? 0) > 0;
 }

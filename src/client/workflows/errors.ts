@@ -1,13 +1,19 @@
-/** The error that a workflow's code catches when its run is cancelled. */
+/** The errors that a workflow's code catches when its work is stopped. */
 import { recognizeCopies } from "../../base/realm.ts";
 
-/** Thrown by `ctx` calls in a cancelled run. Completed steps are undone when the code ends. */
+/** Thrown by `ctx` calls that a cancel, a stopped scope or a rollback has ended. */
 export class Cancelled extends Error {
   override readonly name = "Cancelled";
 
-  constructor() {
-    super("the run was cancelled");
+  constructor(message = "the run was cancelled") {
+    super(message);
   }
 }
 
+/** Thrown by `ctx.scope` after its timeout, once its work is stopped and undone. */
+export class TimeoutError extends Error {
+  override readonly name = "TimeoutError";
+}
+
 recognizeCopies(Cancelled, "Cancelled");
+recognizeCopies(TimeoutError, "TimeoutError");

@@ -3,7 +3,10 @@ import type { ResponseOf } from "../../protocol/requests.ts";
 import type { Later, RecordOne } from "../group-operations.ts";
 import { optionsOf } from "../options.ts";
 import {
+  newRunNames,
+  type NewRunOptions,
   signalRequest,
+  type StartingOptions,
   startRequest,
   type ValueArguments,
   type WorkflowDefinition,
@@ -25,24 +28,31 @@ export class GroupWorkflows<Types extends WorkflowTypes> {
    * @example group.workflows(order).start({ sku: "pear" }, { id: "order-8" });
    */
   start(
-    ...[input, options]: ValueArguments<Types["input"]["in"], { readonly id?: string }>
+    ...[input, options]: ValueArguments<Types["input"]["in"], NewRunOptions>
   ): Later<ResponseOf<"workflow.start">> {
-    const { id } = optionsOf(options, { id: true }, "start in a group");
-    const request = reportedByCommit(startRequest(this.#definition, input, id));
+    const given = optionsOf(options, newRunNames, "start in a group");
+    const { id } = given;
+    const request = reportedByCommit(startRequest(this.#definition, input, given));
     const key = id === undefined ? id : { text: id, of: "run" };
     return this.#record({ verb: "workflow.start", request, key });
   }
 
   /**
-   * Sends a signal, like `Workflows.signal`. Aborts the group if the run is missing or finished.
+   * Sends a signal, like `Workflows.signal`. Without `start`, it aborts the group if the run is
+   * missing or finished.
    * @example group.workflows(order).signal("order-7", "approved", { by: "ann" });
    */
   signal<Name extends keyof Types["signals"] & string>(
     id: string,
     name: Name,
-    ...[value]: ValueArguments<Types["signals"][Name]["in"]>
+    ...[value, options]: ValueArguments<
+      Types["signals"][Name]["in"],
+      StartingOptions<Types["input"]["in"]>
+    >
   ): void {
-    const request = reportedByCommit(signalRequest(this.#definition, { id, name }, value));
+    optionsOf(options, { start: true }, "signal in a group");
+    const start = options?.start;
+    const request = reportedByCommit(signalRequest(this.#definition, { id, name, start }, value));
     this.#record({ verb: "workflow.signal", request, key: { text: id, of: "run" } });
   }
 }

@@ -6,10 +6,13 @@ import { without } from "../../base/present.ts";
 import {
   type CallEvent,
   type CallName,
+  decodeEvent,
   encodeEvent,
   type HistoryEvent,
+  type RunEvent,
 } from "../../protocol/workflow-history.ts";
 import { pooledBytes } from "../values.ts";
+import { type Call, hasUndo } from "./call-tree.ts";
 import { callText } from "./calls.ts";
 import type { Replay } from "./replay.ts";
 import type { Turns, Unwritten } from "./turns.ts";
@@ -44,11 +47,7 @@ export class HistoryWriter {
   }
 
   /** Buffers an event and passes it to the code immediately. False if the history is full. */
-  async add(
-    call: CallName,
-    happened: CallOutcome,
-    more?: Omit<Unwritten, "record">,
-  ): Promise<boolean> {
+  async add(call: Call, happened: CallOutcome, more?: Omit<Unwritten, "record">): Promise<boolean> {
     const entry = this.entry(call, happened);
     if (entry === undefined) return false;
     this.#parts.turns.add({ ...entry, ...more });
@@ -56,26 +55,49 @@ export class HistoryWriter {
     return true;
   }
 
-  async addCancel(used: Unwritten["used"]): Promise<void> {
-    const entry = entryOf({ event: "cancel", atMs: this.#parts.turns.nowMs });
+  /** Like {@link add}, for an event that is not a call's. It may use the history's reserve. */
+  async addOfRun(happened: RunEvent, used?: Unwritten["used"]): Promise<void> {
+    const entry = this.entryOfRun(happened);
     this.#parts.turns.add({ ...entry, used });
     await this.give(entry);
   }
 
+  /** Records the values that the code has got without a call, if there are new ones. */
+  async addValues(): Promise<void> {
+    const { values } = this.#parts.replay;
+    const { unrecorded } = values;
+    values.unrecorded = undefined;
+    if (unrecorded !== undefined) await this.addOfRun({ event: "values", ...unrecorded });
+  }
+
+  entryOfRun(happened: RunEvent): Entry {
+    return this.#encoded({ ...happened, atMs: this.#parts.turns.nowMs, rules: 2 });
+  }
+
   /** Encodes an event. If the history is full, fails the run and returns `undefined`. */
-  entry(
-    { type, name, occurrence }: CallName,
-    { value, ...happened }: CallOutcome,
-  ): Entry | undefined {
-    const event = { type, name, occurrence, atMs: this.#parts.turns.nowMs, ...happened };
-    const entry = entryOf(this.#withFittingStack(event), value);
-    return this.reserve(event, 1, entry.record.length) ? entry : undefined;
+  entry(call: Call, { value, ...happened }: CallOutcome): Entry | undefined {
+    const { type, name, occurrence, scope } = call;
+    const atMs = this.#parts.turns.nowMs;
+    const event: CallEvent = {
+      type,
+      name,
+      occurrence,
+      atMs,
+      rules: 2,
+      ...happened,
+      ...(scope.call && { scope: scope.call.key }),
+      ...(hasUndo(call) && !("error" in happened) && { hasUndo: true }),
+    };
+    const entry = this.#encoded(this.#withFittingStack(event), value);
+    // A scope that has begun must be able to end.
+    const isReserved = type === "scope" && call.begun !== undefined;
+    return isReserved || this.reserve(event, 1, entry.record.length) ? entry : undefined;
   }
 
   /** Checks that this many more records and bytes fit, or else fails the run. Undos always fit. */
   reserve(call: CallName, addedCount: number, addedBytes: number): boolean {
     const { replay, turns, maxBytes } = this.#parts;
-    const count = turns.recordsCount + addedCount;
+    const count = turns.records.length + addedCount;
     const bytes = turns.bytes + addedBytes;
     const maxCount = limits.historyRecordsMaxCount;
     if (call.type === "undo" || (count <= maxCount && bytes <= maxBytes)) return true;
@@ -92,17 +114,30 @@ export class HistoryWriter {
    * Passes the most recently counted entry to the code. It is decoded as in a replay; otherwise a
    * Date would turn into a string only after a crash.
    */
-  give({ text, record }: Entry): Promise<void> {
-    const { replay, turns, maxBytes, logger, of } = this.#parts;
-    const isHalf = (count: number, bytes: number): boolean =>
-      2 * count > limits.historyRecordsMaxCount || 2 * bytes > maxBytes;
-    const { recordsCount, bytes } = turns;
-    if (isHalf(recordsCount, bytes) && !isHalf(recordsCount - 1, bytes - record.length))
-      logger.warn(
-        { recordsCount, bytes },
-        `the history of ${of} is half full, and each wake replays all of it; use ctx.restart in long loops`,
-      );
-    return replay.apply(JSON.parse(text) as HistoryEvent, recordsCount - 2);
+  give({ text }: Entry): Promise<void> {
+    const event = decodeEvent(text);
+    if (event.isLong) this.#maybeWarn();
+    return this.#parts.replay.apply(event);
+  }
+
+  /** Warns once, unless the code reads `ctx.isLong`. */
+  #maybeWarn(): void {
+    const { replay, turns, logger, of } = this.#parts;
+    if (replay.values.isLong || replay.values.watchesLength) return;
+    logger.warn(
+      { recordsCount: turns.records.length, bytes: turns.bytes },
+      `the history of ${of} is half full, and each wake replays all of it; use ctx.isLong and ctx.restart in long loops`,
+    );
+  }
+
+  /** The event carries `isLong`, so that a replay does not depend on the limits of its day. */
+  #encoded(event: HistoryEvent, value?: string): Entry {
+    const { turns, maxBytes } = this.#parts;
+    const entry = entryOf(event, value);
+    const isLong =
+      2 * (turns.records.length + 1) > limits.historyRecordsMaxCount ||
+      2 * (turns.bytes + entry.record.length) > maxBytes;
+    return isLong ? entryOf({ ...event, isLong }, value) : entry;
   }
 
   /**
@@ -118,7 +153,7 @@ export class HistoryWriter {
   }
 }
 
-export function entryOf(event: HistoryEvent, value?: string): Entry {
+function entryOf(event: HistoryEvent, value?: string): Entry {
   const text = encodeEvent(event, value);
   return { text, record: pooledBytes(text) };
 }

@@ -14,8 +14,18 @@ export function recordedError(thrown: unknown): RecordedError {
     return {
       ...error,
       ...present({ code: hasCode ? reasonOf(code) : undefined, stack: stackOf(thrown) }),
+      ...(typeof code === "number" && { hasNumericCode: true }),
     };
   } catch {
     return { name: "Error", message };
   }
+}
+
+/** The error that the code receives. Version 0.5.0 gave it every code as text. */
+export function thrownError(
+  { hasNumericCode, ...fields }: RecordedError,
+  hasNewRules: boolean,
+): Error {
+  const code = hasNumericCode && hasNewRules ? Number(fields.code) : fields.code;
+  return Object.assign(new Error(), fields, present({ code }));
 }

@@ -5,7 +5,11 @@
  * order, and microtasks are drained after each. New outcomes take the same path, so the code cannot
  * tell a replay from its first pass, and races have the same winner in both. Looking outcomes up by
  * name would let parallel branches make their calls in a different order.
+ *
+ * A worker of version 0.5.0 has replayed everything before its own events by its own rules. So
+ * those rules hold up to the last such event, and the corrected ones after it.
  */
+import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { microtasksDone } from "../../base/time/microtasks.ts";
 import type { Random } from "../../base/random.ts";
@@ -16,22 +20,20 @@ import {
   type History,
   type HistoryEvent,
   keyOfCall,
+  skippedPlaces,
 } from "../../protocol/workflow-history.ts";
-import {
-  type Ask,
-  atomicAsk,
-  type Call,
-  callText,
-  childAsk,
-  isWork,
-  sleepAsk,
-  type StepAsk,
-  stepAsk,
-  waitAsk,
-} from "./calls.ts";
-import type { StepContext, WaitOptions, WorkflowContext, WorkflowFunction } from "./context.ts";
+import { type Call, CallTree, type Scope, stopperOf } from "./call-tree.ts";
+import { callText } from "./calls.ts";
+import type { WorkflowFunction } from "./context.ts";
 import type { WorkflowDefinition } from "./definition.ts";
-import { Cancelled } from "./errors.ts";
+import { Cancelled, TimeoutError } from "./errors.ts";
+import { Failures } from "./failures.ts";
+import { thrownError } from "./recorded-error.ts";
+import { RunValues } from "./run-values.ts";
+import { acceptedOutput } from "./schema-change.ts";
+import { type ContextHost, contextOf } from "./scope-context.ts";
+import { Scopes } from "./scopes.ts";
+import { Undos } from "./undos.ts";
 
 export interface ReplayParts {
   readonly definition: WorkflowDefinition;
@@ -39,12 +41,18 @@ export interface ReplayParts {
   readonly id: string;
   readonly version: number;
   readonly random: Random;
+  /** The log time, for a run whose code has not begun before. */
+  readonly nowMs?: number;
+  /** For `check`: today's schemas must accept the recorded values. */
+  readonly checksSchemas?: boolean;
 }
 
 /** How the code has ended. `value` is the result, the error, or the input of the restart. */
 export interface End {
   readonly next: "done" | "failed" | "restart" | "cancelled";
   readonly value?: unknown;
+  /** The run has failed by a misuse or a limit, and not by an error that its code threw. */
+  readonly isAbrupt?: true;
 }
 
 /** The code does not match the history. */
@@ -58,212 +66,222 @@ export class NewerRun extends Blocked {}
 /** Code that catches `Cancelled` in a loop is abandoned after this many calls. */
 const callsAfterCancelMaxCount = 100;
 
-export class Replay {
-  /** The pending calls by key, in call order. */
-  readonly open = new Map<string, Call>();
+export class Replay implements ContextHost {
+  readonly parts: ReplayParts;
+  readonly calls = new CallTree();
+  readonly undos = new Undos(this.calls);
+  readonly failures = new Failures(this.calls);
+  readonly scopes = new Scopes(this.calls, this.undos, this.failures);
+  readonly values: RunValues;
   end: End | undefined;
-  isCancelled = false;
+  hasNewRules = true;
   /** The total length of the stacks in the history. */
   stacksLength = 0;
   /** Called when `ctx` is used outside the workflow's own code, which no replay would repeat. */
   onStrayCall: (() => void) | undefined;
-  readonly #parts: ReplayParts;
-  readonly #occurrences = new Map<string, number>();
-  /** The stack of undos for completed steps. */
-  readonly #undos: { readonly ask: Ask; readonly occurrence: number }[] = [];
-  #lastRollback: Promise<unknown> = Promise.resolve();
+  /** Called when the code ends after an await outside a step. */
+  onStrayEnd: (() => void) | undefined;
+  /** For each event of a call, by its place: the `cause` of that call. */
+  readonly #causes: number[] = [];
   /** Whether the code may be running: an outcome was settled, and microtasks are left. */
   #isInCode = false;
-  /** The code has ended or was dropped, and its further calls never settle. */
-  #isOver = false;
-  /** The errors thrown into the code, each with its call. */
-  readonly #errors = new Map<unknown, Call>();
-  /** The calls that have failed since the code made its last call. */
-  #lastFailures: Call[] = [];
-  #hasRolledBack = false;
 
   constructor(parts: ReplayParts) {
-    this.#parts = parts;
-  }
-
-  /**
-   * The events that a retry skips, so that the failed calls run again. `undefined` if the code has
-   * caught their error and made further calls, whose records would no longer fit.
-   */
-  get retrySkips(): number[] | undefined {
-    const origin = this.#originOf(this.end?.value);
-    // Code that throws an error of its own after a rollback has caught one too.
-    const hasContinued =
-      origin === undefined
-        ? this.#hasRolledBack && this.#errors.size > 0 && this.#lastFailures.length === 0
-        : !this.#lastFailures.includes(origin);
-    return hasContinued ? undefined : this.#lastFailures.flatMap(({ places }) => places);
+    this.parts = parts;
+    this.values = new RunValues(parts.random, parts.nowMs ?? 0);
   }
 
   /** Runs the code, feeds it the history and returns the events. Rejects with {@link Blocked}. */
-  async run(records: readonly Uint8Array[]): Promise<readonly HistoryEvent[]> {
-    const { definition, code, version } = this.#parts;
+  async run(
+    records: readonly Uint8Array[],
+    skips: readonly number[] = [],
+  ): Promise<readonly HistoryEvent[]> {
+    const { definition, version } = this.parts;
     const own = definition.settings.version ?? 1;
     if (version > own)
       throw new NewerRun(`the run has version ${version}, and this code only version ${own}`);
-    const { input, events } = decoded(records);
-    const skipped = new Set(events.flatMap((each) => (each.event === "failed" ? each.skips : [])));
-    try {
-      const checked = await definition.input.check(input);
-      await this.#enter(() => {
-        new Promise((resolve) => resolve(code(this.#context(), checked))).then(
-          (value) => this.#stop({ next: "done", value }),
-          (error: unknown) => this.fail(error),
-        );
-      });
-    } catch (error) {
-      this.fail(error);
+    const history = decoded(records);
+    const { events } = history;
+    const skipped = skippedPlaces(events);
+    for (const place of skips) skipped.add(place);
+    const lastOld = events.findLastIndex(({ rules }) => rules === undefined);
+    this.hasNewRules = lastOld < 0;
+    await this.#start(history);
+    for (const [place, event] of events.entries()) {
+      this.hasNewRules = place > lastOld;
+      if (skipped.has(place)) this.#observe(event);
+      else await this.apply(event);
     }
-    for (const [place, event] of events.entries())
-      if (!skipped.has(place)) await this.apply(event, place);
+    this.hasNewRules = true;
     return events;
   }
 
-  /** Rejects with {@link Blocked}. */
-  async apply(event: HistoryEvent, place: number): Promise<void> {
-    if (event.event === "failed") return;
+  /** Applies the next event of the history. Rejects with {@link Blocked}. */
+  async apply(event: HistoryEvent): Promise<void> {
+    this.#observe(event);
+    if (event.event === "failed" || event.event === "values" || event.event === "started") return;
     if (event.event === "cancel") return this.#enter(() => this.#cancel());
-    const call = this.open.get(keyOfCall(event));
+    if (event.event === "stop") return this.#applyStop(event);
+    const { open, place } = this.calls;
+    const call = open.get(keyOfCall(event));
     if (call === undefined) throw this.#mismatch(callText(event));
     call.places.push(place);
+    this.#causes[place] = call.cause;
     if ("error" in event) this.stacksLength += event.error.stack?.length ?? 0;
     if (event.event === "begun") this.#begin(call, event);
     else if (event.event === "attempt") {
       call.attempts++;
       call.untilMs = event.untilMs;
-    } else if (event.event !== "ignored") {
+      stopperOf(call)?.stop?.places.push(place);
+    } else if (call.inner !== undefined) await this.#applyToScope(call.inner, event);
+    else if (event.event === "error")
+      await this.#enter(() => this.#reject(call, thrownError(event.error, this.hasNewRules)));
+    else if (event.event !== "ignored") {
       const value = event.event === "done" ? await this.#valueOf(call, event) : undefined;
-      this.open.delete(call.key);
-      await this.#enter(() => {
-        if (event.event === "error") this.#reject(call, Object.assign(new Error(), event.error));
-        else this.#resolve(call, value);
-      });
+      await this.#enter(() => this.#resolve(call, value));
     }
+  }
+
+  /**
+   * The events that a retry skips, so that the failed calls run again. `undefined` if other records
+   * depend on the failure, which a replay without those events shows.
+   */
+  async retrySkips(records: readonly Uint8Array[]): Promise<readonly number[] | undefined> {
+    const plan = this.failures.planRetry(this.end?.value);
+    if (plan === undefined || plan.skips.length === 0 || !(plan.isDoubtful || this.scopes.isUsed))
+      return plan?.skips;
+    const trial = new Replay(this.parts);
+    try {
+      await trial.run(records, plan.skips);
+    } catch (error) {
+      if (error instanceof Blocked) return undefined;
+      throw error;
+    }
+    // A record must not pass to another call that has the same name.
+    return trial.#causes.every((cause, place) => cause === this.#causes[place])
+      ? plan.skips
+      : undefined;
   }
 
   /** Ends the code with an error that it cannot catch: a `catch` would start compensating. */
   fail(error: unknown): void {
-    this.#stop({ next: "failed", value: error });
+    this.#endCode({ next: "failed", value: error, isAbrupt: true });
   }
 
   /** As {@link fail}, even if the code has ended in another way. */
   overrule(error: unknown): void {
-    this.#isOver = true;
-    this.end = { next: "failed", value: error };
+    this.scopes.isCodeOver = true;
+    this.end = { next: "failed", value: error, isAbrupt: true };
   }
 
-  #context(): WorkflowContext {
-    const { id, version, definition, random } = this.#parts;
-    const call = (ask: () => Ask): Promise<never> =>
-      this.#guarded(() => this.#register(ask())) as Promise<never>;
-    return {
-      id,
-      version,
-      step: (name, work, options) => call(() => stepAsk(name, work, options as never, random)),
-      sleep: (until) => call(() => sleepAsk(until)),
-      waitFor: (names: string | readonly string[], options?: WaitOptions) =>
-        call(() => waitAsk(names, options, definition)),
-      child: (name, child, ...[input]) => call(() => childAsk(name, child, input)),
-      atomic: (name, record) => call(() => atomicAsk(name, record, random)),
-      rollback: () => this.#guarded(() => this.#rollback()),
-      restart: (value) => this.#guarded(() => this.#stop({ next: "restart", value }) ?? never()),
+  restart(input: unknown, from: Scope): void {
+    this.#endCode({ next: "restart", value: input }, from);
+  }
+
+  admitsCall(): boolean {
+    if (!this.#isInCode) this.onStrayCall?.();
+    return this.#isInCode && !this.scopes.isCodeOver;
+  }
+
+  get #isCancelled(): boolean {
+    return this.calls.root.state !== "open";
+  }
+
+  async #start(history: History): Promise<void> {
+    const { definition, code, checksSchemas } = this.parts;
+    const ended = (end: End): void => {
+      if (!this.#isInCode) this.onStrayEnd?.();
+      this.#endCode(end);
     };
-  }
-
-  /** A call made outside the workflow's code, or after its end, never settles. */
-  #guarded<T>(call: () => Promise<T>): Promise<T> {
     try {
-      if (!this.#isInCode) this.onStrayCall?.();
-      if (!this.#isInCode || this.#isOver) return never();
-      const promise = call();
-      // Avoid an unhandled rejection: the code may await the promise later, or never.
-      promise.catch(() => {});
-      return promise;
+      if (checksSchemas) await definition.input.check(history.input);
+      const input = await this.values.load(history, definition.input);
+      await this.#enter(() => {
+        new Promise((resolve) => resolve(code(contextOf(this, this.calls.root), input))).then(
+          (value) => ended({ next: "done", value }),
+          (value: unknown) => ended({ next: "failed", value }),
+        );
+      });
     } catch (error) {
       this.fail(error);
-      return never();
     }
   }
 
-  #register(ask: Ask, occurrence = this.#nextOccurrence(ask)): Promise<unknown> {
-    const key = keyOfCall({ type: ask.type, name: ask.name, occurrence });
-    this.#lastFailures = [];
-    return new Promise((resolve, reject) => {
-      const progress = { occurrence, key, resolve, reject, places: [], attempts: 0, untilMs: 0 };
-      this.open.set(key, Object.assign(progress, ask));
-    });
-  }
-
-  #nextOccurrence({ type, name }: Ask): number {
-    const key = `${type} ${name}`;
-    const occurrence = (this.#occurrences.get(key) ?? 0) + 1;
-    this.#occurrences.set(key, occurrence);
-    return occurrence;
-  }
-
-  /** One rollback at a time. An undo stays on the stack until it is done. */
-  #rollback(): Promise<void> {
-    const undoAll = async (): Promise<void> => {
-      for (let top = this.#undos.at(-1); top !== undefined; top = this.#undos.at(-1)) {
-        this.#hasRolledBack ||= !this.isCancelled;
-        await this.#register(top.ask, top.occurrence);
-        this.#undos.splice(this.#undos.lastIndexOf(top), 1);
-      }
-    };
-    const rollback = this.#lastRollback.then(undoAll, undoAll);
-    this.#lastRollback = rollback;
-    return rollback;
+  #observe(event: HistoryEvent): void {
+    this.calls.place++;
+    this.values.observe(event);
+    this.undos.observe(event);
   }
 
   /** Lets the code run until it needs another outcome. */
   async #enter(settle: () => void): Promise<void> {
+    const { scopes, calls } = this;
     this.#isInCode = true;
     settle();
     await microtasksDone();
-    for (let calls = 0; this.isCancelled && this.#rejectOpen(); calls++) {
-      if (calls === callsAfterCancelMaxCount) this.fail(new Cancelled());
+    for (let count = 1; scopes.dropLateCalls(count < callsAfterCancelMaxCount); count++) {
+      if (count === callsAfterCancelMaxCount && this.#isCancelled) this.fail(new Cancelled());
       await microtasksDone();
     }
-    if (this.end === undefined && this.open.size === 0) {
+    scopes.releaseDeferred();
+    if (this.end === undefined && calls.hasOnlyScopes && scopes.ending.length === 0) {
       this.fail(awaitOutsideStep());
       await microtasksDone();
     }
     this.#isInCode = false;
   }
 
-  #stop(end: End): undefined {
-    if (this.#isOver) return;
-    this.#isOver = true;
-    if (this.isCancelled) this.#undoAndEnd();
-    else this.end = end;
+  #endCode(end: End, from = this.calls.root): void {
+    if (this.scopes.isCodeOver) return;
+    this.scopes.isCodeOver = true;
+    if (this.#isCancelled) return this.#undoAndEnd();
+    this.end = end;
+    if (end.next !== "failed") this.scopes.endAll(from);
   }
 
   #cancel(): void {
-    this.isCancelled = true;
     this.end = undefined;
-    if (this.#isOver) this.#undoAndEnd();
+    this.scopes.cancelled();
+    if (this.scopes.isCodeOver) this.#undoAndEnd();
   }
 
   #undoAndEnd(): void {
-    this.#rollback().then(
+    this.scopes.rollback(this.calls.root, this.hasNewRules).then(
       () => (this.end = { next: "cancelled" }),
       (error: unknown) => this.overrule(error),
     );
   }
 
-  /** Rejects the pending calls except undos. Returns whether there were any. */
-  #rejectOpen(): boolean {
-    const calls = [...this.open.values()].filter(({ type }) => type !== "undo");
-    for (const { key, reject } of calls) {
-      this.open.delete(key);
-      if (!this.#isOver) reject(new Cancelled());
+  async #applyStop(event: Extract<HistoryEvent, { event: "stop" }>): Promise<void> {
+    const { root, open } = this.calls;
+    const scope = event.scope === undefined ? root : open.get(event.scope)?.inner;
+    if (!this.hasNewRules) return;
+    if (scope?.stop === undefined)
+      throw this.#mismatch(scope === root ? "a rollback" : "the stop of a scope");
+    await this.#enter(() =>
+      this.scopes.stopped(scope, event.error && thrownError(event.error, true)),
+    );
+  }
+
+  #applyToScope(scope: Scope, event: CallEvent): Promise<void> {
+    if (event.event === "timeout" && scope.state === "open") {
+      const error = new TimeoutError(`${callText(event)} took longer than its timeout`);
+      return this.#enter(() => this.scopes.end(scope, { error }));
     }
-    return calls.length > 0;
+    if (!scope.isSettled || event.event !== (scope.hasReturned ? "done" : "error"))
+      throw this.#mismatch(
+        `the ${event.event === "done" ? "result" : event.event} of ${callText(event)}`,
+      );
+    const outcome = must(scope.outcome);
+    // No code is left to hear of it, and the run must not finish as if all were undone.
+    if (
+      this.end !== undefined &&
+      this.end.next !== "failed" &&
+      scope.hasUndoFailed &&
+      "error" in outcome
+    )
+      this.end = { next: "failed", value: outcome.error };
+    return this.#enter(() => this.scopes.close(scope));
   }
 
   #begin(call: Call, event: Extract<CallEvent, { event: "begun" }>): void {
@@ -273,14 +291,16 @@ export class Replay {
     call.untilMs = event.untilMs ?? Infinity;
   }
 
-  /** Signals and child results are validated against their schemas in every replay. */
   async #valueOf(call: Call, event: Extract<CallEvent, { event: "done" }>): Promise<unknown> {
-    if (isWork(call) || call.type === "sleep") return event.value;
+    if (call.type !== "child" && call.type !== "waitFor") return event.value;
+    const { signal: name = "", change = event.rules ? undefined : { computed: true } } = event;
     try {
-      if (call.type === "child") return await call.definition.result.check(event.value);
-      const { signal: name = "" } = event;
-      const checked = await this.#parts.definition.signal(name).check(event.value);
-      const value = checked === undefined ? true : checked;
+      const schema =
+        call.type === "child" ? call.definition.result : this.parts.definition.signal(name);
+      if (this.parts.checksSchemas) await schema.check(event.value);
+      const output = await acceptedOutput(schema, event.value, change);
+      if (call.type === "child") return output;
+      const value = output === undefined ? true : output;
       return call.isList ? { name, value } : value;
     } catch (cause) {
       throw new Blocked(`history has ${callText(call)}, and ${reasonOf(cause)}`);
@@ -288,30 +308,25 @@ export class Replay {
   }
 
   #resolve(call: Call, value: unknown): void {
-    if (call.type === "step" && call.undo !== undefined) {
-      const { name, occurrence, maxAttempts, backoff, timeoutMs, undo, inContext } = call;
-      const work = (step: StepContext): unknown => undo(value, step);
-      const retries = { maxAttempts, backoff, timeoutMs };
-      const ask: StepAsk = { type: "undo", work, undo: undefined, inContext, ...retries };
-      this.#undos.push({ ask: { ...ask, name }, occurrence });
-    }
+    this.undos.succeeded(call, value);
+    // Its branch must not go on with a result that is about to be undone.
+    if (stopperOf(call) !== undefined) return void (call.hasFinished = true);
+    this.calls.open.delete(call.key);
     call.resolve(value);
   }
 
   #reject(call: Call, error: Error): void {
-    this.#errors.set(error, call);
-    this.#lastFailures.push(call);
-    call.reject(error);
-  }
-
-  /** Finds the call that threw this error or its `cause`. */
-  #originOf(error: unknown): Call | undefined {
-    return this.#errors.get(error) ?? this.#errors.get((Object(error) as Error).cause);
+    this.calls.open.delete(call.key);
+    this.undos.abandoned(call);
+    this.failures.add({ call, places: call.places, isFinal: false }, error);
+    if (call.type === "child") this.calls.failedChildren.add(call);
+    if (call.type === "undo" || !this.scopes.isCodeOver) call.reject(error);
   }
 
   #mismatch(recorded: string): Blocked {
-    const unrecorded = [...this.open.values()].filter(({ places }) => places.length === 0);
-    const asked = (unrecorded.length > 0 ? unrecorded : [...this.open.values()]).slice(0, 3);
+    const open = [...this.calls.open.values()];
+    const unrecorded = open.filter(({ places }) => places.length === 0);
+    const asked = (unrecorded.length > 0 ? unrecorded : open).slice(0, 3);
     const { next, value } = this.end ?? {};
     let does = `asks for ${asked.map(callText).join(", ")}`;
     if (next === "failed") does = `fails before it: ${reasonOf(value)}`;
@@ -328,11 +343,7 @@ function decoded(records: readonly Uint8Array[]): History {
   }
 }
 
-function never(): Promise<never> {
-  return new Promise(() => {});
-}
-
-function awaitOutsideStep(): TrubaError {
+export function awaitOutsideStep(): TrubaError {
   const text =
     "the workflow awaits something outside a step; move timers, I/O and other asynchronous work into ctx.step";
   return new TrubaError("BADVALUE", text);

@@ -1,7 +1,7 @@
 /** Runs the step attempts of one run, and turns their outcomes into history events. */
-import { must } from "../../base/assert.ts";
 import { errorText, TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
+import type { Timer } from "../../base/time/clock.ts";
 import { type CallName, labelOfCall } from "../../protocol/workflow-history.ts";
 import type { RunningStep } from "../../protocol/workflow-verbs.ts";
 import { type Abortable, type Attempt, HandlerTimeout } from "../attempt.ts";
@@ -9,8 +9,8 @@ import type { Caller } from "../caller.ts";
 import { FatalError } from "../fatal-error.ts";
 import { jsonText } from "../json-value.ts";
 import { inStepSpan } from "../traced-caller.ts";
-import { type Call, callText, type Retries, type StepAsk } from "./calls.ts";
-import { Cancelled } from "./errors.ts";
+import type { Call } from "./call-tree.ts";
+import { callText, type Retries, type StepAsk } from "./calls.ts";
 import { checkValueSize, type CallOutcome } from "./history-writer.ts";
 import { recordedError } from "./recorded-error.ts";
 
@@ -23,6 +23,7 @@ interface StepsParts {
   nowMs(): number;
   /** An attempt has ended. */
   wake(): void;
+  report(error: unknown, call: CallName): void;
 }
 
 export interface EndedAttempt {
@@ -32,38 +33,55 @@ export interface EndedAttempt {
   readonly error?: unknown;
   /** The step is done, but its result cannot be recorded. */
   readonly unrecordable?: TrubaError;
+  readonly wasAborted?: boolean;
+}
+
+interface RunningAttempt {
+  readonly startedAtMs: number;
+  /** Node creates the controller's signal lazily. */
+  readonly controller: AbortController;
+  wasAborted: boolean;
+  hasEnded: boolean;
+  graceTimer?: Timer;
 }
 
 export class Steps {
   /** A step stays here until `takeEnded` returns it, so that it cannot start twice. */
-  readonly running = new Set<Call>();
+  readonly running = new Map<Call, RunningAttempt>();
   readonly #parts: StepsParts;
   readonly #ended: EndedAttempt[] = [];
-  /** Node creates the controller's signal lazily. */
-  readonly #cancel = new AbortController();
 
   constructor(parts: StepsParts) {
     this.#parts = parts;
   }
 
   start(call: Call<StepAsk>): void {
-    this.running.add(call);
-    const attempt = call.inContext(() => this.#attempt(call));
+    const controller = new AbortController();
+    const running = {
+      startedAtMs: this.#parts.nowMs(),
+      controller,
+      wasAborted: false,
+      hasEnded: false,
+    };
+    this.running.set(call, running);
+    const attempt = call.inContext(() => this.#attempt(call, running));
     void attempt.then((ended) => {
-      if (this.running.has(call)) this.#ended.push(ended);
-      this.#parts.wake();
+      if (!running.hasEnded) return this.#end(running, ended);
+      if (ended.happened.event !== "done") return;
+      const text = `${callText(call)} has finished after it was given up, so its result is discarded; its effect may remain`;
+      this.#parts.report(new Error(text), call);
     });
   }
 
   /** The first steps among those that run and those about to, as a turn names them. */
   describe(starting: readonly Call[]): RunningStep[] {
     const nowMs = this.#parts.nowMs();
-    const calls = [...this.running, ...starting.filter(({ type }) => type !== "atomic")];
+    const calls = [...this.running.keys(), ...starting.filter(({ type }) => type !== "atomic")];
     return calls.slice(0, limits.runningStepsMaxCount).map((call) => ({
       type: call.type,
       name: labelOfCall(call),
       attempt: call.attempts + 1,
-      startedAtMs: this.running.has(call) ? must(call.startedAtMs) : nowMs,
+      startedAtMs: this.running.get(call)?.startedAtMs ?? nowMs,
     }));
   }
 
@@ -74,32 +92,58 @@ export class Steps {
     return ended;
   }
 
-  /** Aborts the signals of all steps, but not those of undos. */
-  abort(reason?: unknown): void {
-    if (this.running.size > 0) this.#cancel.abort(reason ?? new Cancelled());
+  /** Aborts a step's signal, and gives the step up after `graceMs`. Undos are never aborted. */
+  abort(call: Call, reason: () => unknown, graceMs?: number): void {
+    const running = this.running.get(call);
+    if (call.type !== "step" || running === undefined || running.hasEnded) return;
+    if (!running.wasAborted) running.controller.abort(reason());
+    running.wasAborted = true;
+    if (graceMs === undefined) return;
+    running.graceTimer ??= this.#parts.caller.clock.after(graceMs, () => {
+      const error = new Error(
+        `${callText(call)} was given up: it has ignored its abort signal for ${graceMs} ms (grace)`,
+      );
+      const times = { startedAtMs: running.startedAtMs, atMs: this.#parts.nowMs() };
+      this.#parts.report(error, call);
+      this.#end(running, { call, error, happened: failedAttempt(call, error, times) });
+    });
   }
 
-  /** Like {@link abort}, but also discards the steps' outcomes. */
+  abortAll(reason: unknown): void {
+    for (const call of this.running.keys())
+      if (call.type === "step") this.abort(call, () => reason, call.graceMs);
+  }
+
+  /** Aborts all steps, and discards their outcomes. */
   abandon(reason: unknown): void {
-    this.abort(reason);
+    this.abortAll(reason);
+    for (const { graceTimer } of this.running.values()) graceTimer?.cancel();
     this.running.clear();
     this.#ended.length = 0;
   }
 
-  async #attempt(call: Call<StepAsk>): Promise<EndedAttempt> {
+  #end(running: RunningAttempt, ended: EndedAttempt): void {
+    running.hasEnded = true;
+    running.graceTimer?.cancel();
+    if (this.running.has(ended.call))
+      this.#ended.push(running.wasAborted ? { ...ended, wasAborted: true } : ended);
+    this.#parts.wake();
+  }
+
+  async #attempt(
+    call: Call<StepAsk>,
+    { controller, startedAtMs }: RunningAttempt,
+  ): Promise<EndedAttempt> {
     const parts = this.#parts;
-    const holders = call.type === "undo" ? [parts.held] : [parts.held, this.#cancel];
-    const attempt = parts.attempt(holders, call.timeoutMs);
+    const attempt = parts.attempt([parts.held, controller], call.timeoutMs);
     const context = {
       attempt: call.attempts + 1,
-      key: parts.keyOf(call),
+      key: parts.keyOf(call.keyed ?? call),
       get signal() {
         return attempt.signal;
       },
     };
     const facts = { operation: call.type, destination: call.name, id: parts.id };
-    const startedAtMs = parts.nowMs();
-    call.startedAtMs = startedAtMs;
     try {
       const result = await inStepSpan(parts.caller, { ...facts, attempt: context.attempt }, () =>
         attempt.run(() => call.work(context)),
@@ -112,7 +156,12 @@ export class Steps {
       if (error instanceof HandlerTimeout && attempt.timedOut)
         error.message = `${callText(call)} took longer than its timeout of ${call.timeoutMs} ms`;
       const times = { startedAtMs, atMs: parts.nowMs() };
-      return { call, error, happened: failedAttempt(call, error, times) };
+      const happened = failedAttempt(call, error, times);
+      return {
+        call,
+        error,
+        happened: attempt.timedOut ? { ...happened, isUnfinished: true } : happened,
+      };
     } finally {
       attempt.end();
     }
@@ -145,7 +194,7 @@ function done(call: Call<StepAsk>, result: unknown, times: Times): EndedAttempt 
   if (result === undefined) return { call, happened };
   try {
     const of = `the result of ${callText(call)}`;
-    const value = jsonText(result, of);
+    const value = jsonText(result, of, true);
     checkValueSize(value, of);
     return { call, happened: { ...happened, value } };
   } catch (error) {

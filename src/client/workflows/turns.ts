@@ -23,7 +23,7 @@ import { Unstored } from "../sessions/next-operation.ts";
 
 export type TurnEnd = Pick<
   RequestOf<"workflow.turn">,
-  "next" | "untilMs" | "data" | "version" | "final"
+  "next" | "untilMs" | "data" | "version" | "final" | "handled"
 >;
 
 /** A record, with what must be written in the same operation. */
@@ -50,10 +50,12 @@ export class Turns {
   seen: number;
   /** The node may know more than {@link signals} and {@link knownAtMs} show. */
   isStale = false;
+  /** The last response has counted signals that it did not contain. */
+  hasUnfetched = false;
   /** The steps that the next writes name as running. */
   running: readonly RunningStep[] = [];
-  /** The size of the history, including unwritten records. */
-  recordsCount: number;
+  /** The history, including unwritten records. */
+  readonly records: Uint8Array[];
   bytes: number;
   readonly #keeper: SessionKeeper;
   readonly #caller: Caller;
@@ -79,12 +81,17 @@ export class Turns {
     this.knownAtMs = atMs;
     this.heldAtMs = atMs;
     this.seen = sent;
-    this.recordsCount = records.length;
+    this.records = [...records];
     this.bytes = records.reduce((sum, { length }) => sum + length, 0);
   }
 
   get hasUnwritten(): boolean {
     return this.#unwritten.length > 0;
+  }
+
+  get cancelRequest(): RunSignal | undefined {
+    for (const signal of this.signals) if (signal.type === "cancel") return signal;
+    return undefined;
   }
 
   /** The estimated log time. */
@@ -111,8 +118,8 @@ export class Turns {
   }
 
   /**
-   * Writes all records and releases the run. Returns false if the node rejects that because of an
-   * unseen signal. `last` is written only together with the end.
+   * Writes all records and releases the run. If the node rejects that because of an unseen signal,
+   * fetches the signals and returns false. `last` is written only together with the end.
    */
   async leave(end: TurnEnd, last?: Unwritten): Promise<boolean> {
     // The caller's decision rests on the signals seen so far, not on those the next writes fetch.
@@ -125,7 +132,7 @@ export class Turns {
       });
     } catch (error) {
       if (!(error instanceof TrubaError) || refusedCode(error) !== "SIGNALLED") throw error;
-      this.isStale = true;
+      await this.flush();
       return false;
     }
     this.#keeper.end(this.#held, "stored");
@@ -142,7 +149,7 @@ export class Turns {
       if (!(error instanceof Unstored)) throw error;
       this.#unwritten = [];
     });
-    while (!(await this.leave({ next: "failed", data }))) await this.flush();
+    for (let hasLeft = false; !hasLeft;) hasLeft = await this.leave({ next: "failed", data });
   }
 
   /** Repeats a write for as long as the node is full. Rejects with `Unstored` if it is invalid. */
@@ -152,7 +159,7 @@ export class Turns {
 
   #count({ record, used }: Unwritten): void {
     if (used !== undefined) this.signals.delete(used);
-    this.recordsCount++;
+    this.records.push(record);
     this.bytes += record.length;
   }
 
@@ -215,7 +222,8 @@ export class Turns {
   /** The response to a retried request has no signals, so the next turn must fetch them. */
   #learn({ atMs, sent, signals }: ResponseOf<"workflow.turn">): void {
     this.#held.lastHeartbeatMs = this.#caller.channel.serverNowMs();
-    if (signals === undefined && sent > this.seen) {
+    this.hasUnfetched = signals === undefined && sent > this.seen;
+    if (this.hasUnfetched) {
       this.isStale = true;
       return;
     }

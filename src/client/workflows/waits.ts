@@ -1,18 +1,21 @@
 /**
- * Starts the sleeps, signal waits and children of one run, and finds the one that ends next. Log
- * time decides the order, so the outcome does not depend on when the worker runs.
+ * Starts the sleeps, signal waits, children and scopes of one run, and finds the one that ends
+ * next. Log time decides the order, so the outcome does not depend on when the worker runs.
  */
 import { TrubaError } from "../../base/errors.ts";
+import { limits } from "../../base/limits.ts";
 import { present, without } from "../../base/present.ts";
-import type { CallName, RecordedError } from "../../protocol/workflow-history.ts";
-import { isOpenRun, type RunSignal } from "../../protocol/workflow-verbs.ts";
+import type { CallName, RecordedError, RunError } from "../../protocol/workflow-history.ts";
+import type { RunSignal } from "../../protocol/workflow-verbs.ts";
 import type { Caller } from "../caller.ts";
-import { type Call, callText, type ChildAsk, isWork } from "./calls.ts";
-import { parsed, startRequest, type WorkflowDefinition } from "./definition.ts";
+import { type Call, isWork, stopperOf } from "./call-tree.ts";
+import { callText, type ChildAsk } from "./calls.ts";
+import { parsed, startRequest, type WorkflowDefinition, type WorkflowValue } from "./definition.ts";
 import { checkValueSize, type CallOutcome, type HistoryWriter } from "./history-writer.ts";
 import { recordedError } from "./recorded-error.ts";
 import type { Replay } from "./replay.ts";
 import type { RunKeys } from "./run-keys.ts";
+import { changeBySchema } from "./schema-change.ts";
 import type { Turns } from "./turns.ts";
 
 interface WaitsParts {
@@ -32,54 +35,66 @@ interface EndedWait {
   readonly atMs: number;
 }
 
+/** A record holds a value and its schema's change, beside the names and times. */
+const recordValuesMaxBytes = limits.valueMaxBytes - 16_384;
+
 export class Waits {
   readonly #parts: WaitsParts;
-  /** The cached result of {@link cancelChildren}, valid until another signal arrives. */
-  #cancelled: { readonly seen: number; readonly hasChildren: boolean } | undefined;
 
   constructor(parts: WaitsParts) {
     this.#parts = parts;
   }
 
+  /** The calls that a deadline, a signal or a child's end can end now. */
+  get active(): Call[] {
+    const { calls, end } = this.#parts.replay;
+    return [...calls.open.values()].filter((call) => {
+      if (call.begun === undefined || stopperOf(call) !== undefined) return false;
+      // A failed run waits for its running steps, which their scope's deadline still stops.
+      return call.inner === undefined
+        ? end === undefined
+        : call.inner.state === "open" && !end?.isAbrupt;
+    });
+  }
+
   /** Begins the new waits, and ends the first one that can. Returns whether one has ended. */
   async advance(): Promise<boolean> {
     const { replay, turns } = this.#parts;
-    for (const call of replay.open.values())
-      if (!isWork(call) && call.begun === undefined) await this.#begin(call);
-    if (replay.end !== undefined) return false;
-    const ended = firstEndedWait(replay.open.values(), turns.signals, turns.knownAtMs);
-    if (ended !== undefined) await this.#end(ended);
+    for (const call of replay.calls.open.values())
+      if (!isWork(call) && call.begun === undefined && stopperOf(call) === undefined)
+        await this.#begin(call);
+    const ended = firstEndedWait(this.active, turns.signals, turns.knownAtMs);
+    if (ended !== undefined) await this.end(ended);
     return ended !== undefined;
   }
 
-  /** Cancels the children that the code waits for. Returns whether any has yet to end. */
-  async cancelChildren(): Promise<boolean> {
-    const { caller, replay, turns, keys } = this.#parts;
-    if (this.#cancelled?.seen === turns.seen) return this.#cancelled.hasChildren;
-    const children = [...replay.open.values()].filter((call) => call.type === "child");
-    // Flush first, or a child could start after its cancel found nothing to cancel.
-    if (children.length > 0 && turns.hasUnwritten) await turns.flush();
-    const { seen } = turns;
-    const gone = [...turns.signals].filter(({ type }) => type === "done" || type === "cancelled");
-    const goneIds = new Set(gone.map(({ name }) => name));
-    const isOpen = async (call: Call<ChildAsk>): Promise<boolean> => {
-      // A failed child of a failed parent exists, although the replay has skipped its start.
-      const child = { workflow: call.definition.name, id: keys.ofChild(call) };
-      if (goneIds.has(child.id)) return false;
-      try {
-        return isOpenRun((await caller.call("workflow.cancel", child)).state);
-      } catch (error) {
-        if (error instanceof TrubaError && error.code === "NORUN") return false;
-        throw error;
-      }
+  /** Records the outcome. False if the history is full. */
+  async end({ call, signal, atMs }: EndedWait): Promise<boolean> {
+    const { replay, history, turns } = this.#parts;
+    if (signal?.type === "oversized") {
+      const text = `the results of the children, with ${callText(call)}, are more than the history can hold (maxBytes)`;
+      replay.fail(new TrubaError("SESSIONTOOLONG", text));
+      return false;
+    }
+    const happened: CallOutcome =
+      signal === undefined
+        ? { event: call.type === "sleep" ? "done" : "timeout" }
+        : await this.#outcomeOf(call, signal);
+    const endedAtMs = Math.max(atMs, call.begun?.atMs ?? 0);
+    const times = {
+      atMs: endedAtMs,
+      ...(turns.nowMs > endedAtMs && { receivedAtMs: turns.nowMs }),
     };
-    const hasChildren = (await Promise.all(children.map(isOpen))).includes(true);
-    this.#cancelled = { seen, hasChildren };
-    return hasChildren;
+    return history.add(call, { ...happened, ...times }, { used: signal });
   }
 
   async #begin(call: Call): Promise<void> {
-    const { replay, turns, history } = this.#parts;
+    const { caller, replay, turns, history } = this.#parts;
+    if (call.type === "scope" && !caller.hasLevel3) {
+      const text =
+        'ctx.scope needs feature level 3; upgrade all nodes, then run "truba upgrade finish"';
+      return replay.overrule(new TrubaError("NOTSUPPORTED", text));
+    }
     // A child that the code has not awaited still starts; other waits are dropped at its end.
     if (call.type === "child" && replay.end?.next !== "failed") await this.#beginChild(call);
     if (!("deadline" in call) || replay.end !== undefined) return;
@@ -92,7 +107,7 @@ export class Waits {
     const id = keys.ofChild(call);
     let request;
     try {
-      request = await startRequest(call.definition, call.input, id);
+      request = await startRequest(call.definition, call.input, { id });
       checkValueSize(request.input, `the input of ${callText(call)}`);
     } catch (error) {
       return replay.overrule(error);
@@ -106,30 +121,24 @@ export class Waits {
     const hasEnded = [...turns.signals].some(({ type, name }) => type !== "signal" && name === id);
     const begun = { event: "begun", child: { workflow: request.workflow, id } } as const;
     if (!(await history.add(call, begun, { child: hasEnded ? undefined : start })))
-      replay.open.delete(call.key);
-  }
-
-  async #end({ call, signal, atMs }: EndedWait): Promise<void> {
-    const { replay, history } = this.#parts;
-    if (signal?.type === "oversized") {
-      const text = `the results of the children, with ${callText(call)}, are more than the history can hold (maxBytes)`;
-      return replay.fail(new TrubaError("SESSIONTOOLONG", text));
-    }
-    const happened: CallOutcome =
-      signal === undefined
-        ? { event: call.type === "sleep" ? "done" : "timeout" }
-        : await this.#outcomeOf(call, signal);
-    const times = { atMs: Math.max(atMs, call.begun?.atMs ?? 0) };
-    await history.add(call, { ...happened, ...times }, { used: signal });
+      replay.calls.open.delete(call.key);
   }
 
   async #outcomeOf(call: Call, signal: RunSignal): Promise<CallOutcome> {
     const { type, name, data: value } = signal;
-    if (type === "done") return { event: "done", value };
+    const changeBy = (schema: WorkflowValue) =>
+      changeBySchema(schema, parsed(value), recordValuesMaxBytes - Buffer.byteLength(value ?? ""));
+    if (call.type === "child" && type === "done") {
+      // A result that the schema refuses blocks the run until a deploy corrects that.
+      const change = await changeBy(call.definition.result).catch(
+        () => ({ computed: true }) as const,
+      );
+      return { event: "done", value, ...present({ change }) };
+    }
     if (type !== "signal") return { event: "error", error: childError(signal) };
     try {
-      await this.#parts.definition.signal(name).check(parsed(value));
-      return { event: "done", signal: name, value };
+      const change = await changeBy(this.#parts.definition.signal(name));
+      return { event: "done", signal: name, value, ...present({ change }) };
     } catch (error) {
       // A client without the schema can send an invalid signal, which must not fail the run.
       this.#parts.report(error, call);
@@ -140,11 +149,10 @@ export class Waits {
 
 /** `signals` holds all unused signals sent up to `knownAtMs`, oldest first. */
 function firstEndedWait(
-  calls: Iterable<Call>,
+  waits: readonly Call[],
   signals: ReadonlySet<RunSignal>,
   knownAtMs: number,
 ): EndedWait | undefined {
-  const waits = [...calls].filter(({ begun }) => begun !== undefined);
   if (waits.length === 0) return undefined;
   let first: EndedWait | undefined;
   for (const call of waits) {
@@ -162,8 +170,8 @@ function firstEndedWait(
 }
 
 /** The error that a parent receives when its child failed, was cancelled or was removed. */
-function childError({ type, name, data }: RunSignal): RecordedError {
-  if (type === "failed") return parsed(data) as RecordedError;
+export function childError({ type, name, data }: RunSignal): RecordedError {
+  if (type === "failed") return without(without(parsed(data) as RunError, "child"), "needsNewCode");
   const code = type === "removed" ? "NORUN" : "RUNFAILED";
   return recordedError(new TrubaError(code, `child run "${name}" was ${type}`));
 }

@@ -5,7 +5,7 @@ import { limits } from "../../base/limits.ts";
 import type { Timer } from "../../base/time/clock.ts";
 import type { DeliveredSession } from "../../protocol/requests.ts";
 import { labelOfCall } from "../../protocol/workflow-history.ts";
-import { kindOfWorkflow } from "../../protocol/workflow-names.ts";
+import { kindOfWorkflow, takenKind } from "../../protocol/workflow-names.ts";
 import {
   isFinished,
   type RunInfo,
@@ -20,7 +20,9 @@ import { functionGiven, type NamesOf, optionsOf } from "../options.ts";
 import { SessionPool } from "../sessions/session-pool.ts";
 import { processing } from "../traced-caller.ts";
 import { defineWhereAvailable } from "./define.ts";
-import { RunDelivery, type DeliveryHost } from "./delivery.ts";
+import { RunDelivery } from "./delivery.ts";
+import type { DeliveryHost } from "./delivery-end.ts";
+import type { Isolation } from "./isolation.ts";
 import { Replay } from "./replay.ts";
 
 /** The run, and the step if it was one, that an error belongs to. */
@@ -62,11 +64,13 @@ export interface BlockedRun {
 }
 
 type CodeParts = Pick<DeliveryHost, "keeper" | "definition" | "code">;
-type WorkerParts = CodeParts & { readonly running: Set<Running> };
+type WorkerParts = CodeParts & { readonly running: Set<Running>; readonly isolation: Isolation };
 
 /** A running worker. It stops on request, when its signal aborts, or when the database closes. */
 export class WorkflowWorker extends SessionPool<Failing> {
   readonly #host: DeliveryHost;
+  readonly #isolation: Isolation;
+  readonly #followIsolation = (): void => this.pause(this.#isolation.isPaused);
   #defineTimer: Timer | undefined;
 
   constructor(parts: WorkerParts, options: WorkflowWorkOptions) {
@@ -86,10 +90,12 @@ export class WorkflowWorker extends SessionPool<Failing> {
         this.report(error, run, run);
       },
     };
+    this.#isolation = parts.isolation;
+    this.#isolation.listeners.add(this.#followIsolation);
+    this.#followIsolation();
     this.begin(async () => {
       const refusal = await this.#define();
       if (refusal !== undefined) {
-        this.awaitsKind = true;
         this.report(refusal, undefined, {});
         this.#defineLater();
       }
@@ -99,7 +105,21 @@ export class WorkflowWorker extends SessionPool<Failing> {
 
   protected override unsubscribe(): void {
     this.#defineTimer?.cancel();
+    this.#isolation.listeners.delete(this.#followIsolation);
     super.unsubscribe();
+  }
+
+  protected override takenKind(): string {
+    const { keeper, definition, settings } = this.#host;
+    return keeper.caller.hasLevel3
+      ? takenKind(definition.name, settings.version)
+      : super.takenKind();
+  }
+
+  /** A partition was unavailable for the definition, or the workflow was deleted since. */
+  protected awaitsKind(): boolean {
+    this.#defineLater();
+    return true;
   }
 
   #define(): Promise<TrubaError | undefined> {
@@ -111,7 +131,8 @@ export class WorkflowWorker extends SessionPool<Failing> {
   /** Repeats the definition until every partition has it. The others' runs execute meanwhile. */
   #defineLater(): void {
     if (!this.isTaking) return;
-    this.#defineTimer = this.#host.keeper.caller.clock.after(limits.clientRetryMaxMs, () => {
+    this.#defineTimer ??= this.#host.keeper.caller.clock.after(limits.clientRetryMaxMs, () => {
+      this.#defineTimer = undefined;
       this.#define().then(
         (refusal) => refusal && this.#defineLater(),
         (error: unknown) => (isTriedAgain(error) ? this.#defineLater() : this.fail(error as Error)),
@@ -124,7 +145,12 @@ export class WorkflowWorker extends SessionPool<Failing> {
     const { traceparent, run } = delivered;
     const work = { destination: definition.name, id: must(run).id, traceparent };
     return processing(keeper.caller, work, () =>
-      new RunDelivery(this.#host, held, delivered).run(),
+      this.#isolation.run(
+        new RunDelivery(this.#host, held, delivered),
+        held,
+        delivered.repeats,
+        () => this.isTaking,
+      ),
     );
   }
 }
@@ -169,7 +195,14 @@ async function reasonToBlock(
   if (stored === undefined || isFinished(stored)) return undefined;
   const { version, records } = stored;
   try {
-    await new Replay({ definition, code, id, version, random: caller.random }).run(records);
+    await new Replay({
+      definition,
+      code,
+      id,
+      version,
+      random: caller.random,
+      checksSchemas: true,
+    }).run(records);
     return undefined;
   } catch (error) {
     return errorText(error);

@@ -27,14 +27,18 @@ import type { AnyTransaction } from "../queues/transaction-libraries.ts";
 import { pooledBytes, textOf } from "../values.ts";
 import type { WorkflowFunction } from "./context.ts";
 import {
+  newRunNames,
+  type NewRunOptions,
   parsed,
   runRequest,
   signalRequest,
+  type StartingOptions,
   startRequest,
   type ValueArguments,
   type WorkflowDefinition,
   type WorkflowTypes,
 } from "./definition.ts";
+import type { Isolation } from "./isolation.ts";
 import {
   type BlockedRun,
   checkRuns,
@@ -44,12 +48,12 @@ import {
 } from "./worker.ts";
 
 /** Options of `start`. */
-export interface RunOptions extends WriteOptions {
-  /**
-   * The run's id, unique in its workflow until `keep` after the run ends. Up to 64 bytes, or 200
-   * with a `{tag}` that decides its partition. Default: a generated id.
-   */
-  readonly id?: string;
+export interface RunOptions extends WriteOptions, NewRunOptions {}
+
+/** Options of `retry`. */
+export interface RetryOptions extends WriteOptions {
+  /** Retries even if the run would fail again with unchanged code. Default false. */
+  readonly force?: boolean;
 }
 
 /** The result of `start`. `created` is false if a run with this id and input existed. */
@@ -72,7 +76,8 @@ export interface SeenStep extends Omit<RunStep, "output"> {
 }
 
 /** A run with its history. Values are returned as stored, without schema validation. */
-export interface SeenRun extends RunInfo, Pick<ResponseOf<"workflow.get">, "signals"> {
+export interface SeenRun
+  extends RunInfo, Pick<ResponseOf<"workflow.get">, "signals" | "droppedSignals"> {
   readonly input: unknown;
   /** The result, if the run is done. */
   readonly result: unknown;
@@ -86,8 +91,15 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
   readonly #keeper: SessionKeeper;
   readonly #caller: Caller;
   readonly #running: Set<Running>;
+  readonly #isolation: Isolation;
 
-  constructor(definition: WorkflowDefinition<Types>, keeper: SessionKeeper, running: Set<Running>) {
+  constructor(
+    definition: WorkflowDefinition<Types>,
+    keeper: SessionKeeper,
+    running: Set<Running>,
+    isolation: Isolation,
+  ) {
+    this.#isolation = isolation;
     this.#definition = definition;
     this.#keeper = keeper;
     this.#caller = keeper.caller;
@@ -124,7 +136,10 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
   ): WorkflowWorker {
     const [options, code] = handlerGiven<WorkflowWorkOptions, unknown>(given, "work");
     const parts = { keeper: this.#keeper, running: this.#running, definition: this.#definition };
-    return startWorker({ ...parts, code: code as WorkflowFunction }, options);
+    return startWorker(
+      { ...parts, isolation: this.#isolation, code: code as WorkflowFunction },
+      options,
+    );
   }
 
   /**
@@ -141,30 +156,54 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
    */
   start(...input: ValueArguments<Types["input"]["in"], RunOptions>): Promise<Started>;
   async start(input?: unknown, options?: RunOptions & Partial<InTransaction>): Promise<object> {
-    const given = optionsOf(options, { id: true, ...writeNames, ...transactionNames }, "start");
+    const given = optionsOf(
+      options,
+      { ...newRunNames, ...writeNames, ...transactionNames },
+      "start",
+    );
     const tx = transactionOf(given);
     // A retry with the same request id must be identical, so in that case the node picks the id.
     const { id = given.requestId === undefined ? randomUuid(this.#caller.random) : undefined } =
       given;
-    const request = await startRequest(this.#definition, input, id);
+    const request = await startRequest(this.#definition, input, { ...given, ...present({ id }) });
     const limited = { ...given, hasRandomId: id !== given.id };
     if (tx === undefined) return this.#caller.call("workflow.start", request, limited);
     return { id, ...(await this.#caller.insert(tx, { verb: "workflow.start", request })) };
   }
 
   /**
+   * Sends a signal, and starts the run if it is missing or finished. Only a cancel, a timeout or
+   * `remove` can drop such a signal.
+   * @example await orders.signal("order-9", "approved", { by: "ann" }, { start: { sku: "pear" } });
+   */
+  signal<Name extends keyof Types["signals"] & string>(
+    id: string,
+    name: Name,
+    value: Types["signals"][Name]["in"],
+    options: WriteOptions & StartingOptions<Types["input"]["in"]>,
+  ): Promise<Started>;
+  /**
    * Sends a signal, which is kept until the run waits for it. Its default value is `true`. Rejects
    * with RUNSTATE if the run has finished.
    * @example await orders.signal("order-7", "approved", { by: "ann" });
    */
-  async signal<Name extends keyof Types["signals"] & string>(
+  signal<Name extends keyof Types["signals"] & string>(
     id: string,
     name: Name,
-    ...[value, options]: ValueArguments<Types["signals"][Name]["in"], WriteOptions>
-  ): Promise<void> {
-    const given = optionsOf(options, writeNames, "signal");
-    const request = await signalRequest(this.#definition, { id, name }, value);
-    await this.#caller.call("workflow.signal", request, given);
+    ...value: ValueArguments<Types["signals"][Name]["in"], WriteOptions>
+  ): Promise<void>;
+  async signal(
+    id: string,
+    name: string,
+    value?: unknown,
+    options?: WriteOptions & Partial<StartingOptions<unknown>>,
+  ): Promise<Started | void> {
+    const given = optionsOf(options, { start: true, ...writeNames }, "signal");
+    // Unlike other options, `null` is a value here.
+    const start = options?.start;
+    const request = await signalRequest(this.#definition, { id, name, start }, value);
+    const { created = false } = await this.#caller.call("workflow.signal", request, given);
+    return start === undefined ? undefined : { id, created };
   }
 
   /**
@@ -184,7 +223,8 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
       );
       if (cause.state === "done") return this.#definition.result.check(parsed(output));
       if (cause.state !== "failed" && cause.state !== "cancelled") continue;
-      const how = cause.error === undefined ? "was cancelled" : `failed: ${cause.error.message}`;
+      const end = cause.state === "failed" ? "failed" : "was cancelled";
+      const how = cause.error === undefined ? end : `${end}: ${cause.error.message}`;
       throw new TrubaError("RUNFAILED", `run "${id}" of workflow "${this.name}" ${how}`, { cause });
     }
   }
@@ -220,11 +260,13 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
 
   /**
    * Resumes a failed run at its failed step or child, with fresh attempts, or retries a blocked run
-   * now. Rejects with RUNSTATE in other states, or if the code caught the error and continued.
+   * now. Rejects with RUNSTATE in other states, or if a retry cannot help.
    * @example for (const { id } of await orders.list({ state: "failed" })) await orders.retry(id);
    */
-  async retry(id: string, options?: WriteOptions): Promise<void> {
-    await this.#ask("retry", id, options, writeNames);
+  async retry(id: string, options?: RetryOptions): Promise<void> {
+    const { force, ...given } = optionsOf(options, { force: true, ...writeNames }, "retry");
+    const request = { ...runRequest(this.#definition, id), ...present({ force }) };
+    await this.#caller.call("workflow.retry", request, given);
   }
 
   /**
@@ -233,6 +275,16 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
    */
   async remove(id: string, options?: WriteOptions): Promise<boolean> {
     return (await this.#ask("remove", id, options, writeNames)).removed;
+  }
+
+  /**
+   * Deletes the workflow and its finished runs. Resolves with true if it existed. Rejects with
+   * RUNSTATE while it has other runs or schedules.
+   * @example await db.workflows("old-order").delete();
+   */
+  async delete(options?: CallLimits): Promise<boolean> {
+    const given = optionsOf(options, limitNames, "delete");
+    return (await this.#caller.call("workflow.delete", { workflow: this.name }, given)).deleted;
   }
 
   /**
@@ -245,7 +297,7 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
     return checkRuns({ ...parts, code }, options);
   }
 
-  #ask<Method extends "get" | "cancel" | "retry" | "remove">(
+  #ask<Method extends "get" | "cancel" | "remove">(
     method: Method,
     id: string,
     options: CallLimits | undefined,

@@ -24,7 +24,7 @@ import { queueOperation } from "../queues/queue-operation.ts";
 import type { QueueMachine } from "../queues/queues.ts";
 import type { TableSlots } from "../row-slots.ts";
 import type { SessionMachine } from "../sessions/sessions.ts";
-import type { Start } from "../workflows/run-lifecycle.ts";
+import type { Start } from "../workflows/workflow-bodies.ts";
 import { checkedStart } from "../workflows/workflow-operation.ts";
 import type { WorkflowMachine } from "../workflows/workflows.ts";
 import {

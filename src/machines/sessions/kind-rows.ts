@@ -197,6 +197,11 @@ export class KindRows {
     return closing.length > 0;
   }
 
+  /** The kind must have no sessions. */
+  remove(number: number): void {
+    this.#table.remove(this.#keyOf(number), 0, keyBytes);
+  }
+
   forgetNodes(): void {
     for (const kind of this.all()) this.#put({ ...kind, node: undefined });
   }
@@ -247,7 +252,7 @@ export class KindRows {
     for (const { number } of closed) {
       if (excess <= 0) break;
       if (isUsed(number)) continue;
-      this.#table.remove(this.#keyOf(number), 0, keyBytes);
+      this.remove(number);
       excess--;
     }
   }

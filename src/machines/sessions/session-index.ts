@@ -7,6 +7,7 @@ import type { SessionState } from "../../protocol/requests.ts";
 import { NumberSet } from "../number-set.ts";
 import { Holdings, isDetached, isSameOwner } from "../owner.ts";
 import { SortedRows } from "../sorted-rows.ts";
+import { type Lane, laneName } from "./lanes.ts";
 import type { SessionRows } from "./session-row.ts";
 
 export interface SessionTotals {
@@ -23,8 +24,7 @@ interface KindIndex {
   readonly active: NumberSet;
   readonly stored: NumberSet;
   readonly dead: NumberSet;
-  /** Stored sessions by due time, epoch and number. The number breaks ties within one epoch. */
-  readonly order: SortedRows;
+  readonly lanes: Map<number, Lane>;
 }
 
 export class SessionIndex {
@@ -47,10 +47,9 @@ export class SessionIndex {
     this.#rows.each((address) => this.#change(0, address));
   }
 
-  /** Returns a kind's stored sessions by due time, epoch and number, or `undefined` if none. */
-  storedOf(kind: number): SortedRows | undefined {
-    const order = this.#kinds.get(kind)?.order;
-    return order === undefined || order.size === 0 ? undefined : order;
+  /** The lanes of a kind that have stored sessions. */
+  lanesOf(kind: number): Iterable<Lane> {
+    return this.#kinds.get(kind)?.lanes.values() ?? [];
   }
 
   isUsed(kind: number): boolean {
@@ -109,7 +108,12 @@ export class SessionIndex {
     this.totals[state]--;
     const ofKind = must(this.#kinds.get(rows.kind(address)));
     ofKind[state].delete(number);
-    if (state === "stored") ofKind.order.delete(rows.dueAt(address), rows.epoch(address), number);
+    if (state === "stored") {
+      const lane = rows.lane(address);
+      const { order } = must(ofKind.lanes.get(lane));
+      order.delete(rows.dueAt(address), rows.epoch(address), number);
+      if (order.size === 0) ofKind.lanes.delete(lane);
+    }
     if (state !== "active") return;
     const owner = rows.owner(address);
     if (!isDetached(owner)) this.holdings.remove(owner, number);
@@ -126,7 +130,10 @@ export class SessionIndex {
     const ofKind = this.#ofKind(rows.kind(address));
     ofKind[state].add(number);
     if (state === "stored") {
-      ofKind.order.add(due, rows.epoch(address), number);
+      const lane = rows.lane(address);
+      if (!ofKind.lanes.has(lane))
+        ofKind.lanes.set(lane, { ...laneName(lane), order: new SortedRows(3) });
+      must(ofKind.lanes.get(lane)).order.add(due, rows.epoch(address), number);
       this.onStored?.();
     }
     if (state !== "active") return;
@@ -141,7 +148,7 @@ export class SessionIndex {
       active: new NumberSet(),
       stored: new NumberSet(),
       dead: new NumberSet(),
-      order: new SortedRows(3),
+      lanes: new Map<number, Lane>(),
     };
     this.#kinds.set(kind, made);
     return made;
@@ -151,12 +158,4 @@ export class SessionIndex {
     const { active, stored, dead } = this.totalsOf(kind);
     if (active + stored + dead === 0) this.#kinds.delete(kind);
   }
-}
-
-/** Returns the index whose first session is due earliest, or `undefined` if all are empty. */
-export function firstOf(orders: readonly SortedRows[]): SortedRows | undefined {
-  let first: SortedRows | undefined;
-  for (const order of orders)
-    if (order.size > 0 && (first === undefined || order.isAheadOf(first))) first = order;
-  return first;
 }

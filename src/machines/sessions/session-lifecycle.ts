@@ -27,6 +27,7 @@ export interface SessionOpening {
   /** If set, the session starts in the stored state, and is due after this delay. */
   readonly afterMs?: number | undefined;
   readonly traceparent?: string;
+  readonly lane?: number;
 }
 
 /** The body of a `turn` operation. */
@@ -72,6 +73,7 @@ export class SessionLifecycle {
       recordsCount: data === undefined ? 0 : 1,
       bytes,
       state: afterMs === undefined ? "active" : "stored",
+      lane: opening.lane ?? 0,
       tag,
       owner,
     });

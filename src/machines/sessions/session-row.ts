@@ -7,9 +7,10 @@
  *                     16  f64 opened at              36  u32 bytes of all records
  *                     24  u32 number of the kind     40  u8  state: 0 active, 1 stored, 2 dead
  *                     41  u8  bytes of the tag
- *                     42      tag, then the owner if it is active and not detached:
+ *                     42      tag, [u32 lane], then the owner if it is active and not detached:
  *                             f64 node, f64 run, f64 connection
  *
+ * The state has 128 added if the row has a lane other than 0 (feature level 3).
  * `due` is log time in ms: when an active session counts as hung, or a stored session is due.
  * It is 0 for a dead session.
  */
@@ -24,6 +25,8 @@ import type { TableSlots } from "../row-slots.ts";
 const tableId = 7;
 const keyBytes = 8;
 const tagStart = 42;
+const hasLane = 128;
+const laneBytes = 4;
 
 /** A state is stored as its index in this list, so the order must not change. */
 const states = ["active", "stored", "dead"] as const satisfies readonly SessionState[];
@@ -41,6 +44,8 @@ export interface SessionRow {
   readonly recordsCount: number;
   readonly bytes: number;
   readonly state: SessionState;
+  /** See `lanes.ts`. */
+  readonly lane: number;
   /** The tag, without its braces. */
   readonly tag: string;
   /** {@link detached} unless the session is active and belongs to a connection. */
@@ -110,15 +115,22 @@ export class SessionRows {
   }
 
   state(address: number): SessionState {
-    return must(states[must(this.#buffer(address)[this.#body(address) + 40])]);
+    return must(states[must(this.#buffer(address)[this.#body(address) + 40]) & ~hasLane]);
+  }
+
+  lane(address: number): number {
+    const body = this.#body(address);
+    const buffer = this.#buffer(address);
+    if (must(buffer[body + 40]) < hasLane) return 0;
+    return buffer.readUInt32LE(body + tagStart + must(buffer[body + tagStart - 1]));
   }
 
   owner(address: number): Owner {
     const end = this.#table.bodyEnd(address);
     const body = this.#body(address);
     const buffer = this.#buffer(address);
-    const start = body + tagStart + must(buffer[body + tagStart - 1]);
-    if (start === end) return detached;
+    const start = end - ownerBytes;
+    if (start < body + tagStart + must(buffer[body + tagStart - 1])) return detached;
     return {
       node: buffer.readDoubleLE(start),
       run: buffer.readDoubleLE(start + 8),
@@ -140,6 +152,7 @@ export class SessionRows {
       recordsCount: buffer.readUInt32LE(body + 32),
       bytes: buffer.readUInt32LE(body + 36),
       state: this.state(address),
+      lane: this.lane(address),
       tag: buffer.toString("utf8", tag, tag + must(buffer[tag - 1])),
       owner: this.owner(address),
     };
@@ -149,7 +162,8 @@ export class SessionRows {
   put(session: SessionRow): void {
     const tag = Buffer.from(session.tag, "utf8");
     const owned = session.state === "active" && !isDetached(session.owner);
-    const bytes = tagStart + tag.length + (owned ? ownerBytes : 0);
+    const ownerStart = tagStart + tag.length + (session.lane === 0 ? 0 : laneBytes);
+    const bytes = ownerStart + (owned ? ownerBytes : 0);
     const address = this.#table.prepare(this.#keyOf(session.number), 0, keyBytes, bytes);
     const buffer = this.#buffer(address);
     const body = this.#body(address);
@@ -160,11 +174,12 @@ export class SessionRows {
     buffer.writeUInt32LE(session.repeats, body + 28);
     buffer.writeUInt32LE(session.recordsCount, body + 32);
     buffer.writeUInt32LE(session.bytes, body + 36);
-    buffer[body + 40] = states.indexOf(session.state);
+    buffer[body + 40] = states.indexOf(session.state) | (session.lane === 0 ? 0 : hasLane);
     buffer[body + 41] = tag.length;
     tag.copy(buffer, body + tagStart);
+    if (session.lane !== 0) buffer.writeUInt32LE(session.lane, body + tagStart + tag.length);
     if (owned) {
-      const start = body + tagStart + tag.length;
+      const start = body + ownerStart;
       buffer.writeDoubleLE(session.owner.node, start);
       buffer.writeDoubleLE(session.owner.run, start + 8);
       buffer.writeDoubleLE(session.owner.connection, start + 16);

@@ -14,6 +14,7 @@
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import type { DeliveredSession, RequestOf, ResponseOf } from "../../protocol/requests.ts";
+import { parseTakenKind } from "../../protocol/workflow-names.ts";
 import type { State } from "../../state/state.ts";
 import type { Moment, TimedMachine } from "../machine.ts";
 import type { MachineContext } from "../notices.ts";
@@ -28,11 +29,11 @@ import {
   reservationFor,
 } from "../owner.ts";
 import type { RowSlot, TableSlots } from "../row-slots.ts";
-import type { SortedRows } from "../sorted-rows.ts";
 import { KindRows, decodeKinds } from "./kind-rows.ts";
 import type { KindSettings } from "./kinds.ts";
+import { type Lane, nextLane } from "./lanes.ts";
 import { parseSessionId } from "./session-id.ts";
-import { SessionIndex, type SessionTotals, firstOf } from "./session-index.ts";
+import { SessionIndex, type SessionTotals } from "./session-index.ts";
 import { type SessionOpening, SessionLifecycle } from "./session-lifecycle.ts";
 import { SessionNotes } from "./session-notes.ts";
 import { flagData, flagDetached, flagStored } from "./session-operation.ts";
@@ -110,22 +111,27 @@ export class SessionMachine implements TimedMachine, Holder {
     return sum;
   }
 
-  /** The earliest due log time among stored sessions of these kinds; Infinity if none. */
-  nextStored(kinds: readonly string[]): number {
+  /**
+   * The earliest due log time among stored sessions of these kinds; Infinity if none. A run that is
+   * due to resume at `resumesAtMs` counts as long overdue, so that its partition is asked first.
+   */
+  nextStored(kinds: readonly string[], resumesAtMs = -Infinity): number {
     let next = Infinity;
-    for (const name of kinds) {
-      for (const number of this.#kinds.numbersOf(name)) {
-        next = Math.min(next, this.#index.storedOf(number)?.first() ?? Infinity);
+    for (const name of kinds)
+      for (const { order, isResumed } of this.#lanesOf(name) ?? []) {
+        const dueMs = order.first();
+        next = Math.min(
+          next,
+          isResumed && dueMs <= resumesAtMs ? dueMs - limits.delayMaxMs : dueMs,
+        );
       }
-    }
     return next;
   }
 
   /** Counts the due sessions of all kinds with this name. Counting may stop at `enough`. */
   dueCount(kind: string, nowMs: number, enough?: number): number {
     let count = 0;
-    for (const number of this.#kinds.numbersOf(kind))
-      count += this.#index.storedOf(number)?.countUpTo(nowMs, enough) ?? 0;
+    for (const { order } of this.#lanesOf(kind) ?? []) count += order.countUpTo(nowMs, enough);
     return count;
   }
 
@@ -148,7 +154,7 @@ export class SessionMachine implements TimedMachine, Holder {
 
   /** Throws TrubaError NOKIND unless there is such a kind, open or closed. */
   mustHaveKind(name: string): void {
-    if (this.#kinds.numbersOf(name).length === 0) kindNumbers(this.#kinds, name);
+    if (this.#lanesOf(name) === undefined) kindNumbers(this.#kinds, name);
   }
 
   /** Throws TrubaError BADSESSION, NOSESSION, NOKIND, BADVALUE. */
@@ -358,22 +364,19 @@ export class SessionMachine implements TimedMachine, Holder {
   #take(operation: OperationReader, moment: Moment): Outcome {
     const owner = readOwner(operation);
     const count = operation.u16();
-    const orders: SortedRows[] = [];
+    const lanes: Lane[] = [];
     for (let kinds = operation.u16(); kinds > 0; kinds--) {
       const name = text(operation, "latin1");
-      const numbers = this.#kinds.numbersOf(name);
-      if (numbers.length === 0) return noKind(name);
-      for (const number of numbers) {
-        const stored = this.#index.storedOf(number);
-        if (stored !== undefined) orders.push(stored);
-      }
+      const ofKind = this.#lanesOf(name);
+      if (ofKind === undefined) return noKind(name);
+      lanes.push(...ofKind);
     }
     const sessions: DeliveredSession[] = [];
     let bytes = 0;
     while (sessions.length < count) {
-      const first = firstOf(orders);
-      if (first === undefined || first.first() > moment.timestamp) break;
-      const session = this.#rows.read(this.#rows.find(first.first(2)));
+      const lane = nextLane(lanes, moment, sessions.length);
+      if (lane === undefined) break;
+      const session = this.#rows.read(this.#rows.find(lane.order.first(2)));
       bytes += session.bytes;
       if (this.#kinds.isWorkflow(session.kind))
         bytes += this.#tables.runs().inboxBytes(session.number);
@@ -381,6 +384,17 @@ export class SessionMachine implements TimedMachine, Holder {
       sessions.push(this.#life.deliver(session, owner, moment));
     }
     return { kind: "sessions", sessions };
+  }
+
+  /** The lanes from which a take of this name delivers; `undefined` if there is no such kind. */
+  #lanesOf(name: string): Lane[] | undefined {
+    const { kind, version } = parseTakenKind(name);
+    const numbers = this.#kinds.numbersOf(this.#tables.context.level() >= 3 ? kind : name);
+    if (numbers.length === 0) return undefined;
+    const lanes: Lane[] = [];
+    for (const number of numbers)
+      for (const lane of this.#index.lanesOf(number)) if (lane.version <= version) lanes.push(lane);
+    return lanes;
   }
 
   #releaseAll(numbers: readonly number[], release: Release): number {

@@ -5,8 +5,8 @@ export const runEnds = ["done", "failed", "cancelled"] as const;
 export type RunEvent = "started" | (typeof runEnds)[number];
 
 export class RunEvents {
-  /** Called during apply. */
-  listener: ((workflow: string, event: RunEvent) => void) | undefined;
+  /** Called during apply. `deleted` is about the workflow itself. */
+  listener: ((workflow: string, event: RunEvent | "deleted") => void) | undefined;
   readonly #undo: UndoList;
 
   constructor(undo: UndoList) {
@@ -14,7 +14,7 @@ export class RunEvents {
   }
 
   /** An event in a group is reported only if the group commits. */
-  report(workflow: string, event: RunEvent): void {
+  report(workflow: string, event: RunEvent | "deleted"): void {
     const settle = (): void => this.listener?.(workflow, event);
     if (this.#undo.active) this.#undo.note({ undo() {}, settle }, 0, 0);
     else settle();

@@ -1,5 +1,5 @@
 /** Indexes of runs. Only the table's change hook updates them, so a rollback restores them too. */
-import { type RunState, runStates } from "../../protocol/workflow-verbs.ts";
+import { type RunState, isOpenRun, runStates } from "../../protocol/workflow-verbs.ts";
 import { NumberSet } from "../number-set.ts";
 import { SortedRows } from "../sorted-rows.ts";
 import type { IndexedRun } from "./run-row.ts";
@@ -13,8 +13,12 @@ export interface RunsOfKind {
 }
 
 export class RunIndex {
-  /** Finished runs by expiry and number. */
+  /** Runs that have ended, by expiry and number. */
   readonly expiries = new SortedRows(2);
+  /** Open runs by deadline and number. */
+  readonly deadlines = new SortedRows(2);
+  /** Failed runs whose error was handled, by parent and number. */
+  readonly handled = new SortedRows(2);
   readonly #kinds = new Map<number, RunsOfKind>();
 
   of(kind: number): RunsOfKind {
@@ -28,7 +32,10 @@ export class RunIndex {
     return runs;
   }
 
-  enter({ number, kind, state, endedAtMs, expiresAtMs, bytes }: IndexedRun): void {
+  enter(run: IndexedRun): void {
+    const { number, kind, state, endedAtMs, expiresAtMs, deadlineAtMs, bytes } = run;
+    if (deadlineAtMs > 0 && isOpenRun(state)) this.deadlines.add(deadlineAtMs, number);
+    if (run.isHandled) this.handled.add(run.parent, number);
     const runs = this.of(kind);
     runs.byState[state].add(number);
     if (expiresAtMs > 0) this.expiries.add(expiresAtMs, number);
@@ -36,12 +43,26 @@ export class RunIndex {
     runs.historiesBytes += bytes;
   }
 
-  leave({ number, kind, state, endedAtMs, expiresAtMs, bytes }: IndexedRun): void {
+  leave(run: IndexedRun): void {
+    const { number, kind, state, endedAtMs, expiresAtMs, deadlineAtMs, bytes } = run;
+    if (deadlineAtMs > 0 && isOpenRun(state)) this.deadlines.delete(deadlineAtMs, number);
+    if (run.isHandled) this.handled.delete(run.parent, number);
     const runs = this.of(kind);
     runs.byState[state].delete(number);
     if (expiresAtMs > 0) this.expiries.delete(expiresAtMs, number);
     if (bytes > 0) runs.histories.delete(endedAtMs, number);
     runs.historiesBytes -= bytes;
+  }
+
+  /** The workflow must have no runs. */
+  forget(kind: number): void {
+    this.#kinds.delete(kind);
+  }
+
+  handledBy(parent: number): number[] {
+    const children: number[] = [];
+    this.handled.each(parent - 1, (of, child) => of === parent && children.push(child) > 0);
+    return children;
   }
 
   /** The lowest number above `after` among the runs in these states; Infinity if none. */

@@ -4,7 +4,10 @@
  *
  *     key of a row     f64 number of the run, u32 place
  *     place 0          its result or its error, as JSON
- *           1 + index  a signal: u8 type, f64 log time, u8 bytes of the name, name, JSON
+ *           1 + index  a signal: u8 type, f64 log time, u8 bytes of the name, name, [start], JSON
+ *     a start          u32 bytes of the start, u32 version, u32 checksum of the input, input
+ *
+ * The type has 128 added if the signal has a start (feature level 3).
  */
 import { must } from "../../base/assert.ts";
 import { type RunSignal, runSignalTypes } from "../../protocol/workflow-verbs.ts";
@@ -15,8 +18,20 @@ import type { RunRow } from "./run-row.ts";
 
 const tableId = 35;
 const nameAt = 10;
+const hasStart = 128;
+const inputAt = 12;
 
-export type NewSignal = Omit<RunSignal, "index">;
+/** How a signal starts its run, if that is missing or ends without consuming it. */
+export interface SignalStart {
+  /** 0 means the workflow's current version. */
+  readonly version: number;
+  /** JSON text. */
+  readonly input: string;
+  readonly inputChecksum: number;
+}
+
+export type StoredSignal = RunSignal & { readonly start?: SignalStart };
+export type NewSignal = Omit<StoredSignal, "index">;
 
 /** Methods that change the inbox return the run with its new counts, for the caller to store. */
 export class RunNotes {
@@ -40,8 +55,8 @@ export class RunNotes {
   }
 
   /** Returns the unconsumed signals starting at index `from`, oldest first. */
-  signals(run: RunRow, from = 0): RunSignal[] {
-    const signals: RunSignal[] = [];
+  signals(run: RunRow, from = 0): StoredSignal[] {
+    const signals: StoredSignal[] = [];
     for (let index = from; index < run.sent; index++) {
       const signal = this.#signal(run, index);
       if (signal !== undefined) signals.push(signal);
@@ -50,9 +65,15 @@ export class RunNotes {
   }
 
   addSignal(run: RunRow, signal: NewSignal): RunRow {
-    const { type, atMs, name, data = "" } = signal;
-    const row = Buffer.concat([Buffer.alloc(nameAt), Buffer.from(name + data)]);
-    row[0] = runSignalTypes.indexOf(type);
+    const { type, atMs, name, data = "", start } = signal;
+    const ofStart = start === undefined ? [] : [encodeStart(start)];
+    const row = Buffer.concat([
+      Buffer.alloc(nameAt),
+      Buffer.from(name),
+      ...ofStart,
+      Buffer.from(data),
+    ]);
+    row[0] = runSignalTypes.indexOf(type) | (start === undefined ? 0 : hasStart);
     row.writeDoubleLE(atMs, 1);
     row[nameAt - 1] = Buffer.byteLength(name);
     this.#rows.put(run.number, 1 + run.sent, row);
@@ -73,22 +94,38 @@ export class RunNotes {
     return { ...run, sent: 0, signalsCount: 0, signalsBytes: 0, endsBytes: 0 };
   }
 
-  #signal({ number }: RunRow, index: number): RunSignal | undefined {
+  #signal({ number }: RunRow, index: number): StoredSignal | undefined {
     const row = this.#rows.get(number, 1 + index);
     if (row === undefined) return undefined;
-    const dataAt = nameAt + row.readUInt8(nameAt - 1);
+    const type = row.readUInt8(0);
+    const nameEnd = nameAt + row.readUInt8(nameAt - 1);
+    const dataAt = nameEnd + (type < hasStart ? 0 : row.readUInt32LE(nameEnd));
     return {
       index,
-      type: must(runSignalTypes[row.readUInt8(0)]),
-      name: row.toString("utf8", nameAt, dataAt),
+      type: must(runSignalTypes[type & ~hasStart]),
+      name: row.toString("utf8", nameAt, nameEnd),
       atMs: row.readDoubleLE(1),
       ...(dataAt < row.length && { data: row.toString("utf8", dataAt) }),
+      ...(type >= hasStart && { start: decodeStart(row.subarray(nameEnd, dataAt)) }),
     };
   }
 }
 
-export function dataBytes({ data = "" }: Pick<NewSignal, "data">): number {
-  return Buffer.byteLength(data);
+export function dataBytes({ data = "", start }: Pick<NewSignal, "data" | "start">): number {
+  return Buffer.byteLength(data) + Buffer.byteLength(start?.input ?? "");
+}
+
+export function encodeStart({ version, inputChecksum, input }: SignalStart): Buffer {
+  const bytes = Buffer.concat([Buffer.alloc(inputAt), Buffer.from(input)]);
+  bytes.writeUInt32LE(bytes.length);
+  bytes.writeUInt32LE(version, 4);
+  bytes.writeUInt32LE(inputChecksum, 8);
+  return bytes;
+}
+
+export function decodeStart(bytes: Buffer): SignalStart {
+  const input = bytes.toString("utf8", inputAt);
+  return { version: bytes.readUInt32LE(4), inputChecksum: bytes.readUInt32LE(8), input };
 }
 
 function counted(run: RunRow, signal: NewSignal, sign: 1 | -1): RunRow {

@@ -16,10 +16,11 @@ import {
 } from "../../protocol/workflow-verbs.ts";
 import { errorOf } from "../outcome.ts";
 import { parseSessionId, sessionIdText } from "../sessions/session-id.ts";
-import type { RunLifecycle, RunTables } from "./run-lifecycle.ts";
 import { type RunName, noRun } from "./run-errors.ts";
 import type { RunRow } from "./run-row.ts";
 import { stepsOf } from "./run-steps.ts";
+import { type RunTables, findRun, nameOf, sessionOf } from "./run-tables.ts";
+import type { RunTurns } from "./run-turns.ts";
 
 type ReadVerb = VerbOf<"workflow", "read">;
 type WorkflowRead = Extract<AnyRequest, { verb: ReadVerb }>;
@@ -44,11 +45,11 @@ export function mergeWorkflows(workflows: readonly WorkflowInfo[]): WorkflowInfo
 /** Serves checked requests. Methods throw TrubaError NORUN. */
 export class RunReads {
   readonly #tables: RunTables;
-  readonly #life: RunLifecycle;
+  readonly #turns: RunTurns;
 
-  constructor(tables: RunTables, life: RunLifecycle) {
+  constructor(tables: RunTables, turns: RunTurns) {
     this.#tables = tables;
-    this.#life = life;
+    this.#turns = turns;
   }
 
   read(asked: WorkflowRead): ResponseOf<ReadVerb> {
@@ -73,11 +74,6 @@ export class RunReads {
     }
   }
 
-  find({ workflow, id }: RunName): RunRow | undefined {
-    const kind = this.#tables.workflows.kindOf(workflow);
-    return kind === undefined ? undefined : this.#tables.runs.named(kind, id);
-  }
-
   result(name: RunName): ResponseOf<"workflow.result"> {
     const run = this.#run(name);
     return { state: run.state, ...present({ output: this.#output(run), error: this.#error(run) }) };
@@ -93,7 +89,7 @@ export class RunReads {
   }
 
   #run(name: RunName): RunRow {
-    const run = this.find(name);
+    const run = findRun(this.#tables, name);
     if (run === undefined) throw errorOf(noRun(name));
     return run;
   }
@@ -111,6 +107,7 @@ export class RunReads {
         steps: history && stepsOf(history.events, isFinished(run)),
       }),
       signals: unused.map(({ name, atMs }) => ({ name, atMs })),
+      ...(isFinished(run) && run.signalsCount > 0 && { droppedSignals: run.signalsCount }),
     };
   }
 
@@ -154,14 +151,14 @@ export class RunReads {
   #info(run: RunRow): RunInfo {
     const { state, version, restarts, createdAtMs, cancelRequested } = run;
     const parent = this.#tables.runs.get(run.parent);
-    const session = isFinished(run) ? undefined : this.#life.sessionOf(run);
+    const session = isFinished(run) ? undefined : sessionOf(this.#tables, run);
     const error = this.#error(run);
     const runningSteps =
-      session?.state === "active" ? this.#life.runningSteps(run.number) : undefined;
+      session?.state === "active" ? this.#turns.runningSteps(run.number) : undefined;
     // A run without a deadline is stored with the maximum delay, which is not a real due time.
     const isDue = session?.state === "stored" && session.dueAtMs < createdAtMs + limits.delayMaxMs;
     return {
-      ...this.#life.nameOf(run),
+      ...nameOf(this.#tables, run),
       state,
       version,
       restarts,
@@ -172,15 +169,15 @@ export class RunReads {
         dueAtMs: isDue ? session.dueAtMs : undefined,
         // Lists stay small without it.
         error: error && without(error, "stack"),
-        parent: parent && this.#life.nameOf(parent),
+        parent: parent && nameOf(this.#tables, parent),
       }),
       cursor: sessionIdText(run.number, tagOfRun(run.id)),
-      ...present({ runningSteps }),
+      ...present({ runningSteps, deadlineAtMs: run.deadlineAtMs || undefined }),
     };
   }
 
   #records(run: RunRow): Buffer[] {
-    const { recordsCount } = isFinished(run) ? run : this.#life.sessionOf(run);
+    const { recordsCount } = isFinished(run) ? run : sessionOf(this.#tables, run);
     return this.#tables.sessions.records.read(run.number, recordsCount);
   }
 
@@ -189,6 +186,8 @@ export class RunReads {
   }
 
   #error(run: RunRow): RecordedError | undefined {
+    if (run.state === "cancelled" && run.hasTimedOut)
+      return { name: "TimeoutError", message: "the run took longer than its timeout" };
     if (run.state !== "failed" && run.state !== "blocked") return undefined;
     const { name, message, code, stack } = JSON.parse(
       must(this.#tables.notes.outcome(run)),

@@ -10,8 +10,9 @@
  *                      36  u32 number of the kind     68  u32 bytes of those
  *                      40  u32 version                72  u32 checksum of the first input
  *                      44  u32 restarts               76  u8  state
- *                      77  u8  flags (1 cancel requested, 2 final)
- *                      78      id
+ *                      77  u8  flags (1 cancel requested, 2 final; from feature level 3 on:
+ *                              4 has a deadline, 8 timed out, 16 must consume, 32 handled)
+ *                      78      id, [f64 deadline]
  *
  *     key of a name    u32 number of the kind, id
  *     body of a name   f64 number of the run
@@ -28,13 +29,22 @@ const runsTableId = 33;
 const namesTableId = 34;
 const keyBytes = 8;
 const idAt = 78;
-const flags = { cancelRequested: 1, final: 2 } as const;
+const flags = {
+  cancelRequested: 1,
+  final: 2,
+  deadline: 4,
+  timedOut: 8,
+  mustConsume: 16,
+  handled: 32,
+} as const;
 
 export interface RunRow {
   readonly number: number;
   readonly createdAtMs: number;
   readonly endedAtMs: number;
   readonly expiresAtMs: number;
+  /** When the run is cancelled if it is still open, or 0. */
+  readonly deadlineAtMs: number;
   readonly parent: number;
   /** The parent's restart count when this run started. A restarted parent is not notified. */
   readonly parentRestarts: number;
@@ -42,6 +52,7 @@ export interface RunRow {
   readonly version: number;
   readonly restarts: number;
   readonly sent: number;
+  /** For a finished run: the signals that it has dropped. */
   readonly signalsCount: number;
   readonly signalsBytes: number;
   readonly endsBytes: number;
@@ -53,13 +64,27 @@ export interface RunRow {
   readonly cancelRequested: boolean;
   /** The run has failed and cannot be retried. */
   readonly isFinal: boolean;
+  /** Its deadline has requested the cancellation. */
+  readonly hasTimedOut: boolean;
+  /** A signal has started the run, which has consumed no signal since. */
+  readonly mustConsume: boolean;
+  /** The run has failed, and its parent's code has received the error. */
+  readonly isHandled: boolean;
   readonly id: string;
 }
 
 /** The part of a row that indexes need. */
 export type IndexedRun = Pick<
   RunRow,
-  "number" | "kind" | "state" | "endedAtMs" | "expiresAtMs" | "bytes"
+  | "number"
+  | "kind"
+  | "state"
+  | "endedAtMs"
+  | "expiresAtMs"
+  | "deadlineAtMs"
+  | "bytes"
+  | "parent"
+  | "isHandled"
 >;
 
 export class RunRows {
@@ -115,7 +140,8 @@ export class RunRows {
   /** Replaces the row of an existing run. */
   put(run: RunRow): void {
     const table = this.#runs;
-    const bytes = idAt + Buffer.byteLength(run.id);
+    const idEnd = idAt + Buffer.byteLength(run.id);
+    const bytes = idEnd + (run.deadlineAtMs === 0 ? 0 : 8);
     const address = table.prepare(this.#keyOf(run.number), 0, keyBytes, bytes);
     const buffer = table.slab.buffer(address);
     const body = table.bodyStart(address);
@@ -136,8 +162,14 @@ export class RunRows {
     buffer.writeUInt32LE(run.inputChecksum, body + 72);
     buffer[body + 76] = runStates.indexOf(run.state);
     buffer[body + 77] =
-      (run.cancelRequested ? flags.cancelRequested : 0) | (run.isFinal ? flags.final : 0);
-    buffer.write(run.id, body + idAt, bytes - idAt);
+      (run.cancelRequested ? flags.cancelRequested : 0) |
+      (run.isFinal ? flags.final : 0) |
+      (run.deadlineAtMs === 0 ? 0 : flags.deadline) |
+      (run.hasTimedOut ? flags.timedOut : 0) |
+      (run.mustConsume ? flags.mustConsume : 0) |
+      (run.isHandled ? flags.handled : 0);
+    buffer.write(run.id, body + idAt, idEnd - idAt);
+    if (run.deadlineAtMs !== 0) buffer.writeDoubleLE(run.deadlineAtMs, body + idEnd);
     table.put(address);
   }
 
@@ -150,10 +182,15 @@ export class RunRows {
   indexed(address: number): IndexedRun {
     const buffer = this.#runs.slab.buffer(address);
     const body = this.#runs.bodyStart(address);
+    const set = buffer.readUInt8(body + 77);
+    const hasDeadline = (set & flags.deadline) !== 0;
     return {
       number: buffer.readDoubleLE(this.#runs.keyStart(address)),
       endedAtMs: buffer.readDoubleLE(body + 8),
       expiresAtMs: buffer.readDoubleLE(body + 16),
+      deadlineAtMs: hasDeadline ? buffer.readDoubleLE(this.#runs.bodyEnd(address) - 8) : 0,
+      parent: buffer.readDoubleLE(body + 24),
+      isHandled: (set & flags.handled) !== 0,
       kind: buffer.readUInt32LE(body + 36),
       bytes: buffer.readUInt32LE(body + 68),
       state: must(runStates[buffer.readUInt8(body + 76)]),
@@ -164,13 +201,16 @@ export class RunRows {
     const buffer = this.#runs.slab.buffer(address);
     const body = this.#runs.bodyStart(address);
     const set = buffer.readUInt8(body + 77);
-    const { number, endedAtMs, expiresAtMs, kind, bytes, state } = this.indexed(address);
+    const { number, endedAtMs, expiresAtMs, deadlineAtMs, parent, isHandled, kind, bytes, state } =
+      this.indexed(address);
+    const idEnd = this.#runs.bodyEnd(address) - (deadlineAtMs === 0 ? 0 : 8);
     return {
       number,
       createdAtMs: buffer.readDoubleLE(body),
       endedAtMs,
       expiresAtMs,
-      parent: buffer.readDoubleLE(body + 24),
+      deadlineAtMs,
+      parent,
       parentRestarts: buffer.readUInt32LE(body + 32),
       kind,
       version: buffer.readUInt32LE(body + 40),
@@ -185,7 +225,10 @@ export class RunRows {
       state,
       cancelRequested: (set & flags.cancelRequested) !== 0,
       isFinal: (set & flags.final) !== 0,
-      id: buffer.toString("utf8", body + idAt, this.#runs.bodyEnd(address)),
+      hasTimedOut: (set & flags.timedOut) !== 0,
+      mustConsume: (set & flags.mustConsume) !== 0,
+      isHandled,
+      id: buffer.toString("utf8", body + idAt, idEnd),
     };
   }
 

@@ -1,6 +1,7 @@
 /** Summarizes a run's history for display: one step per call, in order of first appearance. */
+import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
-import { present } from "../../base/present.ts";
+import { present, without } from "../../base/present.ts";
 import {
   type CallEvent,
   type HistoryEvent,
@@ -14,16 +15,29 @@ import type { RunStep } from "../../protocol/workflow-verbs.ts";
 /** Throws TrubaError DATAVERSION if a record is not an event. */
 export function stepsOf(events: readonly HistoryEvent[], isFinished: boolean): RunStep[] {
   const steps = new Map<string, RunStep>();
-  const dropWaits = (): void => {
-    for (const [key, { untilMs: _, ...step }] of steps)
-      if (step.state === "waiting") steps.set(key, { ...step, state: "dropped" });
+  const drop = (keys: Iterable<string>): void => {
+    for (const key of keys) {
+      const step = steps.get(key);
+      if (step?.state === "waiting")
+        steps.set(key, { ...without(step, "untilMs"), state: "dropped" });
+    }
   };
   for (const [index, event] of events.entries()) {
     try {
-      if (event.event === "cancel") dropWaits();
-      else if (event.event !== "failed") {
+      if (event.event === "cancel") drop(steps.keys());
+      else if (event.event === "stop") {
+        drop(event.dropped);
+        for (const key of event.dropped)
+          steps.set(key, checked({ ...must(steps.get(key)), endedAtMs: event.atMs }));
+      } else if (
+        event.event !== "failed" &&
+        event.event !== "values" &&
+        event.event !== "started"
+      ) {
         const key = keyOfCall(event);
-        steps.set(key, checked(withEvent(steps.get(key) ?? begun(event), event)));
+        const scope = steps.get(event.scope ?? "")?.name;
+        const before = steps.get(key) ?? { ...begun(event), ...present({ scope }) };
+        steps.set(key, checked(withEvent(before, event)));
       }
     } catch (cause) {
       // Any client may write a turn, so a record may contain arbitrary data.
@@ -31,7 +45,7 @@ export function stepsOf(events: readonly HistoryEvent[], isFinished: boolean): R
       throw new TrubaError("DATAVERSION", text, { cause });
     }
   }
-  if (isFinished) dropWaits();
+  if (isFinished) drop(steps.keys());
   return [...steps.values()];
 }
 
@@ -74,8 +88,16 @@ function withEvent(before: RunStep, event: CallEvent): RunStep {
       return { ...before, errors };
     case "timeout":
       return { ...step, state: "timeout", endedAtMs: atMs };
-    case "error":
-      return { ...step, state: "failed", attempts, errors, endedAtMs: atMs };
+    case "error": {
+      const hasTimedOut = step.state === "timeout" && event.error.name === "TimeoutError";
+      return {
+        ...step,
+        state: hasTimedOut ? "timeout" : "failed",
+        attempts,
+        errors,
+        endedAtMs: atMs,
+      };
+    }
     case "done": {
       const output = JSON.stringify(event.value) as string | undefined;
       return { ...step, state: "done", attempts, endedAtMs: atMs, ...present({ output }) };

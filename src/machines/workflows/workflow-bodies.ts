@@ -5,15 +5,23 @@
  *     define           text workflow, u8 1 to alter, f64 version, f64 keep ms, f64 keep bytes,
  *                      f64 maximum bytes, f64 silence ms
  *     start            text traceparent, text workflow, text id (empty = none), text tag,
- *                      u8 1 to create, u32 version, u32 checksum of the input, f64 parent, JSON
- *     cancel, retry, remove    text workflow, text id
+ *                      u8 flags (1 create, 2 timed), u32 version, u32 checksum of the input,
+ *                      f64 parent, [f64 delay ms, f64 timeout ms], JSON
+ *     delete           text workflow
+ *     cancel, remove   text workflow, text id
+ *     retry            text workflow, text id, [u8 1 to force]
  *     signal           text workflow, text id, text name, JSON
+ *     signal or start  text workflow, text id, u8 1 to create, start (see run-notes.ts), text name,
+ *                      JSON
  *     turn             text tag, f64 number, f64 epoch, f64 signals seen, u8 next,
- *                      u8 flags (1 final, 2 has running steps), u32 version, f64 until,
- *                      u16 used signals, each f64 index, u16 records, each u32 bytes and record,
- *                      [u16 bytes, running steps], JSON
+ *                      u8 flags (1 final, 2 has running steps, 4 has handled children),
+ *                      u32 version, f64 until, u16 used signals, each f64 index, u16 records, each
+ *                      u32 bytes and record, [u16 bytes, running steps],
+ *                      [u16 children, each text workflow and text id], JSON
+ *     fail             text tag, f64 number, JSON
  *     receipt          text receipt, u16 slot, u8 action, f64 until
  *
+ * The parts in brackets need feature level 3.
  * The traceparent comes first in `start`, where `once` skips it: a retry may have another trace.
  */
 import { must } from "../../base/assert.ts";
@@ -23,12 +31,63 @@ import type { Moment } from "../machine.ts";
 import type { OperationReader, OperationWriter } from "../operation.ts";
 import type { SessionId } from "../sessions/session-id.ts";
 import { type Receipt, receiptActions } from "./receipts.ts";
-import type { RunTurn, Start } from "./run-lifecycle.ts";
-import type { NewSignal } from "./run-notes.ts";
+import { type NewSignal, type SignalStart, decodeStart, encodeStart } from "./run-notes.ts";
 import type { RunName } from "./run-errors.ts";
 
 const turnFinal = 1;
 const turnRunning = 2;
+const turnHandled = 4;
+const startCreates = 1;
+const startTimed = 2;
+
+/** The body of a `start` operation. */
+export interface Start {
+  readonly workflow: string;
+  /** If omitted, the run gets the id of its session, which is built from `tag`. */
+  readonly id: string | undefined;
+  readonly tag: string;
+  /** JSON text. */
+  readonly input: string | undefined;
+  readonly inputChecksum: number;
+  /** 0 means the workflow's current version. */
+  readonly version: number;
+  readonly creates: boolean;
+  /** The number of the parent run, or 0. */
+  readonly parent: number;
+  readonly traceparent: string;
+  readonly delayMs: number;
+  /** Counts from the end of the delay. 0 means none. */
+  readonly timeoutMs: number;
+}
+
+/** The body of a `turn` operation. */
+export interface RunTurn {
+  readonly seen: number;
+  readonly records: readonly Buffer[];
+  readonly used: readonly number[];
+  readonly next: (typeof runTurnEnds)[number];
+  readonly untilMs: number;
+  /** JSON text. */
+  readonly data: string | undefined;
+  /** 0 keeps the current version. */
+  readonly version: number;
+  readonly isFinal: boolean;
+  /** The running steps as JSON, or empty. */
+  readonly running: string;
+  /** The failed children whose errors the code has received. */
+  readonly handled: readonly RunName[];
+}
+
+export interface StartingSignal<Signal = NewSignal> {
+  readonly name: RunName;
+  readonly creates: boolean;
+  readonly signal: Signal & { readonly start: SignalStart };
+}
+
+interface LateFailure extends SessionId {
+  /** JSON text. */
+  readonly error: string;
+}
 
 interface Definition {
   readonly workflow: string;
@@ -66,25 +125,43 @@ export function writeStart(writer: OperationWriter, start: Start): void {
   writer.shortAscii(start.traceparent);
   writeRunName(writer, { workflow: start.workflow, id: start.id ?? "" });
   writer.short(Buffer.from(start.tag));
-  writer.u8(+start.creates);
+  writer.u8((start.creates ? startCreates : 0) | (isTimed(start) ? startTimed : 0));
   writer.u32(start.version);
   writer.u32(start.inputChecksum);
   writer.f64(start.parent);
+  if (isTimed(start)) for (const ms of [start.delayMs, start.timeoutMs]) writer.f64(ms);
   writeJson(writer, start.input);
 }
 
+export function isTimed({
+  delayMs = 0,
+  timeoutMs = 0,
+}: Partial<Pick<Start, "delayMs" | "timeoutMs">>): boolean {
+  return delayMs + timeoutMs > 0;
+}
+
 export function readStart(operation: OperationReader): Start {
+  const traceparent = text(operation);
+  const { workflow, id } = readRunName(operation);
+  const tag = text(operation);
+  const flags = operation.u8();
   return {
-    traceparent: text(operation),
-    workflow: text(operation),
-    id: text(operation) || undefined,
-    tag: text(operation),
-    creates: operation.u8() === 1,
+    traceparent,
+    workflow,
+    id: id || undefined,
+    tag,
+    creates: (flags & startCreates) !== 0,
     version: operation.u32(),
     inputChecksum: operation.u32(),
     parent: operation.f64(),
+    delayMs: (flags & startTimed) === 0 ? 0 : operation.f64(),
+    timeoutMs: (flags & startTimed) === 0 ? 0 : operation.f64(),
     input: json(operation),
   };
+}
+
+export function readWorkflowName(operation: OperationReader): string {
+  return text(operation);
 }
 
 export function writeRunName(writer: OperationWriter, { workflow, id }: RunName): void {
@@ -110,6 +187,34 @@ export function readSignal(operation: OperationReader, { timestamp }: Moment): N
   return { type: "signal", name, atMs: timestamp, ...present({ data: json(operation) }) };
 }
 
+export function writeStartingSignal(
+  writer: OperationWriter,
+  { name, creates, signal }: StartingSignal<Pick<NewSignal, "name" | "data">>,
+): void {
+  writeRunName(writer, name);
+  writer.u8(+creates);
+  writer.bytesOf(encodeStart(signal.start));
+  writeSignal(writer, signal);
+}
+
+export function readStartingSignal(operation: OperationReader, moment: Moment): StartingSignal {
+  const name = readRunName(operation);
+  const creates = operation.u8() === 1;
+  const start = decodeStart(bytes(operation, operation.buffer.readUInt32LE(operation.at)));
+  return { name, creates, signal: { ...readSignal(operation, moment), start } };
+}
+
+export function writeLateFailure(writer: OperationWriter, failure: LateFailure): void {
+  writer.short(failure.tag);
+  writer.f64(failure.number);
+  writeJson(writer, failure.error);
+}
+
+export function readLateFailure(operation: OperationReader): LateFailure {
+  const tag = bytes(operation, operation.u8());
+  return { tag, number: operation.f64(), error: must(json(operation)) };
+}
+
 export function writeRunTurn(writer: OperationWriter, held: HeldTurn): void {
   const { turn } = held;
   writer.short(held.tag);
@@ -117,7 +222,11 @@ export function writeRunTurn(writer: OperationWriter, held: HeldTurn): void {
   writer.f64(held.epoch);
   writer.f64(turn.seen);
   writer.u8(runTurnEnds.indexOf(turn.next));
-  writer.u8((turn.isFinal ? turnFinal : 0) | (turn.running === "" ? 0 : turnRunning));
+  writer.u8(
+    (turn.isFinal ? turnFinal : 0) |
+      (turn.running === "" ? 0 : turnRunning) |
+      (turn.handled.length === 0 ? 0 : turnHandled),
+  );
   writer.u32(turn.version);
   writer.f64(turn.untilMs);
   writer.u16(turn.used.length);
@@ -131,6 +240,8 @@ export function writeRunTurn(writer: OperationWriter, held: HeldTurn): void {
     writer.u16(Buffer.byteLength(turn.running));
     writeJson(writer, turn.running);
   }
+  if (turn.handled.length > 0) writer.u16(turn.handled.length);
+  for (const child of turn.handled) writeRunName(writer, child);
   writeJson(writer, turn.data);
 }
 
@@ -155,6 +266,7 @@ export function readRunTurn(operation: OperationReader): HeldTurn {
       used: readList(operation, () => operation.f64()),
       records: readList(operation, () => bytes(operation, operation.u32())),
       running: (flags & turnRunning) === 0 ? "" : bytes(operation, operation.u16()).toString(),
+      handled: (flags & turnHandled) === 0 ? [] : readList(operation, () => readRunName(operation)),
       data: json(operation),
     },
   };

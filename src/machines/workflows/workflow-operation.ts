@@ -14,19 +14,24 @@ import { fieldsCheck } from "../../protocol/request-check.ts";
 import type { AnyRequest, RequestOf, ResponseOf, VerbOf } from "../../protocol/requests.ts";
 import { namedFields } from "../../protocol/verb-facts.ts";
 import { kindOfWorkflow, tagOfRun } from "../../protocol/workflow-names.ts";
-import { workflowDefaults, runningSteps } from "../../protocol/workflow-verbs.ts";
+import { handledChildren, workflowDefaults, runningSteps } from "../../protocol/workflow-verbs.ts";
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
 import type { Outcome } from "../outcome.ts";
 import { parseSessionId } from "../sessions/session-id.ts";
-import type { RunTurn, Start } from "./run-lifecycle.ts";
+import type { RunName } from "./run-errors.ts";
 import { slotOfRun } from "./run-row.ts";
 import {
+  type RunTurn,
+  type Start,
+  isTimed,
   writeDefinition,
+  writeLateFailure,
   writeReceipt,
   writeRunName,
   writeRunTurn,
   writeSignal,
   writeStart,
+  writeStartingSignal,
 } from "./workflow-bodies.ts";
 
 type WorkflowVerb = VerbOf<"workflow">;
@@ -49,8 +54,10 @@ export function workflowOperation(
       const start = checkedStart(asked.request, context.tag);
       const slot = slotOfRun(start.id ?? `{${start.tag}}`);
       const encode = (writer: OperationWriter): void => writeStart(writer, start);
-      const dueKind = kindOfWorkflow(start.workflow);
-      return { code: operationCodes.workflowStart, slot, dueKind, encode };
+      const { workflow, version, delayMs } = start;
+      const dueRun = delayMs > 0 ? undefined : { kind: kindOfWorkflow(workflow), version };
+      const level = isTimed(start) ? 3 : undefined;
+      return { code: operationCodes.workflowStart, slot, level, dueRun, encode };
     }
     case "workflow.signal":
       return signalOperation(asked.request);
@@ -58,8 +65,19 @@ export function workflowOperation(
     case "workflow.retry":
     case "workflow.remove": {
       const name = asked.request;
-      const encode = (writer: OperationWriter): void => writeRunName(writer, name);
-      return { code: namedCodes[asked.verb], slot: slotOfRun(name.id), encode };
+      const isForced = "force" in name && name.force;
+      const encode = (writer: OperationWriter): void => {
+        writeRunName(writer, name);
+        if (isForced) writer.u8(1);
+      };
+      const level = isForced ? 3 : undefined;
+      return { code: namedCodes[asked.verb], slot: slotOfRun(name.id), level, encode };
+    }
+    case "workflow.fail":
+      return failOperation(asked.request);
+    case "workflow.delete": {
+      const encode = (writer: OperationWriter): void => writer.shortAscii(asked.request.workflow);
+      return { code: operationCodes.workflowDelete, slot: 0, encode };
     }
     case "workflow.receipt":
       return receiptOperation(asked.request);
@@ -85,43 +103,81 @@ export function workflowResponse(verb: WorkflowVerb, outcome: Outcome): Response
     const { atMs, sent, signals } = outcome;
     return { atMs, sent, ...present({ signals }) };
   }
-  if (outcome.kind === "count")
-    return verb === "workflow.remove"
-      ? { removed: outcome.count > 0 }
-      : { created: outcome.count > 0 };
-  const { id, state, changed } = must(outcome.kind === "run" ? outcome : undefined);
+  if (outcome.kind === "count") {
+    const hasChanged = outcome.count > 0;
+    if (verb === "workflow.remove") return { removed: hasChanged };
+    if (verb === "workflow.delete") return { deleted: hasChanged };
+    return verb === "workflow.fail" ? { failed: hasChanged } : { created: hasChanged };
+  }
+  const { id, state, changed, created } = must(outcome.kind === "run" ? outcome : undefined);
   if (verb === "workflow.start") return { id, created: changed };
-  return verb === "workflow.cancel" ? { cancelled: changed, state } : { state };
+  return verb === "workflow.cancel"
+    ? { cancelled: changed, state }
+    : { state, ...present({ created }) };
 }
 
 /** Throws TrubaError BADVALUE, BADJSON, BADSESSION or TOOLARGE. */
 export function checkedStart(request: RequestOf<"workflow.start">, tag: string): Start {
-  const { workflow, id, input, version = 0, traceparent = "" } = request;
+  const {
+    workflow,
+    id,
+    input,
+    version = 0,
+    traceparent = "",
+    delayMs = 0,
+    timeoutMs = 0,
+  } = request;
   const parent = request.parent === undefined ? undefined : parseSessionId(request.parent);
   // A child's end updates its parent in the same operation, so both must always share a partition.
   if (parent !== undefined && (id === undefined || tagOfRun(id) !== parent.tag.toString()))
     throw new TrubaError("BADVALUE", "a child run's id must have the same {tag} as its parent");
-  const value = checkedJson("input", input);
   return {
     workflow,
     id,
     tag: id === undefined ? tag : "",
     input,
-    inputChecksum: value === undefined ? 0 : checksum(Buffer.from(canonicalText(value))),
+    inputChecksum: checksumOfInput("input", input),
     version,
     creates: request.create === true,
     parent: parent?.number ?? 0,
     traceparent,
+    delayMs,
+    timeoutMs,
   };
+}
+
+function checksumOfInput(field: string, input: string | undefined): number {
+  const value = checkedJson(field, input);
+  return value === undefined ? 0 : checksum(Buffer.from(canonicalText(value)));
 }
 
 function signalOperation(request: RequestOf<"workflow.signal">): Operation {
   checkedJson("data", request.data);
+  if (request.start !== undefined) return startingSignalOperation(request, request.start);
+  if (request.version !== undefined || request.create === true)
+    throw new TrubaError("BADVALUE", "version and create apply only to a signal with start");
   const encode = (writer: OperationWriter): void => {
     writeRunName(writer, request);
     writeSignal(writer, request);
   };
   return { code: operationCodes.workflowSignal, slot: slotOfRun(request.id), encode };
+}
+
+function startingSignalOperation(request: RequestOf<"workflow.signal">, input: string): Operation {
+  const { version = 0, create: creates = false } = request;
+  const start = { version, input, inputChecksum: checksumOfInput("start", input) };
+  const encode = (writer: OperationWriter): void =>
+    writeStartingSignal(writer, { name: request, creates, signal: { ...request, start } });
+  return { code: operationCodes.workflowSignalOrStart, slot: slotOfRun(request.id), encode };
+}
+
+function failOperation({ session, data }: RequestOf<"workflow.fail">): Operation {
+  const id = parseSessionId(session);
+  if (!isRecordedError(checkedJson("data", data)))
+    throw new TrubaError("BADVALUE", "data must have a name and a message");
+  const encode = (writer: OperationWriter): void =>
+    writeLateFailure(writer, { ...id, error: data });
+  return { code: operationCodes.workflowFail, slot: slotOf(id.tag), encode };
 }
 
 function turnOperation(request: RequestOf<"workflow.turn">): Operation {
@@ -141,12 +197,13 @@ function turnOperation(request: RequestOf<"workflow.turn">): Operation {
     version,
     isFinal: request.final === true,
     running: checkedRunning(request.running),
+    handled: checkedHandled(request.handled),
   };
   return {
     code: operationCodes.workflowTurn,
     slot: slotOf(tag),
     growth: records.length === 0 && data === undefined ? 0 : undefined,
-    level: turn.running === "" ? undefined : 3,
+    level: turn.running === "" && turn.handled.length === 0 ? undefined : 3,
     encode: (writer) => writeRunTurn(writer, { number, tag, epoch, turn }),
   };
 }
@@ -185,6 +242,14 @@ function checkedRunning(text: string | undefined): string {
   if (text === undefined) return "";
   const { running } = checkRunning({ running: checkedJson("running", text) });
   return JSON.stringify(running, ["type", "name", "attempt", "startedAtMs"]);
+}
+
+const checkHandled = fieldsCheck(namedFields({ handled: handledChildren }));
+
+function checkedHandled(text: string | undefined): readonly RunName[] {
+  if (text === undefined) return [];
+  const handled: unknown = checkedJson("handled", text);
+  return checkHandled({ handled }).handled as readonly RunName[];
 }
 
 function checkedIndexes(used: Json): number[] {

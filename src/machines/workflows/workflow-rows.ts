@@ -2,7 +2,8 @@
  * Workflow definitions. Each is a session kind, plus a row for the settings that kinds lack.
  *
  *     key of a row     u32 number of the kind
- *     body of a row    f64 version, f64 keep ms, f64 keep bytes
+ *     body of a row    f64 version, f64 keep ms, f64 keep bytes,
+ *                      [f64 number of the last operation that altered it (feature level 3)]
  */
 import { limits } from "../../base/limits.ts";
 import { kindOfWorkflow, workflowOfKind } from "../../protocol/workflow-names.ts";
@@ -59,10 +60,27 @@ export class WorkflowRows {
     };
   }
 
-  /** Defines or alters a workflow. The outcome's count is 1 if the workflow is new. */
-  define(workflow: string, settings: WorkflowSettings, alters: boolean): Outcome {
+  /** The number of the operation with which a worker last started, or 0. */
+  alteredBy(kind: number): number {
+    const address = this.#table.find(this.#keyOf(kind), 0, keyBytes);
+    const bytes = this.#table.bodyEnd(address) - this.#table.bodyStart(address);
+    return bytes > 24 ? this.#table.f64(address, 24) : 0;
+  }
+
+  /** The workflow must have no runs. */
+  remove(kind: number): void {
+    this.#sessions.kinds.remove(kind);
+    this.#table.remove(this.#keyOf(kind), 0, keyBytes);
+  }
+
+  /**
+   * Defines a workflow, or alters it if `alteredBy` is an operation's number. The outcome's count
+   * is 1 if the workflow is new.
+   */
+  define(workflow: string, settings: WorkflowSettings, alteredBy?: number): Outcome {
+    const alters = alteredBy !== undefined;
     if (!alters && this.kindOf(workflow) !== undefined) return { kind: "count", count: 0 };
-    const { kinds, index } = this.#sessions;
+    const { kinds, index, context } = this.#sessions;
     const kind = kindOfClient(kindOfWorkflow(workflow), {
       delayMs: 0,
       spreadMs: 0,
@@ -72,12 +90,19 @@ export class WorkflowRows {
     });
     const outcome = kinds.create(kind, true, (number) => index.isUsed(number));
     if (outcome.kind === "error") return outcome;
-    const address = this.#table.prepare(this.#keyOf(kind.number), 0, keyBytes, 24);
+    const isNumbered = alters && context.level() >= 3;
+    const address = this.#table.prepare(
+      this.#keyOf(kind.number),
+      0,
+      keyBytes,
+      isNumbered ? 32 : 24,
+    );
     const buffer = this.#table.slab.buffer(address);
     const body = this.#table.bodyStart(address);
     buffer.writeDoubleLE(settings.version, body);
     buffer.writeDoubleLE(settings.keepMs, body + 8);
     buffer.writeDoubleLE(settings.keepBytes, body + 16);
+    if (isNumbered) buffer.writeDoubleLE(alteredBy, body + 24);
     this.#table.put(address);
     return outcome;
   }

@@ -13,23 +13,30 @@ import type { Outcome } from "../outcome.ts";
 import type { TableSlots } from "../row-slots.ts";
 import type { RunLayer } from "../sessions/session-read.ts";
 import { fenced, noSession } from "../sessions/session-errors.ts";
+import type { SessionId } from "../sessions/session-id.ts";
+import type { SessionRow } from "../sessions/session-row.ts";
 import type { SessionMachine } from "../sessions/sessions.ts";
 import { sortedEntryBytes } from "../sorted-rows.ts";
 import { Receipts } from "./receipts.ts";
 import { RunEvents } from "./run-events.ts";
 import { RunIndex } from "./run-index.ts";
-import { RunLifecycle, type RunTables, type Start } from "./run-lifecycle.ts";
+import { RunLifecycle } from "./run-lifecycle.ts";
 import { RunNotes } from "./run-notes.ts";
 import { RunReads } from "./run-reads.ts";
 import { type RunName, noRun } from "./run-errors.ts";
 import { RunRows } from "./run-row.ts";
+import { type RunTables, findRun } from "./run-tables.ts";
 import {
+  type Start,
   readDefinition,
+  readLateFailure,
   readReceipt,
   readRunName,
   readRunTurn,
   readSignal,
   readStart,
+  readStartingSignal,
+  readWorkflowName,
 } from "./workflow-bodies.ts";
 import { WorkflowRows } from "./workflow-rows.ts";
 
@@ -53,19 +60,20 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
     this.events = new RunEvents(state.undo);
     this.#tables = { sessions, workflows, runs, notes, index, events: this.events };
     this.#life = new RunLifecycle(this.#tables, life);
-    this.reads = new RunReads(this.#tables, this.#life);
+    this.reads = new RunReads(this.#tables, this.#life.turns);
     this.receipts = new Receipts(state);
   }
 
   /** The estimated heap memory of the indexes. */
   get indexBytes(): number {
     const { runs, index } = this.#tables;
-    return sortedEntryBytes * (runs.count + 2 * index.expiries.size + this.receipts.count);
+    const ordered = 2 * index.expiries.size + index.deadlines.size + index.handled.size;
+    return sortedEntryBytes * (runs.count + ordered + this.receipts.count);
   }
 
   /** `listener` is called during apply when a run fails, finishes or is removed. */
   watch(listener: (name: RunName) => void): void {
-    this.#life.onEnd = listener;
+    this.#life.ends.onEnd = listener;
   }
 
   /** Starts a run, whose number is `moment.number`. */
@@ -84,7 +92,21 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
         return this.receipts.apply(readReceipt(operation), moment);
       case operationCodes.workflowDefine: {
         const { workflow, settings, alters } = readDefinition(operation);
-        return this.#tables.workflows.define(workflow, settings, alters);
+        return this.#tables.workflows.define(
+          workflow,
+          settings,
+          alters ? moment.number : undefined,
+        );
+      }
+      case operationCodes.workflowDelete:
+        return this.#life.ends.deleteWorkflow(readWorkflowName(operation), moment);
+      case operationCodes.workflowSignalOrStart:
+        return this.#life.signalOrStart(readStartingSignal(operation, moment), moment);
+      case operationCodes.workflowFail: {
+        const failure = readLateFailure(operation);
+        const session = this.#sessionOf(failure);
+        if (session === undefined) return { kind: "count", count: 0 };
+        return this.#life.turns.failWaiting(session, failure.error, moment);
       }
       case operationCodes.workflowRemove:
       case operationCodes.workflowCancel:
@@ -109,14 +131,17 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
   }
 
   nextDue(): number {
-    return Math.min(this.#tables.index.expiries.first(), this.receipts.nextDue());
+    const { expiries, deadlines } = this.#tables.index;
+    return Math.min(expiries.first(), deadlines.first(), this.receipts.nextDue());
   }
 
   handleDue(moment: Moment, maxRows: number): number {
     const { runs, index } = this.#tables;
     let rows = this.receipts.handleDue(moment, maxRows);
+    for (; rows < maxRows && index.deadlines.first() <= moment.timestamp; rows++)
+      this.#life.maybeTimeOut(index.deadlines.first(1), moment);
     while (rows < maxRows && index.expiries.first() <= moment.timestamp)
-      rows += this.#life.remove(must(runs.get(index.expiries.first(1))), moment);
+      rows += this.#life.ends.remove(must(runs.get(index.expiries.first(1))), moment);
     return rows;
   }
 
@@ -126,16 +151,17 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
   }
 
   delivered(number: number, moment: Moment): DeliveredRun {
-    const run = must(this.#tables.runs.get(number));
+    // After an outage or a retry, a take may come before the deadline is handled.
+    const run = this.#life.maybeTimeOut(number, moment);
     // A blocked run remains blocked until its replay has succeeded.
     const state = run.state === "waiting" ? "running" : run.state;
     if (state !== run.state) this.#tables.runs.put({ ...run, state });
     const { id, version, restarts } = run;
-    return { id, state, version, restarts, ...this.#life.inbox(run, 0, moment) };
+    return { id, state, version, restarts, ...this.#life.turns.inbox(run, 0, moment) };
   }
 
   died(number: number, moment: Moment): void {
-    this.#life.died(number, moment);
+    this.#life.turns.died(number, moment);
   }
 
   slotOf(number: number): number {
@@ -143,26 +169,33 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
   }
 
   #turn(operation: OperationReader, moment: Moment): Outcome {
+    const held = readRunTurn(operation);
+    const session = this.#sessionOf(held);
+    if (session === undefined) return noSession(held.number, held.tag.toString());
+    if (session.state !== "active" || session.epoch !== held.epoch)
+      return fenced(session, held.epoch);
+    return this.#life.turns.turn(session, held.turn, moment);
+  }
+
+  #sessionOf({ number, tag }: SessionId): SessionRow | undefined {
     const { rows, kinds } = this.#tables.sessions;
-    const { number, tag, epoch, turn } = readRunTurn(operation);
     const address = rows.find(number);
-    if (address === 0 || !rows.hasTag(address, tag) || !kinds.isWorkflow(rows.kind(address)))
-      return noSession(number, tag.toString());
-    const session = rows.read(address);
-    if (session.state !== "active" || session.epoch !== epoch) return fenced(session, epoch);
-    return this.#life.turn(session, turn, moment);
+    const isRun =
+      address !== 0 && rows.hasTag(address, tag) && kinds.isWorkflow(rows.kind(address));
+    return isRun ? rows.read(address) : undefined;
   }
 
   #applyToNamed(operation: OperationReader, moment: Moment): Outcome {
     const name = readRunName(operation);
-    const run = this.reads.find(name);
+    const run = findRun(this.#tables, name);
     if (operation.code === operationCodes.workflowRemove) {
-      if (run !== undefined) this.#life.remove(run, moment);
+      if (run !== undefined) this.#life.ends.remove(run, moment);
       return { kind: "count", count: run === undefined ? 0 : 1 };
     }
     if (run === undefined) return noRun(name);
     if (operation.code === operationCodes.workflowCancel) return this.#life.cancel(run, moment);
-    if (operation.code === operationCodes.workflowRetry) return this.#life.retry(run, moment);
+    if (operation.code === operationCodes.workflowRetry)
+      return this.#life.retry(run, operation.at < operation.end, moment);
     return this.#life.signal(run, readSignal(operation, moment), moment);
   }
 }

@@ -226,7 +226,7 @@ export class HostedRoute implements OutcomeSink {
     this.#parts.mark(this);
   }
 
-  #hint(interest: Interest, { stack }: Partition): void {
+  #hint(interest: Interest, { stack, time }: Partition): void {
     const { source } = interest;
     const missing = missingIn(stack, source);
     // The oldest session is taken first, so one that cannot be taken would starve other partitions.
@@ -235,7 +235,7 @@ export class HostedRoute implements OutcomeSink {
       missing,
       ready: "queue" in source ? stack.queues.readyCount(source.queue) : 0,
       mayPrefetch: "queue" in source && stack.queues.mayPrefetchNext(source.queue),
-      dueMs: offersSessions ? stack.sessions.nextStored(source.kinds) : Infinity,
+      dueMs: offersSessions ? stack.sessions.nextStored(source.kinds, time.now()) : Infinity,
     };
     const text = `${missing?.code} ${hint.ready} ${hint.mayPrefetch} ${hint.dueMs}`;
     if (text !== interest.sent) this.send(messageKinds.hint, interest.id, hint);

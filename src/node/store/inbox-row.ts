@@ -8,9 +8,10 @@
  *     queue.pushmany   QUEUE           for each task: u32 bytes (little-endian), then the bytes
  *     session.new      session KIND    the first record, if any
  *     workflow.start   workflow NAME   the input as JSON, if any
+ *     workflow.timed   workflow NAME   the same, for a run with a delay or timeout
  *
  * The options are the other fields of the request, as JSON. The 64-bit priority is a string.
- * Version 0.5.0 would ignore the option `key`, but refuses a row whose verb it does not know.
+ * Version 0.5.0 would ignore newer options, but refuses a row whose verb it does not know.
  */
 import { asBuffer } from "../../base/bytes.ts";
 import { TrubaError, errorText } from "../../base/errors.ts";
@@ -18,10 +19,16 @@ import { shown } from "../../base/shown-value.ts";
 import type { InboxPush } from "../../log/inbox.ts";
 import type { Operation } from "../../machines/operation.ts";
 import { detached } from "../../machines/owner.ts";
+import { isTimed } from "../../machines/workflows/workflow-bodies.ts";
 import type { AnyRequest } from "../../protocol/requests.ts";
 import { operationOf } from "../request-operation.ts";
 
 const keyedVerb = "queue.pushkey";
+const timedVerb = "workflow.timed";
+const level3Features = new Map([
+  [keyedVerb, "key"],
+  [timedVerb, "a run's delay or timeout"],
+]);
 const lengthBytes = 4;
 /** Retries are grouped by target, so prefixes keep kinds and workflows distinct from queues. */
 const kindPrefix = "session ";
@@ -50,11 +57,12 @@ export function inboxPushOf(asked: AnyRequest, id: string): InboxPush {
   }
   if (asked.verb === "workflow.start") {
     const { workflow, input, ...options } = asked.request;
-    return row(
+    const start = row(
       workflowPrefix + workflow,
       options,
       input === undefined ? input : Buffer.from(input),
     );
+    return isTimed(options) ? { ...start, verb: timedVerb } : start;
   }
   if (asked.verb !== "session.new") throw unknownVerb(asked.verb);
   const { kind, data, ...options } = asked.request;
@@ -75,7 +83,8 @@ export function operationOfPush(push: InboxPush): Operation {
 
 /** Throws TrubaError NOTSUPPORTED if the push may not enter a log at this feature level. */
 export function checkPushLevel({ verb }: InboxPush, level: number): void {
-  const [feature, needed] = verb === keyedVerb ? ["key", 3] : ["tx", 2];
+  const feature = level3Features.get(verb) ?? "tx";
+  const needed = level3Features.has(verb) ? 3 : 2;
   if (level >= needed) return;
   const text = `${feature} needs feature level ${needed}, but the cluster is at level ${level}; upgrade all instances, then run "truba upgrade finish"`;
   throw new TrubaError("NOTSUPPORTED", text);
@@ -94,9 +103,14 @@ function requestOf({ verb, target, options, payload }: InboxPush): AnyRequest {
     const kind = target.replace(kindPrefix, "");
     return { verb, request: { afterMs: 0, ...given, kind, ...(payload && { data: payload }) } };
   }
-  if (verb === "workflow.start") {
+  if (verb === "workflow.start" || verb === timedVerb) {
+    if (verb !== timedVerb && isTimed(given))
+      throw new Error(`a delay or timeout needs the verb ${timedVerb}`);
     const workflow = target.replace(workflowPrefix, "");
-    return { verb, request: { ...given, workflow, ...(payload && { input: payload.toString() }) } };
+    return {
+      verb: "workflow.start",
+      request: { ...given, workflow, ...(payload && { input: payload.toString() }) },
+    };
   }
   if (verb !== "queue.push" && verb !== keyedVerb && verb !== "queue.pushmany")
     throw unknownVerb(verb);
@@ -130,6 +144,6 @@ function split(all: Buffer): Buffer[] {
 }
 
 function unknownVerb(verb: string): TrubaError {
-  const text = `verb is ${shown(verb)}; the inbox accepts queue.push, queue.pushkey, queue.pushmany, session.new and workflow.start`;
+  const text = `verb is ${shown(verb)}; the inbox accepts queue.push, queue.pushkey, queue.pushmany, session.new, workflow.start and workflow.timed`;
   return new TrubaError("NOTSUPPORTED", text);
 }

@@ -1,13 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
-import { Cancelled, type WorkflowContext } from "../../../src/index.ts";
+import { Cancelled } from "../../../src/index.ts";
 import { pluck } from "../../checks.ts";
-import { failing, workshop } from "./workshop.ts";
-
-/** Runs a step that records its execution and its undo in `ran`. */
-function undoable(ctx: WorkflowContext, ran: unknown[], name: string, work = async () => {}) {
-  return ctx.step(name, () => (ran.push(name), work()), { undo: () => ran.push(`undo ${name}`) });
-}
+import { failing, hanging, undoable, workshop } from "./workshop.ts";
 
 describe("rollback", () => {
   test("rollback undoes each finished step once, in reverse order, and the run continues", async () => {
@@ -23,6 +18,61 @@ describe("rollback", () => {
     await w.start();
     assert.equal((await w.after("1s")).state, "done");
     assert.deepEqual(w.ran, ["a", "b", "undo b", "undo a", "c", "undo c"]);
+  });
+
+  test("rollback stops parallel steps and children, and undoes those that finish", async () => {
+    await using w = await workshop();
+    w.db.workflows("car").work((ctx) => undoable(ctx, w.ran, "car").then(() => ctx.sleep("1d")));
+    await w.deploy(async (ctx) => {
+      await Promise.all([
+        undoable(ctx, w.ran, "hotel", () => w.pause(60_000)).then(() =>
+          ctx.step("mail", () => w.ran.push("mail")),
+        ),
+        undoable(ctx, w.ran, "tour", hanging),
+        ctx.child("car", "car"),
+        ctx.step("flight", () => w.pause(1_000).then(failing("no seats")), { attempts: 1 }),
+      ]).catch(() => ctx.rollback());
+      await ctx.sleep("1h");
+    });
+    await w.start();
+    assert.equal((await w.after("2h")).state, "done");
+    assert.deepEqual(w.ran, ["hotel", "tour", "car", "undo car", "undo hotel"]);
+  });
+
+  test("rollback keeps a parallel branch from booking or shipping after its running step", async () => {
+    await using w = await workshop();
+    await w.deploy(async (ctx) => {
+      const slow = () => ctx.step("slow", () => w.pause(5_000));
+      const booked = slow().then(() => undoable(ctx, w.ran, "book"));
+      const shipped = slow().then(() => ctx.step("ship", () => w.ran.push("ship")));
+      await Promise.race([booked, shipped, ctx.sleep("1s")]);
+      await ctx.rollback();
+      return booked.catch(String);
+    });
+    await w.start();
+    assert.deepEqual(
+      [(await w.after("1m")).result, w.ran],
+      ["Cancelled: the call was cancelled by a rollback", []],
+    );
+  });
+
+  test("rollback leaves alone the calls without an undo, and waits for them at most 30 s", async () => {
+    await using w = await workshop();
+    w.db.workflows("kid").work(async () => "told");
+    await w.deploy(async (ctx) => {
+      const others = [
+        ctx.step("audit", () => w.pause(60_000).then(() => "audited")),
+        ctx.waitFor("go"),
+      ];
+      await undoable(ctx, w.ran, "a");
+      const second = ctx.step("first", () => {}).then(() => ctx.step("second", () => 2));
+      return Promise.all([...others, second, ctx.child("tell", "kid"), ctx.rollback()]);
+    });
+    await w.start();
+    await w.after("30s");
+    assert.deepEqual(w.ran, ["a", "undo a"]);
+    await w.runs.signal("r", "go");
+    assert.deepEqual((await w.after("30s")).result, ["audited", true, 2, "told", null]);
   });
 });
 
@@ -134,5 +184,52 @@ describe("remove", () => {
     await w.runs.remove("r");
     await w.clock.advance(0);
     assert.deepEqual([worker?.inHand, w.ran, w.errors], [0, ["a"], []]);
+  });
+});
+
+describe("the delay and timeout of a run", () => {
+  test("a delayed run begins on time despite a signal, and its timeout counts from then", async () => {
+    await using w = await workshop();
+    await w.deploy(async (ctx, again) => {
+      await undoable(ctx, w.ran, "a");
+      await ctx.sleep("40s");
+      if (again === true) await ctx.restart(false);
+    });
+    await w.runs.start(true, { id: "r", delay: 1_500, timeout: "1m" });
+    await w.runs.signal("r", "early");
+    const { state, createdAtMs, dueAtMs, deadlineAtMs } = await w.after(1_499);
+    assert.deepEqual(
+      [state, dueAtMs, deadlineAtMs, w.ran],
+      ["waiting", createdAtMs + 1_500, createdAtMs + 61_500, []],
+    );
+    assert.deepEqual([(await w.after("1m")).state, w.ran], ["waiting", ["a", "a"]]);
+    const run = await w.after(1);
+    assert.deepEqual(
+      [run.state, run.error?.name, run.droppedSignals, w.ran.at(-1)],
+      ["cancelled", "TimeoutError", 1, "undo a"],
+    );
+    await assert.rejects(w.runs.result("r"), /was cancelled: the run took longer than its timeout/);
+  });
+
+  test("a timeout gives up a step that ignores its signal, and frees the worker", async () => {
+    await using w = await workshop();
+    const worker = await w.deploy((ctx) => ctx.step("deaf", () => new Promise(() => {})));
+    await w.runs.start(undefined, { id: "r", timeout: "1m" });
+    assert.equal((await w.after("89s")).state, "running");
+    assert.deepEqual([(await w.after("1s")).state, worker?.inHand], ["cancelled", 0]);
+  });
+
+  test("a run times out without any worker, and a failed run only when it is retried", async () => {
+    await using w = await workshop();
+    await w.runs.start(undefined, { id: "unstarted", timeout: "1s" });
+    await w.clock.advance("1s");
+    assert.equal((await w.runs.get("unstarted")).state, "cancelled");
+    await w.deploy((ctx) =>
+      ctx.step("a", () => (w.ran.push("a"), failing("no")()), { attempts: 1 }),
+    );
+    await w.runs.start(undefined, { id: "r", timeout: "1m" });
+    assert.equal((await w.after("1h")).state, "failed");
+    await w.runs.retry("r");
+    assert.deepEqual([(await w.after()).state, w.ran], ["cancelled", ["a"]]);
   });
 });

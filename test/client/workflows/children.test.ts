@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
-import { workflow } from "../../../src/index.ts";
+import { workflow, type WorkflowFunction } from "../../../src/index.ts";
 import { pluck } from "../../checks.ts";
 import { failing, workshop } from "./workshop.ts";
 
@@ -82,4 +82,44 @@ describe("child workflows", () => {
     await w.clock.advance("1h");
     assert.deepEqual(pluck(await kids.list(), "state"), ["done"]);
   });
+});
+
+describe("P4: a failed child", () => {
+  for (const [what, left, code] of [
+    [
+      "caught its error",
+      0,
+      async (ctx) => {
+        try {
+          await ctx.child("kid", "kid", 1);
+        } catch {
+          await ctx.sleep("1m");
+        }
+      },
+    ],
+    [
+      "caught its error and restarted",
+      0,
+      (ctx, input) =>
+        input ? ctx.sleep("9d") : ctx.child("kid", "kid", 1).catch(() => ctx.restart(1)),
+    ],
+    ["never awaited it", 2, (ctx) => (void ctx.child("kid", "kid", 1), ctx.sleep("1m"))],
+    ["failed with it", 2, (ctx) => ctx.child("kid", "kid", 1)],
+  ] as const satisfies [string, number, WorkflowFunction][])
+    test(`it ${left === 0 ? "expires" : "is kept"} with its own child if its parent ${what}`, async () => {
+      await using w = await workshop(workflow("w", { keep: "1h" }));
+      const kids = w.db.workflows("kid");
+      kids.work({ onError() {} }, (ctx, depth) =>
+        depth ? ctx.child("kid", "kid", 0) : failing("no")(),
+      );
+      await w.deploy(code);
+      await w.start();
+      await w.clock.advance("59m");
+      assert.deepEqual(pluck(await kids.list(), "state"), ["failed", "failed"]);
+      await w.clock.advance("5m");
+      assert.equal((await kids.list()).length, left);
+      await w.runs.remove("r");
+      await w.clock.advance("2d");
+      assert.equal((await kids.list()).length, left);
+    });
 });

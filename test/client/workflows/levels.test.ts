@@ -52,3 +52,31 @@ suite("workflows at feature level 1", () => {
     await assert.rejects(db.queue("a b").count(), { code: "BADQUEUENAME" });
   });
 });
+
+suite("workflows at feature level 2", () => {
+  for (const way of ways)
+    test(`only the new features fail with NOTSUPPORTED, ${way}`, async () => {
+      await using node = await TestNode.start({ maxLevel: 2, gateway: false });
+      await using db = await clientOf(node, way);
+      const runs = db.workflows("w");
+      for (const call of [
+        () => runs.start(0, { delay: 1 }),
+        () => runs.start(0, { timeout: 1 }),
+        () => runs.signal("a", "go", 1, { start: null }),
+        () => runs.retry("a", { force: true }),
+        () => runs.delete(),
+      ])
+        await assert.rejects(
+          call(),
+          { code: "NOTSUPPORTED", message: /feature level 3/ },
+          String(call),
+        );
+      runs.work({ onError() {} }, (ctx, isChild) =>
+        isChild ? ctx.scope("s", () => {}) : ctx.child(ctx.uuid(), "w", true).catch(String),
+      );
+      assert.match(
+        String(await runs.result((await runs.start()).id)),
+        /ctx.scope needs feature level 3/,
+      );
+    });
+});

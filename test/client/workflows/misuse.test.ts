@@ -22,6 +22,33 @@ const mistakes: readonly (readonly [string, Mistake, RegExp])[] = [
       Promise.all([ctx.step("a", () => pause(50)), pause(10).then(() => ctx.sleep(1))]),
     /after an await outside a step/,
   ],
+  [
+    "an await outside a step beside a wait",
+    (ctx, pause) => (void ctx.waitFor("x"), pause(10).then(() => ctx.sleep(1))),
+    /awaits something outside a step/,
+  ],
+  [
+    "a race of a wait and a timer",
+    (ctx, pause) => Promise.race([ctx.waitFor("x"), pause(10)]),
+    /awaits something outside a step/,
+  ],
+  [
+    "an await outside a step in a scope",
+    (ctx, pause) => ctx.scope("s", () => pause(10)),
+    /awaits something outside a step/,
+  ],
+  ["a UUID inside a step", (ctx) => ctx.step("a", () => ctx.uuid()), /called inside step "a"/],
+  ["a scope without work", (ctx) => ctx.scope("s", {} as never), /the work of scope "s" is/],
+  [
+    "a scope with an invalid grace",
+    (ctx) => ctx.scope("s", { grace: -1 }, nothing),
+    /grace of scope "s" is -1/,
+  ],
+  [
+    "undoUnfinished without an undo",
+    (ctx) => ctx.step("a", nothing, { undoUnfinished: true }),
+    /undo of step "a" is/,
+  ],
   ["ctx inside a step", (ctx) => ctx.step("a", () => ctx.sleep(1)), /called inside step "a"/],
   [
     "ctx inside a step, after an await",

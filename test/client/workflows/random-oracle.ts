@@ -28,6 +28,10 @@ export interface Start {
   readonly atMs: number;
   readonly at: number;
   readonly ends: number;
+  /** What `ctx.now()` and `ctx.uuid()` returned just before the call, if the code asked. */
+  readonly stamp: string;
+  /** Whether the attempt has succeeded, even if that was never recorded. */
+  hasActed?: boolean;
 }
 
 export interface SentSignal {
@@ -54,10 +58,13 @@ export async function checkRuns(
   for (const { id, lives, signals } of runs.values()) {
     const unused = [...signals];
     for (const [restarts, life] of lives.entries()) {
-      for (const { type, path, key, ends } of life.starts) {
+      for (const { type, path, key, ends, stamp } of life.starts) {
         const call = `${id} ${restarts} ${type} ${path}`;
+        const first = life.starts.find((each) => each.path === path && each.ends === ends);
+        assert.equal(stamp, first?.stamp, `the time or UUID before ${call} has changed`);
         assert.ok(ends < life.ends.length, `${call} started after the end of its run`);
-        if (keyed.has(`${call} ${key}`)) continue;
+        // The undo of an unfinished step has that step's key.
+        if (keyed.has(`${call} ${key}`) || (type === "undo" && key.includes(".step."))) continue;
         assert.ok(!keyed.has(call), `the key of ${call} has changed`);
         assert.ok(!keys.has(key), `${call} has the key of another call`);
         keyed.add(call).add(`${call} ${key}`);
@@ -65,7 +72,7 @@ export async function checkRuns(
       }
       const calls = new Map<HistoryEvent, ModelCall>();
       for (const ends of life.ends.keys())
-        for (const { type, path, events } of await checkPass(life, ends, calls)) {
+        for (const { type, path, events } of await checkPass(life, ends, calls, runs)) {
           const outcome = events.at(-1)?.event;
           const count = outcome === undefined ? undefined : Number(outcome === "done");
           if (type === "atomic") tasks.set(`${id} ${restarts} ${path}`, count);
@@ -85,6 +92,7 @@ async function checkPass(
   life: Life,
   ends: number,
   calls: Map<HistoryEvent, ModelCall>,
+  runs: ReadonlyMap<string, Run>,
 ): Promise<ModelCall[]> {
   const { at: length, wasCancelled, ...end } = must(life.ends[ends]);
   const events = life.events.slice(0, length);
@@ -96,25 +104,82 @@ async function checkPass(
       if (start.ends === ends && start.at === at) checkStart(start, model);
     const event = events[at];
     if (event === undefined) break;
+    model.note(event);
     if (skips.includes(at)) {
-      const last = calls.get(event)?.events.at(-1);
-      assert.equal(last?.event, "error", "a retry repeats a call that has not failed");
+      const call = calls.get(event);
+      const wasStopped =
+        event.event === "stop" ||
+        life.events.some((each) => each.event === "stop" && each.dropped.includes(must(call).key));
+      assert.ok(
+        call?.events.at(-1)?.event === "error" || wasStopped,
+        "a retry repeats a call that has not failed",
+      );
+      assert.notEqual(event.event, "done", "a retry repeats a finished call");
       continue;
     }
     const call = await model.give(event);
     if (call !== undefined) calls.set(event, call);
+    if (call?.inner?.isClosed && event.event === "error" && !call.inner.hasUndoFailed)
+      checkUndone(`${call.path}.`, model, life, runs);
   }
   assert.deepEqual(end, model.end, "the outcome is not the one that the history implies");
+  if (end.next === "cancelled") checkUndone("p", model, life, runs);
   if (wasCancelled)
     assert.ok(
       events.some(({ event }) => event === "cancel"),
       "an acknowledged cancel had no effect",
     );
   for (const { type, path, events: own } of end.next === "failed" ? [] : model.open) {
-    const mayBeOpen = type === "sleep" || type === "waitFor" || (type !== "undo" && own.length > 0);
+    const mayBeOpen =
+      type === "sleep" || type === "waitFor" || (type === "child" && own.length > 0);
     assert.ok(mayBeOpen, `the run has ended without ${type} ${path}`);
   }
   return model.calls;
+}
+
+const isDone = ({ events }: ModelCall): boolean => events.at(-1)?.event === "done";
+
+/**
+ * The promise of a stop, checked on the history and on what steps really did: nothing under `prefix`
+ * is open, and whatever has finished there was undone exactly once.
+ */
+function checkUndone(
+  prefix: string,
+  model: Model,
+  life: Life,
+  runs: ReadonlyMap<string, Run>,
+): void {
+  for (const call of model.calls.filter(({ path }) => path.startsWith(prefix))) {
+    const {
+      type,
+      path,
+      leaf,
+      scope,
+      events: [first],
+    } = call;
+    assert.ok(!model.open.has(call), `${type} ${path} is open after its stop`);
+    const child = first?.event === "begun" ? runs.get(first.child?.id ?? "") : undefined;
+    const [childEnd] = child?.lives.at(-1)?.ends ?? [];
+    if (childEnd?.next === "done" && call.events.length === 1)
+      assert.fail(`the child ${path} has finished unnoticed`);
+    if (type === "undo" || !("undo" in leaf)) continue;
+    const undos = model.calls.filter(
+      (each) => each.type === "undo" && each.path === path && isDone(each),
+    );
+    const hasActed = life.starts.some(
+      (start) =>
+        start.type === "step" &&
+        start.path === path &&
+        start.hasActed &&
+        start.at < model.eventsCount,
+    );
+    const maybe = scope.undoesUnfinished && type === "step" ? Math.min(undos.length, 1) : 0;
+    assert.equal(
+      undos.length,
+      isDone(call) || (scope.undoesUnfinished && hasActed) ? 1 : maybe,
+      `the undos of ${path}`,
+    );
+  }
 }
 
 /** `model` has received the events that were durable when the step started. */
@@ -125,6 +190,7 @@ function checkStart({ type, path, attempt, atMs }: Start, model: Model): void {
     ? "after its outcome was"
     : "before the records that led to it were";
   assert.ok(call, `${type} ${path} started ${fault} durable`);
+  assert.ok(!model.isStopping(call) && !call.isDeferred, `${type} ${path} started after its stop`);
   assert.equal(attempt, call.events.length + 1, `the attempt of ${type} ${path}`);
   const last = call.events.at(-1);
   if (last?.event === "attempt") assert.ok(atMs >= last.untilMs, `${path} was retried early`);
@@ -158,8 +224,10 @@ function checkEvent(
     assert.ok(must(oldest).atMs <= untilMs, `${path} took a late signal`);
     seen.unused.splice(seen.unused.indexOf(must(oldest)), 1);
   }
-  if (leaf.is === "child") {
-    const child = must(seen.runs.get(must(begun?.child).id));
+  if (type === "child" && leaf.is === "child") {
+    // A stop also records the result of a child whose start a retry has skipped.
+    if (begun === undefined) return assert.equal(event.event, "done");
+    const child = must(seen.runs.get(must(begun.child).id));
     const { input, ends } = must(child.lives.at(-1));
     assert.deepEqual(input.body, leaf.body, `${path} has the child of another call`);
     const told = event.event === "done" ? event.value : "error" in event && event.error.message;

@@ -2,6 +2,8 @@
 import assert from "node:assert/strict";
 import { must } from "../../../src/base/assert.ts";
 import { delay } from "../../../src/base/time/clock.ts";
+import { silentLogger } from "../../../src/base/logger.ts";
+import { present } from "../../../src/base/present.ts";
 import type { Random } from "../../../src/base/random.ts";
 import type { VirtualClock } from "../../../src/base/time/virtual-clock.ts";
 import type { Channel } from "../../../src/client/channel.ts";
@@ -11,17 +13,14 @@ import { Replay } from "../../../src/client/workflows/replay.ts";
 import { FatalError, json, queue, TrubaError, workflow } from "../../../src/index.ts";
 import type { Node } from "../../../src/node/node.ts";
 import type { AnyRequest, DeliveredSession } from "../../../src/protocol/requests.ts";
-import {
-  decodeHistory,
-  firstRecord,
-  type HistoryEvent,
-} from "../../../src/protocol/workflow-history.ts";
+import { decodeEvent, decodeHistory, firstRecord } from "../../../src/protocol/workflow-history.ts";
 import { isFinished } from "../../../src/protocol/workflow-verbs.ts";
-import type { Life, Run } from "./random-oracle.ts";
+import type { Life, Run, Start } from "./random-oracle.ts";
 import { never, WorkerProcess } from "./random-process.ts";
 import {
   type Atomic,
   attemptsCount,
+  type Calls,
   forGood,
   type Input,
   type Leaf,
@@ -53,6 +52,8 @@ export interface Plan {
   readonly atWrites: ReadonlyMap<number, Happening>;
   /** The time between the loss of a worker and the start of the next. */
   readonly gapMs: number;
+  /** The timeout of the first run. */
+  readonly timeout?: number | undefined;
 }
 
 export interface Stage {
@@ -70,7 +71,8 @@ const tickMs = 100;
 const playMaxMs = 60_000;
 const writesMaxCount = 2_000;
 /** The errors that a worker may report: a program's own failures, and the loss of a run. */
-const expectedReport = /p[.\d]* (fails|throws)|NOQUEUE|FENCED|NOSESSION|was cancelled/;
+const expectedReport =
+  /p[.\d]* (fails|throws)|NOQUEUE|FENCED|NOSESSION|was cancelled|given up|its timeout/;
 
 export class Play {
   readonly runs = new Map<string, Run>();
@@ -94,8 +96,10 @@ export class Play {
   /** Resolves when all runs have finished. Workers that stall for hours remain alive. */
   async play(): Promise<void> {
     const { clock, db } = this.#stage;
-    const { id, program, script } = this.#plan;
-    await db.workflows(definition).start({ body: program, restarts: 0 }, { id });
+    const { id, program, script, timeout } = this.#plan;
+    await db
+      .workflows(definition)
+      .start({ body: program, restarts: 0 }, { id, ...present({ timeout }) });
     for (const [atMs, what] of script) clock.after(atMs, () => this.#watch(this.#happen(what)));
     this.#startWorker();
     for (let ms = 0; !this.#isOver; ms += tickMs) {
@@ -113,12 +117,12 @@ export class Play {
     const code = (ctx: WorkflowContext, input: unknown) => this.#code(ctx, input as Input);
     for (const { id, lives } of this.runs.values()) {
       const stored = await channel.call("workflow.history", { workflow: "random", id });
-      assert.deepEqual(decodeHistory(stored.records).events, lives.at(-1)?.events);
+      assert.deepEqual(decodeHistory(stored.records).events, lives.at(-1)?.events ?? []);
       for (const { input, events } of lives) {
         const records = [Buffer.from(firstRecord(JSON.stringify(input)))];
         for (const event of events) {
           records.push(Buffer.from(JSON.stringify(event)));
-          const prefix = records.join().replaceAll(/Ms":\d+|"id":"[^"]*"/g, "");
+          const prefix = records.join().replaceAll(/Ms":\d+|"(id|seed)":"[^"]*"/g, "");
           if (replayed.has(prefix)) continue;
           replayed.add(prefix);
           await new Replay({ definition, code, id, version: 1, random }).run(records);
@@ -197,7 +201,11 @@ export class Play {
       const { code, message } = error as TrubaError;
       if (!expectedReport.test(`${code} ${message}`)) this.#problems.push(error);
     };
-    const worker = new Truba(process.channel, { clock: process.clock, random }, { timeout: "1d" })
+    const worker = new Truba(
+      process.channel,
+      { clock: process.clock, random, logger: silentLogger },
+      { timeout: "1d" },
+    )
       .workflows(definition)
       .work({ onError }, (ctx, input) => this.#code(ctx, input as Input, process));
     this.#worker = { process, stop: () => worker.stop() };
@@ -249,7 +257,7 @@ export class Play {
     const run = must(this.#bySession.get(session));
     const life = must(run.lives.find(({ ends }) => ends.at(-1)?.next !== "restart"));
     for (const record of records) {
-      life.events.push(JSON.parse(Buffer.from(record).toString()) as HistoryEvent);
+      life.events.push(decodeEvent(Buffer.from(record).toString()));
       life.writtenMs.push(this.#stage.clock.wallMs());
     }
     if (next === "blocked") this.#problems.push(new Error(`run ${run.id} is blocked: ${data}`));
@@ -268,24 +276,40 @@ export class Play {
   }
 
   /** The workflow function. Without `process`, it may only replay. */
-  #code(ctx: WorkflowContext, input: Input, process?: WorkerProcess): Promise<string> {
-    const attempt = async (type: string, path: string, work: Work, step: StepContext) => {
+  #code(outermost: WorkflowContext, input: Input, process?: WorkerProcess): Promise<string> {
+    const attempt = async (
+      called: Pick<Start, "type" | "path" | "stamp">,
+      work: Work,
+      step: StepContext,
+    ) => {
+      const { path } = called;
       const { clock, isDead } = must(process, "a replay has run a step");
       if (isDead) return never();
-      const life: Life = must(this.#run(ctx.id).lives[input.restarts]);
+      const life: Life = must(this.#run(outermost.id).lives[input.restarts]);
       const durable = { at: life.events.length, ends: life.ends.length, atMs: clock.wallMs() };
-      life.starts.push({ type, path, key: step.key, attempt: step.attempt, ...durable });
+      const start: Start = { ...called, key: step.key, attempt: step.attempt, ...durable };
+      life.starts.push(start);
       if (work.ms > 0) await delay(clock, work.ms);
       // Long steps honour their abort signal; short ones finish regardless.
       if (work.ms > 50) step.signal.throwIfAborted();
       const fails = work.fails === forGood && this.#repairs > 0 ? 0 : work.fails;
-      if (step.attempt > fails) return path;
+      start.hasActed = step.attempt > fails;
+      if (start.hasActed) return path;
       throw new (fails === forGood && work.ms === 0 ? FatalError : Error)(`${path} fails`);
     };
-    const call = (leaf: Leaf, path: string): Promise<unknown> => {
+    const call = (ctx: WorkflowContext, leaf: Leaf, path: string): Promise<unknown> => {
+      const stamp = leaf.is === "step" && leaf.ms === 10 ? `${ctx.now()} ${ctx.uuid()}` : "";
+      const undoing = "undo" in leaf && {
+        undo(result: unknown, step: StepContext) {
+          const wanted = step.key.includes(".undo.") ? path : undefined;
+          if (leaf.is === "step")
+            assert.equal(result, wanted, "an undo has the wrong result or key");
+          return attempt({ type: "undo", path, stamp }, must(leaf.undo), step);
+        },
+      };
       if (leaf.is === "sleep") return ctx.sleep(leaf.ms);
       if (leaf.is === "child")
-        return ctx.child(leaf.name, definition, { body: leaf.body, restarts: 0 });
+        return ctx.child(leaf.name, definition, { body: leaf.body, restarts: 0 }, { ...undoing });
       if (leaf.is === "atomic") {
         const target = queue(this.queueName(leaf.queue), { schema: json<string>() });
         return ctx.atomic(leaf.name, (group) =>
@@ -298,15 +322,22 @@ export class Play {
           ? ctx.waitFor(names)
           : ctx.waitFor(names, { timeout: leaf.ms });
       }
-      const { undo } = leaf;
-      return ctx.step(leaf.name, (step) => attempt("step", path, leaf, step), {
+      return ctx.step(leaf.name, (step) => attempt({ type: "step", path, stamp }, leaf, step), {
         attempts: attemptsCount,
         backoff: { first: 20 },
-        ...(undo && { undo: (result, step) => attempt("undo", String(result), undo, step) }),
+        ...undoing,
       });
     };
-    const restart = () => ctx.restart({ ...input, restarts: 1 });
-    return runProgram(input, { call, restart, rollback: () => ctx.rollback() });
+    const callsOf = (ctx: WorkflowContext): Calls => ({
+      call: (leaf, path) => call(ctx, leaf, path),
+      scope: ({ name, ms: timeout, grace, undoUnfinished }, _, work) =>
+        ctx.scope(name, present({ timeout, grace, undoUnfinished }), (inner) =>
+          work(callsOf(inner)),
+        ),
+      restart: () => ctx.restart({ ...input, restarts: 1 }),
+      rollback: () => ctx.rollback(),
+    });
+    return runProgram(input, callsOf(outermost));
   }
 
   #run(id: string): Run {

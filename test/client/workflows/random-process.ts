@@ -16,6 +16,7 @@ export class WorkerProcess {
   isDead = false;
   readonly #local: LocalChannel;
   readonly #subscriptions: Subscription[] = [];
+  #hasStalled = false;
   /** The callbacks to run on resuming. Defined only while the process is stalled. */
   #overdue: (() => void)[] | undefined;
 
@@ -55,6 +56,8 @@ export class WorkerProcess {
         };
         const subscription = local.sessions(demand, { ...sink, items });
         this.#subscriptions.push(subscription);
+        // A worker subscribes again after it has isolated a run.
+        if (this.#hasStalled) subscription.close();
         return subscription;
       },
       onNotice: (listener) => local.onNotice((notice) => this.#run(() => listener(notice))),
@@ -75,6 +78,7 @@ export class WorkerProcess {
   /** Pauses the process. It takes no new runs, and keeps its own until their silence timeout. */
   stall(): void {
     this.#overdue ??= [];
+    this.#hasStalled = true;
     for (const subscription of this.#subscriptions) subscription.close();
   }
 

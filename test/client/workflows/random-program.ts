@@ -16,11 +16,20 @@ export type Step = { is: "step"; name: string; undo?: Work } & Work;
 /** `near` is on the run's partition. `late` is on another, and is created during the run. */
 export type Atomic = { is: "atomic"; name: string; queue: "near" | "far" | "late" | "missing" };
 export type Wait = { is: "waitFor"; names: string[]; ms?: number };
-export type Child = { is: "child"; name: string; body: Program };
+export type Child = { is: "child"; name: string; body: Program; undo?: Work };
+export type Scope = {
+  is: "scope";
+  name: string;
+  body: Program;
+  ms?: number;
+  grace?: number;
+  undoUnfinished?: boolean;
+};
 export type Leaf = Step | Atomic | Wait | Child | { is: "sleep"; ms: number };
 
 export type Program =
   | Leaf
+  | Scope
   | { is: "sequence" | "branch" | "catch" | "all" | "allSettled" | "race" | "any"; of: Program[] }
   | { is: "loop" | "unawaited"; body: Program }
   | { is: "rollback" | "restart" | "throw" };
@@ -33,15 +42,16 @@ export interface Input {
 /** `path` identifies a call within its run, regardless of names and order. */
 export interface Calls {
   call(leaf: Leaf, path: string): Promise<unknown>;
+  scope(scope: Scope, path: string, work: (calls: Calls) => Promise<string>): Promise<unknown>;
   rollback(): Promise<void>;
   restart(): Promise<unknown>;
 }
 
 /** Runs the program. The result encodes every outcome and the call that received it. */
-export function runProgram({ body, restarts }: Input, calls: Calls): Promise<string> {
-  const run = async (program: Program, path: string): Promise<string> => {
-    const part = (at: number): Promise<string> =>
-      run("of" in program ? must(program.of[at]) : (program as Child).body, `${path}.${at}`);
+export function runProgram({ body, restarts }: Input, outermost: Calls): Promise<string> {
+  const run = async (program: Program, path: string, calls: Calls): Promise<string> => {
+    const part = (at: number, inner = calls): Promise<string> =>
+      run("of" in program ? must(program.of[at]) : (program as Child).body, `${path}.${at}`, inner);
     const parts = (): Promise<string>[] =>
       ("of" in program ? program.of : []).map((_, at) => part(at));
     switch (program.is) {
@@ -71,6 +81,8 @@ export function runProgram({ body, restarts }: Input, calls: Calls): Promise<str
       case "unawaited":
         part(0).catch(() => {});
         return "unawaited";
+      case "scope":
+        return `{${String(await calls.scope(program, path, (inner) => part(0, inner)))}}`;
       case "rollback":
         return calls.rollback().then(() => "undone");
       case "restart":
@@ -86,7 +98,7 @@ export function runProgram({ body, restarts }: Input, calls: Calls): Promise<str
     }
     return `${path}=${JSON.stringify(await calls.call(program, path))}`;
   };
-  return run(body, "p");
+  return run(body, "p", outermost);
 }
 
 /**
@@ -122,7 +134,23 @@ export function randomProgram(random: Random, isDeterministic: boolean): Program
     return { is: "step", name: name(), ...work(), ...(chance(random, 0.6) && { undo: work() }) };
   };
 
+  const scope = (size: number, isParallel: boolean): Program => {
+    const timed = {
+      ...(chance(random, 0.6) && { ms: 5 + ms() }),
+      ...(chance(random, 0.3) && { grace: 40 }),
+      ...(chance(random, 0.4) && { undoUnfinished: chance(random, 0.8) }),
+    };
+    const inner: Program = {
+      is: "scope",
+      name: name(),
+      body: tree(size, isParallel),
+      ...(!isDeterministic && timed),
+    };
+    return chance(random, 0.6) ? { is: "catch", of: [inner, leaf(isParallel)] } : inner;
+  };
+
   const tree = (size: number, isParallel: boolean): Program => {
+    if (chance(random, size <= 1 ? 0.1 : 0.3)) return scope(size, isParallel);
     if (size <= 1) return leaf(isParallel);
     const timed = isDeterministic
       ? []
@@ -137,7 +165,13 @@ export function randomProgram(random: Random, isDeterministic: boolean): Program
       "child",
       ...timed,
     );
-    if (is === "child") return { is, name: name(), body: tree(size - 1, false) };
+    if (is === "child")
+      return {
+        is,
+        name: name(),
+        body: tree(size - 1, false),
+        ...(chance(random, 0.5) && { undo: { ms: 0, fails: pick(0, 0, 1, forGood) } }),
+      };
     if (is === "loop" || is === "unawaited") return { is, body: tree(size / 2, isParallel) };
     const length = is === "catch" ? 2 : is === "branch" ? 3 : pick(2, 2, 3);
     const isInParallel = isParallel || is === "allSettled";

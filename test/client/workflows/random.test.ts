@@ -32,6 +32,30 @@ test("random workflows end as their histories imply, wherever a worker is interr
   t.diagnostic(`${seedsCount} seeds, ${playsCount} plays`);
 });
 
+suite("stops that are interrupted at every write", () => {
+  const undo = { ms: 10, fails: 0 };
+  const step = (ms: number, fails = 0): Program => ({ is: "step", name: "a", ms, fails, undo });
+  const child: Program = { is: "child", name: "a", body: step(30), undo };
+  const race: Program = { is: "race", of: [step(10), step(30), step(0, 2), child] };
+  const inner: Program = { is: "scope", name: "a", body: race };
+  const branches: Program = { is: "all", of: [step(150), { is: "loop", body: step(30) }, inner] };
+  const programs: Record<string, Program> = {
+    "a race in a scope, inside a scope that times out": {
+      is: "scope",
+      name: "a",
+      ms: 55,
+      grace: 40,
+      undoUnfinished: true,
+      body: branches,
+    },
+    "a rollback beside steps and a child": { is: "sequence", of: [race, { is: "rollback" }] },
+  };
+  for (const [title, program] of Object.entries(programs))
+    test(`${title} undoes each finished step once`, async () => {
+      await playRound((play) => playSeed(2, play, program));
+    });
+});
+
 suite("workflows that are interrupted at a rare moment", () => {
   const step: Program = { is: "step", name: "a", ms: 0, fails: 0 };
   const far: Program = { is: "atomic", name: "a", queue: "far" };
@@ -55,6 +79,12 @@ suite("workflows that are interrupted at a rare moment", () => {
       { is: "waitFor", names: ["x"] },
       [],
       { 0: "signal x" },
+    ],
+    [
+      "a late worker does not give a wait the signal that came after its deadline",
+      { is: "waitFor", names: ["x"], ms: 50 },
+      [[100, "signal x"]],
+      { 0: "dies after" },
     ],
     [
       "a group recorded as rejected is not applied when a former worker sends it",
@@ -85,18 +115,21 @@ suite("workflows that are interrupted at a rare moment", () => {
 async function playSeed(
   seed: number,
   play: (plan: Omit<Plan, "id">) => Promise<Play>,
+  given?: Program,
 ): Promise<void> {
   const random = new SeededRandom(seed);
   const pick = <T>(choices: readonly T[]): T => must(choices[randomBelow(random, choices.length)]);
   const isDeterministic = seed % 4 === 3;
-  const program = randomProgram(random, isDeterministic);
+  const program = given ?? randomProgram(random, isDeterministic);
   const events = outsideEvents.filter(
     (what) => what !== "cancel" || (!isDeterministic && chance(random, 0.2)),
   );
   const script = Array.from({ length: 5 }, () => [randomBelow(random, 400), pick(events)] as const);
-  const plain = await play({ program, script, atWrites: new Map(), gapMs: 0 });
+  const timeout =
+    !isDeterministic && chance(random, 0.2) ? 1 + randomBelow(random, 400) : undefined;
+  const plain = await play({ program, script, timeout, atWrites: new Map(), gapMs: 0 });
   const interrupt = async (atWrites: Map<number, Happening>): Promise<void> => {
-    const played = await play({ program, script, atWrites, gapMs: pick([0, 0, 250]) });
+    const played = await play({ program, script, timeout, atWrites, gapMs: pick([0, 0, 250]) });
     if (isDeterministic && ![...atWrites.values()].includes("cancel"))
       assert.deepEqual(
         endsOf(played),

@@ -201,3 +201,96 @@ describe("a failed run", () => {
     assert.deepEqual([(await w.after()).result, w.ran], ["fine", ["a", "fallback"]]);
   });
 });
+
+const missing = () => Promise.reject(Object.assign(new FatalError("no"), { code: 404 }));
+
+describe("the outcome of a step", () => {
+  test("a numeric error code stays a number, also from a child", async () => {
+    await using w = await workshop();
+    w.db.workflows("kid").work({ onError() {} }, (ctx) => ctx.step("a", missing));
+    await w.deploy((ctx) =>
+      Promise.all(
+        [ctx.step("a", missing), ctx.child("kid", "kid")].map((call) =>
+          call.catch(({ code }) => code),
+        ),
+      ),
+    );
+    assert.deepEqual((await w.start()).result, [404, 404]);
+  });
+
+  test("undefined items of a result become null", async () => {
+    await using w = await workshop();
+    await w.deploy(async (ctx) => [await ctx.step("a", () => ({ sent: [undefined] })), undefined]);
+    assert.deepEqual((await w.start()).result, [{ sent: [null] }, null]);
+  });
+
+  test("a step that nobody awaits gets all its attempts, and its last error is reported", async () => {
+    await using w = await workshop();
+    await w.deploy(
+      async (ctx) => void ctx.step("a", failing("down"), { attempts: 3 }).then(() => {}),
+    );
+    await w.start();
+    assert.deepEqual([(await w.after("1m")).state, w.errors], ["done", ["down", "down", "down"]]);
+  });
+});
+
+describe("retry", () => {
+  test("retry repeats a step that failed before other calls, if they did not depend on it", async () => {
+    await using w = await workshop();
+    await w.deploy(async (ctx) => {
+      const early = ctx.step("a", () => w.ran.push("a") === 1 && failing("no")(), { attempts: 1 });
+      for (const name of ["b", "c"]) await ctx.step(name, () => w.ran.push(name));
+      await early;
+    });
+    assert.equal((await w.start()).state, "failed");
+    await w.runs.retry("r");
+    assert.deepEqual([(await w.after()).state, w.ran], ["done", ["a", "b", "c", "a"]]);
+  });
+
+  test("retry is refused if the record of a catch would pass to another call of the same name", async () => {
+    await using w = await workshop();
+    await w.deploy((ctx) =>
+      Promise.all([
+        ctx
+          .step("a", failing("no"), { attempts: 1 })
+          .finally(() => ctx.step("mail", () => w.pause(20))),
+        ctx
+          .step("b", () => w.pause(10))
+          .then(() => ctx.step("mail", () => w.pause(50).then(failing("no")), { attempts: 1 })),
+      ]),
+    );
+    await w.start();
+    await w.after("1s");
+    assert.match((await refusal(w.runs.retry("r"))).message, /caught the error/);
+  });
+
+  for (const [what, retries, code] of [
+    ["a FatalError", 0, () => Promise.reject(new FatalError("no"))],
+    [
+      "another error after a catch",
+      0,
+      (ctx) =>
+        ctx
+          .step("a", failing("no"), { attempts: 1 })
+          .catch(() => ctx.step("tell", () => {}).then(failing("gave up"))),
+    ],
+    ["the same error twice", 1, failing("bug")],
+  ] as const satisfies [string, number, WorkflowFunction][])
+    test(`after code has thrown ${what}, retry needs a new worker or force, also for its parent`, async () => {
+      await using w = await workshop();
+      const parents = w.db.workflows("parent");
+      parents.work({ onError() {} }, (ctx) => ctx.child("kid", "w"));
+      await w.deploy(code);
+      await parents.start(0, { id: "r" });
+      await w.start();
+      for (const runs of [w.runs, parents]) {
+        if (retries > 0) await runs.retry("r");
+        await w.after();
+        assert.match((await refusal(runs.retry("r"))).message, /of workflow "w" would fail again/);
+        await runs.retry("r", { force: true });
+        await w.after();
+      }
+      await w.deploy(code);
+      for (const runs of [w.runs, parents]) await runs.retry("r");
+    });
+});

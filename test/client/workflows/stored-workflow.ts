@@ -7,7 +7,13 @@ import { FatalError, workflow, type WorkflowFunction } from "../../../src/index.
 import { LocalChannel } from "../../../src/node/local-channel.ts";
 import { RequestsWorld } from "../../node/requests-world.ts";
 
-export const sample = workflow("sample", { signals: { approved: z.string(), never: z.string() } });
+export const sample = workflow("sample", {
+  signals: {
+    approved: z.string(),
+    never: z.string(),
+    dated: z.object({ at: z.coerce.date(), n: z.number().default(Math.random) }),
+  },
+});
 
 export interface StoredRun {
   readonly id: string;
@@ -33,7 +39,22 @@ export function sampleCode(ran: string[]): WorkflowFunction {
     if (!isRetried) throw new FatalError("declined");
   };
   const undo = (): void => void ran.push("undo");
+  const scoped: WorkflowFunction = async (run) => {
+    const seen: unknown[] = [run.now(), run.uuid()];
+    const booking = run.scope("booking", { timeout: "1m", undoUnfinished: true }, async (ctx) => {
+      await ctx.scope("part", (inner) => inner.child("part", "part", false, { undo }));
+      await Promise.all([
+        ctx.step("hotel", () => new Promise(() => {}), { undo }),
+        ctx.sleep("1h"),
+      ]);
+    });
+    seen.push(await booking.catch(String));
+    const charge = run.step("charge", work("charge", 1), { undo });
+    await run.sleep(1).then(() => run.rollback());
+    return [...seen, await charge.catch(String), await run.waitFor("dated"), run.now(), run.uuid()];
+  };
   return async (ctx, input) => {
+    if (ctx.id === "scoped") return scoped(ctx, input);
     const seen: unknown[] = [input, await ctx.step("charge", work("charge", 1), { undo })];
     seen.push(await ctx.step("charge", work("charge", 1), { attempts: 1 }).catch(String));
     seen.push(await Promise.race([ctx.sleep("1h"), ctx.waitFor("never", { timeout: "1m" })]));

@@ -38,6 +38,10 @@ orders.work(async (ctx, input) => {
   const first = await ctx.waitFor(["approved", "paid"]);
   if (first.name === "paid") typeOf(first.value).is<number>(true);
   typeOf(await ctx.child("ship", shipping, { sku: "pear" })).is<number>(true);
+  await ctx.child("ship", shipping, { sku: "pear" }, { undo: (n) => typeOf(n).is<number>(true) });
+  await ctx.step("maybe", ({ key }) => key, { undo: (key) => typeOf(key).is<string | undefined>(true), undoUnfinished: true });
+  typeOf(await ctx.scope("s", { timeout: "1m" }, (ctx) => ctx.waitFor("paid"))).is<number>(true);
+  typeOf(await ctx.scope("s", () => new Date(ctx.now()))).is<Date>(true);
   // @ts-expect-error an unknown signal
   await ctx.waitFor("aproved");
   // @ts-expect-error a child's wrong input
@@ -56,6 +60,10 @@ orders.work(async () => "lost");
 typeOf((await orders.start({ sku: "pear" })).created).is<boolean>(true);
 typeOf(await orders.result("7")).is<"shipped" | "expired">(true);
 await orders.signal("7", "nudged");
+typeOf(await orders.signal("7", "paid", 1)).is<void>(true);
+typeOf((await orders.signal("7", "paid", 1, { start: { sku: "pear" } })).created).is<boolean>(true);
+// @ts-expect-error a wrong input of a signal's start
+await orders.signal("7", "paid", 1, { start: { sku: 1 } });
 // @ts-expect-error a missing input
 await orders.start();
 // @ts-expect-error a wrong input

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import * as z from "zod";
 import { workflow, type WorkflowFunction } from "../../../src/index.ts";
+import { pluck } from "../../checks.ts";
 import { failing, workshop } from "./workshop.ts";
 
 /** Returns code that runs a step for each name. The name "wait" waits for a signal instead. */
@@ -57,7 +58,7 @@ describe("changed code", () => {
     await w.start();
     await w.db.workflows(second).start(undefined, { id: "new" });
     await w.after("1h");
-    assert.deepEqual([(await w.runs.get("new")).state, w.ran, w.errors], ["blocked", ["a"], []]);
+    assert.deepEqual([(await w.runs.get("new")).state, w.ran, w.errors], ["running", ["a"], []]);
     const code: WorkflowFunction = async (ctx, input) => {
       if (ctx.version >= 2) await ctx.step("added", () => w.ran.push(ctx.id));
       await calling([], "a", "wait")(ctx, input);
@@ -68,4 +69,56 @@ describe("changed code", () => {
     const { state, error } = await w.runs.get("new");
     assert.deepEqual([state, error, w.ran], ["waiting", undefined, ["a", "new"]]);
   });
+});
+
+describe("a deploy", () => {
+  test("a run goes only to workers that have its version, at its start, wakes and restart", async () => {
+    await using w = await workshop(workflow("w", { version: 2 }));
+    for (const version of [1, 1, 2, 1])
+      w.db.workflows(workflow("w", { version })).work(async (ctx, again) => {
+        await ctx.sleep("1s");
+        await ctx.waitFor("go");
+        return again === true ? ctx.restart(false) : version;
+      });
+    await w.start(true);
+    for (let round = 0; round < 2; round++) {
+      assert.equal((await w.after("1s")).state, "waiting");
+      await w.runs.signal("r", "go");
+    }
+    assert.equal((await w.after()).result, 2);
+  });
+
+  for (const [hasUndo, state, ran] of [
+    [false, "cancelled", ["undo a"]],
+    [true, "blocked", []],
+  ] as const)
+    test(`a cancel leaves a blocked run ${state} if its unmatched step has ${hasUndo ? "an" : "no"} undo`, async () => {
+      await using w = await workshop();
+      const kids = w.db.workflows("kid");
+      kids.work((ctx) => ctx.sleep("1d"));
+      const codeWith =
+        (name: string): WorkflowFunction =>
+        async (ctx) => {
+          await ctx.step("a", () => {}, { undo: () => w.ran.push("undo a") });
+          await ctx.step(name, () => {}, hasUndo ? { undo: () => w.ran.push("undo b") } : {});
+          await ctx.child("kid", "kid");
+        };
+      await w.deploy(codeWith("b"));
+      await w.start();
+      await w.deploy(codeWith("renamed"));
+      await w.runs.signal("r", "wake");
+      assert.equal((await w.after("1h")).state, "blocked");
+      await w.runs.cancel("r");
+      const run = await w.after();
+      assert.deepEqual([run.state, w.ran], [state, ran]);
+      if (hasUndo) {
+        assert.match(run.error?.message ?? "", /the cancel waits for code that can undo its steps/);
+        await w.deploy(codeWith("b"));
+        assert.deepEqual(
+          [(await w.after("10m")).state, w.ran],
+          ["cancelled", ["undo b", "undo a"]],
+        );
+      }
+      assert.deepEqual(pluck(await kids.list(), "state"), ["cancelled"]);
+    });
 });

@@ -13,6 +13,26 @@ for (const way of ways)
   describe(`a workflow ${way}`, () => {
     const here = suiteWorld(way);
 
+    test("starting signals, scopes, delays, timeouts and delete work", async () => {
+      const chats = here.db.workflows(workflow("chat", { version: 2 }));
+      await using _worker = chats.work(async (run, input) => [
+        input,
+        await run.waitFor("message"),
+        await run
+          .scope("s", { timeout: 10 }, (ctx) => ctx.waitFor("never"))
+          .catch((error: Error) => error.name),
+      ]);
+      assert.equal((await chats.signal("7", "message", "é", { start: null })).created, true);
+      assert.deepEqual(await chats.result("7"), [null, "é", "TimeoutError"]);
+      await here.db.atomic((group) => {
+        group.workflows("chat").signal("7", "message", 2, { start: { user: 7 } });
+        group.workflows("chat").start(0, { id: "{7}late", delay: 10, timeout: 10 });
+      });
+      assert.deepEqual(await chats.result("7"), [{ user: 7 }, 2, "TimeoutError"]);
+      assert.match((await refusal(chats.result("{7}late"))).message, /longer than its timeout/);
+      assert.ok(await chats.delete());
+    });
+
     test("a run executes its steps, sleep, signal wait, child and atomic group once each", async () => {
       const order = workflow("order", {
         input: z.object({ sku: z.string() }),

@@ -4,6 +4,8 @@ import {
   open,
   VirtualClock,
   workflow,
+  type StepContext,
+  type WorkflowContext,
   type WorkflowDefinition,
   type WorkflowFunction,
   type WorkflowWorker,
@@ -59,4 +61,21 @@ export function failing(message: string): () => never {
   return () => {
     throw new Error(message);
   };
+}
+
+/** Runs a step that records its execution and its undo in `ran`. */
+export function undoable(
+  ctx: WorkflowContext,
+  ran: unknown[],
+  name: string,
+  work: (step: StepContext) => unknown = () => {},
+) {
+  return ctx.step(name, (step) => (ran.push(name), work(step)), {
+    undo: () => ran.push(`undo ${name}`),
+  });
+}
+
+/** A step that hangs until its signal aborts. */
+export function hanging({ signal }: StepContext): Promise<never> {
+  return new Promise((_, reject) => signal.addEventListener("abort", () => reject(signal.reason)));
 }

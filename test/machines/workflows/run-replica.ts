@@ -23,10 +23,10 @@ export function operation<V extends Verb>(verb: V, request: RequestOf<V>): Opera
 }
 
 export class RunReplica extends BaseReplica {
-  static with(settings: Partial<RequestOf<"workflow.define">> = {}): RunReplica {
+  static with(settings: Partial<RequestOf<"workflow.define">> = {}, level = 2): RunReplica {
     const replica = new RunReplica(1);
     replica.moment.timestamp = start;
-    replica.apply(levelOperation(2));
+    replica.apply(levelOperation(level));
     replica.call("workflow.define", { workflow: "w", ...settings });
     return replica;
   }
@@ -123,8 +123,9 @@ export class RunReplica extends BaseReplica {
     assert.ok(count("waiting") <= stored);
     for (const table of [33, 34]) assert.equal(this.state.table(table)?.count, runs.length);
     for (const { id, state, error, endedAtMs } of runs) {
+      const hasTimedOut = state === "cancelled" && error?.name === "TimeoutError";
       assert.equal(this.get(id).state, state);
-      assert.equal(error !== undefined, state === "failed" || state === "blocked");
+      assert.equal(error !== undefined, state === "failed" || state === "blocked" || hasTimedOut);
       assert.equal(endedAtMs !== undefined, ["failed", "done", "cancelled"].includes(state));
     }
     const slots = new Set<unknown>(["all", 0, ...runs.map(({ id }) => slotOfRun(id))]);

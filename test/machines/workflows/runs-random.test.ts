@@ -16,7 +16,12 @@ const refused = operation("workflow.retry", named("missing"));
 const creating = operation("workflow.start", { workflow: "other", create: true });
 
 /** Returns an operation that may appear in a group. `held` lists recent deliveries, some stale. */
-function randomOperation(random: Random, held: readonly Held[], nowMs: number): Operation {
+function randomOperation(
+  random: Random,
+  held: readonly Held[],
+  nowMs: number,
+  level: number,
+): Operation {
   const pick = <T>(...items: T[]): T => must(items[randomBelow(random, items.length)]);
   const run = named(pick("{a}1", "{a}2", "{a}3", "{a}4"));
   const holder = pick(...held);
@@ -32,7 +37,20 @@ function randomOperation(random: Random, held: readonly Held[], nowMs: number): 
       final: pick(false, false, true),
       ...pick({}, { records: [record] }),
       ...pick({}, { untilMs }),
+      ...(level >= 3 && pick({}, { handled: JSON.stringify([run, named("{a}2")]), version: 2 })),
     });
+  if (level >= 3 && pick(true, false, false))
+    return pick(
+      operation("workflow.start", {
+        ...run,
+        delayMs: pick(0, 1_500),
+        timeoutMs: 4_000,
+        version: pick(1, 3),
+      }),
+      operation("workflow.signal", { ...run, name: "starts", start: '"é"' }),
+      operation("workflow.fail", { session, data: declined }),
+      operation("workflow.retry", { ...run, force: true }),
+    );
   if (pick(true, false)) return turn();
   return pick(
     () => operation("workflow.start", { ...run, ...pick({}, { input: "1" }) }),
@@ -51,14 +69,14 @@ function randomOperation(random: Random, held: readonly Held[], nowMs: number): 
   )();
 }
 
-function play(seed: number): void {
+function play(seed: number, level: number): void {
   const random = new SeededRandom(seed);
-  const replica = RunReplica.with(settings);
+  const replica = RunReplica.with(settings, level);
   const empty = replica.view();
   let held = [replica.begin("{a}1")];
   let twin = replica.reloaded();
   for (let step = 0; step < 300; step++) {
-    const next = () => randomOperation(random, held, replica.moment.timestamp);
+    const next = () => randomOperation(random, held, replica.moment.timestamp, level);
     if (step % 10 === 0) twin = replica.reloaded();
     const before = replica.view();
     assert.deepEqual(twin.view(), before, "a checkpoint gives the same reads and deadlines");
@@ -77,7 +95,9 @@ function play(seed: number): void {
     assert.deepEqual(twin.take(), taken);
     if (taken === undefined) continue;
     held = [...held.slice(-2), taken.held];
-    const bytes = Buffer.byteLength(taken.run.signals.map(({ data }) => data).join(""));
+    const bytes = Buffer.byteLength(
+      taken.run.signals.map(({ name, data }) => (name === "starts" ? '"é"' : data)).join(""),
+    );
     assert.equal(replica.stack.workflows.inboxBytes(Number(`0x${taken.session.slice(3)}`)), bytes);
   }
   for (const id of ["{a}1", "{a}2", "{a}3", "{a}4"]) {
@@ -89,5 +109,6 @@ function play(seed: number): void {
 }
 
 for (const seed of byRound({ short: [1], long: [1, 2, 3] }))
-  test(`random operations keep runs, sessions and indexes consistent, seed ${seed}`, () =>
-    play(seed));
+  for (const level of [2, 3])
+    test(`random operations keep runs, sessions and indexes consistent, level ${level}, seed ${seed}`, () =>
+      play(seed, level));

@@ -11,6 +11,11 @@ export function workflowRoutes(requests: Requests): readonly Route[] {
   const run = `${runs}/{id}` as const;
   return [
     route("workflow.definitions", "GET /v1/workflows"),
+    route("workflow.delete", "DELETE /v1/workflows/{workflow}", undefined, {
+      errors: ["NOWORKFLOW"],
+      refuse: ({ deleted }, { workflow }) =>
+        deleted ? undefined : new TrubaError("NOWORKFLOW", `there is no workflow "${workflow}"`),
+    }),
     route("workflow.start", `POST ${runs}`, undefined, {
       without: ["parent"],
       statuses: [201, 200],

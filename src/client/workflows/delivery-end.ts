@@ -1,0 +1,210 @@
+/** The ways in which a delivery ends: the run waits, finishes, fails, or is blocked. */
+import { TrubaError } from "../../base/errors.ts";
+import { limits } from "../../base/limits.ts";
+import { present } from "../../base/present.ts";
+import {
+  type CallName,
+  decodeHistory,
+  type HistoryEvent,
+  type RunError,
+  skippedPlaces,
+} from "../../protocol/workflow-history.ts";
+import { runText } from "../../protocol/workflow-names.ts";
+import { isOpenRun, type WorkflowSettings } from "../../protocol/workflow-verbs.ts";
+import type { Abortable, Attempt } from "../attempt.ts";
+import { FatalError } from "../fatal-error.ts";
+import { refusalOf } from "../group.ts";
+import type { HeldSession, SessionKeeper } from "../sessions/held-session.ts";
+import { Unstored } from "../sessions/next-operation.ts";
+import type { WorkflowFunction } from "./context.ts";
+import type { WorkflowDefinition } from "./definition.ts";
+import { checkValueSize, type HistoryWriter } from "./history-writer.ts";
+import { recordedError } from "./recorded-error.ts";
+import { awaitOutsideStep, Blocked, type End, NewerRun, type Replay } from "./replay.ts";
+import { cancelRun } from "./stops.ts";
+import type { TurnEnd, Turns } from "./turns.ts";
+
+/** The worker, as a delivery sees it. */
+export interface DeliveryHost {
+  readonly keeper: SessionKeeper;
+  readonly definition: WorkflowDefinition;
+  readonly code: WorkflowFunction;
+  readonly settings: WorkflowSettings;
+  /** False once the worker stops: no further step starts. */
+  isTaking(): boolean;
+  isClosed(): boolean;
+  readonly attempt: (holders: readonly Abortable[], timeoutMs: number | undefined) => Attempt;
+  /** The delay of a run that is blocked for the n-th time in a row. */
+  blockedDelayMs(times: number): number;
+  report(error: unknown, id: string, call?: CallName): void;
+}
+
+interface EndParts {
+  readonly host: DeliveryHost;
+  readonly held: HeldSession;
+  readonly id: string;
+  /** How often the run was blocked in a row before this delivery. */
+  readonly blockedCount: number;
+  readonly replay: Replay;
+  readonly turns: Turns;
+  readonly history: HistoryWriter;
+}
+
+/** Methods that return false have not ended the delivery: there is something new to process. */
+export class DeliveryEnd {
+  readonly #parts: EndParts;
+
+  constructor(parts: EndParts) {
+    this.#parts = parts;
+  }
+
+  async wait(deadlineMs: number): Promise<boolean> {
+    const { replay, turns } = this.#parts;
+    const { end } = replay;
+    // A date may be arbitrarily far away; a run that wakes early just waits again.
+    const untilMs = deadlineMs < turns.nowMs + limits.delayMaxMs ? deadlineMs : undefined;
+    if (!(await turns.leave({ next: "waiting", ...present({ untilMs }) }))) return false;
+    // The code may have seemed to wait for a call while it awaited something else.
+    replay.onStrayCall = replay.onStrayEnd = () => void this.#failWaiting();
+    if (replay.end !== end) await this.#failWaiting();
+    return true;
+  }
+
+  /** `isFruitlessRetry` means that the run has done nothing since its last failure. */
+  async finish(end: End, isFruitlessRetry: boolean): Promise<boolean> {
+    const { host, replay, turns } = this.#parts;
+    const { next, value } = end;
+    if (next === "failed") return this.#fail(end, isFruitlessRetry);
+    if (next === "cancelled") return turns.leave({ next, ...this.#handled() });
+    const { definition } = host;
+    let data: string | undefined;
+    try {
+      data = await (next === "done" ? definition.result : definition.input).encode(value, true);
+      checkValueSize(data, next === "done" ? "the result of the run" : "the input of restart");
+    } catch (error) {
+      replay.overrule(error);
+      return false;
+    }
+    const version = next === "restart" ? host.settings.version : undefined;
+    if (!(await turns.leave({ next, ...present({ data, version }), ...this.#handled() })))
+      return false;
+    // The node still counts signals if it has kept them, to restart the run for one of them.
+    if (next === "done" && turns.seen === 0) this.#warnOfDroppedSignals();
+    return true;
+  }
+
+  /** Releases or fails the run after an error that did not come from the workflow code. */
+  async giveUp(error: unknown): Promise<void> {
+    const { host, held, id, turns } = this.#parts;
+    const { keeper } = host;
+    const cause = error instanceof Unstored ? error.cause : error;
+    const wasRemoved = (held.lostBy as TrubaError | undefined)?.code === "NOSESSION";
+    if (!wasRemoved && !(error instanceof NewerRun)) host.report(cause, id);
+    if (held.fate !== "held") return;
+    if (error instanceof Blocked) return this.#block(error);
+    // A retry would run the step again, only to have the same write rejected.
+    if (isPermanent(error)) return turns.failAfterRefusal(errorJson(cause));
+    await keeper.release(held, host.isTaking() ? limits.clientRetryMaxMs : 0);
+    keeper.lose(held, cause as Error);
+  }
+
+  async #fail({ value: error, isAbrupt }: End, isFruitlessRetry: boolean): Promise<boolean> {
+    const { host, id, replay, turns, history } = this.#parts;
+    const skips = await replay.retrySkips(turns.records);
+    // Any other error may come from the worker's surroundings, so it gets one retry.
+    const isDeliberate = !isAbrupt && (replay.failures.hasAny || error instanceof FatalError);
+    const isFutile = skips?.length === 0 && (isDeliberate || isFruitlessRetry);
+    const needsNewCode = (isFutile && host.keeper.caller.hasLevel3) || undefined;
+    const child = replay.failures.of(error)?.call?.begun?.child;
+    const data = errorJson(error, present({ needsNewCode, child }));
+    const end: TurnEnd = { next: "failed", data, final: skips === undefined, ...this.#handled() };
+    const last =
+      skips === undefined || isFutile ? undefined : history.entryOfRun({ event: "failed", skips });
+    const hasLeft = await turns.leave(end, last);
+    if (hasLeft) host.report(error, id);
+    return hasLeft;
+  }
+
+  /** Never rejects. Below feature level 3, the mistake is only reported. */
+  async #failWaiting(): Promise<void> {
+    const { host, held, id, replay } = this.#parts;
+    const { caller } = host.keeper;
+    const error = awaitOutsideStep();
+    replay.onStrayCall = replay.onStrayEnd = undefined;
+    host.report(error, id);
+    if (!caller.hasLevel3) return;
+    await caller
+      .call("workflow.fail", { session: held.session, data: errorJson(error) })
+      .catch((cause: unknown) => host.report(cause, id));
+  }
+
+  async #block(error: Blocked): Promise<void> {
+    const { host, turns, replay, blockedCount } = this.#parts;
+    if (turns.cancelRequest !== undefined && replay.calls.place >= 0) {
+      const obstacle = await this.#skipToCancel();
+      if (obstacle === undefined) return;
+      error.message += `; the cancel waits ${obstacle}`;
+    }
+    const maxDelayMs = error instanceof NewerRun ? limits.runVersionDelayMaxMs : Infinity;
+    const untilMs = turns.nowMs + Math.min(host.blockedDelayMs(blockedCount + 1), maxDelayMs);
+    await turns.leave({ next: "blocked", data: errorJson(error), untilMs });
+  }
+
+  /**
+   * Skips the events that the code does not match, so that the next delivery can cancel the run.
+   * Returns what prevents that, if anything does.
+   */
+  async #skipToCancel(): Promise<string | undefined> {
+    const { host, turns, replay, history } = this.#parts;
+    const { events } = decodeHistory(turns.records);
+    const skipped = skippedPlaces(events);
+    const skips = [...events.keys()].filter(
+      (place) => place >= replay.calls.place && !skipped.has(place),
+    );
+    const unmatched = events.slice(replay.calls.place);
+    if (unmatched.some(mayNeedUndo))
+      return "for code that can undo its steps; remove deletes the run without them";
+    const children = unmatched.flatMap((event) => (event.event === "begun" && event.child) || []);
+    const states = await Promise.all(children.map((child) => cancelRun(host.keeper.caller, child)));
+    if (states.some((state) => state !== undefined && isOpenRun(state))) return "for its children";
+    await turns.leave({ next: "release" }, history.entryOfRun({ event: "failed", skips }));
+    return undefined;
+  }
+
+  #handled(): Pick<TurnEnd, "handled"> | undefined {
+    const { host, replay } = this.#parts;
+    const children = [...replay.calls.failedChildren].flatMap(
+      ({ isAwaited, begun }) => (isAwaited && begun?.child) || [],
+    );
+    return children.length > 0 && host.keeper.caller.hasLevel3
+      ? { handled: JSON.stringify(children) }
+      : undefined;
+  }
+
+  #warnOfDroppedSignals(): void {
+    const { host, id, turns } = this.#parts;
+    const names = [...turns.signals].flatMap(({ type, name }) => (type === "signal" ? name : []));
+    if (names.length === 0) return;
+    host.keeper.caller.logger.warn(
+      { count: names.length },
+      `${runText({ workflow: host.definition.name, id })} has ended without consuming the signal ${JSON.stringify(names[0])}; a signal with the option start is never dropped`,
+    );
+  }
+}
+
+/** Version 0.5.0 did not record whether a step has an undo. */
+function mayNeedUndo(event: HistoryEvent): boolean {
+  if (!("type" in event)) return event.event === "started";
+  if (event.type === "undo" || event.hasUndo) return true;
+  return event.rules === undefined && event.type === "step" && event.event === "done";
+}
+
+function errorJson(error: unknown, facts?: Partial<RunError>): string {
+  return JSON.stringify({ ...recordedError(error), ...facts });
+}
+
+/** Whether the node rejected a write because of its contents. */
+function isPermanent(error: unknown): boolean {
+  if (error instanceof Unstored) return true;
+  return error instanceof TrubaError && (refusalOf(error)?.index ?? 0) > 0;
+}

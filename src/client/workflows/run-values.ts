@@ -1,0 +1,69 @@
+/** What the code gets without a call: its input, the time, UUIDs and `isLong`. */
+import { limits } from "../../base/limits.ts";
+import { type Random, randomHex, uuidOfHex } from "../../base/random.ts";
+import { sha256Hex } from "../../base/sha256.ts";
+import type { FixedValues, History, HistoryEvent } from "../../protocol/workflow-history.ts";
+import type { WorkflowValue } from "./definition.ts";
+import { acceptedOutput, changeBySchema } from "./schema-change.ts";
+
+export class RunValues {
+  isLong = false;
+  /** The code has read `ctx.isLong`. */
+  watchesLength = false;
+  /** New values, which the worker must record before anything that may depend on them. */
+  unrecorded: FixedValues | undefined;
+  readonly #random: Random;
+  #fixed: FixedValues = {};
+  /** The time of the code's start, for a run that has not recorded one. */
+  #startMs: number;
+  #lastEventMs: number | undefined;
+  /** UUIDs count from the last event, so those of skipped or changed code do not shift the rest. */
+  #eventsCount = 0;
+  #uuidsCount = 0;
+
+  constructor(random: Random, nowMs: number) {
+    this.#random = random;
+    this.#startMs = nowMs;
+  }
+
+  /** Reads the recorded values, and returns the input. Rejects if the schema refuses a new run. */
+  async load({ input, events }: History, schema: WorkflowValue): Promise<unknown> {
+    for (const event of events)
+      if (event.event === "values") this.#fixed = { ...event, ...this.#fixed };
+    this.#startMs = events[0]?.atMs ?? this.#startMs;
+    if (!schema.hasSchema && this.#fixed.input === undefined) return input;
+    const isAccepted = events.some(({ rules, event }) => rules !== undefined && event !== "failed");
+    const change = isAccepted
+      ? undefined
+      : await changeBySchema(schema, input, limits.runValueMaxBytes);
+    if (change !== undefined) this.#fix({ input: change });
+    return acceptedOutput(schema, input, this.#fixed.input);
+  }
+
+  /** Also gets the events that a retry skips, so that the values after them stay the same. */
+  observe(event: HistoryEvent): void {
+    const atMs = ("receivedAtMs" in event ? event.receivedAtMs : undefined) ?? event.atMs;
+    this.#lastEventMs = Math.max(this.#lastEventMs ?? 0, atMs);
+    this.isLong ||= event.isLong === true;
+    this.#eventsCount++;
+    this.#uuidsCount = 0;
+  }
+
+  now(): number {
+    const startedAtMs = this.#fixed.startedAtMs;
+    return (
+      this.#lastEventMs ?? startedAtMs ?? this.#fix({ startedAtMs: this.#startMs }).startedAtMs
+    );
+  }
+
+  uuid(): string {
+    const seed = this.#fixed.seed ?? this.#fix({ seed: randomHex(this.#random, 16) }).seed;
+    return uuidOfHex(sha256Hex(`${seed} ${this.#eventsCount} ${this.#uuidsCount++}`).slice(0, 32));
+  }
+
+  #fix<Values extends FixedValues>(values: Values): Values {
+    this.#fixed = { ...this.#fixed, ...values };
+    this.unrecorded = { ...this.unrecorded, ...values };
+    return values;
+  }
+}

@@ -1,0 +1,244 @@
+/**
+ * Stops and undoes work in a replay: for a scope that ends, a rollback, and the run's cancel. Each
+ * goes through the same phases, and only recorded events move it on:
+ *
+ *     stopping    nothing starts; the worker aborts steps, cancels children and records results
+ *     `stop`      they have all ended, and the open calls throw Cancelled (`cancel` for the run)
+ *     undoing     one undo at a time, last first
+ *     `done`, `error`    a scope returns or throws
+ *
+ * An outer stop takes over from the scopes inside it, so that their undos keep one order.
+ */
+import { must } from "../../base/assert.ts";
+import {
+  type Call,
+  type CallTree,
+  isWork,
+  Scope,
+  type ScopeOutcome,
+  type Stop,
+} from "./call-tree.ts";
+import { type Ask, callText, type ChildAsk, type ScopeAsk } from "./calls.ts";
+import { Cancelled } from "./errors.ts";
+import type { Failures } from "./failures.ts";
+import type { Undo, Undos } from "./undos.ts";
+
+export class Scopes {
+  /** False while the run has had no scope, rollback or cancel. */
+  isUsed = false;
+  /** The run's code has ended or was dropped, and gets no further errors. */
+  isCodeOver = false;
+  readonly #calls: CallTree;
+  readonly #undos: Undos;
+  readonly #failures: Failures;
+
+  constructor(calls: CallTree, undos: Undos, failures: Failures) {
+    this.#calls = calls;
+    this.#undos = undos;
+    this.#failures = failures;
+  }
+
+  /**
+   * The scopes that wait for a `stop` event, or for the record of their outcome. Outer ones first.
+   */
+  get ending(): Scope[] {
+    if (!this.isUsed) return [];
+    const { root, open } = this.#calls;
+    const inner = [...open.values()].flatMap((call) => call.inner ?? []);
+    return [root, ...inner].filter(({ stop, isSettled }) => stop !== undefined || isSettled);
+  }
+
+  open(ask: Ask & ScopeAsk, outer: Scope): Scope {
+    this.isUsed = true;
+    const call = this.#calls.add(ask, outer);
+    call.inner = new Scope(ask, call);
+    return call.inner;
+  }
+
+  /** Begins to end a scope. With a value, the finished steps of the `returning` scopes are kept. */
+  end(scope: Scope, outcome: ScopeOutcome, returning: readonly Scope[] = [scope]): void {
+    if (scope.state !== "open") return;
+    const isKept = (undo: Undo): boolean => returning.includes(ownerOf(undo));
+    const kept = new Set("value" in outcome ? this.#undos.stack.filter(isKept) : []);
+    scope.state = "stopping";
+    scope.outcome = outcome;
+    const stop = this.endedBy(scope).length > 0 ? this.#stop(scope) : scope.stop;
+    const undoAll = async (): Promise<void> => {
+      const childError = await stop?.ended;
+      for (let undo; (undo = this.#nextUndo(scope, kept));) {
+        scope.hasUndone = true;
+        await undo.promise;
+      }
+      if (childError !== undefined) throw childError;
+    };
+    void this.#afterRollbacks(scope, undoAll)
+      .catch((error: unknown) => {
+        scope.outcome = { error };
+        scope.hasUndoFailed = true;
+      })
+      .then(() => (scope.isSettled = true));
+  }
+
+  /** Ends the scopes that are open when the code returns, or restarts in the scope `from`. */
+  endAll(from: Scope): void {
+    if (!this.isUsed) return;
+    for (const { inner, scope } of this.#calls.open.values()) {
+      if (inner === undefined || scope !== this.#calls.root) continue;
+      const isLeft = from.path.includes(inner);
+      this.end(
+        inner,
+        isLeft ? { value: undefined } : { error: new Cancelled("the run has ended") },
+        from.path,
+      );
+    }
+  }
+
+  /** Gives a settled scope's outcome to the code. */
+  close(scope: Scope): void {
+    const call = must(scope.call);
+    const outcome = must(scope.outcome);
+    scope.state = "closed";
+    this.#calls.open.delete(call.key);
+    if ("value" in outcome) return call.resolve(outcome.value);
+    const cause = this.#failures.of(outcome.error);
+    // A retry resumes at a failed undo. Otherwise it reopens the scope, with a new deadline.
+    const resumes = scope.hasUndoFailed && cause !== undefined;
+    const places = [...(cause?.places ?? []), ...(resumes ? call.places.slice(-1) : call.places)];
+    const isFinal = !resumes && (scope.hasUndone || cause?.isFinal === true);
+    this.#failures.add({ call: cause?.call, places, isFinal }, outcome.error);
+    if (!this.isCodeOver) call.reject(outcome.error);
+  }
+
+  /** Version 0.5.0 stopped nothing. Without a stop, the order of microtasks must stay as it was. */
+  rollback(scope: Scope, hasNewRules: boolean): Promise<void> {
+    const cause = this.#calls.place;
+    this.isUsed = true;
+    return this.#afterRollbacks(scope, async () => {
+      if (hasNewRules && scope.state === "open") scope.rollbackCause = cause;
+      try {
+        const childError = this.#rollbackMustWait(scope)
+          ? await this.#stop(scope).ended
+          : undefined;
+        for (let undo; (undo = this.#nextUndo(scope));) {
+          this.#failures.hasRolledBack ||= scope.state === "open";
+          await undo.promise;
+        }
+        if (childError !== undefined) throw childError;
+      } finally {
+        scope.rollbackCause = undefined;
+      }
+    });
+  }
+
+  /** The open calls that a stop ends, and the failed children that it cancels. */
+  endedBy(scope: Scope, isCancel = false): Call[] {
+    const { root, failedChildren } = this.#calls;
+    const open = this.#calls
+      .within(scope)
+      .filter((call) => (isCancel ? call.type !== "undo" : scope.ends(call)));
+    const isThrowing = scope !== root && scope.state !== "open" && !scope.hasReturned;
+    const isUndone = (child: Call): boolean =>
+      scope.contains(child) && (isThrowing || ownerOf(child) !== scope);
+    return [...open, ...[...failedChildren].filter(isUndone)];
+  }
+
+  /** Applies a `stop` event. */
+  stopped(scope: Scope, childError: Error | undefined): void {
+    const ended = this.endedBy(scope);
+    const places = [...must(scope.stop).places, this.#calls.place];
+    const isFinal = ended.some(({ type, begun }) => type === "child" && begun !== undefined);
+    if (scope.state === "open") this.#failures.add({ places, isFinal });
+    else must(scope.call).places.push(...places);
+    scope.hasUndone ||= isFinal;
+    for (const call of ended) this.#drop(call, scope, !scope.hasReturned);
+    endStop(scope, childError);
+  }
+
+  /** Applies a `cancel` event. */
+  cancelled(): void {
+    const { root } = this.#calls;
+    this.isUsed = true;
+    root.state = "stopping";
+    for (const call of this.endedBy(root)) this.#drop(call, root, true);
+    endStop(root);
+  }
+
+  /** Drops the calls that the code has made in a stopped scope. Returns whether there were any. */
+  dropLateCalls(throws: boolean): boolean {
+    if (!this.isUsed) return false;
+    const { open } = this.#calls;
+    const { size } = open;
+    for (const call of open.values()) {
+      const by = call.scope.path.findLast((scope) => scope.stop === undefined && scope.ends(call));
+      if (by !== undefined)
+        this.#drop(call, by, throws && (by.state === "closed" || !by.hasReturned));
+    }
+    return open.size < size;
+  }
+
+  /** A deferred call starts after the rollback, unless the code has ended by then. */
+  releaseDeferred(): void {
+    if (!this.isUsed) return;
+    for (const call of this.#calls.open.values()) {
+      if (call.isDeferred !== true) continue;
+      if (this.isCodeOver) this.#calls.open.delete(call.key);
+      else call.isDeferred = call.scope.rollbackCause !== undefined;
+    }
+  }
+
+  /** It also waits for other steps, whose branches may be about to make a call with an undo. */
+  #rollbackMustWait(scope: Scope): boolean {
+    if (scope.rollbackCause === undefined) return scope.stop !== undefined;
+    return this.#calls.within(scope).some((call) => scope.ends(call) || isBesideRollback(call));
+  }
+
+  #afterRollbacks(scope: Scope, undoAll: () => Promise<void>): Promise<void> {
+    const rollback = scope.lastRollback.then(undoAll, undoAll);
+    scope.lastRollback = rollback;
+    return rollback;
+  }
+
+  /** The undos of a closed scope belong to the scope around it. */
+  #nextUndo(scope: Scope, kept?: ReadonlySet<Undo>): Call | undefined {
+    return scope.state === "closed" ? undefined : this.#undos.next(scope, kept);
+  }
+
+  #stop(scope: Scope): Stop {
+    let end: Stop["end"] | undefined;
+    const ended = new Promise<Error | undefined>((resolve) => {
+      end = resolve;
+    });
+    return (scope.stop ??= { ended, end: must(end), places: [] });
+  }
+
+  #drop(call: Call, by: Scope, throws: boolean): void {
+    if (this.#calls.failedChildren.delete(call as Call<ChildAsk>)) return;
+    this.#calls.open.delete(call.key);
+    if (call.hasFinished !== true) this.#undos.abandoned(call);
+    if (call.inner !== undefined) {
+      call.inner.state = "closed";
+      endStop(call.inner);
+    }
+    if (throws && !this.isCodeOver) call.reject(cancellationBy(by));
+  }
+}
+
+/** Whether a rollback waits for this call without stopping it. */
+export function isBesideRollback(call: Call): boolean {
+  return isWork(call) && call.type !== "undo" && call.isDeferred !== true;
+}
+
+export function cancellationBy({ state, call }: Scope): Cancelled {
+  if (state === "open") return new Cancelled("the call was cancelled by a rollback");
+  return new Cancelled(call && `the call was cancelled, because ${callText(call)} has ended`);
+}
+
+/** The innermost scope around it that has not closed. */
+function ownerOf({ scope }: { readonly scope: Scope }): Scope {
+  return must(scope.path.find(({ state }) => state !== "closed"));
+}
+
+function endStop(scope: Scope, childError?: Error): void {
+  scope.stop?.end(childError);
+  scope.stop = undefined;
+}

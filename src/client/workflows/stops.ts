@@ -1,0 +1,191 @@
+/**
+ * The worker's part of a stop (scopes.ts): aborts steps, cancels children, and records that all of
+ * them have ended. The code learns of a stop only then, so that whatever finished is undone.
+ */
+import { must } from "../../base/assert.ts";
+import { TrubaError } from "../../base/errors.ts";
+import { limits } from "../../base/limits.ts";
+import { present } from "../../base/present.ts";
+import type { RequestOf } from "../../protocol/requests.ts";
+import { isOpenRun, type RunSignal, type RunState } from "../../protocol/workflow-verbs.ts";
+import type { Caller } from "../caller.ts";
+import { type Call, type Scope, type Stop, stopperOf } from "./call-tree.ts";
+import type { ChildAsk } from "./calls.ts";
+import { Cancelled } from "./errors.ts";
+import type { HistoryWriter } from "./history-writer.ts";
+import { recordedError } from "./recorded-error.ts";
+import type { Replay } from "./replay.ts";
+import type { RunKeys } from "./run-keys.ts";
+import { cancellationBy, isBesideRollback } from "./scopes.ts";
+import type { Steps } from "./steps.ts";
+import type { Turns } from "./turns.ts";
+import { childError, type Waits } from "./waits.ts";
+
+interface StopsParts {
+  readonly caller: Caller;
+  readonly replay: Replay;
+  readonly turns: Turns;
+  readonly history: HistoryWriter;
+  readonly keys: RunKeys;
+  readonly steps: Steps;
+  readonly waits: Waits;
+  /** The work that could start now. */
+  due(): readonly Call[];
+}
+
+/** `changed` means that the code has run, or that signals have arrived. */
+type Progress = "waiting" | "changed" | "ended";
+
+export class Stops {
+  /** When a rollback stops waiting for the steps beside it. */
+  untilMs = Infinity;
+  readonly #parts: StopsParts;
+  /** The answers to the cancels of children. Each holds until the child reports another end. */
+  readonly #answers = new Map<Call, { state: RunState | undefined; end: RunSignal | undefined }>();
+  readonly #sinceMs = new Map<Stop, number>();
+
+  constructor(parts: StopsParts) {
+    this.#parts = parts;
+  }
+
+  /** Works on the run's cancel. Returns whether anything has changed. */
+  async cancel(request: RunSignal): Promise<boolean> {
+    const { replay, history } = this.#parts;
+    // A plain cancel waits for steps outside scopes, so that none of them escapes its undo.
+    const graceMs = request.name === "timeout" ? limits.stepGraceDefaultMs : undefined;
+    const calls = replay.scopes.endedBy(replay.calls.root, true);
+    const progress = await this.#stopCalls(calls, () => new Cancelled(), graceMs);
+    if (progress === "ended") await history.addOfRun({ event: "cancel" }, request);
+    return progress !== "waiting";
+  }
+
+  /** Works on the scopes that end, and on rollbacks. Returns whether anything has changed. */
+  async advance(): Promise<boolean> {
+    const { replay, steps } = this.#parts;
+    const { end, calls, scopes } = replay;
+    this.untilMs = Infinity;
+    if (end?.isAbrupt) {
+      // No deadline can be recorded any more, so the steps of scopes end now.
+      for (const call of steps.running.keys())
+        if (call.type === "step" && call.scope !== calls.root)
+          steps.abort(call, () => end.value, call.graceMs);
+      return false;
+    }
+    for (const scope of scopes.ending) {
+      if (scope.call !== undefined && stopperOf(scope.call) !== undefined) continue;
+      if (await (scope.isSettled ? this.#close(scope) : this.#stop(scope))) return true;
+    }
+    return false;
+  }
+
+  async #stop(scope: Scope): Promise<boolean> {
+    const { replay, history } = this.#parts;
+    const calls = replay.scopes.endedBy(scope);
+    const progress = await this.#stopCalls(calls, () => cancellationBy(scope));
+    if (progress === "changed") return true;
+    if (this.#waitsForOthers(scope) || progress === "waiting") return false;
+    const isDropped = ({ key, places, hasFinished }: Call): boolean =>
+      places.length > 0 && hasFinished !== true && replay.calls.open.has(key);
+    const dropped = calls.filter(isDropped).map(({ key }) => key);
+    const failed = calls
+      .map((call) => this.#answers.get(call))
+      .find((answer) => answer?.state === "failed");
+    const error = failed?.end && childError(failed.end);
+    await history.addOfRun({
+      event: "stop",
+      dropped,
+      ...present({ scope: scope.call?.key, error }),
+    });
+    return true;
+  }
+
+  async #close(scope: Scope): Promise<boolean> {
+    const { replay, history } = this.#parts;
+    const call = must(scope.call);
+    const outcome = must(scope.outcome);
+    const happened =
+      "error" in outcome
+        ? ({ event: "error", error: recordedError(outcome.error) } as const)
+        : ({ event: "done" } as const);
+    if (!(await history.add(call, happened))) replay.calls.open.delete(call.key);
+    return true;
+  }
+
+  /** Whether a rollback still waits for steps that it does not stop. */
+  #waitsForOthers(scope: Scope): boolean {
+    const { steps, turns } = this.#parts;
+    const stop = must(scope.stop);
+    const sinceMs = this.#sinceMs.get(stop) ?? turns.nowMs;
+    const untilMs = sinceMs + (scope.rules.graceMs ?? limits.stepGraceDefaultMs);
+    this.#sinceMs.set(stop, sinceMs);
+    if (scope.state !== "open" || turns.nowMs >= untilMs) return false;
+    this.untilMs = Math.min(this.untilMs, untilMs);
+    return [...steps.running.keys(), ...this.#parts.due()].some(
+      (call) => call.scope === scope && isBesideRollback(call),
+    );
+  }
+
+  async #stopCalls(
+    calls: readonly Call[],
+    reason: () => Error,
+    graceMs?: number,
+  ): Promise<Progress> {
+    const { steps } = this.#parts;
+    for (const call of calls)
+      if (call.type === "step") steps.abort(call, reason, call.graceMs ?? graceMs);
+    const children = calls.filter(
+      (call): call is Call<ChildAsk> => call.type === "child" && call.hasFinished !== true,
+    );
+    const progress = await this.#cancelChildren(children);
+    return progress === "ended" && calls.some((call) => steps.running.has(call))
+      ? "waiting"
+      : progress;
+  }
+
+  async #cancelChildren(children: readonly Call<ChildAsk>[]): Promise<Progress> {
+    const { caller, replay, turns, keys, waits } = this.#parts;
+    if (children.length === 0) return "ended";
+    const ends = new Map<string, RunSignal>();
+    for (const signal of turns.signals) if (signal.type !== "signal") ends.set(signal.name, signal);
+    const unasked: Call<ChildAsk>[] = [];
+    let isWaiting = false;
+    for (const call of children) {
+      const end = ends.get(keys.ofChild(call));
+      const answer = this.#answers.get(call);
+      if (end?.type === "done" && replay.calls.open.has(call.key)) {
+        if (!(await waits.end({ call, signal: end, atMs: end.atMs }))) call.hasFinished = true;
+        return "changed";
+      }
+      if (end?.type === "cancelled") this.#answers.delete(call);
+      else if (answer === undefined || answer.end !== end) unasked.push(call);
+      else isWaiting ||= answer.state !== undefined && isOpenRun(answer.state);
+    }
+    if (unasked.length === 0) return isWaiting ? "waiting" : "ended";
+    // Flush first, or a child could start after its cancel found nothing to cancel.
+    if (turns.hasUnwritten) await turns.flush();
+    const ask = async (call: Call<ChildAsk>): Promise<void> => {
+      // A failed child of a failed parent exists, although the replay has skipped its start.
+      const id = keys.ofChild(call);
+      const state = await cancelRun(caller, { workflow: call.definition.name, id });
+      this.#answers.set(call, { state, end: ends.get(id) });
+    };
+    await Promise.all(unasked.map(ask));
+    // A child may have finished before its cancel. Its result must be known, for its undo.
+    do await turns.flush();
+    while (turns.hasUnfetched);
+    return "changed";
+  }
+}
+
+/** Returns the run's state after the cancel, or `undefined` if there is no such run. */
+export async function cancelRun(
+  caller: Caller,
+  run: RequestOf<"workflow.cancel">,
+): Promise<RunState | undefined> {
+  try {
+    return (await caller.call("workflow.cancel", run)).state;
+  } catch (error) {
+    if (error instanceof TrubaError && error.code === "NORUN") return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,42 @@
+/**
+ * The stored sessions of a kind wait in *lanes*, each in due order. From feature level 3 on, a
+ * workflow has two lanes for each version: one for new runs, and one for runs that resume. All
+ * other sessions are in lane 0.
+ */
+import type { Moment } from "../machine.ts";
+import type { SortedRows } from "../sorted-rows.ts";
+
+export interface Lane {
+  /** The lowest version of a worker that may take these sessions. */
+  readonly version: number;
+  readonly isResumed: boolean;
+  /** By due time, epoch and number. The number breaks ties within one epoch. */
+  readonly order: SortedRows;
+}
+
+type LaneName = Omit<Lane, "order">;
+
+/** One delivery in this many follows the due order alone, so that new runs cannot starve. */
+const dueOrderEvery = 8;
+
+export function laneNumber({ version, isResumed }: LaneName): number {
+  return 2 * (version - 1) + Number(isResumed);
+}
+
+export function laneName(lane: number): LaneName {
+  return { version: 1 + (lane >>> 1), isResumed: lane % 2 === 1 };
+}
+
+/** The lane of a take's next session, after `taken` others; `undefined` if no session is due. */
+export function nextLane(lanes: readonly Lane[], moment: Moment, taken: number): Lane | undefined {
+  const prefersResumed = (moment.seed + moment.number + taken) % dueOrderEvery !== 0;
+  const precedes = (lane: Lane, other: Lane): boolean =>
+    prefersResumed && lane.isResumed !== other.isResumed
+      ? lane.isResumed
+      : lane.order.isAheadOf(other.order);
+  let next: Lane | undefined;
+  for (const lane of lanes)
+    if (lane.order.first() <= moment.timestamp && (next === undefined || precedes(lane, next)))
+      next = lane;
+  return next;
+}

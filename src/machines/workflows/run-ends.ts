@@ -1,0 +1,152 @@
+/** The end of a run: who is notified, what is kept, and for how long. */
+import { must } from "../../base/assert.ts";
+import { limits } from "../../base/limits.ts";
+import { present } from "../../base/present.ts";
+import { isFinished } from "../../protocol/workflow-verbs.ts";
+import { storedRefusal } from "../error-wording.ts";
+import type { Moment } from "../machine.ts";
+import type { Outcome } from "../outcome.ts";
+import type { SessionLifecycle } from "../sessions/session-lifecycle.ts";
+import type { RunName } from "./run-errors.ts";
+import { dataBytes } from "./run-notes.ts";
+import type { RunRow } from "./run-row.ts";
+import { type RunTables, findRun, hasLevel3, nameOf, sessionOf } from "./run-tables.ts";
+import type { RunWakes } from "./run-wakes.ts";
+
+/** Expiries are whole seconds, so that one operation removes many runs. */
+const expiryRoundMs = 1_000;
+
+export class RunEnds {
+  /** Called when a run fails, finishes or is removed. Runs during apply, so it must defer work. */
+  onEnd: ((name: RunName) => void) | undefined;
+  readonly #tables: RunTables;
+  readonly #sessionLife: SessionLifecycle;
+  readonly #wakes: RunWakes;
+
+  constructor(tables: RunTables, sessionLife: SessionLifecycle, wakes: RunWakes) {
+    this.#tables = tables;
+    this.#sessionLife = sessionLife;
+    this.#wakes = wakes;
+  }
+
+  /** Stores the run in its new state. The session of a failed run must be dead already. */
+  end(
+    run: RunRow,
+    state: "failed" | "done" | "cancelled",
+    outcome: string | undefined,
+    moment: Moment,
+  ): RunRow {
+    const { notes, workflows, events, runs } = this.#tables;
+    notes.setOutcome(run, outcome);
+    this.report(run, state, moment);
+    events.report(workflows.nameOf(run.kind), state);
+    if (state !== "cancelled") this.#tables.sessions.context.work.runs[state]++;
+    const kept = state === "failed" ? run : this.#withoutSession(run, moment);
+    const ended = { ...kept, state, endedAtMs: moment.timestamp };
+    runs.put(ended);
+    if (isFinished(ended)) this.#dropOldHistories(ended);
+    return ended;
+  }
+
+  /**
+   * Marks the failed children whose errors a run's code has received. They expire with the run, or
+   * `keep` after its restart. A child that failed to undo its steps still needs an operator.
+   */
+  markHandled(parent: RunRow, children: readonly RunName[], restartsAt: Moment | undefined): void {
+    const expiresAtMs = restartsAt === undefined ? 0 : this.#expiryOf(parent, restartsAt);
+    for (const name of children) {
+      const child = findRun(this.#tables, name);
+      if (child?.parent === parent.number && child.state === "failed" && !child.cancelRequested)
+        this.#tables.runs.put({ ...child, isHandled: expiresAtMs === 0, expiresAtMs });
+    }
+  }
+
+  /** Removes a run, and returns the number of rows changed. */
+  remove(run: RunRow, moment: Moment): number {
+    const { sessions, runs, notes, index } = this.#tables;
+    const session = isFinished(run) ? undefined : sessionOf(this.#tables, run);
+    if (session === undefined) sessions.records.drop(run.number, 0, run.recordsCount);
+    else {
+      this.#sessionLife.remove(session);
+      this.report(run, "removed", moment);
+    }
+    notes.clearSignals(run);
+    notes.setOutcome(run, undefined);
+    runs.remove(run);
+    // A run that would never have expired may have failed because of these children. They stay.
+    const expiresAtMs = run.expiresAtMs === 0 ? 0 : moment.timestamp;
+    const children = index.handledBy(run.number);
+    for (const child of children)
+      runs.put({ ...must(runs.get(child)), isHandled: false, expiresAtMs });
+    return 1 + (session ?? run).recordsCount + children.length;
+  }
+
+  /** Removes a slice of the finished runs, and then the workflow. With `next`, some are left. */
+  deleteWorkflow(workflow: string, moment: Moment): Outcome {
+    const { workflows, sessions, runs, index, events } = this.#tables;
+    const kind = workflows.kindOf(workflow);
+    if (kind === undefined) return { kind: "count", count: 0 };
+    const { active, stored, dead } = sessions.index.totalsOf(kind);
+    if (active + stored + dead > 0)
+      return storedRefusal("workflowInUse", workflow, active + stored + dead);
+    const oldest = (): number => index.above(kind, ["done", "cancelled"], 0);
+    for (let rows = 0, next = oldest(); next < Infinity; next = oldest()) {
+      if (rows >= limits.sweepMaxRows) return { kind: "count", count: 1, next };
+      rows += this.remove(must(runs.get(next)), moment);
+    }
+    workflows.remove(kind);
+    index.forget(kind);
+    events.report(workflow, "deleted");
+    return { kind: "count", count: 1 };
+  }
+
+  /** Notifies the clients that are waiting for the run, and its parent if that is still open. */
+  report(run: RunRow, end: "failed" | "done" | "cancelled" | "removed", moment: Moment): void {
+    const { runs, notes, workflows } = this.#tables;
+    this.onEnd?.(nameOf(this.#tables, run));
+    const parent = run.parent === 0 ? undefined : runs.get(run.parent);
+    if (parent === undefined || isFinished(parent) || parent.restarts !== run.parentRestarts)
+      return;
+    const data = end === "done" || end === "failed" ? notes.outcome(run) : undefined;
+    const report = { name: run.id, atMs: moment.timestamp };
+    const fullReport = { ...report, type: end, ...present({ data }) };
+    // The parent must record each result, so results beyond its history limit would be useless.
+    const fits =
+      parent.endsBytes + dataBytes(fullReport) <= workflows.settings(parent.kind).maxBytes;
+    this.#wakes.send(parent, fits ? fullReport : { ...report, type: "oversized" }, moment);
+  }
+
+  #withoutSession(run: RunRow, moment: Moment): RunRow {
+    const session = sessionOf(this.#tables, run);
+    this.#sessionLife.delete(session, { keepsRecords: true });
+    return {
+      ...this.#tables.notes.clearSignals(run),
+      signalsCount: hasLevel3(this.#tables) ? run.signalsCount : 0,
+      expiresAtMs: this.#expiryOf(run, moment),
+      recordsCount: session.recordsCount,
+      bytes: session.bytes,
+    };
+  }
+
+  #expiryOf({ kind }: RunRow, { timestamp }: Moment): number {
+    const keptUntilMs = timestamp + this.#tables.workflows.settings(kind).keepMs;
+    return Math.ceil(keptUntilMs / expiryRoundMs) * expiryRoundMs;
+  }
+
+  /**
+   * Drops the oldest histories beyond `keepBytes`. Each call may drop more records than the
+   * finished run added, so that a lowered limit is eventually reached too.
+   */
+  #dropOldHistories(finished: RunRow): void {
+    const { sessions, workflows, runs, index } = this.#tables;
+    const { keepBytes } = workflows.settings(finished.kind);
+    const kept = index.of(finished.kind);
+    let rows = finished.recordsCount + limits.sweepMaxRows;
+    while (rows > 0 && kept.historiesBytes > keepBytes) {
+      const oldest = must(runs.get(kept.histories.first(1)));
+      sessions.records.drop(oldest.number, 0, oldest.recordsCount);
+      runs.put({ ...oldest, recordsCount: 0, bytes: 0 });
+      rows -= oldest.recordsCount;
+    }
+  }
+}

@@ -1,0 +1,37 @@
+/** The tables of workflows and runs, and the lookups that span them. */
+import { must } from "../../base/assert.ts";
+import type { SessionTables } from "../sessions/session-read.ts";
+import type { SessionRow } from "../sessions/session-row.ts";
+import type { RunName } from "./run-errors.ts";
+import type { RunEvents } from "./run-events.ts";
+import type { RunIndex } from "./run-index.ts";
+import type { RunNotes } from "./run-notes.ts";
+import type { RunRow, RunRows } from "./run-row.ts";
+import type { WorkflowRows } from "./workflow-rows.ts";
+
+export interface RunTables {
+  readonly sessions: SessionTables;
+  readonly workflows: WorkflowRows;
+  readonly runs: RunRows;
+  readonly notes: RunNotes;
+  readonly index: RunIndex;
+  readonly events: RunEvents;
+}
+
+export function findRun({ workflows, runs }: RunTables, name: RunName): RunRow | undefined {
+  const kind = workflows.kindOf(name.workflow);
+  return kind === undefined ? undefined : runs.named(kind, name.id);
+}
+
+export function nameOf({ workflows }: RunTables, { kind, id }: RunRow): RunName {
+  return { workflow: workflows.nameOf(kind), id };
+}
+
+/** Returns the session of an unfinished run. */
+export function sessionOf({ sessions: { rows } }: RunTables, { number }: RunRow): SessionRow {
+  return rows.read(must(rows.find(number) || undefined, "an open run has no session"));
+}
+
+export function hasLevel3({ sessions }: RunTables): boolean {
+  return sessions.context.level() >= 3;
+}

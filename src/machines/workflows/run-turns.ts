@@ -1,0 +1,202 @@
+/** What workers do to a run: their turns, and the failures that end a delivery without one. */
+import { must } from "../../base/assert.ts";
+import { limits } from "../../base/limits.ts";
+import { without } from "../../base/present.ts";
+import { firstRecord } from "../../protocol/workflow-history.ts";
+import type { RunInbox, RunningStep } from "../../protocol/workflow-verbs.ts";
+import type { Moment } from "../machine.ts";
+import type { Outcome } from "../outcome.ts";
+import { laneNumber } from "../sessions/lanes.ts";
+import { signalled } from "../sessions/session-errors.ts";
+import type { SessionLifecycle, Turn } from "../sessions/session-lifecycle.ts";
+import type { SessionRow } from "../sessions/session-row.ts";
+import type { RunEnds } from "./run-ends.ts";
+import type { RunRow } from "./run-row.ts";
+import { type RunTables, hasLevel3 } from "./run-tables.ts";
+import type { RunTurn } from "./workflow-bodies.ts";
+
+/** The session state for each way a run's turn can end. A finished run's session is deleted. */
+const sessionEnds: Readonly<Record<RunTurn["next"], Turn["next"]>> = {
+  hold: "hold",
+  release: "release",
+  waiting: "sleep",
+  blocked: "sleep",
+  failed: "dead",
+  done: "hold",
+  cancelled: "hold",
+  restart: "sleep",
+};
+
+export class RunTurns {
+  readonly #tables: RunTables;
+  readonly #sessionLife: SessionLifecycle;
+  readonly #ends: RunEnds;
+
+  constructor(tables: RunTables, sessionLife: SessionLifecycle, ends: RunEnds) {
+    this.#tables = tables;
+    this.#sessionLife = sessionLife;
+    this.#ends = ends;
+  }
+
+  /** Adds all records or none. The caller has checked the epoch. */
+  turn(session: SessionRow, given: RunTurn, moment: Moment): Outcome {
+    const { runs, notes } = this.#tables;
+    const before = must(runs.get(session.number));
+    const { seen } = given;
+    const missesCancel = this.#mayMissCancel(before, seen);
+    // A cancel was acknowledged, and must therefore take effect.
+    if (endsRun(given) && missesCancel) return signalled(session, before.sent, seen);
+    const { turn, changes } = this.#keepingStartingSignals(before, given);
+    const { next } = turn;
+    const wakes =
+      next === "restart" ||
+      (next === "waiting" && before.sent > seen) ||
+      (next === "blocked" && missesCancel && hasLevel3(this.#tables));
+    const written = this.#write({ ...session, lane: this.#laneAfter(before, turn) }, turn, {
+      wakes,
+      moment,
+    });
+    if (written.kind === "error") return written;
+    let run = turn.used.reduce((each, index) => notes.removeSignal(each, index), before);
+    if (run.signalsCount < before.signalsCount) run = { ...run, mustConsume: false };
+    if (changes !== undefined) run = { ...run, ...changes };
+    // The worker reports the signals that a run drops at its end.
+    const { signals } = this.inbox(
+      run,
+      next === "hold" || next === "done" ? seen : Infinity,
+      moment,
+    );
+    this.#ends.markHandled(run, turn.handled, next === "restart" ? moment : undefined);
+    if (next === "failed" || next === "done" || next === "cancelled")
+      run = this.#ends.end({ ...run, isFinal: turn.isFinal }, next, turn.data, moment);
+    else {
+      run = this.#continued(run, turn, wakes);
+      if (run !== before) runs.put(run);
+    }
+    return { kind: "inbox", atMs: moment.timestamp, sent: run.sent, signals };
+  }
+
+  /** Fails a waiting run whose former worker has found a mistake in its code. */
+  failWaiting(session: SessionRow, error: string, moment: Moment): Outcome {
+    const { runs, sessions } = this.#tables;
+    const run = must(runs.get(session.number));
+    // In any other state, another delivery finds the same mistake.
+    if (run.state !== "waiting") return { kind: "count", count: 0 };
+    sessions.rows.put({ ...session, state: "dead", epoch: moment.number, dueAtMs: 0 });
+    this.#ends.end(run, "failed", error, moment);
+    return { kind: "count", count: 1 };
+  }
+
+  /** Fails a run whose session died because too many consecutive workers crashed or hung on it. */
+  died(number: number, moment: Moment): void {
+    const { runs, sessions } = this.#tables;
+    const steps = (this.runningSteps(number) ?? []).map(
+      ({ type, name }) => `, in ${type} "${name}"`,
+    );
+    const message = `its worker was lost ${limits.repeatsDefaultCount} times in a row without progress; last: ${sessions.notes.text(number, "reason")}${steps.join("")}`;
+    const error = JSON.stringify({ name: "TrubaError", message, code: "REPEATLIMIT" });
+    this.#ends.end(must(runs.get(number)), "failed", error, moment);
+  }
+
+  /** The steps that the run's last turn has named. They outlast a lost worker. */
+  runningSteps(number: number): RunningStep[] | undefined {
+    const json = this.#tables.sessions.notes.text(number, "runningSteps");
+    return json === undefined ? undefined : (JSON.parse(json) as RunningStep[]);
+  }
+
+  inbox(run: RunRow, from: number, { timestamp }: Moment): RunInbox {
+    const signals = this.#tables.notes.signals(run, from).map((each) => without(each, "start"));
+    return { atMs: timestamp, sent: run.sent, signals };
+  }
+
+  /** Below feature level 3 any unseen signal counts, so a stream of them can keep a run open. */
+  #mayMissCancel(run: RunRow, seen: number): boolean {
+    if (!hasLevel3(this.#tables)) return run.sent > seen;
+    return this.#tables.notes.signals(run, seen).some(({ type }) => type === "cancel");
+  }
+
+  /** Turns an end that would drop a signal with a start into a restart, or else a failure. */
+  #keepingStartingSignals(
+    run: RunRow,
+    turn: RunTurn,
+  ): { turn: RunTurn; changes?: Partial<RunRow> } {
+    if (turn.next !== "done" || run.signalsCount === 0) return { turn };
+    const { notes, workflows } = this.#tables;
+    const used = new Set(turn.used);
+    const left = notes
+      .signals(run)
+      .filter(({ type, index }) => type === "signal" && !used.has(index));
+    const { name, start } = left.find((signal) => signal.start !== undefined) ?? {};
+    if (start === undefined) return { turn };
+    if (run.mustConsume && left.length === run.signalsCount) {
+      // It would restart for ever. After a retry it may restart once more, with the code of then.
+      const message = `the signal ${JSON.stringify(name)} has started the run, but its code returned without consuming a signal`;
+      const data = JSON.stringify({ name: "TrubaError", message, code: "RUNSTATE" });
+      return { turn: { ...turn, next: "failed", data }, changes: { mustConsume: false } };
+    }
+    const version = start.version || workflows.settings(run.kind).version;
+    return {
+      turn: { ...turn, next: "restart", data: start.input, version },
+      changes: { mustConsume: true, deadlineAtMs: 0, inputChecksum: start.inputChecksum },
+    };
+  }
+
+  /** A run that restarts without signals queues like a new one, so a loop cannot keep a worker. */
+  #laneAfter(run: RunRow, { next, version, used }: RunTurn): number {
+    if (!hasLevel3(this.#tables)) return 0;
+    if (next !== "restart") return laneNumber({ version: run.version, isResumed: true });
+    return laneNumber({
+      version: version || run.version,
+      isResumed: run.signalsCount > used.length,
+    });
+  }
+
+  #write(session: SessionRow, turn: RunTurn, how: { wakes: boolean; moment: Moment }): Outcome {
+    const { notes } = this.#tables.sessions;
+    const { wakes, moment } = how;
+    const { next } = turn;
+    const delayMs = Math.min(Math.max(0, turn.untilMs - moment.timestamp), limits.delayMaxMs);
+    const failures = next === "blocked" ? notes.failures(session.number) : 0;
+    const written = this.#sessionLife.turn(
+      session,
+      {
+        records: next === "restart" ? [Buffer.from(firstRecord(turn.data))] : turn.records,
+        replaces: next === "restart",
+        next: sessionEnds[next],
+        afterMs: wakes || next === "release" ? 0 : delayMs,
+        reason: "",
+        seen: Infinity,
+      },
+      moment,
+    );
+    if (written.kind === "error") return written;
+    if (next === "blocked") notes.setFailures(session.number, failures + 1);
+    notes.setText(session.number, "runningSteps", next === "hold" ? turn.running : "");
+    return written;
+  }
+
+  /** Returns the row of a run that stays open. The caller stores it. */
+  #continued(run: RunRow, { next, data, version }: RunTurn, wakes: boolean): RunRow {
+    if (next === "release") return run;
+    if (next === "blocked" || run.state === "blocked")
+      this.#tables.notes.setOutcome(run, next === "blocked" ? data : undefined);
+    if (next === "restart") return this.#restarted(run, version);
+    const state = next === "hold" || (next === "waiting" && wakes) ? "running" : next;
+    return state === run.state ? run : { ...run, state };
+  }
+
+  #restarted(run: RunRow, version: number): RunRow {
+    const { notes } = this.#tables;
+    const kept = notes.signals(run).filter(({ type }) => type === "signal" || type === "cancel");
+    return {
+      ...kept.reduce((each, signal) => notes.addSignal(each, signal), notes.clearSignals(run)),
+      state: "running",
+      version: version || run.version,
+      restarts: (run.restarts + 1) >>> 0,
+    };
+  }
+}
+
+function endsRun({ next }: RunTurn): boolean {
+  return next === "failed" || next === "done" || next === "cancelled" || next === "restart";
+}

@@ -1,0 +1,58 @@
+/**
+ * Deletes a workflow from every partition. All of them are read first, so that a workflow in use
+ * loses nothing. Each partition checks again, since a run may start meanwhile.
+ */
+import { reworded, storedRefusal } from "../machines/error-wording.ts";
+import type { Operation } from "../machines/operation.ts";
+import { errorOutcome, type Outcome, outcomeOf } from "../machines/outcome.ts";
+import type { RequestOf, ResponseOf } from "../protocol/requests.ts";
+import { queryRequest } from "./request-read.ts";
+import type { PartitionRoute } from "./routing/route.ts";
+
+/** Resolves with an error, or with the count 1 if the workflow existed. It may be repeated. */
+export async function deleteWorkflow(
+  { workflow }: RequestOf<"workflow.delete">,
+  operation: Operation,
+  routes: readonly PartitionRoute[],
+): Promise<Outcome> {
+  try {
+    const refusal = await refusalIfUsed(workflow, routes);
+    if (refusal !== undefined) return refusal;
+    let count = 0;
+    for (const route of routes) {
+      const outcome = await deleteInSlices(route, operation);
+      if (outcome.kind !== "count") return outcome;
+      count = Math.max(count, outcome.count);
+    }
+    return { kind: "count", count };
+  } catch (error) {
+    return outcomeOf(error);
+  }
+}
+
+async function refusalIfUsed(
+  workflow: string,
+  routes: readonly PartitionRoute[],
+): Promise<Outcome | undefined> {
+  const [{ workflows }, { schedules }] = (await Promise.all([
+    queryRequest({ verb: "workflow.definitions", request: {} }, routes, {}),
+    queryRequest({ verb: "schedule.list", request: { workflow, count: 1 } }, routes, {}),
+  ])) as [ResponseOf<"workflow.definitions">, ResponseOf<"schedule.list">];
+  const runs = workflows.find((each) => each.workflow === workflow);
+  const unfinished =
+    runs === undefined ? 0 : runs.running + runs.waiting + runs.blocked + runs.failed;
+  if (unfinished > 0) return reworded(storedRefusal("workflowInUse", workflow, unfinished));
+  const [first] = schedules;
+  if (first === undefined) return undefined;
+  const text = `workflow "${workflow}" has the schedule "${first.schedule}"; delete that first`;
+  return errorOutcome("RUNSTATE", text);
+}
+
+async function deleteInSlices(route: PartitionRoute, operation: Operation): Promise<Outcome> {
+  for (;;) {
+    const outcome = await new Promise<Outcome>((resolve) => {
+      route.submit(operation, { settle: (_tag, settled) => resolve(settled) }, 0, undefined);
+    });
+    if (outcome.kind !== "count" || outcome.next === undefined) return outcome;
+  }
+}
