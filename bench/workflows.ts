@@ -1,11 +1,12 @@
 /**
  * Workflows of three steps on both engines, beside DBOS 5; and the memory of sleeping runs. All
  * take turns in one run, on one disk. The PostgreSQL is the benchmark's own, with its default
- * settings. `--pool` is the size of DBOS's pool of connections.
+ * settings. `--pool` is the size of DBOS's pool of connections. `--against` names another built
+ * checkout, which then takes turns too.
  *
  *     npm run build && npm install --prefix ../peers @dbos-inc/dbos-sdk@5
  *     node --import tsx bench/workflows.ts --peers ../peers [--only speed,sleeping]
- *         [--rounds 5] [--seconds 3] [--in-flight 64,1] [--pool 32] [--runs 100000]
+ *         [--rounds 5] [--seconds 3] [--in-flight 64,1] [--pool 32] [--runs 100000] [--against DIR]
  */
 import { parseArgs } from "node:util";
 import { PostgresServer } from "../test/postgres/postgres-server.ts";
@@ -26,6 +27,7 @@ const { values } = parseArgs({
     pool: { type: "string", default: "32" },
     runs: { type: "string", default: "100000" },
     peers: { type: "string" },
+    against: { type: "string" },
   },
 });
 
@@ -47,7 +49,13 @@ async function main(): Promise<void> {
   };
   await using server = await PostgresServer.create();
   console.log(machineReport(describeMachine(server.folder)));
-  const setup = { ...sizes, server, folder: server.folder, peers: values.peers };
+  const setup = {
+    ...sizes,
+    server,
+    folder: server.folder,
+    peers: values.peers,
+    against: values.against,
+  };
   for (const [name, part] of parts) if (only.includes(name)) await part(setup);
 }
 

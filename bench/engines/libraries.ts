@@ -2,6 +2,7 @@
 import type { EventEmitter } from "node:events";
 import { createRequire } from "node:module";
 import { resolve } from "node:path";
+import { pathToFileURL } from "node:url";
 import { silentLogger } from "../../src/base/logger.ts";
 import type * as library from "../../src/index.ts";
 import type { PostgresServer } from "../../test/postgres/postgres-server.ts";
@@ -46,8 +47,12 @@ export function loadPeers(folder: string): Peers {
   };
 }
 
-export async function openBuilt(folder: string, log: string): Promise<library.Truba> {
-  const built = new URL("../../dist/index.js", import.meta.url).href;
+export async function openBuilt(
+  folder: string,
+  log: string,
+  checkout = resolve(import.meta.dirname, "../.."),
+): Promise<library.Truba> {
+  const built = pathToFileURL(resolve(checkout, "dist/index.js")).href;
   const { open } = (await import(built)) as typeof library;
   return open(folder, { log, logger: silentLogger });
 }

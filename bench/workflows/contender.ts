@@ -9,7 +9,7 @@ import { openBuilt } from "../engines/libraries.ts";
 
 /** The argument of the process, as JSON. */
 export type Library =
-  | { readonly folder: string; readonly log: string }
+  | { readonly folder: string; readonly log: string; readonly checkout?: string }
   | { readonly peers: string; readonly url: string; readonly pool: number };
 
 /** A message to the process. Its answer is the number of runs a second. */
@@ -42,8 +42,8 @@ async function threeSteps(step: Step, input: number): Promise<number> {
   return step("ship", async () => (steps++, reserved + 3));
 }
 
-async function openTruba(folder: string, log: string): Promise<Runner> {
-  const db = await openBuilt(folder, log);
+async function openTruba(folder: string, log: string, checkout?: string): Promise<Runner> {
+  const db = await openBuilt(folder, log, checkout);
   const orders = db.workflows("order");
   orders.work({ concurrency: 64 }, (ctx, input: number) =>
     threeSteps((name, work) => ctx.step(name, work), input),
@@ -94,7 +94,7 @@ async function rate(runner: Runner, { inFlight, seconds }: Load): Promise<number
 const library = JSON.parse(process.argv[2] ?? "") as Library;
 const runner = await ("peers" in library
   ? openDbos(library.peers, library.url, library.pool)
-  : openTruba(library.folder, library.log));
+  : openTruba(library.folder, library.log, library.checkout));
 process.on("message", (load: Load) => void rate(runner, load).then((each) => process.send?.(each)));
 process.on("disconnect", () => void runner.close().then(() => process.exit()));
 process.send?.(0);

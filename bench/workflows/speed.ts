@@ -11,6 +11,7 @@ import type { Library, Load } from "./contender.ts";
 interface Setup {
   readonly server: PostgresServer;
   readonly peers: string | undefined;
+  readonly against: string | undefined;
   readonly rounds: number;
   readonly seconds: number;
   /** Numbers of runs in flight. */
@@ -54,7 +55,7 @@ class Contender {
 }
 
 export async function speed(setup: Setup): Promise<void> {
-  const { server, peers, pool } = setup;
+  const { server, peers, pool, against } = setup;
   const [version, fsync] = [
     await server.sql("SHOW server_version"),
     await server.sql("SHOW fsync"),
@@ -66,13 +67,44 @@ export async function speed(setup: Setup): Promise<void> {
     new Contender("Truba on PostgreSQL", { folder: join(server.folder, "cache"), log: server.url }),
     ...(peers === undefined ? [] : [new Contender("DBOS", { peers, url: server.url, pool })]),
   ];
+  const { length } = all;
+  if (against !== undefined) {
+    await server.sql("CREATE DATABASE other");
+    const log = Object.assign(new URL(server.url), { pathname: "/other" }).href;
+    all.push(
+      new Contender("the other build on a folder", {
+        folder: join(server.folder, "other"),
+        log: "own",
+        checkout: against,
+      }),
+      new Contender("the other build on PostgreSQL", {
+        folder: join(server.folder, "other-cache"),
+        log,
+        checkout: against,
+      }),
+    );
+  }
   try {
     await Promise.all(all.map((contender) => contender.message()));
-    const rows = [["Three steps", "runs a second", "÷ DBOS", "target"]];
+    const rows = [
+      [
+        "Three steps",
+        "runs a second",
+        "÷ DBOS",
+        "target",
+        ...(against ? ["÷ the other build"] : []),
+      ],
+    ];
     for (const inFlight of setup.loads) {
       const rates = await inTurns(setup, all, inFlight);
-      for (const [at, { name }] of all.entries())
-        rows.push(row(`${name}, ${inFlight} in flight`, must(rates[at]), rates[2]));
+      for (const [at, { name }] of all.entries()) {
+        const own = must(rates[at]);
+        const ratios = rates[length + at]?.map((other, round) => must(own[round]) / other);
+        const cells = row(`${name}, ${inFlight} in flight`, own, peers ? rates[2] : undefined);
+        rows.push(
+          against ? [...cells, ratios ? ranged(ratios, (each) => each.toFixed(2)) : ""] : cells,
+        );
+      }
     }
     console.log(`\n${markdownTable(rows)}`);
   } finally {
