@@ -20,6 +20,7 @@ import { sameDigests } from "../test/processes/fixtures/cluster-rounds.ts";
 import { ProcessCluster } from "../test/processes/fixtures/cluster.ts";
 import { eventually } from "../test/processes/fixtures/eventually.ts";
 import { everyVerbKinds, playEveryVerb } from "../test/processes/fixtures/every-verb.ts";
+import { playMixedWorkers } from "../test/processes/fixtures/mixed-workers.ts";
 import {
   ServerProcess,
   TemporaryDirectory,
@@ -146,8 +147,11 @@ async function upgrade(engine: string, logFlags: readonly string[]): Promise<voi
     await cluster.node(at).start({ main: program });
   };
   const command = (...words: string[]) => run([...words, "--address", cluster.node(1).address]);
-  await step("three old nodes");
+  const mixWorkers = (name: string) => async () =>
+    console.log(`${engine}: ${await playMixedWorkers(released, cluster.node(0).address, name)}`);
+  await step("three old nodes", mixWorkers("before"));
   await step("n1 upgraded", restart(0, main));
+  await step("workers of both versions at level 2", mixWorkers("during"));
   await step("n2 upgraded", restart(1, main));
   await step("n3 upgraded", restart(2, main));
   await step("n1 rolled back", restart(0, oldMain));
@@ -160,6 +164,7 @@ async function upgrade(engine: string, logFlags: readonly string[]): Promise<voi
     assert.equal(code, 0, stderr);
   });
   await step("n3 restarted", restart(2, main));
+  await step("workers of both versions at level 3", mixWorkers("after"));
   for (const player of players) await player[Symbol.asyncDispose]();
   const { operations, tasks } = await writes.check();
   const tags = players.flatMap(({ finished }) => finished);

@@ -1,24 +1,27 @@
 /**
- * Sagas under kills of workers and nodes, with a deploy of changed code in the middle.
+ * Sagas under kills of workers and nodes, with a deploy of changed code in the middle. With
+ * `--signals`, conversations instead: embedded, unless an engine is named.
  *
  *     npm run build && node --import tsx scripts/workflow-rounds.ts
- *         [--runs 10000] [--seed N] [--spread | --postgres]
+ *         [--runs 10000 | --signals SECONDS] [--seed N] [--spread | --postgres]
  */
 import assert from "node:assert/strict";
 import { parseArgs } from "node:util";
 import { noPostgres, PostgresServer } from "../test/postgres/postgres-server.ts";
+import { signalRounds } from "../test/processes/fixtures/signal-rounds.ts";
 import { workflowRounds } from "../test/processes/fixtures/workflow-rounds.ts";
 
 const { values } = parseArgs({
   options: {
     runs: { type: "string", default: "10000" },
+    signals: { type: "string" },
     seed: { type: "string", default: String(Math.floor(Date.now() / 1_000)) },
     spread: { type: "boolean", default: false },
     postgres: { type: "boolean", default: false },
   },
 });
 
-function wholeNumber(name: "runs" | "seed", min: number): number {
+function wholeNumber(name: "runs" | "signals" | "seed", min: number): number {
   const value = Number(values[name]);
   assert.ok(
     Number.isInteger(value) && value >= min,
@@ -37,5 +40,11 @@ else {
   const flags = ["--dead-after", "2s"];
   if (server !== undefined) flags.push("--log", server.url);
   if (values.spread) flags.push("--placement", "spread", "--partitions", "6");
-  console.log(await workflowRounds({ runs, seed, flags, say: console.log }));
+  if (values.signals === undefined)
+    console.log(await workflowRounds({ runs, seed, flags, say: console.log }));
+  else {
+    const hasNodes = values.spread || values.postgres;
+    const seconds = wholeNumber("signals", 5);
+    console.log(await signalRounds({ seconds, seed, flags: hasNodes ? flags : undefined }));
+  }
 }

@@ -50,6 +50,15 @@ export const rounds = {
     command: "scripts/workflow-rounds.ts --runs # --seed @ --postgres",
     size: [500, 10_000],
   },
+  signals: { command: "scripts/workflow-rounds.ts --signals # --seed @", size: [20, 60] },
+  "signals-spread": {
+    command: "scripts/workflow-rounds.ts --signals # --seed @ --spread",
+    size: [20, 60],
+  },
+  "signals-postgres": {
+    command: "scripts/workflow-rounds.ts --signals # --seed @ --postgres",
+    size: [20, 60],
+  },
   transactions: {
     command: "scripts/transaction-rounds.ts --transactions #000 --rounds # --seed @",
     size: [1, 10],

@@ -63,19 +63,33 @@ async function tasks({ truba, db, tag, onError }: LoadContext): Promise<Lane> {
 async function workflows({ truba, db, tag, onError }: LoadContext): Promise<Lane> {
   const text = truba.json<string>();
   const definition = truba.workflow(`flow-${nameOf(tag)}`, { input: text, result: text, keep });
+  const declining = truba.workflow(`child-${nameOf(tag)}`, { keep });
   const runs = db.workflows(definition);
+  const children = db
+    .workflows(declining)
+    .work({ onError() {} }, () => Promise.reject(new Error("declined")));
   const worker = runs.work({ onError }, async (context, input) => {
     const copy = await context.step("copy", () => input);
     await context.sleep(1);
+    // One run in sixteen also leaves a failed child, and a scope that stops a wait.
+    if (context.id.endsWith("0")) {
+      await context.child("offer", declining).catch(() => {});
+      await context.scope("reply", { timeout: "1h" }, (inner) =>
+        Promise.race([inner.waitFor("reply"), inner.waitFor("never")]),
+      );
+    }
     return copy.slice(0, 100);
   });
   return {
     async operate() {
       const input = payload(1 / 2);
-      const { id } = await runs.start(input, { id: `${tag}${randomUUID()}` });
+      const id = `${tag}${randomUUID()}`;
+      await (id.endsWith("0")
+        ? runs.signal(id, "reply", true, { start: input })
+        : runs.start(input, { id, timeout: "1h" }));
       assert.equal(await runs.result(id), input.slice(0, 100));
     },
-    stop: () => worker.stop(),
+    stop: () => worker.stop().then(() => children.stop()),
   };
 }
 
