@@ -216,7 +216,8 @@ export const errorKinds = {
   RUNSTATE: {
     status: 409,
     retryable: false,
-    meaning: "The run's current state does not allow this signal or retry. Nothing was changed.",
+    meaning:
+      "The run's current state does not allow this signal, retry or deletion. Nothing was changed.",
   },
   RUNFAILED: {
     status: 409,

@@ -16,7 +16,7 @@ export class ErrorReporter<Subject> {
   #quietUntilMs = -Infinity;
   #suppressed = 0;
   #hasReportedMissing = false;
-  #overdueQuietUntilMs = -Infinity;
+  readonly #warnedAtMs = new Map<string, number>();
 
   constructor(caller: Caller, of: string, onError: OnError<Subject> | undefined) {
     this.#caller = caller;
@@ -44,13 +44,18 @@ export class ErrorReporter<Subject> {
 
   /** Warns that a handler is still running after its timeout. This bypasses `onError`. */
   overdue(): void {
-    const nowMs = this.#caller.clock.monotonicMs();
-    if (nowMs < this.#overdueQuietUntilMs) return;
-    this.#overdueQuietUntilMs = nowMs + quietMs;
-    this.#caller.logger.warn(
-      {},
+    this.warnRarely(
+      "overdue",
       `the handler of ${this.#label} is still running after its timeout, so concurrency may be exceeded; make it stop when its signal aborts`,
     );
+  }
+
+  /** Logs at most one line per period for each topic. */
+  warnRarely(topic: string, text: string): void {
+    const nowMs = this.#caller.clock.monotonicMs();
+    if (nowMs < (this.#warnedAtMs.get(topic) ?? -Infinity) + quietMs) return;
+    this.#warnedAtMs.set(topic, nowMs);
+    this.#caller.logger.warn({}, text);
   }
 
   /** Reports that the worker waits for its queue or kind. */

@@ -121,6 +121,10 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
     if (!this.isClosed) this.#reporter.failed(error, subject, facts);
   }
 
+  protected warnRarely(topic: string, text: string): void {
+    this.#reporter.warnRarely(topic, text);
+  }
+
   /** Reports, once, that the queue or kind does not exist yet. */
   protected reportMissing(error: Error): void {
     this.inContext(() => this.#reporter.missing(error));

@@ -10,7 +10,12 @@ import { jsonText } from "./json-value.ts";
 
 /** Encodes and decodes values. Both directions throw, or reject with, TrubaError BADVALUE. */
 export interface ValueCodec<In, Out> {
-  encode(value: In, toBytes?: (text: string) => Uint8Array): Uint8Array | Promise<Uint8Array>;
+  /** For `isResult`, see {@link jsonText}. */
+  encode(
+    value: In,
+    toBytes?: (text: string) => Uint8Array,
+    isResult?: boolean,
+  ): Uint8Array | Promise<Uint8Array>;
   decode(bytes: Uint8Array): Out | Promise<Out>;
   /** Checks a value that was never encoded, such as a missing result. */
   check?(value: unknown): Out | Promise<Out>;
@@ -41,10 +46,10 @@ export function pooledBytes(text: string): Uint8Array {
 }
 
 export const rawValues: ValueCodec<unknown, Uint8Array> = {
-  encode(value, toBytes = ownBytes) {
+  encode(value, toBytes = ownBytes, isResult = false) {
     if (typeof value === "string") return toBytes(value);
     if (isBytes(value)) return value;
-    return toBytes(jsonText(value, "the value"));
+    return toBytes(jsonText(value, "the value", isResult));
   },
   decode: (bytes) => bytes,
 };
@@ -87,8 +92,8 @@ export class SchemaValues<In, Out> implements ValueCodec<In, Out> {
     this.#name = name;
   }
 
-  encode(value: In, toBytes = ownBytes): Uint8Array | Promise<Uint8Array> {
-    const text = jsonText(value, `the value of ${this.#name}`);
+  encode(value: In, toBytes = ownBytes, isResult = false): Uint8Array | Promise<Uint8Array> {
+    const text = jsonText(value, `the value of ${this.#name}`, isResult);
     const checked = this.check(JSON.parse(text));
     if (checked instanceof Promise) return checked.then(() => toBytes(text));
     return toBytes(text);

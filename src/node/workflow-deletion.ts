@@ -18,13 +18,9 @@ export async function deleteWorkflow(
   try {
     const refusal = await refusalIfUsed(workflow, routes);
     if (refusal !== undefined) return refusal;
-    let count = 0;
-    for (const route of routes) {
-      const outcome = await deleteInSlices(route, operation);
-      if (outcome.kind !== "count") return outcome;
-      count = Math.max(count, outcome.count);
-    }
-    return { kind: "count", count };
+    const outcomes = await Promise.all(routes.map((route) => deleteInSlices(route, operation)));
+    const count = Number(outcomes.some((each) => each.kind === "count" && each.count > 0));
+    return outcomes.find(({ kind }) => kind !== "count") ?? { kind: "count", count };
   } catch (error) {
     return outcomeOf(error);
   }

@@ -12,6 +12,7 @@
 import { TrubaError } from "../base/errors.ts";
 
 const format = 1;
+const decoder = new TextDecoder();
 
 export const callTypes = ["step", "undo", "atomic", "sleep", "waitFor", "child", "scope"] as const;
 export type CallType = (typeof callTypes)[number];
@@ -185,7 +186,6 @@ export function skippedPlaces(history: readonly HistoryEvent[]): Set<number> {
 
 /** Throws TrubaError DATAVERSION for a history that this version cannot read. */
 export function decodeHistory(records: readonly Uint8Array[]): History {
-  const decoder = new TextDecoder();
   const [first, ...others] = records.map((record, place): unknown => {
     try {
       if (place === 0) return JSON.parse(decoder.decode(record));

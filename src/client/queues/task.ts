@@ -86,7 +86,7 @@ export class Task<Out> implements AsyncDisposable {
   static async encodeResult(task: Task<unknown>, result: unknown): Promise<Uint8Array> {
     const codec: ValueCodec<unknown, unknown> = task.#results ?? rawValues;
     try {
-      const bytes = await codec.encode(result);
+      const bytes = await codec.encode(result, undefined, true);
       if (bytes.length <= limits.valueMaxBytes) return bytes;
       const text = `result is ${bytes.length} bytes; the limit is ${limits.valueMaxBytes}`;
       throw new TrubaError("TOOLARGE", text);

@@ -47,6 +47,8 @@ export class Scope {
   readonly call: Call | undefined;
   /** This scope and those around it, from the inside out. */
   readonly path: readonly Scope[];
+  /** The calls made in it or in an inner scope, open or not. Empty for the run. */
+  readonly calls: Call[] = [];
   state: "open" | "stopping" | "closed" = "open";
   stop: Stop | undefined;
   /** How its function has ended, or why the scope was stopped. A failed undo replaces it. */
@@ -133,13 +135,15 @@ export class CallTree {
       call.isDeferred = true;
     if (ask.type === "child") watchUse(promise, () => (call.isAwaited = true));
     this.open.set(key, call);
+    for (const each of scope.path) if (each !== this.root) each.calls.push(call);
     this.count++;
     return call;
   }
 
   /** The open calls of a scope, and of the scopes in it. */
   within(scope: Scope): Call[] {
-    return [...this.open.values()].filter((call) => scope.contains(call));
+    if (scope === this.root) return [...this.open.values()];
+    return scope.calls.filter((call) => this.open.get(call.key) === call);
   }
 
   #nextOccurrence({ type, name }: Ask): number {

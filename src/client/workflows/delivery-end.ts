@@ -37,6 +37,7 @@ export interface DeliveryHost {
   /** The delay of a run that is blocked for the n-th time in a row. */
   blockedDelayMs(times: number): number;
   report(error: unknown, id: string, call?: CallName): void;
+  warnRarely(topic: string, text: string): void;
 }
 
 interface EndParts {
@@ -185,8 +186,8 @@ export class DeliveryEnd {
     const { host, id, turns } = this.#parts;
     const names = [...turns.signals].flatMap(({ type, name }) => (type === "signal" ? name : []));
     if (names.length === 0) return;
-    host.keeper.caller.logger.warn(
-      { count: names.length },
+    host.warnRarely(
+      "signals",
       `${runText({ workflow: host.definition.name, id })} has ended without consuming the signal ${JSON.stringify(names[0])}; a signal with the option start is never dropped`,
     );
   }

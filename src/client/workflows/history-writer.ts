@@ -50,7 +50,7 @@ export class HistoryWriter {
   async add(call: Call, happened: CallOutcome, more?: Omit<Unwritten, "record">): Promise<boolean> {
     const entry = this.entry(call, happened);
     if (entry === undefined) return false;
-    this.#parts.turns.add({ ...entry, ...more });
+    this.#parts.turns.add({ record: entry.record, used: more?.used, child: more?.child });
     await this.give(entry);
     return true;
   }

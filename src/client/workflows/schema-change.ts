@@ -4,7 +4,7 @@
  */
 import { isDate } from "../../base/realm.ts";
 import type { SchemaChange } from "../../protocol/workflow-history.ts";
-import type { WorkflowValue } from "./definition.ts";
+import { parsed, type WorkflowValue } from "./definition.ts";
 
 type Members = Readonly<Record<string, unknown>>;
 
@@ -21,7 +21,7 @@ export async function changeBySchema(
   maxBytes: number,
 ): Promise<SchemaChange | undefined> {
   if (!schema.hasSchema) return undefined;
-  const change = changeOf(json, await schema.check(structuredClone(json)), 0);
+  const change = changeOf(json, await schema.check(copyOf(json)), 0);
   return Buffer.byteLength(JSON.stringify(change ?? 0)) > maxBytes ? { computed: true } : change;
 }
 
@@ -38,7 +38,7 @@ export async function acceptedOutput(
   let current: unknown;
   let refusal: { readonly error: unknown } | undefined;
   try {
-    current = await schema.check(structuredClone(json));
+    current = await schema.check(copyOf(json));
   } catch (error) {
     refusal = { error };
   }
@@ -87,6 +87,11 @@ function changeOf(json: unknown, output: unknown, depth: number): SchemaChange |
   if (!isPlain(json) || JSON.stringify(Object.keys(json)) !== JSON.stringify(names))
     return { names, members: parts };
   return changed.length === 0 ? undefined : { members: parts };
+}
+
+/** A schema may change its argument in place. */
+function copyOf(json: unknown): unknown {
+  return parsed(JSON.stringify(json));
 }
 
 function isStorable(value: unknown): boolean {

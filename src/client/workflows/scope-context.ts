@@ -17,6 +17,7 @@ import type { ScopeOptions, WaitOptions, WorkflowContext } from "./context.ts";
 import type { WorkflowDefinition } from "./definition.ts";
 import type { RunValues } from "./run-values.ts";
 import type { Scopes } from "./scopes.ts";
+import { withGetter } from "./shared-getter.ts";
 
 /** The replay, as a context sees it. */
 export interface ContextHost {
@@ -44,13 +45,9 @@ export function contextOf(host: ContextHost, scope: Scope): WorkflowContext {
   const { calls, scopes, values } = host;
   const call = (ask: () => Ask): Promise<never> =>
     guarded(host, () => calls.add(ask(), scope).promise);
-  return {
+  const members: Omit<WorkflowContext, "isLong"> = {
     id,
     version,
-    get isLong() {
-      values.watchesLength = true;
-      return values.isLong;
-    },
     now() {
       host.admitsCall();
       return values.now();
@@ -92,6 +89,10 @@ export function contextOf(host: ContextHost, scope: Scope): WorkflowContext {
         return never();
       }),
   };
+  return withGetter(members, "isLong", () => {
+    values.watchesLength = true;
+    return values.isLong;
+  });
 }
 
 function runScope(host: ContextHost, scope: Scope, work: ScopeWork): Promise<unknown> {

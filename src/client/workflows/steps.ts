@@ -13,6 +13,7 @@ import type { Call } from "./call-tree.ts";
 import { callText, type Retries, type StepAsk } from "./calls.ts";
 import { checkValueSize, type CallOutcome } from "./history-writer.ts";
 import { recordedError } from "./recorded-error.ts";
+import { withGetter } from "./shared-getter.ts";
 
 interface StepsParts {
   readonly caller: Caller;
@@ -136,16 +137,16 @@ export class Steps {
   ): Promise<EndedAttempt> {
     const parts = this.#parts;
     const attempt = parts.attempt([parts.held, controller], call.timeoutMs);
-    const context = {
-      attempt: call.attempts + 1,
-      key: parts.keyOf(call.keyed ?? call),
-      get signal() {
-        return attempt.signal;
-      },
+    const members = { attempt: call.attempts + 1, key: parts.keyOf(call.keyed ?? call) };
+    const context = withGetter(members, "signal", () => attempt.signal);
+    const facts = {
+      operation: call.type,
+      destination: call.name,
+      id: parts.id,
+      attempt: context.attempt,
     };
-    const facts = { operation: call.type, destination: call.name, id: parts.id };
     try {
-      const result = await inStepSpan(parts.caller, { ...facts, attempt: context.attempt }, () =>
+      const result = await inStepSpan(parts.caller, facts, () =>
         attempt.run(() => call.work(context)),
       );
       return done(call, call.type === "undo" ? undefined : result, {
@@ -196,7 +197,7 @@ function done(call: Call<StepAsk>, result: unknown, times: Times): EndedAttempt 
     const of = `the result of ${callText(call)}`;
     const value = jsonText(result, of, true);
     checkValueSize(value, of);
-    return { call, happened: { ...happened, value } };
+    return { call, happened: { event: "done", value, ...times } };
   } catch (error) {
     const isOurs = error instanceof TrubaError;
     return {

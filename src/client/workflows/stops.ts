@@ -145,12 +145,10 @@ export class Stops {
   async #cancelChildren(children: readonly Call<ChildAsk>[]): Promise<Progress> {
     const { caller, replay, turns, keys, waits } = this.#parts;
     if (children.length === 0) return "ended";
-    const ends = new Map<string, RunSignal>();
-    for (const signal of turns.signals) if (signal.type !== "signal") ends.set(signal.name, signal);
     const unasked: Call<ChildAsk>[] = [];
     let isWaiting = false;
     for (const call of children) {
-      const end = ends.get(keys.ofChild(call));
+      const end = turns.childEnds.get(keys.ofChild(call));
       const answer = this.#answers.get(call);
       if (end?.type === "done" && replay.calls.open.has(call.key)) {
         if (!(await waits.end({ call, signal: end, atMs: end.atMs }))) call.hasFinished = true;
@@ -166,8 +164,9 @@ export class Stops {
     const ask = async (call: Call<ChildAsk>): Promise<void> => {
       // A failed child of a failed parent exists, although the replay has skipped its start.
       const id = keys.ofChild(call);
+      const end = turns.childEnds.get(id);
       const state = await cancelRun(caller, { workflow: call.definition.name, id });
-      this.#answers.set(call, { state, end: ends.get(id) });
+      this.#answers.set(call, { state, end });
     };
     await Promise.all(unasked.map(ask));
     // A child may have finished before its cancel. Its result must be known, for its undo.

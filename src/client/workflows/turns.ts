@@ -42,6 +42,9 @@ const writeMaxBytes = limits.valueMaxBytes;
 export class Turns {
   /** Unused signals, oldest first. */
   readonly signals = new Set<RunSignal>();
+  /** The latest of those signals for each child that has ended, by its id. */
+  readonly childEnds = new Map<string, RunSignal>();
+  cancelRequest: RunSignal | undefined;
   /** The log time up to which all signals are known. Deadlines are compared only with this time. */
   knownAtMs: number;
   /** When ownership was last confirmed, by {@link nowMs}. It lasts for one silence timeout. */
@@ -77,7 +80,7 @@ export class Turns {
     this.#held = parts.held;
     this.#onFull = parts.onFull;
     const { atMs, sent, signals }: DeliveredRun = must(run);
-    for (const signal of signals) this.signals.add(signal);
+    this.#receive(signals);
     this.knownAtMs = atMs;
     this.heldAtMs = atMs;
     this.seen = sent;
@@ -87,11 +90,6 @@ export class Turns {
 
   get hasUnwritten(): boolean {
     return this.#unwritten.length > 0;
-  }
-
-  get cancelRequest(): RunSignal | undefined {
-    for (const signal of this.signals) if (signal.type === "cancel") return signal;
-    return undefined;
   }
 
   /** The estimated log time. */
@@ -127,8 +125,8 @@ export class Turns {
     while (this.#nextEntries().length < this.#unwritten.length) await this.#writeNext();
     try {
       await this.#send(last === undefined ? this.#unwritten : [...this.#unwritten, last], {
-        ...end,
         seen,
+        ...end,
       });
     } catch (error) {
       if (!(error instanceof TrubaError) || refusedCode(error) !== "SIGNALLED") throw error;
@@ -157,8 +155,19 @@ export class Turns {
     return this.#keeper.recordStep(() => this.#caller.whileFull(write, this.#onFull, this.#held));
   }
 
+  #receive(signals: readonly RunSignal[]): void {
+    for (const signal of signals) {
+      this.signals.add(signal);
+      if (signal.type === "cancel") this.cancelRequest = signal;
+      else if (signal.type !== "signal") this.childEnds.set(signal.name, signal);
+    }
+  }
+
   #count({ record, used }: Unwritten): void {
     if (used !== undefined) this.signals.delete(used);
+    if (used === this.cancelRequest) this.cancelRequest = undefined;
+    if (used !== undefined && this.childEnds.get(used.name) === used)
+      this.childEnds.delete(used.name);
     this.records.push(record);
     this.bytes += record.length;
   }
@@ -227,7 +236,7 @@ export class Turns {
       this.isStale = true;
       return;
     }
-    for (const signal of signals ?? []) this.signals.add(signal);
+    this.#receive(signals ?? []);
     this.seen = sent;
     this.knownAtMs = atMs;
   }

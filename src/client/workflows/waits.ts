@@ -118,7 +118,7 @@ export class Waits {
       ...present({ traceparent: keys.traceparent }),
     };
     // The failed child may have been retried before its parent, and may have expired since.
-    const hasEnded = [...turns.signals].some(({ type, name }) => type !== "signal" && name === id);
+    const hasEnded = turns.childEnds.has(id);
     const begun = { event: "begun", child: { workflow: request.workflow, id } } as const;
     if (!(await history.add(call, begun, { child: hasEnded ? undefined : start })))
       replay.calls.open.delete(call.key);

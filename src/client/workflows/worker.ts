@@ -85,6 +85,7 @@ export class WorkflowWorker extends SessionPool<Failing> {
       isClosed: () => this.isClosed,
       attempt: (holders, timeoutMs) => this.attempt(holders, timeoutMs),
       blockedDelayMs: (times) => this.backoff.delayMs(times),
+      warnRarely: (topic, text) => this.warnRarely(topic, text),
       report: (error, id, call) => {
         const run = call === undefined ? { id } : { id, step: labelOfCall(call) };
         this.report(error, run, run);

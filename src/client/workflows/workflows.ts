@@ -85,6 +85,8 @@ export interface SeenRun
   readonly steps: readonly SeenStep[] | undefined;
 }
 
+const startNames = { ...newRunNames, ...writeNames, ...transactionNames };
+
 /** The runs of one workflow. Methods that name a missing run reject with NORUN. */
 export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
   readonly #definition: WorkflowDefinition<Types>;
@@ -156,17 +158,17 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
    */
   start(...input: ValueArguments<Types["input"]["in"], RunOptions>): Promise<Started>;
   async start(input?: unknown, options?: RunOptions & Partial<InTransaction>): Promise<object> {
-    const given = optionsOf(
-      options,
-      { ...newRunNames, ...writeNames, ...transactionNames },
-      "start",
-    );
+    const given = optionsOf(options, startNames, "start");
     const tx = transactionOf(given);
     // A retry with the same request id must be identical, so in that case the node picks the id.
     const { id = given.requestId === undefined ? randomUuid(this.#caller.random) : undefined } =
       given;
-    const request = await startRequest(this.#definition, input, { ...given, ...present({ id }) });
-    const limited = { ...given, hasRandomId: id !== given.id };
+    const request = await startRequest(
+      this.#definition,
+      input,
+      present({ id, delay: given.delay, timeout: given.timeout }),
+    );
+    const limited = { hasRandomId: id !== given.id, ...given };
     if (tx === undefined) return this.#caller.call("workflow.start", request, limited);
     return { id, ...(await this.#caller.insert(tx, { verb: "workflow.start", request })) };
   }
@@ -213,7 +215,7 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
    */
   async result(id: string, options?: CallLimits): Promise<Types["result"]["out"]> {
     const given = optionsOf(options, limitNames, "result");
-    const request = { ...runRequest(this.#definition, id), waitMs };
+    const request = { waitMs, ...runRequest(this.#definition, id) };
     for (;;) {
       const { output, ...cause } = await readWithRetry(
         this.#caller,

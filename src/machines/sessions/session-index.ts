@@ -132,7 +132,7 @@ export class SessionIndex {
     if (state === "stored") {
       const lane = rows.lane(address);
       if (!ofKind.lanes.has(lane))
-        ofKind.lanes.set(lane, { ...laneName(lane), order: new SortedRows(3) });
+        ofKind.lanes.set(lane, { order: new SortedRows(3), ...laneName(lane) });
       must(ofKind.lanes.get(lane)).order.add(due, rows.epoch(address), number);
       this.onStored?.();
     }

@@ -117,6 +117,7 @@ export class SessionMachine implements TimedMachine, Holder {
    */
   nextStored(kinds: readonly string[], resumesAtMs = -Infinity): number {
     let next = Infinity;
+    if (this.totals.stored === 0) return next;
     for (const name of kinds)
       for (const { order, isResumed } of this.#lanesOf(name) ?? []) {
         const dueMs = order.first();

@@ -95,8 +95,9 @@ export class RunLifecycle {
     if (isFinished(run) || run.cancelRequested) return outcomeOf(run, false);
     const open = run.state === "failed" ? this.#wakes.revive(run, moment) : run;
     const cancelled = { ...open, cancelRequested: true, deadlineAtMs: 0 };
-    // Such a run has nothing to undo, and its workflow may have no worker at all.
-    if (hasLevel3(this.#tables) && isUndelivered(sessionOf(this.#tables, run)))
+    // A deadline must hold even if the workflow has no worker. Such a run has nothing to undo.
+    const isUrgent = run.parent !== 0 || run.hasTimedOut;
+    if (isUrgent && hasLevel3(this.#tables) && isUndelivered(sessionOf(this.#tables, run)))
       return outcomeOf(this.ends.end(cancelled, "cancelled", undefined, moment), true);
     const name = run.hasTimedOut ? "timeout" : "";
     const request = { type: "cancel", name, atMs: moment.timestamp } as const;

@@ -80,8 +80,8 @@ export class RunTurns {
   failWaiting(session: SessionRow, error: string, moment: Moment): Outcome {
     const { runs, sessions } = this.#tables;
     const run = must(runs.get(session.number));
-    // In any other state, another delivery finds the same mistake.
-    if (run.state !== "waiting") return { kind: "count", count: 0 };
+    // In any other state, another delivery finds the same mistake. A cancel must not be stopped.
+    if (run.state !== "waiting" || run.cancelRequested) return { kind: "count", count: 0 };
     sessions.rows.put({ ...session, state: "dead", epoch: moment.number, dueAtMs: 0 });
     this.#ends.end(run, "failed", error, moment);
     return { kind: "count", count: 1 };

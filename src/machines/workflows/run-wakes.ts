@@ -27,8 +27,8 @@ export class RunWakes {
   wake(run: RunRow, moment: Moment): RunRow {
     const { rows, notes, context } = this.#tables.sessions;
     const session = sessionOf(this.#tables, run);
-    // A new run keeps its delay, and its place among the new runs.
-    if (isUndelivered(session)) return this.#put(run, run.state);
+    // A signal changes neither the delay of a new run, nor its place among the new runs.
+    if (isUndelivered(session) && !run.cancelRequested) return this.#put(run, run.state);
     if (session.state === "active") {
       const handle = { session: sessionIdText(run.number, session.tag), epoch: session.epoch };
       context.notices.add(session.owner, { type: "nudged", ...handle });

@@ -14,7 +14,12 @@ import { fieldsCheck } from "../../protocol/request-check.ts";
 import type { AnyRequest, RequestOf, ResponseOf, VerbOf } from "../../protocol/requests.ts";
 import { namedFields } from "../../protocol/verb-facts.ts";
 import { kindOfWorkflow, tagOfRun } from "../../protocol/workflow-names.ts";
-import { handledChildren, workflowDefaults, runningSteps } from "../../protocol/workflow-verbs.ts";
+import {
+  handledChildren,
+  type RunningStep,
+  workflowDefaults,
+  runningSteps,
+} from "../../protocol/workflow-verbs.ts";
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
 import type { Outcome } from "../outcome.ts";
 import { parseSessionId } from "../sessions/session-id.ts";
@@ -240,8 +245,11 @@ const checkRunning = fieldsCheck(namedFields({ running: runningSteps }));
 /** Returns the JSON of the known members only, which bounds its size. */
 function checkedRunning(text: string | undefined): string {
   if (text === undefined) return "";
-  const { running } = checkRunning({ running: checkedJson("running", text) });
-  return JSON.stringify(running, ["type", "name", "attempt", "startedAtMs"]);
+  const running: unknown = checkedJson("running", text);
+  const steps = checkRunning({ running }).running as readonly RunningStep[];
+  return JSON.stringify(
+    steps.map(({ type, name, attempt, startedAtMs }) => ({ type, name, attempt, startedAtMs })),
+  );
 }
 
 const checkHandled = fieldsCheck(namedFields({ handled: handledChildren }));

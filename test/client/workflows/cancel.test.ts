@@ -211,6 +211,14 @@ describe("the delay and timeout of a run", () => {
     await assert.rejects(w.runs.result("r"), /was cancelled: the run took longer than its timeout/);
   });
 
+  test("a cancel does not wait for the delay", async () => {
+    await using w = await workshop();
+    await w.deploy((ctx) => undoable(ctx, w.ran, "a"));
+    await w.runs.start(undefined, { id: "r", delay: "1d" });
+    await w.runs.cancel("r");
+    assert.deepEqual([(await w.after()).state, w.ran], ["cancelled", []]);
+  });
+
   test("a timeout gives up a step that ignores its signal, and frees the worker", async () => {
     await using w = await workshop();
     const worker = await w.deploy((ctx) => ctx.step("deaf", () => new Promise(() => {})));

@@ -136,7 +136,7 @@ describe("deleting a workflow", () => {
     for (let n = 0; n < 300; n++) {
       const runs = w.db.workflows(workflow(`w${n}`));
       await runs.start(0, { id: "r" });
-      await runs.cancel("r");
+      await runs.remove("r");
       assert.ok(await runs.delete());
     }
   });

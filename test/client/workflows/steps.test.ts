@@ -1,6 +1,12 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
-import { FatalError, type StepContext, type WorkflowFunction } from "../../../src/index.ts";
+import {
+  FatalError,
+  json,
+  queue,
+  type StepContext,
+  type WorkflowFunction,
+} from "../../../src/index.ts";
 import { pluck, refusal } from "../../checks.ts";
 import { failing, workshop } from "./workshop.ts";
 
@@ -218,10 +224,14 @@ describe("the outcome of a step", () => {
     assert.deepEqual((await w.start()).result, [404, 404]);
   });
 
-  test("undefined items of a result become null", async () => {
+  test("undefined items of a result become null, as in that of a task", async () => {
     await using w = await workshop();
     await w.deploy(async (ctx) => [await ctx.step("a", () => ({ sent: [undefined] })), undefined]);
     assert.deepEqual((await w.start()).result, [{ sent: [null] }, null]);
+    const mails = w.db.queue(queue("mails", { result: json() }));
+    await mails.create();
+    mails.work(() => [undefined]);
+    assert.deepEqual(await mails.result((await mails.push("ann")).task), [null]);
   });
 
   test("a step that nobody awaits gets all its attempts, and its last error is reported", async () => {

@@ -119,3 +119,23 @@ suite("HTTP: workflow runs as resources", () => {
     assert.deepEqual([status.workflows[0]?.failed, status.workflows[0]?.due], [1, 1]);
   });
 });
+
+suite("HTTP: conversations", () => {
+  const { play } = suiteNode();
+
+  test("a signal with start starts its run, even with null, and a workflow can be deleted", async () => {
+    const run = "/v1/workflows/chat/runs/7";
+    await play([
+      [
+        post(`${run}/signal`, { name: "message", start: null, create: true }),
+        200,
+        { created: true },
+      ],
+      [del("/v1/workflows/chat"), "409 RUNSTATE"],
+      [get(run), 200, { input: null, signals: [{ name: "message" }] }],
+      [del(run), 200],
+      [del("/v1/workflows/chat"), 200, { deleted: true }],
+      [del("/v1/workflows/chat"), "404 NOWORKFLOW"],
+    ]);
+  });
+});
