@@ -88,9 +88,11 @@ const inbox = {
         runSignalTypes,
         "a signal, a cancellation request, or the way in which a child run ended",
       ),
-      name: text("name of the signal, id of the child run, or timeout for a deadline's cancel"),
+      name: text("name of the signal, or id of the child run"),
       atMs: moment("when the signal was sent"),
-      data: json("value of the signal, or result or error of the child run, as JSON").optional(),
+      data: json(
+        "value of the signal, result or error of the child run, or grace of the cancel, as JSON",
+      ).optional(),
     }),
     "signals that the run has not consumed yet",
   ),
@@ -314,7 +316,12 @@ export const workflowVerbs = defineVerbs(group, {
     kind: "write",
     traits: { partition: "id", effect: "configures", waits: false, traced: true, level: 2 },
     help: "Ask a run to stop and to undo its completed steps.",
-    request: named,
+    request: {
+      ...named,
+      graceMs: duration(
+        "for workers: how long to wait for a step that ignores its signal (default: no limit)",
+      ).level3Option("GRACE"),
+    },
     response: {
       cancelled: flag("false if the run has finished, or cancellation was already requested"),
       state,

@@ -52,7 +52,7 @@ export class Stops {
   async cancel(request: RunSignal): Promise<boolean> {
     const { replay, history } = this.#parts;
     // A plain cancel waits for steps outside scopes, so that none of them escapes its undo.
-    const graceMs = request.name === "timeout" ? limits.stepGraceDefaultMs : undefined;
+    const graceMs = request.data === undefined ? undefined : Number(request.data);
     const calls = replay.scopes.endedBy(replay.calls.root, true);
     const progress = await this.#stopCalls(calls, () => new Cancelled(), graceMs);
     if (progress === "ended") await history.addOfRun({ event: "cancel" }, request);
@@ -136,13 +136,16 @@ export class Stops {
     const children = calls.filter(
       (call): call is Call<ChildAsk> => call.type === "child" && call.hasFinished !== true,
     );
-    const progress = await this.#cancelChildren(children);
+    const progress = await this.#cancelChildren(children, graceMs);
     return progress === "ended" && calls.some((call) => steps.running.has(call))
       ? "waiting"
       : progress;
   }
 
-  async #cancelChildren(children: readonly Call<ChildAsk>[]): Promise<Progress> {
+  async #cancelChildren(
+    children: readonly Call<ChildAsk>[],
+    graceMs: number | undefined,
+  ): Promise<Progress> {
     const { caller, replay, turns, keys, waits } = this.#parts;
     if (children.length === 0) return "ended";
     const unasked: Call<ChildAsk>[] = [];
@@ -165,7 +168,8 @@ export class Stops {
       // A failed child of a failed parent exists, although the replay has skipped its start.
       const id = keys.ofChild(call);
       const end = turns.childEnds.get(id);
-      const state = await cancelRun(caller, { workflow: call.definition.name, id });
+      const grace = caller.hasLevel3 && present({ graceMs: call.scope.rules.graceMs ?? graceMs });
+      const state = await cancelRun(caller, { workflow: call.definition.name, id, ...grace });
       this.#answers.set(call, { state, end });
     };
     await Promise.all(unasked.map(ask));

@@ -9,6 +9,7 @@
  */
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
+import { present } from "../../base/present.ts";
 import { type RunError, firstRecord } from "../../protocol/workflow-history.ts";
 import { kindOfWorkflow, tagOfRun } from "../../protocol/workflow-names.ts";
 import { isFinished, workflowDefaults } from "../../protocol/workflow-verbs.ts";
@@ -91,7 +92,7 @@ export class RunLifecycle {
   }
 
   /** Requests cancellation, since only a worker knows what to undo. Ignores the inbox limits. */
-  cancel(run: RunRow, moment: Moment): Result {
+  cancel(run: RunRow, graceMs: number | undefined, moment: Moment): Result {
     if (isFinished(run) || run.cancelRequested) return outcomeOf(run, false);
     const open = run.state === "failed" ? this.#wakes.revive(run, moment) : run;
     const cancelled = { ...open, cancelRequested: true, deadlineAtMs: 0 };
@@ -99,8 +100,8 @@ export class RunLifecycle {
     const isUrgent = run.parent !== 0 || run.hasTimedOut;
     if (isUrgent && hasLevel3(this.#tables) && isUndelivered(sessionOf(this.#tables, run)))
       return outcomeOf(this.ends.end(cancelled, "cancelled", undefined, moment), true);
-    const name = run.hasTimedOut ? "timeout" : "";
-    const request = { type: "cancel", name, atMs: moment.timestamp } as const;
+    const grace = present({ data: graceMs?.toString() });
+    const request = { type: "cancel", name: "", atMs: moment.timestamp, ...grace } as const;
     return outcomeOf(this.#wakes.send(cancelled, request, moment), true);
   }
 
@@ -109,7 +110,7 @@ export class RunLifecycle {
     const { runs } = this.#tables;
     const run = must(runs.get(number));
     if (run.deadlineAtMs === 0 || run.deadlineAtMs > moment.timestamp) return run;
-    this.cancel({ ...run, hasTimedOut: true }, moment);
+    this.cancel({ ...run, hasTimedOut: true }, limits.stepGraceDefaultMs, moment);
     return must(runs.get(number));
   }
 

@@ -8,7 +8,8 @@
  *                      u8 flags (1 create, 2 timed), u32 version, u32 checksum of the input,
  *                      f64 parent, [f64 delay ms, f64 timeout ms], JSON
  *     delete           text workflow
- *     cancel, remove   text workflow, text id
+ *     remove           text workflow, text id
+ *     cancel           text workflow, text id, [f64 grace ms]
  *     retry            text workflow, text id, [u8 1 to force]
  *     signal           text workflow, text id, text name, JSON
  *     signal or start  text workflow, text id, u8 1 to create, start (see run-notes.ts), text name,

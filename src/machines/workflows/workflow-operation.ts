@@ -71,11 +71,13 @@ export function workflowOperation(
     case "workflow.remove": {
       const name = asked.request;
       const isForced = "force" in name && name.force;
+      const graceMs = "graceMs" in name ? name.graceMs : undefined;
       const encode = (writer: OperationWriter): void => {
         writeRunName(writer, name);
         if (isForced) writer.u8(1);
+        if (graceMs !== undefined) writer.f64(graceMs);
       };
-      const level = isForced ? 3 : undefined;
+      const level = isForced || graceMs !== undefined ? 3 : undefined;
       return { code: namedCodes[asked.verb], slot: slotOfRun(name.id), level, encode };
     }
     case "workflow.fail":

@@ -193,9 +193,11 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
       return { kind: "count", count: run === undefined ? 0 : 1 };
     }
     if (run === undefined) return noRun(name);
-    if (operation.code === operationCodes.workflowCancel) return this.#life.cancel(run, moment);
+    const hasOption = operation.at < operation.end;
+    if (operation.code === operationCodes.workflowCancel)
+      return this.#life.cancel(run, hasOption ? operation.f64() : undefined, moment);
     if (operation.code === operationCodes.workflowRetry)
-      return this.#life.retry(run, operation.at < operation.end, moment);
+      return this.#life.retry(run, hasOption, moment);
     return this.#life.signal(run, readSignal(operation, moment), moment);
   }
 }

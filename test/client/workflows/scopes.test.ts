@@ -5,6 +5,7 @@ import { pluck } from "../../checks.ts";
 import { failing, hanging, undoable, workshop } from "./workshop.ts";
 
 const once = { attempts: 1 };
+const deaf = () => new Promise(() => {});
 
 describe("a scope", () => {
   test("at its deadline a scope stops its steps and children, undoes its own steps, and throws", async () => {
@@ -82,6 +83,27 @@ describe("a scope", () => {
     assert.match(w.errors.join("\n"), /^step "deaf" was given up.*\n.*its result is discarded/);
     assert.deepEqual(w.ran, ["deaf"]);
   });
+
+  for (const [by, endMs] of [
+    ["scope", 3_000],
+    ["run", 31_000],
+  ] as const)
+    test(`the deadline of a ${by} also gives up the step of a child's child`, async () => {
+      await using w = await workshop();
+      w.db
+        .workflows("kid")
+        .work({ onError() {} }, (ctx, depth) =>
+          depth ? ctx.child("kid", "kid", 0) : ctx.step("deaf", deaf),
+        );
+      await w.deploy((run) =>
+        by === "run"
+          ? run.child("kid", "kid", 1)
+          : run.scope("s", { timeout: "1s", grace: "2s" }, (ctx) => ctx.child("kid", "kid", 1)),
+      );
+      await w.runs.start(undefined, { id: "r", timeout: by === "run" ? "1s" : "1d" });
+      assert.equal((await w.after(endMs - 1)).state, "waiting");
+      assert.equal((await w.after(1)).error?.name, "TimeoutError");
+    });
 
   test("a deadline that passes without a worker starts no further step", async () => {
     await using w = await workshop();
@@ -171,8 +193,6 @@ describe("a scope", () => {
     assert.deepEqual([(await w.start(true)).state, w.ran], ["done", ["a", "b", "undo a"]]);
   });
 });
-
-const deaf = () => new Promise(() => {});
 
 describe("undoUnfinished", () => {
   for (const [what, work, options, isUndone] of [

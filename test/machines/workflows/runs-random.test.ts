@@ -112,3 +112,13 @@ for (const seed of byRound({ short: [1], long: [1, 2, 3] }))
   for (const level of [2, 3])
     test(`random operations keep runs, sessions and indexes consistent, level ${level}, seed ${seed}`, () =>
       play(seed, level));
+
+test("a retry ignores a child that a failed run's error names wrongly", () => {
+  const replica = RunReplica.with({}, 3);
+  replica.call("workflow.start", named("a"));
+  for (const child of [null, 7, { workflow: {} }, named("a"), named("x".repeat(500_000))]) {
+    const data = JSON.stringify({ name: "Error", message: "no", child });
+    replica.turn(must(replica.take()).held, "failed", { data });
+    assert.deepEqual(replica.call("workflow.retry", named("a")), { state: "running" });
+  }
+});

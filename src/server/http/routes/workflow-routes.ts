@@ -27,7 +27,7 @@ export function workflowRoutes(requests: Requests): readonly Route[] {
         "With waitMs, blocks until the run is done, failed or cancelled. The HTTP status is 200 in every state.",
     }),
     route("workflow.signal", `POST ${run}/signal`),
-    route("workflow.cancel", `POST ${run}/cancel`),
+    route("workflow.cancel", `POST ${run}/cancel`, undefined, { without: ["graceMs"] }),
     route("workflow.retry", `POST ${run}/retry`),
     route("workflow.remove", `DELETE ${run}`, undefined, {
       errors: ["NORUN"],
