@@ -200,10 +200,7 @@ export class WorkDispatcher {
 
   #sessions(request: RequestOf<"session.take">, owner: Owner): WaitingParts {
     const operation = (count: number): Operation =>
-      operationOf(
-        { verb: "session.take", request: { kinds: request.kinds, count } },
-        { owner, tag: "" },
-      );
+      operationOf({ verb: "session.take", request: { ...request, count } }, { owner, tag: "" });
     operation(request.count ?? 1);
     const all = this.#parts.routes;
     // A fully replicated node keeps serving its other partitions while it rebuilds a replica.
