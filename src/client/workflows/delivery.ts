@@ -67,7 +67,10 @@ export class RunDelivery {
       if (!host.isTaking()) throw error;
       if (tries === 1) report(error);
     };
-    const turns = new Turns({ keeper, held, onFull }, delivered);
+    const turns = new Turns(
+      { keeper, held, onFull, silenceMs: host.settings.silenceMs },
+      delivered,
+    );
     const { random } = caller;
     const replay = new Replay({ definition, code, id, version, random, nowMs: turns.nowMs });
     const of = runText({ workflow: definition.name, id });

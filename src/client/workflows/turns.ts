@@ -71,6 +71,7 @@ export class Turns {
     parts: {
       keeper: SessionKeeper;
       held: HeldSession;
+      silenceMs: number;
       onFull: (error: unknown, tries: number) => void;
     },
     { records, run }: DeliveredSession,
@@ -82,7 +83,8 @@ export class Turns {
     const { atMs, sent, signals }: DeliveredRun = must(run);
     this.#receive(signals);
     this.knownAtMs = atMs;
-    this.heldAtMs = atMs;
+    // This time is the node's, and the worker's estimate may lag behind it.
+    this.heldAtMs = atMs - parts.silenceMs / 2;
     this.seen = sent;
     this.records = [...records];
     this.bytes = records.reduce((sum, { length }) => sum + length, 0);
