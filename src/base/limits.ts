@@ -82,7 +82,7 @@ export const limits = {
   waitMaxMs: 60_000,
   /** Maximum subscriptions per connection. */
   connectionSubscriptionsMaxCount: 1_024,
-  /** Maximum workflow results that one connection can await, in addition to its subscriptions. */
+  /** Maximum runs whose result or events one connection can await, beside its subscriptions. */
   connectionResultsMaxCount: 65_536,
   /** Maximum waiting pops, takes and subscriptions per node. Further ones get OVERLOADED. */
   waitersMaxCount: 100_000,
@@ -128,7 +128,7 @@ export const limits = {
   callNameMaxBytes: 100,
   /** Maximum version number of a workflow. */
   workflowVersionMax: 1_000_000_000,
-  /** Maximum JSON size of a run's input, its result, a signal or a step result. */
+  /** Maximum JSON size of a run's input, its result, a signal, a step result or an event. */
   runValueMaxBytes: 1_000_000,
   /** Maximum records in a run's history. */
   historyRecordsMaxCount: 4_096,
@@ -144,6 +144,14 @@ export const limits = {
   runSignalsMaxCount: 1_024,
   /** Maximum total size of a run's unconsumed signals. */
   runSignalsMaxBytes: 4_194_304,
+  /** Default size of the events that a run keeps. Beyond it, the oldest are dropped. */
+  runEventsDefaultBytes: 1_048_576,
+  /** Highest size of a run's events that can be set on a workflow. */
+  runEventsMaxBytes: 16_777_216,
+  /** `emit` waits while this much of its run's output is unwritten. */
+  outputUnwrittenMaxBytes: 65_536,
+  /** Minimum time between two writes of a run that carry only output, unless `emit` waits. */
+  outputWriteEveryMs: 25,
   /** Default number of attempts for a step. */
   stepAttemptsDefaultCount: 10,
   /** Highest number of attempts that can be set on a step. */
@@ -178,6 +186,8 @@ export const limits = {
   historyStacksRatio: 1 / 32,
   /** Maximum delay before retrying a run whose workflow version was too new for its worker. */
   runVersionDelayMaxMs: 10_000,
+  /** A page of a run's events ends with the event that exceeds this size. */
+  runEventsPageBytes: 65_536,
   /** Maximum length of the receipt name that makes a `ctx.atomic` group apply only once. */
   receiptMaxBytes: 255,
 

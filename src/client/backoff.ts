@@ -4,6 +4,7 @@ import type { Clock } from "../base/time/clock.ts";
 import type { Random } from "../base/random.ts";
 import { type Duration, durationMs } from "./duration.ts";
 import { type NamesOf, optionsOf } from "./options.ts";
+import { RetryLater } from "./retry-later.ts";
 
 /** The retry back-off for failed tasks, sessions and workflow steps. */
 export interface BackoffOptions {
@@ -31,8 +32,12 @@ export class Backoff {
     return new Backoff(random, durationMs(first, "backoff.first"), durationMs(max, "backoff.max"));
   }
 
-  /** The delay after `attempts` failures (1 or more): 50 to 100 % of the doubled time. */
-  delayMs(attempts: number): number {
+  /**
+   * The delay after `attempts` failures (1 or more): 50 to 100 % of the doubled time, unless the
+   * last `failure` asks for another.
+   */
+  delayMs(attempts: number, failure?: unknown): number {
+    if (failure instanceof RetryLater) return failure.delayMs;
     const full = Math.min(this.#maxMs, this.#firstMs * 2 ** Math.min(attempts - 1, 52));
     return Math.round(full * (0.5 + this.#random.u32() / 0x2_0000_0000));
   }

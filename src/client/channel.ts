@@ -40,6 +40,10 @@ export interface SessionDemand {
   readonly credit: number;
 }
 
+export interface OutputDemand extends Omit<RequestOf<"workflow.events">, "waitMs"> {
+  readonly credit: number;
+}
+
 /** Receives the items of a subscription. */
 export interface SubscriptionSink<Item> {
   /** Delivers items, never more than the credit allows. */
@@ -127,6 +131,11 @@ export interface Channel {
   tasks(request: TaskDemand, sink: SubscriptionSink<DeliveredTask>): Subscription;
   /** Subscribes to due sessions of these kinds, up to the credit. */
   sessions(request: SessionDemand, sink: SubscriptionSink<DeliveredSession>): Subscription;
+  /** Subscribes to the pages of a run's events. Without it, each page is a request that waits. */
+  output?(
+    request: OutputDemand,
+    sink: SubscriptionSink<ResponseOf<"workflow.events">>,
+  ): Subscription;
   /** Finds the nodes that hold a key. Rejects as `call` does. */
   where?(key: string, options?: Omit<CallOptions, "requestId">): Promise<KeyPlace>;
   /** Reports the changes of a document. A missing document appears as `{}`. */

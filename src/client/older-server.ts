@@ -5,6 +5,12 @@ import { type AnyRequest, isSearch } from "../protocol/requests.ts";
 import { verbs } from "../protocol/verbs.ts";
 import type { Channel } from "./channel.ts";
 
+const advice = 'upgrade all nodes, then run "truba upgrade finish"';
+
+export function needsLevel3(feature: string): TrubaError {
+  return new TrubaError("NOTSUPPORTED", `${feature} needs feature level 3; ${advice}`);
+}
+
 /** Wraps the response to one request, or to an atomic group. */
 export function withUpgradeAdvice<T>(
   answer: Promise<T>,
@@ -18,8 +24,7 @@ export function withUpgradeAdvice<T>(
     // A client that was still connecting knows the level only now.
     const lack = lacking();
     if (!isMalformed || lack === undefined) throw cause;
-    const text = `${lack}; upgrade all nodes, then run "truba upgrade finish"`;
-    throw new TrubaError("NOTSUPPORTED", text, { cause });
+    throw new TrubaError("NOTSUPPORTED", `${lack}; ${advice}`, { cause });
   });
 }
 
@@ -28,6 +33,9 @@ function lackOf({ verb, request }: AnyRequest, level: number): string | undefine
   if (level < 3 && verb === "queue.peek" && isSearch(request))
     return "a search of tasks needs feature level 3";
   if (level < 3 && verb === "workflow.delete") return "deleting a workflow needs feature level 3";
+  if (level < 3 && verb === "workflow.events") return "the events of a run need feature level 3";
+  if (level < 3 && "workflow" in request && "group" in request)
+    return "a group of runs needs feature level 3";
   const field = verbs[verb].fields.find(
     ({ name, sinceLevel = 1 }) => sinceLevel > level && name in request,
   );

@@ -81,6 +81,7 @@ export type {
   StepContext,
   StepOptions,
   UnfinishedStepOptions,
+  TaskCallOptions,
   WaitOptions,
   WorkflowContext,
   WorkflowFunction,
@@ -94,6 +95,8 @@ export {
   type WorkflowTypes,
 } from "./workflows/definition.ts";
 export { FatalError } from "./fatal-error.ts";
+export { RetryLater } from "./retry-later.ts";
+export type { RunEvent, RunEventsOptions } from "./workflows/event-reader.ts";
 export { Cancelled, TimeoutError } from "./workflows/errors.ts";
 export type { GroupWorkflows } from "./workflows/group-workflows.ts";
 export type { BlockedRun, WorkflowWorker, WorkflowWorkOptions } from "./workflows/worker.ts";
@@ -103,6 +106,7 @@ export type {
   RunOptions,
   SeenRun,
   SeenStep,
+  Signalled,
   Started,
   Workflows,
 } from "./workflows/workflows.ts";

@@ -30,7 +30,8 @@ export interface ScheduleOptions extends WriteOptions {
   /** The priority of the pushed tasks. Default 0. */
   readonly priority?: Int64;
   /**
-   * The group of the pushed tasks. A group's tasks run one at a time, so firings do not overlap.
+   * The group of the tasks or runs, so that firings do not overlap. For runs it must be the
+   * schedule's name, or the `{tag}` in that name.
    */
   readonly group?: string;
 }

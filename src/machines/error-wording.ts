@@ -3,6 +3,7 @@
  * under the request id and counts in the digest, so it can never change. It is reworded here, after
  * it has left the state.
  */
+import { limits } from "../base/limits.ts";
 import { runText } from "../protocol/workflow-names.ts";
 import { type Outcome, type ErrorOutcome, errorOutcome } from "./outcome.ts";
 
@@ -55,12 +56,47 @@ const refusals = {
   finalRun: {
     code: "RUNSTATE",
     text: (workflow: string, id: string) =>
-      `${runText({ workflow, id })} cannot be retried: its code caught the error and made further calls, or a scope has undone its work; cancel or remove it`,
+      `${runText({ workflow, id })} cannot be retried: its code caught the error and made further calls, or a scope has undone its work; retry it from a step, or cancel or remove it`,
   },
   needsNewCode: {
     code: "RUNSTATE",
     text: (workflow: string, id: string) =>
       `${runText({ workflow, id })} would fail again: it has no failed call to repeat, and no worker has started since; deploy a correction first, or retry with force`,
+  },
+  rewindState: {
+    code: "RUNSTATE",
+    text: (workflow: string, id: string, state: string) =>
+      `${runText({ workflow, id })} is ${state}; only a failed, blocked or waiting run can go back`,
+  },
+  rewindUnreadable: {
+    code: "DATAVERSION",
+    text: (workflow: string, id: string) =>
+      `${runText({ workflow, id })} cannot go back: its history has a record that is not an event`,
+  },
+  rewindUnknown: {
+    code: "BADVALUE",
+    text: (workflow: string, id: string, from: string, steps: readonly string[]) =>
+      `from is ${JSON.stringify(from)}, but ${runText({ workflow, id })} has no such step; ${steps.length === 0 ? "it has none yet" : `its last steps are ${steps.join(", ")}`}`,
+  },
+  rewindAmbiguous: {
+    code: "BADVALUE",
+    text: (workflow: string, id: string, from: string, calls: readonly string[]) =>
+      `from is ${JSON.stringify(from)}, which names several calls of ${runText({ workflow, id })}; it must be ${calls.join(" or ")}`,
+  },
+  rewindUndone: {
+    code: "RUNSTATE",
+    text: (workflow: string, id: string, from: string, step: string) =>
+      `${runText({ workflow, id })} cannot go back to ${JSON.stringify(from)}: that would keep ${JSON.stringify(step)}, whose undo has run; go back to that step instead`,
+  },
+  rewindSignals: {
+    code: "TOOMANY",
+    text: (workflow: string, id: string, count: number, bytes: number) =>
+      `${runText({ workflow, id })} would have ${count} unused signals of ${bytes} bytes; the limits are ${limits.runSignalsMaxCount} and ${limits.runSignalsMaxBytes}; go back to a later step`,
+  },
+  rewindFull: {
+    code: "SESSIONTOOLONG",
+    text: (workflow: string, id: string, count: number, bytes: number, maxBytes: number) =>
+      `${runText({ workflow, id })} cannot go back: its history would have ${count} records of ${bytes} bytes; the limits are ${limits.historyRecordsMaxCount} and ${maxBytes} (maxBytes)`,
   },
 } as const;
 

@@ -3,6 +3,7 @@
  * each replica forwards them to its own clients.
  */
 import type { Notice } from "../protocol/notice.ts";
+import type { MessageMachine } from "./messages.ts";
 import type { Owner } from "./owner.ts";
 import type { WorkCounters } from "./work-counters.ts";
 
@@ -11,6 +12,7 @@ export interface MachineContext {
   /** The feature level that the partition has applied. */
   level(): number;
   readonly notices: Notices;
+  readonly messages: MessageMachine;
   readonly work: WorkCounters;
 }
 

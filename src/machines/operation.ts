@@ -108,6 +108,13 @@ export const operationCodes = {
   workflowSignalOrStart: define(150, { effect: "adds", level: 3 }),
   workflowFail: define(151, "workflow.fail"),
   workflowDelete: define(152, "workflow.delete"),
+  queuePushForRun: define(153, "workflow.pushtask"),
+  queueCheckForRun: define(154, "workflow.checktask"),
+  queueCancelForRun: define(155, "workflow.checktask"),
+  // It only moves a result from one partition to another, and must never be refused.
+  workflowReply: define(156, { effect: "drains", level: 3 }),
+  messageDelivered: define(157, { effect: "drains", level: 3 }),
+  workflowRewind: define(158, { effect: "configures", level: 3 }),
 } as const;
 
 /** The codes of one machine. Their names begin with its noun. */

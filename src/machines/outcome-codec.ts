@@ -23,6 +23,7 @@ import { type Outcome, done, recordStatuses, sessionStatuses } from "./outcome.t
  *     run      u8 14, u8 state, u8 changed, u8 id bytes, id
  *     inbox    u8 15, f64 log time, f64 signals sent
  *     partial  u8 16, f64 count, f64 next (a count with a cursor)
+ *     signal   u8 17, then as a run, f64 last event
  */
 export function encodeOutcome(outcome: Outcome): Buffer {
   switch (outcome.kind) {
@@ -99,7 +100,10 @@ export function encodeOutcome(outcome: Outcome): Buffer {
       const id = Buffer.from(outcome.id);
       const change = outcome.created ? 2 : +outcome.changed;
       const head = Buffer.of(14, runStates.indexOf(outcome.state), change, id.length);
-      return Buffer.concat([head, id]);
+      if (outcome.lastEvent === undefined) return Buffer.concat([head, id]);
+      const bytes = Buffer.concat([head.fill(17, 0, 1), id, Buffer.alloc(8)]);
+      bytes.writeDoubleLE(outcome.lastEvent, bytes.length - 8);
+      return bytes;
     }
     case "inbox": {
       const bytes = Buffer.alloc(17, 15);
@@ -192,17 +196,20 @@ export function decodeNext(cursor: OutcomeCursor): Outcome {
     case 13:
       cursor.at += 8;
       return { kind: "integer", value: bytes.readBigInt64LE(at) };
-    case 14: {
+    case 14:
+    case 17: {
       cursor.at += 3 + bytes.readUInt8(at + 2);
       const state = must(runStates[bytes.readUInt8(at)]);
       const id = bytes.toString("utf8", at + 3, cursor.at);
       const change = bytes[at + 1];
+      if (kind === 17) cursor.at += 8;
       return {
         kind: "run",
         id,
         state,
         changed: change !== 0,
         ...(change === 2 && { created: true }),
+        ...(kind === 17 && { lastEvent: bytes.readDoubleLE(cursor.at - 8) }),
       };
     }
     case 15:

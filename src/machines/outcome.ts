@@ -150,6 +150,8 @@ export interface RunOutcome {
   readonly changed: boolean;
   /** A signal has started the run (feature level 3). */
   readonly created?: true;
+  /** For a signal with a start, if the run has events. */
+  readonly lastEvent?: number;
 }
 
 /** The outcome of a run's turn. The signals are never stored: the next turn returns them. */

@@ -11,6 +11,7 @@ import { InboxMachine } from "./inbox/inbox.ts";
 import type { Machine, Moment } from "./machine.ts";
 import { LevelMachine } from "./members/level.ts";
 import { RosterMachine } from "./members/members.ts";
+import { MessageMachine } from "./messages.ts";
 import { Notices } from "./notices.ts";
 import { Once } from "./once/once.ts";
 import { ReleasedOutcomes } from "./once/released-outcomes.ts";
@@ -50,6 +51,7 @@ export class MachineStack {
   readonly level: LevelMachine;
   readonly schedules: ScheduleMachine;
   readonly inbox: InboxMachine;
+  readonly messages: MessageMachine;
   readonly once: Once;
   /** The stored outcomes of format 1 batches. */
   readonly releasedOnce: ReleasedOutcomes;
@@ -67,7 +69,9 @@ export class MachineStack {
     this.records = new RecordMachine(state, moment);
     this.releasedOnce = new ReleasedOutcomes(state, options.releasedMaxBytes);
     this.once = new Once(state, this.releasedOnce);
-    const context = { level: () => this.level.current, notices: this.notices, work: this.work };
+    this.messages = new MessageMachine(state);
+    const { notices, messages, work } = this;
+    const context = { level: () => this.level.current, notices, messages, work };
     this.queues = new QueueMachine(state, moment, context);
     this.sessions = new SessionMachine(state, context);
     this.workflows = new WorkflowMachine(state, this.sessions);
@@ -84,6 +88,7 @@ export class MachineStack {
       this.workflows,
       this.schedules,
       this.inbox,
+      this.messages,
     ];
     this.#holders = [this.queues, this.sessions];
     for (const machine of this.#machines) {
@@ -124,8 +129,8 @@ export class MachineStack {
     const { records, queues, sessions } = this;
     const { active, stored } = sessions.totals;
     const ofSessions = 2 * sortedEntryBytes * (active + stored);
-    const ofRecords = mapEntryBytes * records.expiringCount;
-    return queues.indexBytes + ofSessions + this.workflows.indexBytes + ofRecords;
+    const ofMaps = mapEntryBytes * (records.expiringCount + 2 * this.messages.count);
+    return queues.indexBytes + ofSessions + this.workflows.indexBytes + ofMaps;
   }
 
   /** Log time at which the first deadline of any machine is due. */
@@ -181,6 +186,7 @@ export class MachineStack {
     this.queues.releaseAll(moment);
     this.sessions.releaseAll(moment);
     this.sessions.forgetNodes();
+    this.workflows.restored();
   }
 
   /** For a restore into more partitions: the slots of the rows of every table. */

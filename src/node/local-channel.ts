@@ -7,6 +7,7 @@ import {
   type CallOptions,
   type Channel,
   type Loss,
+  type OutputDemand,
   type Subscription,
   type SubscriptionSink,
   type TaskDemand,
@@ -183,6 +184,28 @@ export class LocalChannel implements Channel {
   ): Subscription {
     this.#mustBeOpen();
     return this.#keep(this.#requests.takes.sessions(request, this.#owner, sink));
+  }
+
+  /** Like a call that waits, it keeps the process alive and ends with the database. */
+  output(
+    { credit, ...request }: OutputDemand,
+    sink: SubscriptionSink<ResponseOf<"workflow.events">>,
+  ): Subscription {
+    this.#mustBeOpen();
+    const subscription = this.#keep(
+      this.#requests.watches.subscribeToOutput(request, credit, sink),
+    );
+    const end = (): void => sink.ended(closed());
+    onAbort(this.#closing.signal, end);
+    this.#hold?.acquire();
+    return {
+      ...subscription,
+      close: () => {
+        offAbort(this.#closing.signal, end);
+        this.#hold?.release();
+        subscription.close();
+      },
+    };
   }
 
   async where(key: string): Promise<KeyPlace> {

@@ -44,6 +44,7 @@ import { Replicas, ReplicaDamage } from "./replicas.ts";
 import type { Identity } from "./identity.ts";
 import { LogWatch } from "./log-watch.ts";
 import { MemoryLimit } from "./memory-limit.ts";
+import { MessageSender } from "./message-sender.ts";
 import { openDocuments } from "./node-documents.ts";
 import { type NodeOptions, type OpenedDirectory, openDirectory, ownBuild } from "./node-start.ts";
 import { type ReplicaPlan, type RetiredReplica, memberReplica } from "./replication.ts";
@@ -93,6 +94,7 @@ export class Node {
   readonly #replicas: Replicas;
   readonly #turns: TurnLoop;
   readonly #rounds: CheckpointRounds;
+  readonly #messages = new MessageSender(this);
   readonly #condition: NodeCondition;
   #documents: Documents | undefined;
   readonly #turnEnded = new Set<() => void>();
@@ -638,12 +640,14 @@ export class Node {
       secondPassed: () => {
         node.memory.tick();
         node.logWatch.tick();
+        node.#messages.tick();
       },
       tickPassed: () => node.routing.tick(limits.raftTickMs),
       turnEnded: () => {
         for (const listener of node.#turnEnded) listener();
         node.memory.turnEnded();
         node.requests.capacity.serve();
+        node.#messages.send();
         node.routing.flush();
         node.peers.turnEnded();
         node.#rounds.maybeRun();

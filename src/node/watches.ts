@@ -1,4 +1,4 @@
-/** Blocking reads that wait for a task or run to finish, or for queue events, on any partition. */
+/** Blocking reads that wait for a task or run to finish, or for events, on any partition. */
 import { type Clock, nextTurn } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
 import { errorOf, outcomeOf } from "../machines/outcome.ts";
@@ -8,12 +8,16 @@ import { checkedCount } from "../protocol/checked-count.ts";
 import { checkedRequest } from "../protocol/request-check.ts";
 import type { RequestOf, ResponseOf } from "../protocol/requests.ts";
 import { isOpenRun } from "../protocol/workflow-verbs.ts";
-import { type AnswerOf, hasEventsOrGap } from "./routing/queries.ts";
+import { type AnswerOf, hasNews } from "./routing/queries.ts";
 import type { PartitionRoute } from "./routing/route.ts";
 import type { ItemsSink, TakeSubscription } from "./work-dispatcher.ts";
 
 type RunResult = ResponseOf<"workflow.result">;
+type OutputPage = ResponseOf<"workflow.events">;
 type Page = ResponseOf<"queue.events">;
+
+/** After this long without events, a read barrier shows whether the replica is cut off. */
+const quietMaxMs = 10_000;
 
 /** These reads wait for the read barrier. They reject with TrubaError or the signal's reason. */
 export class Watches {
@@ -59,12 +63,42 @@ export class Watches {
     return { credit: give, close: () => closed.abort() };
   }
 
+  output(given: RequestOf<"workflow.events">, signal?: AbortSignal): Promise<OutputPage> {
+    const request = checkedRequest("workflow.events", given);
+    return this.#routeOf(request.id).query("output", request, { waitMs: request.waitMs, signal });
+  }
+
+  /** Delivers one `workflow.events` response per credit, up to the one with the run's end. */
+  subscribeToOutput(
+    given: RequestOf<"workflow.events">,
+    credit: number,
+    sink: ItemsSink<OutputPage>,
+  ): TakeSubscription {
+    const {
+      workflow,
+      id,
+      after: first = 0,
+      count = limits.listMaxCount,
+    } = checkedRequest("workflow.events", given);
+    const route = this.#routeOf(id);
+    let isLocal = false;
+    return pages(credit, sink, async (after = first, signal) => {
+      const page = await route.query(
+        "output",
+        { workflow, id, after, count },
+        { waitMs: quietMaxMs, signal, isLocal },
+      );
+      isLocal = hasNews(page) && !route.mayForward;
+      return page;
+    });
+  }
+
   async events(given: RequestOf<"queue.events">, signal?: AbortSignal): Promise<Page> {
     const request = checkedRequest("queue.events", given);
     const { waitMs = 0 } = request;
     // Fix the starting point first, so that a route change during the wait skips no event.
     const first = await this.#routeOf(request.queue).query("events", { request }, { signal });
-    if (waitMs === 0 || hasEventsOrGap(first.page)) return first.page;
+    if (waitMs === 0 || hasNews(first.page)) return first.page;
     const from = { after: first.page.last, number: first.number };
     return (await this.#next(request, from, { waitMs, signal })).page;
   }
@@ -82,33 +116,14 @@ export class Watches {
     const route = this.#routeOf(queue);
     const queues = route.local?.stack.queues;
     const last = queues?.read("queue.events", { queue }).last;
-    const closed = new AbortController();
-    const { signal } = closed;
-    let after = request.after ?? last;
     let number = queues?.numberOf(queue);
-    let left = 0;
-    const run = async (): Promise<void> => {
-      while (left > 0) {
-        await nextTurn(this.#clock);
-        const waitMs = after === undefined ? 0 : limits.waitMaxMs;
-        const next = await this.#next(request, { after, number }, { waitMs, signal });
-        if (signal.aborted) return;
-        ({ number } = next);
-        after = next.page.last;
-        if (!hasEventsOrGap(next.page)) continue;
-        sink.items([next.page]);
-        left--;
-      }
-    };
-    const give = (count: number): void => {
-      left += checkedCount("credit", count, 0, limits.creditMaxCount);
-      if (left > count) return;
-      run().catch((error: unknown) => {
-        if (!signal.aborted) sink.ended(errorOf(outcomeOf(error)));
-      });
-    };
-    give(credit);
-    return { credit: give, close: () => closed.abort() };
+    return pages(credit, sink, async (after = request.after ?? last, signal) => {
+      await nextTurn(this.#clock);
+      const waitMs = after === undefined ? 0 : limits.waitMaxMs;
+      const next = await this.#next(request, { after, number }, { waitMs, signal });
+      ({ number } = next);
+      return next.page;
+    });
   }
 
   /** The replica that returned the earlier pages needs no barrier, but a different one may lag. */
@@ -121,4 +136,41 @@ export class Watches {
     const request = after === undefined ? asked : { ...asked, after };
     return route.query("events", { request, number }, { ...options, isLocal: !route.mayForward });
   }
+}
+
+/**
+ * Reads pages while there is credit. Nothing is buffered: a page that does not fit is read again.
+ */
+function pages<Item extends Page | OutputPage>(
+  credit: number,
+  sink: ItemsSink<Item>,
+  read: (after: number | undefined, signal: AbortSignal) => Promise<Item>,
+): TakeSubscription {
+  const closed = new AbortController();
+  const { signal } = closed;
+  let after: number | undefined;
+  let left = 0;
+  let isReading = false;
+  const run = async (): Promise<void> => {
+    for (isReading = true; left > 0;) {
+      const page = await read(after, signal);
+      if (signal.aborted) return;
+      if (hasNews(page) && sink.isFull?.() === true) break;
+      after = page.last;
+      if (!hasNews(page)) continue;
+      left--;
+      sink.items([page]);
+      if ("ended" in page) return;
+    }
+    isReading = false;
+  };
+  const give = (count: number): void => {
+    left += checkedCount("credit", count, 0, limits.creditMaxCount);
+    if (isReading) return;
+    run().catch((error: unknown) => {
+      if (!signal.aborted) sink.ended(errorOf(outcomeOf(error)));
+    });
+  };
+  give(credit);
+  return { credit: give, close: () => closed.abort() };
 }

@@ -24,6 +24,8 @@ import { CreditWaiter, WaitingTake, type WaitingParts } from "./waiting.ts";
 /** Receives a subscription's items. */
 export interface ItemsSink<Item> {
   items(items: readonly Item[]): void;
+  /** Pauses a subscription to events until its next credit, which may be 0. */
+  isFull?(): boolean;
   /** Called once when the subscription fails. Not called after it has been closed. */
   ended(error: TrubaError): void;
 }

@@ -1,6 +1,6 @@
 /**
- * Blocking reads on this replica that wait for an event of a queue or task, or for a workflow run
- * to end. A watcher is only woken, and reads again after the turn's entries are applied. So a
+ * Blocking reads on this replica that wait for an event of a queue or task, or for a workflow
+ * run. A watcher is only woken, and reads again after the turn's entries are applied. So a
  * wake-up caused by a group that is later rolled back is harmless.
  */
 import type { ErrorOutcome } from "../machines/outcome.ts";
@@ -8,7 +8,7 @@ import type { MachineStack } from "../machines/stack.ts";
 import type { RunName } from "../machines/workflows/run-errors.ts";
 
 export interface Watcher {
-  /** The name of a queue, or {@link subjectOfRun}. */
+  /** The name of a queue, {@link subjectOfRun} or {@link subjectOfOutput}. */
   readonly subject: string;
   /** The task to watch, or 0 for any event of the subject. */
   readonly task: number;
@@ -31,7 +31,13 @@ export class Watchers {
       const woken = task === undefined ? byTask.keys() : [0, task];
       for (const key of woken) wake(byTask.get(key));
     });
-    workflows.watch((run) => wake(this.#watchers.get(subjectOfRun(run))?.get(0)));
+    const wakeReaders = (run: RunName): void =>
+      wake(this.#watchers.get(subjectOfOutput(run))?.get(0));
+    workflows.watchOutput(wakeReaders);
+    workflows.watch((run) => {
+      wake(this.#watchers.get(subjectOfRun(run))?.get(0));
+      wakeReaders(run);
+    });
   }
 
   enter(watcher: Watcher): void {
@@ -58,6 +64,11 @@ export class Watchers {
 /** The subject of a workflow run. It cannot collide with a queue name, which has no spaces. */
 export function subjectOfRun({ workflow, id }: RunName): string {
   return `${workflow} ${id}`;
+}
+
+/** The subject of a run's events, which do not concern those who wait for its result. */
+export function subjectOfOutput(run: RunName): string {
+  return ` ${subjectOfRun(run)}`;
 }
 
 function wake(watchers: Iterable<Watcher> = [], refusal?: ErrorOutcome): void {

@@ -18,9 +18,10 @@ export function slotIn(request: object, field: PartitionField): number | undefin
 /** Returns the text whose hash is the request's slot. */
 export function keyIn(request: object, field: PartitionField): string | undefined {
   if (field === "slot" || field === "all" || field === "none") return undefined;
-  const keys: Partial<Record<KeyField, string | null>> = request;
+  const keys: Partial<Record<KeyField | "group", string | null>> = request;
   // A schedule lives with its queue, if it has one, so that a firing is one operation.
   const key = field === "schedule" ? (keys.queue ?? keys.schedule) : keys[field];
-  if (typeof key !== "string") return undefined;
+  // A generated id gets the run's group as its tag.
+  if (typeof key !== "string") return field === "id" ? (keys.group ?? undefined) : undefined;
   return field === "key" ? placedRecordKey(key) : key;
 }

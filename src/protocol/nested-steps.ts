@@ -21,6 +21,12 @@ export function nestedSteps(steps: readonly RunStep[]): NestedStep[] {
   return within(undefined, 0);
 }
 
+/** What a run's `waitsFor` means. Until that ends, its steps wait too. */
+export const obstacleTexts = {
+  group: "its turn in its group",
+  children: "its cancelled children, before it goes back",
+} as const;
+
 /** Whether the run waits for this call. Of an open scope, it awaits only the deadline. */
 export function isAwaited({ state, type, untilMs }: RunStep): boolean {
   return state === "waiting" && (type !== "scope" || untilMs !== undefined);

@@ -68,7 +68,7 @@ const previewBytes = count(
   "return only this many bytes of each payload and result, and only a task's last reason",
   { max: limits.valueMaxBytes },
 ).level3Option("PREVIEW");
-const pushOptions = {
+export const pushOptions = {
   priority: priority.option(
     "PRIORITY",
     "priority of the task, a signed 64-bit integer (default: 0)",
@@ -80,7 +80,7 @@ const pushOptions = {
   group: taskGroup.option("GROUP"),
   traceparent: traceparent.option("TRACEPARENT"),
 };
-const pushErrors = [
+export const pushErrors = [
   "NOQUEUE",
   "QUEUEFULL",
   "PAYLOADTOOLARGE",

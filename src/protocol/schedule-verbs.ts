@@ -101,7 +101,10 @@ export const scheduleVerbs = defineVerbs(group, {
       payload: payload.option("PAYLOAD"),
       placeholder: placeholder.option("PLACEHOLDER"),
       priority: priority.option("PRIORITY"),
-      group: taskGroup.option("GROUP"),
+      group: taskGroup.option(
+        "GROUP",
+        "group of the tasks or runs, so that they do not overlap; for runs, the schedule's name or its {tag}",
+      ),
     },
     response: { created: flag("false if an existing schedule was replaced") },
     errors: [...targetErrors, "TOOLARGE", "TOOMANY"],

@@ -4,7 +4,8 @@
  *     first record    {"format":1,"input":…}
  *     then            one {@link HistoryEvent} each, in the order in which the code saw them
  *
- * Workers write and replay the events; reads display them. Applying the log never parses one.
+ * Workers write and replay the events; reads display them. Of all operations, only going back
+ * parses them.
  *
  * Version 0.5.0 ignores unknown fields, but cannot read a history with an unknown event. So a
  * {@link Note} is stored as a `failed` event that skips nothing, with its type in the field `note`.
@@ -14,7 +15,16 @@ import { TrubaError } from "../base/errors.ts";
 const format = 1;
 const decoder = new TextDecoder();
 
-export const callTypes = ["step", "undo", "atomic", "sleep", "waitFor", "child", "scope"] as const;
+export const callTypes = [
+  "step",
+  "undo",
+  "atomic",
+  "sleep",
+  "waitFor",
+  "child",
+  "scope",
+  "task",
+] as const;
 export type CallType = (typeof callTypes)[number];
 
 /** Identifies a call of a `ctx` method consistently across replays. */
@@ -57,6 +67,22 @@ export type SchemaChange =
       readonly members: Readonly<Record<string, SchemaChange>>;
     };
 
+/** A task of a run. `call` is unique to its push, and names its reply. */
+export interface PushedTask {
+  readonly queue: string;
+  readonly call: string;
+}
+
+/** How a run's task has ended. It is `lost` if a restored backup lacks both task and reply. */
+export interface TaskReply {
+  readonly state: "done" | "dead" | "expired" | "cancelled" | "lost";
+  readonly task?: number;
+  readonly reason?: string;
+  readonly stack?: string;
+  readonly result?: string;
+  readonly encoding?: "utf8" | "base64";
+}
+
 /** Times are log time in ms. */
 interface EventFacts {
   readonly atMs: number;
@@ -74,18 +100,21 @@ interface CallFacts extends CallName, EventFacts {
   readonly hasUndo?: true;
   /** The attempt timed out or was aborted, so it may have had its effect. */
   readonly isUnfinished?: true;
+  /** For an atomic group or a push on another partition: the slot of its receipt. */
+  readonly slot?: number;
 }
 
 export type CallEvent = CallFacts &
   (
     | {
-        /** A sleep, wait, child run or scope has started. Steps do not record their start. */
+        /** A sleep, wait, child run, task or scope has started. Steps do not record their start. */
         readonly event: "begun";
         readonly untilMs?: number;
         readonly child?: { readonly workflow: string; readonly id: string };
+        readonly task?: PushedTask;
       }
     | {
-        /** An attempt has failed, and the next one is due at `untilMs`. */
+        /** An attempt has failed or a stop has cancelled its task. The next is due at `untilMs`. */
         readonly event: "attempt";
         readonly startedAtMs: number;
         readonly untilMs: number;
@@ -101,8 +130,8 @@ export type CallEvent = CallFacts &
         readonly startedAtMs?: number;
         /** For a wait: the name of the signal received. */
         readonly signal?: string;
-        /** For an atomic group on another partition: the slot of its receipt. */
-        readonly slot?: number;
+        /** For a task without a result schema: how `value` holds the bytes of its result. */
+        readonly encoding?: "utf8" | "base64";
         readonly value?: unknown;
         readonly change?: SchemaChange;
       }
@@ -136,7 +165,17 @@ export type RunEvent =
   /** The run was cancelled. Calls after this event throw `Cancelled`. */
   | { readonly event: "cancel" }
   /** The run failed. A later replay skips the records at `skips`, so their calls run again. */
-  | { readonly event: "failed"; readonly skips: readonly number[] };
+  | { readonly event: "failed"; readonly skips: readonly number[] }
+  | {
+      /**
+       * The run has gone back to before the event at `place`. The node writes this.
+       */
+      readonly event: "rewind";
+      readonly place: number;
+      readonly skips: readonly number[];
+      /** The keys of the calls that get new idempotency keys or child ids. */
+      readonly renews: readonly string[];
+    };
 
 export type HistoryEvent = CallEvent | (RunEvent & EventFacts);
 
@@ -150,6 +189,7 @@ const events: readonly HistoryEvent["event"][] = [
   "done",
   "cancel",
   "failed",
+  "rewind",
   ...notes,
 ];
 
@@ -181,7 +221,11 @@ export function decodeEvent(text: string): HistoryEvent {
 
 /** The places of the events that replays skip. */
 export function skippedPlaces(history: readonly HistoryEvent[]): Set<number> {
-  return new Set(history.flatMap((each) => (each.event === "failed" ? each.skips : [])));
+  return new Set(
+    history.flatMap((each) =>
+      each.event === "failed" || each.event === "rewind" ? each.skips : [],
+    ),
+  );
 }
 
 /** Throws TrubaError DATAVERSION for a history that this version cannot read. */
@@ -205,6 +249,17 @@ export function decodeHistory(records: readonly Uint8Array[]): History {
 
 export function keyOfCall({ type, name, occurrence }: CallName): string {
   return `${type} ${occurrence} ${name}`;
+}
+
+/** The inverse of {@link keyOfCall}. */
+export function callOfKey(key: string): CallName {
+  const [type, occurrence, ...words] = key.split(" ");
+  return { type: type as CallType, name: words.join(" "), occurrence: Number(occurrence) };
+}
+
+/** The undo of a call. A step, a child and a task may have the same name. */
+export function undoOfCall({ type, name, occurrence }: CallName): CallName {
+  return { type: "undo", name: type === "step" ? name : `${name} (${type})`, occurrence };
 }
 
 /** Formats a call's name for display: `charge`, or `charge#2` for the second occurrence. */

@@ -1,5 +1,6 @@
 /** The workflow verbs. A run is identified by its workflow's name and its id. */
 import { limits } from "../base/limits.ts";
+import { without } from "../base/present.ts";
 import {
   type ValuesOf,
   bytes,
@@ -15,8 +16,9 @@ import {
   page,
   text,
 } from "./field.ts";
-import { traceparent, stack } from "./queue-fields.ts";
-import { checkKindName } from "./text-formats.ts";
+import { payload, queue, stack, task, traceparent } from "./queue-fields.ts";
+import { pushErrors, pushOptions } from "./queue-verbs.ts";
+import { checkKindName, checkTag } from "./text-formats.ts";
 import { defineVerbs } from "./verb-facts.ts";
 import { callTypes } from "./workflow-history.ts";
 import { checkRunId, checkedLabel } from "./workflow-names.ts";
@@ -40,7 +42,7 @@ export const runTurnEnds = [
 
 /**
  * The types of entries in a run's inbox: a signal, a cancellation request, or the end of a child
- * run. `oversized` marks a child's result that did not fit. A type is stored as its index here.
+ * run or task. `oversized` marks a result that did not fit. A type is stored as its index here.
  */
 export const runSignalTypes = [
   "signal",
@@ -50,7 +52,11 @@ export const runSignalTypes = [
   "cancelled",
   "removed",
   "oversized",
+  "task",
 ] as const;
+
+/** The types of a run's events. A type is stored as its index here. */
+export const outputTypes = ["value", "commit", "discard"] as const;
 
 const workflow = name("workflow", "name of the workflow", {
   format: checkKindName,
@@ -77,6 +83,23 @@ const error = object({
   stack: stack.optional(),
 }).optional();
 const restarts = count("number of times that the run has restarted");
+const waitMs = duration("maximum time to wait (default: 0)", { max: limits.waitMaxMs }).option(
+  "WAIT",
+);
+const lastEvent = count("number of the run's last event, if it has one").optional();
+const callKey = text("unique identifier of the call", {
+  format: (field, label) => checkedLabel(field, label, limits.receiptMaxBytes),
+});
+const replyAddress = { session, restarts: restarts.with({ max: 2 ** 32 - 1 }), call: callKey };
+
+const outputEvent = {
+  number: count("number of the event, from 1 and without gaps"),
+  type: choice(outputTypes, "a value, or whether the values of its attempt are kept or void"),
+  step: text("name of the step, with the suffix #2 for the second call of that name"),
+  attempt: count("number of the attempt"),
+  first: count("number of the attempt's first event, which no other attempt shares"),
+  data: json("the emitted value, as JSON").optional(),
+};
 
 const inbox = {
   atMs: moment("log time of this response"),
@@ -86,12 +109,12 @@ const inbox = {
       index: count("position among the run's signals"),
       type: choice(
         runSignalTypes,
-        "a signal, a cancellation request, or the way in which a child run ended",
+        "a signal, a cancellation request, the way in which a child run ended, or a task's reply",
       ),
-      name: text("name of the signal, or id of the child run"),
+      name: text("name of the signal, id of the child run, or call of the task"),
       atMs: moment("when the signal was sent"),
       data: json(
-        "value of the signal, result or error of the child run, or grace of the cancel, as JSON",
+        "value of the signal, result or error of the child run, reply of the task, or grace of the cancel, as JSON",
       ).optional(),
     }),
     "signals that the run has not consumed yet",
@@ -131,12 +154,20 @@ const info = {
   cursor: text("value to pass as AFTER to list the following runs"),
   runningSteps: runningSteps.optional(),
   deadlineAtMs: moment("when the run is cancelled if it is still open").optional(),
+  group: text("group of the run").optional(),
+  waitsFor: choice(
+    ["group", "children"],
+    "present while the run waits for its turn in its group, or for its children before it goes back",
+  ).optional(),
 };
 
 const step = {
   type: choice(callTypes, "the method of ctx that was called"),
   name: text("name of the call, with the suffix #2 for the second call of that name"),
-  state: choice(["waiting", "done", "timeout", "failed", "dropped"], "state of the call"),
+  state: choice(
+    ["waiting", "done", "timeout", "failed", "dropped", "skipped"],
+    "state of the call",
+  ),
   attempts: count("number of completed attempts"),
   startedAtMs: moment("when the call began"),
   endedAtMs: moment("when the call ended").optional(),
@@ -152,6 +183,7 @@ const step = {
     "failed attempts, and ignored signals",
   ),
   scope: text("name of the scope that the call belongs to").optional(),
+  queue: queue.with({ help: "queue of a task" }).optional(),
 };
 
 const settings = {
@@ -160,7 +192,9 @@ const settings = {
     min: 1_000,
     max: limits.delayMaxMs,
   }),
-  keepBytes: count("maximum total size in bytes of the finished runs' histories, per partition"),
+  keepBytes: count(
+    "maximum total size in bytes of the finished runs' histories and events, per partition",
+  ),
   maxBytes: count("maximum size of one run's history in bytes", {
     min: 1_024,
     max: limits.historyMaxBytes,
@@ -169,6 +203,10 @@ const settings = {
     min: limits.silenceMinMs,
     max: limits.delayMaxMs,
   }),
+  eventsBytes: count("size in bytes of the events that one run keeps (default: 1 MiB)", {
+    min: 1_024,
+    max: limits.runEventsMaxBytes,
+  }).optional(),
 };
 
 const runsIn = (word: RunState) => count(`number of runs that are ${word}`);
@@ -186,6 +224,7 @@ const definition = { workflow, ...settings, ...runCounts };
 export type RunInfo = ValuesOf<typeof info>;
 /** One call of `ctx`, as its history shows it. */
 export type RunStep = ValuesOf<typeof step>;
+export type OutputEvent = ValuesOf<typeof outputEvent>;
 export type DeliveredRun = (typeof deliveredRun)["value"];
 export type RunInbox = ValuesOf<typeof inbox>;
 export type RunSignal = RunInbox["signals"][number];
@@ -238,6 +277,9 @@ export const workflowVerbs = defineVerbs(group, {
         min: 1,
         max: limits.delayMaxMs,
       }).level3Option("TIMEOUT"),
+      group: text("runs of one group execute one at a time, in order; it must be the id's {tag}", {
+        format: checkTag,
+      }).level3Option("GROUP"),
     },
     response: { id, created: flag("false if the run already existed") },
     errors: ["NOWORKFLOW", "EXISTS", "TOOMANY", "BADJSON", "TOOLARGE", "SESSIONTOOLONG"],
@@ -262,7 +304,13 @@ export const workflowVerbs = defineVerbs(group, {
         "when starting a run, create the workflow if no worker has defined it yet",
       ).level3Option("CREATE"),
     },
-    response: { state, created: flag("present if the signal has started the run").optional() },
+    response: {
+      state,
+      created: flag("present if the signal has started the run").optional(),
+      lastEvent: lastEvent.with({
+        help: "with START: the number of the last event before the signal, if any",
+      }),
+    },
     errors: ["NORUN", "NOWORKFLOW", "RUNSTATE", "TOOMANY", "BADJSON", "TOOLARGE"],
   },
   "workflow.get": {
@@ -283,6 +331,7 @@ export const workflowVerbs = defineVerbs(group, {
         "signals that the run has not consumed yet",
       ),
       droppedSignals: count("number of signals that a finished run has not consumed").optional(),
+      lastEvent,
     },
     errors: ["NORUN", "DATAVERSION"],
   },
@@ -290,13 +339,34 @@ export const workflowVerbs = defineVerbs(group, {
     kind: "read",
     traits: { partition: "id", effect: "none", waits: true, traced: false, level: 2 },
     help: "Show the result of a run. With WAIT, block until the run is done, failed or cancelled.",
+    request: { ...named, waitMs },
+    response: { state, output, error },
+    errors: ["NORUN"],
+  },
+  "workflow.events": {
+    kind: "read",
+    since: "0.6.0",
+    traits: { partition: "id", effect: "none", waits: true, traced: false, level: 3 },
+    help: "List what the steps of a run have emitted, oldest first. With WAIT, block until there is an event or the run ends.",
     request: {
       ...named,
-      waitMs: duration("maximum time to wait (default: 0)", { max: limits.waitMaxMs }).option(
-        "WAIT",
-      ),
+      after: count("event number to start after (default: 0)").option("AFTER"),
+      count: page.count.with({
+        help: `maximum number of events (default: ${limits.listMaxCount})`,
+      }),
+      waitMs,
     },
-    response: { state, output, error },
+    response: {
+      events: list(object(outputEvent)),
+      last: count("value to pass as AFTER in the next request"),
+      missed: count(
+        "number of events that are no longer kept; at least 1 if AFTER is beyond the end",
+      ),
+      ended: choice(
+        ["done", "failed", "cancelled"],
+        "state of the run, if no event follows",
+      ).optional(),
+    },
     errors: ["NORUN"],
   },
   "workflow.list": {
@@ -331,15 +401,21 @@ export const workflowVerbs = defineVerbs(group, {
   "workflow.retry": {
     kind: "write",
     traits: { partition: "id", effect: "drains", waits: false, traced: true, level: 2 },
-    help: "Resume a failed run at its failed step, or retry a blocked run immediately.",
+    help: "Resume a failed run at its failed step, or retry a blocked run immediately. With FROM, a failed, blocked or waiting run goes back to that step.",
     request: {
       ...named,
       force: flag("retry even if the run would fail again with unchanged code").level3Option(
         "FORCE",
       ),
+      from: text(
+        "run this step and all later ones again, such as charge, charge#2 or step:charge",
+        {
+          format: (field, label) => checkedLabel(field, label, 2 * limits.callNameMaxBytes),
+        },
+      ).level3Option("FROM"),
     },
     response: { state },
-    errors: ["NORUN", "RUNSTATE"],
+    errors: ["NORUN", "RUNSTATE", "TOOMANY", "SESSIONTOOLONG", "DATAVERSION"],
   },
   "workflow.remove": {
     kind: "write",
@@ -369,6 +445,7 @@ export const workflowVerbs = defineVerbs(group, {
       alter: flag(
         "update the workflow if it exists; omitted settings are reset to their defaults",
       ).option("ALTER"),
+      eventsBytes: settings.eventsBytes.level3Option("EVENTSBYTES"),
     },
     response: { created: flag("false if the workflow already existed") },
     errors: ["EXISTS", "TOOMANY"],
@@ -417,6 +494,9 @@ export const workflowVerbs = defineVerbs(group, {
       handled: json(
         "the failed children whose errors the code has received, as JSON objects with workflow and id",
       ).level3Option("HANDLED"),
+      output: json(
+        "events to add, as JSON objects with type, call, attempt and value",
+      ).level3Option("OUTPUT"),
     },
     response: { ...inbox, signals: inbox.signals.with({ help: "new signals" }).optional() },
     errors: ["NOSESSION", "FENCED", "SIGNALLED", "SESSIONTOOLONG"],
@@ -432,14 +512,29 @@ export const workflowVerbs = defineVerbs(group, {
     },
     response: { failed: flag("false if the run is not waiting") },
   },
+  "workflow.pushtask": {
+    kind: "write",
+    since: "0.6.0",
+    traits: { partition: "queue", effect: "adds", waits: false, traced: false, level: 3 },
+    help: "For workers: add a task whose end is reported to a run.",
+    request: { queue, payload, ...replyAddress, ...without(pushOptions, "dedup") },
+    response: { task },
+    errors: pushErrors,
+  },
+  "workflow.checktask": {
+    kind: "write",
+    since: "0.6.0",
+    traits: { partition: "queue", effect: "drains", waits: false, traced: false, level: 3 },
+    help: "For workers: ensure that a run gets a reply for its task, even if the task is lost.",
+    request: { queue, ...replyAddress, cancel: flag("cancel the task").option("CANCEL") },
+    response: { pending: flag("false if the task had ended or is lost") },
+  },
   "workflow.receipt": {
     kind: "write",
     traits: { partition: "slot", effect: "advances", waits: false, traced: false, level: 2 },
     help: "For workers: ensure that a run's atomic group is applied only once on another partition.",
     request: {
-      receipt: text("unique identifier of the call", {
-        format: (field, label) => checkedLabel(field, label, limits.receiptMaxBytes),
-      }),
+      receipt: callKey,
       slot: count("slot of one of the group's keys", { max: 16_383 }),
       untilMs: moment("deadline after which the group is rejected", { example: 1_767_225_600_000 }),
       expire: flag(

@@ -13,7 +13,13 @@ import { placeText } from "../commands/node-commands.ts";
 import { cellText, momentText, pairsText, tableText, type Column } from "../output.ts";
 import { failureText } from "./failure-text.ts";
 import { fieldsOf, type ReplyFields } from "./reply-fields.ts";
-import { truncateCell, runDetailsText, runListText, runResultText } from "./run-text.ts";
+import {
+  truncateCell,
+  runDetailsText,
+  runEventsText,
+  runListText,
+  runResultText,
+} from "./run-text.ts";
 import type { TypedRequest } from "./typed-line.ts";
 
 export interface PrintedAnswer {
@@ -51,6 +57,7 @@ export function answerOf(request: TypedRequest, reply: RespReply, screen: Screen
 
 const runTexts: Readonly<Partial<Record<string, (response: never) => string>>> = {
   "workflow.get": runDetailsText,
+  "workflow.events": runEventsText,
   "workflow.list": runListText,
   "workflow.result": runResultText,
 };

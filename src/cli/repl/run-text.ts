@@ -1,5 +1,5 @@
-/** Formats the responses of `workflow get`, `list` and `result` for people. */
-import { isAwaited, nestedSteps } from "../../protocol/nested-steps.ts";
+/** Formats the responses of `workflow get`, `list`, `events` and `result` for people. */
+import { isAwaited, nestedSteps, obstacleTexts } from "../../protocol/nested-steps.ts";
 import type { ResponseOf } from "../../protocol/requests.ts";
 import { haveSameFrames } from "../../protocol/stack.ts";
 import type { RecordedError } from "../../protocol/workflow-history.ts";
@@ -16,9 +16,10 @@ export function runDetailsText(run: ResponseOf<"workflow.get">): string {
   const { steps = [], runningSteps = [], parent } = run;
   const isRunning = (step: RunStep) =>
     runningSteps.some(({ type, name }) => type === step.type && name === step.name);
-  const waits = isOpenRun(run.state)
-    ? steps.filter((step) => isAwaited(step) && !isRunning(step))
-    : [];
+  const waits =
+    isOpenRun(run.state) && run.waitsFor === undefined
+      ? steps.filter((step) => isAwaited(step) && !isRunning(step))
+      : [];
   const isCancelling = run.cancelRequested && run.state !== "cancelled";
   const details = givenPairs([
     ["id", run.id],
@@ -29,10 +30,12 @@ export function runDetailsText(run: ResponseOf<"workflow.get">): string {
       `${type} ${name}, attempt ${attempt}, since ${momentText(startedAtMs)}`,
     ]),
     ...waits.map((step): Pair => ["waits for", waitText(step)]),
+    ["waits for", run.waitsFor && obstacleTexts[run.waitsFor]],
     ["due at", waits.length === 0 ? timeText(run.dueAtMs) : undefined],
     ["times out at", isOpenRun(run.state) ? timeText(run.deadlineAtMs) : undefined],
     ["version", String(run.version)],
     ["restarts", run.restarts === 0 ? undefined : String(run.restarts)],
+    ["group", run.group],
     ["parent", parent && runText(parent)],
     ["started at", momentText(run.createdAtMs)],
     ["ended at", timeText(run.endedAtMs)],
@@ -43,6 +46,7 @@ export function runDetailsText(run: ResponseOf<"workflow.get">): string {
       `${name}, sent at ${momentText(atMs)}`,
     ]),
     ["dropped signals", run.droppedSignals?.toString()],
+    ["last event", run.lastEvent?.toString()],
     ["steps", run.steps === undefined ? "no longer kept" : undefined],
   ]);
   const tables = steps.length === 0 ? [] : [stepsText(steps), errorsText(steps)];
@@ -84,13 +88,48 @@ export function runResultText({ state, output, error }: ResponseOf<"workflow.res
   ]).trimEnd();
 }
 
+export function runEventsText({
+  events,
+  last,
+  missed,
+  ended,
+}: ResponseOf<"workflow.events">): string {
+  const rows = events.map(({ number, type, step, attempt, data = "-" }) => [
+    number,
+    type,
+    step,
+    attempt,
+    data,
+  ]);
+  const table =
+    rows.length === 0
+      ? "No events\n"
+      : tableText(
+          [
+            ...numberColumns("number"),
+            "type",
+            "step",
+            ...numberColumns("attempt"),
+            { title: "value", mayTruncate: true },
+          ],
+          rows,
+        );
+  const facts = givenPairs([
+    ["last", String(last)],
+    ["missed", missed === 0 ? undefined : String(missed)],
+    ["ended", ended],
+  ]);
+  return `${table}\n${facts}`.trimEnd();
+}
+
 type Pair = readonly [name: string, value: string | undefined];
 
 function givenPairs(pairs: readonly Pair[]): string {
   return pairsText(pairs.flatMap(([name, value]) => (value === undefined ? [] : [[name, value]])));
 }
 
-function waitText({ type, name, attempts, untilMs, child }: RunStep): string {
+function waitText({ type, name, attempts, untilMs, child, queue }: RunStep): string {
+  if (queue !== undefined && untilMs === undefined) return `task ${name}, in queue ${queue}`;
   if (child !== undefined) return runText(child);
   const time = timeText(untilMs);
   if (type === "scope") return `the end of scope ${name}, until ${time}`;

@@ -44,6 +44,8 @@ const others = [
   "queue move emails 41 --priority -5 --delay 0",
   "queue purge emails --state dead",
   "workflow result order order-7 --wait 30s",
+  "workflow retry order order-7",
+  "workflow retry order --state failed --from charge",
   "record set user:7 Anna --if-version 12",
   "record set logo --file logo.png",
   "record delete user:7",

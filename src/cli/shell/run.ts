@@ -10,9 +10,10 @@ import type { NodeFlags } from "../connection-flags.ts";
 import { valueAnswer, verbText } from "../repl/answer-text.ts";
 import { connectSender } from "../repl/connect-sender.ts";
 import { fieldsOf } from "../repl/reply-fields.ts";
-import { runDetailsText, runListText } from "../repl/run-text.ts";
+import { runDetailsText, runEventsText, runListText } from "../repl/run-text.ts";
 import { emptyText, outcomeOf } from "./outcomes.ts";
 import { VerbRequests } from "./requests.ts";
+import { retryAll } from "./retry-all.ts";
 import type { ShellVerb } from "./shell-verbs.ts";
 import type { Values } from "./values.ts";
 
@@ -25,6 +26,8 @@ export async function runVerb(
   flags: NodeFlags & { readonly all?: boolean },
 ): Promise<void> {
   const sender = await connectSender(flags, "truba-shell");
+  if (verb.name === "workflow.retry" && values["id"] === undefined)
+    return retryAll(sender, verb, values, flags.json === true).finally(() => sender.close());
   const { reply, rest } = await new VerbRequests(sender, verb, values)
     .answer(flags.all === true)
     .finally(() => sender.close());
@@ -76,6 +79,7 @@ async function printReply(verb: ShellVerb, values: Values, reply: RespReply): Pr
 const ownTexts: Readonly<Partial<Record<string, (response: never) => string>>> = {
   "record.list": ({ keys }: { keys: string[] }) => keys.map(cellText).join("\n"),
   "workflow.get": runDetailsText,
+  "workflow.events": runEventsText,
   "workflow.list": (runs) => runListText(runs, { hasCursors: false }),
   // Replace line breaks and tabs with spaces, because escaping them would break the JSON.
   "workflow.result": ({ output = "" }: ResponseOf<"workflow.result">) =>

@@ -1,5 +1,5 @@
 /** The verbs that are available as shell commands, and the names of their flags. */
-import { list, text } from "../../protocol/field.ts";
+import { choice, list, text } from "../../protocol/field.ts";
 import { defineVerbs, type VerbFacts, type VerbField } from "../../protocol/verb-facts.ts";
 import { verbs } from "../../protocol/verbs.ts";
 
@@ -24,6 +24,23 @@ const recordList = defineVerbs(
   },
 );
 
+const retry = verbs["workflow.retry"];
+
+/** The shell can also retry all runs in a state, one after the other: see retry-all.ts. */
+const workflowRetry = defineVerbs(retry, {
+  "workflow.retry": {
+    ...retry,
+    request: {
+      ...retry.request,
+      id: retry.request.id.optional(),
+      state: choice(
+        ["failed", "blocked", "waiting"],
+        "retry all runs in this state, instead of one",
+      ).option("STATE"),
+    },
+  },
+});
+
 /** Matches the help text of verbs and fields that are useless in a shell. */
 const internal = /^(in MULTI|in a group|for workers):/i;
 
@@ -37,6 +54,7 @@ export const detached = "detached";
 export const shellVerbs: readonly ShellVerb[] = Object.entries<VerbFacts>({
   ...verbs,
   ...recordList,
+  ...workflowRetry,
 })
   .filter(([, { group, help }]) => group !== "documents" && !internal.test(help))
   .map(([name, facts]) => ({ ...facts, name }));

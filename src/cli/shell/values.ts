@@ -76,6 +76,13 @@ export function checkTaskName(
     throw badUsage("give either TASK or --task-key");
 }
 
+/** Throws CommandFailure unless a retry names either one run or a state. */
+export function checkRetried({ name }: ShellVerb, { id, state, from }: Values): void {
+  if (name !== "workflow.retry") return;
+  if ((id === undefined) === (state === undefined)) throw badUsage("give either ID or --state");
+  if (state === "waiting" && from === undefined) throw badUsage("--state waiting needs --from");
+}
+
 /** Reads the data field from `file`, or from standard input for `-`. Throws CommandFailure. */
 export async function withData(verb: ShellVerb, values: Values, file?: string): Promise<Values> {
   const field = dataField(verb);

@@ -15,7 +15,7 @@ import {
   shellVerbs,
   withFlagNames,
 } from "./shell-verbs.ts";
-import { checkedWord, type Values, withData, checkTaskName } from "./values.ts";
+import { checkedWord, type Values, withData, checkRetried, checkTaskName } from "./values.ts";
 
 const exitCodes =
   "\nExit codes: 0 success, 1 rejected or not found, 2 usage error, 3 no connection to a node";
@@ -71,6 +71,7 @@ function defineVerb(command: Command, verb: ShellVerb): void {
       ]),
     ]);
     checkTaskName(verb, given, complete.opts());
+    checkRetried(verb, given);
     const values = await withData(
       verb,
       given,

@@ -30,12 +30,9 @@ export interface SeenEvent<Result, Out = unknown> extends Omit<
 }
 
 /** Retries a read through outages of any length, as a worker does. */
-export async function readWithRetry<V extends "queue.events" | "queue.task" | "workflow.result">(
-  caller: Caller,
-  verb: V,
-  request: RequestOf<V>,
-  { signal }: CallLimits,
-): Promise<ResponseOf<V>> {
+export async function readWithRetry<
+  V extends "queue.events" | "queue.task" | "workflow.result" | "workflow.events",
+>(caller: Caller, verb: V, request: RequestOf<V>, { signal }: CallLimits): Promise<ResponseOf<V>> {
   for (;;) {
     try {
       return await caller.call(verb, request, { signal });

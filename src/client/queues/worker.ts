@@ -162,7 +162,7 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
     const isDone = held.unstored !== undefined && held.unstored.error === reason;
     // A handler that was interrupted by shutdown does not count as failed.
     if (isDone || this.isClosed) return this.#parts.keeper.giveBack(held);
-    const delay = this.backoff.delayMs(held.deliveries);
+    const delay = this.backoff.delayMs(held.deliveries, reason);
     const { caller, keeper } = this.#parts;
     const next = reason instanceof FatalError ? { dead: true } : { delay };
     return keeper.nack(held, nackFields(caller, { ...next, reason }));

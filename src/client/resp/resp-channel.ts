@@ -30,6 +30,7 @@ import {
   channelClosed,
   connectionLost,
   type Loss,
+  type OutputDemand,
   type QueueLeases,
   type SendReclaim,
   type SessionDemand,
@@ -239,6 +240,15 @@ export class RespChannel implements Channel {
     return this.#subscribe({ words, credit: demand.credit, sink, tooLate }, anySession);
   }
 
+  output(
+    demand: OutputDemand,
+    sink: SubscriptionSink<ResponseOf<"workflow.events">>,
+  ): RespSubscription {
+    const { workflow, id, after = 0, count = limits.listMaxCount, credit } = demand;
+    const words = ["WORKFLOW.FOLLOW", workflow, id, "AFTER", String(after), "COUNT", String(count)];
+    return this.#subscribe({ words, credit, sink });
+  }
+
   watch(document: string, sink: WatchSink): Watching {
     return this.#subscribe({ words: ["DOC.WATCH", document], sink });
   }
@@ -315,6 +325,10 @@ export class RespChannel implements Channel {
       const watch = { words: ["WORKFLOW.WATCH", request.workflow, request.id], credit: 1 };
       const [ended] = await firstItems((sink) => this.#subscribe({ ...watch, sink }), wait);
       return ended ?? this.call(verb, now as typeof request, { signal, untilMs });
+    }
+    if (verb === "workflow.events") {
+      const [page] = await firstItems((sink) => this.output({ ...request, credit: 1 }, sink), wait);
+      return page ?? this.call(verb, now as typeof request, { signal, untilMs });
     }
     const credit = request.count ?? 1;
     if (verb === "queue.pop") {

@@ -175,7 +175,7 @@ export class Handling<In, Out> extends SessionPool<Session<never, unknown>> {
   ): Promise<void> {
     if (held.fate !== "held") return;
     const { keeper } = this.#parts;
-    const afterMs = this.backoff.delayMs(keeper.failureNumber(delivered));
+    const afterMs = this.backoff.delayMs(keeper.failureNumber(delivered), failure);
     if (failure instanceof Unstored) await keeper.failToStore(held, afterMs, failure.cause);
     // A step that was interrupted by shutdown does not count as failed.
     else if (this.isClosed || (!this.isTaking && isNodeFull(failure))) await keeper.release(held);

@@ -1,6 +1,6 @@
 /** The open calls of a run, and the tree of scopes that they belong to. The run is its root. */
 import { type CallEvent, keyOfCall } from "../../protocol/workflow-history.ts";
-import type { Ask, AtomicAsk, ChildAsk, StepAsk, StopRules } from "./calls.ts";
+import type { Ask, ChildAsk, StopRules } from "./calls.ts";
 
 /** A call whose outcome the workflow code has not received yet. */
 export type Call<Asked = unknown> = Ask &
@@ -15,7 +15,7 @@ export type Call<Asked = unknown> = Ask &
     readonly reject: (error: unknown) => void;
     /** The indexes of its events in the history. */
     readonly places: number[];
-    begun?: Extract<CallEvent, { event: "begun" }>;
+    begun?: Extract<CallEvent, { event: "begun" }> | undefined;
     /** Failed attempts so far. */
     attempts: number;
     /** Log time of the next attempt, or the deadline of a call that has begun. */
@@ -85,7 +85,7 @@ export class Scope {
     if (this.state !== "open") return true;
     if (this.rollbackCause === undefined) return false;
     if (call.scope !== this || call.type === "scope" || hasUndo(call)) return true;
-    return call.type === "child" && call.cause !== this.rollbackCause;
+    return (call.type === "child" || call.type === "task") && call.cause !== this.rollbackCause;
   }
 }
 
@@ -159,9 +159,9 @@ export function stopperOf(call: Call): Scope | undefined {
   return call.scope.path.findLast((scope) => scope.stop !== undefined && scope.ends(call));
 }
 
-/** Whether the worker does the call itself, in attempts. */
-export function isWork(call: Call): call is Call<StepAsk> | Call<AtomicAsk> {
-  return "maxAttempts" in call;
+/** Whether the worker does the call itself, in attempts. A task is work until it is pushed. */
+export function isWork(call: Call): boolean {
+  return "maxAttempts" in call && call.begun === undefined;
 }
 
 export function hasUndo(call: Call): boolean {

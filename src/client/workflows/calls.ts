@@ -5,18 +5,22 @@ import { limits } from "../../base/limits.ts";
 import type { Random } from "../../base/random.ts";
 import { isDate } from "../../base/realm.ts";
 import { shown } from "../../base/shown-value.ts";
+import type { RequestOf } from "../../protocol/requests.ts";
 import { checkKindName } from "../../protocol/text-formats.ts";
 import { type CallName, labelOfCall } from "../../protocol/workflow-history.ts";
 import { checkedLabel } from "../../protocol/workflow-names.ts";
 import { Backoff } from "../backoff.ts";
+import { definitionOf, queue, type QueueDefinition } from "../definitions.ts";
 import { delayMsOf, type Duration, optionalMs } from "../duration.ts";
 import type { Group } from "../group.ts";
 import { functionGiven, type NamesOf, optionsOf } from "../options.ts";
+import { pushFields } from "../queues/queue-options.ts";
 import type {
   ChildOptions,
   ScopeOptions,
   StepContext,
   StepOptions,
+  TaskCallOptions,
   UnfinishedStepOptions,
   WaitOptions,
 } from "./context.ts";
@@ -54,6 +58,15 @@ export interface AtomicAsk extends Retries {
   readonly record: (group: Group) => unknown;
 }
 
+/** Its attempts are those of the push. */
+export interface TaskAsk extends Retries {
+  readonly type: "task";
+  readonly definition: QueueDefinition<unknown, unknown>;
+  readonly value: unknown;
+  readonly push: Omit<RequestOf<"queue.push">, "payload">;
+  readonly undo: UndoAsk | undefined;
+}
+
 export interface WaitAsk {
   readonly type: "sleep" | "waitFor";
   /** The deadline of a wait that begins now. Infinity = none. */
@@ -76,7 +89,14 @@ export interface ScopeAsk extends StopRules {
   readonly deadline: WaitAsk["deadline"];
 }
 
-export type Ask = { readonly name: string } & (StepAsk | AtomicAsk | WaitAsk | ChildAsk | ScopeAsk);
+export type Ask = { readonly name: string } & (
+  | StepAsk
+  | AtomicAsk
+  | TaskAsk
+  | WaitAsk
+  | ChildAsk
+  | ScopeAsk
+);
 
 const stepNames: NamesOf<UnfinishedStepOptions<unknown>> = {
   attempts: true,
@@ -116,6 +136,40 @@ export function atomicAsk(name: string, record: AtomicAsk["record"], random: Ran
   const inContext = captureContext();
   const bound = (group: Group): unknown => inContext(() => record(group));
   return { type: "atomic", name, record: bound, ...retriesOf({}, of, random) };
+}
+
+const taskNames: NamesOf<TaskCallOptions<unknown>> = {
+  priority: true,
+  group: true,
+  delay: true,
+  at: true,
+  expiry: true,
+  undo: true,
+};
+
+export function taskAsk(
+  name: string,
+  target: TaskAsk["definition"] | string,
+  value: unknown,
+  {
+    options,
+    random,
+  }: { readonly options: TaskCallOptions<unknown> | undefined; readonly random: Random },
+): Ask {
+  const of = `task "${checkedName("a task", name)}"`;
+  const definition = definitionOf<TaskAsk["definition"]>(target, queue);
+  const given = optionsOf(options, taskNames, of);
+  const retries = retriesOf({}, of, random);
+  const push = pushFields({ queue: definition.name }, given);
+  return {
+    type: "task",
+    name,
+    definition,
+    value,
+    push,
+    undo: undoAsk(given.undo, of, retries),
+    ...retries,
+  };
 }
 
 export function sleepAsk(until: Duration | Date): Ask {

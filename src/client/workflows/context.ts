@@ -1,9 +1,16 @@
 /** The API that workflow code sees. */
 import type { Json } from "../../base/json.ts";
 import type { BackoffOptions } from "../backoff.ts";
+import type { QueueDefinition, RawIn } from "../definitions.ts";
 import type { Duration } from "../duration.ts";
 import type { Group, Synchronous } from "../group.ts";
-import type { ValueArguments, WorkflowDefinition, WorkflowTypes } from "./definition.ts";
+import type { TaskOptions } from "../queues/queue-options.ts";
+import type {
+  EventTypes,
+  ValueArguments,
+  WorkflowDefinition,
+  WorkflowTypes,
+} from "./definition.ts";
 
 /** A value as it comes back from the history, where it is JSON: a Date becomes text. */
 export type Recorded<Value> = Value extends Json
@@ -19,7 +26,7 @@ export type Recorded<Value> = Value extends Json
 type DataName<Value, Name extends keyof Value> = Value[Name] extends Function ? never : Name;
 
 /** The argument of a step, and the second argument of its undo. */
-export interface StepContext {
+export interface StepContext<Event = unknown> {
   /** The attempt number, from 1. A crash does not count as an attempt. */
   readonly attempt: number;
   /** Aborted on timeout, cancel or stop, when the run is lost, and when the database is closed. */
@@ -28,6 +35,12 @@ export interface StepContext {
    * An idempotency key for external services: unique to this step and the same in every attempt.
    */
   readonly key: string;
+  /**
+   * Adds a value to the run's events. It waits only while 64 KiB are unwritten, and does nothing
+   * after the attempt's end. Rejects with BADVALUE or TOOLARGE for an invalid value.
+   * @example await ctx.step("answer", ({ emit }) => emit("Hello"));
+   */
+  emit(this: void, value: Event): Promise<void>;
 }
 
 /** Options of `ctx.step`. Its undo has the same attempts, back-off and timeout. */
@@ -56,6 +69,15 @@ export interface UnfinishedStepOptions<Result> extends StepOptions<Result | unde
 /** Options of `ctx.child`. */
 export interface ChildOptions<Result> {
   /** Compensates for the finished child. It runs as a step of the parent. */
+  readonly undo?: (result: Result, step: StepContext) => unknown;
+}
+
+/** Options of `ctx.task`. */
+export interface TaskCallOptions<Result> extends Pick<
+  TaskOptions,
+  "priority" | "group" | "delay" | "at" | "expiry"
+> {
+  /** Compensates for the finished task. It runs as a step of the run. */
   readonly undo?: (result: Result, step: StepContext) => unknown;
 }
 
@@ -122,7 +144,7 @@ export interface WorkflowContext<Types extends WorkflowTypes = WorkflowTypes> {
    */
   step<Result>(
     name: string,
-    work: (step: StepContext) => Result | PromiseLike<Result>,
+    work: (step: StepContext<EventTypes<Types>["in"]>) => Result | PromiseLike<Result>,
     options?: StepOptions<Recorded<Result>> & { readonly undoUnfinished?: false },
   ): Promise<Recorded<Result>>;
   /**
@@ -135,7 +157,7 @@ export interface WorkflowContext<Types extends WorkflowTypes = WorkflowTypes> {
    */
   step<Result>(
     name: string,
-    work: (step: StepContext) => Result | PromiseLike<Result>,
+    work: (step: StepContext<EventTypes<Types>["in"]>) => Result | PromiseLike<Result>,
     options: UnfinishedStepOptions<Recorded<Result>>,
   ): Promise<Recorded<Result>>;
   /**
@@ -181,6 +203,24 @@ export interface WorkflowContext<Types extends WorkflowTypes = WorkflowTypes> {
     ...input: ValueArguments<Child["input"]["in"], ChildOptions<Child["result"]["out"]>>
   ): Promise<Child["result"]["out"]>;
   /**
+   * Pushes a task exactly once, and returns its result. The run needs no worker meanwhile. Throws
+   * an Error with the code TASKFAILED if the task is dead, expired or cancelled. A full queue is
+   * retried like a step.
+   * @example await ctx.task("mail", emailQueue, { to: "ann" }, { group: "tenant-7" });
+   */
+  task<In, Result>(
+    name: string,
+    queue: QueueDefinition<In, unknown, Result>,
+    value: In,
+    options?: TaskCallOptions<Result>,
+  ): Promise<Result>;
+  task(
+    name: string,
+    queue: string,
+    value: RawIn,
+    options?: TaskCallOptions<Uint8Array>,
+  ): Promise<Uint8Array>;
+  /**
    * Applies an atomic group exactly once, on any one partition. If the group is rejected, throws
    * an Error with the failed operation's code; only QUEUEFULL is retried, like a step.
    * @example await ctx.atomic("mail", (group) => group.queue(emailQueue).push({ to: "ann" }));
@@ -206,8 +246,8 @@ export interface WorkflowContext<Types extends WorkflowTypes = WorkflowTypes> {
     work: (ctx: WorkflowContext<Types>) => Result | PromiseLike<Result>,
   ): Promise<Result>;
   /**
-   * Stops the open children, scopes and steps with an undo, and then runs the undos of this scope
-   * in reverse order. Throws if one of them fails.
+   * Stops the open children, tasks, scopes and steps with an undo, and then runs the undos of this
+   * scope in reverse order. Throws if one of them fails.
    * @example
    * if ((await ctx.waitFor(["approved", "declined"])).name === "declined") await ctx.rollback();
    */

@@ -32,13 +32,20 @@ export interface WorkflowTypes {
   readonly input: ValueTypes;
   readonly result: ValueTypes;
   readonly signals: Readonly<Record<string, ValueTypes>>;
+  readonly events?: ValueTypes;
 }
+
+/** The types of the values that a workflow's steps emit. */
+export type EventTypes<Types> = Types extends { readonly events: ValueTypes }
+  ? Types["events"]
+  : ValueTypes;
 
 /** Settings of a workflow, for {@link workflow}. A value without a schema is any JSON. */
 export interface WorkflowOptions<
   Input extends Schema = undefined,
   Result extends Schema = undefined,
   Signals extends Schemas = undefined,
+  Events extends Schema = undefined,
 > {
   /** The schema of its input. */
   readonly input?: Input;
@@ -46,12 +53,19 @@ export interface WorkflowOptions<
   readonly result?: Result;
   /** The schemas of its signals, by name. If set, other signal names are rejected. */
   readonly signals?: Signals;
+  /** The schema of the values that its steps emit. */
+  readonly events?: Events;
+  /**
+   * Bytes of events that a run keeps, up to 16 MiB; the oldest are dropped first. Default 1 MiB.
+   */
+  readonly eventsBytes?: number;
   /** The version of its code, from 1. A run keeps the one that it was started with. Default 1. */
   readonly version?: number;
   /** How long the id and result of a finished run are kept, at least 1 s. Default 1 day. */
   readonly keep?: Duration;
   /**
-   * Bytes of finished histories kept per partition; the oldest are dropped first. Default 4 MiB.
+   * Bytes of the histories and events of finished runs kept per partition; the oldest are dropped
+   * first. Default 4 MiB.
    */
   readonly keepBytes?: number;
   /** The maximum history size in bytes, up to 14 MiB; a longer run fails. Default 4 MiB. */
@@ -60,12 +74,14 @@ export interface WorkflowOptions<
   readonly silence?: Duration;
 }
 
-type AnyOptions = WorkflowOptions<Schema, Schema, Schemas>;
+type AnyOptions = WorkflowOptions<Schema, Schema, Schemas, Schema>;
 
 const workflowNames: NamesOf<AnyOptions> = {
   input: true,
   result: true,
   signals: true,
+  events: true,
+  eventsBytes: true,
   version: true,
   keep: true,
   keepBytes: true,
@@ -96,6 +112,11 @@ export class WorkflowValue {
 
   /** The schema's output for a parsed value. */
   async check(value: unknown): Promise<unknown> {
+    return this.checkNow(value);
+  }
+
+  /** Like {@link check}, but returns a promise only if the schema is asynchronous. */
+  checkNow(value: unknown): unknown {
     return this.#values === undefined ? value : this.#values.check(value);
   }
 }
@@ -106,6 +127,7 @@ export interface WorkflowDefinition<Types extends WorkflowTypes = WorkflowTypes>
   readonly settings: Partial<WorkflowSettings>;
   readonly input: WorkflowValue;
   readonly result: WorkflowValue;
+  readonly events: WorkflowValue;
   /** @internal Throws TrubaError BADVALUE for a name that its schemas lack. */
   signal(name: string): WorkflowValue;
   /** For the type checker only. */
@@ -122,26 +144,29 @@ export function workflow<
   Input extends Schema = undefined,
   Result extends Schema = undefined,
   Signals extends Schemas = undefined,
+  Events extends Schema = undefined,
 >(
   name: string,
-  options?: WorkflowOptions<Input, Result, Signals>,
+  options?: WorkflowOptions<Input, Result, Signals, Events>,
 ): WorkflowDefinition<{
   input: TypesOf<Input>;
   result: TypesOf<Result>;
   signals: [keyof Signals] extends [never]
     ? WorkflowTypes["signals"]
     : { [Name in keyof Signals & string]: TypesOf<Signals[Name]> };
+  events: TypesOf<Events>;
 }> {
   const of = `workflow "${nameGiven(name, "the name of a workflow")}"`;
   const given = optionsOf<AnyOptions>(options, workflowNames, of);
-  const { signals, version = 1, keepBytes, maxBytes } = given;
+  const { signals, version = 1, keepBytes, maxBytes, eventsBytes } = given;
   const keepMs = optionalMs(given.keep, `keep of ${of}`);
   const silenceMs = optionalMs(given.silence, `silence of ${of}`);
   return {
     name,
-    settings: present({ version, keepMs, keepBytes, maxBytes, silenceMs }),
+    settings: present({ version, keepMs, keepBytes, maxBytes, silenceMs, eventsBytes }),
     input: new WorkflowValue(given.input, `the input of ${of}`),
     result: new WorkflowValue(given.result, `the result of ${of}`),
+    events: new WorkflowValue(given.events, `an event of ${of}`),
     signal(signal) {
       if (signals === undefined || Object.hasOwn(signals, signal))
         return new WorkflowValue(signals?.[signal], `signal "${signal}" of ${of}`);
@@ -178,9 +203,19 @@ export interface NewRunOptions {
    * none.
    */
   readonly timeout?: Duration;
+  /**
+   * The runs of a group execute one at a time, in order. It must equal the `{tag}` of the id; a
+   * generated id gets it. Default: none.
+   */
+  readonly group?: string;
 }
 
-export const newRunNames: NamesOf<NewRunOptions> = { id: true, delay: true, timeout: true };
+export const newRunNames: NamesOf<NewRunOptions> = {
+  id: true,
+  delay: true,
+  timeout: true,
+  group: true,
+};
 
 /** The option of `signal` that starts the run if need be. */
 export interface StartingOptions<Input> {
@@ -194,12 +229,19 @@ export interface StartingOptions<Input> {
 export async function startRequest(
   { name, input, settings: { version } }: WorkflowDefinition,
   value: unknown,
-  { id, delay, timeout }: NewRunOptions,
+  { id, delay, timeout, group }: NewRunOptions,
 ): Promise<RequestOf<"workflow.start">> {
   if (id !== undefined) nameGiven(id, "the id of a run");
   const delayMs = optionalDelayMs(delay, "delay") || undefined;
   const timeoutMs = optionalMs(timeout, "timeout");
-  const given = present({ id, version, delayMs, timeoutMs, input: await input.encode(value) });
+  const given = present({
+    id,
+    version,
+    delayMs,
+    timeoutMs,
+    group,
+    input: await input.encode(value),
+  });
   return { workflow: name, create: true, ...given };
 }
 

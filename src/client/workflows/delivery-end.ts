@@ -18,11 +18,14 @@ import type { HeldSession, SessionKeeper } from "../sessions/held-session.ts";
 import { Unstored } from "../sessions/next-operation.ts";
 import type { WorkflowFunction } from "./context.ts";
 import type { WorkflowDefinition } from "./definition.ts";
-import { checkValueSize, type HistoryWriter } from "./history-writer.ts";
+import type { HistoryWriter } from "./history-writer.ts";
 import { recordedError } from "./recorded-error.ts";
 import { awaitOutsideStep, Blocked, type End, NewerRun, type Replay } from "./replay.ts";
+import type { RunKeys } from "./run-keys.ts";
 import { cancelRun } from "./stops.ts";
+import { checkTask } from "./tasks.ts";
 import type { TurnEnd, Turns } from "./turns.ts";
+import { checkValueSize } from "./value-size.ts";
 
 /** The worker, as a delivery sees it. */
 export interface DeliveryHost {
@@ -48,6 +51,7 @@ interface EndParts {
   readonly blockedCount: number;
   readonly replay: Replay;
   readonly turns: Turns;
+  readonly keys: RunKeys;
   readonly history: HistoryWriter;
 }
 
@@ -156,18 +160,26 @@ export class DeliveryEnd {
    * Returns what prevents that, if anything does.
    */
   async #skipToCancel(): Promise<string | undefined> {
-    const { host, turns, replay, history } = this.#parts;
+    const { host, turns, replay, history, keys } = this.#parts;
     const { events } = decodeHistory(turns.records);
     const skipped = skippedPlaces(events);
     const skips = [...events.keys()].filter(
       (place) => place >= replay.calls.place && !skipped.has(place),
     );
-    const unmatched = events.slice(replay.calls.place);
+    // The steps that the run has gone back past are never undone.
+    const rewound = skippedPlaces(events.filter(({ event }) => event === "rewind"));
+    const unmatched = events.filter(
+      (_, place) => place >= replay.calls.place && !rewound.has(place),
+    );
     if (unmatched.some(mayNeedUndo))
       return "for code that can undo its steps; remove deletes the run without them";
     const children = unmatched.flatMap((event) => (event.event === "begun" && event.child) || []);
     const states = await Promise.all(children.map((child) => cancelRun(host.keeper.caller, child)));
     if (states.some((state) => state !== undefined && isOpenRun(state))) return "for its children";
+    const tasks = unmatched.flatMap((event) => (event.event === "begun" && event.task) || []);
+    await Promise.all(
+      tasks.map((task) => checkTask(host.keeper.caller, keys, { ...task, cancel: true })),
+    );
     await turns.leave({ next: "release" }, history.entryOfRun({ event: "failed", skips }));
     return undefined;
   }

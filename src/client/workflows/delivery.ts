@@ -13,15 +13,17 @@ import type { DeliveredSession } from "../../protocol/requests.ts";
 import type { CallName } from "../../protocol/workflow-history.ts";
 import { runText } from "../../protocol/workflow-names.ts";
 import type { DeliveredRun } from "../../protocol/workflow-verbs.ts";
+import { needsLevel3 } from "../older-server.ts";
 import type { HeldSession } from "../sessions/held-session.ts";
 import { inStepSpan } from "../traced-caller.ts";
-import { AtomicSteps, GroupFailure } from "./atomic-step.ts";
+import { type AtomicCall, AtomicSteps, GroupFailure, isAtomic } from "./atomic-step.ts";
 import { type Call, isWork, stopperOf } from "./call-tree.ts";
-import { type AtomicAsk, callText } from "./calls.ts";
+import { callText } from "./calls.ts";
 import { DeliveryEnd, type DeliveryHost } from "./delivery-end.ts";
 import { type CallOutcome, HistoryWriter } from "./history-writer.ts";
 import { Replay } from "./replay.ts";
 import { RunKeys } from "./run-keys.ts";
+import { OutputWriter } from "./step-output.ts";
 import { type EndedAttempt, failedAttempt, Steps } from "./steps.ts";
 import { Stops } from "./stops.ts";
 import { Turns } from "./turns.ts";
@@ -39,6 +41,7 @@ export class RunDelivery {
   readonly #replay: Replay;
   readonly #turns: Turns;
   readonly #history: HistoryWriter;
+  readonly #output: OutputWriter;
   readonly #steps: Steps;
   readonly #waits: Waits;
   readonly #stops: Stops;
@@ -60,8 +63,6 @@ export class RunDelivery {
     const { caller } = keeper;
     const run = must(delivered.run, "the session of a workflow is not a run");
     const { id, version } = run;
-    const keys = new RunKeys(delivered, run);
-    const keyOf = (call: CallName): string => keys.ofCall(call);
     const report = (error: unknown, call?: CallName): void => host.report(error, id, call);
     const onFull = (error: unknown, tries: number): void => {
       if (!host.isTaking()) throw error;
@@ -73,6 +74,8 @@ export class RunDelivery {
     );
     const { random } = caller;
     const replay = new Replay({ definition, code, id, version, random, nowMs: turns.nowMs });
+    const keys = new RunKeys(delivered, run, replay.renewals);
+    const keyOf = (call: CallName): string => keys.ofCall(call);
     const of = runText({ workflow: definition.name, id });
     const history = new HistoryWriter({
       replay,
@@ -89,7 +92,15 @@ export class RunDelivery {
     this.#turns = turns;
     this.#history = history;
     const nowMs = (): number => turns.nowMs;
+    this.#output = new OutputWriter({
+      caller,
+      schema: definition.events,
+      turns,
+      write: this.#askNode,
+      report,
+    });
     this.#steps = new Steps({
+      output: this.#output,
       caller,
       id,
       held,
@@ -112,8 +123,8 @@ export class RunDelivery {
       due,
     });
     const blockedCount = delivered.failures ?? 0;
-    this.#end = new DeliveryEnd({ host, held, id, blockedCount, replay, turns, history });
-    this.#atomics = new AtomicSteps({ keeper, turns, history, keyOf });
+    this.#end = new DeliveryEnd({ host, held, id, blockedCount, replay, turns, history, keys });
+    this.#atomics = new AtomicSteps({ keeper, turns, history, keys });
     held.onNudge = this.#askNode;
     replay.onStrayCall = () => this.#strayCall();
   }
@@ -122,7 +133,9 @@ export class RunDelivery {
   async run(): Promise<void> {
     try {
       await this.#work();
+      this.#output.close();
     } catch (error) {
+      this.#output.close();
       await this.#end.giveUp(error).catch((last: unknown) => {
         // The node stores the run when its silence timeout expires.
         this.#host.keeper.lose(this.#held, last as Error);
@@ -139,12 +152,9 @@ export class RunDelivery {
 
   async #work(): Promise<void> {
     const last = (await this.#replay.run(this.#delivered.records)).at(-1);
-    if (last?.event === "done" && last.slot !== undefined)
-      await this.#atomics.expireReceipt(last, last.slot);
+    if (last !== undefined && "slot" in last) await this.#atomics.expireLastReceipt(last);
     this.#followsFailure = last?.event === "failed";
-    for (const call of [...this.#replay.calls.open.values()].filter(
-      (each) => each.type === "atomic",
-    )) {
+    for (const call of [...this.#replay.calls.open.values()].filter(isAtomic)) {
       await this.#history.addValues();
       if (this.#turns.hasUnwritten) await this.#turns.flush();
       this.#applying = [call];
@@ -179,15 +189,20 @@ export class RunDelivery {
   }
 
   async #record(ended: EndedAttempt): Promise<void> {
-    const { call, unrecordable } = ended;
+    const { call, unrecordable, output } = ended;
     const happened = this.#outcomeOf(ended);
     this.#announced.delete(call);
     this.isDraining ||= this.isIsolated;
+    const succeeds = happened?.event === "done" && unrecordable === undefined;
+    if (!succeeds) output?.discard();
     if (happened === undefined) return;
+    const commit = succeeds && output !== undefined ? { output: output.commit() } : undefined;
     if (unrecordable !== undefined) this.#replay.fail(unrecordable);
     // A step whose outcome cannot be recorded must not start again, even after the code has ended.
-    if (unrecordable !== undefined || !(await this.#history.add(call, happened)))
+    if (unrecordable !== undefined || !(await this.#history.add(call, happened, commit))) {
       this.#replay.calls.open.delete(call.key);
+      if (succeeds) output?.discard();
+    }
   }
 
   /** An attempt that was aborted from outside has not failed, and never ends its call. */
@@ -281,16 +296,18 @@ export class RunDelivery {
       if (this.#history.reserve(call, this.#steps.running.size + 1, 0)) this.#steps.start(call);
       else this.#replay.calls.open.delete(call.key);
     }
-    const atomic = starting.find((call) => call.type === "atomic");
+    const atomic = starting.find(isAtomic);
     if (atomic !== undefined && this.#replay.end?.next !== "failed")
       await this.#applyAtomic(atomic);
     return writes || starting.length > 0;
   }
 
-  async #applyAtomic(call: Call<AtomicAsk>): Promise<void> {
+  async #applyAtomic(call: AtomicCall): Promise<void> {
+    if (call.type === "task" && !this.#host.keeper.caller.hasLevel3)
+      return this.#replay.overrule(needsLevel3("ctx.task"));
     const { id } = this.#run;
     const startedAtMs = this.#turns.nowMs;
-    const facts = { operation: "atomic", destination: call.name, id, attempt: call.attempts + 1 };
+    const facts = { operation: call.type, destination: call.name, id, attempt: call.attempts + 1 };
     let isRecorded: boolean;
     this.#applying = [call];
     try {

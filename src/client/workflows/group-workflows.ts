@@ -31,7 +31,7 @@ export class GroupWorkflows<Types extends WorkflowTypes> {
     ...[input, options]: ValueArguments<Types["input"]["in"], NewRunOptions>
   ): Later<ResponseOf<"workflow.start">> {
     const given = optionsOf(options, newRunNames, "start in a group");
-    const { id } = given;
+    const { id = given.group } = given;
     const request = reportedByCommit(startRequest(this.#definition, input, given));
     const key = id === undefined ? id : { text: id, of: "run" };
     return this.#record({ verb: "workflow.start", request, key });

@@ -50,7 +50,12 @@ export class HistoryWriter {
   async add(call: Call, happened: CallOutcome, more?: Omit<Unwritten, "record">): Promise<boolean> {
     const entry = this.entry(call, happened);
     if (entry === undefined) return false;
-    this.#parts.turns.add({ record: entry.record, used: more?.used, child: more?.child });
+    this.#parts.turns.add({
+      record: entry.record,
+      used: more?.used,
+      child: more?.child,
+      output: more?.output,
+    });
     await this.give(entry);
     return true;
   }
@@ -156,12 +161,4 @@ export class HistoryWriter {
 function entryOf(event: HistoryEvent, value?: string): Entry {
   const text = encodeEvent(event, value);
   return { text, record: pooledBytes(text) };
-}
-
-/** Throws TrubaError TOOLARGE. */
-export function checkValueSize(text: string | undefined, of: string): void {
-  const bytes = text === undefined ? 0 : Buffer.byteLength(text);
-  if (bytes <= limits.runValueMaxBytes) return;
-  const limit = `the limit is ${limits.runValueMaxBytes}; store it elsewhere and pass its key`;
-  throw new TrubaError("TOOLARGE", `${of} is ${bytes} bytes of JSON; ${limit}`);
 }

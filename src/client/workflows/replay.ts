@@ -33,6 +33,7 @@ import { RunValues } from "./run-values.ts";
 import { acceptedOutput } from "./schema-change.ts";
 import { type ContextHost, contextOf } from "./scope-context.ts";
 import { Scopes } from "./scopes.ts";
+import { taskResultOf } from "./tasks.ts";
 import { Undos } from "./undos.ts";
 
 export interface ReplayParts {
@@ -73,6 +74,8 @@ export class Replay implements ContextHost {
   readonly failures = new Failures(this.calls);
   readonly scopes = new Scopes(this.calls, this.undos, this.failures);
   readonly values: RunValues;
+  /** By the key of a call: see `run-keys.ts`. */
+  readonly renewals = new Map<string, number>();
   end: End | undefined;
   hasNewRules = true;
   /** The total length of the stacks in the history. */
@@ -119,9 +122,9 @@ export class Replay implements ContextHost {
   /** Applies the next event of the history. Rejects with {@link Blocked}. */
   async apply(event: HistoryEvent): Promise<void> {
     this.#observe(event);
-    if (event.event === "failed" || event.event === "values" || event.event === "started") return;
     if (event.event === "cancel") return this.#enter(() => this.#cancel());
     if (event.event === "stop") return this.#applyStop(event);
+    if (!("type" in event)) return;
     const { open, place } = this.calls;
     const call = open.get(keyOfCall(event));
     if (call === undefined) throw this.#mismatch(callText(event));
@@ -129,7 +132,11 @@ export class Replay implements ContextHost {
     this.#causes[place] = call.cause;
     if ("error" in event) this.stacksLength += event.error.stack?.length ?? 0;
     if (event.event === "begun") this.#begin(call, event);
-    else if (event.event === "attempt") {
+    else if (event.event === "attempt" && call.begun !== undefined) {
+      // A stop has cancelled the task. If a retry reopens its scope, it is pushed again.
+      call.begun = undefined;
+      call.untilMs = 0;
+    } else if (event.event === "attempt") {
       call.attempts++;
       call.untilMs = event.untilMs;
       stopperOf(call)?.stop?.places.push(place);
@@ -211,6 +218,12 @@ export class Replay implements ContextHost {
     this.calls.place++;
     this.values.observe(event);
     this.undos.observe(event);
+    if (event.event === "rewind") for (const key of event.renews) this.#renew(key);
+    else if (event.event === "begun" && event.type === "task") this.#renew(keyOfCall(event));
+  }
+
+  #renew(key: string): void {
+    this.renewals.set(key, (this.renewals.get(key) ?? 0) + 1);
   }
 
   /** Lets the code run until it needs another outcome. */
@@ -292,9 +305,11 @@ export class Replay implements ContextHost {
   }
 
   async #valueOf(call: Call, event: Extract<CallEvent, { event: "done" }>): Promise<unknown> {
-    if (call.type !== "child" && call.type !== "waitFor") return event.value;
+    if (call.type !== "child" && call.type !== "waitFor" && call.type !== "task")
+      return event.value;
     const { signal: name = "", change = event.rules ? undefined : { computed: true } } = event;
     try {
+      if (call.type === "task") return await taskResultOf(call, event, this.parts.checksSchemas);
       const schema =
         call.type === "child" ? call.definition.result : this.parts.definition.signal(name);
       if (this.parts.checksSchemas) await schema.check(event.value);

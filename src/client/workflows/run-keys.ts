@@ -1,23 +1,32 @@
 /**
  * Keys derived from a run. An id can be reused after `keep`, and calls repeat after a restart, so
- * each key includes the run's session number and restart count.
+ * each key includes the run's session number and restart count. A call that must act again
+ * after going back, and each further push of a task, also get the number of their renewals.
  */
 import { slotOfName } from "../../placement/slots.ts";
 import type { DeliveredSession } from "../../protocol/requests.ts";
-import type { CallName } from "../../protocol/workflow-history.ts";
+import { type CallName, keyOfCall } from "../../protocol/workflow-history.ts";
 import { tagOfRun } from "../../protocol/workflow-names.ts";
 import type { DeliveredRun } from "../../protocol/workflow-verbs.ts";
 
 export class RunKeys {
   readonly session: string;
   readonly traceparent: string | undefined;
+  readonly restarts: number;
+  readonly #renewals: ReadonlyMap<string, number>;
   readonly #tag: string;
   /** Unique in its partition. */
   readonly #incarnation: string;
   /** Globally unique: the slot distinguishes partitions, and the creation time databases. */
   readonly #run: string;
 
-  constructor({ session, createdAtMs, traceparent }: DeliveredSession, run: DeliveredRun) {
+  constructor(
+    { session, createdAtMs, traceparent }: DeliveredSession,
+    run: DeliveredRun,
+    renewals: ReadonlyMap<string, number>,
+  ) {
+    this.#renewals = renewals;
+    this.restarts = run.restarts;
     this.session = session;
     this.traceparent = traceparent;
     this.#tag = tagOfRun(run.id);
@@ -26,14 +35,20 @@ export class RunKeys {
   }
 
   /** Printable ASCII, for use in a header. An undo's key differs from its step's. */
-  ofCall({ type, name, occurrence }: CallName): string {
+  ofCall(call: CallName): string {
+    const { type, name, occurrence } = call;
     const isPlain = /^[\w-]+$/.test(name);
     const label = isPlain ? name : `~${Buffer.from(name).toString("base64url")}`;
-    return `${this.#run}.${type}.${label}.${occurrence}`;
+    return `${this.#run}.${type}.${label}.${occurrence}${this.#suffixOf(call)}`;
   }
 
   /** The tag puts a child on its parent's partition. */
-  ofChild({ name, occurrence }: CallName): string {
-    return `{${this.#tag}}${name}.${occurrence}.${this.#incarnation}`;
+  ofChild(call: CallName): string {
+    return `{${this.#tag}}${call.name}.${call.occurrence}.${this.#incarnation}${this.#suffixOf(call)}`;
+  }
+
+  #suffixOf(call: CallName): string {
+    const count = this.#renewals.size === 0 ? undefined : this.#renewals.get(keyOfCall(call));
+    return count === undefined ? "" : `-${count}`;
   }
 }

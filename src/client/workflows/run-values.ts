@@ -32,7 +32,9 @@ export class RunValues {
       if (event.event === "values") this.#fixed = { ...event, ...this.#fixed };
     this.#startMs = events[0]?.atMs ?? this.#startMs;
     if (!schema.hasSchema && this.#fixed.input === undefined) return input;
-    const isAccepted = events.some(({ rules, event }) => rules !== undefined && event !== "failed");
+    const isAccepted = events.some(
+      ({ rules, event }) => rules !== undefined && event !== "failed" && event !== "rewind",
+    );
     const change = isAccepted
       ? undefined
       : await changeBySchema(schema, input, limits.runValueMaxBytes);

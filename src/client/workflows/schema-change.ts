@@ -6,6 +6,8 @@ import { isDate } from "../../base/realm.ts";
 import type { SchemaChange } from "../../protocol/workflow-history.ts";
 import { parsed, type WorkflowValue } from "./definition.ts";
 
+export type Schema = Pick<WorkflowValue, "hasSchema" | "check">;
+
 type Members = Readonly<Record<string, unknown>>;
 
 /** Parts that nest deeper, as a cycle does, are not stored. */
@@ -16,7 +18,7 @@ const depthMax = 64;
  * with TrubaError BADVALUE.
  */
 export async function changeBySchema(
-  schema: WorkflowValue,
+  schema: Schema,
   json: unknown,
   maxBytes: number,
 ): Promise<SchemaChange | undefined> {
@@ -30,7 +32,7 @@ export async function changeBySchema(
  * members that it has gained since. Its refusal counts only if such a part is needed.
  */
 export async function acceptedOutput(
-  schema: WorkflowValue,
+  schema: Schema,
   json: unknown,
   change: SchemaChange | undefined,
 ): Promise<unknown> {

@@ -11,6 +11,8 @@ import {
   sleepAsk,
   stepAsk,
   type StepAsk,
+  taskAsk,
+  type TaskAsk,
   waitAsk,
 } from "./calls.ts";
 import type { ScopeOptions, WaitOptions, WorkflowContext } from "./context.ts";
@@ -63,6 +65,8 @@ export function contextOf(host: ContextHost, scope: Scope): WorkflowContext {
       call(() => waitAsk(names, options, definition)),
     child: (name, child, ...[input, options]) =>
       call(() => childAsk(name, child, input, { options, random })),
+    task: (name: string, queue: TaskAsk["definition"] | string, value: unknown, options?: object) =>
+      call(() => taskAsk(name, queue, value, { options, random })),
     atomic: (name, record) => call(() => atomicAsk(name, record, random)),
     scope: (name: string, first: ScopeOptions | ScopeWork, second?: ScopeWork) =>
       guarded(host, () => {

@@ -11,14 +11,17 @@ import { jsonText } from "../json-value.ts";
 import { inStepSpan } from "../traced-caller.ts";
 import type { Call } from "./call-tree.ts";
 import { callText, type Retries, type StepAsk } from "./calls.ts";
-import { checkValueSize, type CallOutcome } from "./history-writer.ts";
+import type { CallOutcome } from "./history-writer.ts";
 import { recordedError } from "./recorded-error.ts";
 import { withGetter } from "./shared-getter.ts";
+import { AttemptOutput, type OutputWriter } from "./step-output.ts";
+import { checkValueSize } from "./value-size.ts";
 
 interface StepsParts {
   readonly caller: Caller;
   readonly id: string;
   readonly held: Abortable;
+  readonly output: OutputWriter;
   attempt(holders: readonly Abortable[], timeoutMs: number | undefined): Attempt;
   keyOf(call: CallName): string;
   nowMs(): number;
@@ -35,6 +38,8 @@ export interface EndedAttempt {
   /** The step is done, but its result cannot be recorded. */
   readonly unrecordable?: TrubaError;
   readonly wasAborted?: boolean;
+  /** Set if it has called `emit`. */
+  readonly output?: AttemptOutput | undefined;
 }
 
 interface RunningAttempt {
@@ -43,6 +48,7 @@ interface RunningAttempt {
   readonly controller: AbortController;
   wasAborted: boolean;
   hasEnded: boolean;
+  output?: AttemptOutput;
   graceTimer?: Timer;
 }
 
@@ -77,7 +83,10 @@ export class Steps {
   /** The first steps among those that run and those about to, as a turn names them. */
   describe(starting: readonly Call[]): RunningStep[] {
     const nowMs = this.#parts.nowMs();
-    const calls = [...this.running.keys(), ...starting.filter(({ type }) => type !== "atomic")];
+    const calls = [
+      ...this.running.keys(),
+      ...starting.filter(({ type }) => type === "step" || type === "undo"),
+    ];
     return calls.slice(0, limits.runningStepsMaxCount).map((call) => ({
       type: call.type,
       name: labelOfCall(call),
@@ -126,18 +135,21 @@ export class Steps {
   #end(running: RunningAttempt, ended: EndedAttempt): void {
     running.hasEnded = true;
     running.graceTimer?.cancel();
+    const { wasAborted, output } = running;
     if (this.running.has(ended.call))
-      this.#ended.push(running.wasAborted ? { ...ended, wasAborted: true } : ended);
+      this.#ended.push(wasAborted || output ? { ...ended, wasAborted, output } : ended);
     this.#parts.wake();
   }
 
-  async #attempt(
-    call: Call<StepAsk>,
-    { controller, startedAtMs }: RunningAttempt,
-  ): Promise<EndedAttempt> {
+  async #attempt(call: Call<StepAsk>, running: RunningAttempt): Promise<EndedAttempt> {
     const parts = this.#parts;
+    const { controller, startedAtMs } = running;
     const attempt = parts.attempt([parts.held, controller], call.timeoutMs);
-    const members = { attempt: call.attempts + 1, key: parts.keyOf(call.keyed ?? call) };
+    const emit = (value: unknown): Promise<void> =>
+      running.hasEnded || !this.running.has(call)
+        ? Promise.resolve()
+        : (running.output ??= new AttemptOutput(parts.output, call)).emit(value);
+    const members = { emit, attempt: call.attempts + 1, key: parts.keyOf(call.keyed ?? call) };
     const context = withGetter(members, "signal", () => attempt.signal);
     const facts = {
       operation: call.type,
@@ -149,6 +161,7 @@ export class Steps {
       const result = await inStepSpan(parts.caller, facts, () =>
         attempt.run(() => call.work(context)),
       );
+      if (running.output?.checking !== undefined) await running.output.checking;
       return done(call, call.type === "undo" ? undefined : result, {
         startedAtMs,
         atMs: parts.nowMs(),
@@ -186,7 +199,7 @@ export function failedAttempt(
   const wasDeclined = thrown instanceof FatalError || error.name === "FatalError";
   if (isFatal || wasDeclined || attempts >= call.maxAttempts)
     return { event: "error", ...times, error };
-  const untilMs = times.atMs + call.backoff.delayMs(attempts);
+  const untilMs = times.atMs + call.backoff.delayMs(attempts, thrown);
   return { event: "attempt", ...times, error, untilMs };
 }
 

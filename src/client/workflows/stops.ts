@@ -1,6 +1,7 @@
 /**
- * The worker's part of a stop (scopes.ts): aborts steps, cancels children, and records that all of
- * them have ended. The code learns of a stop only then, so that whatever finished is undone.
+ * The worker's part of a stop (scopes.ts): aborts steps, cancels children and tasks, and records
+ * that all of them have ended. The code learns of a stop only then, so that whatever finished is
+ * undone.
  */
 import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
@@ -18,6 +19,7 @@ import type { Replay } from "./replay.ts";
 import type { RunKeys } from "./run-keys.ts";
 import { cancellationBy, isBesideRollback } from "./scopes.ts";
 import type { Steps } from "./steps.ts";
+import { checkTask } from "./tasks.ts";
 import type { Turns } from "./turns.ts";
 import { childError, type Waits } from "./waits.ts";
 
@@ -42,6 +44,7 @@ export class Stops {
   readonly #parts: StopsParts;
   /** The answers to the cancels of children. Each holds until the child reports another end. */
   readonly #answers = new Map<Call, { state: RunState | undefined; end: RunSignal | undefined }>();
+  readonly #cancelledTasks = new Set<string>();
   readonly #sinceMs = new Map<Stop, number>();
 
   constructor(parts: StopsParts) {
@@ -136,10 +139,40 @@ export class Stops {
     const children = calls.filter(
       (call): call is Call<ChildAsk> => call.type === "child" && call.hasFinished !== true,
     );
+    const ofTasks = await this.#cancelTasks(calls);
+    if (ofTasks === "changed") return ofTasks;
     const progress = await this.#cancelChildren(children, graceMs);
-    return progress === "ended" && calls.some((call) => steps.running.has(call))
-      ? "waiting"
-      : progress;
+    if (progress !== "ended") return progress;
+    return calls.some((call) => steps.running.has(call)) ? "waiting" : ofTasks;
+  }
+
+  /** Awaits the replies: a task may have finished before its cancel, and must then be undone. */
+  async #cancelTasks(calls: readonly Call[]): Promise<Progress> {
+    const { caller, turns, keys, waits } = this.#parts;
+    const pushed = calls.flatMap((call) =>
+      call.begun?.task === undefined || call.hasFinished === true
+        ? []
+        : { call, task: call.begun.task },
+    );
+    const unasked = pushed.filter(
+      ({ task }) => !turns.ends.has(task.call) && !this.#cancelledTasks.has(task.call),
+    );
+    if (unasked.length > 0) {
+      // The reason for the stop must be durable, or the next worker would see a failed task.
+      if (turns.hasUnwritten) await turns.flush();
+      for (const { task } of unasked) this.#cancelledTasks.add(task.call);
+      await Promise.all(
+        unasked.map(({ task }) => checkTask(caller, keys, { ...task, cancel: true })),
+      );
+      return "changed";
+    }
+    for (const { call, task } of pushed) {
+      const signal = turns.ends.get(task.call);
+      if (signal === undefined) continue;
+      if (!(await waits.end({ call, signal, atMs: signal.atMs }))) call.hasFinished = true;
+      return "changed";
+    }
+    return pushed.length === 0 ? "ended" : "waiting";
   }
 
   async #cancelChildren(
@@ -151,7 +184,7 @@ export class Stops {
     const unasked: Call<ChildAsk>[] = [];
     let isWaiting = false;
     for (const call of children) {
-      const end = turns.childEnds.get(keys.ofChild(call));
+      const end = turns.ends.get(keys.ofChild(call));
       const answer = this.#answers.get(call);
       if (end?.type === "done" && replay.calls.open.has(call.key)) {
         if (!(await waits.end({ call, signal: end, atMs: end.atMs }))) call.hasFinished = true;
@@ -167,7 +200,7 @@ export class Stops {
     const ask = async (call: Call<ChildAsk>): Promise<void> => {
       // A failed child of a failed parent exists, although the replay has skipped its start.
       const id = keys.ofChild(call);
-      const end = turns.childEnds.get(id);
+      const end = turns.ends.get(id);
       const grace = caller.hasLevel3 && present({ graceMs: call.scope.rules.graceMs ?? graceMs });
       const state = await cancelRun(caller, { workflow: call.definition.name, id, ...grace });
       this.#answers.set(call, { state, end });

@@ -31,10 +31,13 @@ export interface Unwritten {
   readonly record: Uint8Array;
   readonly used?: RunSignal | undefined;
   readonly child?: RequestOf<"workflow.start"> | undefined;
+  /** An event for the run's readers, as JSON. */
+  readonly output?: string | undefined;
 }
 
 /**
  * A write holds at most this many records, and ends with the record that exceeds the byte limit.
+ * Its events stay below that limit.
  */
 const writeMaxCount = 256;
 const writeMaxBytes = limits.valueMaxBytes;
@@ -42,8 +45,8 @@ const writeMaxBytes = limits.valueMaxBytes;
 export class Turns {
   /** Unused signals, oldest first. */
   readonly signals = new Set<RunSignal>();
-  /** The latest of those signals for each child that has ended, by its id. */
-  readonly childEnds = new Map<string, RunSignal>();
+  /** Of those, the latest end of each child by its id, and the first reply of each task. */
+  readonly ends = new Map<string, RunSignal>();
   cancelRequest: RunSignal | undefined;
   /** The log time up to which all signals are known. Deadlines are compared only with this time. */
   knownAtMs: number;
@@ -60,11 +63,15 @@ export class Turns {
   /** The history, including unwritten records. */
   readonly records: Uint8Array[];
   bytes: number;
+  /** The size of the events that are unwritten and belong to no record. */
+  outputBytes = 0;
+  onOutputWritten: (() => void) | undefined;
   readonly #keeper: SessionKeeper;
   readonly #caller: Caller;
   readonly #held: HeldSession;
   readonly #onFull: (error: unknown, tries: number) => void;
-  #unwritten: Unwritten[] = [];
+  /** Records and events in one order, so that a commit is written with its result. */
+  #unwritten: Partial<Unwritten>[] = [];
 
   /** `onFull` is called each time a full node refuses a write, and may throw to give up. */
   constructor(
@@ -90,8 +97,9 @@ export class Turns {
     this.bytes = records.reduce((sum, { length }) => sum + length, 0);
   }
 
+  /** Whether a record is unwritten. Nothing depends on events. */
   get hasUnwritten(): boolean {
-    return this.#unwritten.length > 0;
+    return this.#unwritten.some(({ record }) => record !== undefined);
   }
 
   /** The estimated log time. */
@@ -102,6 +110,11 @@ export class Turns {
   add(entry: Unwritten): void {
     this.#unwritten.push(entry);
     this.#count(entry);
+  }
+
+  addOutput(output: string): void {
+    this.#unwritten.push({ output });
+    this.outputBytes += Buffer.byteLength(output);
   }
 
   /** Writes all records, and learns of new signals. */
@@ -161,25 +174,26 @@ export class Turns {
     for (const signal of signals) {
       this.signals.add(signal);
       if (signal.type === "cancel") this.cancelRequest = signal;
-      else if (signal.type !== "signal") this.childEnds.set(signal.name, signal);
+      else if (signal.type === "task" ? !this.ends.has(signal.name) : signal.type !== "signal")
+        this.ends.set(signal.name, signal);
     }
   }
 
   #count({ record, used }: Unwritten): void {
     if (used !== undefined) this.signals.delete(used);
     if (used === this.cancelRequest) this.cancelRequest = undefined;
-    if (used !== undefined && this.childEnds.get(used.name) === used)
-      this.childEnds.delete(used.name);
+    if (used !== undefined && this.ends.get(used.name) === used) this.ends.delete(used.name);
     this.records.push(record);
     this.bytes += record.length;
   }
 
-  #nextEntries(): Unwritten[] {
-    let bytes = 0;
-    let count = 0;
-    for (const { record, child } of this.#unwritten) {
-      if (count === writeMaxCount || bytes > writeMaxBytes) break;
-      bytes += record.length + (child?.input?.length ?? 0);
+  #nextEntries(): Partial<Unwritten>[] {
+    let [bytes, outputBytes, recordsCount, count] = [0, 1, 0, 0];
+    for (const { record, child, output } of this.#unwritten) {
+      if (output !== undefined) outputBytes += Buffer.byteLength(output) + 1;
+      if (recordsCount === writeMaxCount || Math.max(bytes, outputBytes) > writeMaxBytes) break;
+      bytes += (record?.length ?? 0) + (child?.input?.length ?? 0);
+      if (record !== undefined) recordsCount++;
       count++;
     }
     return this.#unwritten.slice(0, count);
@@ -189,21 +203,28 @@ export class Turns {
     const entries = this.#nextEntries();
     await this.#send(entries, {});
     this.#unwritten.splice(0, entries.length);
+    if (this.outputBytes === 0) return;
+    for (const { record, output = "" } of entries)
+      if (record === undefined) this.outputBytes -= Buffer.byteLength(output);
+    this.onOutputWritten?.();
   }
 
   async #send(
-    entries: readonly Unwritten[],
+    entries: readonly Partial<Unwritten>[],
     end: TurnEnd & { readonly seen?: number },
     others: readonly AnyRequest[] = [],
   ): Promise<readonly unknown[]> {
     const { session, epoch } = this.#held;
     const used = entries.flatMap((entry) => entry.used?.index ?? []);
+    const records = entries.flatMap((entry) => entry.record ?? []);
+    const output = entries.flatMap((entry) => entry.output ?? []);
     const namesSteps = this.running.length > 0 && end.next === undefined && this.#caller.hasLevel3;
     const request = {
       session,
       epoch,
       seen: this.seen,
-      ...(entries.length > 0 && { records: entries.map(({ record }) => record) }),
+      ...(records.length > 0 && { records }),
+      ...(output.length > 0 && { output: `[${output.join(",")}]` }),
       ...(used.length > 0 && { used: JSON.stringify(used) }),
       ...(namesSteps && { running: JSON.stringify(this.running) }),
       ...end,

@@ -1,5 +1,5 @@
 /** The stack of undos of one run, and the steps that may have acted without finishing. */
-import { type HistoryEvent, keyOfCall } from "../../protocol/workflow-history.ts";
+import { type HistoryEvent, keyOfCall, undoOfCall } from "../../protocol/workflow-history.ts";
 import type { Call, CallTree, Scope } from "./call-tree.ts";
 import type { Ask } from "./calls.ts";
 import type { StepContext } from "./context.ts";
@@ -32,7 +32,11 @@ export class Undos {
     else if (event.event === "attempt" || event.event === "error") {
       this.#started.delete(keyOfCall(event));
       if (event.isUnfinished) this.#unfinished.add(keyOfCall(event));
-    }
+    } else if (event.event === "rewind")
+      for (const key of event.renews) {
+        this.#started.delete(key);
+        this.#unfinished.delete(key);
+      }
   }
 
   /** Whether the history must record that an attempt of this call starts. */
@@ -73,8 +77,7 @@ export class Undos {
     const { undo, occurrence, scope } = call;
     const { work: compensate } = undo;
     const work = (step: StepContext): unknown => compensate(result, step);
-    // A step and a child may have the same name.
-    const name = call.type === "child" ? `${call.name} (child)` : call.name;
+    const { name } = undoOfCall(call);
     const rules = { undo: undefined, graceMs: undefined, undoesUnfinished: false };
     this.stack.push({
       ask: { ...undo, ...rules, type: "undo", name, work, keyed },

@@ -2,21 +2,24 @@
  * Starts the sleeps, signal waits, children and scopes of one run, and finds the one that ends
  * next. Log time decides the order, so the outcome does not depend on when the worker runs.
  */
+import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
-import { limits } from "../../base/limits.ts";
 import { present, without } from "../../base/present.ts";
 import type { CallName, RecordedError, RunError } from "../../protocol/workflow-history.ts";
 import type { RunSignal } from "../../protocol/workflow-verbs.ts";
 import type { Caller } from "../caller.ts";
+import { needsLevel3 } from "../older-server.ts";
 import { type Call, isWork, stopperOf } from "./call-tree.ts";
-import { callText, type ChildAsk } from "./calls.ts";
+import { callText, type ChildAsk, type TaskAsk } from "./calls.ts";
 import { parsed, startRequest, type WorkflowDefinition, type WorkflowValue } from "./definition.ts";
-import { checkValueSize, type CallOutcome, type HistoryWriter } from "./history-writer.ts";
+import type { CallOutcome, HistoryWriter } from "./history-writer.ts";
 import { recordedError } from "./recorded-error.ts";
 import type { Replay } from "./replay.ts";
 import type { RunKeys } from "./run-keys.ts";
 import { changeBySchema } from "./schema-change.ts";
+import { outcomeOfReply } from "./tasks.ts";
 import type { Turns } from "./turns.ts";
+import { checkValueSize, spaceBeside } from "./value-size.ts";
 
 interface WaitsParts {
   readonly caller: Caller;
@@ -35,9 +38,6 @@ interface EndedWait {
   readonly atMs: number;
 }
 
-/** A record holds a value and its schema's change, beside the names and times. */
-const recordValuesMaxBytes = limits.valueMaxBytes - 16_384;
-
 export class Waits {
   readonly #parts: WaitsParts;
 
@@ -45,7 +45,7 @@ export class Waits {
     this.#parts = parts;
   }
 
-  /** The calls that a deadline, a signal or a child's end can end now. */
+  /** The calls that a deadline, a signal, a child or a task can end now. */
   get active(): Call[] {
     const { calls, end } = this.#parts.replay;
     return [...calls.open.values()].filter((call) => {
@@ -72,7 +72,7 @@ export class Waits {
   async end({ call, signal, atMs }: EndedWait): Promise<boolean> {
     const { replay, history, turns } = this.#parts;
     if (signal?.type === "oversized") {
-      const text = `the results of the children, with ${callText(call)}, are more than the history can hold (maxBytes)`;
+      const text = `the results of the ${call.type === "task" ? "tasks" : "children"}, with ${callText(call)}, are more than the history can hold (maxBytes)`;
       replay.fail(new TrubaError("SESSIONTOOLONG", text));
       return false;
     }
@@ -90,11 +90,8 @@ export class Waits {
 
   async #begin(call: Call): Promise<void> {
     const { caller, replay, turns, history } = this.#parts;
-    if (call.type === "scope" && !caller.hasLevel3) {
-      const text =
-        'ctx.scope needs feature level 3; upgrade all nodes, then run "truba upgrade finish"';
-      return replay.overrule(new TrubaError("NOTSUPPORTED", text));
-    }
+    if (call.type === "scope" && !caller.hasLevel3)
+      return replay.overrule(needsLevel3("ctx.scope"));
     // A child that the code has not awaited still starts; other waits are dropped at its end.
     if (call.type === "child" && replay.end?.next !== "failed") await this.#beginChild(call);
     if (!("deadline" in call) || replay.end !== undefined) return;
@@ -118,7 +115,7 @@ export class Waits {
       ...present({ traceparent: keys.traceparent }),
     };
     // The failed child may have been retried before its parent, and may have expired since.
-    const hasEnded = turns.childEnds.has(id);
+    const hasEnded = turns.ends.has(id);
     const begun = { event: "begun", child: { workflow: request.workflow, id } } as const;
     if (!(await history.add(call, begun, { child: hasEnded ? undefined : start })))
       replay.calls.open.delete(call.key);
@@ -126,8 +123,9 @@ export class Waits {
 
   async #outcomeOf(call: Call, signal: RunSignal): Promise<CallOutcome> {
     const { type, name, data: value } = signal;
+    if (call.type === "task") return this.#outcomeOfTask(call, must(value));
     const changeBy = (schema: WorkflowValue) =>
-      changeBySchema(schema, parsed(value), recordValuesMaxBytes - Buffer.byteLength(value ?? ""));
+      changeBySchema(schema, parsed(value), spaceBeside(value));
     if (call.type === "child" && type === "done") {
       // A result that the schema refuses blocks the run until a deploy corrects that.
       const change = await changeBy(call.definition.result).catch(
@@ -144,6 +142,15 @@ export class Waits {
       this.#parts.report(error, call);
       return { event: "ignored", error: without(recordedError(error), "stack") };
     }
+  }
+
+  /** A task that is being stopped has not failed, and only the stop ends its call. */
+  async #outcomeOfTask(call: Call<TaskAsk>, reply: string): Promise<CallOutcome> {
+    const { cancelRequest, nowMs } = this.#parts.turns;
+    const outcome = await outcomeOfReply(call, reply);
+    if (outcome.event === "done" || (cancelRequest ?? stopperOf(call)) === undefined)
+      return outcome;
+    return { ...outcome, event: "attempt", startedAtMs: must(call.begun).atMs, untilMs: nowMs };
   }
 }
 
@@ -178,5 +185,5 @@ export function childError({ type, name, data }: RunSignal): RecordedError {
 
 function awaits(call: Call, { type, name }: RunSignal): boolean {
   if (type === "signal") return call.type === "waitFor" && call.signals.includes(name);
-  return call.begun?.child?.id === name;
+  return (call.begun?.child?.id ?? call.begun?.task?.call) === name;
 }

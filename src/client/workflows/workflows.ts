@@ -3,6 +3,7 @@ import { TrubaError } from "../../base/errors.ts";
 import { present } from "../../base/present.ts";
 import { randomUuid } from "../../base/random.ts";
 import type { ResponseOf } from "../../protocol/requests.ts";
+import { checkTag } from "../../protocol/text-formats.ts";
 import type { RunInfo, RunState, RunStep } from "../../protocol/workflow-verbs.ts";
 import {
   type Caller,
@@ -14,7 +15,7 @@ import {
 } from "../caller.ts";
 import type { Running } from "../feed-reader.ts";
 import type { SessionKeeper } from "../sessions/held-session.ts";
-import { handlerGiven, optionsOf } from "../options.ts";
+import { handlerGiven, nameGiven, optionsOf } from "../options.ts";
 import { readWithRetry, waitMs } from "../queues/queue-events.ts";
 import { Schedules } from "../schedules.ts";
 import {
@@ -27,6 +28,7 @@ import type { AnyTransaction } from "../queues/transaction-libraries.ts";
 import { pooledBytes, textOf } from "../values.ts";
 import type { WorkflowFunction } from "./context.ts";
 import {
+  type EventTypes,
   newRunNames,
   type NewRunOptions,
   parsed,
@@ -38,6 +40,7 @@ import {
   type WorkflowDefinition,
   type WorkflowTypes,
 } from "./definition.ts";
+import { type RunEvent, runEvents, type RunEventsOptions } from "./event-reader.ts";
 import type { Isolation } from "./isolation.ts";
 import {
   type BlockedRun,
@@ -54,10 +57,21 @@ export interface RunOptions extends WriteOptions, NewRunOptions {}
 export interface RetryOptions extends WriteOptions {
   /** Retries even if the run would fail again with unchanged code. Default false. */
   readonly force?: boolean;
+  /**
+   * Goes back to this step, as `get` names it, and runs it and all later ones again. Nothing is
+   * undone. If two types of call share the name, put the type first, as in `step:charge`.
+   */
+  readonly from?: string;
 }
 
 /** The result of `start`. `created` is false if a run with this id and input existed. */
 export type Started = ResponseOf<"workflow.start">;
+
+/** The result of a signal with `start`. */
+export interface Signalled extends Started {
+  /** The number of the run's last event before the signal, or 0. Pass it to `events` as `after`. */
+  readonly lastEvent: number;
+}
 
 /** Options of `list`. */
 export interface RunListOptions extends CallLimits {
@@ -71,13 +85,13 @@ export interface RunListOptions extends CallLimits {
 
 /** One call of a run. A running step appears when its first attempt has ended. */
 export interface SeenStep extends Omit<RunStep, "output"> {
-  /** The step's or child's result, or the signal's value. */
+  /** The result of the step, child or task, or the signal's value. */
   readonly result: unknown;
 }
 
 /** A run with its history. Values are returned as stored, without schema validation. */
 export interface SeenRun
-  extends RunInfo, Pick<ResponseOf<"workflow.get">, "signals" | "droppedSignals"> {
+  extends RunInfo, Pick<ResponseOf<"workflow.get">, "signals" | "droppedSignals" | "lastEvent"> {
   readonly input: unknown;
   /** The result, if the run is done. */
   readonly result: unknown;
@@ -160,15 +174,18 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
   async start(input?: unknown, options?: RunOptions & Partial<InTransaction>): Promise<object> {
     const given = optionsOf(options, startNames, "start");
     const tx = transactionOf(given);
+    const { delay, timeout, group } = given;
+    if (group !== undefined) checkTag("group", nameGiven(group, "group"));
+    const newId = (): string =>
+      (group === undefined ? "" : `{${group}}`) + randomUuid(this.#caller.random);
     // A retry with the same request id must be identical, so in that case the node picks the id.
-    const { id = given.requestId === undefined ? randomUuid(this.#caller.random) : undefined } =
-      given;
+    const { id = given.requestId === undefined ? newId() : undefined } = given;
     const request = await startRequest(
       this.#definition,
       input,
-      present({ id, delay: given.delay, timeout: given.timeout }),
+      present({ id, delay, timeout, group }),
     );
-    const limited = { hasRandomId: id !== given.id, ...given };
+    const limited = { hasRandomId: id !== given.id && group === undefined, ...given };
     if (tx === undefined) return this.#caller.call("workflow.start", request, limited);
     return { id, ...(await this.#caller.insert(tx, { verb: "workflow.start", request })) };
   }
@@ -183,7 +200,7 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
     name: Name,
     value: Types["signals"][Name]["in"],
     options: WriteOptions & StartingOptions<Types["input"]["in"]>,
-  ): Promise<Started>;
+  ): Promise<Signalled>;
   /**
    * Sends a signal, which is kept until the run waits for it. Its default value is `true`. Rejects
    * with RUNSTATE if the run has finished.
@@ -199,13 +216,17 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
     name: string,
     value?: unknown,
     options?: WriteOptions & Partial<StartingOptions<unknown>>,
-  ): Promise<Started | void> {
+  ): Promise<Signalled | void> {
     const given = optionsOf(options, { start: true, ...writeNames }, "signal");
     // Unlike other options, `null` is a value here.
     const start = options?.start;
     const request = await signalRequest(this.#definition, { id, name, start }, value);
-    const { created = false } = await this.#caller.call("workflow.signal", request, given);
-    return start === undefined ? undefined : { id, created };
+    const { created = false, lastEvent = 0 } = await this.#caller.call(
+      "workflow.signal",
+      request,
+      given,
+    );
+    return start === undefined ? undefined : { id, created, lastEvent };
   }
 
   /**
@@ -229,6 +250,25 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
       const how = cause.error === undefined ? end : `${end}: ${cause.error.message}`;
       throw new TrubaError("RUNFAILED", `run "${id}" of workflow "${this.name}" ${how}`, { cause });
     }
+  }
+
+  /**
+   * Yields what the run's steps emit, in order, until the run is done, failed or cancelled. A value
+   * that does not fit the schema throws BADVALUE when it is read.
+   * @example for await (const { type, value } of orders.events("order-7")) console.log(type,
+   * value);
+   */
+  events(
+    id: string,
+    options?: RunEventsOptions,
+  ): AsyncIterableIterator<RunEvent<EventTypes<Types>["out"]>> {
+    const given = optionsOf(options, { after: true, ...limitNames }, "events");
+    return runEvents(
+      this.#caller,
+      runRequest(this.#definition, id),
+      this.#definition.events,
+      given,
+    );
   }
 
   /**
@@ -262,12 +302,17 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
 
   /**
    * Resumes a failed run at its failed step or child, with fresh attempts, or retries a blocked run
-   * now. Rejects with RUNSTATE in other states, or if a retry cannot help.
+   * now. With `from`, a waiting run can go back too. Rejects with RUNSTATE in other states, or if a
+   * retry cannot help.
    * @example for (const { id } of await orders.list({ state: "failed" })) await orders.retry(id);
    */
   async retry(id: string, options?: RetryOptions): Promise<void> {
-    const { force, ...given } = optionsOf(options, { force: true, ...writeNames }, "retry");
-    const request = { ...runRequest(this.#definition, id), ...present({ force }) };
+    const { force, from, ...given } = optionsOf(
+      options,
+      { force: true, from: true, ...writeNames },
+      "retry",
+    );
+    const request = { ...runRequest(this.#definition, id), ...present({ force, from }) };
     await this.#caller.call("workflow.retry", request, given);
   }
 

@@ -25,6 +25,7 @@ const senders: ReadonlyMap<number, Sender> = new Map([
   ],
   [operationCodes.queuePushTraced, { ownerBytes: 0, untracedCode: operationCodes.queuePush }],
   [operationCodes.workflowStart, { ownerBytes: 0, untracedCode: operationCodes.workflowStart }],
+  [operationCodes.queuePushForRun, { ownerBytes: 0, untracedCode: operationCodes.queuePushForRun }],
 ]);
 
 /** Computes the checksum of an operation's code and body, excluding the sender's fields. */

@@ -24,6 +24,7 @@ export function queueRowSlots(tables: QueueTables): TableSlots[] {
     { table: tasks.table, slotOf: (address) => ofQueue(tasks.queueOf(address)) },
     slotsByKey(done.rows.table, ofTask),
     slotsByKey(tables.deliveries.table, ofTask),
+    tables.replies.slots(ofTask),
     tables.notes.slots(ofTask),
     slotsByKey(tables.dedup.table, ofQueue),
     tables.rates.slots(ofQueue),

@@ -23,6 +23,7 @@ import { QueueState, orderOf } from "./queue.ts";
 import { QueueRows } from "./queue-row.ts";
 import { defaultRules } from "./queue-rules.ts";
 import { RateRows } from "./rate-rows.ts";
+import { ReplyRows } from "./reply-rows.ts";
 import { TaskGroups, absent } from "./task-groups.ts";
 import { TaskKeys } from "./task-keys.ts";
 import { TaskRows } from "./task-row.ts";
@@ -45,6 +46,7 @@ export class QueueTables {
   readonly notes: NoteRows;
   readonly rates: RateRows;
   readonly events: EventRows;
+  readonly replies: ReplyRows;
   readonly done: DoneTasks;
   readonly keys: TaskKeys;
   /** Rows of (lease deadline, task number). */
@@ -86,6 +88,7 @@ export class QueueTables {
     this.dedup = new DedupRows(state);
     this.notes = new NoteRows(state);
     this.rates = new RateRows(state, (queue) => this.#limitLifted(this.#byNumber.get(queue)));
+    this.replies = new ReplyRows(state, context.messages);
     this.done = new DoneTasks(state);
     this.events = new EventRows(state, (task) => {
       if (this.done.maybeRemove(task)) this.notes.remove(task);
@@ -118,6 +121,7 @@ export class QueueTables {
     this.dedup.loaded();
     this.rates.loaded();
     this.events.loaded();
+    this.replies.loaded();
     this.done.loaded();
     this.#loading = false;
   }

@@ -30,6 +30,7 @@ import { type QueueRanking, isUnattended, rankQueues } from "./queue-search.ts";
 import { queueRowSlots } from "./queue-slots.ts";
 import { type QueueTotals, QueueTables } from "./queue-tables.ts";
 import { reviveFoundTasks, reviveTasks } from "./revive.ts";
+import { checkForRun, pushForRun } from "./run-tasks.ts";
 import { settleTasks } from "./settle.ts";
 import { dropTasksOfDeletedQueues, purgeTasks } from "./sweep.ts";
 import { endTask, expired } from "./task-end.ts";
@@ -95,10 +96,13 @@ export class QueueMachine implements TimedMachine, Holder {
 
   /** The estimated heap memory of the indexes. */
   get indexBytes(): number {
-    const { totals, dedup, groupsCount, keys, done } = this.#tables;
+    const { totals, dedup, groupsCount, keys, done, replies } = this.#tables;
     const tasks = totals.waiting + totals.delayed + totals.leased + totals.dead;
     const sortedCount = tasks + keys.size + done.rows.table.count;
-    return sortedEntryBytes * sortedCount + mapEntryBytes * (dedup.table.count + 3 * groupsCount);
+    return (
+      sortedEntryBytes * sortedCount +
+      mapEntryBytes * (dedup.table.count + replies.count + 3 * groupsCount)
+    );
   }
 
   /** Task counts across all queues, by state. */
@@ -148,6 +152,11 @@ export class QueueMachine implements TimedMachine, Holder {
         return settleTasks(tables, operation, moment);
       case operationCodes.queuePushTraced:
         return pushTask(tables, operation, moment, readBytes(operation, operation.u8()));
+      case operationCodes.queuePushForRun:
+        return pushForRun(tables, operation, moment);
+      case operationCodes.queueCheckForRun:
+      case operationCodes.queueCancelForRun:
+        return checkForRun(tables, operation, moment);
       case operationCodes.queueCancel:
         return cancelTask(tables, operation, moment);
       case operationCodes.queueMove:

@@ -1,5 +1,6 @@
 /** Removes a task from its queue, records the event, and advances the task's group and key. */
 import { limits } from "../../base/limits.ts";
+import { present } from "../../base/present.ts";
 import type { QueueEvent } from "../../protocol/requests.ts";
 import type { Moment } from "../machine.ts";
 import { dead, leased, waiting } from "./delivery-row.ts";
@@ -59,6 +60,7 @@ export function announceEnd(
   end: TaskEventDetails,
 ): void {
   const queue = tables.queueOf(task);
+  if (tables.replies.has(number)) replyToRun(tables, queue, number, end);
   if (queue.wasDeleted) return;
   const { deliveries } = tables;
   announce(tables, moment, queue, number, end);
@@ -77,6 +79,23 @@ export function announceEnd(
   // A new operation number places the group after all tasks that are currently waiting.
   if (deliveries.stateAt(delivery) === waiting)
     deliveries.putTurn(next, deliveries.deliveriesAt(delivery), ++moment.number);
+}
+
+/** A move is not an end for the run. */
+function replyToRun(
+  { replies, notes }: QueueTables,
+  queue: QueueState,
+  number: number,
+  { type: state, detail }: TaskEventDetails,
+): void {
+  if (state === "done") replies.end(number, { state }, detail);
+  else if (queue.wasDeleted)
+    replies.end(number, { state: "cancelled", reason: "its queue was deleted" });
+  else if (state === "expired" || state === "cancelled") replies.end(number, { state });
+  else if (state === "dead") {
+    const { reason, stack } = notes.of(number)?.failures?.at(-1) ?? {};
+    replies.end(number, { state, ...present({ reason, stack }) });
+  }
 }
 
 /** Reports an event, and stores it if the queue keeps events, or if it has a value to keep. */

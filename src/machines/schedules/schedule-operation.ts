@@ -17,6 +17,7 @@ import { present } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
 import { parseJson } from "../../patch/json-text.ts";
 import { slotOf } from "../../placement/slots.ts";
+import { tagOfKey } from "../../placement/tags.ts";
 import type { AnyRequest, RequestOf, ResponseOf, VerbOf } from "../../protocol/requests.ts";
 import { type Operation, operationCodes } from "../operation.ts";
 import type { Outcome } from "../outcome.ts";
@@ -53,7 +54,9 @@ export function scheduleOperation(asked: Extract<AnyRequest, { verb: ScheduleVer
   return {
     code: codes[verb],
     slot: scheduleSlot(name),
-    ...((hasGroup || name.workflow !== undefined) && { level: 2 }),
+    ...((hasGroup || name.workflow !== undefined) && {
+      level: hasGroup && name.workflow !== undefined ? 3 : 2,
+    }),
     encode: (writer) => writer.bytesOf(body, 0, body.length),
   };
 }
@@ -117,8 +120,12 @@ function definitionOf(name: ScheduleName, request: RequestOf<"schedule.create">)
     throwBadValue("timeZone applies only to cron; the time in at includes its own UTC offset");
   if (name.queue === null && request.priority !== undefined)
     throwBadValue("priority applies only to a schedule that targets a queue");
-  if (name.queue === null && group !== undefined)
-    throwBadValue("group applies only to a schedule that targets a queue");
+  if (name.kind !== null && group !== undefined)
+    throwBadValue("group applies only to a schedule that targets a queue or a workflow");
+  if (name.workflow !== undefined && group !== undefined && group !== tagOfKey(name.schedule))
+    throwBadValue(
+      `group is ${shown(group)}; it must be ${shown(tagOfKey(name.schedule))}, the {tag} of the schedule's runs, or else begin the schedule's name with {${group}}`,
+    );
   if (placeholder !== null && (placeholder === "" || !payload.includes(placeholder)))
     throwBadValue(`placeholder is ${shown(placeholder)}; it must occur in the payload`);
   if (name.workflow !== undefined && payload.length > 0) checkInput({ payload, placeholder });

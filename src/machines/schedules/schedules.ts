@@ -139,7 +139,7 @@ export class ScheduleMachine implements Machine {
     if (queue === null) {
       const tag = must(tagOfKey(schedule));
       const data = payload.length === 0 ? undefined : payload;
-      if (workflow !== undefined) return this.#startRun({ workflow, tag, data }, moment);
+      if (workflow !== undefined) return this.#startRun({ workflow, tag, group, data }, moment);
       return sessions.start({ kind: must(kind), tag, data }, moment);
     }
     const priority = must(parseInt64(definition.priority));
@@ -154,12 +154,17 @@ export class ScheduleMachine implements Machine {
   }
 
   #startRun(
-    { workflow, tag, data }: { workflow: string; tag: string; data: Buffer | undefined },
+    {
+      workflow,
+      tag,
+      group,
+      data,
+    }: { workflow: string; tag: string; group: string | undefined; data: Buffer | undefined },
     moment: Moment,
   ): Outcome {
     let start: Start;
     try {
-      start = checkedStart({ workflow, ...present({ input: data?.toString() }) }, tag);
+      start = checkedStart({ workflow, ...present({ input: data?.toString(), group }) }, tag);
     } catch {
       // The parser's message depends on the version of Node, so it must not reach the state.
       return errorOutcome("BADJSON", "the payload with this due time in it is not JSON");

@@ -8,8 +8,8 @@ import type { Moment } from "../machine.ts";
 import type { Outcome } from "../outcome.ts";
 import type { SessionLifecycle } from "../sessions/session-lifecycle.ts";
 import type { RunName } from "./run-errors.ts";
-import { dataBytes } from "./run-notes.ts";
-import type { RunRow } from "./run-row.ts";
+import type { RunRewinds } from "./run-rewinds.ts";
+import { type RunRow, extended } from "./run-row.ts";
 import { type RunTables, findRun, hasLevel3, nameOf, sessionOf } from "./run-tables.ts";
 import type { RunWakes } from "./run-wakes.ts";
 
@@ -22,8 +22,15 @@ export class RunEnds {
   readonly #tables: RunTables;
   readonly #sessionLife: SessionLifecycle;
   readonly #wakes: RunWakes;
+  readonly #rewinds: RunRewinds;
 
-  constructor(tables: RunTables, sessionLife: SessionLifecycle, wakes: RunWakes) {
+  constructor(
+    tables: RunTables,
+    sessionLife: SessionLifecycle,
+    wakes: RunWakes,
+    rewinds: RunRewinds,
+  ) {
+    this.#rewinds = rewinds;
     this.#tables = tables;
     this.#sessionLife = sessionLife;
     this.#wakes = wakes;
@@ -43,7 +50,8 @@ export class RunEnds {
     if (state !== "cancelled") this.#tables.sessions.context.work.runs[state]++;
     const kept = state === "failed" ? run : this.#withoutSession(run, moment);
     const ended = { ...kept, state, endedAtMs: moment.timestamp };
-    runs.put(ended);
+    runs.put(ended.extension.isAwaited ? extended(ended, { isAwaited: false }) : ended);
+    this.#releaseOthers(ended, moment);
     if (isFinished(ended)) this.#dropOldHistories(ended);
     return ended;
   }
@@ -63,7 +71,7 @@ export class RunEnds {
 
   /** Removes a run, and returns the number of rows changed. */
   remove(run: RunRow, moment: Moment): number {
-    const { sessions, runs, notes, index } = this.#tables;
+    const { sessions, runs, notes, index, output } = this.#tables;
     const session = isFinished(run) ? undefined : sessionOf(this.#tables, run);
     if (session === undefined) sessions.records.drop(run.number, 0, run.recordsCount);
     else {
@@ -73,12 +81,13 @@ export class RunEnds {
     notes.clearSignals(run);
     notes.setOutcome(run, undefined);
     runs.remove(run);
+    this.#releaseOthers(run, moment);
     // A run that would never have expired may have failed because of these children. They stay.
     const expiresAtMs = run.expiresAtMs === 0 ? 0 : moment.timestamp;
     const children = index.handledBy(run.number);
     for (const child of children)
       runs.put({ ...must(runs.get(child)), isHandled: false, expiresAtMs });
-    return 1 + (session ?? run).recordsCount + children.length;
+    return 1 + (session ?? run).recordsCount + children.length + output.remove(run);
   }
 
   /** Removes a slice of the finished runs, and then the workflow. With `next`, some are left. */
@@ -102,29 +111,31 @@ export class RunEnds {
 
   /** Notifies the clients that are waiting for the run, and its parent if that is still open. */
   report(run: RunRow, end: "failed" | "done" | "cancelled" | "removed", moment: Moment): void {
-    const { runs, notes, workflows } = this.#tables;
+    const { runs, notes } = this.#tables;
     this.onEnd?.(nameOf(this.#tables, run));
-    const parent = run.parent === 0 ? undefined : runs.get(run.parent);
-    if (parent === undefined || isFinished(parent) || parent.restarts !== run.parentRestarts)
-      return;
+    if (run.parent === 0) return;
     const data = end === "done" || end === "failed" ? notes.outcome(run) : undefined;
-    const report = { name: run.id, atMs: moment.timestamp };
-    const fullReport = { ...report, type: end, ...present({ data }) };
-    // The parent must record each result, so results beyond its history limit would be useless.
-    const fits =
-      parent.endsBytes + dataBytes(fullReport) <= workflows.settings(parent.kind).maxBytes;
-    this.#wakes.send(parent, fits ? fullReport : { ...report, type: "oversized" }, moment);
+    const report = { type: end, name: run.id, atMs: moment.timestamp, ...present({ data }) };
+    this.#wakes.sendEnd(runs.get(run.parent), run.parentRestarts, report, moment);
+  }
+
+  /** Call it once the run's row is stored or removed. */
+  #releaseOthers(ended: RunRow, moment: Moment): void {
+    this.#wakes.advanceGroup(ended, moment);
+    if (ended.extension.isAwaited) this.#rewinds.childEnded(ended, moment);
   }
 
   #withoutSession(run: RunRow, moment: Moment): RunRow {
     const session = sessionOf(this.#tables, run);
+    const { notes, output } = this.#tables;
+    output.endHistory(run);
     this.#sessionLife.delete(session, { keepsRecords: true });
     return {
-      ...this.#tables.notes.clearSignals(run),
+      ...notes.clearSignals(run),
       signalsCount: hasLevel3(this.#tables) ? run.signalsCount : 0,
       expiresAtMs: this.#expiryOf(run, moment),
       recordsCount: session.recordsCount,
-      bytes: session.bytes,
+      bytes: session.bytes + output.bytesOf(run),
     };
   }
 
@@ -134,19 +145,21 @@ export class RunEnds {
   }
 
   /**
-   * Drops the oldest histories beyond `keepBytes`. Each call may drop more records than the
+   * Drops the oldest histories and events beyond `keepBytes`. Each call may drop more than the
    * finished run added, so that a lowered limit is eventually reached too.
    */
   #dropOldHistories(finished: RunRow): void {
-    const { sessions, workflows, runs, index } = this.#tables;
+    const { sessions, workflows, runs, index, output } = this.#tables;
     const { keepBytes } = workflows.settings(finished.kind);
     const kept = index.of(finished.kind);
     let rows = finished.recordsCount + limits.sweepMaxRows;
-    while (rows > 0 && kept.historiesBytes > keepBytes) {
+    let bytes = finished.extension.outputKey === 0 ? 0 : finished.bytes;
+    while ((rows > 0 || bytes > 0) && kept.historiesBytes > keepBytes) {
       const oldest = must(runs.get(kept.histories.first(1)));
       sessions.records.drop(oldest.number, 0, oldest.recordsCount);
       runs.put({ ...oldest, recordsCount: 0, bytes: 0 });
-      rows -= oldest.recordsCount;
+      rows -= oldest.recordsCount + output.drop(oldest);
+      bytes -= oldest.bytes;
     }
   }
 }

@@ -7,15 +7,16 @@
  *
  * This file has the requests of applications; `run-turns.ts` has those of workers.
  */
-import { must } from "../../base/assert.ts";
+import { assert, must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
 import { type RunError, firstRecord } from "../../protocol/workflow-history.ts";
 import { kindOfWorkflow, tagOfRun } from "../../protocol/workflow-names.ts";
-import { isFinished, workflowDefaults } from "../../protocol/workflow-verbs.ts";
+import { isFinished, isOpenRun, workflowDefaults } from "../../protocol/workflow-verbs.ts";
 import { storedRefusal } from "../error-wording.ts";
 import type { Moment } from "../machine.ts";
 import type { ErrorOutcome, RunOutcome } from "../outcome.ts";
+import type { ReplyAddress } from "../reply-address.ts";
 import { laneNumber } from "../sessions/lanes.ts";
 import { sessionIdText } from "../sessions/session-id.ts";
 import type { SessionLifecycle } from "../sessions/session-lifecycle.ts";
@@ -29,7 +30,8 @@ import {
   otherInput,
 } from "./run-errors.ts";
 import { type NewSignal, dataBytes } from "./run-notes.ts";
-import type { RunRow } from "./run-row.ts";
+import { RunRewinds } from "./run-rewinds.ts";
+import { type RunRow, extended, noExtension, slotOfRun } from "./run-row.ts";
 import { type RunTables, findRun, hasLevel3, nameOf, sessionOf } from "./run-tables.ts";
 import { RunTurns } from "./run-turns.ts";
 import { RunWakes, isUndelivered } from "./run-wakes.ts";
@@ -40,6 +42,7 @@ type Result = RunOutcome | ErrorOutcome;
 export class RunLifecycle {
   readonly ends: RunEnds;
   readonly turns: RunTurns;
+  readonly rewinds: RunRewinds;
   readonly #tables: RunTables;
   readonly #sessionLife: SessionLifecycle;
   readonly #wakes: RunWakes;
@@ -48,7 +51,8 @@ export class RunLifecycle {
     this.#tables = tables;
     this.#sessionLife = sessionLife;
     this.#wakes = new RunWakes(tables, sessionLife);
-    this.ends = new RunEnds(tables, sessionLife, this.#wakes);
+    this.rewinds = new RunRewinds(tables, sessionLife, this.#wakes);
+    this.ends = new RunEnds(tables, sessionLife, this.#wakes, this.rewinds);
     this.turns = new RunTurns(tables, sessionLife, this.ends);
   }
 
@@ -80,14 +84,39 @@ export class RunLifecycle {
   }
 
   /** Starts the run first if it is missing or finished. */
-  signalOrStart({ name, creates, signal }: StartingSignal, moment: Moment): Result {
-    const known = findRun(this.#tables, name);
-    if (known !== undefined && !isFinished(known)) return this.signal(known, signal, moment);
-    if (known !== undefined) this.ends.remove(known, moment);
-    const plain = { tag: "", parent: 0, traceparent: "", delayMs: 0, timeoutMs: 0 };
+  signalOrStart(starting: StartingSignal, moment: Moment): Result {
+    const known = findRun(this.#tables, starting.name);
+    const lastEvent = known && this.#tables.output.lastOf(known);
+    const outcome =
+      known === undefined || isFinished(known)
+        ? this.#startBySignal(starting, known, moment)
+        : this.signal(known, starting.signal, moment);
+    return outcome.kind === "error" || lastEvent === undefined
+      ? outcome
+      : { ...outcome, lastEvent };
+  }
+
+  /** The new run takes over the events of the finished one, whose readers may still be behind. */
+  #startBySignal(
+    { name, creates, signal }: StartingSignal,
+    finished: RunRow | undefined,
+    moment: Moment,
+  ): Result {
+    const { outputKey } = finished?.extension ?? noExtension;
+    if (finished !== undefined) this.ends.remove(extended(finished, { outputKey: 0 }), moment);
+    const plain = {
+      tag: "",
+      parent: 0,
+      traceparent: "",
+      delayMs: 0,
+      timeoutMs: 0,
+      isGrouped: false,
+    };
     const started = this.start({ ...name, ...signal.start, ...plain, creates }, moment);
+    assert(started.kind !== "error" || finished === undefined, "a finished run was not replaced");
     if (started.kind === "error") return started;
-    const run = { ...must(findRun(this.#tables, name)), mustConsume: true };
+    const opened = { ...must(findRun(this.#tables, name)), mustConsume: true };
+    const run = outputKey === 0 ? opened : extended(opened, { outputKey });
     return { ...outcomeOf(this.#wakes.send(run, signal, moment), true), created: true };
   }
 
@@ -95,9 +124,11 @@ export class RunLifecycle {
   cancel(run: RunRow, graceMs: number | undefined, moment: Moment): Result {
     if (isFinished(run) || run.cancelRequested) return outcomeOf(run, false);
     const open = run.state === "failed" ? this.#wakes.revive(run, moment) : run;
-    const cancelled = { ...open, cancelRequested: true, deadlineAtMs: 0 };
+    // A cancel overrides going back.
+    const kept = open.extension.awaitedCount === 0 ? open : extended(open, { awaitedCount: 0 });
+    const cancelled = { ...kept, cancelRequested: true, deadlineAtMs: 0 };
     // A deadline must hold even if the workflow has no worker. Such a run has nothing to undo.
-    const isUrgent = run.parent !== 0 || run.hasTimedOut;
+    const isUrgent = run.parent !== 0 || run.hasTimedOut || run.extension.groupPlace === "new";
     if (isUrgent && hasLevel3(this.#tables) && isUndelivered(sessionOf(this.#tables, run)))
       return outcomeOf(this.ends.end(cancelled, "cancelled", undefined, moment), true);
     const grace = present({ data: graceMs?.toString() });
@@ -125,6 +156,25 @@ export class RunLifecycle {
     return outcomeOf(this.#wakes.revive(run, moment), true);
   }
 
+  rewind(run: RunRow, from: string, moment: Moment): Result {
+    const children = this.rewinds.begin(run, from, moment);
+    if ("kind" in children) return children;
+    for (const child of children) this.cancel(child, limits.stepGraceDefaultMs, moment);
+    return outcomeOf(must(this.#tables.runs.get(run.number)), true);
+  }
+
+  /** Adds a task's reply to the inbox. Nothing waits for a repeated one. */
+  reply({ number, restarts, slot, call }: ReplyAddress, data: string, moment: Moment): void {
+    const run = this.#tables.runs.get(number);
+    if (run === undefined || slotOfRun(run.id) !== slot) return;
+    this.#wakes.sendEnd(
+      run,
+      restarts,
+      { type: "task", name: call, atMs: moment.timestamp, data },
+      moment,
+    );
+  }
+
   /** Follows a failure down to the child that caused it. New code may help at any depth. */
   #refusalOfRetry(failed: RunRow): ErrorOutcome | undefined {
     const { notes, workflows } = this.#tables;
@@ -146,7 +196,7 @@ export class RunLifecycle {
   }
 
   #open(start: Start, { kind, id }: Pick<RunRow, "kind" | "id">, moment: Moment): Result {
-    const { workflows, runs, sessions } = this.#tables;
+    const { workflows, runs, sessions, groups } = this.#tables;
     const version = start.version || workflows.settings(kind).version;
     const dueAtMs = moment.timestamp + start.delayMs;
     const opening = {
@@ -160,6 +210,7 @@ export class RunLifecycle {
     const opened = this.#sessionLife.open(opening, moment);
     if (opened.kind === "error") return opened;
     const parent = runs.get(start.parent);
+    const groupPlace = start.isGrouped && groups.first({ kind, id }) !== 0 ? "new" : "current";
     const run: RunRow = {
       number: moment.number,
       createdAtMs: moment.timestamp,
@@ -185,19 +236,29 @@ export class RunLifecycle {
       mustConsume: false,
       isHandled: false,
       id,
+      extension: start.isGrouped
+        ? { ...noExtension, groupPlace, delayEndsAtMs: dueAtMs }
+        : noExtension,
     };
     runs.add(run);
     // A session's own delay would be rounded up to a second.
     if (start.delayMs > 0) sessions.rows.put({ ...sessionOf(this.#tables, run), dueAtMs });
     this.#tables.events.report(start.workflow, "started");
     sessions.context.work.runs.added++;
-    return outcomeOf(run, true);
+    return outcomeOf(groupPlace === "new" ? this.#wakes.suspend(run) : run, true);
   }
 
   /** A parent restarts a child only after its own retry, and then needs the child's end again. */
   #startChildAgain(child: RunRow, start: Start, moment: Moment): Result {
-    if (child.state === "cancelled") {
-      this.ends.remove(child, moment);
+    // Going back may have corrected the input, and is the way past a failure that is final.
+    const isOutdated =
+      !isOpenRun(child.state) && (child.isFinal || child.inputChecksum !== start.inputChecksum);
+    if (
+      child.state === "cancelled" ||
+      (isOutdated && this.#tables.runs.get(child.parent)?.extension.hasGoneBack)
+    ) {
+      // The parent must not take this removal for the end of the new child.
+      this.ends.remove({ ...child, parent: 0 }, moment);
       return this.#open(start, child, moment);
     }
     if (child.state === "failed" && !child.isFinal)

@@ -94,6 +94,11 @@ export class RunNotes {
     return { ...run, sent: 0, signalsCount: 0, signalsBytes: 0, endsBytes: 0 };
   }
 
+  /** Replaces all signals. No worker may hold the run, because their indexes change. */
+  replaceSignals(run: RunRow, signals: readonly NewSignal[]): RunRow {
+    return signals.reduce((each, signal) => this.addSignal(each, signal), this.clearSignals(run));
+  }
+
   #signal({ number }: RunRow, index: number): StoredSignal | undefined {
     const row = this.#rows.get(number, 1 + index);
     if (row === undefined) return undefined;

@@ -17,7 +17,7 @@ import {
 import { errorOf } from "../outcome.ts";
 import { parseSessionId, sessionIdText } from "../sessions/session-id.ts";
 import { type RunName, noRun } from "./run-errors.ts";
-import type { RunRow } from "./run-row.ts";
+import { type RunRow, obstacleOf } from "./run-row.ts";
 import { stepsOf } from "./run-steps.ts";
 import { type RunTables, findRun, nameOf, sessionOf } from "./run-tables.ts";
 import type { RunTurns } from "./run-turns.ts";
@@ -58,6 +58,8 @@ export class RunReads {
         return this.#get(this.#run(asked.request));
       case "workflow.result":
         return this.result(asked.request);
+      case "workflow.events":
+        return this.events(asked.request);
       case "workflow.history": {
         const run = this.#run(asked.request);
         return { state: run.state, version: run.version, records: this.#records(run) };
@@ -77,6 +79,10 @@ export class RunReads {
   result(name: RunName): ResponseOf<"workflow.result"> {
     const run = this.#run(name);
     return { state: run.state, ...present({ output: this.#output(run), error: this.#error(run) }) };
+  }
+
+  events(request: RequestOf<"workflow.events">): ResponseOf<"workflow.events"> {
+    return this.#tables.output.read(this.#run(request), request);
   }
 
   definitions(): WorkflowInfo[] {
@@ -108,6 +114,7 @@ export class RunReads {
       }),
       signals: unused.map(({ name, atMs }) => ({ name, atMs })),
       ...(isFinished(run) && run.signalsCount > 0 && { droppedSignals: run.signalsCount }),
+      ...present({ lastEvent: this.#tables.output.lastOf(run) }),
     };
   }
 
@@ -172,7 +179,12 @@ export class RunReads {
         parent: parent && nameOf(this.#tables, parent),
       }),
       cursor: sessionIdText(run.number, tagOfRun(run.id)),
-      ...present({ runningSteps, deadlineAtMs: run.deadlineAtMs || undefined }),
+      ...present({
+        runningSteps,
+        deadlineAtMs: run.deadlineAtMs || undefined,
+        group: run.extension.groupPlace === "none" ? undefined : tagOfRun(run.id),
+        waitsFor: session && obstacleOf(run),
+      }),
     };
   }
 

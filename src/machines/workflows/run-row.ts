@@ -11,8 +11,13 @@
  *                      40  u32 version                72  u32 checksum of the first input
  *                      44  u32 restarts               76  u8  state
  *                      77  u8  flags (1 cancel requested, 2 final; from feature level 3 on:
- *                              4 has a deadline, 8 timed out, 16 must consume, 32 handled)
- *                      78      id, [f64 deadline]
+ *                              4 has a deadline, 8 timed out, 16 must consume, 32 handled,
+ *                              64 has an extension)
+ *                      78      id, [extension], [f64 deadline]
+ *     an extension      0  u8  flags (1 has gone back, 2 awaited)
+ *                       1  u8  place in its group     18  u32 children awaited before going back
+ *                       2  f64 end of its delay       22  u32 place to go back to
+ *                      10  f64 key of its events
  *
  *     key of a name    u32 number of the kind, id
  *     body of a name   f64 number of the run
@@ -36,7 +41,37 @@ const flags = {
   timedOut: 8,
   mustConsume: 16,
   handled: 32,
+  extension: 64,
 } as const;
+const extensionBytes = 26;
+
+/** A run without a group has `none`. The others execute in this order, which is also stored. */
+export const groupPlaces = ["none", "current", "retried", "new"] as const;
+
+/** The fields that most runs do not need. */
+export interface RunExtension {
+  readonly groupPlace: (typeof groupPlaces)[number];
+  /** For a new run of a group: when its delay ends. */
+  readonly delayEndsAtMs: number;
+  /** The key of its rows in `run-output.ts`, or 0. A run inherits it from the one it replaces. */
+  readonly outputKey: number;
+  /** The run goes back to `rewindPlace` when this many cancelled children have ended. */
+  readonly awaitedCount: number;
+  readonly rewindPlace: number;
+  /** Its parent counts it in `awaitedCount`. */
+  readonly isAwaited: boolean;
+  readonly hasGoneBack: boolean;
+}
+
+export const noExtension: RunExtension = {
+  groupPlace: "none",
+  delayEndsAtMs: 0,
+  outputKey: 0,
+  awaitedCount: 0,
+  rewindPlace: 0,
+  isAwaited: false,
+  hasGoneBack: false,
+};
 
 export interface RunRow {
   readonly number: number;
@@ -58,6 +93,7 @@ export interface RunRow {
   readonly endsBytes: number;
   /** The history length of a finished run. For an unfinished run, the session holds the counts. */
   readonly recordsCount: number;
+  /** The size of that history, and of the run's events. */
   readonly bytes: number;
   readonly inputChecksum: number;
   readonly state: RunState;
@@ -71,6 +107,19 @@ export interface RunRow {
   /** The run has failed, and its parent's code has received the error. */
   readonly isHandled: boolean;
   readonly id: string;
+  readonly extension: RunExtension;
+}
+
+export function extended(run: RunRow, changes: Partial<RunExtension>): RunRow {
+  return { ...run, extension: { ...run.extension, ...changes } };
+}
+
+/** What keeps an open run from its workers, whatever signals it receives. */
+export function obstacleOf({
+  extension: { awaitedCount, groupPlace },
+}: RunRow): "children" | "group" | undefined {
+  if (awaitedCount > 0) return "children";
+  return groupPlace === "retried" || groupPlace === "new" ? "group" : undefined;
 }
 
 /** The part of a row that indexes need. */
@@ -85,6 +134,7 @@ export type IndexedRun = Pick<
   | "bytes"
   | "parent"
   | "isHandled"
+  | "extension"
 >;
 
 export class RunRows {
@@ -108,7 +158,7 @@ export class RunRows {
 
   get(number: number): RunRow | undefined {
     const address = this.#runs.find(this.#keyOf(number), 0, keyBytes);
-    return address === 0 ? undefined : this.#read(address);
+    return address === 0 ? undefined : this.read(address);
   }
 
   named(kind: number, id: string): RunRow | undefined {
@@ -120,7 +170,7 @@ export class RunRows {
   slots(): TableSlots[] {
     const ofName = (address: number): number => this.slotOf(this.#names.f64(address, 0));
     return [
-      { table: this.#runs, slotOf: (address) => slotOfRun(this.#read(address).id) },
+      { table: this.#runs, slotOf: (address) => slotOfRun(this.read(address).id) },
       { table: this.#names, slotOf: ofName },
     ];
   }
@@ -141,7 +191,9 @@ export class RunRows {
   put(run: RunRow): void {
     const table = this.#runs;
     const idEnd = idAt + Buffer.byteLength(run.id);
-    const bytes = idEnd + (run.deadlineAtMs === 0 ? 0 : 8);
+    const isExtended = run.extension !== noExtension;
+    const deadlineAt = idEnd + (isExtended ? extensionBytes : 0);
+    const bytes = deadlineAt + (run.deadlineAtMs === 0 ? 0 : 8);
     const address = table.prepare(this.#keyOf(run.number), 0, keyBytes, bytes);
     const buffer = table.slab.buffer(address);
     const body = table.bodyStart(address);
@@ -167,9 +219,11 @@ export class RunRows {
       (run.deadlineAtMs === 0 ? 0 : flags.deadline) |
       (run.hasTimedOut ? flags.timedOut : 0) |
       (run.mustConsume ? flags.mustConsume : 0) |
-      (run.isHandled ? flags.handled : 0);
+      (run.isHandled ? flags.handled : 0) |
+      (isExtended ? flags.extension : 0);
     buffer.write(run.id, body + idAt, idEnd - idAt);
-    if (run.deadlineAtMs !== 0) buffer.writeDoubleLE(run.deadlineAtMs, body + idEnd);
+    if (isExtended) writeExtension(buffer, body + idEnd, run.extension);
+    if (run.deadlineAtMs !== 0) buffer.writeDoubleLE(run.deadlineAtMs, body + deadlineAt);
     table.put(address);
   }
 
@@ -194,16 +248,34 @@ export class RunRows {
       kind: buffer.readUInt32LE(body + 36),
       bytes: buffer.readUInt32LE(body + 68),
       state: must(runStates[buffer.readUInt8(body + 76)]),
+      extension:
+        (set & flags.extension) === 0
+          ? noExtension
+          : readExtension(buffer, this.#idEnd(address, set)),
     };
   }
 
-  #read(address: number): RunRow {
+  #idEnd(address: number, set: number): number {
+    const end = this.#runs.bodyEnd(address) - ((set & flags.deadline) === 0 ? 0 : 8);
+    return (set & flags.extension) === 0 ? end : end - extensionBytes;
+  }
+
+  read(address: number): RunRow {
     const buffer = this.#runs.slab.buffer(address);
     const body = this.#runs.bodyStart(address);
     const set = buffer.readUInt8(body + 77);
-    const { number, endedAtMs, expiresAtMs, deadlineAtMs, parent, isHandled, kind, bytes, state } =
-      this.indexed(address);
-    const idEnd = this.#runs.bodyEnd(address) - (deadlineAtMs === 0 ? 0 : 8);
+    const {
+      number,
+      endedAtMs,
+      expiresAtMs,
+      deadlineAtMs,
+      parent,
+      isHandled,
+      kind,
+      bytes,
+      state,
+      extension,
+    } = this.indexed(address);
     return {
       number,
       createdAtMs: buffer.readDoubleLE(body),
@@ -228,7 +300,8 @@ export class RunRows {
       hasTimedOut: (set & flags.timedOut) !== 0,
       mustConsume: (set & flags.mustConsume) !== 0,
       isHandled,
-      id: buffer.toString("utf8", body + idAt, idEnd),
+      id: buffer.toString("utf8", body + idAt, this.#idEnd(address, set)),
+      extension,
     };
   }
 
@@ -240,6 +313,27 @@ export class RunRows {
 
 export function slotOfRun(id: string): number {
   return slotOf(Buffer.from(tagOfRun(id)));
+}
+
+function writeExtension(buffer: Buffer, at: number, extension: RunExtension): void {
+  buffer[at] = (extension.hasGoneBack ? 1 : 0) | (extension.isAwaited ? 2 : 0);
+  buffer[at + 1] = groupPlaces.indexOf(extension.groupPlace);
+  buffer.writeDoubleLE(extension.delayEndsAtMs, at + 2);
+  buffer.writeDoubleLE(extension.outputKey, at + 10);
+  buffer.writeUInt32LE(extension.awaitedCount, at + 18);
+  buffer.writeUInt32LE(extension.rewindPlace, at + 22);
+}
+
+function readExtension(buffer: Buffer, at: number): RunExtension {
+  return {
+    groupPlace: must(groupPlaces[buffer.readUInt8(at + 1)]),
+    delayEndsAtMs: buffer.readDoubleLE(at + 2),
+    outputKey: buffer.readDoubleLE(at + 10),
+    awaitedCount: buffer.readUInt32LE(at + 18),
+    rewindPlace: buffer.readUInt32LE(at + 22),
+    isAwaited: (buffer.readUInt8(at) & 2) !== 0,
+    hasGoneBack: (buffer.readUInt8(at) & 1) !== 0,
+  };
 }
 
 function nameKey({ kind, id }: Pick<RunRow, "kind" | "id">): Buffer {

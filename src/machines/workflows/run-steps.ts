@@ -14,7 +14,8 @@ import type { RunStep } from "../../protocol/workflow-verbs.ts";
 
 /** Throws TrubaError DATAVERSION if a record is not an event. */
 export function stepsOf(events: readonly HistoryEvent[], isFinished: boolean): RunStep[] {
-  const steps = new Map<string, RunStep>();
+  let steps = new Map<string, RunStep>();
+  const begunAt = new Map<string, number>();
   const drop = (keys: Iterable<string>): void => {
     for (const key of keys) {
       const step = steps.get(key);
@@ -25,6 +26,7 @@ export function stepsOf(events: readonly HistoryEvent[], isFinished: boolean): R
   for (const [index, event] of events.entries()) {
     try {
       if (event.event === "cancel") drop(steps.keys());
+      else if (event.event === "rewind") steps = withSkipped(steps, events, { index, begunAt });
       else if (event.event === "stop") {
         drop(event.dropped);
         for (const key of event.dropped)
@@ -36,6 +38,7 @@ export function stepsOf(events: readonly HistoryEvent[], isFinished: boolean): R
       ) {
         const key = keyOfCall(event);
         const scope = steps.get(event.scope ?? "")?.name;
+        if (!steps.has(key)) begunAt.set(key, index);
         const before = steps.get(key) ?? { ...begun(event), ...present({ scope }) };
         steps.set(key, checked(withEvent(before, event)));
       }
@@ -49,11 +52,37 @@ export function stepsOf(events: readonly HistoryEvent[], isFinished: boolean): R
   return [...steps.values()];
 }
 
+/**
+ * Moves the calls that going back skips to other keys, so that their next execution is a new step.
+ */
+function withSkipped(
+  steps: ReadonlyMap<string, RunStep>,
+  events: readonly HistoryEvent[],
+  { index, begunAt }: { index: number; begunAt: ReadonlyMap<string, number> },
+): Map<string, RunStep> {
+  const { skips, place, atMs } = events[index] as Extract<HistoryEvent, { event: "rewind" }>;
+  const skipped = new Set(
+    skips
+      .map((at) => must(events[at]))
+      .flatMap((event) => ("type" in event ? keyOfCall(event) : [])),
+  );
+  return new Map(
+    [...steps].map(([key, step]): [string, RunStep] => {
+      if (!skipped.has(key)) return [key, step];
+      const { untilMs: _, endedAtMs = atMs, ...facts } = step;
+      // A scope that began earlier goes on, and keeps its other calls.
+      if (step.type === "scope" && must(begunAt.get(key)) < place)
+        return [key, { ...facts, state: "waiting" }];
+      return [`${index} ${key}`, checked({ ...facts, state: "skipped", endedAtMs })];
+    }),
+  );
+}
+
 /** Throws unless every field has the type that the response promises. */
 function checked(step: RunStep): RunStep {
-  const { type, name, startedAtMs, endedAtMs = 0, untilMs = 0, child, errors } = step;
+  const { type, name, startedAtMs, endedAtMs = 0, untilMs = 0, child, errors, queue = "" } = step;
   const { atMs = 0, message = "" } = errors.at(-1) ?? {};
-  const texts = [name, message, ...(child === undefined ? [] : [child.workflow, child.id])];
+  const texts = [name, message, queue, ...(child === undefined ? [] : [child.workflow, child.id])];
   const areTimes = [startedAtMs, endedAtMs, untilMs, atMs].every(Number.isFinite);
   if (callTypes.includes(type) && areTimes && texts.every((text) => typeof text === "string"))
     return step;
@@ -80,7 +109,7 @@ function withEvent(before: RunStep, event: CallEvent): RunStep {
       return {
         ...step,
         state: "waiting",
-        ...present({ untilMs: event.untilMs, child: event.child }),
+        ...present({ untilMs: event.untilMs, child: event.child, queue: event.task?.queue }),
       };
     case "attempt":
       return { ...step, state: "waiting", attempts, errors, untilMs: event.untilMs };

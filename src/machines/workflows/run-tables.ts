@@ -4,8 +4,10 @@ import type { SessionTables } from "../sessions/session-read.ts";
 import type { SessionRow } from "../sessions/session-row.ts";
 import type { RunName } from "./run-errors.ts";
 import type { RunEvents } from "./run-events.ts";
+import type { RunGroups } from "./run-groups.ts";
 import type { RunIndex } from "./run-index.ts";
 import type { RunNotes } from "./run-notes.ts";
+import type { RunOutput } from "./run-output.ts";
 import type { RunRow, RunRows } from "./run-row.ts";
 import type { WorkflowRows } from "./workflow-rows.ts";
 
@@ -15,6 +17,8 @@ export interface RunTables {
   readonly runs: RunRows;
   readonly notes: RunNotes;
   readonly index: RunIndex;
+  readonly groups: RunGroups;
+  readonly output: RunOutput;
   readonly events: RunEvents;
 }
 

@@ -11,7 +11,7 @@ import { signalled } from "../sessions/session-errors.ts";
 import type { SessionLifecycle, Turn } from "../sessions/session-lifecycle.ts";
 import type { SessionRow } from "../sessions/session-row.ts";
 import type { RunEnds } from "./run-ends.ts";
-import type { RunRow } from "./run-row.ts";
+import { type RunRow, obstacleOf } from "./run-row.ts";
 import { type RunTables, hasLevel3 } from "./run-tables.ts";
 import type { RunTurn } from "./workflow-bodies.ts";
 
@@ -40,7 +40,7 @@ export class RunTurns {
 
   /** Adds all records or none. The caller has checked the epoch. */
   turn(session: SessionRow, given: RunTurn, moment: Moment): Outcome {
-    const { runs, notes } = this.#tables;
+    const { runs, notes, output } = this.#tables;
     const before = must(runs.get(session.number));
     const { seen } = given;
     const missesCancel = this.#mayMissCancel(before, seen);
@@ -60,6 +60,8 @@ export class RunTurns {
     let run = turn.used.reduce((each, index) => notes.removeSignal(each, index), before);
     if (run.signalsCount < before.signalsCount) run = { ...run, mustConsume: false };
     if (changes !== undefined) run = { ...run, ...changes };
+    run = output.add(run, turn.output);
+    if (next !== "hold") output.discardOpen(run);
     // The worker reports the signals that a run drops at its end.
     const { signals } = this.inbox(
       run,
@@ -81,7 +83,8 @@ export class RunTurns {
     const { runs, sessions } = this.#tables;
     const run = must(runs.get(session.number));
     // In any other state, another delivery finds the same mistake. A cancel must not be stopped.
-    if (run.state !== "waiting" || run.cancelRequested) return { kind: "count", count: 0 };
+    if (run.state !== "waiting" || run.cancelRequested || obstacleOf(run) !== undefined)
+      return { kind: "count", count: 0 };
     sessions.rows.put({ ...session, state: "dead", epoch: moment.number, dueAtMs: 0 });
     this.#ends.end(run, "failed", error, moment);
     return { kind: "count", count: 1 };
@@ -95,7 +98,9 @@ export class RunTurns {
     );
     const message = `its worker was lost ${limits.repeatsDefaultCount} times in a row without progress; last: ${sessions.notes.text(number, "reason")}${steps.join("")}`;
     const error = JSON.stringify({ name: "TrubaError", message, code: "REPEATLIMIT" });
-    this.#ends.end(must(runs.get(number)), "failed", error, moment);
+    const run = must(runs.get(number));
+    this.#tables.output.discardOpen(run);
+    this.#ends.end(run, "failed", error, moment);
   }
 
   /** The steps that the run's last turn has named. They outlast a lost worker. */
@@ -186,10 +191,11 @@ export class RunTurns {
   }
 
   #restarted(run: RunRow, version: number): RunRow {
-    const { notes } = this.#tables;
+    const { notes, output } = this.#tables;
+    output.endHistory(run);
     const kept = notes.signals(run).filter(({ type }) => type === "signal" || type === "cancel");
     return {
-      ...kept.reduce((each, signal) => notes.addSignal(each, signal), notes.clearSignals(run)),
+      ...notes.replaceSignals(run, kept),
       state: "running",
       version: version || run.version,
       restarts: (run.restarts + 1) >>> 0,

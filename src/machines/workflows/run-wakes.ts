@@ -1,13 +1,13 @@
 /** Makes runs due for a worker. Each method stores the run, and returns its new row. */
-import { assert } from "../../base/assert.ts";
-import type { RunState } from "../../protocol/workflow-verbs.ts";
+import { assert, must } from "../../base/assert.ts";
+import { type RunState, isFinished } from "../../protocol/workflow-verbs.ts";
 import type { Moment } from "../machine.ts";
 import { laneNumber } from "../sessions/lanes.ts";
 import { sessionIdText } from "../sessions/session-id.ts";
 import type { SessionLifecycle } from "../sessions/session-lifecycle.ts";
 import type { SessionRow } from "../sessions/session-row.ts";
-import type { NewSignal } from "./run-notes.ts";
-import type { RunRow } from "./run-row.ts";
+import { type NewSignal, dataBytes } from "./run-notes.ts";
+import { type RunRow, extended, obstacleOf } from "./run-row.ts";
 import { type RunTables, hasLevel3, sessionOf } from "./run-tables.ts";
 
 export class RunWakes {
@@ -23,10 +23,22 @@ export class RunWakes {
     return this.wake(this.#tables.notes.addSignal(run, signal), moment);
   }
 
+  /**
+   * Reports the end of a child or task, unless the run has finished or restarted since its start.
+   */
+  sendEnd(run: RunRow | undefined, restarts: number, end: NewSignal, moment: Moment): void {
+    if (run === undefined || isFinished(run) || run.restarts !== restarts) return;
+    // The run must record each result, so results beyond its history limit would be useless.
+    const fits =
+      run.endsBytes + dataBytes(end) <= this.#tables.workflows.settings(run.kind).maxBytes;
+    this.send(run, fits ? end : { type: "oversized", name: end.name, atMs: end.atMs }, moment);
+  }
+
   /** A stored session becomes due, and an active one's holder is notified. */
   wake(run: RunRow, moment: Moment): RunRow {
     const { rows, notes, context } = this.#tables.sessions;
     const session = sessionOf(this.#tables, run);
+    if (obstacleOf(run) !== undefined) return this.#put(run, run.state);
     // A signal changes neither the delay of a new run, nor its place among the new runs.
     if (isUndelivered(session) && !run.cancelRequested) return this.#put(run, run.state);
     if (session.state === "active") {
@@ -50,7 +62,31 @@ export class RunWakes {
     assert(revived.kind === "session", "the session of a failed run is not dead");
     this.#tables.notes.setOutcome(run, undefined);
     const open = { ...run, endedAtMs: 0, expiresAtMs: 0, isFinal: false, isHandled: false };
-    return this.#put(open, "running");
+    if (run.extension.groupPlace === "none" || this.#tables.groups.first(run) === 0)
+      return this.#put(open, "running");
+    return this.suspend(extended(open, { groupPlace: "retried" }));
+  }
+
+  /** Stores a run that has an obstacle without a due time. No worker may hold it. */
+  suspend(run: RunRow): RunRow {
+    const session = sessionOf(this.#tables, run);
+    assert(session.state === "stored", "only a stored session can be suspended");
+    this.#tables.sessions.rows.put({ ...session, dueAtMs: Number.MAX_SAFE_INTEGER });
+    return this.#put(run, "waiting");
+  }
+
+  /** Gives the turn to the next run of the group, if this one has had it and has ended. */
+  advanceGroup(ended: RunRow, moment: Moment): void {
+    const { groups, runs, sessions } = this.#tables;
+    const number = ended.extension.groupPlace === "none" ? 0 : groups.first(ended);
+    if (number === 0) return;
+    const first = must(runs.get(number));
+    const next = extended(first, { groupPlace: "current" });
+    if (first.extension.groupPlace === "retried") this.wake(next, moment);
+    if (first.extension.groupPlace !== "new") return;
+    const dueAtMs = Math.max(moment.timestamp, next.extension.delayEndsAtMs);
+    sessions.rows.put({ ...sessionOf(this.#tables, next), dueAtMs });
+    this.#put(next, dueAtMs > moment.timestamp ? "waiting" : "running");
   }
 
   #put(run: RunRow, state: RunState): RunRow {

@@ -3,22 +3,26 @@
  * of the body, and is empty if there is no value.
  *
  *     define           text workflow, u8 1 to alter, f64 version, f64 keep ms, f64 keep bytes,
- *                      f64 maximum bytes, f64 silence ms
+ *                      f64 maximum bytes, f64 silence ms, [f64 events bytes]
  *     start            text traceparent, text workflow, text id (empty = none), text tag,
- *                      u8 flags (1 create, 2 timed), u32 version, u32 checksum of the input,
- *                      f64 parent, [f64 delay ms, f64 timeout ms], JSON
+ *                      u8 flags (1 create, 2 timed, 4 grouped by its tag), u32 version,
+ *                      u32 checksum of the input, f64 parent, [f64 delay ms, f64 timeout ms], JSON
  *     delete           text workflow
  *     remove           text workflow, text id
  *     cancel           text workflow, text id, [f64 grace ms]
  *     retry            text workflow, text id, [u8 1 to force]
+ *     rewind           text workflow, text id, text step
+ *     reply            reply address (see reply-address.ts), JSON
  *     signal           text workflow, text id, text name, JSON
  *     signal or start  text workflow, text id, u8 1 to create, start (see run-notes.ts), text name,
  *                      JSON
  *     turn             text tag, f64 number, f64 epoch, f64 signals seen, u8 next,
- *                      u8 flags (1 final, 2 has running steps, 4 has handled children),
+ *                      u8 flags (1 final, 2 has running steps, 4 has handled children, 8 has
+ * output),
  *                      u32 version, f64 until, u16 used signals, each f64 index, u16 records, each
  *                      u32 bytes and record, [u16 bytes, running steps],
- *                      [u16 children, each text workflow and text id], JSON
+ *                      [u16 children, each text workflow and text id],
+ *                      [u32 events, each u8 type, text call, u32 attempt, u32 bytes and JSON], JSON
  *     fail             text tag, f64 number, JSON
  *     receipt          text receipt, u16 slot, u8 action, f64 until
  *
@@ -27,19 +31,22 @@
  */
 import { must } from "../../base/assert.ts";
 import { present } from "../../base/present.ts";
-import { type WorkflowSettings, runTurnEnds } from "../../protocol/workflow-verbs.ts";
+import { type WorkflowSettings, outputTypes, runTurnEnds } from "../../protocol/workflow-verbs.ts";
 import type { Moment } from "../machine.ts";
 import type { OperationReader, OperationWriter } from "../operation.ts";
 import type { SessionId } from "../sessions/session-id.ts";
 import { type Receipt, receiptActions } from "./receipts.ts";
 import { type NewSignal, type SignalStart, decodeStart, encodeStart } from "./run-notes.ts";
+import type { NewOutput } from "./run-output.ts";
 import type { RunName } from "./run-errors.ts";
 
 const turnFinal = 1;
 const turnRunning = 2;
 const turnHandled = 4;
+const turnOutput = 8;
 const startCreates = 1;
 const startTimed = 2;
+const startGrouped = 4;
 
 /** The body of a `start` operation. */
 export interface Start {
@@ -59,6 +66,8 @@ export interface Start {
   readonly delayMs: number;
   /** Counts from the end of the delay. 0 means none. */
   readonly timeoutMs: number;
+  /** Its tag is also its group. */
+  readonly isGrouped: boolean;
 }
 
 /** The body of a `turn` operation. */
@@ -77,6 +86,7 @@ export interface RunTurn {
   readonly running: string;
   /** The failed children whose errors the code has received. */
   readonly handled: readonly RunName[];
+  readonly output: readonly NewOutput[];
 }
 
 export interface StartingSignal<Signal = NewSignal> {
@@ -102,10 +112,11 @@ interface HeldTurn extends SessionId {
 }
 
 export function writeDefinition(writer: OperationWriter, definition: Definition): void {
-  const { version, keepMs, keepBytes, maxBytes, silenceMs } = definition.settings;
+  const { version, keepMs, keepBytes, maxBytes, silenceMs, eventsBytes } = definition.settings;
   writer.shortAscii(definition.workflow);
   writer.u8(+definition.alters);
   for (const value of [version, keepMs, keepBytes, maxBytes, silenceMs]) writer.f64(value);
+  if (eventsBytes !== undefined) writer.f64(eventsBytes);
 }
 
 export function readDefinition(operation: OperationReader): Definition {
@@ -118,6 +129,7 @@ export function readDefinition(operation: OperationReader): Definition {
       keepBytes: operation.f64(),
       maxBytes: operation.f64(),
       silenceMs: operation.f64(),
+      ...(operation.at < operation.end && { eventsBytes: operation.f64() }),
     },
   };
 }
@@ -126,7 +138,11 @@ export function writeStart(writer: OperationWriter, start: Start): void {
   writer.shortAscii(start.traceparent);
   writeRunName(writer, { workflow: start.workflow, id: start.id ?? "" });
   writer.short(Buffer.from(start.tag));
-  writer.u8((start.creates ? startCreates : 0) | (isTimed(start) ? startTimed : 0));
+  writer.u8(
+    (start.creates ? startCreates : 0) |
+      (isTimed(start) ? startTimed : 0) |
+      (start.isGrouped ? startGrouped : 0),
+  );
   writer.u32(start.version);
   writer.u32(start.inputChecksum);
   writer.f64(start.parent);
@@ -152,6 +168,7 @@ export function readStart(operation: OperationReader): Start {
     id: id || undefined,
     tag,
     creates: (flags & startCreates) !== 0,
+    isGrouped: (flags & startGrouped) !== 0,
     version: operation.u32(),
     inputChecksum: operation.u32(),
     parent: operation.f64(),
@@ -161,7 +178,8 @@ export function readStart(operation: OperationReader): Start {
   };
 }
 
-export function readWorkflowName(operation: OperationReader): string {
+/** Reads the name of a workflow or step. */
+export function readName(operation: OperationReader): string {
   return text(operation);
 }
 
@@ -226,7 +244,8 @@ export function writeRunTurn(writer: OperationWriter, held: HeldTurn): void {
   writer.u8(
     (turn.isFinal ? turnFinal : 0) |
       (turn.running === "" ? 0 : turnRunning) |
-      (turn.handled.length === 0 ? 0 : turnHandled),
+      (turn.handled.length === 0 ? 0 : turnHandled) |
+      (turn.output.length === 0 ? 0 : turnOutput),
   );
   writer.u32(turn.version);
   writer.f64(turn.untilMs);
@@ -243,7 +262,29 @@ export function writeRunTurn(writer: OperationWriter, held: HeldTurn): void {
   }
   if (turn.handled.length > 0) writer.u16(turn.handled.length);
   for (const child of turn.handled) writeRunName(writer, child);
+  if (turn.output.length > 0) writeOutput(writer, turn.output);
   writeJson(writer, turn.data);
+}
+
+function writeOutput(writer: OperationWriter, output: readonly NewOutput[]): void {
+  writer.u32(output.length);
+  for (const { type, call, attempt, data } of output) {
+    writer.u8(outputTypes.indexOf(type));
+    writer.shortText(call);
+    writer.u32(attempt);
+    writer.u32(Buffer.byteLength(data));
+    writeJson(writer, data);
+  }
+}
+
+function readOutput(operation: OperationReader): NewOutput[] {
+  const read = (): NewOutput => ({
+    type: must(outputTypes[operation.u8()]),
+    call: text(operation),
+    attempt: operation.u32(),
+    data: bytes(operation, operation.u32()).toString(),
+  });
+  return readList(operation, read, operation.u32());
 }
 
 /** The tag and the records share the operation's buffer. */
@@ -268,6 +309,7 @@ export function readRunTurn(operation: OperationReader): HeldTurn {
       records: readList(operation, () => bytes(operation, operation.u32())),
       running: (flags & turnRunning) === 0 ? "" : bytes(operation, operation.u16()).toString(),
       handled: (flags & turnHandled) === 0 ? [] : readList(operation, () => readRunName(operation)),
+      output: (flags & turnOutput) === 0 ? [] : readOutput(operation),
       data: json(operation),
     },
   };
@@ -293,9 +335,13 @@ function writeJson(writer: OperationWriter, value: string | undefined): void {
   if (value !== undefined) writer.bytesOf(Buffer.from(value));
 }
 
-function readList<Item>(operation: OperationReader, read: () => Item): Item[] {
+function readList<Item>(
+  operation: OperationReader,
+  read: () => Item,
+  count = operation.u16(),
+): Item[] {
   const items: Item[] = [];
-  for (let left = operation.u16(); left > 0; left--) items.push(read());
+  for (let left = count; left > 0; left--) items.push(read());
   return items;
 }
 

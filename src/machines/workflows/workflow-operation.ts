@@ -3,37 +3,27 @@ import { must } from "../../base/assert.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { checksum } from "../../base/checksum.ts";
 import { TrubaError } from "../../base/errors.ts";
-import type { Json } from "../../base/json.ts";
-import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
+import { shown } from "../../base/shown-value.ts";
 import { canonicalText } from "../../patch/canonical.ts";
-import { parseJson } from "../../patch/json-text.ts";
 import { slotOf } from "../../placement/slots.ts";
-import { checkedCount, tooLarge } from "../../protocol/checked-count.ts";
-import { fieldsCheck } from "../../protocol/request-check.ts";
 import type { AnyRequest, RequestOf, ResponseOf, VerbOf } from "../../protocol/requests.ts";
-import { namedFields } from "../../protocol/verb-facts.ts";
 import { kindOfWorkflow, tagOfRun } from "../../protocol/workflow-names.ts";
-import {
-  handledChildren,
-  type RunningStep,
-  workflowDefaults,
-  runningSteps,
-} from "../../protocol/workflow-verbs.ts";
+import { workflowDefaults } from "../../protocol/workflow-verbs.ts";
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
 import type { Outcome } from "../outcome.ts";
+import { pushOperation } from "../queues/push-operation.ts";
+import { type ReplyAddress, replyAddressOf } from "../reply-address.ts";
 import { parseSessionId } from "../sessions/session-id.ts";
 import type { RunName } from "./run-errors.ts";
 import { slotOfRun } from "./run-row.ts";
+import { checkedJson, failOperation, turnOperation } from "./run-turn-operation.ts";
 import {
-  type RunTurn,
   type Start,
   isTimed,
   writeDefinition,
-  writeLateFailure,
   writeReceipt,
   writeRunName,
-  writeRunTurn,
   writeSignal,
   writeStart,
   writeStartingSignal,
@@ -60,8 +50,9 @@ export function workflowOperation(
       const slot = slotOfRun(start.id ?? `{${start.tag}}`);
       const encode = (writer: OperationWriter): void => writeStart(writer, start);
       const { workflow, version, delayMs } = start;
-      const dueRun = delayMs > 0 ? undefined : { kind: kindOfWorkflow(workflow), version };
-      const level = isTimed(start) ? 3 : undefined;
+      const dueRun =
+        delayMs > 0 || start.isGrouped ? undefined : { kind: kindOfWorkflow(workflow), version };
+      const level = isTimed(start) || start.isGrouped ? 3 : undefined;
       return { code: operationCodes.workflowStart, slot, level, dueRun, encode };
     }
     case "workflow.signal":
@@ -70,6 +61,7 @@ export function workflowOperation(
     case "workflow.retry":
     case "workflow.remove": {
       const name = asked.request;
+      if ("from" in name && name.from !== undefined) return rewindOperation(name, name.from);
       const isForced = "force" in name && name.force;
       const graceMs = "graceMs" in name ? name.graceMs : undefined;
       const encode = (writer: OperationWriter): void => {
@@ -86,12 +78,21 @@ export function workflowOperation(
       const encode = (writer: OperationWriter): void => writer.shortAscii(asked.request.workflow);
       return { code: operationCodes.workflowDelete, slot: 0, encode };
     }
+    case "workflow.pushtask":
+      return pushTaskOperation(asked.request);
+    case "workflow.checktask": {
+      const { bytes, queueSlot } = addressIn(asked.request);
+      const code =
+        operationCodes[asked.request.cancel === true ? "queueCancelForRun" : "queueCheckForRun"];
+      return { code, slot: queueSlot, encode: (writer) => writer.bytesOf(bytes) };
+    }
     case "workflow.receipt":
       return receiptOperation(asked.request);
     case "workflow.define":
       return defineOperation(asked.request);
     case "workflow.get":
     case "workflow.result":
+    case "workflow.events":
     case "workflow.list":
     case "workflow.history":
     case "workflow.definitions":
@@ -110,17 +111,21 @@ export function workflowResponse(verb: WorkflowVerb, outcome: Outcome): Response
     const { atMs, sent, signals } = outcome;
     return { atMs, sent, ...present({ signals }) };
   }
+  if (outcome.kind === "pushed") return { task: outcome.task };
   if (outcome.kind === "count") {
     const hasChanged = outcome.count > 0;
     if (verb === "workflow.remove") return { removed: hasChanged };
     if (verb === "workflow.delete") return { deleted: hasChanged };
+    if (verb === "workflow.checktask") return { pending: hasChanged };
     return verb === "workflow.fail" ? { failed: hasChanged } : { created: hasChanged };
   }
-  const { id, state, changed, created } = must(outcome.kind === "run" ? outcome : undefined);
+  const { id, state, changed, created, lastEvent } = must(
+    outcome.kind === "run" ? outcome : undefined,
+  );
   if (verb === "workflow.start") return { id, created: changed };
   return verb === "workflow.cancel"
     ? { cancelled: changed, state }
-    : { state, ...present({ created }) };
+    : { state, ...present({ created, lastEvent }) };
 }
 
 /** Throws TrubaError BADVALUE, BADJSON, BADSESSION or TOOLARGE. */
@@ -133,15 +138,23 @@ export function checkedStart(request: RequestOf<"workflow.start">, tag: string):
     traceparent = "",
     delayMs = 0,
     timeoutMs = 0,
+    group,
   } = request;
   const parent = request.parent === undefined ? undefined : parseSessionId(request.parent);
   // A child's end updates its parent in the same operation, so both must always share a partition.
   if (parent !== undefined && (id === undefined || tagOfRun(id) !== parent.tag.toString()))
     throw new TrubaError("BADVALUE", "a child run's id must have the same {tag} as its parent");
+  if (group !== undefined && parent !== undefined)
+    throw new TrubaError("BADVALUE", "a child run cannot have a group");
+  if (group !== undefined && id !== undefined && tagOfRun(id) !== group)
+    throw new TrubaError(
+      "BADVALUE",
+      `id is ${shown(id)}; it must have the run's group as its {tag}, so begin it with {${group}}`,
+    );
   return {
     workflow,
     id,
-    tag: id === undefined ? tag : "",
+    tag: id === undefined ? (group ?? tag) : "",
     input,
     inputChecksum: checksumOfInput("input", input),
     version,
@@ -150,6 +163,7 @@ export function checkedStart(request: RequestOf<"workflow.start">, tag: string):
     traceparent,
     delayMs,
     timeoutMs,
+    isGrouped: group !== undefined,
   };
 }
 
@@ -178,41 +192,33 @@ function startingSignalOperation(request: RequestOf<"workflow.signal">, input: s
   return { code: operationCodes.workflowSignalOrStart, slot: slotOfRun(request.id), encode };
 }
 
-function failOperation({ session, data }: RequestOf<"workflow.fail">): Operation {
-  const id = parseSessionId(session);
-  if (!isRecordedError(checkedJson("data", data)))
-    throw new TrubaError("BADVALUE", "data must have a name and a message");
-  const encode = (writer: OperationWriter): void =>
-    writeLateFailure(writer, { ...id, error: data });
-  return { code: operationCodes.workflowFail, slot: slotOf(id.tag), encode };
+function rewindOperation(name: RunName, from: string): Operation {
+  const encode = (writer: OperationWriter): void => {
+    writeRunName(writer, name);
+    writer.shortText(from);
+  };
+  return { code: operationCodes.workflowRewind, slot: slotOfRun(name.id), encode };
 }
 
-function turnOperation(request: RequestOf<"workflow.turn">): Operation {
-  const { epoch, seen, next = "hold", data, version = 0 } = request;
+/** The layout is in `queues/run-tasks.ts`. */
+function pushTaskOperation(request: RequestOf<"workflow.pushtask">): Operation {
+  const { queue, payload, priority, delayMs, atMs, expiryMs, group, traceparent = "" } = request;
+  const address = addressIn(request);
+  const push = pushOperation(
+    { queue, ...present({ priority, delayMs, atMs, expiryMs, group }) },
+    asBuffer(payload),
+  );
+  const encode = (writer: OperationWriter): void => {
+    writer.shortAscii(traceparent);
+    writer.bytesOf(address.bytes);
+    push.encode(writer);
+  };
+  return { code: operationCodes.queuePushForRun, slot: push.slot, encode };
+}
+
+function addressIn(request: RequestOf<"workflow.checktask">): ReplyAddress {
   const { number, tag } = parseSessionId(request.session);
-  const records = request.records?.map(asBuffer) ?? [];
-  const value = checkedJson("data", data);
-  if ((next === "failed" || next === "blocked") && !isRecordedError(value))
-    throw new TrubaError("BADVALUE", `when next is ${next}, data must have a name and a message`);
-  const turn: RunTurn = {
-    seen,
-    records,
-    used: checkedIndexes(checkedJson("used", request.used) ?? []),
-    next,
-    untilMs: request.untilMs ?? Infinity,
-    data,
-    version,
-    isFinal: request.final === true,
-    running: checkedRunning(request.running),
-    handled: checkedHandled(request.handled),
-  };
-  return {
-    code: operationCodes.workflowTurn,
-    slot: slotOf(tag),
-    growth: records.length === 0 && data === undefined ? 0 : undefined,
-    level: turn.running === "" && turn.handled.length === 0 ? undefined : 3,
-    encode: (writer) => writeRunTurn(writer, { number, tag, epoch, turn }),
-  };
+  return replyAddressOf({ number, restarts: request.restarts, slot: slotOf(tag) }, request);
 }
 
 function receiptOperation(request: RequestOf<"workflow.receipt">): Operation {
@@ -232,43 +238,6 @@ function defineOperation(request: RequestOf<"workflow.define">): Operation {
     settings: { ...workflowDefaults, ...present(given) },
   };
   const encode = (writer: OperationWriter): void => writeDefinition(writer, definition);
-  return { code: operationCodes.workflowDefine, slot: 0, encode };
-}
-
-function checkedJson(field: string, text: string | undefined): Json | undefined {
-  if (text === undefined) return undefined;
-  const bytes = Buffer.byteLength(text);
-  if (bytes > limits.runValueMaxBytes) throw tooLarge(field, bytes, limits.runValueMaxBytes);
-  return parseJson(text, field);
-}
-
-const checkRunning = fieldsCheck(namedFields({ running: runningSteps }));
-
-/** Returns the JSON of the known members only, which bounds its size. */
-function checkedRunning(text: string | undefined): string {
-  if (text === undefined) return "";
-  const running: unknown = checkedJson("running", text);
-  const steps = checkRunning({ running }).running as readonly RunningStep[];
-  return JSON.stringify(
-    steps.map(({ type, name, attempt, startedAtMs }) => ({ type, name, attempt, startedAtMs })),
-  );
-}
-
-const checkHandled = fieldsCheck(namedFields({ handled: handledChildren }));
-
-function checkedHandled(text: string | undefined): readonly RunName[] {
-  if (text === undefined) return [];
-  const handled: unknown = checkedJson("handled", text);
-  return checkHandled({ handled }).handled as readonly RunName[];
-}
-
-function checkedIndexes(used: Json): number[] {
-  if (!Array.isArray(used)) throw new TrubaError("BADVALUE", "used must be an array of indexes");
-  checkedCount("the length of used", used.length, 0, limits.historyRecordsMaxCount);
-  return used.map((index) => checkedCount("an index in used", index, 0, Number.MAX_SAFE_INTEGER));
-}
-
-function isRecordedError(value: Json | undefined): boolean {
-  const { name, message, code = "" } = Object(value) as Readonly<Record<string, unknown>>;
-  return [name, message, code].every((part) => typeof part === "string");
+  const level = given.eventsBytes === undefined ? undefined : 3;
+  return { code: operationCodes.workflowDefine, slot: 0, level, encode };
 }

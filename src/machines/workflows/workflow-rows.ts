@@ -3,7 +3,9 @@
  *
  *     key of a row     u32 number of the kind
  *     body of a row    f64 version, f64 keep ms, f64 keep bytes,
- *                      [f64 number of the last operation that altered it (feature level 3)]
+ *                      [f64 number of the last operation that altered it, [f64 events bytes]]
+ *
+ * The parts in brackets need feature level 3.
  */
 import { limits } from "../../base/limits.ts";
 import { kindOfWorkflow, workflowOfKind } from "../../protocol/workflow-names.ts";
@@ -57,14 +59,14 @@ export class WorkflowRows {
       keepBytes: this.#table.f64(address, 16),
       maxBytes: maxBytes - limits.historyReserveBytes,
       silenceMs,
+      ...(this.#bytesOf(address) > 32 && { eventsBytes: this.#table.f64(address, 32) }),
     };
   }
 
   /** The number of the operation with which a worker last started, or 0. */
   alteredBy(kind: number): number {
     const address = this.#table.find(this.#keyOf(kind), 0, keyBytes);
-    const bytes = this.#table.bodyEnd(address) - this.#table.bodyStart(address);
-    return bytes > 24 ? this.#table.f64(address, 24) : 0;
+    return this.#bytesOf(address) > 24 ? this.#table.f64(address, 24) : 0;
   }
 
   /** The workflow must have no runs. */
@@ -90,21 +92,20 @@ export class WorkflowRows {
     });
     const outcome = kinds.create(kind, true, (number) => index.isUsed(number));
     if (outcome.kind === "error") return outcome;
-    const isNumbered = alters && context.level() >= 3;
-    const address = this.#table.prepare(
-      this.#keyOf(kind.number),
-      0,
-      keyBytes,
-      isNumbered ? 32 : 24,
-    );
+    const { version, keepMs, keepBytes, eventsBytes } = settings;
+    const values = [version, keepMs, keepBytes];
+    if (eventsBytes !== undefined) values.push(alteredBy ?? 0, eventsBytes);
+    else if (alters && context.level() >= 3) values.push(alteredBy);
+    const address = this.#table.prepare(this.#keyOf(kind.number), 0, keyBytes, 8 * values.length);
     const buffer = this.#table.slab.buffer(address);
     const body = this.#table.bodyStart(address);
-    buffer.writeDoubleLE(settings.version, body);
-    buffer.writeDoubleLE(settings.keepMs, body + 8);
-    buffer.writeDoubleLE(settings.keepBytes, body + 16);
-    if (isNumbered) buffer.writeDoubleLE(alteredBy, body + 24);
+    for (const [at, value] of values.entries()) buffer.writeDoubleLE(value, body + 8 * at);
     this.#table.put(address);
     return outcome;
+  }
+
+  #bytesOf(address: number): number {
+    return this.#table.bodyEnd(address) - this.#table.bodyStart(address);
   }
 
   #keyOf(kind: number): Buffer {

@@ -9,7 +9,8 @@ import type { DeliveredRun } from "../../protocol/workflow-verbs.ts";
 import type { State } from "../../state/state.ts";
 import type { Moment, TimedMachine } from "../machine.ts";
 import { type OperationReader, operationCodes, type CodeOf, codesOf } from "../operation.ts";
-import type { Outcome } from "../outcome.ts";
+import { type Outcome, done } from "../outcome.ts";
+import { readReplyAddress } from "../reply-address.ts";
 import type { TableSlots } from "../row-slots.ts";
 import type { RunLayer } from "../sessions/session-read.ts";
 import { fenced, noSession } from "../sessions/session-errors.ts";
@@ -19,24 +20,26 @@ import type { SessionMachine } from "../sessions/sessions.ts";
 import { sortedEntryBytes } from "../sorted-rows.ts";
 import { Receipts } from "./receipts.ts";
 import { RunEvents } from "./run-events.ts";
+import { RunGroups } from "./run-groups.ts";
 import { RunIndex } from "./run-index.ts";
 import { RunLifecycle } from "./run-lifecycle.ts";
 import { RunNotes } from "./run-notes.ts";
+import { RunOutput } from "./run-output.ts";
 import { RunReads } from "./run-reads.ts";
 import { type RunName, noRun } from "./run-errors.ts";
 import { RunRows } from "./run-row.ts";
-import { type RunTables, findRun } from "./run-tables.ts";
+import { type RunTables, findRun, hasLevel3, nameOf } from "./run-tables.ts";
 import {
   type Start,
   readDefinition,
   readLateFailure,
+  readName,
   readReceipt,
   readRunName,
   readRunTurn,
   readSignal,
   readStart,
   readStartingSignal,
-  readWorkflowName,
 } from "./workflow-bodies.ts";
 import { WorkflowRows } from "./workflow-rows.ts";
 
@@ -51,14 +54,16 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
   constructor(state: State, sessionMachine: SessionMachine) {
     const { tables: sessions, life } = sessionMachine.addLayer(this);
     const index = new RunIndex();
-    const runs: RunRows = new RunRows(state, (before, after) => {
-      if (before !== 0) index.leave(runs.indexed(before));
-      if (after !== 0) index.enter(runs.indexed(after));
+    const groups = new RunGroups();
+    const runs = new RunRows(state, (before, after) => {
+      if (before !== 0) this.#index(before, "leave");
+      if (after !== 0) this.#index(after, "enter");
     });
     const workflows = new WorkflowRows(state, sessions);
     const notes = new RunNotes(state);
+    const output = new RunOutput(state, workflows);
     this.events = new RunEvents(state.undo);
-    this.#tables = { sessions, workflows, runs, notes, index, events: this.events };
+    this.#tables = { sessions, workflows, runs, notes, index, groups, output, events: this.events };
     this.#life = new RunLifecycle(this.#tables, life);
     this.reads = new RunReads(this.#tables, this.#life.turns);
     this.receipts = new Receipts(state);
@@ -66,14 +71,26 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
 
   /** The estimated heap memory of the indexes. */
   get indexBytes(): number {
-    const { runs, index } = this.#tables;
+    const { runs, index, groups } = this.#tables;
     const ordered = 2 * index.expiries.size + index.deadlines.size + index.handled.size;
-    return sortedEntryBytes * (runs.count + ordered + this.receipts.count);
+    return sortedEntryBytes * (runs.count + ordered + this.receipts.count) + groups.bytes;
   }
 
   /** `listener` is called during apply when a run fails, finishes or is removed. */
   watch(listener: (name: RunName) => void): void {
     this.#life.ends.onEnd = listener;
+  }
+
+  /** Like {@link watch}, for a run that has new events. */
+  watchOutput(listener: (name: RunName) => void): void {
+    this.#tables.output.onAdded = (run) => listener(nameOf(this.#tables, run));
+  }
+
+  /** For a restore: ensures that no run waits for a task that the backup lacks. */
+  restored(): void {
+    const { runs } = this.#tables;
+    if (hasLevel3(this.#tables))
+      runs.each((address) => this.#life.rewinds.checkTasks(runs.read(address)));
   }
 
   /** Starts a run, whose number is `moment.number`. */
@@ -99,7 +116,7 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
         );
       }
       case operationCodes.workflowDelete:
-        return this.#life.ends.deleteWorkflow(readWorkflowName(operation), moment);
+        return this.#life.ends.deleteWorkflow(readName(operation), moment);
       case operationCodes.workflowSignalOrStart:
         return this.#life.signalOrStart(readStartingSignal(operation, moment), moment);
       case operationCodes.workflowFail: {
@@ -108,6 +125,16 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
         if (session === undefined) return { kind: "count", count: 0 };
         return this.#life.turns.failWaiting(session, failure.error, moment);
       }
+      case operationCodes.workflowReply: {
+        const address = readReplyAddress(operation);
+        this.#life.reply(
+          address,
+          operation.buffer.toString("utf8", operation.at, operation.end),
+          moment,
+        );
+        return done;
+      }
+      case operationCodes.workflowRewind:
       case operationCodes.workflowRemove:
       case operationCodes.workflowCancel:
       case operationCodes.workflowRetry:
@@ -119,15 +146,14 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
   }
 
   loaded(): void {
-    const { runs, index } = this.#tables;
-    runs.each((address) => index.enter(runs.indexed(address)));
+    this.#tables.runs.each((address) => this.#index(address, "enter"));
     this.receipts.loaded();
   }
 
   rowSlots(): TableSlots[] {
-    const { workflows, runs, notes } = this.#tables;
+    const { workflows, runs, notes, output } = this.#tables;
     const ofNotes = notes.slots((number) => runs.slotOf(number));
-    return [workflows.slots(), ...runs.slots(), ofNotes, this.receipts.slots()];
+    return [workflows.slots(), ...runs.slots(), ofNotes, ...output.slots(), this.receipts.slots()];
   }
 
   nextDue(): number {
@@ -153,6 +179,7 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
   delivered(number: number, moment: Moment): DeliveredRun {
     // After an outage or a retry, a take may come before the deadline is handled.
     const run = this.#life.maybeTimeOut(number, moment);
+    this.#tables.output.discardOpen(run);
     // A blocked run remains blocked until its replay has succeeded.
     const state = run.state === "waiting" ? "running" : run.state;
     if (state !== run.state) this.#tables.runs.put({ ...run, state });
@@ -166,6 +193,13 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
 
   slotOf(number: number): number {
     return this.#tables.runs.slotOf(number);
+  }
+
+  #index(address: number, change: "enter" | "leave"): void {
+    const { runs, index, groups } = this.#tables;
+    const run = runs.indexed(address);
+    index[change](run);
+    if (run.extension.groupPlace !== "none") groups[change](runs.read(address));
   }
 
   #turn(operation: OperationReader, moment: Moment): Outcome {
@@ -198,6 +232,8 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
       return this.#life.cancel(run, hasOption ? operation.f64() : undefined, moment);
     if (operation.code === operationCodes.workflowRetry)
       return this.#life.retry(run, hasOption, moment);
+    if (operation.code === operationCodes.workflowRewind)
+      return this.#life.rewind(run, readName(operation), moment);
     return this.#life.signal(run, readSignal(operation, moment), moment);
   }
 }

@@ -9,7 +9,7 @@ import { errorOf } from "../../machines/outcome.ts";
 import { recordKey } from "../../machines/records/record-request.ts";
 import { readSchedules } from "../../machines/schedules/schedule-read.ts";
 import type { Partition } from "../../partition/partition.ts";
-import { subjectOfRun } from "../../partition/watchers.ts";
+import { subjectOfOutput, subjectOfRun } from "../../partition/watchers.ts";
 import { type WorkSource, missingIn } from "../../partition/work-view.ts";
 import {
   type AnyRequest,
@@ -111,6 +111,20 @@ export const queries = {
     });
   },
 
+  /** Waits for a run's events, or for its end. */
+  output(
+    partition: Partition,
+    request: RequestOf<"workflow.events">,
+    until: Until,
+  ): Promise<ResponseOf<"workflow.events">> {
+    mustSupport(partition, "workflow.events");
+    return until({
+      subject: subjectOfOutput(request),
+      read: ({ stack }) => stack.workflows.reads.events(request),
+      isAnswer: (page) => hasNews(page),
+    });
+  },
+
   /** Waits for events. `number` detects a recreated queue, whose event numbers start over. */
   events(
     _: Partition,
@@ -129,7 +143,7 @@ export const queries = {
         request = { ...request, after: page.last };
         return { page, number };
       },
-      isAnswer: ({ page }) => hasEventsOrGap(page),
+      isAnswer: ({ page }) => hasNews(page),
     });
   },
 
@@ -174,8 +188,8 @@ export function runQuery(
   return Reflect.apply(queries[name], undefined, [partition, input, until]);
 }
 
-export function hasEventsOrGap({ events, missed }: Page): boolean {
-  return events.length > 0 || missed > 0;
+export function hasNews(page: Page | ResponseOf<"workflow.events">): boolean {
+  return page.events.length > 0 || page.missed > 0 || "ended" in page;
 }
 
 /** Workflows need feature level 2. Below it, "no such run" would hide the real cause. */

@@ -8,7 +8,7 @@
  *     queue.pushmany   QUEUE           for each task: u32 bytes (little-endian), then the bytes
  *     session.new      session KIND    the first record, if any
  *     workflow.start   workflow NAME   the input as JSON, if any
- *     workflow.timed   workflow NAME   the same, for a run with a delay or timeout
+ *     workflow.timed   workflow NAME   the same, for a run with a delay, timeout or group
  *
  * The options are the other fields of the request, as JSON. The 64-bit priority is a string.
  * Version 0.5.0 would ignore newer options, but refuses a row whose verb it does not know.
@@ -27,7 +27,7 @@ const keyedVerb = "queue.pushkey";
 const timedVerb = "workflow.timed";
 const level3Features = new Map([
   [keyedVerb, "key"],
-  [timedVerb, "a run's delay or timeout"],
+  [timedVerb, "a run's delay, timeout or group"],
 ]);
 const lengthBytes = 4;
 /** Retries are grouped by target, so prefixes keep kinds and workflows distinct from queues. */
@@ -62,7 +62,7 @@ export function inboxPushOf(asked: AnyRequest, id: string): InboxPush {
       options,
       input === undefined ? input : Buffer.from(input),
     );
-    return isTimed(options) ? { ...start, verb: timedVerb } : start;
+    return isTimed(options) || options.group !== undefined ? { ...start, verb: timedVerb } : start;
   }
   if (asked.verb !== "session.new") throw unknownVerb(asked.verb);
   const { kind, data, ...options } = asked.request;
@@ -104,8 +104,8 @@ function requestOf({ verb, target, options, payload }: InboxPush): AnyRequest {
     return { verb, request: { afterMs: 0, ...given, kind, ...(payload && { data: payload }) } };
   }
   if (verb === "workflow.start" || verb === timedVerb) {
-    if (verb !== timedVerb && isTimed(given))
-      throw new Error(`a delay or timeout needs the verb ${timedVerb}`);
+    if (verb !== timedVerb && (isTimed(given) || "group" in given))
+      throw new Error(`a delay, timeout or group needs the verb ${timedVerb}`);
     const workflow = target.replace(workflowPrefix, "");
     return {
       verb: "workflow.start",

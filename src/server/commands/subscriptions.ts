@@ -11,6 +11,7 @@ import { verbs } from "../../protocol/verbs.ts";
 import type { Call } from "../call.ts";
 import type { Command, CommandFacts, ControlCommand } from "../command.ts";
 import type { RespClient } from "../resp/resp-client.ts";
+import type { PushKind } from "../resp/subscriptions.ts";
 import { type ParsedRequest, VerbParser, numberIn, textIn } from "../verb-call.ts";
 import { argumentFacts, usageLine } from "../verb-command.ts";
 
@@ -46,7 +47,7 @@ interface SubscribeParts {
   readonly fields: readonly VerbField[];
   readonly help: string;
   readonly keys: CommandFacts["keys"];
-  readonly pushes: "truba.tasks" | "truba.sessions" | "truba.events" | "truba.result";
+  readonly pushes: PushKind;
   /**
    * Validates the request when a partition has no local replica, since `begin` cannot then fail
    * synchronously. May fill in missing fields of the request.
@@ -278,6 +279,30 @@ export const subscriptionCommands: readonly Command[] = [
     }),
     role: "read",
     since: verbs["workflow.result"].since,
+    flags: ["readonly", ...facts.flags],
+  },
+  {
+    ...subscribe({
+      name: "WORKFLOW.FOLLOW",
+      fields: [
+        ...verbs["workflow.events"].fields.filter(({ name }) => name !== "waitMs"),
+        creditField,
+      ],
+      help: "Subscribe to a run's events. Each credit allows one WORKFLOW.EVENTS reply, pushed as `>3 truba.output id answers`. Close the subscription after a reply that has `ended`. RESP3 only.",
+      keys: [0, 0, 0],
+      pushes: "truba.output",
+      check: () => Promise.resolve(),
+      begin(parsed, count, { context }, sink) {
+        const request = {
+          ...parsed,
+          workflow: textIn(parsed, "workflow"),
+          id: textIn(parsed, "id"),
+        };
+        return context.node.requests.watches.subscribeToOutput(request, count, sink);
+      },
+    }),
+    role: "read",
+    since: verbs["workflow.events"].since,
     flags: ["readonly", ...facts.flags],
   },
   credit,

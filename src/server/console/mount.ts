@@ -34,6 +34,7 @@ const passedHeaders = [
   "idempotency-key",
   "if-match",
   "if-none-match",
+  "last-event-id",
   "traceparent",
 ];
 

@@ -2,6 +2,7 @@
  * Server-sent events on the wire (HTML standard §9.2):
  *
  *     event: NAME LF
+ *     [id: NUMBER LF]
  *     data: JSON, which has no line ends LF
  *     LF
  *
@@ -19,8 +20,8 @@ export interface EventOutput {
   /** Whether so much output is unread that sending should wait for `drained`. */
   readonly full: boolean;
   send(event: string, data: unknown): void;
-  /** Like `send`, for data that is already JSON text. */
-  sendText(event: string, json: string): void;
+  /** Like `send`, for data that is already JSON text. A browser resumes after the last `id`. */
+  sendText(event: string, json: string, id?: number): void;
   end(): void;
   /** Calls `listener` whenever the client has read all buffered output. */
   onDrained(listener: () => void): void;
@@ -76,13 +77,13 @@ export class ResponseEvents implements EventOutput, Reader {
     this.sendText(event, JSON.stringify(data));
   }
 
-  sendText(event: string, json: string): void {
+  sendText(event: string, json: string, id?: number): void {
     if (this.#begin !== undefined) {
       this.#begin();
       this.#begin = undefined;
       this.#keepAlive();
     }
-    this.#write(`event: ${event}\ndata: ${json}\n\n`);
+    this.#write(`event: ${event}\n${id === undefined ? "" : `id: ${id}\n`}data: ${json}\n\n`);
   }
 
   end(): void {

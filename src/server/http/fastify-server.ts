@@ -265,7 +265,7 @@ function missing(
     void reply.headers({
       "access-control-allow-methods": allow,
       "access-control-allow-headers":
-        "Authorization, Content-Type, Idempotency-Key, If-Match, If-None-Match, traceparent, tracestate",
+        "Authorization, Content-Type, Idempotency-Key, If-Match, If-None-Match, Last-Event-ID, traceparent, tracestate",
       "access-control-max-age": "600",
     });
     return undefined;

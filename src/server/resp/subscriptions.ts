@@ -5,6 +5,7 @@
  *     >3 truba.sessions <id> <array of sessions>
  *     >3 truba.events   <id> <array of QUEUE.EVENTS replies>
  *     >3 truba.result   <id> <array of at most one WORKFLOW.RESULT reply>    only once
+ *     >3 truba.output   <id> <array of WORKFLOW.EVENTS replies>
  *     >3 truba.document <id> <event>            a map: see protocol/document-fields.ts
  *     >2 truba.notice   <notice>                after SUBSCRIPTION.NOTICES: see protocol/notice.ts
  *     >4 truba.ended    <id> <code> <text>      the subscription's last push
@@ -23,10 +24,14 @@ import type { RespWriter } from "../../protocol/resp-writer.ts";
 import type { ClientConnection } from "../client-connection.ts";
 import { writeDocumentAnswer, writeResponse } from "./response-writer.ts";
 
+export type PushKind = `truba.${"tasks" | "sessions" | "events" | "result" | "output"}`;
+
 export class Subscriptions {
   readonly #open = new Map<number, TakeSubscription>();
-  /** The ids in `#open` that await the result of a run. */
+  /** The ids in `#open` that await the result or the events of a run. */
   readonly #results = new Set<number>();
+  /** The ids of the subscriptions to events that found the output buffer full. */
+  readonly #paused = new Set<number>();
   readonly #watches = new Set<DocumentWatch>();
   /** Whether a document watch is paused because the output buffer was full. */
   #held = false;
@@ -44,12 +49,10 @@ export class Subscriptions {
   }
 
   /** `kind` names the pushes. Returns the id before anything is pushed. Throws TrubaError. */
-  open(
-    kind: "truba.tasks" | "truba.sessions" | "truba.events" | "truba.result",
-    begin: (sink: ItemsSink<object>) => TakeSubscription,
-  ): number {
+  open(kind: PushKind, begin: (sink: ItemsSink<object>) => TakeSubscription): number {
     const isResult = kind === "truba.result";
-    this.#mustHaveRoom(isResult);
+    const isOfRun = isResult || kind === "truba.output";
+    this.#mustHaveRoom(isOfRun);
     const id = this.#nextId++;
     const subscription = begin({
       items: (items) => {
@@ -58,7 +61,12 @@ export class Subscriptions {
         writeResponse(isResult && this.#client.full ? [] : items, this.#reply);
         this.#client.mark();
         if (isResult) this.#forget(id);
-        if (isResult || kind === "truba.events") this.#client.flushSoon();
+        if (isOfRun || kind === "truba.events") this.#client.flushSoon();
+      },
+      isFull: () => {
+        const { full } = this.#client;
+        if (full) this.#paused.add(id);
+        return full;
       },
       ended: (error) => {
         this.#end(id, error);
@@ -67,7 +75,7 @@ export class Subscriptions {
       },
     });
     this.#open.set(id, subscription);
-    if (isResult) this.#results.add(id);
+    if (isOfRun) this.#results.add(id);
     return id;
   }
 
@@ -110,9 +118,11 @@ export class Subscriptions {
     this.#client.mark();
   }
 
-  /** Resumes paused document watches if the output buffer has space. */
+  /** Resumes paused subscriptions and document watches if the output buffer has space. */
   resume(): void {
-    if (!this.#held || this.#client.full) return;
+    if ((!this.#held && this.#paused.size === 0) || this.#client.full) return;
+    for (const id of this.#paused) this.maybeCredit(id, 0);
+    this.#paused.clear();
     this.#held = false;
     for (const watch of this.#watches) watch.resume();
   }
@@ -139,10 +149,10 @@ export class Subscriptions {
     this.#results.clear();
   }
 
-  /** Results have their own limit, so that many of them never keep a worker from subscribing. */
-  #mustHaveRoom(isResult = false): void {
-    const [count, what, maxCount] = isResult
-      ? [this.#results.size, "awaited results", limits.connectionResultsMaxCount]
+  /** Runs have their own limit, so that many of them never keep a worker from subscribing. */
+  #mustHaveRoom(isOfRun = false): void {
+    const [count, what, maxCount] = isOfRun
+      ? [this.#results.size, "awaited results and followed runs", limits.connectionResultsMaxCount]
       : [
           this.#open.size - this.#results.size,
           "subscriptions",
@@ -158,6 +168,7 @@ export class Subscriptions {
   #forget(id: number): void {
     this.#open.delete(id);
     this.#results.delete(id);
+    this.#paused.delete(id);
   }
 
   #end(id: number, error: Error): void {

@@ -35,6 +35,8 @@ describe("shell commands for verbs", () => {
         "session.reclaim",
         "workflow.turn",
         "workflow.fail",
+        "workflow.pushtask",
+        "workflow.checktask",
         "workflow.receipt",
       ],
     );

@@ -14,7 +14,7 @@ describe("a signal with start", () => {
       return text;
     });
     const send = (text: string, start: number) => w.runs.signal("r", "message", text, { start });
-    assert.deepEqual(await send("first", 1), { id: "r", created: true });
+    assert.deepEqual(await send("first", 1), { id: "r", created: true, lastEvent: 0 });
     const { result, restarts } = await w.after();
     assert.deepEqual([result, restarts], ["late", 1]);
     assert.deepEqual(pluck(await Promise.all([send("a", 3), send("b", 4)]), "created"), [

@@ -65,6 +65,10 @@ suite("workflows at feature level 2", () => {
         () => runs.signal("a", "go", 1, { start: null }),
         () => runs.retry("a", { force: true }),
         () => runs.delete(),
+        () => runs.start(0, { group: "g" }),
+        () => runs.schedules.create("g", 0, { cron: "@daily", group: "g" }),
+        () => runs.retry("a", { from: "s" }),
+        () => runs.events("a").next(),
       ])
         await assert.rejects(
           call(),
@@ -78,5 +82,14 @@ suite("workflows at feature level 2", () => {
         String(await runs.result((await runs.start()).id)),
         /ctx.scope needs feature level 3/,
       );
+      const others = db.workflows("other");
+      others.work({ onError() {} }, (ctx, emits) =>
+        emits ? ctx.step("s", ({ emit }) => emit(1), { attempts: 1 }) : ctx.task("t", "default", 1),
+      );
+      for (const emits of [true, false])
+        await assert.rejects(
+          others.result((await others.start(emits)).id),
+          emits ? /emit needs feature level 3/ : /ctx.task needs feature level 3/,
+        );
     });
 });

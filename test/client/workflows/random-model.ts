@@ -85,6 +85,7 @@ export class Model {
       this.#unfinished.set(key, (this.#unfinished.get(key) ?? 0) + count);
     this.eventsCount++;
     if (event.event === "started") add(event.call, 1);
+    if (event.event === "rewind") for (const key of event.renews) this.#unfinished.delete(key);
     if (event.event !== "attempt" && event.event !== "error") return;
     const key = `${event.type} ${event.occurrence} ${event.name}`;
     add(key, event.isUnfinished || (this.#unfinished.get(key) ?? 0) > 1 ? Infinity : -1);
@@ -116,7 +117,7 @@ export class Model {
     const call = this.#find(`${event.type} ${event.occurrence} ${event.name}`);
     const isStopping = this.isStopping(call);
     call.events.push(event);
-    if (event.event === "attempt" && !isStopping)
+    if (event.event === "attempt" && !isStopping && call.type !== "task")
       assert.ok(call.events.length < attemptsCount, `${call.path} gets too many attempts`);
     if (event.event === "done" && call.type === "undo")
       this.#undoable = this.#undoable.filter(({ path }) => path !== call.path);
@@ -124,7 +125,7 @@ export class Model {
     if (isStopping)
       assert.match(
         `${call.type} ${event.event}`,
-        /^step attempt|^(step|child|atomic) done/,
+        /^(step|task) attempt|^task begun|^(step|child|task|atomic) done/,
         call.path,
       );
     if (isStopping || event.event === "begun" || event.event === "attempt") return call;
@@ -192,7 +193,7 @@ export class Model {
       (call) => call.type === type && nameOf(call.leaf) === nameOf(leaf),
     );
     const occurrence = given ?? same.length + 1;
-    const key = `${type} ${occurrence} ${nameOf(leaf)}${type === "undo" && leaf.is === "child" ? " (child)" : ""}`;
+    const key = `${type} ${occurrence} ${nameOf(leaf)}${type === "undo" && leaf.is !== "step" ? ` (${leaf.is})` : ""}`;
     let settlers: Pick<ModelCall, "resolve" | "reject"> | undefined;
     const promise = new Promise((resolve, reject) => {
       settlers = { resolve, reject };
@@ -264,8 +265,7 @@ export class Model {
     const undone = async (): Promise<void> => {
       if (scope.end === undefined && !scope.isClosed) scope.rollbackAt = at;
       const isAwaited = (call: ModelCall): boolean =>
-        this.#stops(scope, call) ||
-        (call.scope === scope && /step|atomic/.test(call.type) && !call.isDeferred);
+        this.#stops(scope, call) || (call.scope === scope && isWork(call) && !call.isDeferred);
       const waits =
         scope.rollbackAt === undefined ? scope.stops.length > 0 : [...this.open].some(isAwaited);
       try {
@@ -299,7 +299,7 @@ export class Model {
       own !== scope ||
       type === "scope" ||
       "undo" in leaf ||
-      (type === "child" && at !== scope.rollbackAt);
+      (/child|task/.test(type) && at !== scope.rollbackAt);
     return scope.rollbackAt !== undefined && isUndoable;
   }
 
@@ -384,6 +384,10 @@ export class Model {
       call.isDeferred &&= call.scope.rollbackAt !== undefined;
     }
   }
+}
+
+function isWork({ type, events }: ModelCall): boolean {
+  return type === "task" ? events.at(-1)?.event !== "begun" : /step|atomic/.test(type);
 }
 
 function untilStop({ stops }: ModelScope): Promise<Error | undefined> {

@@ -1,5 +1,6 @@
 /** The observations of a play, and their checks against the model. */
 import assert from "node:assert/strict";
+import { isDeepStrictEqual } from "node:util";
 import { must } from "../../../src/base/assert.ts";
 import type { CallEvent, HistoryEvent } from "../../../src/protocol/workflow-history.ts";
 import { Model, type ModelCall } from "./random-model.ts";
@@ -18,6 +19,8 @@ export interface Life {
    * The starts of steps and undos, each with the number of durable events and ends at that time.
    */
   readonly starts: Start[];
+  /** By the place of a step's result: the attempt that the writing worker ran last. */
+  readonly recorded: Map<number, Start>;
 }
 
 export interface Start {
@@ -32,6 +35,9 @@ export interface Start {
   readonly stamp: string;
   /** Whether the attempt has succeeded, even if that was never recorded. */
   hasActed?: boolean;
+  readonly worker: unknown;
+  /** What it has emitted. No two attempts emit the same value. */
+  readonly output: string[];
 }
 
 export interface SentSignal {
@@ -48,18 +54,23 @@ export interface Run {
   isCancelled: boolean;
 }
 
-/** Returns how many tasks each atomic group must have pushed; `undefined` allows none or one. */
+/**
+ * Returns how many tasks each execution of an atomic group must have pushed; `undefined` allows
+ * none or one.
+ */
 export async function checkRuns(
   runs: ReadonlyMap<string, Run>,
-): Promise<Map<string, number | undefined>> {
-  const tasks = new Map<string, number | undefined>();
+): Promise<Map<string, (number | undefined)[]>> {
+  const tasks = new Map<string, (number | undefined)[]>();
   const keys = new Set<string>();
   const keyed = new Set<string>();
-  for (const { id, lives, signals } of runs.values()) {
+  for (const [name, { id, lives, signals }] of runs) {
     const unused = [...signals];
     for (const [restarts, life] of lives.entries()) {
-      for (const { type, path, key, ends, stamp } of life.starts) {
-        const call = `${id} ${restarts} ${type} ${path}`;
+      checkKeysAfterRewinds(life);
+      for (const { type, path, key: own, at, ends, stamp } of life.starts) {
+        const key = `${own} ${lastRewind(life, at)}`;
+        const call = `${name} ${restarts} ${lastRewind(life, at)} ${type} ${path}`;
         const first = life.starts.find((each) => each.path === path && each.ends === ends);
         assert.equal(stamp, first?.stamp, `the time or UUID before ${call} has changed`);
         assert.ok(ends < life.ends.length, `${call} started after the end of its run`);
@@ -71,20 +82,79 @@ export async function checkRuns(
         keys.add(key);
       }
       const calls = new Map<HistoryEvent, ModelCall>();
-      for (const ends of life.ends.keys())
+      const counts = new Map<string, number | undefined>();
+      for (const ends of life.ends.keys()) {
         for (const { type, path, events } of await checkPass(life, ends, calls, runs)) {
           const outcome = events.at(-1)?.event;
           const count = outcome === undefined ? undefined : Number(outcome === "done");
-          if (type === "atomic") tasks.set(`${id} ${restarts} ${path}`, count);
+          if (type === "atomic") counts.set(path, count);
         }
+        if (life.ends[ends]?.next === "rewind") counts.clear();
+      }
+      const repeated = rewoundPlaces(life)
+        .map((at) => must(life.events[at]))
+        .flatMap((event) =>
+          event.event === "done" && event.type === "atomic"
+            ? [[must(calls.get(event)).path, 1] as const]
+            : [],
+        );
+      for (const [path, count] of [...counts, ...repeated])
+        tasks.set(`${id} ${restarts} ${path}`, [
+          ...(tasks.get(`${id} ${restarts} ${path}`) ?? []),
+          count,
+        ]);
       for (const [at, event] of life.events.entries())
         if ("type" in event) {
           const seen = { writtenMs: must(life.writtenMs[at]), unused, runs };
           checkEvent(event, must(calls.get(event)), seen);
+        } else if (event.event === "rewind") {
+          const skipped = event.skips.map((place) => must(life.events[place]));
+          unused.unshift(
+            ...skipped.flatMap((each) =>
+              signals.filter(
+                (signal) =>
+                  "signal" in each && each.signal === signal.name && each.value === signal.value,
+              ),
+            ),
+          );
         }
     }
   }
   return tasks;
+}
+
+/** The places that going back has skipped, within the first `length` events. */
+export function rewoundPlaces({ events }: Life, length = Infinity): number[] {
+  return [
+    ...new Set(
+      events.slice(0, length).flatMap((event) => (event.event === "rewind" ? event.skips : [])),
+    ),
+  ];
+}
+
+function lastRewind({ events }: Life, before: number): number {
+  return events.slice(0, before).findLastIndex(({ event }) => event === "rewind");
+}
+
+/** A key is never used after its result is recorded, and only a result or an undo renews it. */
+function checkKeysAfterRewinds({ starts, recorded, events }: Life): void {
+  const last = new Map<string, Start>();
+  for (const start of starts.filter(({ type }) => type === "step")) {
+    const { key, at, path } = start;
+    const isSpent = (each: string) =>
+      [...recorded].some(([place, done]) => done.key === each && place < at);
+    const [, call = ""] = /\.step\.(\w\.\d+)/.exec(key) ?? [];
+    const before = last.get(call) ?? start;
+    const wasUndone = events
+      .slice(before.at, at)
+      .some(
+        (each) =>
+          "type" in each && each.type === "undo" && `${each.name}.${each.occurrence}` === call,
+      );
+    assert.ok(!isSpent(key), `${path} has the key of a step that has succeeded`);
+    assert.ok(key === before.key || isSpent(before.key) || wasUndone, `${path} has lost its key`);
+    last.set(call, start);
+  }
 }
 
 /** Follows the history up to one of its ends. Each retry begins a new pass from the start. */
@@ -97,6 +167,7 @@ async function checkPass(
   const { at: length, wasCancelled, ...end } = must(life.ends[ends]);
   const events = life.events.slice(0, length);
   const skips = events.flatMap((event) => (event.event === "failed" ? event.skips : []));
+  const rewound = rewoundPlaces(life, length);
   const model = new Model();
   await model.start(life.input);
   for (let at = 0; at <= length; at++) {
@@ -105,6 +176,7 @@ async function checkPass(
     const event = events[at];
     if (event === undefined) break;
     model.note(event);
+    if (rewound.includes(at)) continue;
     if (skips.includes(at)) {
       const call = calls.get(event);
       const wasStopped =
@@ -122,6 +194,7 @@ async function checkPass(
     if (call?.inner?.isClosed && event.event === "error" && !call.inner.hasUndoFailed)
       checkUndone(`${call.path}.`, model, life, runs);
   }
+  if (end.next === "rewind") return model.calls;
   assert.deepEqual(end, model.end, "the outcome is not the one that the history implies");
   if (end.next === "cancelled") checkUndone("p", model, life, runs);
   if (wasCancelled)
@@ -131,7 +204,7 @@ async function checkPass(
     );
   for (const { type, path, events: own } of end.next === "failed" ? [] : model.open) {
     const mayBeOpen =
-      type === "sleep" || type === "waitFor" || (type === "child" && own.length > 0);
+      type === "sleep" || type === "waitFor" || (/child|task/.test(type) && own.length > 0);
     assert.ok(mayBeOpen, `the run has ended without ${type} ${path}`);
   }
   return model.calls;
@@ -140,8 +213,8 @@ async function checkPass(
 const isDone = ({ events }: ModelCall): boolean => events.at(-1)?.event === "done";
 
 /**
- * The promise of a stop, checked on the history and on what steps really did: nothing under `prefix`
- * is open, and whatever has finished there was undone exactly once.
+ * The promise of a stop, checked on the history and on what steps really did: nothing under
+ * `prefix` is open, and whatever has finished there was undone exactly once.
  */
 function checkUndone(
   prefix: string,
@@ -162,6 +235,8 @@ function checkUndone(
     const [childEnd] = child?.lives.at(-1)?.ends ?? [];
     if (childEnd?.next === "done" && call.events.length === 1)
       assert.fail(`the child ${path} has finished unnoticed`);
+    if (type === "task")
+      assert.notEqual(call.events.at(-1)?.event, "begun", `the task ${path} outlives its stop`);
     if (type === "undo" || !("undo" in leaf)) continue;
     const undos = model.calls.filter(
       (each) => each.type === "undo" && each.path === path && isDone(each),
@@ -171,6 +246,7 @@ function checkUndone(
         start.type === "step" &&
         start.path === path &&
         start.hasActed &&
+        start.at > lastRewind(life, model.eventsCount) &&
         start.at < model.eventsCount,
     );
     const maybe = scope.undoesUnfinished && type === "step" ? Math.min(undos.length, 1) : 0;
@@ -204,10 +280,10 @@ function checkEvent(
   const begun = first?.event === "begun" ? first : undefined;
   const untilMs = begun?.untilMs ?? Infinity;
   if (event === begun) {
-    const ms = ("ms" in leaf ? leaf.ms : undefined) ?? Infinity;
+    const ms = ("ms" in leaf && type !== "task" ? leaf.ms : undefined) ?? Infinity;
     return assert.equal(untilMs, event.atMs + ms, `the deadline of ${path}`);
   }
-  if (type === "step" && event.event === "done")
+  if (/step|task/.test(type) && event.event === "done")
     assert.equal(event.value, path, "a step has the result of another");
   if (type === "sleep" || event.event === "timeout")
     assert.ok(seen.writtenMs >= untilMs, `${type} ${path} ended early`);
@@ -227,9 +303,14 @@ function checkEvent(
   if (type === "child" && leaf.is === "child") {
     // A stop also records the result of a child whose start a retry has skipped.
     if (begun === undefined) return assert.equal(event.event, "done");
-    const child = must(seen.runs.get(must(begun.child).id));
-    const { input, ends } = must(child.lives.at(-1));
-    assert.deepEqual(input.body, leaf.body, `${path} has the child of another call`);
+    // After going back, a new child may replace a failed one under the same id.
+    const lives = [...seen.runs.values()].flatMap(
+      (run) => (run.id === begun.child?.id && run.lives.at(-1)) || [],
+    );
+    const ends = lives.flatMap((life) =>
+      isDeepStrictEqual(life.input.body, leaf.body) ? life.ends : [],
+    );
+    assert.ok(ends.length > 0, `${path} has the child of another call`);
     const told = event.event === "done" ? event.value : "error" in event && event.error.message;
     const isTold = ends.some(({ next, data }) =>
       next === "cancelled" ? String(told).endsWith("was cancelled") : data === told,

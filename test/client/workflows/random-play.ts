@@ -15,7 +15,7 @@ import type { Node } from "../../../src/node/node.ts";
 import type { AnyRequest, DeliveredSession } from "../../../src/protocol/requests.ts";
 import { decodeEvent, decodeHistory, firstRecord } from "../../../src/protocol/workflow-history.ts";
 import { isFinished } from "../../../src/protocol/workflow-verbs.ts";
-import type { Life, Run, Start } from "./random-oracle.ts";
+import { type Life, rewoundPlaces, type Run, type Start } from "./random-oracle.ts";
 import { never, WorkerProcess } from "./random-process.ts";
 import {
   type Atomic,
@@ -40,7 +40,13 @@ export const workerFaults = [
   "stalls for hours",
   "gets the answer late",
 ] as const;
-export const outsideEvents = ["signal x", "signal y", "cancel", "create the queue"] as const;
+export const outsideEvents = [
+  "signal x",
+  "signal y",
+  "cancel",
+  "create the queue",
+  "go back",
+] as const;
 export type Happening = (typeof workerFaults)[number] | (typeof outsideEvents)[number];
 
 export interface Plan {
@@ -54,6 +60,8 @@ export interface Plan {
   readonly gapMs: number;
   /** The timeout of the first run. */
   readonly timeout?: number | undefined;
+  /** Each number picks a step to go back to, when the first run next waits or has failed. */
+  readonly backs?: readonly number[];
 }
 
 export interface Stage {
@@ -67,6 +75,8 @@ export interface Stage {
 }
 
 export const definition = workflow("random", { silence: "1s", keep: "1h" });
+export const taskQueueOf = (tag: string) =>
+  queue(`{${tag}}tasks`, { schema: json<Work & { path: string }>(), result: json<string>() });
 const tickMs = 100;
 const playMaxMs = 60_000;
 const writesMaxCount = 2_000;
@@ -86,6 +96,7 @@ export class Play {
   #worker: { readonly process: WorkerProcess; stop(): Promise<void> } | undefined;
   /** How often a failed run was retried or cancelled. After that, no step fails permanently. */
   #repairs = 0;
+  #backsCount = 0;
   #isOver = false;
 
   constructor(stage: Stage, plan: Plan) {
@@ -115,7 +126,9 @@ export class Play {
   async checkHistories(): Promise<void> {
     const { channel, random, replayed } = this.#stage;
     const code = (ctx: WorkflowContext, input: unknown) => this.#code(ctx, input as Input);
-    for (const { id, lives } of this.runs.values()) {
+    for (const [name, { id, lives }] of this.runs) {
+      if (name !== id) continue;
+      await this.#checkOutput(id, lives);
       const stored = await channel.call("workflow.history", { workflow: "random", id });
       assert.deepEqual(decodeHistory(stored.records).events, lives.at(-1)?.events ?? []);
       for (const { input, events } of lives) {
@@ -131,6 +144,37 @@ export class Play {
     }
   }
 
+  /** A reader that follows the rules is left with the output of the recorded attempts. */
+  async #checkOutput(id: string, lives: readonly Life[]): Promise<void> {
+    const open = new Map<number, unknown[]>();
+    const committed = new Map<number, unknown[]>();
+    let count = 0;
+    for await (const { number, type, first, value } of this.#stage.db
+      .workflows(definition)
+      .events(id)) {
+      assert.ok(number === ++count && type !== "missed", "the events have a gap");
+      if (number === first) open.set(first, []);
+      if (type === "value") must(open.get(first), "a value follows its attempt's end").push(value);
+      else
+        assert.ok(
+          open.has(first) || (type === "discard" && committed.delete(first)),
+          "an attempt ends twice",
+        );
+      if (type === "commit") committed.set(first, must(open.get(first)));
+      if (type !== "value") open.delete(first);
+    }
+    const recorded = lives.flatMap((life) =>
+      [...life.recorded].filter(
+        ([at, { output }]) => output.length > 0 && !rewoundPlaces(life).includes(at),
+      ),
+    );
+    assert.equal(open.size, 0, "an attempt is neither committed nor discarded");
+    assert.deepEqual(
+      [...committed.values()],
+      recorded.map(([, { output }]) => output),
+    );
+  }
+
   queueName(target: Atomic["queue"]): string {
     return target === "late"
       ? `{far}late-${this.#plan.id.slice(6)}`
@@ -140,6 +184,8 @@ export class Play {
   /** Supplies the outside actions that runs wait for. Returns whether all runs have finished. */
   async #attend(): Promise<boolean> {
     const runs = this.#stage.db.workflows(definition);
+    const back = this.#plan.backs?.[this.#backsCount];
+    if (back !== undefined && (await this.#goBack(back))) this.#backsCount++;
     const seen = await runs.list({ count: 1_000, state: "running" });
     let isOver = seen.length === 0;
     for (const { id } of await runs.list({ state: "waiting" })) {
@@ -175,6 +221,22 @@ export class Play {
       .catch((error: TrubaError) => assert.equal(error.code, "RUNSTATE"));
   }
 
+  /** Returns whether the node has accepted the request. */
+  async #goBack(pick: number): Promise<boolean> {
+    const runs = this.#stage.db.workflows(definition);
+    const { steps = [] } = await runs.get(this.#plan.id);
+    const targets = steps.filter(({ type, state }) => type !== "undo" && state !== "skipped");
+    const step = targets[pick % targets.length];
+    if (step === undefined) return false;
+    return runs.retry(this.#plan.id, { from: `${step.type}:${step.name}` }).then(
+      () => true,
+      ({ message }: Error) => (
+        assert.match(message, /can go back$|whose undo has run|no such step/),
+        false
+      ),
+    );
+  }
+
   async #cancel(id: string): Promise<void> {
     const isAcknowledged = await this.#stage.db.workflows(definition).cancel(id);
     if (isAcknowledged) this.#run(id).isCancelled = true;
@@ -183,6 +245,7 @@ export class Play {
   async #happen(what: Happening): Promise<void> {
     if (this.#isOver) return;
     if (what === "cancel") await this.#cancel(this.#plan.id);
+    else if (what === "go back") await this.#goBack(this.writesCount);
     else if (what === "create the queue")
       await this.#stage.db.queue(this.queueName("late")).create();
     else await this.#signal(this.#plan.id, what.slice(-1));
@@ -194,7 +257,9 @@ export class Play {
     const process: WorkerProcess = new WorkerProcess(node, clock, {
       delivered: (session) => this.#delivered(session),
       write: (requests, send, id) =>
-        this.#interrupt(process, () => send().then((answer) => (this.#note(requests, id), answer))),
+        this.#interrupt(process, () =>
+          send().then((answer) => (this.#note(requests, id, process), answer)),
+        ),
     });
     this.processes.push(process);
     const onError = (error: unknown): void => {
@@ -244,20 +309,53 @@ export class Play {
 
   #delivered({ session, run, records }: DeliveredSession): void {
     const { id, restarts } = must(run);
-    const input = decodeHistory(records).input as Input;
+    const { input, events } = decodeHistory(records);
+    if (!this.#bySession.has(session) && this.#run(id).lives.length > 0) {
+      this.runs.set(`${id} before ${session}`, this.#run(id));
+      this.runs.delete(id);
+    }
     this.#bySession.set(session, this.#run(id));
-    this.#run(id).lives[restarts] ??= { input, events: [], writtenMs: [], ends: [], starts: [] };
+    const life = (this.#run(id).lives[restarts] ??= {
+      input: input as Input,
+      events: [],
+      writtenMs: [],
+      ends: [],
+      starts: [],
+      recorded: new Map(),
+    });
+    // Only the node writes these events.
+    for (const event of events.slice(life.events.length)) {
+      if (event.event !== "rewind") break;
+      life.ends.push({ at: life.events.length, next: "rewind", wasCancelled: false });
+      life.events.push(event);
+      life.writtenMs.push(event.atMs);
+    }
   }
 
   /** Records requests that the node has acknowledged. */
-  #note([first]: readonly AnyRequest[], requestId: string | undefined): void {
+  #note(
+    [first]: readonly AnyRequest[],
+    requestId: string | undefined,
+    worker: WorkerProcess,
+  ): void {
     if (first?.verb !== "workflow.turn" || this.#written.has(requestId)) return;
     this.#written.add(requestId);
     const { session, records = [], next = "hold", data } = first.request;
     const run = must(this.#bySession.get(session));
     const life = must(run.lives.find(({ ends }) => ends.at(-1)?.next !== "restart"));
     for (const record of records) {
-      life.events.push(decodeEvent(Buffer.from(record).toString()));
+      const event = decodeEvent(Buffer.from(record).toString());
+      if (event.event === "done" && event.type === "step")
+        life.recorded.set(
+          life.events.length,
+          must(
+            life.starts.findLast(
+              (start) =>
+                start.worker === worker && start.type === "step" && start.path === event.value,
+            ),
+          ),
+        );
+      life.events.push(event);
       life.writtenMs.push(this.#stage.clock.wallMs());
     }
     if (next === "blocked") this.#problems.push(new Error(`run ${run.id} is blocked: ${data}`));
@@ -279,7 +377,7 @@ export class Play {
   #code(outermost: WorkflowContext, input: Input, process?: WorkerProcess): Promise<string> {
     const attempt = async (
       called: Pick<Start, "type" | "path" | "stamp">,
-      work: Work,
+      work: Work & { emits?: boolean },
       step: StepContext,
     ) => {
       const { path } = called;
@@ -287,9 +385,23 @@ export class Play {
       if (isDead) return never();
       const life: Life = must(this.#run(outermost.id).lives[input.restarts]);
       const durable = { at: life.events.length, ends: life.ends.length, atMs: clock.wallMs() };
-      const start: Start = { ...called, key: step.key, attempt: step.attempt, ...durable };
-      life.starts.push(start);
+      const start: Start = {
+        ...called,
+        key: step.key,
+        attempt: step.attempt,
+        ...durable,
+        worker: process,
+        output: [],
+      };
+      const number = life.starts.push(start);
+      const emit = (): void => {
+        if (work.emits !== true) return;
+        start.output.push(`${input.restarts} ${number} ${start.output.length}`);
+        void step.emit(start.output.at(-1));
+      };
+      emit();
       if (work.ms > 0) await delay(clock, work.ms);
+      emit();
       // Long steps honour their abort signal; short ones finish regardless.
       if (work.ms > 50) step.signal.throwIfAborted();
       const fails = work.fails === forGood && this.#repairs > 0 ? 0 : work.fails;
@@ -302,7 +414,7 @@ export class Play {
       const undoing = "undo" in leaf && {
         undo(result: unknown, step: StepContext) {
           const wanted = step.key.includes(".undo.") ? path : undefined;
-          if (leaf.is === "step")
+          if (leaf.is !== "child")
             assert.equal(result, wanted, "an undo has the wrong result or key");
           return attempt({ type: "undo", path, stamp }, must(leaf.undo), step);
         },
@@ -310,6 +422,10 @@ export class Play {
       if (leaf.is === "sleep") return ctx.sleep(leaf.ms);
       if (leaf.is === "child")
         return ctx.child(leaf.name, definition, { body: leaf.body, restarts: 0 }, { ...undoing });
+      if (leaf.is === "task") {
+        const work = { path, ms: leaf.ms, fails: this.#repairs > 0 ? 0 : leaf.fails };
+        return ctx.task(leaf.name, taskQueueOf(leaf.queue), work, { ...undoing });
+      }
       if (leaf.is === "atomic") {
         const target = queue(this.queueName(leaf.queue), { schema: json<string>() });
         return ctx.atomic(leaf.name, (group) =>

@@ -12,7 +12,9 @@ export interface Work {
   readonly fails: number;
 }
 
-export type Step = { is: "step"; name: string; undo?: Work } & Work;
+export type Step = { is: "step"; name: string; undo?: Work; emits?: boolean } & Work;
+/** Its handler works for `ms`. The task dies if it `fails` for good. */
+export type Task = { is: "task"; name: string; queue: "near" | "far"; undo?: Work } & Work;
 /** `near` is on the run's partition. `late` is on another, and is created during the run. */
 export type Atomic = { is: "atomic"; name: string; queue: "near" | "far" | "late" | "missing" };
 export type Wait = { is: "waitFor"; names: string[]; ms?: number };
@@ -25,7 +27,7 @@ export type Scope = {
   grace?: number;
   undoUnfinished?: boolean;
 };
-export type Leaf = Step | Atomic | Wait | Child | { is: "sleep"; ms: number };
+export type Leaf = Step | Task | Atomic | Wait | Child | { is: "sleep"; ms: number };
 
 export type Program =
   | Leaf
@@ -90,13 +92,21 @@ export function runProgram({ body, restarts }: Input, outermost: Calls): Promise
       case "throw":
         throw new Error(`${path} throws`);
       case "step":
+      case "task":
       case "atomic":
       case "sleep":
       case "waitFor":
       case "child":
         break;
     }
-    return `${path}=${JSON.stringify(await calls.call(program, path))}`;
+    try {
+      return `${path}=${JSON.stringify(await calls.call(program, path))}`;
+    } catch (error) {
+      // A task's number differs from one play to the next.
+      throw Object.assign(error as Error, {
+        message: (error as Error).message.replace(/^task \d+/, "task"),
+      });
+    }
   };
   return run(body, "p", outermost);
 }
@@ -131,7 +141,9 @@ export function randomProgram(random: Random, isDeterministic: boolean): Program
       }
       if (roll < 12) return { is: pick("rollback", "rollback", "rollback", "restart", "throw") };
     }
-    return { is: "step", name: name(), ...work(), ...(chance(random, 0.6) && { undo: work() }) };
+    const call = { name: name(), ...work(), ...(chance(random, 0.6) && { undo: work() }) };
+    if (roll >= 17) return { is: "task", queue: roll === 17 ? "near" : "far", ...call };
+    return { is: "step", emits: roll % 2 === 0, ...call };
   };
 
   const scope = (size: number, isParallel: boolean): Program => {

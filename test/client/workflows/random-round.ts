@@ -1,15 +1,18 @@
 /** Runs plays on one node, then the checks that must wait until all their workers have stopped. */
 import assert from "node:assert/strict";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
+import { delay } from "../../../src/base/time/clock.ts";
 import { VirtualClock } from "../../../src/base/time/virtual-clock.ts";
+import { FatalError } from "../../../src/client/fatal-error.ts";
 import { Truba } from "../../../src/client/truba.ts";
 import { LocalChannel } from "../../../src/node/local-channel.ts";
 import { keepAlive, openNode, stopNode } from "../../node-builder.ts";
 import { checkRuns } from "./random-oracle.ts";
-import { type Plan, Play, type Stage } from "./random-play.ts";
+import { type Plan, Play, type Stage, taskQueueOf } from "./random-play.ts";
+import { forGood } from "./random-program.ts";
 
-/** The tables of sessions, runs and receipts, including their records, ids and notes. */
-const tableIds = [7, 8, 20, 33, 34, 35, 37];
+/** The tables of sessions, runs, receipts, messages and replies, with all that belongs to them. */
+const tableIds = [7, 8, 20, 33, 34, 35, 37, 39, 40, 41, 42];
 
 /** Calls `playAll` with a function that plays one plan. Returns the number of plays. */
 export async function playRound(
@@ -23,6 +26,14 @@ export async function playRound(
   await using db = new Truba(channel, { clock, random });
   const stage: Stage = { node, clock, channel, db, random, replayed: new Set() };
   for (const name of ["{near}near", "{far}far"]) await db.queue(name).create();
+  for (const tasks of ["near", "far"].map((tag) => db.queue(taskQueueOf(tag)))) {
+    await tasks.create();
+    tasks.work({ concurrency: 100, onError() {} }, async ({ value: { path, ms, fails } }) => {
+      await delay(clock, ms);
+      if (fails === forGood) throw new FatalError(`${path} fails`);
+      return path;
+    });
+  }
 
   const plays = new Map<Play, Plan>();
   await playAll(async (given) => {
@@ -50,11 +61,26 @@ export async function playRound(
       for (const [task, wanted] of await checkRuns(play.runs)) {
         unasked.delete(task);
         const count = pushed.filter((each) => each === task).length;
-        assert.equal(count, wanted ?? Math.min(count, 1), `atomic ${task} pushed ${count} tasks`);
+        const [min, max] = [
+          wanted.filter((each) => each === 1),
+          wanted.filter((each) => each !== 0),
+        ];
+        assert.ok(
+          count >= min.length && count <= max.length,
+          `atomic ${task} pushed ${count} tasks`,
+        );
       }
     });
 
   assert.deepEqual([...unasked], [], "no run has asked for these tasks");
+  const events = [...plays.keys()].flatMap(({ runs }) =>
+    [...runs.values()].flatMap(({ lives }) => lives.flatMap((life) => life.events)),
+  );
+  assert.equal(
+    node.partitions.reduce((sum, { stack }) => sum + stack.work.tasks.added, -pushed.length),
+    events.filter((event) => event.event === "begun" && event.type === "task").length,
+    "each recorded push of ctx.task must make one task",
+  );
   for (const { state } of node.partitions)
     for (const id of tableIds)
       assert.equal(state.table(id)?.count, 0, `rows are left in table ${id}`);

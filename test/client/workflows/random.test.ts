@@ -56,6 +56,16 @@ suite("stops that are interrupted at every write", () => {
     });
 });
 
+test("output, tasks and going back are interrupted at every write", async () => {
+  const work = { name: "a", ms: 30, fails: 0, undo: { ms: 0, fails: 0 } };
+  const calls: Program[] = [
+    { is: "step", emits: true, ...work, fails: 1 },
+    { is: "task", queue: "far", ...work, ms: 150 },
+    { is: "task", queue: "near", ...work },
+  ];
+  await playRound((play) => playSeed(2, play, { is: "all", of: calls }, [0]));
+});
+
 suite("workflows that are interrupted at a rare moment", () => {
   const step: Program = { is: "step", name: "a", ms: 0, fails: 0 };
   const far: Program = { is: "atomic", name: "a", queue: "far" };
@@ -116,21 +126,35 @@ async function playSeed(
   seed: number,
   play: (plan: Omit<Plan, "id">) => Promise<Play>,
   given?: Program,
+  givenBacks: readonly number[] = [],
 ): Promise<void> {
   const random = new SeededRandom(seed);
   const pick = <T>(choices: readonly T[]): T => must(choices[randomBelow(random, choices.length)]);
   const isDeterministic = seed % 4 === 3;
-  const program = given ?? randomProgram(random, isDeterministic);
+  const goesBack = given === undefined && seed % 2 === 0;
+  const body = given ?? randomProgram(random, isDeterministic);
+  const program: Program = goesBack
+    ? { is: "sequence", of: [body, { is: "sleep", ms: 150 }] }
+    : body;
+  const backs = goesBack ? [random.u32(), random.u32()] : givenBacks;
   const events = outsideEvents.filter(
-    (what) => what !== "cancel" || (!isDeterministic && chance(random, 0.2)),
+    (what) =>
+      what !== "go back" && (what !== "cancel" || (!isDeterministic && chance(random, 0.2))),
   );
   const script = Array.from({ length: 5 }, () => [randomBelow(random, 400), pick(events)] as const);
   const timeout =
     !isDeterministic && chance(random, 0.2) ? 1 + randomBelow(random, 400) : undefined;
-  const plain = await play({ program, script, timeout, atWrites: new Map(), gapMs: 0 });
+  const plain = await play({ program, script, timeout, backs, atWrites: new Map(), gapMs: 0 });
   const interrupt = async (atWrites: Map<number, Happening>): Promise<void> => {
-    const played = await play({ program, script, timeout, atWrites, gapMs: pick([0, 0, 250]) });
-    if (isDeterministic && ![...atWrites.values()].includes("cancel"))
+    const played = await play({
+      program,
+      script,
+      timeout,
+      backs,
+      atWrites,
+      gapMs: pick([0, 0, 250]),
+    });
+    if (isDeterministic && ![...atWrites.values()].some((what) => /cancel|go back/.test(what)))
       assert.deepEqual(
         endsOf(played),
         endsOf(plain),

@@ -47,6 +47,33 @@ suite("a workflow in a spread cluster", () => {
       assert.deepEqual(pluck(await orders.list(), "state"), ["done"]);
     }));
 
+  for (const lost of [0, 1])
+    test(`replies and events survive the loss of the ${lost === 0 ? "run" : "queue"}'s leader`, () =>
+      SpreadWorld.run("abcd", async (world) => {
+        const db = (
+          await world.connect(must(world.hosts.find((host) => host !== world.leaderOf(lost))))
+        ).db;
+        const tasks = db.queue(nameOn(1));
+        await tasks.create();
+        const runs = db.workflows("w");
+        runs.work(quiet, async (ctx) => {
+          await ctx.step("before", ({ emit }) => emit("before"));
+          const result = await ctx.task("t", tasks.name, "question");
+          await ctx.step("after", ({ emit }) => emit(Buffer.from(result).toString()));
+        });
+        await runs.start(undefined, { id });
+        const values: unknown[] = [];
+        for await (const { number, type, value = type } of runs.events(id)) {
+          values.push(value);
+          if (number !== 2) continue;
+          const task = must(await tasks.pop({ wait: "5s" }));
+          await world.pass(100);
+          await task.ack({ result: "answer" });
+          world.kill(world.leaderOf(lost));
+        }
+        assert.deepEqual(values, ["before", "commit", "answer", "commit"]);
+      }));
+
   test("cancel aborts a running step after a leader change", () =>
     SpreadWorld.run("abcd", async (world) => {
       const runs = (await gatewayClient(world)).workflows("w");

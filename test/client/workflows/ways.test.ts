@@ -33,6 +33,35 @@ for (const way of ways)
       assert.ok(await chats.delete());
     });
 
+    test("output, tasks, groups and going back work", async () => {
+      const words = queue("words", { schema: z.string(), result: z.string() });
+      await here.db.queue(words).create();
+      await using _model = here.db.queue(words).work(({ value }) => value.repeat(25_000));
+      const agent = workflow("agent", { events: z.string(), eventsBytes: 4_000_000 });
+      const read = new Gate();
+      await using _worker = here.db.workflows(agent).work(async (ctx) => {
+        const text = await ctx.task("ask", words, "é");
+        await ctx.step("answer", async ({ emit }) => {
+          for (let count = 0; count < 20; count++) await emit(text);
+          await read.opened;
+        });
+        await ctx.waitFor("approved");
+      });
+      const runs = (await here.other()).workflows(agent);
+      const { id } = await runs.start(null, { group: "tenant" });
+      const types: string[] = [];
+      for await (const { number, type, value } of runs.events(id)) {
+        assert.equal(number, types.push(type));
+        assert.equal(value, type === "value" ? "é".repeat(25_000) : undefined);
+        if (number === 20) read.open();
+        if (number === 21) await runs.retry(id, { from: "ask" });
+        if (number === 43) await runs.signal(id, "approved");
+      }
+      const attempt = [...Array.from({ length: 20 }, () => "value"), "commit"];
+      assert.deepEqual(types, [...attempt, "discard", ...attempt]);
+      await assert.rejects(runs.events("none").next(), { code: "NORUN" });
+    });
+
     test("a run executes its steps, sleep, signal wait, child and atomic group once each", async () => {
       const order = workflow("order", {
         input: z.object({ sku: z.string() }),

@@ -51,6 +51,23 @@ export async function workshop(definition: WorkflowDefinition = workflow("w")) {
       await runs.start(input, { id: "r" });
       return this.after();
     },
+    /** Follows the run "r". The list gets a line for each event, and `end` after the last. */
+    follow(after = 0) {
+      const lines: string[] = [];
+      const read = async () => {
+        for await (const { number, type, step, attempt, first, value, missed } of runs.events("r", {
+          after,
+        }))
+          lines.push(
+            `${number} ${type === "missed" ? `missed ${missed}` : `${step}/${attempt}/${first} ${type === "value" ? String(value) : type}`}`,
+          );
+      };
+      read().then(
+        () => lines.push("end"),
+        (error: Error) => lines.push(error.message),
+      );
+      return lines;
+    },
     /** Waits for `ms` of virtual time, to simulate a slow step. */
     pause: (ms: number) => new Promise<void>((resolve) => void clock.after(ms, resolve)),
     [Symbol.asyncDispose]: () => db.close(),

@@ -4,6 +4,7 @@ import type { Requests } from "../../../node/requests.ts";
 import { runText } from "../../../protocol/workflow-names.ts";
 import type { Route } from "../route.ts";
 import { routeMaker } from "../verb-routes.ts";
+import { runEventsRoute } from "./run-events-route.ts";
 
 export function workflowRoutes(requests: Requests): readonly Route[] {
   const route = routeMaker(requests, { jsonAsValues: true });
@@ -26,6 +27,7 @@ export function workflowRoutes(requests: Requests): readonly Route[] {
       description:
         "With waitMs, blocks until the run is done, failed or cancelled. The HTTP status is 200 in every state.",
     }),
+    runEventsRoute(requests, `${run}/events`),
     route("workflow.signal", `POST ${run}/signal`),
     route("workflow.cancel", `POST ${run}/cancel`, undefined, { without: ["graceMs"] }),
     route("workflow.retry", `POST ${run}/retry`),

@@ -1,0 +1,155 @@
+/** `emit`: checks the values of a run's steps, and decides when they are written. */
+import { limits } from "../../base/limits.ts";
+import type { Timer } from "../../base/time/clock.ts";
+import { parseJson } from "../../patch/json-text.ts";
+import type { Caller } from "../caller.ts";
+import { jsonText } from "../json-value.ts";
+import { needsLevel3 } from "../older-server.ts";
+import type { Call } from "./call-tree.ts";
+import { callText } from "./calls.ts";
+import type { WorkflowValue } from "./definition.ts";
+import type { Turns } from "./turns.ts";
+import { checkValueSize } from "./value-size.ts";
+
+interface OutputParts {
+  readonly caller: Caller;
+  readonly schema: WorkflowValue;
+  readonly turns: Turns;
+  /** Asks the delivery for a write. */
+  readonly write: () => void;
+  readonly report: (error: unknown, call: Call) => void;
+}
+
+const accepted = Promise.resolve();
+
+/** The output of one delivery. */
+export class OutputWriter {
+  readonly parts: OutputParts;
+  #askedAtMs = -Infinity;
+  /** A write was asked for, and has not ended. */
+  #isAsked = false;
+  #timer: Timer | undefined;
+  #drained: Promise<void> | undefined;
+  #onDrained: (() => void) | undefined;
+  #isClosed = false;
+
+  constructor(parts: OutputParts) {
+    this.parts = parts;
+    parts.turns.onOutputWritten = () => {
+      this.#isAsked = false;
+      if (!this.#isFull) this.#resume();
+      this.#schedule();
+    };
+  }
+
+  /** Resolves when there is capacity for more. */
+  add(event: string): Promise<void> {
+    if (this.#isClosed) return accepted;
+    this.parts.turns.addOutput(event);
+    this.#schedule();
+    if (!this.#isFull) return accepted;
+    this.#drained ??= new Promise((resolve) => {
+      this.#onDrained = resolve;
+    });
+    return this.#drained;
+  }
+
+  /** The node discards the attempts that are still open. */
+  close(): void {
+    this.#isClosed = true;
+    this.#timer?.cancel();
+    this.#resume();
+  }
+
+  get #isFull(): boolean {
+    return this.parts.turns.outputBytes >= limits.outputUnwrittenMaxBytes;
+  }
+
+  #resume(): void {
+    this.#onDrained?.();
+    this.#drained = this.#onDrained = undefined;
+  }
+
+  /** The first value after a pause is written at once, and the next ones share a write. */
+  #schedule(): void {
+    const {
+      caller: { clock },
+      turns,
+      write,
+    } = this.parts;
+    if (this.#isAsked || this.#isClosed || turns.outputBytes === 0) return;
+    const nowMs = clock.monotonicMs();
+    const delayMs = Math.ceil(this.#askedAtMs + limits.outputWriteEveryMs - nowMs);
+    if (delayMs > 0 && !this.#isFull) {
+      this.#timer ??= clock.after(delayMs, () => {
+        this.#timer = undefined;
+        this.#schedule();
+      });
+      return;
+    }
+    this.#askedAtMs = nowMs;
+    this.#isAsked = true;
+    write();
+  }
+}
+
+/** The output of one attempt. */
+export class AttemptOutput {
+  /** The last value that an asynchronous schema has got. Later ones wait, to keep their order. */
+  checking: Promise<unknown> | undefined;
+  readonly #writer: OutputWriter;
+  readonly #call: Call;
+  readonly #of: string;
+  /** The JSON that all its events begin with. */
+  readonly #head: string;
+  #hasValues = false;
+  #hasEnded = false;
+
+  constructor(writer: OutputWriter, call: Call) {
+    this.#writer = writer;
+    this.#call = call;
+    this.#of = `a value that ${callText(call)} emits`;
+    this.#head = `{"call":${JSON.stringify(call.key)},"attempt":${call.attempts + 1},"type":`;
+  }
+
+  emit(value: unknown): Promise<void> {
+    const { caller, schema } = this.#writer.parts;
+    try {
+      if (!caller.hasLevel3) throw needsLevel3("emit");
+      const text = jsonText(value, this.#of);
+      checkValueSize(text, this.#of);
+      // The node must not refuse the write, in which the value is nested two levels deep.
+      if (typeof value === "object") parseJson(`[[${text}]]`, this.#of);
+      const checked = schema.hasSchema && schema.checkNow(JSON.parse(text));
+      if (this.checking === undefined && !(checked instanceof Promise)) return this.#add(text);
+      const added = Promise.all([this.checking, checked]).then(() => this.#add(text));
+      this.checking = Promise.allSettled([this.checking, added]).then(() => {});
+      return this.#reported(added);
+    } catch (error) {
+      return this.#reported(Promise.reject(error));
+    }
+  }
+
+  /** Returns the event to write with the attempt's result, if it has emitted anything. */
+  commit(): string | undefined {
+    this.#hasEnded = true;
+    return this.#hasValues ? `${this.#head}"commit"}` : undefined;
+  }
+
+  discard(): void {
+    this.#hasEnded = true;
+    if (this.#hasValues) void this.#writer.add(`${this.#head}"discard"}`);
+  }
+
+  #add(text: string): Promise<void> {
+    if (this.#hasEnded) return accepted;
+    this.#hasValues = true;
+    return this.#writer.add(`${this.#head}"value","value":${text}}`);
+  }
+
+  /** A step need not await `emit`, and an unhandled rejection would end the process. */
+  #reported(emitted: Promise<void>): Promise<void> {
+    emitted.catch((error: unknown) => this.#writer.parts.report(error, this.#call));
+    return emitted;
+  }
+}

@@ -1,0 +1,54 @@
+/** The open runs of each group, in the order in which they execute. It is derived from the rows. */
+import { must } from "../../base/assert.ts";
+import { tagOfRun } from "../../protocol/workflow-names.ts";
+import { isOpenRun } from "../../protocol/workflow-verbs.ts";
+import { mapEntryBytes } from "../../state/ordered-map.ts";
+import { SortedRows, sortedEntryBytes } from "../sorted-rows.ts";
+import { type RunRow, groupPlaces } from "./run-row.ts";
+
+type Member = Pick<RunRow, "kind" | "id">;
+
+export class RunGroups {
+  /** Each group owns a range of numbers from `base` on, one for each place. */
+  readonly #groups = new Map<string, { readonly base: number; count: number }>();
+  /** Rows of (base + place, run number). */
+  readonly #order = new SortedRows(2);
+  #lastBase = 0;
+
+  get bytes(): number {
+    return 2 * mapEntryBytes * this.#groups.size + sortedEntryBytes * this.#order.size;
+  }
+
+  enter(run: RunRow): void {
+    if (!isOpenRun(run.state)) return;
+    const group = this.#groups.get(keyOf(run)) ?? {
+      base: (this.#lastBase += groupPlaces.length),
+      count: 0,
+    };
+    if (group.count++ === 0) this.#groups.set(keyOf(run), group);
+    this.#order.add(group.base + groupPlaces.indexOf(run.extension.groupPlace), run.number);
+  }
+
+  leave(run: RunRow): void {
+    if (!isOpenRun(run.state)) return;
+    const group = must(this.#groups.get(keyOf(run)));
+    if (--group.count === 0) this.#groups.delete(keyOf(run));
+    this.#order.delete(group.base + groupPlaces.indexOf(run.extension.groupPlace), run.number);
+  }
+
+  /** The number of the first open run in this run's group, or 0. */
+  first(member: Member): number {
+    const group = this.#groups.get(keyOf(member));
+    let first = 0;
+    if (group === undefined) return first;
+    this.#order.each(group.base, (_, number) => {
+      first = number;
+      return false;
+    });
+    return first;
+  }
+}
+
+function keyOf({ kind, id }: Member): string {
+  return `${kind} ${tagOfRun(id)}`;
+}

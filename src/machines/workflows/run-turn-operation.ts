@@ -1,0 +1,128 @@
+/** Converts a worker's turn to an operation, and checks the JSON in its fields. */
+import { asBuffer } from "../../base/bytes.ts";
+import { TrubaError } from "../../base/errors.ts";
+import type { Json } from "../../base/json.ts";
+import { limits } from "../../base/limits.ts";
+import { parseJson } from "../../patch/json-text.ts";
+import { slotOf } from "../../placement/slots.ts";
+import { checkedCount, tooLarge } from "../../protocol/checked-count.ts";
+import { fieldsCheck } from "../../protocol/request-check.ts";
+import type { RequestOf } from "../../protocol/requests.ts";
+import { namedFields } from "../../protocol/verb-facts.ts";
+import { checkedLabel } from "../../protocol/workflow-names.ts";
+import {
+  handledChildren,
+  outputTypes,
+  type RunningStep,
+  runningSteps,
+} from "../../protocol/workflow-verbs.ts";
+import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
+import { parseSessionId } from "../sessions/session-id.ts";
+import type { RunName } from "./run-errors.ts";
+import type { NewOutput } from "./run-output.ts";
+import { type RunTurn, writeLateFailure, writeRunTurn } from "./workflow-bodies.ts";
+
+export function failOperation({ session, data }: RequestOf<"workflow.fail">): Operation {
+  const id = parseSessionId(session);
+  if (!isRecordedError(checkedJson("data", data)))
+    throw new TrubaError("BADVALUE", "data must have a name and a message");
+  const encode = (writer: OperationWriter): void =>
+    writeLateFailure(writer, { ...id, error: data });
+  return { code: operationCodes.workflowFail, slot: slotOf(id.tag), encode };
+}
+
+export function turnOperation(request: RequestOf<"workflow.turn">): Operation {
+  const { epoch, seen, next = "hold", data, version = 0 } = request;
+  const { number, tag } = parseSessionId(request.session);
+  const records = request.records?.map(asBuffer) ?? [];
+  const value = checkedJson("data", data);
+  if ((next === "failed" || next === "blocked") && !isRecordedError(value))
+    throw new TrubaError("BADVALUE", `when next is ${next}, data must have a name and a message`);
+  const turn: RunTurn = {
+    seen,
+    records,
+    used: checkedIndexes(checkedJson("used", request.used) ?? []),
+    next,
+    untilMs: request.untilMs ?? Infinity,
+    data,
+    version,
+    isFinal: request.final === true,
+    running: checkedRunning(request.running),
+    handled: checkedHandled(request.handled),
+    output: checkedOutput(request.output),
+  };
+  return {
+    code: operationCodes.workflowTurn,
+    slot: slotOf(tag),
+    growth: records.length === 0 && data === undefined && turn.output.length === 0 ? 0 : undefined,
+    level: turn.running === "" && turn.handled.length + turn.output.length === 0 ? undefined : 3,
+    encode: (writer) => writeRunTurn(writer, { number, tag, epoch, turn }),
+  };
+}
+
+export function checkedJson(
+  field: string,
+  text: string | undefined,
+  maxBytes: number = limits.runValueMaxBytes,
+): Json | undefined {
+  if (text === undefined) return undefined;
+  const bytes = Buffer.byteLength(text);
+  if (bytes > maxBytes) throw tooLarge(field, bytes, maxBytes);
+  return parseJson(text, field);
+}
+
+const checkRunning = fieldsCheck(namedFields({ running: runningSteps }));
+
+/** Returns the JSON of the known members only, which bounds its size. */
+function checkedRunning(text: string | undefined): string {
+  if (text === undefined) return "";
+  const running: unknown = checkedJson("running", text);
+  const steps = checkRunning({ running }).running as readonly RunningStep[];
+  return JSON.stringify(
+    steps.map(({ type, name, attempt, startedAtMs }) => ({ type, name, attempt, startedAtMs })),
+  );
+}
+
+const checkHandled = fieldsCheck(namedFields({ handled: handledChildren }));
+
+function checkedHandled(text: string | undefined): readonly RunName[] {
+  if (text === undefined) return [];
+  const handled: unknown = checkedJson("handled", text);
+  return checkHandled({ handled }).handled as readonly RunName[];
+}
+
+function checkedOutput(text: string | undefined): NewOutput[] {
+  const output = checkedJson("output", text, limits.valueMaxBytes) ?? [];
+  if (!Array.isArray(output)) throw new TrubaError("BADVALUE", "output must be an array of events");
+  return output.map((event) => {
+    const {
+      type: given,
+      call,
+      attempt,
+      value,
+    } = Object(event) as Readonly<Record<string, unknown>>;
+    const type = outputTypes.find((each) => each === given);
+    if (type === undefined || (type === "value") !== (value !== undefined))
+      throw new TrubaError(
+        "BADVALUE",
+        "an event in output must be a value, or a commit or discard without one",
+      );
+    return {
+      type,
+      call: checkedLabel("a call in output", call, limits.receiptMaxBytes),
+      attempt: checkedCount("an attempt in output", attempt, 1, 2 ** 32 - 1),
+      data: value === undefined ? "" : JSON.stringify(value),
+    };
+  });
+}
+
+function checkedIndexes(used: Json): number[] {
+  if (!Array.isArray(used)) throw new TrubaError("BADVALUE", "used must be an array of indexes");
+  checkedCount("the length of used", used.length, 0, limits.historyRecordsMaxCount);
+  return used.map((index) => checkedCount("an index in used", index, 0, Number.MAX_SAFE_INTEGER));
+}
+
+function isRecordedError(value: Json | undefined): boolean {
+  const { name, message, code = "" } = Object(value) as Readonly<Record<string, unknown>>;
+  return [name, message, code].every((part) => typeof part === "string");
+}
