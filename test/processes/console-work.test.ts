@@ -9,6 +9,7 @@ import {
   session as kind,
   workflow,
 } from "../../src/client/public-names.ts";
+import { Gate } from "../checks.ts";
 import { checkPage, noChromium } from "./fixtures/chromium.ts";
 import { markup, sharedConsole } from "./fixtures/console.ts";
 import { eventually } from "./fixtures/eventually.ts";
@@ -114,6 +115,46 @@ suite(
       await ui.sees(/the scope review; times out in (1 h|60 min)/);
       await checkPage(ui.page, "run-scopes");
       await trips.remove("7");
+    });
+
+    test("shows output while it is emitted, and goes back from a step in the timeline", async () => {
+      const { db, ui } = shared;
+      const agents = db.workflows("agent");
+      const seen = new Gate();
+      let answers = 0;
+      await db.queue("reviews").create();
+      await using _worker = agents.work(quiet, async (ctx) => {
+        await ctx.step("search", ({ emit }) => emit({ found: 3 }));
+        await ctx.step("answer", async ({ emit }) => {
+          await emit(`Answer ${++answers}: `);
+          await seen.opened;
+          await emit(markup);
+        });
+        await ctx.task("review", "reviews", "text");
+      });
+      await agents.start(undefined, { id: "7", group: "7" });
+      await ui.visit("workflows/agent/7");
+      const output = ui.page.getByRole("region", { name: "Output" }).getByRole("group");
+      await output.getByText("Answer 1:").waitFor();
+      seen.open();
+      await ui.sees("the task review, in the queue reviews");
+      await ui.button("Go back to step answer").click();
+      await ui.submit("Go back");
+      await output.getByText(`Answer 2: ${markup}`).waitFor();
+      assert.deepEqual(await output.allTextContents(), ['{"found":3}\n', `Answer 2: ${markup}`]);
+      const states = ui.page.locator(".timeline .badge");
+      await states.nth(4).waitFor();
+      assert.deepEqual(await states.allInnerTexts(), [
+        "done",
+        "skipped",
+        "skipped",
+        "done",
+        "waiting",
+      ]);
+      await checkPage(ui.page, "run-output");
+      await ui.visit("workflows");
+      await agents.remove("7");
+      await db.queue("reviews").delete();
     });
 
     test("lists runs newest first, finds one by id, and cancels and removes it", async () => {

@@ -1,16 +1,17 @@
 /** One run of a workflow: what it waits for, a timeline of its steps, its input and its result. */
-import { isAwaited, nestedSteps } from "../../src/protocol/nested-steps.ts";
+import { isAwaited, obstacleTexts } from "../../src/protocol/nested-steps.ts";
 import { type RunStep, isFinished, isOpenRun } from "../../src/protocol/workflow-verbs.ts";
 import { href } from "../address.ts";
-import { useNowMs } from "../node-context.ts";
 import { Action } from "../parts/action.tsx";
 import { jsonField, textField } from "../parts/fields.ts";
-import { Badge, Card, Empty, Facts, Loaded, Missing, Notice, Title } from "../parts/layout.tsx";
+import { Badge, Card, Facts, Loaded, Missing, Notice, Title } from "../parts/layout.tsx";
 import { StackTrace } from "../parts/stack-trace.tsx";
 import { State, TextBlock, Time } from "../parts/value.tsx";
 import { usePolled } from "../polling.ts";
-import { counted, spanText } from "../text.ts";
+import { spanText } from "../text.ts";
 import { type Answer, call } from "../verbs.ts";
+import { RunOutput } from "./run-output.tsx";
+import { RunLink, Timeline } from "./run-timeline.tsx";
 
 type RunDetails = Answer<"workflow.get">;
 
@@ -85,12 +86,18 @@ function Details({ run }: { run: RunDetails }) {
             ],
             ["Version", run.version],
             ["Restarts", run.restarts || undefined],
+            ["Group", run.group],
             ["Parent", parent && <RunLink run={parent} />],
             ["Unused signals", unused || undefined],
             ["Dropped signals", run.droppedSignals],
           ]}
         />
       </Card>
+      {run.lastEvent !== undefined && (
+        <Card title="Output">
+          <RunOutput key={`${run.workflow} ${run.id} ${run.createdAtMs}`} run={run} />
+        </Card>
+      )}
       <Card title="Timeline">
         <Timeline run={run} />
       </Card>
@@ -108,16 +115,13 @@ function Details({ run }: { run: RunDetails }) {
   );
 }
 
-function RunLink({ run: { workflow, id } }: { run: { workflow: string; id: string } }) {
-  return <a href={href(["workflows", workflow, id])}>{id}</a>;
-}
-
 function waitingSteps({ steps = [], state }: RunDetails): RunStep[] {
   return isOpenRun(state) ? steps.filter(isAwaited) : [];
 }
 
 function Waits({ run }: { run: RunDetails }) {
   if (run.state === "blocked") return <>code that matches its history</>;
+  if (run.waitsFor !== undefined) return <>{obstacleTexts[run.waitsFor]}</>;
   const { runningSteps = [] } = run;
   const waits = waitingSteps(run).filter(
     (step) => !runningSteps.some(({ type, name }) => type === step.type && name === step.name),
@@ -144,12 +148,18 @@ function Waits({ run }: { run: RunDetails }) {
   );
 }
 
-function Wait({ step: { type, name, attempts, untilMs, child } }: { step: RunStep }) {
+function Wait({ step: { type, name, attempts, untilMs, child, queue } }: { step: RunStep }) {
   const when = untilMs !== undefined && <Time ms={untilMs} />;
   if (child !== undefined)
     return (
       <div>
         the run <RunLink run={child} />
+      </div>
+    );
+  if (queue !== undefined && !when)
+    return (
+      <div>
+        the task <b>{name}</b>, in the queue <a href={href(["queues", queue])}>{queue}</a>
       </div>
     );
   if (type === "scope")
@@ -170,72 +180,6 @@ function Wait({ step: { type, name, attempts, untilMs, child } }: { step: RunSte
       the signal <b>{name}</b>
       {when && <>; times out {when}</>}
     </div>
-  );
-}
-
-function Timeline({ run }: { run: RunDetails }) {
-  const nowMs = useNowMs();
-  const { steps } = run;
-  if (steps === undefined) return <Empty>The history of this run is no longer kept.</Empty>;
-  if (steps.length === 0)
-    return <Empty>A step appears here when its first attempt has ended.</Empty>;
-  const endMs = run.endedAtMs ?? nowMs;
-  const percent = (ms: number): string => `${(100 * ms) / Math.max(1, endMs - run.createdAtMs)}%`;
-  return (
-    <ol class="timeline">
-      {nestedSteps(steps).map((step) => {
-        const { type, name, state, attempts, startedAtMs, errors, output, child } = step;
-        const tookMs = Math.max(0, (step.endedAtMs ?? endMs) - startedAtMs);
-        return (
-          <li
-            key={`${type} ${name}`}
-            aria-level={step.depth + 1}
-            style={{ "--depth": Math.min(step.depth, 6) }}
-          >
-            <span class="call">
-              <b>{name}</b> <small>{type}</small> {child && <RunLink run={child} />}
-            </span>
-            <State state={state} />
-            <span class="track" aria-hidden="true">
-              <span
-                class={state}
-                style={{ left: percent(startedAtMs - run.createdAtMs), width: percent(tookMs) }}
-              />
-            </span>
-            <span class="number">
-              {spanText(tookMs)} {attempts > 1 && <small>{counted(attempts, "attempt")}</small>}
-            </span>
-            {errors.length > 0 && (
-              <ul class="errors">
-                {errors.map(({ atMs, message, stack }) => (
-                  <li>
-                    <small>
-                      <Time ms={atMs} />
-                    </small>
-                    <p>{message}</p>
-                    <StackTrace
-                      stack={stack}
-                      isOpen={
-                        state === "waiting" &&
-                        stack === errors.findLast((each) => each.stack)?.stack
-                      }
-                    />
-                  </li>
-                ))}
-              </ul>
-            )}
-            {output !== undefined && (
-              <details>
-                <summary>
-                  <code>{output.slice(0, 200)}</code>
-                </summary>
-                <TextBlock label={`Result of ${name}`} text={output} />
-              </details>
-            )}
-          </li>
-        );
-      })}
-    </ol>
   );
 }
 

@@ -1,0 +1,110 @@
+/** The steps of a run in time, each with a button to go back to it. */
+import { nestedSteps } from "../../src/protocol/nested-steps.ts";
+import { type RunStep, isFinished } from "../../src/protocol/workflow-verbs.ts";
+import { href } from "../address.ts";
+import { useNowMs } from "../node-context.ts";
+import { Action } from "../parts/action.tsx";
+import { Empty } from "../parts/layout.tsx";
+import { StackTrace } from "../parts/stack-trace.tsx";
+import { State, TextBlock, Time } from "../parts/value.tsx";
+import { counted, spanText } from "../text.ts";
+import { type Answer, call } from "../verbs.ts";
+
+type RunDetails = Answer<"workflow.get">;
+
+export function Timeline({ run }: { run: RunDetails }) {
+  const nowMs = useNowMs();
+  const { steps } = run;
+  if (steps === undefined) return <Empty>The history of this run is no longer kept.</Empty>;
+  if (steps.length === 0)
+    return <Empty>A step appears here when its first attempt has ended.</Empty>;
+  const endMs = run.endedAtMs ?? nowMs;
+  const percent = (ms: number): string => `${(100 * ms) / Math.max(1, endMs - run.createdAtMs)}%`;
+  return (
+    <ol class="timeline">
+      {nestedSteps(steps).map((step, at) => {
+        const { type, name, state, attempts, startedAtMs, errors, output, child, queue } = step;
+        const tookMs = Math.max(0, (step.endedAtMs ?? endMs) - startedAtMs);
+        return (
+          <li
+            key={state === "skipped" ? at : `${type} ${name}`}
+            class={state === "skipped" ? state : undefined}
+            aria-level={step.depth + 1}
+            style={{ "--depth": Math.min(step.depth, 6) }}
+          >
+            <span class="call">
+              <b>{name}</b> <small>{type}</small> {child && <RunLink run={child} />}
+              {queue !== undefined && <a href={href(["queues", queue])}>{queue}</a>}
+            </span>
+            <State state={state} />
+            <span class="track" aria-hidden="true">
+              <span
+                class={state}
+                style={{ left: percent(startedAtMs - run.createdAtMs), width: percent(tookMs) }}
+              />
+            </span>
+            <span class="number">
+              {spanText(tookMs)} {attempts > 1 && <small>{counted(attempts, "attempt")}</small>}
+            </span>
+            <span class="back">
+              <GoBack run={run} step={step} />
+            </span>
+            {errors.length > 0 && (
+              <ul class="errors">
+                {errors.map(({ atMs, message, stack }) => (
+                  <li>
+                    <small>
+                      <Time ms={atMs} />
+                    </small>
+                    <p>{message}</p>
+                    <StackTrace
+                      stack={stack}
+                      isOpen={
+                        state === "waiting" &&
+                        stack === errors.findLast((each) => each.stack)?.stack
+                      }
+                    />
+                  </li>
+                ))}
+              </ul>
+            )}
+            {output !== undefined && (
+              <details>
+                <summary>
+                  <code>{output.slice(0, 200)}</code>
+                </summary>
+                <TextBlock label={`Result of ${name}`} text={output} />
+              </details>
+            )}
+          </li>
+        );
+      })}
+    </ol>
+  );
+}
+
+export function RunLink({ run: { workflow, id } }: { run: { workflow: string; id: string } }) {
+  return <a href={href(["workflows", workflow, id])}>{id}</a>;
+}
+
+function GoBack({ run, step: { type, name, state } }: { run: RunDetails; step: RunStep }) {
+  const { workflow, id } = run;
+  const isBusy = run.state === "running" || run.cancelRequested || run.waitsFor === "children";
+  if (isBusy || isFinished(run) || state === "skipped" || type === "undo") return null;
+  return (
+    <Action
+      label={`Go back to ${type} ${name}`}
+      ask={{
+        title: `Go back to ${name}?`,
+        text: "This step and all later ones run again. What they did before is not undone, and their open children and tasks are cancelled.",
+        submit: "Go back",
+      }}
+      run={async () => {
+        await call("workflow.retry", { workflow, id, from: `${type}:${name}` });
+        return `The run ${id} goes back to ${name}.`;
+      }}
+    >
+      Go back
+    </Action>
+  );
+}
