@@ -33,6 +33,13 @@ export class LogRequests {
       if (itemsCount(outcome) === 0) this.#client.flush();
     },
   };
+  /** Administration may take several operations, and so end after the node's last turn. */
+  readonly #adminSink: OutcomeSink = {
+    settle: (tag, outcome) => {
+      this.#client.queue.settle(tag, outcome);
+      this.#client.flushSoon();
+    },
+  };
 
   constructor(client: ClientConnection) {
     this.#client = client;
@@ -105,7 +112,8 @@ export class LogRequests {
       return;
     }
     try {
-      const giveUp = request.begin(requestId, request.waits ? this.#waitingSink : queue, tag);
+      const sink = request.answerMaxBytes === 0 ? this.#adminSink : queue;
+      const giveUp = request.begin(requestId, request.waits ? this.#waitingSink : sink, tag);
       if (request.waits) this.#waiting = { tag, request, giveUp };
     } catch (error) {
       queue.settle(tag, outcomeOf(error));
