@@ -186,8 +186,8 @@ export const limits = {
   historyStacksRatio: 1 / 32,
   /** Maximum delay before retrying a run whose workflow version was too new for its worker. */
   runVersionDelayMaxMs: 10_000,
-  /** A page of a run's events ends with the event that exceeds this size. */
-  runEventsPageBytes: 65_536,
+  /** A page of a run's events ends with the event that exceeds this length of JSON. */
+  runEventsPageLength: 65_536,
   /** Maximum length of the receipt name that makes a `ctx.atomic` group apply only once. */
   receiptMaxBytes: 255,
 

@@ -115,6 +115,7 @@ export const operationCodes = {
   workflowReply: define(156, { effect: "drains", level: 3 }),
   messageDelivered: define(157, { effect: "drains", level: 3 }),
   workflowRewind: define(158, { effect: "configures", level: 3 }),
+  workflowEmit: define(159, "workflow.emit"),
 } as const;
 
 /** The codes of one machine. Their names begin with its noun. */

@@ -199,7 +199,7 @@ export class LocalChannel implements Channel {
     onAbort(this.#closing.signal, end);
     this.#hold?.acquire();
     return {
-      ...subscription,
+      credit: (count) => subscription.credit(count),
       close: () => {
         offAbort(this.#closing.signal, end);
         this.#hold?.release();

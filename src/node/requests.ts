@@ -46,6 +46,7 @@ import type { PartitionRoute } from "./routing/route.ts";
 import { Sweep } from "./sweep.ts";
 import { WorkDispatcher } from "./work-dispatcher.ts";
 import { deleteWorkflow } from "./workflow-deletion.ts";
+import { emit } from "./workflow-emit.ts";
 import { Watches } from "./watches.ts";
 
 export interface RequestContext {
@@ -306,6 +307,12 @@ export class Requests {
     if (asked.verb === "queue.pop") return this.takes.pop(asked.request, context.owner, sink, tag);
     if (asked.verb === "session.take")
       return this.takes.take(asked.request, context.owner, sink, tag);
+    if (asked.verb === "workflow.emit") {
+      void emit(asked.request, (slot) => this.routeOf(slot)).then((outcome) =>
+        sink.settle(tag, outcome),
+      );
+      return undefined;
+    }
     const operation = this.operation(verb, request, context.owner, context);
     const requestId = requestIdOf(context);
     if (asked.verb === "workflow.delete") {

@@ -3,11 +3,13 @@ import { type Clock, nextTurn } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
 import { errorOf, outcomeOf } from "../machines/outcome.ts";
 import type { RunName } from "../machines/workflows/run-errors.ts";
+import { subjectOfOutput } from "../partition/watchers.ts";
 import { slotOfName } from "../placement/slots.ts";
 import { checkedCount } from "../protocol/checked-count.ts";
 import { checkedRequest } from "../protocol/request-check.ts";
 import type { RequestOf, ResponseOf } from "../protocol/requests.ts";
 import { isOpenRun } from "../protocol/workflow-verbs.ts";
+import { PageFeed } from "./page-feed.ts";
 import { type AnswerOf, hasNews } from "./routing/queries.ts";
 import type { PartitionRoute } from "./routing/route.ts";
 import type { ItemsSink, TakeSubscription } from "./work-dispatcher.ts";
@@ -16,8 +18,8 @@ type RunResult = ResponseOf<"workflow.result">;
 type OutputPage = ResponseOf<"workflow.events">;
 type Page = ResponseOf<"queue.events">;
 
-/** After this long without events, a read barrier shows whether the replica is cut off. */
-const quietMaxMs = 10_000;
+/** How often a run's reader passes a read barrier, which fails if its replica is cut off. */
+const barrierEveryMs = 10_000;
 
 /** These reads wait for the read barrier. They reject with TrubaError or the signal's reason. */
 export class Watches {
@@ -74,22 +76,31 @@ export class Watches {
     credit: number,
     sink: ItemsSink<OutputPage>,
   ): TakeSubscription {
-    const {
-      workflow,
-      id,
-      after: first = 0,
-      count = limits.listMaxCount,
-    } = checkedRequest("workflow.events", given);
+    const { workflow, id, count = limits.listMaxCount } = checkedRequest("workflow.events", given);
     const route = this.#routeOf(id);
-    let isLocal = false;
-    return pages(credit, sink, async (after = first, signal) => {
-      const page = await route.query(
-        "output",
-        { workflow, id, after, count },
-        { waitMs: quietMaxMs, signal, isLocal },
+    return new PageFeed(given.after, credit, sink, async (feed) => {
+      const { signal } = feed;
+      const { local } = route;
+      const request = () => ({ workflow, id, count, after: feed.after ?? 0 });
+      const first = await route.query("output", request(), {
+        waitMs: local ? 0 : barrierEveryMs,
+        signal,
+      });
+      if (!feed.offer(first) || local === undefined || local !== route.local) return;
+      await route.watchLocally(
+        {
+          subject: subjectOfOutput(given),
+          read({ stack }) {
+            for (;;) {
+              const page = stack.workflows.reads.events(request());
+              if (!feed.offer(page)) return "stopped";
+              if (page.more !== true) return "waiting";
+            }
+          },
+          isAnswer: (state) => state === "stopped",
+        },
+        { waitMs: barrierEveryMs, signal },
       );
-      isLocal = hasNews(page) && !route.mayForward;
-      return page;
     });
   }
 
@@ -117,12 +128,13 @@ export class Watches {
     const queues = route.local?.stack.queues;
     const last = queues?.read("queue.events", { queue }).last;
     let number = queues?.numberOf(queue);
-    return pages(credit, sink, async (after = request.after ?? last, signal) => {
+    return new PageFeed(request.after ?? last, credit, sink, async (feed) => {
+      const { after, signal } = feed;
       await nextTurn(this.#clock);
       const waitMs = after === undefined ? 0 : limits.waitMaxMs;
       const next = await this.#next(request, { after, number }, { waitMs, signal });
       ({ number } = next);
-      return next.page;
+      feed.offer(next.page);
     });
   }
 
@@ -136,41 +148,4 @@ export class Watches {
     const request = after === undefined ? asked : { ...asked, after };
     return route.query("events", { request, number }, { ...options, isLocal: !route.mayForward });
   }
-}
-
-/**
- * Reads pages while there is credit. Nothing is buffered: a page that does not fit is read again.
- */
-function pages<Item extends Page | OutputPage>(
-  credit: number,
-  sink: ItemsSink<Item>,
-  read: (after: number | undefined, signal: AbortSignal) => Promise<Item>,
-): TakeSubscription {
-  const closed = new AbortController();
-  const { signal } = closed;
-  let after: number | undefined;
-  let left = 0;
-  let isReading = false;
-  const run = async (): Promise<void> => {
-    for (isReading = true; left > 0;) {
-      const page = await read(after, signal);
-      if (signal.aborted) return;
-      if (hasNews(page) && sink.isFull?.() === true) break;
-      after = page.last;
-      if (!hasNews(page)) continue;
-      left--;
-      sink.items([page]);
-      if ("ended" in page) return;
-    }
-    isReading = false;
-  };
-  const give = (count: number): void => {
-    left += checkedCount("credit", count, 0, limits.creditMaxCount);
-    if (isReading) return;
-    run().catch((error: unknown) => {
-      if (!signal.aborted) sink.ended(errorOf(outcomeOf(error)));
-    });
-  };
-  give(credit);
-  return { credit: give, close: () => closed.abort() };
 }

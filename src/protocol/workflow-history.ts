@@ -253,8 +253,13 @@ export function keyOfCall({ type, name, occurrence }: CallName): string {
 
 /** The inverse of {@link keyOfCall}. */
 export function callOfKey(key: string): CallName {
-  const [type, occurrence, ...words] = key.split(" ");
-  return { type: type as CallType, name: words.join(" "), occurrence: Number(occurrence) };
+  const typeEnd = key.indexOf(" ");
+  const nameAt = key.indexOf(" ", typeEnd + 1) + 1;
+  return {
+    type: key.slice(0, typeEnd) as CallType,
+    name: key.slice(nameAt),
+    occurrence: Number(key.slice(typeEnd + 1, nameAt - 1)),
+  };
 }
 
 /** The undo of a call. A step, a child and a task may have the same name. */

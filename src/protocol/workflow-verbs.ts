@@ -362,6 +362,7 @@ export const workflowVerbs = defineVerbs(group, {
       missed: count(
         "number of events that are no longer kept; at least 1 if AFTER is beyond the end",
       ),
+      more: flag("present if further events are ready").optional(),
       ended: choice(
         ["done", "failed", "cancelled"],
         "state of the run, if no event follows",
@@ -495,11 +496,24 @@ export const workflowVerbs = defineVerbs(group, {
         "the failed children whose errors the code has received, as JSON objects with workflow and id",
       ).level3Option("HANDLED"),
       output: json(
-        "events to add, as JSON objects with type, call, attempt and value",
+        "events to add, as JSON: [number of those before them in this delivery, [type, call, attempt, value], …]",
       ).level3Option("OUTPUT"),
     },
     response: { ...inbox, signals: inbox.signals.with({ help: "new signals" }).optional() },
     errors: ["NOSESSION", "FENCED", "SIGNALLED", "SESSIONTOOLONG"],
+  },
+  "workflow.emit": {
+    kind: "admin",
+    since: "0.6.0",
+    traits: { partition: "all", effect: "informs", waits: false, traced: false, level: 3 },
+    help: "For workers: add events to several runs. Events that a run already has are skipped.",
+    request: {
+      runs: json("a JSON array with [session, epoch, OUTPUT as in a turn] for each run", {
+        example: "[]",
+      }),
+    },
+    response: { count: count("number of runs that were held with their epoch") },
+    errors: ["BADJSON", "BADSESSION", "TOOLARGE"],
   },
   "workflow.fail": {
     kind: "write",

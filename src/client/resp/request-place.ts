@@ -26,10 +26,10 @@ export const anySession: RequestPlace = { slot: undefined, way: "first" };
 /** Requests for records, queues and runs do not depend on the connection that owns the sessions. */
 const routedFields: ReadonlySet<Traits["partition"]> = new Set(["key", "queue", "id"]);
 
-/** `undefined` for a request without a partition, which need not keep its order with the others. */
+/** `undefined` for a request that need not keep its order with the others. */
 export function placeOfRequest({ verb, request }: AnyRequest): RequestPlace | undefined {
   const { kind, group, traits } = verbs[verb];
-  if (traits.partition === "none") return undefined;
+  if (traits.partition === "none" || verb === "workflow.emit") return undefined;
   const slot = slotIn(request, traits.partition);
   if (slot === undefined) return group === "sessions" ? anySession : everywhere;
   if (!routedFields.has(traits.partition)) return { slot, way: "first" };

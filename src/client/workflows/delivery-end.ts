@@ -22,6 +22,7 @@ import type { HistoryWriter } from "./history-writer.ts";
 import { recordedError } from "./recorded-error.ts";
 import { awaitOutsideStep, Blocked, type End, NewerRun, type Replay } from "./replay.ts";
 import type { RunKeys } from "./run-keys.ts";
+import type { SharedOutput } from "./shared-output.ts";
 import { cancelRun } from "./stops.ts";
 import { checkTask } from "./tasks.ts";
 import type { TurnEnd, Turns } from "./turns.ts";
@@ -33,6 +34,7 @@ export interface DeliveryHost {
   readonly definition: WorkflowDefinition;
   readonly code: WorkflowFunction;
   readonly settings: WorkflowSettings;
+  readonly sharedOutput: SharedOutput;
   /** False once the worker stops: no further step starts. */
   isTaking(): boolean;
   isClosed(): boolean;

@@ -95,8 +95,10 @@ export class RunDelivery {
     this.#output = new OutputWriter({
       caller,
       schema: definition.events,
-      turns,
-      write: this.#askNode,
+      held,
+      unwritten: turns.unwritten,
+      shared: host.sharedOutput,
+      writeTurn: this.#askNode,
       report,
     });
     this.#steps = new Steps({

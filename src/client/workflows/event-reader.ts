@@ -37,7 +37,7 @@ type Request = RequestOf<"workflow.events">;
 type Page = ResponseOf<"workflow.events">;
 
 /** A subscription may be this many pages ahead of its reader. */
-const aheadCount = 8;
+const aheadCount = 32;
 
 export async function* runEvents(
   caller: Caller,
@@ -48,7 +48,9 @@ export async function* runEvents(
   const pages = new EventPages(caller, run, after, signal);
   try {
     for (;;) {
-      const { events, last, missed, ended } = await pages.next();
+      let page;
+      while ((page = pages.take()) === undefined) await pages.more();
+      const { events, last, missed, ended } = page;
       if (missed > 0) yield { number: last - events.length, type: "missed", missed };
       for (const { number, type, step, attempt, first, data } of events) {
         signal?.throwIfAborted();
@@ -74,7 +76,9 @@ class EventPages {
   readonly #caller: Caller;
   readonly #run: Request;
   readonly #signal: AbortSignal | undefined;
-  readonly #received: (Page | { readonly error: unknown })[] = [];
+  readonly #received: Page[] = [];
+  /** Why the subscription has ended. */
+  #failure: { readonly error: unknown } | undefined;
   #after: number;
   #subscription: Subscription | undefined;
   /** The last request has succeeded, so the node knows the run and can follow it. */
@@ -89,10 +93,23 @@ class EventPages {
     this.#signal = signal;
   }
 
-  async next(): Promise<Page> {
-    const page = await (this.#maySubscribe ? this.#nextPushed() : this.#request());
+  take(): Page | undefined {
+    const page = this.#received.shift();
+    if (page === undefined) return undefined;
     this.#after = page.last;
+    if (++this.#usedCredit % (aheadCount / 2) === 0) this.#subscription?.credit(aheadCount / 2);
     return page;
+  }
+
+  /** Resolves when there may be a page. Most readers wait most of the time, with one promise. */
+  more(): Promise<void> {
+    this.#signal?.throwIfAborted();
+    if (this.#failure !== undefined) return this.#resume(this.#failure.error);
+    if (!this.#maySubscribe) return this.#request();
+    return new Promise((resolve) => {
+      this.#wake = resolve;
+      if (this.#subscription === undefined) this.#subscribe();
+    });
   }
 
   close(): void {
@@ -101,50 +118,42 @@ class EventPages {
     this.#subscription = undefined;
   }
 
-  async #request(): Promise<Page> {
+  async #request(): Promise<void> {
     const subscribes = this.#caller.channel.output !== undefined;
     const request = { ...this.#run, after: this.#after, ...(!subscribes && { waitMs }) };
-    const page = await readWithRetry(this.#caller, "workflow.events", request, {
-      signal: this.#signal,
-    });
+    const options = { signal: this.#signal };
+    this.#received.push(await readWithRetry(this.#caller, "workflow.events", request, options));
     this.#maySubscribe = subscribes;
-    return page;
   }
 
-  async #nextPushed(): Promise<Page> {
-    this.#signal?.throwIfAborted();
-    if (this.#subscription === undefined) this.#subscribe();
-    let next;
-    while ((next = this.#received.shift()) === undefined)
-      await new Promise<void>((resolve) => {
-        this.#wake = resolve;
-      });
-    if ("events" in next) {
-      if (++this.#usedCredit % (aheadCount / 2) === 0) this.#subscription?.credit(aheadCount / 2);
-      return next;
-    }
+  async #resume(error: unknown): Promise<void> {
     this.close();
-    if (!isTriedAgain(next.error)) throw next.error;
-    await pause(this.#caller.clock, this.#caller.waitMs(1, next.error), this.#signal);
-    return this.#request();
+    this.#failure = undefined;
+    if (!isTriedAgain(error)) throw error;
+    await pause(this.#caller.clock, this.#caller.waitMs(1, error), this.#signal);
+    await this.#request();
   }
 
   #subscribe(): void {
-    this.#received.length = this.#usedCredit = 0;
+    this.#usedCredit = 0;
     onAbort(this.#signal, this.#abort);
     this.#subscription = this.#caller.channel.output?.(
       { ...this.#run, after: this.#after, credit: aheadCount },
-      { items: (pages) => this.#receive(pages), ended: (error) => this.#receive([{ error }]) },
+      {
+        items: (pages) => {
+          this.#received.push(...pages);
+          this.#wake?.();
+        },
+        ended: (error) => {
+          this.#failure = { error };
+          this.#wake?.();
+        },
+      },
     );
-  }
-
-  #receive(items: readonly (Page | { readonly error: unknown })[]): void {
-    this.#received.push(...items);
-    this.#wake?.();
   }
 
   readonly #abort = (): void => {
     this.close();
-    this.#receive([{ error: this.#signal?.reason }]);
+    this.#wake?.();
   };
 }

@@ -15,7 +15,8 @@ import { pooledBytes } from "../values.ts";
 import { type Call, hasUndo } from "./call-tree.ts";
 import { callText } from "./calls.ts";
 import type { Replay } from "./replay.ts";
-import type { Turns, Unwritten } from "./turns.ts";
+import type { Turns } from "./turns.ts";
+import type { Unwritten } from "./unwritten.ts";
 
 type WithoutName<Event> = Event extends unknown ? Omit<Event, keyof CallName | "atMs"> : never;
 

@@ -1,33 +1,39 @@
 /** `emit`: checks the values of a run's steps, and decides when they are written. */
+import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import type { Timer } from "../../base/time/clock.ts";
 import { parseJson } from "../../patch/json-text.ts";
+import type { SessionHandle } from "../../protocol/requests.ts";
 import type { Caller } from "../caller.ts";
 import { jsonText } from "../json-value.ts";
 import { needsLevel3 } from "../older-server.ts";
 import type { Call } from "./call-tree.ts";
 import { callText } from "./calls.ts";
 import type { WorkflowValue } from "./definition.ts";
-import type { Turns } from "./turns.ts";
+import type { EmittingRun, SharedOutput } from "./shared-output.ts";
+import type { Slice, UnwrittenEntries } from "./unwritten.ts";
 import { checkValueSize } from "./value-size.ts";
 
 interface OutputParts {
   readonly caller: Caller;
   readonly schema: WorkflowValue;
-  readonly turns: Turns;
-  /** Asks the delivery for a write. */
-  readonly write: () => void;
+  readonly held: SessionHandle;
+  readonly unwritten: UnwrittenEntries;
+  readonly shared: SharedOutput;
+  readonly writeTurn: () => void;
   readonly report: (error: unknown, call: Call) => void;
 }
 
 const accepted = Promise.resolve();
 
 /** The output of one delivery. */
-export class OutputWriter {
+export class OutputWriter implements EmittingRun {
   readonly parts: OutputParts;
   #askedAtMs = -Infinity;
-  /** A write was asked for, and has not ended. */
-  #isAsked = false;
+  /** The write that it has asked for. */
+  #state: "idle" | "shared" | "turn" = "idle";
+  #slice: Slice | undefined;
+  #name: string | undefined;
   #timer: Timer | undefined;
   #drained: Promise<void> | undefined;
   #onDrained: (() => void) | undefined;
@@ -35,17 +41,36 @@ export class OutputWriter {
 
   constructor(parts: OutputParts) {
     this.parts = parts;
-    parts.turns.onOutputWritten = () => {
-      this.#isAsked = false;
+    parts.unwritten.onOutputWritten = () => {
+      if (this.#state === "turn") this.#state = "idle";
       if (!this.#isFull) this.#resume();
       this.#schedule();
     };
   }
 
+  take(): string | undefined {
+    const { held, unwritten } = this.parts;
+    const slice = this.#isClosed ? undefined : unwritten.next(0);
+    this.#slice = slice;
+    if (slice?.output !== undefined)
+      return `${(this.#name ??= `[${JSON.stringify(held.session)},${held.epoch},`)}${slice.output}]`;
+    this.#state = "idle";
+    return undefined;
+  }
+
+  settle(isWritten: boolean): void {
+    const { unwritten, writeTurn } = this.parts;
+    if (this.#isClosed) return;
+    this.#state = isWritten || unwritten.outputBytes === 0 ? "idle" : "turn";
+    if (isWritten) unwritten.confirm(must(this.#slice));
+    else writeTurn();
+    this.#slice = undefined;
+  }
+
   /** Resolves when there is capacity for more. */
   add(event: string): Promise<void> {
     if (this.#isClosed) return accepted;
-    this.parts.turns.addOutput(event);
+    this.parts.unwritten.add({ output: event });
     this.#schedule();
     if (!this.#isFull) return accepted;
     this.#drained ??= new Promise((resolve) => {
@@ -62,7 +87,7 @@ export class OutputWriter {
   }
 
   get #isFull(): boolean {
-    return this.parts.turns.outputBytes >= limits.outputUnwrittenMaxBytes;
+    return this.parts.unwritten.outputBytes >= limits.outputUnwrittenMaxBytes;
   }
 
   #resume(): void {
@@ -74,10 +99,10 @@ export class OutputWriter {
   #schedule(): void {
     const {
       caller: { clock },
-      turns,
-      write,
+      unwritten,
+      shared,
     } = this.parts;
-    if (this.#isAsked || this.#isClosed || turns.outputBytes === 0) return;
+    if (this.#state !== "idle" || this.#isClosed || unwritten.outputBytes === 0) return;
     const nowMs = clock.monotonicMs();
     const delayMs = Math.ceil(this.#askedAtMs + limits.outputWriteEveryMs - nowMs);
     if (delayMs > 0 && !this.#isFull) {
@@ -88,8 +113,8 @@ export class OutputWriter {
       return;
     }
     this.#askedAtMs = nowMs;
-    this.#isAsked = true;
-    write();
+    this.#state = "shared";
+    shared.add(this);
   }
 }
 
@@ -100,8 +125,8 @@ export class AttemptOutput {
   readonly #writer: OutputWriter;
   readonly #call: Call;
   readonly #of: string;
-  /** The JSON that all its events begin with. */
-  readonly #head: string;
+  /** The call and the attempt, as the JSON of each event has them. */
+  readonly #attempt: string;
   #hasValues = false;
   #hasEnded = false;
 
@@ -109,17 +134,17 @@ export class AttemptOutput {
     this.#writer = writer;
     this.#call = call;
     this.#of = `a value that ${callText(call)} emits`;
-    this.#head = `{"call":${JSON.stringify(call.key)},"attempt":${call.attempts + 1},"type":`;
+    this.#attempt = `${JSON.stringify(call.key)},${call.attempts + 1}`;
   }
 
   emit(value: unknown): Promise<void> {
     const { caller, schema } = this.#writer.parts;
     try {
-      if (!caller.hasLevel3) throw needsLevel3("emit");
+      if (!this.#hasValues && !caller.hasLevel3) throw needsLevel3("emit");
       const text = jsonText(value, this.#of);
       checkValueSize(text, this.#of);
-      // The node must not refuse the write, in which the value is nested two levels deep.
-      if (typeof value === "object") parseJson(`[[${text}]]`, this.#of);
+      // The node must not refuse the write, in which the value is nested four levels deep.
+      if (typeof value === "object") parseJson(`[[[[${text}]]]]`, this.#of);
       const checked = schema.hasSchema && schema.checkNow(JSON.parse(text));
       if (this.checking === undefined && !(checked instanceof Promise)) return this.#add(text);
       const added = Promise.all([this.checking, checked]).then(() => this.#add(text));
@@ -133,18 +158,18 @@ export class AttemptOutput {
   /** Returns the event to write with the attempt's result, if it has emitted anything. */
   commit(): string | undefined {
     this.#hasEnded = true;
-    return this.#hasValues ? `${this.#head}"commit"}` : undefined;
+    return this.#hasValues ? `["commit",${this.#attempt}]` : undefined;
   }
 
   discard(): void {
     this.#hasEnded = true;
-    if (this.#hasValues) void this.#writer.add(`${this.#head}"discard"}`);
+    if (this.#hasValues) void this.#writer.add(`["discard",${this.#attempt}]`);
   }
 
   #add(text: string): Promise<void> {
     if (this.#hasEnded) return accepted;
     this.#hasValues = true;
-    return this.#writer.add(`${this.#head}"value","value":${text}}`);
+    return this.#writer.add(`["value",${this.#attempt},${text}]`);
   }
 
   /** A step need not await `emit`, and an unhandled rejection would end the process. */

@@ -5,7 +5,6 @@
  */
 import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
-import { limits } from "../../base/limits.ts";
 import type {
   AnyRequest,
   DeliveredSession,
@@ -20,27 +19,12 @@ import {
 import { type Caller, refusedCode } from "../caller.ts";
 import type { HeldSession, SessionKeeper } from "../sessions/held-session.ts";
 import { Unstored } from "../sessions/next-operation.ts";
+import { type Slice, type Unwritten, UnwrittenEntries } from "./unwritten.ts";
 
 export type TurnEnd = Pick<
   RequestOf<"workflow.turn">,
   "next" | "untilMs" | "data" | "version" | "final" | "handled"
 >;
-
-/** A record, with what must be written in the same operation. */
-export interface Unwritten {
-  readonly record: Uint8Array;
-  readonly used?: RunSignal | undefined;
-  readonly child?: RequestOf<"workflow.start"> | undefined;
-  /** An event for the run's readers, as JSON. */
-  readonly output?: string | undefined;
-}
-
-/**
- * A write holds at most this many records, and ends with the record that exceeds the byte limit.
- * Its events stay below that limit.
- */
-const writeMaxCount = 256;
-const writeMaxBytes = limits.valueMaxBytes;
 
 export class Turns {
   /** Unused signals, oldest first. */
@@ -63,15 +47,11 @@ export class Turns {
   /** The history, including unwritten records. */
   readonly records: Uint8Array[];
   bytes: number;
-  /** The size of the events that are unwritten and belong to no record. */
-  outputBytes = 0;
-  onOutputWritten: (() => void) | undefined;
+  readonly unwritten = new UnwrittenEntries();
   readonly #keeper: SessionKeeper;
   readonly #caller: Caller;
   readonly #held: HeldSession;
   readonly #onFull: (error: unknown, tries: number) => void;
-  /** Records and events in one order, so that a commit is written with its result. */
-  #unwritten: Partial<Unwritten>[] = [];
 
   /** `onFull` is called each time a full node refuses a write, and may throw to give up. */
   constructor(
@@ -99,7 +79,7 @@ export class Turns {
 
   /** Whether a record is unwritten. Nothing depends on events. */
   get hasUnwritten(): boolean {
-    return this.#unwritten.some(({ record }) => record !== undefined);
+    return this.unwritten.hasRecords;
   }
 
   /** The estimated log time. */
@@ -108,13 +88,8 @@ export class Turns {
   }
 
   add(entry: Unwritten): void {
-    this.#unwritten.push(entry);
+    this.unwritten.add(entry);
     this.#count(entry);
-  }
-
-  addOutput(output: string): void {
-    this.#unwritten.push({ output });
-    this.outputBytes += Buffer.byteLength(output);
   }
 
   /** Writes all records, and learns of new signals. */
@@ -125,7 +100,7 @@ export class Turns {
 
   /** Writes the record in one group with `requests`, and returns their responses. Flush first. */
   async writeWith(entry: Unwritten, requests: readonly AnyRequest[]): Promise<readonly unknown[]> {
-    const responses = await this.#send([entry], {}, requests);
+    const responses = await this.#send({ entries: [entry], output: undefined }, {}, requests);
     this.#count(entry);
     return responses;
   }
@@ -137,12 +112,13 @@ export class Turns {
   async leave(end: TurnEnd, last?: Unwritten): Promise<boolean> {
     // The caller's decision rests on the signals seen so far, not on those the next writes fetch.
     const { seen } = this;
-    while (this.#nextEntries().length < this.#unwritten.length) await this.#writeNext();
+    let slice;
+    while (!(slice = this.unwritten.next()).isAll) await this.#writeNext();
     try {
-      await this.#send(last === undefined ? this.#unwritten : [...this.#unwritten, last], {
-        seen,
-        ...end,
-      });
+      await this.#send(
+        last === undefined ? slice : { ...slice, entries: [...slice.entries, last] },
+        { seen, ...end },
+      );
     } catch (error) {
       if (!(error instanceof TrubaError) || refusedCode(error) !== "SIGNALLED") throw error;
       await this.flush();
@@ -157,10 +133,10 @@ export class Turns {
    * again, so their records are written if they can be, without the children that may be at fault.
    */
   async failAfterRefusal(data: string): Promise<void> {
-    this.#unwritten = this.#unwritten.filter(({ child }) => child === undefined);
+    this.unwritten.keep(({ child }) => child === undefined);
     await this.flush().catch((error: unknown) => {
       if (!(error instanceof Unstored)) throw error;
-      this.#unwritten = [];
+      this.unwritten.keep(() => false);
     });
     for (let hasLeft = false; !hasLeft;) hasLeft = await this.leave({ next: "failed", data });
   }
@@ -187,44 +163,27 @@ export class Turns {
     this.bytes += record.length;
   }
 
-  #nextEntries(): Partial<Unwritten>[] {
-    let [bytes, outputBytes, recordsCount, count] = [0, 1, 0, 0];
-    for (const { record, child, output } of this.#unwritten) {
-      if (output !== undefined) outputBytes += Buffer.byteLength(output) + 1;
-      if (recordsCount === writeMaxCount || Math.max(bytes, outputBytes) > writeMaxBytes) break;
-      bytes += (record?.length ?? 0) + (child?.input?.length ?? 0);
-      if (record !== undefined) recordsCount++;
-      count++;
-    }
-    return this.#unwritten.slice(0, count);
-  }
-
   async #writeNext(): Promise<void> {
-    const entries = this.#nextEntries();
-    await this.#send(entries, {});
-    this.#unwritten.splice(0, entries.length);
-    if (this.outputBytes === 0) return;
-    for (const { record, output = "" } of entries)
-      if (record === undefined) this.outputBytes -= Buffer.byteLength(output);
-    this.onOutputWritten?.();
+    const slice = this.unwritten.next();
+    await this.#send(slice, {});
+    this.unwritten.confirm(slice);
   }
 
   async #send(
-    entries: readonly Partial<Unwritten>[],
+    { entries, output }: Pick<Slice, "entries" | "output">,
     end: TurnEnd & { readonly seen?: number },
     others: readonly AnyRequest[] = [],
   ): Promise<readonly unknown[]> {
     const { session, epoch } = this.#held;
     const used = entries.flatMap((entry) => entry.used?.index ?? []);
     const records = entries.flatMap((entry) => entry.record ?? []);
-    const output = entries.flatMap((entry) => entry.output ?? []);
     const namesSteps = this.running.length > 0 && end.next === undefined && this.#caller.hasLevel3;
     const request = {
       session,
       epoch,
       seen: this.seen,
       ...(records.length > 0 && { records }),
-      ...(output.length > 0 && { output: `[${output.join(",")}]` }),
+      ...(output !== undefined && { output }),
       ...(used.length > 0 && { used: JSON.stringify(used) }),
       ...(namesSteps && { running: JSON.stringify(this.running) }),
       ...end,

@@ -24,6 +24,7 @@ import { RunDelivery } from "./delivery.ts";
 import type { DeliveryHost } from "./delivery-end.ts";
 import type { Isolation } from "./isolation.ts";
 import { Replay } from "./replay.ts";
+import { SharedOutput } from "./shared-output.ts";
 
 /** The run, and the step if it was one, that an error belongs to. */
 interface Failing {
@@ -81,6 +82,7 @@ export class WorkflowWorker extends SessionPool<Failing> {
     this.#host = {
       ...parts,
       settings,
+      sharedOutput: new SharedOutput(parts.keeper.caller),
       isTaking: () => this.isTaking,
       isClosed: () => this.isClosed,
       attempt: (holders, timeoutMs) => this.attempt(holders, timeoutMs),

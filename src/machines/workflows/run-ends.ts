@@ -135,7 +135,7 @@ export class RunEnds {
       signalsCount: hasLevel3(this.#tables) ? run.signalsCount : 0,
       expiresAtMs: this.#expiryOf(run, moment),
       recordsCount: session.recordsCount,
-      bytes: session.bytes + output.bytesOf(run),
+      bytes: session.bytes + (output.countsOf(run)?.bytes ?? 0),
     };
   }
 

@@ -86,7 +86,7 @@ export class RunLifecycle {
   /** Starts the run first if it is missing or finished. */
   signalOrStart(starting: StartingSignal, moment: Moment): Result {
     const known = findRun(this.#tables, starting.name);
-    const lastEvent = known && this.#tables.output.lastOf(known);
+    const lastEvent = known && this.#tables.output.countsOf(known)?.last;
     const outcome =
       known === undefined || isFinished(known)
         ? this.#startBySignal(starting, known, moment)

@@ -114,7 +114,7 @@ export class RunReads {
       }),
       signals: unused.map(({ name, atMs }) => ({ name, atMs })),
       ...(isFinished(run) && run.signalsCount > 0 && { droppedSignals: run.signalsCount }),
-      ...present({ lastEvent: this.#tables.output.lastOf(run) }),
+      ...present({ lastEvent: this.#tables.output.countsOf(run)?.last }),
     };
   }
 

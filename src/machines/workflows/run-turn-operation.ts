@@ -9,17 +9,11 @@ import { checkedCount, tooLarge } from "../../protocol/checked-count.ts";
 import { fieldsCheck } from "../../protocol/request-check.ts";
 import type { RequestOf } from "../../protocol/requests.ts";
 import { namedFields } from "../../protocol/verb-facts.ts";
-import { checkedLabel } from "../../protocol/workflow-names.ts";
-import {
-  handledChildren,
-  outputTypes,
-  type RunningStep,
-  runningSteps,
-} from "../../protocol/workflow-verbs.ts";
+import { handledChildren, type RunningStep, runningSteps } from "../../protocol/workflow-verbs.ts";
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
 import { parseSessionId } from "../sessions/session-id.ts";
+import { checkedOutput } from "./output-operation.ts";
 import type { RunName } from "./run-errors.ts";
-import type { NewOutput } from "./run-output.ts";
 import { type RunTurn, writeLateFailure, writeRunTurn } from "./workflow-bodies.ts";
 
 export function failOperation({ session, data }: RequestOf<"workflow.fail">): Operation {
@@ -49,13 +43,17 @@ export function turnOperation(request: RequestOf<"workflow.turn">): Operation {
     isFinal: request.final === true,
     running: checkedRunning(request.running),
     handled: checkedHandled(request.handled),
-    output: checkedOutput(request.output),
+    output:
+      request.output === undefined
+        ? undefined
+        : checkedOutput(checkedJson("output", request.output, limits.valueMaxBytes)),
   };
   return {
     code: operationCodes.workflowTurn,
     slot: slotOf(tag),
-    growth: records.length === 0 && data === undefined && turn.output.length === 0 ? 0 : undefined,
-    level: turn.running === "" && turn.handled.length + turn.output.length === 0 ? undefined : 3,
+    growth: records.length === 0 && data === undefined && turn.output === undefined ? 0 : undefined,
+    level:
+      turn.running === "" && turn.handled.length === 0 && turn.output === undefined ? undefined : 3,
     encode: (writer) => writeRunTurn(writer, { number, tag, epoch, turn }),
   };
 }
@@ -89,31 +87,6 @@ function checkedHandled(text: string | undefined): readonly RunName[] {
   if (text === undefined) return [];
   const handled: unknown = checkedJson("handled", text);
   return checkHandled({ handled }).handled as readonly RunName[];
-}
-
-function checkedOutput(text: string | undefined): NewOutput[] {
-  const output = checkedJson("output", text, limits.valueMaxBytes) ?? [];
-  if (!Array.isArray(output)) throw new TrubaError("BADVALUE", "output must be an array of events");
-  return output.map((event) => {
-    const {
-      type: given,
-      call,
-      attempt,
-      value,
-    } = Object(event) as Readonly<Record<string, unknown>>;
-    const type = outputTypes.find((each) => each === given);
-    if (type === undefined || (type === "value") !== (value !== undefined))
-      throw new TrubaError(
-        "BADVALUE",
-        "an event in output must be a value, or a commit or discard without one",
-      );
-    return {
-      type,
-      call: checkedLabel("a call in output", call, limits.receiptMaxBytes),
-      attempt: checkedCount("an attempt in output", attempt, 1, 2 ** 32 - 1),
-      data: value === undefined ? "" : JSON.stringify(value),
-    };
-  });
 }
 
 function checkedIndexes(used: Json): number[] {

@@ -22,7 +22,7 @@
  *                      u32 version, f64 until, u16 used signals, each f64 index, u16 records, each
  *                      u32 bytes and record, [u16 bytes, running steps],
  *                      [u16 children, each text workflow and text id],
- *                      [u32 events, each u8 type, text call, u32 attempt, u32 bytes and JSON], JSON
+ *                      [output (see output-operation.ts)], JSON
  *     fail             text tag, f64 number, JSON
  *     receipt          text receipt, u16 slot, u8 action, f64 until
  *
@@ -31,13 +31,13 @@
  */
 import { must } from "../../base/assert.ts";
 import { present } from "../../base/present.ts";
-import { type WorkflowSettings, outputTypes, runTurnEnds } from "../../protocol/workflow-verbs.ts";
+import { type WorkflowSettings, runTurnEnds } from "../../protocol/workflow-verbs.ts";
 import type { Moment } from "../machine.ts";
 import type { OperationReader, OperationWriter } from "../operation.ts";
 import type { SessionId } from "../sessions/session-id.ts";
+import { type SentOutput, readOutput, writeOutput } from "./output-operation.ts";
 import { type Receipt, receiptActions } from "./receipts.ts";
 import { type NewSignal, type SignalStart, decodeStart, encodeStart } from "./run-notes.ts";
-import type { NewOutput } from "./run-output.ts";
 import type { RunName } from "./run-errors.ts";
 
 const turnFinal = 1;
@@ -86,7 +86,7 @@ export interface RunTurn {
   readonly running: string;
   /** The failed children whose errors the code has received. */
   readonly handled: readonly RunName[];
-  readonly output: readonly NewOutput[];
+  readonly output: SentOutput | undefined;
 }
 
 export interface StartingSignal<Signal = NewSignal> {
@@ -245,7 +245,7 @@ export function writeRunTurn(writer: OperationWriter, held: HeldTurn): void {
     (turn.isFinal ? turnFinal : 0) |
       (turn.running === "" ? 0 : turnRunning) |
       (turn.handled.length === 0 ? 0 : turnHandled) |
-      (turn.output.length === 0 ? 0 : turnOutput),
+      (turn.output === undefined ? 0 : turnOutput),
   );
   writer.u32(turn.version);
   writer.f64(turn.untilMs);
@@ -262,29 +262,8 @@ export function writeRunTurn(writer: OperationWriter, held: HeldTurn): void {
   }
   if (turn.handled.length > 0) writer.u16(turn.handled.length);
   for (const child of turn.handled) writeRunName(writer, child);
-  if (turn.output.length > 0) writeOutput(writer, turn.output);
+  if (turn.output !== undefined) writeOutput(writer, turn.output);
   writeJson(writer, turn.data);
-}
-
-function writeOutput(writer: OperationWriter, output: readonly NewOutput[]): void {
-  writer.u32(output.length);
-  for (const { type, call, attempt, data } of output) {
-    writer.u8(outputTypes.indexOf(type));
-    writer.shortText(call);
-    writer.u32(attempt);
-    writer.u32(Buffer.byteLength(data));
-    writeJson(writer, data);
-  }
-}
-
-function readOutput(operation: OperationReader): NewOutput[] {
-  const read = (): NewOutput => ({
-    type: must(outputTypes[operation.u8()]),
-    call: text(operation),
-    attempt: operation.u32(),
-    data: bytes(operation, operation.u32()).toString(),
-  });
-  return readList(operation, read, operation.u32());
 }
 
 /** The tag and the records share the operation's buffer. */
@@ -309,7 +288,7 @@ export function readRunTurn(operation: OperationReader): HeldTurn {
       records: readList(operation, () => bytes(operation, operation.u32())),
       running: (flags & turnRunning) === 0 ? "" : bytes(operation, operation.u16()).toString(),
       handled: (flags & turnHandled) === 0 ? [] : readList(operation, () => readRunName(operation)),
-      output: (flags & turnOutput) === 0 ? [] : readOutput(operation),
+      output: (flags & turnOutput) === 0 ? undefined : readOutput(operation),
       data: json(operation),
     },
   };
@@ -335,13 +314,9 @@ function writeJson(writer: OperationWriter, value: string | undefined): void {
   if (value !== undefined) writer.bytesOf(Buffer.from(value));
 }
 
-function readList<Item>(
-  operation: OperationReader,
-  read: () => Item,
-  count = operation.u16(),
-): Item[] {
+function readList<Item>(operation: OperationReader, read: () => Item): Item[] {
   const items: Item[] = [];
-  for (let left = count; left > 0; left--) items.push(read());
+  for (let left = operation.u16(); left > 0; left--) items.push(read());
   return items;
 }
 

@@ -90,6 +90,8 @@ export function workflowOperation(
       return receiptOperation(asked.request);
     case "workflow.define":
       return defineOperation(asked.request);
+    case "workflow.emit":
+      throw new TrubaError("NOTSUPPORTED", "workflow.emit is one operation for each partition");
     case "workflow.get":
     case "workflow.result":
     case "workflow.events":
@@ -116,6 +118,7 @@ export function workflowResponse(verb: WorkflowVerb, outcome: Outcome): Response
     const hasChanged = outcome.count > 0;
     if (verb === "workflow.remove") return { removed: hasChanged };
     if (verb === "workflow.delete") return { deleted: hasChanged };
+    if (verb === "workflow.emit") return { count: outcome.count };
     if (verb === "workflow.checktask") return { pending: hasChanged };
     return verb === "workflow.fail" ? { failed: hasChanged } : { created: hasChanged };
   }

@@ -63,6 +63,13 @@ export class WorkflowRows {
     };
   }
 
+  eventsBytes(kind: number): number {
+    const address = this.#table.find(this.#keyOf(kind), 0, keyBytes);
+    return this.#bytesOf(address) > 32
+      ? this.#table.f64(address, 32)
+      : limits.runEventsDefaultBytes;
+  }
+
   /** The number of the operation with which a worker last started, or 0. */
   alteredBy(kind: number): number {
     const address = this.#table.find(this.#keyOf(kind), 0, keyBytes);

@@ -18,6 +18,7 @@ import type { SessionId } from "../sessions/session-id.ts";
 import type { SessionRow } from "../sessions/session-row.ts";
 import type { SessionMachine } from "../sessions/sessions.ts";
 import { sortedEntryBytes } from "../sorted-rows.ts";
+import { readOutput } from "./output-operation.ts";
 import { Receipts } from "./receipts.ts";
 import { RunEvents } from "./run-events.ts";
 import { RunGroups } from "./run-groups.ts";
@@ -103,6 +104,8 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
     switch (code) {
       case operationCodes.workflowTurn:
         return this.#turn(operation, moment);
+      case operationCodes.workflowEmit:
+        return this.#emit(operation);
       case operationCodes.workflowStart:
         return this.start(readStart(operation), moment);
       case operationCodes.workflowReceipt:
@@ -209,6 +212,28 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
     if (session.state !== "active" || session.epoch !== held.epoch)
       return fenced(session, held.epoch);
     return this.#life.turns.turn(session, held.turn, moment);
+  }
+
+  /** A former worker's epoch no longer matches, so it adds nothing. */
+  #emit(operation: OperationReader): Outcome {
+    const {
+      sessions: { rows },
+      runs,
+      output,
+    } = this.#tables;
+    let count = 0;
+    while (operation.at < operation.end) {
+      const [number, epoch, sent] = [operation.f64(), operation.f64(), readOutput(operation)];
+      const session = rows.find(number);
+      const isHeld =
+        session !== 0 && rows.state(session) === "active" && rows.epoch(session) === epoch;
+      const before = isHeld ? runs.get(number) : undefined;
+      if (before === undefined) continue;
+      const run = output.add(before, sent);
+      if (run !== before) runs.put(run);
+      count++;
+    }
+    return { kind: "count", count };
   }
 
   #sessionOf({ number, tag }: SessionId): SessionRow | undefined {

@@ -41,7 +41,7 @@ import {
   runQuery,
 } from "./queries.ts";
 import type { ForwardingCounters, RoutedNode } from "./route-parts.ts";
-import type { WaitingReads } from "./waiting-reads.ts";
+import type { WaitingRead, WaitingReads, WaitLimits } from "./waiting-reads.ts";
 
 export interface QueryOptions {
   /** Skips the read barrier, so the result may miss recent writes. */
@@ -232,10 +232,7 @@ export class PartitionRoute implements ProposalTarget {
    */
   async queryLocally(call: QueryCall, signal: AbortSignal | undefined): Promise<unknown> {
     const { node, waitingReads } = this.#parts;
-    const replica = (): Partition => {
-      if (this.#isLocal) return this.#partition;
-      throw new RouteChanged();
-    };
+    const replica = this.#replica;
     try {
       if (!call.isLocal && !node.isAlone()) await replica().barrier();
       const within = { replica, waitMs: call.waitMs, signal };
@@ -244,6 +241,25 @@ export class PartitionRoute implements ProposalTarget {
       throw error instanceof TrubaError && !this.#isLocal ? new RouteChanged() : error;
     }
   }
+
+  /**
+   * Repeats a read at the local replica, without a barrier. It ends early if the route switches.
+   */
+  async watchLocally<Answer>(
+    wait: WaitingRead<Answer>,
+    within: Omit<WaitLimits, "replica">,
+  ): Promise<void> {
+    try {
+      await this.#parts.waitingReads.until(wait, { replica: this.#replica, ...within });
+    } catch (error) {
+      if (this.#isLocal && !(error instanceof RouteChanged)) throw error;
+    }
+  }
+
+  readonly #replica = (): Partition => {
+    if (this.#isLocal) return this.#partition;
+    throw new RouteChanged();
+  };
 
   // The `ProposalTarget` interface, for internal and waiter operations, which are always admitted.
 

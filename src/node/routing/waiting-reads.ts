@@ -2,12 +2,12 @@
  * Blocking reads that wait at a local replica for a queue or run. They write nothing to the log.
  */
 import { offAbort, onAbort } from "../../base/abort.ts";
-import { checkAfter, type Clock } from "../../base/time/clock.ts";
+import { checkAfter, type Clock, type Timer } from "../../base/time/clock.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
-import { errorOf } from "../../machines/outcome.ts";
+import { type ErrorOutcome, errorOf } from "../../machines/outcome.ts";
 import type { Partition } from "../../partition/partition.ts";
-import type { Watcher } from "../../partition/watchers.ts";
+import type { Watcher, Watchers } from "../../partition/watchers.ts";
 
 export interface WaitingRead<Answer> {
   /** See {@link Watcher}. */
@@ -15,6 +15,7 @@ export interface WaitingRead<Answer> {
   /** The task to wait for. If absent, any event of the queue wakes the read. */
   taskOf?(answer: Answer): number;
   read(partition: Partition): Answer;
+  /** Called once after each read. */
   isAnswer(answer: Answer): boolean;
 }
 
@@ -37,53 +38,93 @@ export class WaitingReads {
   async until<Answer>(wait: WaitingRead<Answer>, within: WaitLimits): Promise<Answer> {
     const { replica, waitMs, signal } = within;
     const endMs = this.#clock.monotonicMs() + waitMs;
-    for (;;) {
-      signal?.throwIfAborted();
-      const partition = replica();
-      const answer = wait.read(partition);
-      const leftMs = endMs - this.#clock.monotonicMs();
-      if (leftMs <= 0 || wait.isAnswer(answer)) return answer;
-      const watched = { subject: wait.subject, task: wait.taskOf?.(answer) };
-      await this.#waitForEvent(partition, watched, { leftMs: Math.ceil(leftMs), signal });
+    let watcher: ReadWatcher | undefined;
+    try {
+      for (;;) {
+        signal?.throwIfAborted();
+        const partition = replica();
+        const answer = wait.read(partition);
+        const leftMs = endMs - this.#clock.monotonicMs();
+        if (wait.isAnswer(answer) || leftMs <= 0 || watcher?.isOver === true) return answer;
+        partition.mustAcceptWaiters();
+        const task = wait.taskOf?.(answer) ?? 0;
+        watcher ??= this.#begin(wait, { leftMs: Math.ceil(leftMs), signal });
+        await watcher.next(partition.waiters.watchers, task);
+      }
+    } finally {
+      if (watcher !== undefined) this.#waiting--;
+      watcher?.close();
     }
   }
 
-  /** Resolves when an event occurs, the wait times out, or the signal aborts. */
-  #waitForEvent(
-    partition: Partition,
-    { subject, task }: { subject: string; task: number | undefined },
+  #begin(
+    wait: Pick<WaitingRead<never>, "subject" | "taskOf">,
     { leftMs, signal }: { leftMs: number; signal: AbortSignal | undefined },
-  ): Promise<void> {
-    partition.mustAcceptWaiters();
+  ): ReadWatcher {
     if (this.#waiting >= limits.waitersMaxCount)
       throw new TrubaError(
         "OVERLOADED",
         `too many waiting reads; the limit is ${limits.waitersMaxCount}`,
-        {
-          retryAfterMs: limits.overloadedRetryAfterMs,
-        },
+        { retryAfterMs: limits.overloadedRetryAfterMs },
       );
-    const { watchers } = partition.waiters;
+    this.#waiting++;
+    // Readers of events and results just retry after a timeout, so their timer may fire late.
+    const latestMs = wait.taskOf === undefined ? Infinity : leftMs;
+    return new ReadWatcher(wait.subject, signal, (end) =>
+      checkAfter(this.#clock, leftMs, end, latestMs),
+    );
+  }
+}
+
+/** Lasts for a whole wait, because a stream of events may wake it many times. */
+class ReadWatcher implements Watcher {
+  readonly subject: string;
+  task = 0;
+  /** The wait has timed out, or its signal has aborted. */
+  isOver = false;
+  readonly #signal: AbortSignal | undefined;
+  readonly #timer: Timer;
+  #watchers: Watchers | undefined;
+  #resolve: (() => void) | undefined;
+  #reject: ((error: Error) => void) | undefined;
+
+  constructor(
+    subject: string,
+    signal: AbortSignal | undefined,
+    startTimer: (end: () => void) => Timer,
+  ) {
+    this.subject = subject;
+    this.#signal = signal;
+    this.#timer = startTimer(this.#end);
+    onAbort(signal, this.#end);
+  }
+
+  next(watchers: Watchers, task: number): Promise<void> {
+    if (watchers !== this.#watchers || task !== this.task) {
+      this.#watchers?.leave(this);
+      this.#watchers = watchers;
+      this.task = task;
+      watchers.enter(this);
+    }
     return new Promise((resolve, reject) => {
-      const watcher: Watcher = {
-        subject,
-        task: task ?? 0,
-        wake: (refusal) => {
-          this.#waiting--;
-          watchers.leave(watcher);
-          timer.cancel();
-          offAbort(signal, wake);
-          if (refusal === undefined) resolve();
-          else reject(errorOf(refusal));
-        },
-      };
-      const wake = (): void => watcher.wake();
-      // Readers of events and results just retry after a timeout, so their timer may fire late.
-      const latestMs = task === undefined ? Infinity : leftMs;
-      const timer = checkAfter(this.#clock, leftMs, wake, latestMs);
-      this.#waiting++;
-      watchers.enter(watcher);
-      onAbort(signal, wake);
+      this.#resolve = resolve;
+      this.#reject = reject;
     });
   }
+
+  wake(refusal?: ErrorOutcome): void {
+    if (refusal === undefined) this.#resolve?.();
+    else this.#reject?.(errorOf(refusal));
+  }
+
+  close(): void {
+    this.#watchers?.leave(this);
+    this.#timer.cancel();
+    offAbort(this.#signal, this.#end);
+  }
+
+  readonly #end = (): void => {
+    this.isOver = true;
+    this.wake();
+  };
 }

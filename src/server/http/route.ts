@@ -160,9 +160,13 @@ export function eventsAnswer(open: (output: EventOutput) => void): Answer {
   return { status: 200, body: { kind: "events", open } };
 }
 
+export function sendsEvents({ answers }: Pick<Route, "answers">): boolean {
+  return answers[200] === eventAnswers[200];
+}
+
 /** Streams do not support HEAD: they have no length, and opening one has side effects. */
 export function methodsOf({ method, answers }: Route): readonly string[] {
-  const takesHead = method === "GET" && answers !== eventAnswers && answers !== streamAnswers;
+  const takesHead = method === "GET" && !sendsEvents({ answers }) && answers !== streamAnswers;
   return takesHead ? [method, "HEAD"] : [method];
 }
 

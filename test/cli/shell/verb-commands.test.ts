@@ -34,6 +34,7 @@ describe("shell commands for verbs", () => {
         "queue.check",
         "session.reclaim",
         "workflow.turn",
+        "workflow.emit",
         "workflow.fail",
         "workflow.pushtask",
         "workflow.checktask",

@@ -37,7 +37,9 @@ export class WorkerProcess {
     ) => {
       const send = (): Promise<T> => new Promise((resolve) => this.#run(() => resolve(call())));
       if (this.isDead) return never();
-      const isOfRun = /^workflow\.(turn|receipt|cancel|checktask)$/.test(requests[0]?.verb ?? "");
+      const isOfRun = /^workflow\.(turn|emit|receipt|cancel|checktask)$/.test(
+        requests[0]?.verb ?? "",
+      );
 
       const answer = isOfRun ? observer.write(requests, send, options?.requestId) : send();
       return answer.finally(awake);

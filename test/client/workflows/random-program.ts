@@ -142,8 +142,10 @@ export function randomProgram(random: Random, isDeterministic: boolean): Program
       if (roll < 12) return { is: pick("rollback", "rollback", "rollback", "restart", "throw") };
     }
     const call = { name: name(), ...work(), ...(chance(random, 0.6) && { undo: work() }) };
-    if (roll >= 17) return { is: "task", queue: roll === 17 ? "near" : "far", ...call };
-    return { is: "step", emits: roll % 2 === 0, ...call };
+    if (roll < 17) return { is: "step", emits: roll % 2 === 0, ...call };
+    // The undo of a task has the default attempts and timeout, like that of a child.
+    const undo = call.undo && { undo: { ...call.undo, ms: 0 } };
+    return { is: "task", queue: roll === 17 ? "near" : "far", ...call, ...undo };
   };
 
   const scope = (size: number, isParallel: boolean): Program => {

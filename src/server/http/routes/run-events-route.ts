@@ -33,7 +33,7 @@ export function runEventsRoute(requests: Requests, path: string): Route {
         example: "0",
       },
     ],
-    answers: eventAnswers,
+    answers: { ...eventAnswers, 204: { description: "the run has ended, and no event follows" } },
     errors: ["NORUN"],
     async handle(call) {
       mustAcceptEvents(call);

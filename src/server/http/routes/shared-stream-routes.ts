@@ -11,6 +11,7 @@ import {
   jsonBody,
   parametersIn,
   routesAt,
+  sendsEvents,
 } from "../route.ts";
 import type { StreamRegistry } from "../shared-streams.ts";
 import { fromQuery } from "../wire.ts";
@@ -36,7 +37,7 @@ export function sharedStreamRoutes(
   streams: StreamRegistry,
   others: readonly Route[],
 ): readonly Route[] {
-  const shareable = others.filter(({ answers }) => answers === eventAnswers);
+  const shareable = others.filter(sendsEvents);
   return [
     {
       method: "GET",

@@ -1,0 +1,131 @@
+/**
+ * A run's events on their way from the worker to the log: in a turn, or with those of other runs.
+ *
+ *     output    f64 events before them in this delivery, u32 events, each u8 type, u32 attempt,
+ *               u8 bytes and call, u32 bytes and JSON
+ *     emit      for each run: f64 number, f64 epoch, output
+ */
+import { must } from "../../base/assert.ts";
+import { TrubaError } from "../../base/errors.ts";
+import { limits } from "../../base/limits.ts";
+import { shown } from "../../base/shown-value.ts";
+import { slotOf } from "../../placement/slots.ts";
+import { checkedCount } from "../../protocol/checked-count.ts";
+import { checkedLabel } from "../../protocol/workflow-names.ts";
+import { type OutputEvent, outputTypes } from "../../protocol/workflow-verbs.ts";
+import {
+  type Operation,
+  type OperationReader,
+  type OperationWriter,
+  operationCodes,
+} from "../operation.ts";
+import { parseSessionId } from "../sessions/session-id.ts";
+
+export interface SentEvent {
+  readonly type: OutputEvent["type"];
+  readonly attempt: number;
+  readonly call: string;
+  /** JSON, or empty. */
+  readonly data: string;
+}
+
+/** A worker may send an event twice, so it counts them from the start of its delivery. */
+export interface SentOutput {
+  readonly offset: number;
+  readonly events: readonly SentEvent[];
+}
+
+export interface EmittingRun {
+  readonly slot: number;
+  readonly number: number;
+  readonly epoch: number;
+  readonly output: SentOutput;
+}
+
+/** Checks the JSON of `workflow.emit`. Throws TrubaError BADVALUE or BADSESSION. */
+export function checkedRuns(runs: unknown): EmittingRun[] {
+  return checkedArray("runs", runs).map((run) => {
+    const [session, epoch, output] = checkedArray("an item of runs", run);
+    const { number, tag } = parseSessionId(typeof session === "string" ? session : "");
+    return {
+      slot: slotOf(tag),
+      number,
+      epoch: checkedCount("an epoch in runs", epoch, 0, Number.MAX_SAFE_INTEGER),
+      output: checkedOutput(output),
+    };
+  });
+}
+
+/** Throws TrubaError BADVALUE. */
+export function checkedOutput(output: unknown): SentOutput {
+  const items = checkedArray("output", output);
+  const offset = checkedCount("the first item of output", items[0], 0, Number.MAX_SAFE_INTEGER);
+  return { offset, events: items.slice(1).map(checkedEvent) };
+}
+
+/** The runs must share a partition. */
+export function emitOperation(runs: readonly EmittingRun[]): Operation {
+  const encode = (writer: OperationWriter): void => {
+    for (const { number, epoch, output } of runs) {
+      writer.f64(number);
+      writer.f64(epoch);
+      writeOutput(writer, output);
+    }
+  };
+  return { code: operationCodes.workflowEmit, slot: must(runs[0]).slot, encode };
+}
+
+export function writeOutput(writer: OperationWriter, { offset, events }: SentOutput): void {
+  writer.f64(offset);
+  writer.u32(events.length);
+  for (const { type, call, attempt, data } of events) {
+    const json = Buffer.from(data);
+    writer.u8(outputTypes.indexOf(type));
+    writer.u32(attempt);
+    writer.shortText(call);
+    writer.u32(json.length);
+    writer.bytesOf(json);
+  }
+}
+
+export function readOutput(operation: OperationReader): SentOutput {
+  const text = (bytes: number): string =>
+    operation.buffer.toString("utf8", operation.skip(bytes), operation.at);
+  const offset = operation.f64();
+  const events: SentEvent[] = [];
+  for (let left = operation.u32(); left > 0; left--)
+    events.push({
+      type: must(outputTypes[operation.u8()]),
+      attempt: operation.u32(),
+      call: text(operation.u8()),
+      data: text(operation.u32()),
+    });
+  return { offset, events };
+}
+
+function checkedEvent(event: unknown): SentEvent {
+  const [given, call, attempt, value] = checkedArray("an event in output", event);
+  const type = outputTypes.find((each) => each === given);
+  if (type === undefined || (type === "value") !== (value !== undefined))
+    throw new TrubaError(
+      "BADVALUE",
+      "an event in output must be a value, or a commit or discard without one",
+    );
+  const key = checkedLabel("a call in output", call, limits.receiptMaxBytes);
+  if (!/^(?:step|undo) \d+ ./s.test(key))
+    throw new TrubaError(
+      "BADVALUE",
+      `a call in output is ${shown(key)}; it must be like "step 1 name"`,
+    );
+  return {
+    type,
+    attempt: checkedCount("an attempt in output", attempt, 1, 2 ** 32 - 1),
+    call: key,
+    data: value === undefined ? "" : JSON.stringify(value),
+  };
+}
+
+function checkedArray(field: string, value: unknown): readonly unknown[] {
+  if (Array.isArray(value)) return value;
+  throw new TrubaError("BADVALUE", `${field} must be an array`);
+}
