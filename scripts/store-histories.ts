@@ -2,21 +2,22 @@
  * Stores histories of workflows as this version writes them, with every kind of event. Every later
  * version must replay and show them. A stored file is never regenerated.
  *
- *     node --import tsx scripts/store-histories.ts test/stored/histories-VERSION.json
+ *     node --import tsx scripts/store-histories.ts test/stored/histories-VERSION.json [RUN…]
  */
 import { writeFileSync } from "node:fs";
 import { FatalError } from "../src/index.ts";
 import {
   type StoredRun,
+  questions,
   sample,
   sampleCode,
   sampleWorld,
 } from "../test/client/workflows/stored-workflow.ts";
 import { keepAlive } from "../test/node-builder.ts";
 
-const [target] = process.argv.slice(2);
+const [target, ...chosen] = process.argv.slice(2);
 if (target === undefined) {
-  console.error("usage: node --import tsx scripts/store-histories.ts FILE");
+  console.error("usage: node --import tsx scripts/store-histories.ts FILE [RUN…]");
   process.exit(2);
 }
 // Stack frames would store the paths of this checkout.
@@ -29,20 +30,28 @@ runs.work(sampleCode([]));
 db.workflows("part").work((_ctx, fails) =>
   fails ? Promise.reject(new FatalError("out of stock")) : Promise.resolve({ parts: 2 }),
 );
+await Promise.all([db.queue(questions).create(), db.queue("bytes").create()]);
+db.queue(questions).work({ onError() {} }, ({ value }) =>
+  value === "bad" ? Promise.reject(new FatalError("no answer")) : Number(value),
+);
+db.queue("bytes").work((task) => task.ack({ result: Uint8Array.of(255, 0) }));
 
-const ids = ["retried", "cancelled", "scoped"];
+const ids = ["retried", "cancelled", "scoped", "rewound"];
 for (const id of ids) await runs.start({ sku: "pear" }, { id });
 await world.clock.advance("2m");
 await runs.cancel("cancelled");
+await runs.signal("rewound", "approved", "ann");
 await runs.signal("scoped", "dated", { at: 7 });
 // The first one does not fit its schema.
 for (const value of [7, "ann"]) await db.workflows("sample").signal("retried", "approved", value);
 await world.clock.advance("1m");
 await runs.retry("retried");
+await runs.retry("rewound", { from: "quote" });
+await runs.signal("rewound", "dated", { at: 7 });
 await world.clock.advance("1m");
 
 const stored: StoredRun[] = [];
-for (const id of ids) {
+for (const id of chosen.length > 0 ? chosen : ids) {
   const { state, result, steps } = await runs.get(id);
   const { records } = await world.call("workflow.history", { workflow: "sample", id });
   const events = records.map((record): unknown => JSON.parse(Buffer.from(record).toString()));

@@ -1,7 +1,8 @@
 /**
- * A rolling upgrade from the last release, with real processes on both engines. The released library
- * sends every verb meanwhile. Nodes are upgraded in turn, one is rolled back, and the upgrade is
- * finished. After each step the digests must be equal; at the end no write is lost or doubled.
+ * A rolling upgrade from the last release, with real processes on both engines. The released
+ * library sends every verb meanwhile. Nodes are upgraded in turn, one is rolled back, and the
+ * upgrade is finished. After each step the digests must be equal; at the end no write is lost or
+ * doubled.
  *
  *     npm run build && node --import tsx scripts/upgrade-rounds.ts [--release BUILT_CLONE]
  */
@@ -20,7 +21,7 @@ import { sameDigests } from "../test/processes/fixtures/cluster-rounds.ts";
 import { ProcessCluster } from "../test/processes/fixtures/cluster.ts";
 import { eventually } from "../test/processes/fixtures/eventually.ts";
 import { everyVerbKinds, playEveryVerb } from "../test/processes/fixtures/every-verb.ts";
-import { playMixedWorkers } from "../test/processes/fixtures/mixed-workers.ts";
+import { playMixedRewind, playMixedWorkers } from "../test/processes/fixtures/mixed-workers.ts";
 import {
   ServerProcess,
   TemporaryDirectory,
@@ -165,6 +166,7 @@ async function upgrade(engine: string, logFlags: readonly string[]): Promise<voi
   });
   await step("n3 restarted", restart(2, main));
   await step("workers of both versions at level 3", mixWorkers("after"));
+  await step("a run that goes back", () => playMixedRewind(released, cluster.node(0).address));
   for (const player of players) await player[Symbol.asyncDispose]();
   const { operations, tasks } = await writes.check();
   const tags = players.flatMap(({ finished }) => finished);

@@ -97,6 +97,32 @@ suite("a partition without a majority", () => {
       assert.deepEqual(codes, ["NOQUORUM"]);
     }));
 
+  test("gets the results of its runs' tasks when it returns, and delays no other run", () =>
+    SpreadWorld.run("abcde", async (world) => {
+      const outage = planOutage(world);
+      const tag = must(outage.tags[0]);
+      const { db } = await world.connect(outage.gateway);
+      const calls = db.queue(`{${tag}}calls`);
+      const runs = db.workflows(workflow("asking"));
+      const ended: string[] = [];
+      await calls.create();
+      runs.work({ onError() {} }, async (ctx) => {
+        await ctx.task("ask", calls.name, "q");
+        await ctx.step("end", () => ended.push(ctx.id));
+      });
+      for (const id of [nameOn(0), tag]) await runs.start(null, { id });
+      await world.pass(1_000);
+      await outage.begin();
+      let askedCount = 0;
+      calls.work(() => void askedCount++);
+      await world.pass(1_000);
+      assert.deepEqual([ended, askedCount], [[tag], 2]);
+      await world.pass(10_000);
+      await outage.end();
+      await world.until(() => ended.length === 2);
+      assert.equal(askedCount, 2);
+    }));
+
   test("is avoided by new runs and sessions that name no id or tag", () =>
     SpreadWorld.run("abcde", async (world) => {
       const outage = planOutage(world);

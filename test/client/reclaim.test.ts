@@ -15,7 +15,11 @@ const afterGraceMs = limits.deadAfterMs + limits.reclaimGraceMs + 4_000;
 
 async function startWork(world: SpreadWorld, host = "a") {
   const { db } = await world.connect(host);
-  const work = await RunningWork.start(db, { tags, until: (holds) => world.until(holds) });
+  const work = await RunningWork.start(db, {
+    tags,
+    emits: true,
+    until: (holds) => world.until(holds),
+  });
   return { db, work };
 }
 

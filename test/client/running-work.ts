@@ -11,6 +11,8 @@ interface WorkSetup {
   readonly until: (holds: () => boolean) => Promise<void>;
   /** The body of a handler. Default: it waits for {@link RunningWork.assertRunsOnce}. */
   readonly body?: () => Promise<unknown>;
+  /** Whether each step emits a value, which must end up committed. It needs feature level 3. */
+  readonly emits?: boolean;
 }
 
 export class RunningWork {
@@ -51,6 +53,12 @@ export class RunningWork {
     assert.deepEqual(this.aborted, []);
     assert.deepEqual(this.started.toSorted(), this.names);
     assert.equal(await this.#unfinished(), 0);
+    for (const [at, tag] of this.#setup.emits ? this.#setup.tags.entries() : []) {
+      const types = [];
+      for await (const { type } of this.#db.workflows("imports").events(`{${tag}}${at}`))
+        types.push(type);
+      assert.deepEqual(types, ["value", "commit"]);
+    }
   }
 
   /** The number of tasks, sessions and runs that are not done. */
@@ -81,7 +89,10 @@ export class RunningWork {
         return { delete: true };
       }),
       imports.work(options, (ctx, tag) =>
-        ctx.step("load", ({ signal }) => this.#run(`step ${tag as string}`, signal)),
+        ctx.step("load", ({ signal, emit }) => {
+          if (this.#setup.emits) void emit("begun");
+          return this.#run(`step ${tag as string}`, signal);
+        }),
       ),
     );
     const added = tags.flatMap((tag, at) => [

@@ -9,10 +9,11 @@ import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 import { publint } from "publint";
 import { tourProgram } from "../applications/tools.ts";
+import { connect, type Truba, workflow } from "../../src/index.ts";
 import { typedUsage } from "../client/workflows/typed-usage.ts";
 import { closePage, launch, noChromium, openPage } from "./fixtures/chromium.ts";
 import { graphOf } from "./fixtures/module-graph.ts";
-import { browserUsage, bundlePage, page, usage } from "./fixtures/package-usage.ts";
+import { browserUsage, bundlePage, eventsPage, page, usage } from "./fixtures/package-usage.ts";
 import {
   install,
   ofRepository,
@@ -49,7 +50,10 @@ function typeCheck(folder: string, text: string, settings: Readonly<Record<strin
 }
 
 /** Serves the page from a different origin than the node's, and returns its `outcome`. */
-async function outcomeIn(html: string): Promise<unknown> {
+async function outcomeIn(
+  html: string,
+  prepare?: (db: Truba) => Promise<unknown>,
+): Promise<unknown> {
   const dist = join(packageRoot, "dist");
   const server = createServer((request, response) => {
     const path = new URL(request.url ?? "/", "http://page").pathname;
@@ -65,8 +69,10 @@ async function outcomeIn(html: string): Promise<unknown> {
     http: anyPort,
     flags: ["--http-origins", origin],
   });
+  await using db = await connect(node.address);
   await using browser = await launch();
   try {
+    await prepare?.(db);
     const opened = await openPage(browser, `${origin}/?node=${encodeURIComponent(node.url)}`);
     await opened.waitForFunction("globalThis.outcome !== undefined");
     const outcome: unknown = await opened.evaluate("globalThis.outcome");
@@ -320,6 +326,22 @@ suite("the package", { skip: notBuilt }, () => {
       });
     },
   );
+
+  test("a page of another origin follows a run's output", { skip: noChromium }, async () => {
+    const outcome = await outcomeIn(eventsPage, (db) => {
+      const chats = db.workflows(workflow("chat"));
+      chats.work(async (ctx) => {
+        await ctx.step("greet", ({ emit }) => emit("é"));
+        await ctx.waitFor("go");
+        await ctx.step("answer", ({ emit }) => emit([1]).then(() => assert.fail()), {
+          attempts: 1,
+        });
+      });
+      return chats.start(null, { id: "r" });
+    });
+    const events = ["é", "commit", [1], "discard"];
+    assert.deepEqual(outcome, { library: events, native: events });
+  });
 
   test(
     "a page imports the minified build, patches a document and subscribes to it",

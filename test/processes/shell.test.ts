@@ -209,6 +209,29 @@ describe("the shell", { skip: notBuilt, concurrency: 2 }, () => {
     await fails("workflow list order --state blocked", 0, /^No runs match\.\n$/);
   });
 
+  test("all failed runs go back to a step, except one that lacks it", async () => {
+    const runs = db.workflows(workflow("priced"));
+    let price = -1;
+    await using _ = runs.work(async (ctx) => {
+      if (ctx.id === "b") throw new Error("no input");
+      const cents = await ctx.step("quote", ({ emit }) => emit(price).then(() => price));
+      if (cents < 0) throw new Error("bad price");
+      return cents;
+    });
+    for (const id of ["a", "b", "c"]) {
+      await runs.start(null, { id });
+      await assert.rejects(runs.result(id));
+    }
+    price = 7;
+    await fails("workflow retry priced --state failed --from quote", 1, /"b" .*"quote"/);
+    assert.deepEqual([await runs.result("a"), await runs.result("c")], [7, 7]);
+    assert.match(await succeeds("workflow get priced a"), /quote .*skipped[^]*quote .*done/);
+    assert.match(
+      await succeeds("workflow events priced a --after 2"),
+      /3 +discard .*\n *4 +value .*7\n/,
+    );
+  });
+
   test("commands use the first reachable address", async () => {
     const dead = `127.0.0.1:${await freePort()}`;
     for (const command of ["queue list", "status", "repl -c 'queue list'", "backup -"])

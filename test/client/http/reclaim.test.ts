@@ -38,7 +38,7 @@ suite("Q28, S15: reclaims over HTTP", () => {
     test(`${state} workers keep their work through two restarts of the port`, async () => {
       await using node = await TestNode.start();
       await using client = await clientOf([await node.httpUrl()]);
-      const work = await RunningWork.start(client.db, { tags, until });
+      const work = await RunningWork.start(client.db, { tags, until, emits: true });
       if (state === "stopping") for (const worker of work.workers) void worker.stop();
       for (const round of [1, 2]) {
         await node.restartHttp();

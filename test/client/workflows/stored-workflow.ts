@@ -3,7 +3,7 @@ import * as z from "zod";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { Truba } from "../../../src/client/truba.ts";
-import { FatalError, workflow, type WorkflowFunction } from "../../../src/index.ts";
+import { FatalError, queue, workflow, type WorkflowFunction } from "../../../src/index.ts";
 import { LocalChannel } from "../../../src/node/local-channel.ts";
 import { RequestsWorld } from "../../node/requests-world.ts";
 
@@ -14,6 +14,8 @@ export const sample = workflow("sample", {
     dated: z.object({ at: z.coerce.date(), n: z.number().default(Math.random) }),
   },
 });
+
+export const questions = queue("questions", { schema: z.string(), result: z.coerce.date() });
 
 export interface StoredRun {
   readonly id: string;
@@ -53,7 +55,17 @@ export function sampleCode(ran: string[]): WorkflowFunction {
     await run.sleep(1).then(() => run.rollback());
     return [...seen, await charge.catch(String), await run.waitFor("dated"), run.now(), run.uuid()];
   };
+  const queued: WorkflowFunction = async (ctx) => [
+    await ctx.task("ask", questions, "7"),
+    await ctx.task("ask", questions, "bad").catch(({ code }) => code),
+    [...(await ctx.task("bytes", "bytes", "é"))],
+    await ctx.step("quote", work("quote")),
+    await ctx.waitFor("approved"),
+    ctx.uuid(),
+    await ctx.waitFor("dated"),
+  ];
   return async (ctx, input) => {
+    if (ctx.id === "rewound") return queued(ctx, input);
     if (ctx.id === "scoped") return scoped(ctx, input);
     const seen: unknown[] = [input, await ctx.step("charge", work("charge", 1), { undo })];
     seen.push(await ctx.step("charge", work("charge", 1), { attempts: 1 }).catch(String));
@@ -70,8 +82,8 @@ export function sampleCode(ran: string[]): WorkflowFunction {
 }
 
 /** A node on a virtual clock, with a client. */
-export async function sampleWorld() {
-  const world = await RequestsWorld.open({ partitions: 4 });
+export async function sampleWorld(given?: RequestsWorld) {
+  const world = given ?? (await RequestsWorld.open({ partitions: 4 }));
   const { clock } = world;
   const channel = new LocalChannel(world.node, clock, () => world.stop());
   const db = new Truba(channel, { clock, random: new SeededRandom(1), logger: silentLogger });

@@ -4,7 +4,7 @@
  * declarations.
  */
 export const typedUsage = `
-import { type Json, json, open, workflow, type WorkflowContext } from "truba";
+import { type Json, json, open, queue, workflow, type WorkflowContext } from "truba";
 import * as z from "zod";
 
 type Same<A, B> = (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? true : false;
@@ -74,6 +74,19 @@ await orders.signal("7", "paid", { by: "ann" });
 await orders.signal("7", "approved");
 // @ts-expect-error a wrong input in a group
 await db.atomic((group) => group.workflows(order).start({}));
+
+const chats = db.workflows(workflow("chat", { events: z.string() }));
+const calls = queue("calls", { schema: json<{ prompt: string }>(), result: z.number() });
+chats.work(async (ctx) => {
+  await ctx.step("say", ({ emit }) => emit("text"));
+  // @ts-expect-error
+  await ctx.step("say", ({ emit }) => emit(7));
+  typeOf(await ctx.task("ask", calls, { prompt: "?" }, { group: "g" })).is<number>(true);
+  // @ts-expect-error
+  await ctx.task("ask", calls, { prompt: 7 });
+});
+for await (const event of chats.events("7", { after: 3 }))
+  if (event.type === "value") typeOf(event.value).is<string>(true);
 
 for (const plain of [db.workflows("plain"), db.workflows(workflow("plain", { keep: "1h" }))]) {
   plain.work(async (ctx, input) => {

@@ -11,6 +11,7 @@ import { childrenOf } from "../../../src/node/backup/split.ts";
 import type { Partition } from "../../../src/partition/partition.ts";
 import { partitionOfSlot, slotRange } from "../../../src/placement/slots.ts";
 import type { RequestOf, ResponseOf, Verb } from "../../../src/protocol/requests.ts";
+import { keyOfCall } from "../../../src/protocol/workflow-history.ts";
 import { BaseReplica } from "../../machines/base-replica.ts";
 import { RequestsWorld, codeOf } from "../requests-world.ts";
 import { bytesOf, environmentOf, filledWorld, restored } from "./backup-world.ts";
@@ -18,8 +19,11 @@ import { bytesOf, environmentOf, filledWorld, restored } from "./backup-world.ts
 const tableIds = Array.from({ length: 255 }, (_, at) => at + 1);
 /** The tables of request ids (three forms), session kinds, the feature level and workflows. */
 const copiedTables = [2, 9, 10, 11, 12, 31, 36];
-/** The outcomes of version 0.3.0, and the tables that a restore clears: roster and inbox errors. */
-const emptyTables = [2, 30, 32];
+/**
+ * The outcomes of version 0.3.0, and the tables that a restore clears: roster and inbox errors.
+ * Messages are delivered as soon as a node starts; `workflows/restore.test.ts` splits them.
+ */
+const emptyTables = [2, 30, 32, 39];
 const queueCounter = "3 00 ";
 
 /** Data of every kind under random names, and the requests that wrote it. */
@@ -121,7 +125,7 @@ class Sample {
     this.sessions.push(session, must(fired.session ?? undefined));
   }
 
-  /** Creates a run with a finished child, an unused signal and a receipt. */
+  /** Creates a run with a finished child, an unused signal, output, a task and a receipt. */
   async #run(next: "waiting" | "failed" | "done" | "hold"): Promise<void> {
     const parent = { workflow: "w", id: this.#name() };
     const child = { workflow: "w", id: `{${parent.id}}child` };
@@ -136,7 +140,11 @@ class Sample {
     await this.#world.call("workflow.turn", { ...heldChild, seen: 0, next: "done", data: "2" });
     await this.#write("workflow.signal", { ...parent, name: "go" });
     const data = '{"name":"Error","message":"declined"}';
-    await this.#world.call("workflow.turn", { ...held, seen: 2, next, data });
+    const call = keyOfCall({ type: "step", name: "s", occurrence: 1 });
+    const output = JSON.stringify([0, ["value", call, 1, parent.id], ["commit", call, 1]]);
+    const task = { queue: must(this.queues.at(-1)), payload: Buffer.of(7), call: "ask" };
+    await this.#write("workflow.pushtask", { ...task, session: held.session, restarts: 0 });
+    await this.#world.call("workflow.turn", { ...held, seen: 2, next, data, output });
     const receipt = { receipt: parent.id, slot: randomBelow(this.#random, 16_384), untilMs: 9e12 };
     await this.#write("workflow.receipt", receipt);
     this.runs.push(parent, child);
@@ -158,7 +166,8 @@ class Sample {
     for (const key of this.keys) all.push(await world.call("record.get", { key }));
     for (const session of this.sessions) all.push(await world.call("session.get", { session }));
     all.push(await world.call("workflow.definitions", {}));
-    for (const run of this.runs) all.push(await world.call("workflow.get", run));
+    for (const run of this.runs)
+      all.push(await world.call("workflow.get", run), await world.call("workflow.events", run));
     for (const queue of this.queues) {
       // The other queues keep no events.
       if (!queue.startsWith("{")) all.push(await world.call("queue.events", { queue, after: 0 }));

@@ -3,6 +3,7 @@ import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import { detached } from "../../../src/machines/owner.ts";
 import type { RequestOf } from "../../../src/protocol/requests.ts";
+import { keyOfCall } from "../../../src/protocol/workflow-history.ts";
 import { kindOfWorkflow } from "../../../src/protocol/workflow-names.ts";
 import { tokenOf } from "../ports.ts";
 import { del, get, post, suiteNode } from "./exchanges.ts";
@@ -10,13 +11,16 @@ import { HttpWorld } from "./http-world.ts";
 
 const runs = "/v1/workflows/order/runs";
 const start = (id: string, input?: unknown) => post(runs, { id, input, create: true });
+const follow = (id: string, last = "") =>
+  get(`${runs}/${id}/events?after=1`, { accept: "text/event-stream", "last-event-id": last });
+const emit = (...items: unknown[]) => post("/v1/workflow.emit", { runs: JSON.stringify(items) });
 const charged = { event: "done", type: "step", name: "charge", occurrence: 1, atMs: 1 };
 const failure = { next: "failed", data: '{"name":"Error","message":"no stock"}' } as const;
 
 /** Takes the only due run, as a worker would, and writes one turn. */
 async function turn(
   { node: { requests } }: HttpWorld,
-  end: Pick<RequestOf<"workflow.turn">, "next" | "data">,
+  end: Pick<RequestOf<"workflow.turn">, "next" | "data" | "output">,
   events: readonly unknown[] = [],
 ): Promise<void> {
   const context = { owner: detached };
@@ -73,6 +77,22 @@ suite("HTTP: workflow runs as resources", () => {
       await check(start(`garbage-${i}`), 201);
       await turn(world(), { next: "waiting" }, [record]);
       await check(get(`${runs}/garbage-${i}`), "500 DATAVERSION", /record 1 .* not an event/);
+    }
+  });
+
+  test("going back is refused if a field that it reads is malformed", async () => {
+    const garbage = [
+      null,
+      { event: "rewind", place: 0 },
+      { event: "stop", dropped: [7] },
+      { ...charged, signal: "x".repeat(300) },
+      { ...charged, event: "begun", task: null },
+      { ...charged, event: "begun", child: { workflow: "order" } },
+    ];
+    for (const [i, record] of garbage.entries()) {
+      await check(start(`unreadable-${i}`), 201);
+      await turn(world(), { next: "waiting" }, [charged, record]);
+      await check(post(`${runs}/unreadable-${i}/retry`, { from: "charge" }), "500 DATAVERSION");
     }
   });
 
@@ -137,5 +157,60 @@ suite("HTTP: conversations", () => {
       [del("/v1/workflows/chat"), 200, { deleted: true }],
       [del("/v1/workflows/chat"), "404 NOWORKFLOW"],
     ]);
+  });
+});
+
+suite("HTTP: the events of a run", () => {
+  const { world, check } = suiteNode();
+  const call = keyOfCall({ type: "step", name: "ask", occurrence: 1 });
+
+  test("a stream resumes after Last-Event-ID, and a value cannot forge an event", async () => {
+    const text = "é\n\nevent: commit\r";
+    const values = ["a", text].map((value) => ["value", call, 1, value]);
+    await check(start("a"), 201);
+    await turn(world(), { ...failure, output: JSON.stringify([0, ...values]) });
+    const fields = async (field: string, last?: string) => {
+      const { bytes } = await world().good(follow("a", last));
+      const lines = bytes.toString().split(/[\r\n]/);
+      return lines.flatMap((line) => new RegExp(`^${field}: (.*)`).exec(line)?.[1] ?? []);
+    };
+    assert.deepEqual(await fields("event"), ["opened", "value", "discard", "ended"]);
+    assert.deepEqual(await fields("id", "0"), ["1", "2", "3", "3"]);
+    const attempt = { step: "ask", attempt: 1, first: 1 };
+    assert.deepEqual(JSON.parse(`[${(await fields("data")).join()}]`), [
+      { after: 1 },
+      { number: 2, type: "value", ...attempt, value: text },
+      { number: 3, type: "discard", ...attempt },
+      { state: "failed" },
+    ]);
+    assert.equal((await fields("event", "9")).join(), "opened,missed,value,value,discard,ended");
+    await check(follow("a", "3"), 204);
+    await check(follow("a", "-1"), "400 BADVALUE", /Last-Event-ID is "-1"/);
+    await check(follow("missing"), "404 NORUN");
+  });
+
+  test("malformed, stale and repeated output adds nothing", async () => {
+    await check(start("b"), 201);
+    const take = { kinds: [kindOfWorkflow("order")], waitMs: 5_000 };
+    const { sessions } = await world().node.requests.call("session.take", take, {
+      owner: detached,
+    });
+    const { session, epoch } = must(sessions[0]);
+    const good = ["value", call, 1, "a"];
+    for (const bad of [
+      null,
+      ["other", call, 1],
+      ["value", call, 1],
+      ["commit", call, 1, "a"],
+      ["value", "ask", 1, "a"],
+      ["value", call.repeat(40), 1, "a"],
+      ["value", call, 2 ** 32, "a"],
+    ])
+      await check(emit([session, epoch, [0, good, good, bad]]), "400 BADVALUE");
+    await check(emit([session, epoch, [-1, good]]), "400 BADVALUE");
+    await check(emit([7, epoch, [0, good]]), "400 BADSESSION");
+    await check(emit([session, epoch - 1, [0, good, good]]), 200, { count: 0 });
+    await check(emit([session, epoch, [0, good]], [session, epoch, [0, good]]), 200, { count: 2 });
+    await check(get(`${runs}/b`), 200, { lastEvent: 1 });
   });
 });
