@@ -246,3 +246,8 @@ export function spreadText(values: readonly number[], digits: number): string {
   const { median, min, max } = spread(values);
   return `${median.toFixed(digits)} [${min.toFixed(digits)}-${max.toFixed(digits)}]`;
 }
+
+export function ranged(values: readonly number[], text: (value: number) => string): string {
+  const { median, min, max } = spread(values);
+  return `${text(median)} [${text(min)}-${text(max)}]`;
+}

@@ -1,12 +1,13 @@
 /**
- * Workflows of three steps on both engines, beside DBOS 5; and the memory of sleeping runs. All
- * take turns in one run, on one disk. The PostgreSQL is the benchmark's own, with its default
- * settings. `--pool` is the size of DBOS's pool of connections. `--against` names another built
- * checkout, which then takes turns too.
+ * Workflows of three steps on both engines, beside DBOS 5; the memory of sleeping runs; and
+ * streamed output. All take turns in one run, on one disk. The PostgreSQL is the benchmark's own,
+ * with its default settings. `--pool` is the size of DBOS's pool of connections. `--against` names
+ * another built checkout, which then takes turns too.
  *
  *     npm run build && npm install --prefix ../peers @dbos-inc/dbos-sdk@5
- *     node --import tsx bench/workflows.ts --peers ../peers [--only speed,sleeping]
+ *     node --import tsx bench/workflows.ts --peers ../peers [--only speed,sleeping,streams]
  *         [--rounds 5] [--seconds 3] [--in-flight 64,1] [--pool 32] [--runs 100000] [--against DIR]
+ *         [--streams 1000]
  */
 import { parseArgs } from "node:util";
 import { PostgresServer } from "../test/postgres/postgres-server.ts";
@@ -14,8 +15,9 @@ import { describeMachine } from "./measure.ts";
 import { machineReport } from "./table.ts";
 import { sleeping } from "./workflows/sleeping.ts";
 import { speed } from "./workflows/speed.ts";
+import { streams } from "./workflows/streams.ts";
 
-const parts = Object.entries({ speed, sleeping });
+const parts = Object.entries({ speed, sleeping, streams });
 const names = parts.map(([name]) => name);
 
 const { values } = parseArgs({
@@ -26,6 +28,7 @@ const { values } = parseArgs({
     "in-flight": { type: "string", default: "64,1" },
     pool: { type: "string", default: "32" },
     runs: { type: "string", default: "100000" },
+    streams: { type: "string", default: "1000" },
     peers: { type: "string" },
     against: { type: "string" },
   },
@@ -46,6 +49,7 @@ async function main(): Promise<void> {
     loads: values["in-flight"].split(",").map((each) => positive("in-flight", each)),
     pool: positive("pool", values.pool),
     runs: positive("runs", values.runs),
+    streamsCount: positive("streams", values.streams),
   };
   await using server = await PostgresServer.create();
   console.log(machineReport(describeMachine(server.folder)));

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { must } from "../../src/base/assert.ts";
 import type { PostgresServer } from "../../test/postgres/postgres-server.ts";
 import { spread } from "../measure.ts";
-import { grouped, markdownTable } from "../table.ts";
+import { grouped, markdownTable, ranged } from "../table.ts";
 import type { Library, Load } from "./contender.ts";
 
 interface Setup {
@@ -137,9 +137,4 @@ function row(name: string, rates: number[], dbos: number[] | undefined): string[
   const verdict = target && `${target}: ${spread(ratios).median >= target ? "met" : "missed"}`;
   const ratio = ranged(ratios, (each) => each.toFixed(2));
   return [name, ranged(rates, grouped), ratio, verdict || ""];
-}
-
-function ranged(values: readonly number[], text: (value: number) => string): string {
-  const { median, min, max } = spread(values);
-  return `${text(median)} [${text(min)}-${text(max)}]`;
 }

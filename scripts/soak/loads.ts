@@ -36,6 +36,7 @@ export interface Lane {
 export const loads: Record<LoadName, (context: LoadContext) => Promise<Lane>> = {
   tasks,
   workflows,
+  streams,
   sessions,
   schedules,
   records,
@@ -68,11 +69,16 @@ async function workflows({ truba, db, tag, onError }: LoadContext): Promise<Lane
   const children = db
     .workflows(declining)
     .work({ onError() {} }, () => Promise.reject(new Error("declined")));
+  const reviews = truba.queue(`${tag}reviews`);
+  await db.queue(reviews).create();
+  const reviewer = db.queue(reviews).work({ onError }, () => {});
   const worker = runs.work({ onError }, async (context, input) => {
     const copy = await context.step("copy", () => input);
     await context.sleep(1);
-    // One run in sixteen also leaves a failed child, and a scope that stops a wait.
+    // One run in sixteen also has output, a task, a failed child, and a scope that stops a wait.
     if (context.id.endsWith("0")) {
+      await context.step("say", ({ emit }) => emit(copy.slice(0, 100)));
+      await context.task("review", reviews, "text");
       await context.child("offer", declining).catch(() => {});
       await context.scope("reply", { timeout: "1h" }, (inner) =>
         Promise.race([inner.waitFor("reply"), inner.waitFor("never")]),
@@ -86,10 +92,47 @@ async function workflows({ truba, db, tag, onError }: LoadContext): Promise<Lane
       const id = `${tag}${randomUUID()}`;
       await (id.endsWith("0")
         ? runs.signal(id, "reply", true, { start: input })
-        : runs.start(input, { id, timeout: "1h" }));
+        : runs.start(input, { id, timeout: "1h", group: nameOf(tag) }));
       assert.equal(await runs.result(id), input.slice(0, 100));
     },
-    stop: () => worker.stop().then(() => children.stop()),
+    stop: () =>
+      worker
+        .stop()
+        .then(() => children.stop())
+        .then(() => reviewer.stop()),
+  };
+}
+
+/** Each of the eight lanes streams 125 runs. Its operations are runs that emit one large value. */
+async function streams({ truba, db, tag, onError }: LoadContext): Promise<Lane> {
+  const runs = db.workflows(truba.workflow(`stream-${nameOf(tag)}`, { keep }));
+  const worker = runs.work({ onError, concurrency: 128 }, (context, count: number) =>
+    context.step("emit", async ({ emit }) => {
+      for (let left = count, dueMs = performance.now(); left > 0; left--, dueMs += 50) {
+        if (dueMs > performance.now()) await sleep(dueMs - performance.now());
+        await emit(count === 1 ? payload(1) : "word ");
+      }
+    }),
+  );
+  const stream = async (count: number): Promise<void> => {
+    const { id } = await runs.start(count, { id: `${tag}${randomUUID()}` });
+    let read = 0;
+    for await (const { type } of runs.events(id))
+      assert.equal(type, read++ < count ? "value" : "commit");
+    assert.equal(read, count + 1);
+  };
+  const rested = new AbortController();
+  const repeat = async (): Promise<void> => {
+    while (!rested.signal.aborted) await stream(randomInt(2, 400));
+  };
+  const streaming = Promise.all(Array.from({ length: 125 }, repeat)).catch(onError);
+  return {
+    operate: () => stream(1),
+    async rest() {
+      rested.abort();
+      await streaming;
+    },
+    stop: () => worker.stop(),
   };
 }
 

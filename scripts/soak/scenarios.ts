@@ -5,6 +5,7 @@
  *     once-LOAD   every feature is used once, and then only this load runs
  *     once        the same with a load that the seed chooses, other than documents
  *     all         all loads together
+ *     streams     1,000 runs that emit 20 values a second each; only if it is named
  */
 import { must } from "../../src/base/assert.ts";
 
@@ -16,7 +17,7 @@ export const loadNames = [
   "records",
   "documents",
 ] as const;
-export type LoadName = (typeof loadNames)[number];
+export type LoadName = (typeof loadNames)[number] | "streams";
 
 export interface Scenario {
   readonly name: string;
@@ -32,6 +33,7 @@ const scenarios: readonly Scenario[] = [
     steady: [name],
   })),
   { name: "all", once: [], steady: loadNames },
+  { name: "streams", once: [], steady: ["streams"] },
 ];
 
 export const scenarioNames = ["once", ...scenarios.map(({ name }) => name)];
