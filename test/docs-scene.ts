@@ -72,6 +72,7 @@ export async function openScene() {
     async inWorkflow(code: (ctx: OrderContext) => Promise<unknown>): Promise<void> {
       await orders.signal("order-7", "approved", { by: "ann" });
       orders.work(code);
+      emails.work(() => "sent");
       db.workflows(shipment).work(async () => "parcel");
       await orders.result("order-7");
     },

@@ -255,8 +255,7 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
   /**
    * Yields what the run's steps emit, in order, until the run is done, failed or cancelled. A value
    * that does not fit the schema throws BADVALUE when it is read.
-   * @example for await (const { type, value } of orders.events("order-7")) console.log(type,
-   * value);
+   * @example for await (const event of orders.events("order-7")) console.log(event);
    */
   events(
     id: string,
