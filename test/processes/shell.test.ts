@@ -223,7 +223,11 @@ describe("the shell", { skip: notBuilt, concurrency: 2 }, () => {
       await assert.rejects(runs.result(id));
     }
     price = 7;
-    await fails("workflow retry priced --state failed --from quote", 1, /"b" .*"quote"/);
+    const { code, stdout, stderr } = await truba(
+      "workflow retry priced --state failed --from quote",
+    );
+    assert.deepEqual([code, stdout], [1, "Retried 2 of 3 failed runs.\n"]);
+    assert.match(stderr, /"quote".* run "b"/);
     assert.deepEqual([await runs.result("a"), await runs.result("c")], [7, 7]);
     assert.match(await succeeds("workflow get priced a"), /quote .*skipped[^]*quote .*done/);
     assert.match(
