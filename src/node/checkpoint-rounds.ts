@@ -9,6 +9,9 @@
  *
  * A long log alone is no reason for a round, because it may be retained for another member. A round
  * must either free the oldest segment, or follow as many new segments as make a round due.
+ *
+ * The events of runs are tiny, and slow to replay for their size. So their number starts a round
+ * too, which keeps a restart short.
  */
 import { must } from "../base/assert.ts";
 import { type Clock, nextTurn } from "../base/time/clock.ts";
@@ -40,6 +43,8 @@ export class CheckpointRounds {
   #trimFlush = 0;
   /** The active segment when the last round began. */
   #startSegment: number;
+  /** The count of events when the last round began. */
+  #startEventsCount = 0;
   #stopped = false;
 
   constructor(parts: {
@@ -78,6 +83,22 @@ export class CheckpointRounds {
     if (this.#wal.liveSegments < limits.checkpointSegmentsCount && !this.isDiskFull) return;
     if (this.#running !== undefined || this.#stopped || this.#isTrimming) return;
     if (this.#clock.monotonicMs() >= this.#notBeforeMs && this.#isDue) void this.run();
+  }
+
+  /** Called every second. */
+  tick(): void {
+    // A replica that has been replaced counts from zero.
+    const count = Math.abs(this.#eventsCount - this.#startEventsCount);
+    if (count >= limits.checkpointEventsCount) void this.run();
+  }
+
+  /** Counts only the partitions that use this log. */
+  get #eventsCount(): number {
+    const { partitions, groups } = this.#replicas;
+    return partitions.reduce(
+      (sum, { id, stack }) => sum + (groups[id] ? stack.workflows.addedEventsCount : 0),
+      0,
+    );
   }
 
   get #isDue(): boolean {
@@ -145,6 +166,7 @@ export class CheckpointRounds {
     const started = this.#clock.monotonicMs();
     this.segmentsCount = this.#dueSegmentsCount;
     this.#startSegment = this.#wal.activeSegment;
+    this.#startEventsCount = this.#eventsCount;
     let durable = true;
     // Iterate by index, because a partition object may be replaced during the round.
     for (let id = 0; id < this.#replicas.partitions.length; id++) {

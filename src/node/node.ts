@@ -641,6 +641,7 @@ export class Node {
         node.memory.tick();
         node.logWatch.tick();
         node.#messages.tick();
+        node.#rounds.tick();
       },
       tickPassed: () => node.routing.tick(limits.raftTickMs),
       turnEnded: () => {

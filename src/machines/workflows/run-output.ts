@@ -23,6 +23,8 @@ const commitsTableId = 42;
 export class RunOutput {
   /** Called when a run has new events. Runs during apply, so it must defer work. */
   onAdded: ((run: RunRow) => void) | undefined;
+  /** The number of events that this process has added. */
+  addedCount = 0;
   readonly #events: OutputRows;
   readonly #commits: OutputRows;
   readonly #workflows: WorkflowRows;
@@ -155,6 +157,7 @@ export class RunOutput {
     change(head);
     while (head.bytes > maxBytes) head.bytes -= this.#events.remove(key, ++head.dropped);
     this.#events.putHead(head);
+    this.addedCount += head.last - last;
     if (head.last > last) this.onAdded?.(run);
   }
 }

@@ -82,6 +82,10 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
     this.#life.ends.onEnd = listener;
   }
 
+  get addedEventsCount(): number {
+    return this.#tables.output.addedCount;
+  }
+
   /** Like {@link watch}, for a run that has new events. */
   watchOutput(listener: (name: RunName) => void): void {
     this.#tables.output.onAdded = (run) => listener(nameOf(this.#tables, run));

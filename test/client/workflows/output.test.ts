@@ -2,7 +2,9 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import * as z from "zod";
+import { withLimits } from "../../../simulator/cluster/small-limits.ts";
 import { type StepContext, workflow } from "../../../src/index.ts";
+import { sampleWorld } from "./stored-workflow.ts";
 import { failing, hanging, workshop } from "./workshop.ts";
 
 suite("the output of steps", () => {
@@ -155,6 +157,24 @@ suite("the output of steps", () => {
       await w.runs.remove("r");
     }
   });
+
+  test("many events start one round of checkpoints, although the log is short", () =>
+    withLimits({ checkpointEventsCount: 100 }, async () => {
+      await using opened = await sampleWorld();
+      const { world, db } = opened;
+      db.workflows("w").work((ctx) =>
+        ctx.step("s", async ({ emit }) => {
+          for (let at = 0; at < 60; at++) await emit(at);
+        }),
+      );
+      const rounds = [];
+      for (let run = 0; run < 3; run++) {
+        await db.workflows("w").start();
+        await world.clock.advance("5s");
+        rounds.push(world.node.checkpoints.completed);
+      }
+      assert.deepEqual(rounds, [0, 1, 1]);
+    }));
 
   test("an invalid value is rejected and reported, and the run goes on", async () => {
     await using w = await workshop(workflow("w", { events: z.string().or(z.array(z.any())) }));
