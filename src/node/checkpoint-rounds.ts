@@ -95,10 +95,9 @@ export class CheckpointRounds {
   /** Counts only the partitions that use this log. */
   get #eventsCount(): number {
     const { partitions, groups } = this.#replicas;
-    return partitions.reduce(
-      (sum, { id, stack }) => sum + (groups[id] ? stack.workflows.addedEventsCount : 0),
-      0,
-    );
+    return partitions
+      .filter(({ id, isAbsent }) => !isAbsent && groups[id] !== undefined)
+      .reduce((sum, { stack }) => sum + stack.workflows.addedEventsCount, 0);
   }
 
   get #isDue(): boolean {
