@@ -136,7 +136,7 @@ async function playSeed(
   const program: Program = goesBack
     ? { is: "sequence", of: [body, { is: "sleep", ms: 150 }] }
     : body;
-  const backs = goesBack ? [random.u32(), random.u32()] : givenBacks;
+  let backs = goesBack ? [random.u32(), random.u32()] : givenBacks;
   const events = outsideEvents.filter(
     (what) =>
       what !== "go back" && (what !== "cancel" || (!isDeterministic && chance(random, 0.2))),
@@ -144,7 +144,13 @@ async function playSeed(
   const script = Array.from({ length: 5 }, () => [randomBelow(random, 400), pick(events)] as const);
   const timeout =
     !isDeterministic && chance(random, 0.2) ? 1 + randomBelow(random, 400) : undefined;
-  const plain = await play({ program, script, timeout, backs, atWrites: new Map(), gapMs: 0 });
+  const playPlain = () => play({ program, script, timeout, backs, atWrites: new Map(), gapMs: 0 });
+  let plain = await playPlain();
+  // A seed's time grows with the square of its writes, so long programs go back less often.
+  while (backs.length > givenBacks.length && plain.writesCount > 60) {
+    backs = backs.slice(0, -1);
+    plain = await playPlain();
+  }
   const interrupt = async (atWrites: Map<number, Happening>): Promise<void> => {
     const played = await play({
       program,
