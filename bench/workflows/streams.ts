@@ -4,12 +4,12 @@
  */
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "../../src/base/assert.ts";
 import type * as library from "../../src/index.ts";
 import type { PostgresServer } from "../../test/postgres/postgres-server.ts";
 import { ServerProcess } from "../../test/processes/fixtures/program.ts";
 import { grouped, markdownTable, ranged } from "../table.ts";
+import { Ticker } from "./ticker.ts";
 
 interface Setup {
   readonly server: PostgresServer;
@@ -20,7 +20,7 @@ interface Setup {
 
 type Figures = Readonly<Record<"p50" | "p99" | "perSecond", number>>;
 
-const everyMs = 50;
+const ticker = new Ticker();
 /** Values count only once all runs have begun, and until the first one ends. */
 const marginMs = 1_500;
 
@@ -58,11 +58,11 @@ export async function streams(setup: Setup): Promise<void> {
 }
 
 /** A value is the time at which it was due, so a process that falls behind cannot hide that. */
-async function emitUntil(endMs: number, { emit }: library.StepContext): Promise<void> {
-  for (let dueMs = performance.now() + Math.random() * everyMs; dueMs < endMs; dueMs += everyMs) {
-    if (dueMs > performance.now()) await sleep(dueMs - performance.now());
-    await emit(Math.min(dueMs, performance.now()));
-  }
+function emitUntil(endMs: number, { emit }: library.StepContext): Promise<void> {
+  return ticker.repeat((dueMs) => {
+    void emit(dueMs);
+    return dueMs < endMs;
+  });
 }
 
 async function measure(runs: library.Workflows, count: number, seconds: number): Promise<Figures> {

@@ -7,6 +7,7 @@ import assert from "node:assert/strict";
 import { randomBytes, randomInt, randomUUID } from "node:crypto";
 import { EventEmitter, once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
+import { Ticker } from "../../bench/workflows/ticker.ts";
 import type * as library from "../../src/index.ts";
 import type { LoadName } from "./scenarios.ts";
 
@@ -14,6 +15,7 @@ import type { LoadName } from "./scenarios.ts";
 export const operationBytes = 96_000;
 /** Long enough for a client to fetch its result on a busy machine. */
 const keep = "10s";
+const ticker = new Ticker();
 
 export interface LoadContext {
   /** The library of the build under test. */
@@ -108,10 +110,12 @@ async function streams({ truba, db, tag, onError }: LoadContext): Promise<Lane> 
   const runs = db.workflows(truba.workflow(`stream-${nameOf(tag)}`, { keep }));
   const worker = runs.work({ onError, concurrency: 128 }, (context, count: number) =>
     context.step("emit", async ({ emit }) => {
-      for (let left = count, dueMs = performance.now(); left > 0; left--, dueMs += 50) {
-        if (dueMs > performance.now()) await sleep(dueMs - performance.now());
-        await emit(count === 1 ? payload(1) : "word ");
-      }
+      if (count === 1) return emit(payload(1));
+      let left = count;
+      await ticker.repeat(() => {
+        void emit("word ");
+        return --left > 0;
+      });
     }),
   );
   const stream = async (count: number): Promise<void> => {
