@@ -10,16 +10,18 @@ import type { Caller } from "../caller.ts";
 export interface EmittingRun {
   /** Its item of `workflow.emit`, unless a turn has made that unnecessary. */
   take(): string | undefined;
-  /** Adds or defers the run, if it has something to write. */
-  schedule(): void;
   settle(isWritten: boolean): void;
 }
+
+/**
+ * How long a write waits for the one before it. A longer wait lets a slow partition hold up all
+ * runs, and makes a busy worker and its server take turns instead of working at once.
+ */
+const collectMaxMs = 2;
 
 export class SharedOutput {
   readonly #caller: Caller;
   readonly #due: EmittingRun[] = [];
-  readonly #deferred = new Set<EmittingRun>();
-  #timer: Timer | undefined;
   #isBusy = false;
 
   constructor(caller: Caller) {
@@ -29,23 +31,6 @@ export class SharedOutput {
   add(run: EmittingRun): void {
     this.#due.push(run);
     this.#maybeSend();
-  }
-
-  /** All runs share one timer, so a run may be scheduled again sooner or later than it asks. */
-  defer(run: EmittingRun, delayMs: number): void {
-    this.#deferred.add(run);
-    this.#timer ??= this.#caller.clock.after(delayMs, () => {
-      const runs = [...this.#deferred];
-      this.#deferred.clear();
-      this.#timer = undefined;
-      for (const each of runs) each.schedule();
-    });
-  }
-
-  forget(run: EmittingRun): void {
-    if (!this.#deferred.delete(run) || this.#deferred.size > 0) return;
-    this.#timer?.cancel();
-    this.#timer = undefined;
   }
 
   #maybeSend(): void {
@@ -72,8 +57,7 @@ export class SharedOutput {
     if (items.size > 0) writes.push(this.#write(items));
     let timer: Timer | undefined;
     await new Promise((resolve) => {
-      // A slow partition must not hold up the runs of later writes.
-      timer = this.#caller.clock.after(limits.outputWriteEveryMs, () => resolve(undefined));
+      timer = this.#caller.clock.after(collectMaxMs, () => resolve(undefined));
       void Promise.all(writes).then(resolve);
     });
     timer?.cancel();

@@ -1,6 +1,7 @@
 /** `emit`: checks the values of a run's steps, and decides when they are written. */
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
+import type { Timer } from "../../base/time/clock.ts";
 import { parseJson } from "../../patch/json-text.ts";
 import type { SessionHandle } from "../../protocol/requests.ts";
 import type { Caller } from "../caller.ts";
@@ -33,6 +34,7 @@ export class OutputWriter implements EmittingRun {
   #state: "idle" | "shared" | "turn" = "idle";
   #slice: Slice | undefined;
   #name: string | undefined;
+  #timer: Timer | undefined;
   #drained: Promise<void> | undefined;
   #onDrained: (() => void) | undefined;
   #isClosed = false;
@@ -42,7 +44,7 @@ export class OutputWriter implements EmittingRun {
     parts.unwritten.onOutputWritten = () => {
       if (this.#state === "turn") this.#state = "idle";
       if (!this.#isFull) this.#resume();
-      this.schedule();
+      this.#schedule();
     };
   }
 
@@ -69,7 +71,7 @@ export class OutputWriter implements EmittingRun {
   add(event: string): Promise<void> {
     if (this.#isClosed) return accepted;
     this.parts.unwritten.add({ output: event });
-    this.schedule();
+    this.#schedule();
     if (!this.#isFull) return accepted;
     this.#drained ??= new Promise((resolve) => {
       this.#onDrained = resolve;
@@ -80,7 +82,7 @@ export class OutputWriter implements EmittingRun {
   /** The node discards the attempts that are still open. */
   close(): void {
     this.#isClosed = true;
-    this.parts.shared.forget(this);
+    this.#timer?.cancel();
     this.#resume();
   }
 
@@ -94,7 +96,7 @@ export class OutputWriter implements EmittingRun {
   }
 
   /** The first value after a pause is written at once, and the next ones share a write. */
-  schedule(): void {
+  #schedule(): void {
     const {
       caller: { clock },
       unwritten,
@@ -103,7 +105,13 @@ export class OutputWriter implements EmittingRun {
     if (this.#state !== "idle" || this.#isClosed || unwritten.outputBytes === 0) return;
     const nowMs = clock.monotonicMs();
     const delayMs = Math.ceil(this.#askedAtMs + limits.outputWriteEveryMs - nowMs);
-    if (delayMs > 0 && !this.#isFull) return shared.defer(this, delayMs);
+    if (delayMs > 0 && !this.#isFull) {
+      this.#timer ??= clock.after(delayMs, () => {
+        this.#timer = undefined;
+        this.#schedule();
+      });
+      return;
+    }
     this.#askedAtMs = nowMs;
     this.#state = "shared";
     shared.add(this);
