@@ -516,8 +516,8 @@ export const limits = {
   checkpointSegmentsCount: 3,
   /** Checkpoints are deferred up to this many segments while the same rows keep being rewritten. */
   checkpointSegmentsMaxCount: 8,
-  /** Number of new events of runs that triggers checkpoints, however short the log is. */
-  checkpointEventsCount: 131_072,
+  /** Checkpoints are also due when the new events of runs would fill a segment at this size. */
+  checkpointEventBytes: 512,
   /** The node warns if its log has more segments than that, and frees none for this long. */
   logPinnedMaxMs: 60_000,
   /** After this long without starting a new segment, the log keeps only two spare segments. */

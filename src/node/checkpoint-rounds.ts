@@ -89,7 +89,7 @@ export class CheckpointRounds {
   tick(): void {
     // A replica that has been replaced counts from zero.
     const count = Math.abs(this.#eventsCount - this.#startEventsCount);
-    if (count >= limits.checkpointEventsCount) void this.run();
+    if (count * limits.checkpointEventBytes >= this.#wal.segmentBytes) void this.run();
   }
 
   /** Counts only the partitions that use this log. */

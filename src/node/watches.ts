@@ -3,7 +3,7 @@ import { type Clock, nextTurn } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
 import { errorOf, outcomeOf } from "../machines/outcome.ts";
 import type { RunName } from "../machines/workflows/run-errors.ts";
-import { subjectOfOutput } from "../partition/watchers.ts";
+import { outputSubject } from "../partition/watchers.ts";
 import { slotOfName } from "../placement/slots.ts";
 import { checkedCount } from "../protocol/checked-count.ts";
 import { checkedRequest } from "../protocol/request-check.ts";
@@ -18,7 +18,7 @@ type RunResult = ResponseOf<"workflow.result">;
 type OutputPage = ResponseOf<"workflow.events">;
 type Page = ResponseOf<"queue.events">;
 
-/** How often a run's reader passes a read barrier, which fails if its replica is cut off. */
+/** A run's reader passes a read barrier at least this often. It fails on a cut-off replica. */
 const barrierEveryMs = 10_000;
 
 /** These reads wait for the read barrier. They reject with TrubaError or the signal's reason. */
@@ -78,28 +78,32 @@ export class Watches {
   ): TakeSubscription {
     const { workflow, id, count = limits.listMaxCount } = checkedRequest("workflow.events", given);
     const route = this.#routeOf(id);
+    // Readers that connect at once must not reach their barriers at once.
+    const waitMs = barrierEveryMs - (slotOfName(id) % (barrierEveryMs / 2));
     return new PageFeed(given.after, credit, sink, async (feed) => {
       const { signal } = feed;
       const { local } = route;
       const request = () => ({ workflow, id, count, after: feed.after ?? 0 });
       const first = await route.query("output", request(), {
-        waitMs: local ? 0 : barrierEveryMs,
+        waitMs: local ? 0 : waitMs,
         signal,
       });
       if (!feed.offer(first) || local === undefined || local !== route.local) return;
+      const found = { number: 0 };
       await route.watchLocally(
         {
-          subject: subjectOfOutput(given),
+          subject: outputSubject,
+          itemOf: () => found.number,
           read({ stack }) {
             for (;;) {
-              const page = stack.workflows.reads.events(request());
+              const page = stack.workflows.reads.events(request(), found);
               if (!feed.offer(page)) return "stopped";
               if (page.more !== true) return "waiting";
             }
           },
           isAnswer: (state) => state === "stopped",
         },
-        { waitMs: barrierEveryMs, signal },
+        { waitMs, signal },
       );
     });
   }

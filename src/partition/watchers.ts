@@ -8,16 +8,16 @@ import type { MachineStack } from "../machines/stack.ts";
 import type { RunName } from "../machines/workflows/run-errors.ts";
 
 export interface Watcher {
-  /** The name of a queue, {@link subjectOfRun} or {@link subjectOfOutput}. */
+  /** The name of a queue, {@link subjectOfRun} or {@link outputSubject}. */
   readonly subject: string;
-  /** The task to watch, or 0 for any event of the subject. */
-  readonly task: number;
+  /** The number of the task or run to watch, or 0 for any event of the subject. */
+  readonly item: number;
   /** Called while an operation is applied, so it must not read yet. A `refusal` ends the wait. */
   wake(refusal?: ErrorOutcome): void;
 }
 
 export class Watchers {
-  /** The watchers, indexed by subject and then by task. */
+  /** The watchers, indexed by subject and then by item. */
   readonly #watchers = new Map<string, Map<number, Set<Watcher>>>();
   /** Whether the state was replaced while watchers were waiting. */
   isStale = false;
@@ -26,38 +26,37 @@ export class Watchers {
     this.isStale = this.#watchers.size > 0;
     queues.watch((queue, task) => {
       if (this.#watchers.size === 0) return;
-      const byTask = this.#watchers.get(queue);
-      if (byTask === undefined) return;
-      const woken = task === undefined ? byTask.keys() : [0, task];
-      for (const key of woken) wake(byTask.get(key));
+      const byItem = this.#watchers.get(queue);
+      if (byItem === undefined) return;
+      const woken = task === undefined ? byItem.keys() : [0, task];
+      for (const key of woken) wake(byItem.get(key));
     });
-    const wakeReaders = (run: RunName): void =>
-      wake(this.#watchers.get(subjectOfOutput(run))?.get(0));
+    const wakeReaders = (run: number): void => wake(this.#watchers.get(outputSubject)?.get(run));
     workflows.watchOutput(wakeReaders);
-    workflows.watch((run) => {
+    workflows.watch((run, number) => {
       wake(this.#watchers.get(subjectOfRun(run))?.get(0));
-      wakeReaders(run);
+      wakeReaders(number);
     });
   }
 
   enter(watcher: Watcher): void {
-    const { subject, task } = watcher;
-    const byTask = this.#watchers.get(subject) ?? new Map<number, Set<Watcher>>();
-    this.#watchers.set(subject, byTask.set(task, (byTask.get(task) ?? new Set()).add(watcher)));
+    const { subject, item } = watcher;
+    const byItem = this.#watchers.get(subject) ?? new Map<number, Set<Watcher>>();
+    this.#watchers.set(subject, byItem.set(item, (byItem.get(item) ?? new Set()).add(watcher)));
   }
 
   leave(watcher: Watcher): void {
-    const byTask = this.#watchers.get(watcher.subject);
-    const watchers = byTask?.get(watcher.task);
+    const byItem = this.#watchers.get(watcher.subject);
+    const watchers = byItem?.get(watcher.item);
     watchers?.delete(watcher);
-    if (watchers?.size === 0) byTask?.delete(watcher.task);
-    if (byTask?.size === 0) this.#watchers.delete(watcher.subject);
+    if (watchers?.size === 0) byItem?.delete(watcher.item);
+    if (byItem?.size === 0) this.#watchers.delete(watcher.subject);
   }
 
   wakeAll(refusal?: ErrorOutcome): void {
     this.isStale = false;
-    for (const byTask of this.#watchers.values())
-      for (const watchers of byTask.values()) wake(watchers, refusal);
+    for (const byItem of this.#watchers.values())
+      for (const watchers of byItem.values()) wake(watchers, refusal);
   }
 }
 
@@ -66,10 +65,8 @@ export function subjectOfRun({ workflow, id }: RunName): string {
   return `${workflow} ${id}`;
 }
 
-/** The subject of a run's events, which do not concern those who wait for its result. */
-export function subjectOfOutput(run: RunName): string {
-  return ` ${subjectOfRun(run)}`;
-}
+/** The subject of the events of all runs, which do not concern those who wait for a result. */
+export const outputSubject = " ";
 
 function wake(watchers: Iterable<Watcher> = [], refusal?: ErrorOutcome): void {
   for (const watcher of watchers) watcher.wake(refusal);

@@ -18,7 +18,7 @@ const expiryRoundMs = 1_000;
 
 export class RunEnds {
   /** Called when a run fails, finishes or is removed. Runs during apply, so it must defer work. */
-  onEnd: ((name: RunName) => void) | undefined;
+  onEnd: ((name: RunName, number: number) => void) | undefined;
   readonly #tables: RunTables;
   readonly #sessionLife: SessionLifecycle;
   readonly #wakes: RunWakes;
@@ -112,7 +112,7 @@ export class RunEnds {
   /** Notifies the clients that are waiting for the run, and its parent if that is still open. */
   report(run: RunRow, end: "failed" | "done" | "cancelled" | "removed", moment: Moment): void {
     const { runs, notes } = this.#tables;
-    this.onEnd?.(nameOf(this.#tables, run));
+    this.onEnd?.(nameOf(this.#tables, run), run.number);
     if (run.parent === 0) return;
     const data = end === "done" || end === "failed" ? notes.outcome(run) : undefined;
     const report = { type: end, name: run.id, atMs: moment.timestamp, ...present({ data }) };

@@ -42,7 +42,7 @@ type Result = RunOutcome | ErrorOutcome;
 export class RunLifecycle {
   readonly ends: RunEnds;
   readonly turns: RunTurns;
-  readonly rewinds: RunRewinds;
+  readonly #rewinds: RunRewinds;
   readonly #tables: RunTables;
   readonly #sessionLife: SessionLifecycle;
   readonly #wakes: RunWakes;
@@ -51,8 +51,8 @@ export class RunLifecycle {
     this.#tables = tables;
     this.#sessionLife = sessionLife;
     this.#wakes = new RunWakes(tables, sessionLife);
-    this.rewinds = new RunRewinds(tables, sessionLife, this.#wakes);
-    this.ends = new RunEnds(tables, sessionLife, this.#wakes, this.rewinds);
+    this.#rewinds = new RunRewinds(tables, sessionLife, this.#wakes);
+    this.ends = new RunEnds(tables, sessionLife, this.#wakes, this.#rewinds);
     this.turns = new RunTurns(tables, sessionLife, this.ends);
   }
 
@@ -157,7 +157,7 @@ export class RunLifecycle {
   }
 
   rewind(run: RunRow, from: string, moment: Moment): Result {
-    const children = this.rewinds.begin(run, from, moment);
+    const children = this.#rewinds.begin(run, from, moment);
     if ("kind" in children) return children;
     for (const child of children) this.cancel(child, limits.stepGraceDefaultMs, moment);
     return outcomeOf(must(this.#tables.runs.get(run.number)), true);

@@ -13,8 +13,8 @@ import type { OutputEvent } from "../../protocol/workflow-verbs.ts";
 import type { State } from "../../state/state.ts";
 import type { TableSlots } from "../row-slots.ts";
 import type { SentEvent, SentOutput } from "./output-operation.ts";
-import { type Head, OutputRows, type StoredEvent } from "./output-rows.ts";
-import { type RunRow, extended, slotOfRun } from "./run-row.ts";
+import { type Head, OutputRows } from "./output-rows.ts";
+import { type OutputOwner, type RunRow, extended, slotOfRun } from "./run-row.ts";
 import type { WorkflowRows } from "./workflow-rows.ts";
 
 const eventsTableId = 41;
@@ -22,7 +22,7 @@ const commitsTableId = 42;
 
 export class RunOutput {
   /** Called when a run has new events. Runs during apply, so it must defer work. */
-  onAdded: ((run: RunRow) => void) | undefined;
+  onAdded: ((run: number) => void) | undefined;
   /** The number of events that this process has added. */
   addedCount = 0;
   readonly #events: OutputRows;
@@ -42,27 +42,32 @@ export class RunOutput {
   }
 
   /** `undefined` for a run that has never had events. */
-  countsOf({
-    extension: { outputKey },
-  }: RunRow): Pick<Head, "dropped" | "last" | "bytes"> | undefined {
+  countsOf({ extension: { outputKey } }: OutputOwner): Omit<Head, "open"> | undefined {
     return outputKey === 0 ? undefined : this.#events.head(outputKey);
   }
 
-  /** Skips the events that the run already has. Returns the run, for the caller to store. */
-  add(given: RunRow, { offset, events }: SentOutput): RunRow {
-    const run = given.extension.outputKey === 0 ? this.#begin(given) : given;
+  /** Gives the run a key for events unless it has one. Returns it, for the caller to store. */
+  begin(run: RunRow): RunRow {
+    if (run.extension.outputKey !== 0) return run;
+    const counts = { dropped: 0, last: 0, lastRow: 0, bytes: 0, commits: 0, received: 0 };
+    this.#events.putHead({ key: run.number, slot: slotOfRun(run.id), ...counts, open: [] });
+    return extended(run, { outputKey: run.number });
+  }
+
+  /** Skips the events that the run already has. */
+  add(run: OutputOwner, { offset, events }: SentOutput): void {
     this.#change(run, (head) => {
       for (let at = Math.max(0, head.received - offset); at < events.length; at++)
         this.#addOne(head, must(events[at]));
       head.received = Math.max(head.received, offset + events.length);
     });
-    return run;
   }
 
   /** For a run that has left its worker. */
   discardOpen(run: RunRow): void {
     this.#change(run, (head) => {
-      for (const of of head.open.splice(0)) this.#append(head, { type: "discard", of, data: "" });
+      for (const of of head.open.splice(0))
+        this.#events.append(head, { type: "discard", of, data: "" });
       head.received = 0;
     });
   }
@@ -70,12 +75,13 @@ export class RunOutput {
   /** Discards the committed attempts of the calls with these keys. */
   discardCommitted(run: RunRow, calls: ReadonlySet<string>): void {
     this.#change(run, (head) => {
-      const commits = Array.from({ length: head.commits }, (_, at) =>
-        this.#commits.get(head.key, at + 1),
-      );
+      const commits = Array.from({ length: head.commits }, (_, at) => ({
+        ...this.#commits.get(head.key, at + 1),
+        data: "",
+      }));
       this.#forgetCommits(head);
       for (const commit of commits)
-        if (calls.has(commit.of.call)) this.#append(head, { ...commit, type: "discard" });
+        if (calls.has(commit.of.call)) this.#events.append(head, { ...commit, type: "discard" });
         else this.#commits.put(head.key, ++head.commits, commit);
     });
   }
@@ -85,11 +91,11 @@ export class RunOutput {
     this.#change(run, (head) => this.#forgetCommits(head));
   }
 
-  /** Drops all events and returns their number. The next event continues their numbers. */
+  /** Drops all events and returns the number of rows. The next event continues their numbers. */
   drop(run: RunRow): number {
-    const { dropped = 0, last = 0 } = this.countsOf(run) ?? {};
+    const before = this.#events.count;
     this.#change(run, (head) => this.#forgetCommits(head), 0);
-    return last - dropped;
+    return before - this.#events.count;
   }
 
   /** Like {@link drop}, and forgets the numbers too. */
@@ -100,11 +106,11 @@ export class RunOutput {
   }
 
   read(
-    run: RunRow,
+    run: OutputOwner,
     { after = 0, count = limits.listMaxCount }: RequestOf<"workflow.events">,
   ): ResponseOf<"workflow.events"> {
     const { extension, state } = run;
-    const { dropped = 0, last: newest = 0 } = this.countsOf(run) ?? {};
+    const { dropped = 0, last: newest = 0, lastRow = 0 } = this.countsOf(run) ?? {};
     // Such a number is from an earlier run with this id, or from before a restore.
     const isBeyond = after > newest;
     let last = isBeyond ? dropped : Math.max(after, dropped);
@@ -113,18 +119,26 @@ export class RunOutput {
     for (let length = 0; last < newest;) {
       if (events.length === count || length >= limits.runEventsPageLength)
         return { events, last, missed, more: true };
-      const event = this.#events.get(extension.outputKey, ++last);
-      events.push(viewOf(event, last));
-      length += event.data.length;
+      const {
+        type,
+        of,
+        data: texts,
+      } = this.#events.get(extension.outputKey, last + 1, Math.min(last + 1, lastRow));
+      const { attempt, first } = of;
+      const step = stepOf(of.call);
+      for (const data of texts) {
+        const number = ++last;
+        length += data.length;
+        events.push(
+          type === "value"
+            ? { number, type, step, attempt, first, data }
+            : { number, type, step, attempt, first },
+        );
+        if (events.length === count) break;
+      }
     }
     const hasEnded = state === "done" || state === "failed" || state === "cancelled";
     return hasEnded ? { events, last, missed, ended: state } : { events, last, missed };
-  }
-
-  #begin(run: RunRow): RunRow {
-    const counts = { dropped: 0, last: 0, bytes: 0, commits: 0, received: 0 };
-    this.#events.putHead({ key: run.number, slot: slotOfRun(run.id), ...counts, open: [] });
-    return extended(run, { outputKey: run.number });
   }
 
   /** No run has more calls than records, so only a faulty worker reaches those two limits. */
@@ -134,14 +148,10 @@ export class RunOutput {
     if (at < 0 && (type !== "value" || open.length === limits.historyRecordsMaxCount)) return;
     if (at < 0) at = open.push({ call, attempt, first: head.last + 1 }) - 1;
     const event = { type, of: must(open[at]), data };
-    this.#append(head, event);
+    this.#events.append(head, event);
     if (type !== "value") open.splice(at, 1);
     if (type === "commit" && head.commits < limits.historyRecordsMaxCount)
       this.#commits.put(head.key, ++head.commits, event);
-  }
-
-  #append(head: Head, event: StoredEvent): void {
-    head.bytes += this.#events.put(head.key, ++head.last, event);
   }
 
   #forgetCommits(head: Head): void {
@@ -149,26 +159,20 @@ export class RunOutput {
   }
 
   /** Does nothing for a run that has never had events. */
-  #change(run: RunRow, change: (head: Head) => void, keptBytes?: number): void {
+  #change(run: OutputOwner, change: (head: Head) => void, keptBytes?: number): void {
     if (run.extension.outputKey === 0) return;
     const head = this.#events.head(run.extension.outputKey, true);
-    const { key, last } = head;
+    const { last } = head;
     const maxBytes = keptBytes ?? this.#workflows.eventsBytes(run.kind);
     change(head);
-    while (head.bytes > maxBytes) head.bytes -= this.#events.remove(key, ++head.dropped);
+    while (head.bytes > maxBytes) this.#events.dropOldest(head);
     this.#events.putHead(head);
     this.addedCount += head.last - last;
-    if (head.last > last) this.onAdded?.(run);
+    if (head.last > last) this.onAdded?.(run.number);
   }
 }
 
-function viewOf(
-  { type, of: { call, attempt, first }, data }: StoredEvent,
-  number: number,
-): OutputEvent {
+function stepOf(call: string): string {
   const name = callOfKey(call);
-  const step = name.type === "undo" ? `${labelOfCall(name)} (undo)` : labelOfCall(name);
-  return type === "value"
-    ? { number, type, step, attempt, first, data }
-    : { number, type, step, attempt, first };
+  return name.type === "undo" ? `${labelOfCall(name)} (undo)` : labelOfCall(name);
 }

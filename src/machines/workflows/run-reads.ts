@@ -81,8 +81,14 @@ export class RunReads {
     return { state: run.state, ...present({ output: this.#output(run), error: this.#error(run) }) };
   }
 
-  events(request: RequestOf<"workflow.events">): ResponseOf<"workflow.events"> {
-    return this.#tables.output.read(this.#run(request), request);
+  /** `found` receives the run's number, by which the next read finds it faster. */
+  events(
+    request: RequestOf<"workflow.events">,
+    found = { number: 0 },
+  ): ResponseOf<"workflow.events"> {
+    const run = this.#tables.runs.outputOwner(found.number) ?? this.#run(request);
+    found.number = run.number;
+    return this.#tables.output.read(run, request);
   }
 
   definitions(): WorkflowInfo[] {

@@ -6,18 +6,17 @@
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
-import { type PushedTask, encodeEvent, labelOfCall } from "../../protocol/workflow-history.ts";
+import { encodeEvent, labelOfCall } from "../../protocol/workflow-history.ts";
 import { isFinished, isOpenRun } from "../../protocol/workflow-verbs.ts";
 import { storedRefusal } from "../error-wording.ts";
 import type { Moment } from "../machine.ts";
-import { operationCodes } from "../operation.ts";
 import type { ErrorOutcome } from "../outcome.ts";
-import { replyAddressOf } from "../reply-address.ts";
 import type { SessionLifecycle } from "../sessions/session-lifecycle.ts";
-import { RecordedCalls, type RewindPlan, openTasks, qualifiedLabel } from "./rewind-plan.ts";
+import { type RewindPlan, openTasks, qualifiedLabel } from "./rewind-plan.ts";
+import { callsOf, cancelTasks } from "./run-calls.ts";
 import type { RunName } from "./run-errors.ts";
 import { type NewSignal, dataBytes } from "./run-notes.ts";
-import { type RunRow, extended, slotOfRun } from "./run-row.ts";
+import { type RunRow, extended } from "./run-row.ts";
 import { type RunTables, findRun, nameOf, sessionOf } from "./run-tables.ts";
 import type { RunWakes } from "./run-wakes.ts";
 
@@ -40,7 +39,7 @@ export class RunRewinds {
     const { workflow, id } = nameOf(this.#tables, run);
     const state = stateThatRefuses(run);
     if (state !== undefined) return storedRefusal("rewindState", workflow, id, state);
-    const recorded = this.#callsOf(run);
+    const recorded = callsOf(this.#tables, run);
     if (recorded === undefined) return storedRefusal("rewindUnreadable", workflow, id);
     const [target, ...others] = recorded.named(from);
     if (target === undefined) {
@@ -66,7 +65,7 @@ export class RunRewinds {
     this.#tables.notes.setOutcome(run, undefined);
     // A worker may be replaying a blocked run. The new epoch fences it.
     this.#sessionLife.release({ ...sessionOf(this.#tables, run), repeats: 0 }, moment);
-    this.#sendToTasks(run, openTasks(plan.calls), operationCodes.queueCancelForRun);
+    cancelTasks(this.#tables, run, openTasks(plan.calls));
     const suspended = this.#wakes.suspend(
       extended(open, { awaitedCount: children.length, rewindPlace: plan.cut }),
     );
@@ -82,18 +81,10 @@ export class RunRewinds {
     const { awaitedCount, rewindPlace } = parent.extension;
     const run = extended(parent, { awaitedCount: awaitedCount - 1 });
     if (awaitedCount > 1) return runs.put(run);
-    const plan = must(this.#callsOf(run)).plan(rewindPlace, (name) => this.#childOf(run, name));
-    this.#finish(run, plan, moment);
-  }
-
-  /** A backup holds each partition as of its own moment, so it may lack a task and its reply. */
-  checkTasks(run: RunRow): void {
-    if (isFinished(run)) return;
-    this.#sendToTasks(
-      run,
-      openTasks(this.#callsOf(run)?.calls ?? []),
-      operationCodes.queueCheckForRun,
+    const plan = must(callsOf(this.#tables, run)).plan(rewindPlace, (name) =>
+      this.#childOf(run, name),
     );
+    this.#finish(run, plan, moment);
   }
 
   #refusalOf(
@@ -155,25 +146,6 @@ export class RunRewinds {
       .filter(({ type, name }) => type === "signal" || !ends.has(name));
     const inbox = inOrderOfTime([...consumedSignals(plan), ...kept]);
     this.#wakes.wake(extended(notes.replaceSignals(run, inbox), { hasGoneBack: true }), moment);
-  }
-
-  #sendToTasks({ number, restarts, id }: RunRow, tasks: readonly PushedTask[], code: number): void {
-    const slot = slotOfRun(id);
-    for (const task of tasks) {
-      const { queueSlot, bytes } = replyAddressOf({ number, restarts, slot }, task);
-      this.#tables.sessions.context.messages.send({
-        code,
-        name: task.call,
-        from: slot,
-        to: queueSlot,
-        body: bytes,
-      });
-    }
-  }
-
-  #callsOf(run: RunRow): RecordedCalls | undefined {
-    const { recordsCount } = sessionOf(this.#tables, run);
-    return RecordedCalls.of(this.#tables.sessions.records.read(run.number, recordsCount));
   }
 
   #childOf(run: RunRow, name: RunName): RunRow | undefined {

@@ -137,6 +137,11 @@ export type IndexedRun = Pick<
   | "extension"
 >;
 
+/** The part of a row that each of its events needs. */
+export interface OutputOwner extends Pick<RunRow, "number" | "kind" | "state"> {
+  readonly extension: Pick<RunExtension, "outputKey">;
+}
+
 export class RunRows {
   readonly #runs: Table;
   readonly #names: Table;
@@ -159,6 +164,20 @@ export class RunRows {
   get(number: number): RunRow | undefined {
     const address = this.#runs.find(this.#keyOf(number), 0, keyBytes);
     return address === 0 ? undefined : this.read(address);
+  }
+
+  /** Several times as fast as {@link get}. `undefined` also for a run that has never had events. */
+  outputOwner(number: number): OutputOwner | undefined {
+    const address = this.#runs.find(this.#keyOf(number), 0, keyBytes);
+    if (address === 0) return undefined;
+    const view = this.#runs.slab.view(address);
+    const body = this.#runs.bodyStart(address);
+    const set = view.getUint8(body + 77);
+    const outputKey =
+      (set & flags.extension) === 0 ? 0 : view.getFloat64(this.#idEnd(address, set) + 10, true);
+    if (outputKey === 0) return undefined;
+    const state = must(runStates[view.getUint8(body + 76)]);
+    return { number, kind: view.getUint32(body + 36, true), state, extension: { outputKey } };
   }
 
   named(kind: number, id: string): RunRow | undefined {

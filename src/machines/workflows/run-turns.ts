@@ -60,7 +60,10 @@ export class RunTurns {
     let run = turn.used.reduce((each, index) => notes.removeSignal(each, index), before);
     if (run.signalsCount < before.signalsCount) run = { ...run, mustConsume: false };
     if (changes !== undefined) run = { ...run, ...changes };
-    if (turn.output !== undefined) run = output.add(run, turn.output);
+    if (turn.output !== undefined) {
+      run = output.begin(run);
+      output.add(run, turn.output);
+    }
     if (next !== "hold") output.discardOpen(run);
     // The worker reports the signals that a run drops at its end.
     const { signals } = this.inbox(

@@ -20,6 +20,7 @@ import type { SessionMachine } from "../sessions/sessions.ts";
 import { sortedEntryBytes } from "../sorted-rows.ts";
 import { readOutput } from "./output-operation.ts";
 import { Receipts } from "./receipts.ts";
+import { checkTasks } from "./run-calls.ts";
 import { RunEvents } from "./run-events.ts";
 import { RunGroups } from "./run-groups.ts";
 import { RunIndex } from "./run-index.ts";
@@ -28,8 +29,8 @@ import { RunNotes } from "./run-notes.ts";
 import { RunOutput } from "./run-output.ts";
 import { RunReads } from "./run-reads.ts";
 import { type RunName, noRun } from "./run-errors.ts";
-import { RunRows } from "./run-row.ts";
-import { type RunTables, findRun, hasLevel3, nameOf } from "./run-tables.ts";
+import { type OutputOwner, RunRows } from "./run-row.ts";
+import { type RunTables, findRun, hasLevel3 } from "./run-tables.ts";
 import {
   type Start,
   readDefinition,
@@ -78,7 +79,7 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
   }
 
   /** `listener` is called during apply when a run fails, finishes or is removed. */
-  watch(listener: (name: RunName) => void): void {
+  watch(listener: (name: RunName, number: number) => void): void {
     this.#life.ends.onEnd = listener;
   }
 
@@ -87,15 +88,15 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
   }
 
   /** Like {@link watch}, for a run that has new events. */
-  watchOutput(listener: (name: RunName) => void): void {
-    this.#tables.output.onAdded = (run) => listener(nameOf(this.#tables, run));
+  watchOutput(listener: (number: number) => void): void {
+    this.#tables.output.onAdded = listener;
   }
 
   /** For a restore: ensures that no run waits for a task that the backup lacks. */
   restored(): void {
     const { runs } = this.#tables;
     if (hasLevel3(this.#tables))
-      runs.each((address) => this.#life.rewinds.checkTasks(runs.read(address)));
+      runs.each((address) => checkTasks(this.#tables, runs.read(address)));
   }
 
   /** Starts a run, whose number is `moment.number`. */
@@ -231,13 +232,19 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
       const session = rows.find(number);
       const isHeld =
         session !== 0 && rows.state(session) === "active" && rows.epoch(session) === epoch;
-      const before = isHeld ? runs.get(number) : undefined;
-      if (before === undefined) continue;
-      const run = output.add(before, sent);
-      if (run !== before) runs.put(run);
+      const run = isHeld ? (runs.outputOwner(number) ?? this.#beginOutput(number)) : undefined;
+      if (run === undefined) continue;
+      output.add(run, sent);
       count++;
     }
     return { kind: "count", count };
+  }
+
+  #beginOutput(number: number): OutputOwner | undefined {
+    const { runs, output } = this.#tables;
+    const run = runs.get(number);
+    if (run !== undefined) runs.put(output.begin(run));
+    return runs.outputOwner(number);
   }
 
   #sessionOf({ number, tag }: SessionId): SessionRow | undefined {

@@ -9,7 +9,7 @@ import { errorOf } from "../../machines/outcome.ts";
 import { recordKey } from "../../machines/records/record-request.ts";
 import { readSchedules } from "../../machines/schedules/schedule-read.ts";
 import type { Partition } from "../../partition/partition.ts";
-import { subjectOfOutput, subjectOfRun } from "../../partition/watchers.ts";
+import { outputSubject, subjectOfRun } from "../../partition/watchers.ts";
 import { type WorkSource, missingIn } from "../../partition/work-view.ts";
 import {
   type AnyRequest,
@@ -92,7 +92,8 @@ export const queries = {
         watched = status.task;
         return status;
       },
-      taskOf: ({ task }) => task,
+      itemOf: ({ task }) => task,
+      endsOnTime: true,
       isAnswer: ({ state }) => !isPending(state),
     });
   },
@@ -118,9 +119,11 @@ export const queries = {
     until: Until,
   ): Promise<ResponseOf<"workflow.events">> {
     mustSupport(partition, "workflow.events");
+    const found = { number: 0 };
     return until({
-      subject: subjectOfOutput(request),
-      read: ({ stack }) => stack.workflows.reads.events(request),
+      subject: outputSubject,
+      itemOf: () => found.number,
+      read: ({ stack }) => stack.workflows.reads.events(request, found),
       isAnswer: (page) => hasNews(page),
     });
   },

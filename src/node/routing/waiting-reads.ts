@@ -2,7 +2,7 @@
  * Blocking reads that wait at a local replica for a queue or run. They write nothing to the log.
  */
 import { offAbort, onAbort } from "../../base/abort.ts";
-import { checkAfter, type Clock, type Timer } from "../../base/time/clock.ts";
+import { checkAfter, type Clock } from "../../base/time/clock.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { type ErrorOutcome, errorOf } from "../../machines/outcome.ts";
@@ -12,8 +12,10 @@ import type { Watcher, Watchers } from "../../partition/watchers.ts";
 export interface WaitingRead<Answer> {
   /** See {@link Watcher}. */
   readonly subject: string;
-  /** The task to wait for. If absent, any event of the queue wakes the read. */
-  taskOf?(answer: Answer): number;
+  /** The task or run to wait for. If absent, any event of the subject wakes the read. */
+  itemOf?(answer: Answer): number;
+  /** Otherwise its timer may fire late, which suits readers that just retry after a timeout. */
+  readonly endsOnTime?: boolean;
   read(partition: Partition): Answer;
   /** Called once after each read. */
   isAnswer(answer: Answer): boolean;
@@ -29,6 +31,7 @@ export interface WaitLimits {
 export class WaitingReads {
   readonly #clock: Clock;
   #waiting = 0;
+  readonly #woken: (() => void)[] = [];
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -37,30 +40,11 @@ export class WaitingReads {
   /** Repeats the read until it has a result or times out. Rejects if the signal aborts. */
   async until<Answer>(wait: WaitingRead<Answer>, within: WaitLimits): Promise<Answer> {
     const { replica, waitMs, signal } = within;
-    const endMs = this.#clock.monotonicMs() + waitMs;
-    let watcher: ReadWatcher | undefined;
-    try {
-      for (;;) {
-        signal?.throwIfAborted();
-        const partition = replica();
-        const answer = wait.read(partition);
-        const leftMs = endMs - this.#clock.monotonicMs();
-        if (wait.isAnswer(answer) || leftMs <= 0 || watcher?.isOver === true) return answer;
-        partition.mustAcceptWaiters();
-        const task = wait.taskOf?.(answer) ?? 0;
-        watcher ??= this.#begin(wait, { leftMs: Math.ceil(leftMs), signal });
-        await watcher.next(partition.waiters.watchers, task);
-      }
-    } finally {
-      if (watcher !== undefined) this.#waiting--;
-      watcher?.close();
-    }
-  }
-
-  #begin(
-    wait: Pick<WaitingRead<never>, "subject" | "taskOf">,
-    { leftMs, signal }: { leftMs: number; signal: AbortSignal | undefined },
-  ): ReadWatcher {
+    signal?.throwIfAborted();
+    const partition = replica();
+    const answer = wait.read(partition);
+    if (wait.isAnswer(answer) || waitMs <= 0) return answer;
+    partition.mustAcceptWaiters();
     if (this.#waiting >= limits.waitersMaxCount)
       throw new TrubaError(
         "OVERLOADED",
@@ -68,44 +52,57 @@ export class WaitingReads {
         { retryAfterMs: limits.overloadedRetryAfterMs },
       );
     this.#waiting++;
-    // Readers of events and results just retry after a timeout, so their timer may fire late.
-    const latestMs = wait.taskOf === undefined ? Infinity : leftMs;
-    return new ReadWatcher(wait.subject, signal, (end) =>
-      checkAfter(this.#clock, leftMs, end, latestMs),
+    const watcher = new ReadWatcher(wait, within, this.#defer);
+    const end = (): void => watcher.end();
+    const delayMs = Math.ceil(waitMs);
+    const timer = checkAfter(
+      this.#clock,
+      delayMs,
+      end,
+      wait.endsOnTime === true ? delayMs : Infinity,
     );
+    onAbort(signal, end);
+    try {
+      return await watcher.begin(partition, answer);
+    } finally {
+      this.#waiting--;
+      timer.cancel();
+      offAbort(signal, end);
+      watcher.leave();
+    }
   }
+
+  /** One microtask serves all the reads that a turn has woken. */
+  readonly #defer = (read: () => void): void => {
+    if (this.#woken.push(read) > 1) return;
+    queueMicrotask(() => {
+      for (const each of this.#woken.splice(0)) each();
+    });
+  };
 }
 
-/** Lasts for a whole wait, because a stream of events may wake it many times. */
-class ReadWatcher implements Watcher {
+/** Has one promise for a whole wait, because a stream of events may wake it many times. */
+class ReadWatcher<Answer> implements Watcher {
   readonly subject: string;
-  task = 0;
-  /** The wait has timed out, or its signal has aborted. */
-  isOver = false;
-  readonly #signal: AbortSignal | undefined;
-  readonly #timer: Timer;
+  item = 0;
+  readonly #wait: WaitingRead<Answer>;
+  readonly #within: WaitLimits;
+  readonly #defer: (read: () => void) => void;
+  #isAsleep = false;
+  #isOver = false;
   #watchers: Watchers | undefined;
-  #resolve: (() => void) | undefined;
-  #reject: ((error: Error) => void) | undefined;
+  #resolve: ((answer: Answer) => void) | undefined;
+  #reject: ((error: unknown) => void) | undefined;
 
-  constructor(
-    subject: string,
-    signal: AbortSignal | undefined,
-    startTimer: (end: () => void) => Timer,
-  ) {
-    this.subject = subject;
-    this.#signal = signal;
-    this.#timer = startTimer(this.#end);
-    onAbort(signal, this.#end);
+  constructor(wait: WaitingRead<Answer>, within: WaitLimits, defer: (read: () => void) => void) {
+    this.subject = wait.subject;
+    this.#wait = wait;
+    this.#within = within;
+    this.#defer = defer;
   }
 
-  next(watchers: Watchers, task: number): Promise<void> {
-    if (watchers !== this.#watchers || task !== this.task) {
-      this.#watchers?.leave(this);
-      this.#watchers = watchers;
-      this.task = task;
-      watchers.enter(this);
-    }
+  begin(partition: Partition, answer: Answer): Promise<Answer> {
+    this.#sleep(partition, answer);
     return new Promise((resolve, reject) => {
       this.#resolve = resolve;
       this.#reject = reject;
@@ -113,18 +110,42 @@ class ReadWatcher implements Watcher {
   }
 
   wake(refusal?: ErrorOutcome): void {
-    if (refusal === undefined) this.#resolve?.();
+    if (!this.#isAsleep) return;
+    this.#isAsleep = false;
+    if (refusal === undefined) this.#defer(this.#read);
     else this.#reject?.(errorOf(refusal));
   }
 
-  close(): void {
-    this.#watchers?.leave(this);
-    this.#timer.cancel();
-    offAbort(this.#signal, this.#end);
+  /** The wait has timed out, or its signal has aborted. */
+  end(): void {
+    this.#isOver = true;
+    this.wake();
   }
 
-  readonly #end = (): void => {
-    this.isOver = true;
-    this.wake();
+  leave(): void {
+    this.#watchers?.leave(this);
+  }
+
+  readonly #read = (): void => {
+    try {
+      this.#within.signal?.throwIfAborted();
+      const partition = this.#within.replica();
+      const answer = this.#wait.read(partition);
+      if (this.#wait.isAnswer(answer) || this.#isOver) return this.#resolve?.(answer);
+      partition.mustAcceptWaiters();
+      this.#sleep(partition, answer);
+    } catch (error) {
+      this.#reject?.(error);
+    }
   };
+
+  #sleep({ waiters: { watchers } }: Partition, answer: Answer): void {
+    const item = this.#wait.itemOf?.(answer) ?? 0;
+    this.#isAsleep = true;
+    if (watchers === this.#watchers && item === this.item) return;
+    this.leave();
+    this.#watchers = watchers;
+    this.item = item;
+    watchers.enter(this);
+  }
 }

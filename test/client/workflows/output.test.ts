@@ -158,10 +158,49 @@ suite("the output of steps", () => {
     }
   });
 
-  test("many events start one round of checkpoints, although the log is short", () =>
-    withLimits({ checkpointEventsCount: 100 }, async () => {
-      await using opened = await sampleWorld();
-      const { world, db } = opened;
+  test("values that share rows are read from any number, in pages of any size, up to the limit", async () => {
+    await using opened = await sampleWorld();
+    const { clock, node } = opened.world;
+    const runs = opened.db.workflows(workflow("w", { eventsBytes: 2_000 }));
+    const sent = Array.from({ length: 300 }, (_, at) => ({
+      number: at + 1,
+      step: at % 50 < 47 ? "a" : "b",
+      data: JSON.stringify(at % 90 === 0 ? "я".repeat(150) : at),
+    }));
+    const emits: Record<string, StepContext["emit"]> = {};
+    runs.work((ctx) =>
+      Promise.all(
+        ["a", "b"].map((name) =>
+          ctx.step(name, (step) => {
+            emits[name] = step.emit;
+            return hanging(step);
+          }),
+        ),
+      ),
+    );
+    await runs.start(null, { id: "r" });
+    await clock.advance(0);
+    for (const { step, data } of sent) await emits[step]?.(JSON.parse(data));
+    await clock.advance(100);
+    const read = (after: number, count: number) =>
+      node.requests.watches.output({ workflow: "w", id: "r", after, count });
+    const { missed } = await read(0, 1);
+    assert.ok(missed > 100 && missed < 190, `${missed} were dropped`);
+    for (let after = 0; after <= sent.length; after++) {
+      const count = 1 + (after % 41);
+      const { events } = await read(after, count);
+      assert.deepEqual(
+        events.map(({ number, step, data }) => ({ number, step, data })),
+        sent.slice(Math.max(after, missed)).slice(0, count),
+      );
+    }
+    await runs.cancel("r");
+  });
+
+  test("many events start one round of checkpoints, although the log is short", async () => {
+    await using opened = await sampleWorld();
+    const { world, db } = opened;
+    await withLimits({ checkpointEventBytes: world.node.wal.segmentBytes / 100 }, async () => {
       db.workflows("w").work((ctx) =>
         ctx.step("s", async ({ emit }) => {
           for (let at = 0; at < 60; at++) await emit(at);
@@ -174,7 +213,8 @@ suite("the output of steps", () => {
         rounds.push(world.node.checkpoints.completed);
       }
       assert.deepEqual(rounds, [0, 1, 1]);
-    }));
+    });
+  });
 
   test("an invalid value is rejected and reported, and the run goes on", async () => {
     await using w = await workshop(workflow("w", { events: z.string().or(z.array(z.any())) }));
