@@ -167,9 +167,7 @@ export type RunEvent =
   /** The run failed. A later replay skips the records at `skips`, so their calls run again. */
   | { readonly event: "failed"; readonly skips: readonly number[] }
   | {
-      /**
-       * The run has gone back to before the event at `place`. The node writes this.
-       */
+      /** The run has gone back to before the event at `place`. The node writes this. */
       readonly event: "rewind";
       readonly place: number;
       readonly skips: readonly number[];

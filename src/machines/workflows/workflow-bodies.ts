@@ -17,10 +17,9 @@
  *     signal or start  text workflow, text id, u8 1 to create, start (see run-notes.ts), text name,
  *                      JSON
  *     turn             text tag, f64 number, f64 epoch, f64 signals seen, u8 next,
- *                      u8 flags (1 final, 2 has running steps, 4 has handled children, 8 has
- * output),
- *                      u32 version, f64 until, u16 used signals, each f64 index, u16 records, each
- *                      u32 bytes and record, [u16 bytes, running steps],
+ *                      u8 flags (1 final, 2 has running steps, 4 has handled children,
+ *                      8 has output), u32 version, f64 until, u16 used signals, each f64 index,
+ *                      u16 records, each u32 bytes and record, [u16 bytes, running steps],
  *                      [u16 children, each text workflow and text id],
  *                      [output (see output-operation.ts)], JSON
  *     fail             text tag, f64 number, JSON
