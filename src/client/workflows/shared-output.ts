@@ -10,6 +10,8 @@ import type { Caller } from "../caller.ts";
 export interface EmittingRun {
   /** Its item of `workflow.emit`, unless a turn has made that unnecessary. */
   take(): string | undefined;
+  /** Adds or defers the run, if it has something to write. */
+  schedule(): void;
   settle(isWritten: boolean): void;
 }
 
@@ -22,6 +24,8 @@ const collectMaxMs = 2;
 export class SharedOutput {
   readonly #caller: Caller;
   readonly #due: EmittingRun[] = [];
+  readonly #deferred = new Set<EmittingRun>();
+  #timer: Timer | undefined;
   #isBusy = false;
 
   constructor(caller: Caller) {
@@ -31,6 +35,23 @@ export class SharedOutput {
   add(run: EmittingRun): void {
     this.#due.push(run);
     this.#maybeSend();
+  }
+
+  /** All runs share one timer, so a run may be scheduled again sooner or later than it asks. */
+  defer(run: EmittingRun, delayMs: number): void {
+    this.#deferred.add(run);
+    this.#timer ??= this.#caller.clock.after(delayMs, () => {
+      const runs = [...this.#deferred];
+      this.#deferred.clear();
+      this.#timer = undefined;
+      for (const each of runs) each.schedule();
+    });
+  }
+
+  forget(run: EmittingRun): void {
+    if (!this.#deferred.delete(run) || this.#deferred.size > 0) return;
+    this.#timer?.cancel();
+    this.#timer = undefined;
   }
 
   #maybeSend(): void {

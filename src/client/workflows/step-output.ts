@@ -1,7 +1,6 @@
 /** `emit`: checks the values of a run's steps, and decides when they are written. */
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
-import type { Timer } from "../../base/time/clock.ts";
 import { parseJson } from "../../patch/json-text.ts";
 import type { SessionHandle } from "../../protocol/requests.ts";
 import type { Caller } from "../caller.ts";
@@ -34,7 +33,6 @@ export class OutputWriter implements EmittingRun {
   #state: "idle" | "shared" | "turn" = "idle";
   #slice: Slice | undefined;
   #name: string | undefined;
-  #timer: Timer | undefined;
   #drained: Promise<void> | undefined;
   #onDrained: (() => void) | undefined;
   #isClosed = false;
@@ -44,7 +42,7 @@ export class OutputWriter implements EmittingRun {
     parts.unwritten.onOutputWritten = () => {
       if (this.#state === "turn") this.#state = "idle";
       if (!this.#isFull) this.#resume();
-      this.#schedule();
+      this.schedule();
     };
   }
 
@@ -71,7 +69,7 @@ export class OutputWriter implements EmittingRun {
   add(event: string): Promise<void> {
     if (this.#isClosed) return accepted;
     this.parts.unwritten.add({ output: event });
-    this.#schedule();
+    this.schedule();
     if (!this.#isFull) return accepted;
     this.#drained ??= new Promise((resolve) => {
       this.#onDrained = resolve;
@@ -82,7 +80,7 @@ export class OutputWriter implements EmittingRun {
   /** The node discards the attempts that are still open. */
   close(): void {
     this.#isClosed = true;
-    this.#timer?.cancel();
+    this.parts.shared.forget(this);
     this.#resume();
   }
 
@@ -96,7 +94,7 @@ export class OutputWriter implements EmittingRun {
   }
 
   /** The first value after a pause is written at once, and the next ones share a write. */
-  #schedule(): void {
+  schedule(): void {
     const {
       caller: { clock },
       unwritten,
@@ -105,13 +103,7 @@ export class OutputWriter implements EmittingRun {
     if (this.#state !== "idle" || this.#isClosed || unwritten.outputBytes === 0) return;
     const nowMs = clock.monotonicMs();
     const delayMs = Math.ceil(this.#askedAtMs + limits.outputWriteEveryMs - nowMs);
-    if (delayMs > 0 && !this.#isFull) {
-      this.#timer ??= clock.after(delayMs, () => {
-        this.#timer = undefined;
-        this.#schedule();
-      });
-      return;
-    }
+    if (delayMs > 0 && !this.#isFull) return shared.defer(this, delayMs);
     this.#askedAtMs = nowMs;
     this.#state = "shared";
     shared.add(this);
