@@ -516,7 +516,7 @@ export const limits = {
   checkpointSegmentsCount: 3,
   /** Checkpoints are deferred up to this many segments while the same rows keep being rewritten. */
   checkpointSegmentsMaxCount: 8,
-  /** Checkpoints are also due when the new events of runs would fill a segment at this size. */
+  /** A run's event is slow to replay, so it counts as this much log towards the next checkpoint. */
   checkpointEventBytes: 512,
   /** The node warns if its log has more segments than that, and frees none for this long. */
   logPinnedMaxMs: 60_000,

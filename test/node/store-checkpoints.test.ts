@@ -50,6 +50,7 @@ class World {
     return {
       node,
       store,
+      db,
       close: () => db.close(),
       count: async () => (await tasks.count()).waiting,
       push: (count: number) =>
@@ -228,3 +229,22 @@ scenario(
     await world.until(() => world.storedPosition > position);
   },
 );
+
+scenario("many events of runs start one checkpoint, although the log is short", async (world) => {
+  const { db, close } = await world.start();
+  const runs = db.workflows("w");
+  runs.work((ctx) =>
+    ctx.step("s", async ({ emit }) => {
+      for (let at = 0; at < 120; at++) await emit(at);
+    }),
+  );
+  const hasAdvanced = [];
+  for (let run = 0; run < 3; run++) {
+    const before = world.storedPosition;
+    await runs.start();
+    await delay(world.time, 20_000);
+    hasAdvanced.push(world.storedPosition > before);
+  }
+  assert.deepEqual(hasAdvanced, [false, true, false]);
+  await close();
+});

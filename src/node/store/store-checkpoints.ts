@@ -71,6 +71,8 @@ export class StoreCheckpoints {
   #offered: number[] = [];
   /** The position of the second newest local checkpoint. */
   #previous = 0;
+  /** The count of the events of runs at the last checkpoint that was due. */
+  #savedEventsCount = 0;
   #job: Promise<void> | undefined;
   #notBeforeMs = 0;
   /** When this node started delaying an upload for a node that is catching up. */
@@ -123,8 +125,14 @@ export class StoreCheckpoints {
     return must(this.#parts.replicas().partitions[this.#parts.log.id]).checkpointer;
   }
 
+  get #eventsCount(): number {
+    return must(this.#parts.replicas().partitions[this.#parts.log.id]).stack.workflows
+      .addedEventsCount;
+  }
+
   get #hasGrown(): boolean {
-    return this.#parts.log.grownBytes >= limits.storeCheckpointBytes;
+    const ofEvents = (this.#eventsCount - this.#savedEventsCount) * limits.checkpointEventBytes;
+    return Math.max(this.#parts.log.grownBytes, ofEvents) >= limits.storeCheckpointBytes;
   }
 
   /** Whether an upload is due and there is no evidence that a later node will perform it. */
@@ -150,7 +158,11 @@ export class StoreCheckpoints {
     const { store, log, view } = this.#parts;
     const checkpointer = this.#checkpointer;
     const previous = checkpointer.position;
-    if (this.#hasGrown && !(await checkpointer.run())) return this.#backOff();
+    if (this.#hasGrown) {
+      const eventsCount = this.#eventsCount;
+      if (!(await checkpointer.run())) return this.#backOff();
+      this.#savedEventsCount = eventsCount;
+    }
     const { position } = checkpointer;
     if (position > previous) this.#previous = previous;
     const stored = await store.checkpoints.checkpoint(log.id);
@@ -208,6 +220,7 @@ export class StoreCheckpoints {
       lost.restartsAt(position);
       this.#offered = [position];
       this.#previous = 0;
+      this.#savedEventsCount = 0;
       this.#sawStored(position);
       // A failure is fatal, because the state may be only partly replaced.
       await this.#parts
