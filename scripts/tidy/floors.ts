@@ -14,17 +14,18 @@ const floors: Readonly<Record<string, number>> = {
   wal: 2,
   state: 2,
   client: 2,
-  log: 3,
-  machines: 3,
-  partition: 4,
-  documents: 4,
-  postgres: 4,
-  cluster: 5,
-  delivery: 5,
-  node: 6,
-  server: 7,
-  embedded: 8,
-  cli: 8,
+  values: 3,
+  log: 4,
+  machines: 4,
+  partition: 5,
+  documents: 5,
+  postgres: 5,
+  cluster: 6,
+  delivery: 6,
+  node: 7,
+  server: 8,
+  embedded: 9,
+  cli: 9,
 };
 
 /** Folders that may import less than their floor allows. The client runs in browsers. */
@@ -42,7 +43,7 @@ const onDemand: Readonly<Record<string, string>> = { embedded: "server" };
  * The entry points src/index.ts and src/browser.ts, and simulator/, rank above the node. An entry
  * point may also import the embedded database.
  */
-const nodeFloor = 6;
+const nodeFloor = 7;
 const doors = ["src/index.ts", "src/browser.ts"];
 const behindDoors = "embedded";
 

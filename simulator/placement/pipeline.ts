@@ -69,7 +69,7 @@ export class Pipeline extends Probe {
       const page = { state: "delayed", after, count: limits.listMaxCount } as const;
       const { tasks } = await this.insist("queue.peek", { queue: this.#queue, ...page });
       for (const { task, payload } of tasks) {
-        const number = Number(Buffer.from(payload).toString());
+        const number = Number(Buffer.from(must(payload)).toString());
         if (found.has(number))
           this.#fail(number, `took effect twice, as tasks ${found.get(number)} and ${task}`);
         found.set(number, task);

@@ -102,7 +102,7 @@ export class InboxWorkload {
       found.set(key, (found.get(key) ?? 0) + 1);
     };
     for (const queue of queues)
-      for (const { payload } of tasksOf(node, queue)) count(queue, payload);
+      for (const { payload } of tasksOf(node, queue)) count(queue, must(payload));
     for (const { records } of sessionsOf(node)) count(sessionTarget, must(records[0]));
     for (const { id, number, target } of accepted)
       for (const payload of must(this.#payloads.get(id))) {
@@ -139,7 +139,7 @@ export class InboxWorkload {
   /** A row follows the earlier rows of its transaction, and all that had committed before it. */
   #checkOrder(node: Node, queue: string, accepted: readonly TableRow[]): void {
     const { displaced } = this.#cluster.database.inbox;
-    const texts = tasksOf(node, queue).map(({ payload }) => Buffer.from(payload).toString());
+    const texts = tasksOf(node, queue).map(({ payload }) => Buffer.from(must(payload)).toString());
     const rows = accepted
       .filter(({ id, target }) => target === queue && !displaced.has(id))
       .map(({ id, number }) => {

@@ -455,7 +455,7 @@ export const errorKinds = {
     status: 500,
     retryable: false,
     meaning:
-      "Acknowledged data on disk is damaged or missing. The node refuses to start, and the message says which data is affected and where.",
+      "Acknowledged data on disk is damaged or missing. The message says which data is affected and where. A damaged value fails only the requests for its item; with other damage the node refuses to start.",
   },
   DATAVERSION: {
     status: 500,

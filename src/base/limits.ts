@@ -511,6 +511,38 @@ export const limits = {
   /** A node stops if it has pending writes and commits none of them for this long. */
   confirmSilenceMaxMs: 60_000,
 
+  // Values on disk (internal)
+  /** The cache of values has at least this size, or a sixteenth of a smaller memory limit. */
+  valueCacheMinBytes: 16_777_216,
+  /** Its size without a memory limit. */
+  valueCacheDefaultBytes: 268_435_456,
+  /** A push to a queue with more payload than this is not cached: its pop is far away. */
+  valueCachedQueueBytes: 8_388_608,
+  /** Memory for the indexes of value files. */
+  valueIndexCacheBytes: 16_777_216,
+  /** Reads of values that run at once. The thread pool has four threads. */
+  valueReadsMaxCount: 2,
+  /** Maximum size of one such read, unless a single value is larger. */
+  valueReadMaxBytes: 4_194_304,
+  /** Values that requests wait for share a read if at most this much lies between them. */
+  valueReadGapBytes: 32_768,
+  /** The same for a pass or scrub, each of whose reads may wait for a long turn. */
+  valueScanGapBytes: 1_048_576,
+  /** A pop that misses the cache also reads this much of the queue's next payloads. */
+  valueReadAheadBytes: 262_144,
+  /** Waiters get no more work while this much is waiting to be read. */
+  valuePendingMaxBytes: 33_554_432,
+  /** Packs that one pass writes. It holds their references in memory. */
+  valuePassMaxPacks: 8,
+  /** After a read error, a pass leaves the file alone for this long. A failed scrub waits too. */
+  valueCopyRetryMs: 3_600_000,
+  /** How often the scrub reads each live value. */
+  valueScrubEveryMs: 604_800_000,
+  /** The pace of its reads. */
+  valueScrubBytesPerSecond: 16_777_216,
+  /** Files whose references it collects at once. */
+  valueScrubMaxFiles: 4,
+
   // Log (internal)
   /** Number of live log segments, including the open one, that triggers checkpoints. */
   checkpointSegmentsCount: 3,

@@ -164,6 +164,12 @@ export function withField<Facts extends object, Name extends string, Value>(
   }
 }
 
+/** For a listed item whose values are damaged: these fields throw when they are read. */
+export function unreadable(facts: object, damage: string, names: readonly string[]): object {
+  const get = throws(new TrubaError("DATADAMAGED", damage));
+  return Object.defineProperties(facts, Object.fromEntries(names.map((name) => [name, { get }])));
+}
+
 /** Formats a path as `items[2].name`, or `value` for the root. */
 function pathText(path: StandardSchemaV1.Issue["path"]): string {
   let text = "";

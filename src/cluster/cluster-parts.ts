@@ -78,6 +78,8 @@ interface ClusterRoute {
 export interface ClusterNode {
   /** Whether a standalone node stays at the feature level of its data. */
   readonly keepsLevel?: boolean;
+  /** Whether it keeps values on disk, which it could not send to a peer. */
+  readonly hasReferences?: boolean;
   readonly identity: {
     readonly clusterId: string;
     readonly clusterName: string;

@@ -18,6 +18,7 @@ import type { NodeWatch } from "../partition/failure-detector.ts";
 import { decodeMessage } from "../raft/message-codec.ts";
 import type { PeerSender } from "../raft/peer-sender.ts";
 import { type Message, messageTypes } from "../raft/vocabulary.ts";
+import { referencesUnsupported } from "../values/row-values.ts";
 import { AddressChecks } from "./address-checks.ts";
 import { Checkpoints } from "./checkpoints.ts";
 import type { ClusterNode, ClusterOptions, ClusterParts } from "./cluster-parts.ts";
@@ -31,13 +32,7 @@ import { LeaderDuties } from "./leader-duties.ts";
 import type { Link } from "./link.ts";
 import { LogRetention } from "./log-retention.ts";
 import { MemberChanges } from "./member-changes.ts";
-import {
-  type PeerRefusal,
-  type Status,
-  readPositions,
-  readRoster,
-  readStatus,
-} from "./messages.ts";
+import { PeerRefusal, type Status, readPositions, readRoster, readStatus } from "./messages.ts";
 import { OwnMembership } from "./own-membership.ts";
 import { OwnReports } from "./own-reports.ts";
 import { Peers, type Purpose } from "./peers.ts";
@@ -126,7 +121,11 @@ export class Cluster implements PeerSender, NodeWatch {
       build: node.build,
       welcome: () => ({ ...self, roster: local.roster }),
       address: () => local.facts.address,
-      called: (hello) => this.own.called(hello),
+      called: (hello) => {
+        if (node.hasReferences === true)
+          throw new PeerRefusal("VERSION", referencesUnsupported("clusters").message);
+        this.own.called(hello);
+      },
       confirmRoster: () => this.#confirmRoster(),
       up: (other) => this.#peerUp(other),
       down: (other, byPeer) => this.#peerDown(other, byPeer),

@@ -3,17 +3,21 @@
  * each replica forwards them to its own clients.
  */
 import type { Notice } from "../protocol/notice.ts";
+import type { AnswerValues } from "../values/answer-values.ts";
+import type { RowValues } from "../values/row-values.ts";
 import type { MessageMachine } from "./messages.ts";
 import type { Owner } from "./owner.ts";
 import type { WorkCounters } from "./work-counters.ts";
 
-/** The partition's services for the machines that lease tasks or sessions to clients. */
+/** The partition's services for its machines. */
 export interface MachineContext {
   /** The feature level that the partition has applied. */
   level(): number;
   readonly notices: Notices;
   readonly messages: MessageMachine;
   readonly work: WorkCounters;
+  readonly values: RowValues;
+  readonly answers: AnswerValues;
 }
 
 export class Notices {

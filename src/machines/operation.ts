@@ -116,6 +116,9 @@ export const operationCodes = {
   messageDelivered: define(157, { effect: "drains", level: 3 }),
   workflowRewind: define(158, { effect: "configures", level: 3 }),
   workflowEmit: define(159, "workflow.emit"),
+  thresholdSet: define(160, { effect: "drains", level: 3 }),
+  queueDamaged: define(161, { effect: "drains", level: 3 }),
+  sessionDamaged: define(162, { effect: "drains", level: 3 }),
 } as const;
 
 /** The codes of one machine. Their names begin with its noun. */

@@ -7,6 +7,9 @@ import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { mapEntryBytes } from "../state/ordered-map.ts";
 import type { State } from "../state/state.ts";
+import { AnswerValues } from "../values/answer-values.ts";
+import { RowValues } from "../values/row-values.ts";
+import type { ValueSource } from "../values/value-source.ts";
 import { InboxMachine } from "./inbox/inbox.ts";
 import type { Machine, Moment } from "./machine.ts";
 import { LevelMachine } from "./members/level.ts";
@@ -31,6 +34,7 @@ import type { TableSlots } from "./row-slots.ts";
 import { ScheduleMachine } from "./schedules/schedules.ts";
 import { SessionMachine } from "./sessions/sessions.ts";
 import { sortedEntryBytes } from "./sorted-rows.ts";
+import { ThresholdMachine } from "./threshold.ts";
 import { WorkCounters } from "./work-counters.ts";
 import { WorkflowMachine } from "./workflows/workflows.ts";
 
@@ -43,6 +47,8 @@ const tooMuchRead = {
 export class MachineStack {
   readonly notices = new Notices();
   readonly work = new WorkCounters();
+  readonly values: RowValues;
+  readonly answers: AnswerValues;
   readonly records: RecordMachine;
   readonly queues: QueueMachine;
   readonly sessions: SessionMachine;
@@ -64,14 +70,20 @@ export class MachineStack {
   readonly #workBeforeGroup = new WorkCounters();
 
   /** `releasedMaxBytes` is the size above which version 0.3.0 evicted outcomes early. */
-  constructor(state: State, moment: Moment, options: { releasedMaxBytes: number }) {
+  constructor(
+    state: State,
+    moment: Moment,
+    options: { releasedMaxBytes: number; values?: ValueSource | undefined },
+  ) {
     this.#state = state;
-    this.records = new RecordMachine(state, moment);
+    this.values = new RowValues(options.values);
+    this.answers = new AnswerValues(options.values);
+    this.records = new RecordMachine(state, moment, this);
     this.releasedOnce = new ReleasedOutcomes(state, options.releasedMaxBytes);
     this.once = new Once(state, this.releasedOnce);
     this.messages = new MessageMachine(state);
-    const { notices, messages, work } = this;
-    const context = { level: () => this.level.current, notices, messages, work };
+    const { notices, messages, work, values, answers } = this;
+    const context = { level: () => this.level.current, notices, messages, work, values, answers };
     this.queues = new QueueMachine(state, moment, context);
     this.sessions = new SessionMachine(state, context);
     this.workflows = new WorkflowMachine(state, this.sessions);
@@ -81,6 +93,7 @@ export class MachineStack {
     this.inbox = new InboxMachine(state, (push, at) => this.#applyOne(push, at));
     this.#machines = [
       this.level,
+      new ThresholdMachine(state, this.values),
       this.members,
       this.records,
       this.queues,
@@ -122,6 +135,20 @@ export class MachineStack {
     if (isReleased) this.releasedOnce.remember(operation, moment, outcome);
     else this.once.remember(operation, outcome, number);
     return outcome;
+  }
+
+  /** Loads the values that the operations from `start` on compare. See `RowValues.equals`. */
+  prepareComparisons(batch: Buffer, start: number): Promise<unknown> | undefined {
+    const operation = this.#inner;
+    const loads: Promise<void>[] = [];
+    for (let at = start; at < batch.length;) {
+      at = operation.open(batch, at);
+      // A group's operations follow its count.
+      if (operation.code === operationCodes.group) at = operation.at + 2;
+      const load = this.records.prepareComparison(operation);
+      if (load !== undefined) loads.push(load);
+    }
+    return loads.length === 0 ? undefined : Promise.all(loads);
   }
 
   /** The estimated heap memory of the machines' indexes. */
@@ -195,8 +222,12 @@ export class MachineStack {
   }
 
   #applyNew(operation: OperationReader, moment: Moment): Outcome {
-    // Setting the level uses no number, so a new database's ids and versions do not depend on it.
-    if (operation.code !== operationCodes.levelSet) moment.number++;
+    // These use no number, so a new database's ids and versions do not depend on them.
+    if (
+      operation.code !== operationCodes.levelSet &&
+      operation.code !== operationCodes.thresholdSet
+    )
+      moment.number++;
     if (operation.code === operationCodes.group) return this.#applyGroup(operation, moment);
     if (operation.code === operationCodes.due) return this.#handleDue(moment);
     if (operation.code === operationCodes.dueByWall) {
@@ -248,8 +279,9 @@ export class MachineStack {
       at = inner.open(operation.buffer, at);
       assert(at <= operation.end, "an operation is longer than its group");
       moment.number++;
+      const before = this.answers.requestedBytes;
       const outcome = this.#applyOne(inner, moment);
-      if (outcome.kind === "value") readBytes += outcome.value?.length ?? 0;
+      if (outcome.kind === "value") readBytes += this.answers.requestedBytes - before;
       const reason = readBytes > limits.answerMaxBytes ? tooMuchRead : abortReason(outcome);
       if (reason !== undefined) {
         this.#state.undo.rollback();

@@ -27,11 +27,13 @@ import { errorOutcome } from "../machines/outcome.ts";
 import type { PipelineLoad } from "../partition/batch-builder.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { WriteRefusal } from "../partition/proposal-target.ts";
+import type { ValueStore } from "../values/value-store.ts";
 import type { MemoryRefusals } from "./condition.ts";
 import {
   type MemoryOptions,
   type MemoryUse,
   budgetOf,
+  cacheBytesOf,
   fillRatio,
   replicaBytesWithin,
   withResident,
@@ -42,6 +44,7 @@ interface LimitedNode {
   readonly partitions: readonly Partition[];
   readonly documents: Documents;
   readonly load: PipelineLoad;
+  readonly values: Pick<ValueStore, "cacheBytes" | "resizeCache">;
   readonly cluster: ClusterView;
   readonly peers: { readonly directory: Pick<Directory, "forwards" | "hasReplica"> };
   readonly identity: { readonly nodeId: number; readonly name: string };
@@ -148,8 +151,8 @@ export class MemoryLimit {
   }
 
   get #size(): number {
-    const { partitions, load, documents } = this.#parts.node;
-    let bytes = load.bytes + documents.counters.writtenBytes;
+    const { partitions, load, documents, values } = this.#parts.node;
+    let bytes = load.bytes + values.cacheBytes + documents.counters.writtenBytes;
     for (const { state } of partitions) bytes += state.slab.memoryBytes;
     return bytes;
   }
@@ -158,14 +161,16 @@ export class MemoryLimit {
     const { node, options } = this.#parts;
     const use = this.#use();
     const fills: Fill[] = [];
+    node.values.resizeCache(cacheBytesOf(options, use.dataBytes));
     this.#measuredSize = this.#size;
     this.dataBytes = use.dataBytes;
     if (this.budget !== undefined) {
       const ratio = fillRatio(this.budget, use);
       const own = options?.ownProcess;
-      const spareBytes = Math.max(0, this.budget.dataBytes - use.dataBytes);
+      const heldBytes = use.dataBytes + node.values.cacheBytes;
+      const spareBytes = Math.max(0, this.budget.dataBytes - heldBytes);
       const maxBytes = this.budget.limitBytes / 16 + spareBytes / 4;
-      own?.boundGarbage({ dataBytes: use.dataBytes, maxBytes });
+      own?.boundGarbage({ dataBytes: heldBytes, maxBytes });
       const resident = 2 * ratio < warnRatio ? 0 : (own?.residentBytes() ?? 0);
       this.ratio = withResident(ratio, this.budget, resident);
       this.#isFull = this.ratio >= (this.#isFull ? resumeRatio : 1);

@@ -9,6 +9,9 @@ import { limits } from "../base/limits.ts";
 import type { ClusterOptions } from "../cluster/cluster-parts.ts";
 import { assignmentOf } from "../cluster/roster.ts";
 import { type KindSettings, checkKinds } from "../machines/sessions/kinds.ts";
+import { type OpenedCatalog, openCatalog } from "../values/catalog.ts";
+import { referencesUnsupported } from "../values/row-values.ts";
+import type { ValueOptions } from "../values/value-options.ts";
 import { listLog } from "../wal/segment.ts";
 import type { DiskSpace } from "../wal/wal-options.ts";
 import { Wal } from "../wal/wal.ts";
@@ -48,6 +51,8 @@ export interface NodeOptions extends BootstrapOptions {
   readonly documents?: DocumentOptions | undefined;
   /** Memory for request ids. Default `limits.requestIdsBytes`. */
   readonly requestIdsBytes?: number | undefined;
+  /** Keeps large values on disk. Only for a standalone node. */
+  readonly values?: ValueOptions | undefined;
   /** If absent, memory is not limited. */
   readonly memory?: MemoryOptions | undefined;
   /** If absent, other nodes cannot join, and a cluster member's data directory is rejected. */
@@ -87,6 +92,7 @@ export interface OpenedDirectory {
   readonly identity: Identity;
   readonly lock: { release(): void };
   readonly wal: Wal;
+  readonly catalog: OpenedCatalog;
   readonly disk: DiskReplicas;
   /** The maximum size of a log entry, chosen so that two entries fit into a segment. */
   readonly entryMaxBytes: number;
@@ -182,16 +188,21 @@ async function openWritable(
   };
   try {
     mustNotBeRestoring(files, path);
+    if (options.values !== undefined && options.log !== undefined)
+      throw referencesUnsupported("PostgreSQL");
     const store =
       options.log &&
       (await openStore(environment, { ...options, ...ownBuild(options) }, options.log));
     const cluster = options.cluster && { ...options.cluster, ...ownBuild(options) };
     const stored = store?.identity ?? (await identify(environment, { ...options, cluster }));
     const mayRetire = stored.membership?.isReplaceable === true;
+    if (options.values !== undefined && stored.membership !== undefined)
+      throw referencesUnsupported("clusters");
     const isNew = !isConfirmed(files, path);
     if (!isNew) mustHoldLog(files, path);
     await disk.openStores(stored.partitions, mayRetire || store !== undefined);
     if (store !== undefined) await disk.dropDamaged(damage);
+    const catalog = openCatalog(files, `${path}/wal`);
     const segmentBytes = segmentBytesOf(files, options);
     wal = await openWal(environment, { ...options, segmentBytes, mayRetire }, stored, events);
     const identity = confirmIdentity(files, path, stored);
@@ -216,6 +227,7 @@ async function openWritable(
       identity,
       lock,
       wal,
+      catalog,
       disk,
       entryMaxBytes,
       isNew,
@@ -272,7 +284,7 @@ const lockRetryMs = 100;
 function openWal(
   { files, clock, logger }: Environment,
   options: NodeOptions & { readonly segmentBytes: number; readonly mayRetire: boolean },
-  { nodeId }: StoredIdentity,
+  { nodeId, membership }: StoredIdentity,
   events: DiskEvents,
 ): Promise<Wal> {
   return Wal.open({
@@ -284,6 +296,7 @@ function openWal(
     nodeId,
     reserveBytes: options.diskReserveBytes,
     onDamage: options.mayRetire ? "retire" : "refuse",
+    awaitsKeeper: membership === undefined,
     onFailure: (error) => events.failed(error),
     onSpace: (space) => events.space(space),
   });

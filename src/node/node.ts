@@ -23,6 +23,7 @@ import type { StoreInbox } from "../log/inbox.ts";
 import type { RaftGroup } from "../log/raft-group.ts";
 import { RaftLogs } from "../log/raft-logs.ts";
 import { errorOf } from "../machines/outcome.ts";
+import { referringTables } from "../machines/threshold.ts";
 import { isStamped, stampBatch } from "../partition/batch.ts";
 import type { PipelineLoad } from "../partition/batch-builder.ts";
 import { LogClock } from "../partition/log-clock.ts";
@@ -36,6 +37,7 @@ import type {
   ReceivedCheckpoint,
 } from "../state/checkpoint-transfer.ts";
 import { clusterKeyOrder } from "../state/key-order.ts";
+import { ValueStore } from "../values/value-store.ts";
 import type { DiskSpace, Wal } from "../wal/wal.ts";
 import { Backups } from "./backup/online-backup.ts";
 import { CheckpointRounds } from "./checkpoint-rounds.ts";
@@ -63,6 +65,7 @@ export class Node {
   readonly build: Build;
   readonly keepsLevel: boolean;
   readonly wal: Wal;
+  readonly values: ValueStore;
   readonly startedMs: number;
   /** A random id for this run of the node, unique across all nodes and restarts. */
   readonly run: number;
@@ -114,6 +117,7 @@ export class Node {
     this.build = ownBuild(options);
     this.keepsLevel = options.keepsLevel === true && !directory.isNew;
     this.wal = wal;
+    this.values = this.#makeValues(clock, options);
     this.inbox = store?.store.inbox;
     this.backups = new Backups({ ...environment, clock }, this, directory.path);
     this.retired = disk.retired;
@@ -148,6 +152,7 @@ export class Node {
       logs: this.#logs,
       wal,
       disk,
+      values: this.#replicated ? undefined : this.values,
       keyOrder: clusterKeyOrder(this.identity.clusterId),
       hasEnded: () => this.#ended,
       hasSetKinds: (partition) => must(this.routes[partition]).hasBegun,
@@ -162,6 +167,7 @@ export class Node {
         run: this.run,
         kinds: options.kinds,
         targetLevel: () => this.cluster.level,
+        referenceMinBytes: options.values?.minBytes,
         watch: this.store?.nodes ?? this.peers,
         idRoom,
         wake,
@@ -238,7 +244,10 @@ export class Node {
         else node.setDiskSpace(event);
       });
       if (node.#failure !== undefined) throw node.#failure;
-      await node.#start();
+      await node.#start().catch(async (error: unknown) => {
+        await node.values.stop();
+        throw error;
+      });
       return node;
     } catch (error) {
       await directory.abandon();
@@ -257,6 +266,11 @@ export class Node {
   /** The replicas that are on this node. */
   get replicas(): Partition[] {
     return this.partitions.filter(({ isAbsent }) => !isAbsent);
+  }
+
+  /** Whether large values stay on disk. */
+  get hasReferences(): boolean {
+    return this.partitions.some(({ hasReferences }) => hasReferences);
   }
 
   /** The routes, by partition number. */
@@ -316,6 +330,7 @@ export class Node {
   setDiskSpace(space: DiskSpace): void {
     this.#condition.setDiskSpace(space);
     this.#rounds.isDiskFull = this.#condition.diskFull;
+    this.values.setDiskShort(this.#condition.diskFull);
     this.#turns.wake();
   }
 
@@ -339,9 +354,11 @@ export class Node {
     this.#condition.drain();
     const { outcome } = must(this.#condition.refusal);
     for (const partition of this.partitions) partition.waiters.refuseAll(outcome);
+    const isReading = (): boolean => this.partitions.some((partition) => partition.isReading);
     const isIdle = (): boolean => {
       this.requests.owners.giveBackAll();
       const { routes, hosting } = this.routing;
+      if (isReading()) return false;
       return routes.every(({ idle }) => idle) && hosting.isIdle && this.#documents?.idle !== false;
     };
     // Without a majority nothing commits, so limit the wait and let `stop` fail what remains. A
@@ -352,7 +369,7 @@ export class Node {
       // A write that is waiting for disk space may never finish, so leave it for `stop` to fail.
       if (this.wal.statistics.waits && this.#logs.busy) return;
       this.#turns.wake();
-      if (this.#logs.busy || this.#replicated) await delay(clock, 1);
+      if (this.#logs.busy || this.#replicated || isReading()) await delay(clock, 1);
       else await nextTurn(clock);
     }
   }
@@ -366,7 +383,7 @@ export class Node {
     this.#condition.stop();
     try {
       this.#documents?.stopCheckpoints();
-      await this.#rounds.stop();
+      await Promise.all([this.#rounds.stop(), this.values.stop()]);
       await this.store?.stop();
       // A backup may be writing checkpoints outside of a round.
       for (const { checkpointer } of this.partitions) checkpointer.stop();
@@ -380,6 +397,8 @@ export class Node {
       this.#documents?.fail(new Error("the node has stopped"));
       // Wakes callers waiting on the logs. The next start repairs any half-changed replica.
       this.#logs.fail(new Error("the node has stopped"));
+      // The last entries may have started reads.
+      await this.values.stop();
       await this.#replicas.settled();
       await this.#directory.disk.close();
     } finally {
@@ -461,6 +480,7 @@ export class Node {
     this.#documents?.fail(error);
     // The state may be corrupt, so it must not be checkpointed.
     void this.#rounds.stop();
+    void this.values.stop();
     for (const { checkpointer } of this.partitions) checkpointer.stop();
     this.#environment.clock.soon(() => {
       for (const listener of this.#turnEnded) listener();
@@ -527,6 +547,24 @@ export class Node {
     this.#environment.clock.soon(() => this.requests.owners.cutOff(partition, isDone));
   }
 
+  #makeValues(clock: Environment["clock"], options: NodeOptions): ValueStore {
+    const { wal, catalog, path } = this.#directory;
+    return new ValueStore({
+      ...this.#environment,
+      clock,
+      wal,
+      catalog,
+      directory: `${path}/wal`,
+      cacheBytes: options.values?.cacheBytes,
+      rows: {
+        tables: referringTables,
+        each: (id, visit) => must(this.partitions[id]).checkpointer.eachDurableRow(visit),
+      },
+      checkpoint: () => this.checkpoint(),
+      onFailure: (error) => this.fail(error),
+    });
+  }
+
   #makeMemoryLimit(clock: Environment["clock"], options: NodeOptions["memory"]): MemoryLimit {
     return new MemoryLimit({
       node: this,
@@ -575,6 +613,7 @@ export class Node {
     const started = clock.monotonicMs();
     await this.#replicas.load();
     for (const partition of this.partitions) await this.#replay(partition);
+    this.values.start();
     this.#logs.start();
     if (!this.#replicated) await this.#lead();
     const wake = (): void => this.#turns.wake();
@@ -623,8 +662,11 @@ export class Node {
 
   async #replay(partition: Partition): Promise<void> {
     const { clock } = this.#environment;
-    while (!this.#replicas.replay(partition, clock.monotonicMs() + limits.applyTurnMaxMs))
-      await nextTurn(clock);
+    for (;;) {
+      const isDone = this.#replicas.replay(partition, clock.monotonicMs() + limits.applyTurnMaxMs);
+      if (isDone && partition.loading === undefined) return;
+      await (partition.loading ?? nextTurn(clock));
+    }
   }
 
   get #ended(): boolean {
@@ -642,6 +684,7 @@ export class Node {
         node.logWatch.tick();
         node.#messages.tick();
         node.#rounds.tick();
+        node.values.tick();
       },
       tickPassed: () => node.routing.tick(limits.raftTickMs),
       turnEnded: () => {
@@ -652,6 +695,7 @@ export class Node {
         node.routing.flush();
         node.peers.turnEnded();
         node.#rounds.maybeRun();
+        node.values.turnEnded();
       },
     };
   }

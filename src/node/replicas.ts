@@ -20,6 +20,7 @@ import { type PartitionParts, Partition } from "../partition/partition.ts";
 import type { Message } from "../raft/vocabulary.ts";
 import type { ExportedCheckpoint, ReceivedCheckpoint } from "../state/checkpoint-transfer.ts";
 import type { KeyOrder } from "../state/key-order.ts";
+import type { ValueStore } from "../values/value-store.ts";
 import type { Wal } from "../wal/wal.ts";
 import { type DiskReplicas, isDamage, stageNewReplica, stageMark } from "./disk-replicas.ts";
 import { releasedOutcomesMaxBytes } from "../machines/once/released-outcomes.ts";
@@ -41,7 +42,7 @@ export class ReplicaDamage extends Error {
 /** The parts that all partitions of a node share. */
 export type SharedParts = Omit<
   PartitionParts,
-  "id" | "log" | "store" | "logClock" | "releasedMaxBytes" | "waiters"
+  "id" | "log" | "store" | "logClock" | "releasedMaxBytes" | "waiters" | "values"
 >;
 
 interface ReplicasParts {
@@ -52,6 +53,8 @@ interface ReplicasParts {
   readonly storeLogs: readonly SharedLog[] | undefined;
   readonly wal: Wal;
   readonly disk: DiskReplicas;
+  /** Absent where references are not supported. */
+  readonly values: ValueStore | undefined;
   readonly shared: SharedParts;
   readonly logClock: LogClock;
   /** The order of the records in all replicas of the cluster. */
@@ -292,6 +295,7 @@ export class Replicas {
       log,
       store: disk.store(id),
       releasedMaxBytes,
+      values: this.#parts.values?.sourceOf(id),
       kinds,
       waiters,
     };

@@ -35,6 +35,7 @@ import {
   type Verb,
 } from "../protocol/requests.ts";
 import { verbs } from "../protocol/verbs.ts";
+import { cacheMiss } from "../values/answer-values.ts";
 import { AllPartitionsSink } from "./all-partitions-sink.ts";
 import { callDocument } from "./request-document.ts";
 import { kindOf, operationOf, responseOf } from "./request-operation.ts";
@@ -184,7 +185,12 @@ export class Requests {
     if (asked.verb === "workflow.result") return this.watches.result(asked.request, signal);
     if (asked.verb === "workflow.events") return this.watches.output(asked.request, signal);
     if (asked.verb === "queue.events") return this.watches.events(asked.request, signal);
-    return this.isAlone ? readRequest(asked, routes) : queryRequest(asked, routes, { signal });
+    try {
+      if (this.isAlone) return readRequest(asked, routes);
+    } catch (error) {
+      if (error !== cacheMiss) throw error;
+    }
+    return queryRequest(asked, routes, { signal });
   }
 
   #callWrite(verb: Verb, request: RequestOf<Verb>, context: RequestContext): Promise<object> {
@@ -380,7 +386,7 @@ export class Requests {
     return Promise.all(this.#node.routes.map((route) => route.barrier())).then(() => {});
   }
 
-  /** Reads the current local state, without a barrier. Throws TrubaError. */
+  /** Reads the current local state, without a barrier. Throws TrubaError or `cacheMiss`. */
   read(verb: Verb, request: RequestOf<Verb>): object {
     return readRequest({ verb, request } as AnyRequest, this.#node.routes);
   }

@@ -11,7 +11,8 @@ import { type Outcome, done, errorOutcome } from "../machines/outcome.ts";
 import { nameText, readName } from "../machines/queues/queue-admin.ts";
 import type { MachineStack } from "../machines/stack.ts";
 import type { State } from "../state/state.ts";
-import type { BatchWaiters } from "./answer.ts";
+import type { AnswerReads } from "../values/answer-reads.ts";
+import type { BatchWaiters, OutcomeSink } from "./answer.ts";
 import { type BatchHeader, batchHeaderBytes, readBatchHeader } from "./batch.ts";
 import type { DigestCheck } from "./digest-check.ts";
 import type { Writers } from "./writers.ts";
@@ -30,6 +31,8 @@ interface ApplyParts {
 export interface OwnBatches {
   /** Returns the waiters of the batch being applied, if this replica wrote it. */
   waitersOfBatch(header: BatchHeader): BatchWaiters | undefined;
+  /** Delivers the outcome of one of its operations, once `reads` have brought its values. */
+  settle(sink: OutcomeSink, tag: number, outcome: Outcome, reads: AnswerReads | undefined): void;
   /** Called for a skipped batch: a duplicate, one after a gap, or one whose writer has ended. */
   batchSkipped(header: BatchHeader): void;
   /** Called when a pop in another writer's batch received `count` tasks. */
@@ -62,6 +65,14 @@ export class BatchApplier {
   }
 
   /**
+   * Loads the values that the next entry compares. It must wait for the promise, if there is one.
+   */
+  prepare({ batch }: LogEntry): Promise<unknown> | undefined {
+    if (this.#stack.values.minBytes === Infinity) return undefined;
+    return this.#stack.prepareComparisons(batch, batchHeaderBytes);
+  }
+
+  /**
    * Applies one entry and delivers the outcomes to its waiters. Throws TrubaError DATADAMAGED on a
    * digest mismatch, and DATAVERSION for a batch written by a newer version.
    */
@@ -91,21 +102,34 @@ export class BatchApplier {
     const reader = this.#reader;
     let at = batchHeaderBytes;
     let index = 0;
+    const { values, answers } = this.#stack;
+    values.beginEntry(entry.position, batch);
     try {
       for (; index < header.count; index++) {
         const start = at;
         at = reader.open(batch, start);
+        const sink = waiting?.sinks[index];
+        answers.begin(sink !== undefined);
         const outcome = this.#operation(reader, header);
-        if (waiting !== undefined) waiting.settle(index, reworded(outcome));
-        else if (outcome.kind === "tasks" && reader.code === operationCodes.queuePop) {
+        const reads = answers.end();
+        if (sink !== undefined)
+          own.settle(sink, waiting?.tags[index] as number, reworded(outcome), reads);
+        else if (
+          waiting === undefined &&
+          outcome.kind === "tasks" &&
+          reader.code === operationCodes.queuePop
+        ) {
           reader.open(batch, start);
           own.poppedElsewhere(nameText(readName(reader)), outcome.tasks.length);
         }
       }
       assert(at === batch.length, "a batch has trailing bytes");
     } catch (error) {
+      answers.end();
       waiting?.settleFrom(index, errorOutcome("UNKNOWNOUTCOME", "the node stopped"));
       throw error;
+    } finally {
+      values.endEntry();
     }
   }
 

@@ -13,7 +13,9 @@ import type { MachineStack } from "../machines/stack.ts";
 import type { CheckpointStore } from "../state/checkpoint-store.ts";
 import type { ExportedCheckpoint } from "../state/checkpoint-transfer.ts";
 import type { RunInfo } from "../state/run-format.ts";
+import type { RunRow } from "../state/run-merge.ts";
 import type { State } from "../state/state.ts";
+import type { ValueSource } from "../values/value-source.ts";
 import type { DigestCheck } from "./digest-check.ts";
 import {
   type ContentCounts,
@@ -34,6 +36,9 @@ export interface CheckpointerParts {
   readonly store: CheckpointStore;
   readonly clock: Clock;
   readonly logger: Logger;
+  readonly values?: ValueSource | undefined;
+  /** Set while the log has returned entries that are not applied yet. */
+  readonly unapplied?: () => Promise<void> | undefined;
 }
 
 export class Checkpointer {
@@ -83,6 +88,8 @@ export class Checkpointer {
     stack.releasedOnce.restoreHorizon(loaded.horizon);
     writers.restore(loaded.writers);
     stack.loaded();
+    this.#parts.values?.frozen();
+    this.#parts.values?.checkpointed();
     this.#position = loaded.position;
     this.#hasToken = loaded.token !== "";
     if (!this.#hasToken) return undefined;
@@ -147,6 +154,17 @@ export class Checkpointer {
       );
   }
 
+  /** See `CheckpointStore.eachRow`. After damage, the checkpoint is written again from memory. */
+  async eachDurableRow(visit: (row: RunRow) => void): Promise<void> {
+    try {
+      await this.#parts.store.eachRow(visit);
+    } catch (error) {
+      this.#noteDamage(error);
+      if (this.#isDamaged) await this.run();
+      throw error;
+    }
+  }
+
   /** Prevents new checkpoints until {@link resume} is called. */
   stop(): void {
     this.#stopped = true;
@@ -170,7 +188,7 @@ export class Checkpointer {
   }
 
   async #write(queued?: Promise<unknown>): Promise<boolean> {
-    const { state, store, clock, log, logger, partition } = this.#parts;
+    const { state, store, clock, log, logger, partition, values, unapplied } = this.#parts;
     const { position } = this.#parts.moment;
     if (position === this.#position && this.#hasToken && !this.#isDamaged) {
       // Nothing changed, but entries that were kept for other replicas may be trimmable by now.
@@ -185,8 +203,14 @@ export class Checkpointer {
     const repairs = this.#isDamaged;
     const isFull = repairs || isMostlyRewritten;
     if (isFull) await state.touchAll(clock);
+    // The log's token covers every entry that it has returned.
+    for (let waiting = unapplied?.(); waiting !== undefined; waiting = unapplied?.()) {
+      if (this.#stopped) return false;
+      await waiting;
+    }
     const manifest = this.manifestState();
     const frozen = state.freeze();
+    values?.frozen();
     let durable = false;
     try {
       if (queued !== undefined) await queued;
@@ -206,6 +230,7 @@ export class Checkpointer {
     if (repairs) this.#isDamaged = false;
     this.#position = manifest.position;
     this.#hasToken = true;
+    values?.checkpointed();
     log.trim(manifest.position);
     logger.debug(
       { partition, position: manifest.position, ms: Math.round(clock.monotonicMs() - started) },

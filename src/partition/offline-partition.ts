@@ -17,6 +17,7 @@ import { Writers } from "./writers.ts";
 
 const noWaiters: OwnBatches = {
   waitersOfBatch: () => undefined,
+  settle() {},
   batchSkipped() {},
   poppedElsewhere() {},
 };

@@ -18,7 +18,7 @@ import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Random } from "../base/random.ts";
 import { LogTime } from "../client/log-time.ts";
-import type { SharedLog } from "../log/shared-log.ts";
+import type { LogEntry, SharedLog } from "../log/shared-log.ts";
 import { type Growth, growthOfOperation, growthOfGroup, growthRanks } from "../machines/growth.ts";
 import type { Moment } from "../machines/machine.ts";
 import { levelOperation } from "../machines/members/level.ts";
@@ -35,9 +35,12 @@ import type { KindSettings } from "../machines/sessions/kinds.ts";
 import { kindsOperation } from "../machines/sessions/session-operation.ts";
 import type { Owner } from "../machines/owner.ts";
 import { MachineStack } from "../machines/stack.ts";
+import { thresholdOperation } from "../machines/threshold.ts";
 import type { CheckpointStore } from "../state/checkpoint-store.ts";
 import type { Notice } from "../protocol/notice.ts";
 import { State } from "../state/state.ts";
+import type { AnswerValues } from "../values/answer-values.ts";
+import type { ValueSource } from "../values/value-source.ts";
 import { AbsentLog } from "./absent-log.ts";
 import { type BatchWaiters, type OutcomeSink, readOnlySink } from "./answer.ts";
 import { BatchApplier, type OwnBatches } from "./apply.ts";
@@ -46,6 +49,7 @@ import type { BatchHeader } from "./batch.ts";
 import { Checkpointer } from "./checkpointer.ts";
 import { DigestCheck } from "./digest-check.ts";
 import { BatchBuilder, type PipelineLoad } from "./batch-builder.ts";
+import { HeldAnswers } from "./held-answers.ts";
 import { Leadership } from "./leadership.ts";
 import type { TimeLine } from "./log-alarm.ts";
 import type { LogClock } from "./log-clock.ts";
@@ -62,6 +66,7 @@ import type { RequestIdBudget } from "./request-id-budget.ts";
 import type { RunCounters } from "./run-counters.ts";
 import { type NodeWatch, FailureDetector } from "./failure-detector.ts";
 import { StallCheck, logBlocked } from "./stall-check.ts";
+import { StalledEntries } from "./stalled-entries.ts";
 import { Waiters } from "./waiters.ts";
 import { type WriterProgress, Writers } from "./writers.ts";
 
@@ -80,6 +85,10 @@ export interface PartitionParts {
   readonly run: number;
   /** See `MachineStack`. */
   readonly releasedMaxBytes: number;
+  /** Absent where references are not supported. */
+  readonly values?: ValueSource | undefined;
+  /** The size from which new values should become references. If absent, it is kept. */
+  readonly referenceMinBytes?: number | undefined;
   readonly idRoom: RequestIdBudget;
   readonly runCounters?: RunCounters;
   /** Reports the liveness of other nodes. Absent on a standalone node. */
@@ -142,6 +151,8 @@ export class Partition implements ProposalTarget {
   readonly #apply: BatchApplier;
   readonly #digest: DigestCheck;
   readonly #stall: StallCheck;
+  readonly #held = new HeldAnswers(this);
+  #stalled: StalledEntries | undefined;
   /** The estimate of log time, used while another replica stamps the log. */
   readonly #followed: LogTime;
   readonly #followedLine: TimeLine;
@@ -165,6 +176,7 @@ export class Partition implements ProposalTarget {
   readonly #ownBatches: OwnBatches = {
     waitersOfBatch: (header: BatchHeader): BatchWaiters | undefined =>
       this.#isOwn(header) ? this.#outbox.applied() : undefined,
+    settle: (sink, tag, outcome, reads) => this.#held.settle(sink, tag, outcome, reads),
     batchSkipped: (header: BatchHeader): void => {
       if (this.#isOwn(header)) this.#outbox.batchSkipped(header, this.#stamps);
     },
@@ -221,8 +233,18 @@ export class Partition implements ProposalTarget {
       writers: this.#writers,
     };
     this.#apply = new BatchApplier(shared);
-    const { id: partition, store, logger } = parts;
-    this.checkpointer = new Checkpointer({ ...shared, partition, log, store, clock, logger });
+    const { id: partition, store, logger, values } = parts;
+    const unapplied = (): Promise<void> | undefined => this.#stalled?.ended;
+    this.checkpointer = new Checkpointer({
+      ...shared,
+      partition,
+      log,
+      store,
+      clock,
+      logger,
+      values,
+      unapplied,
+    });
     logClock.watch(this.#onTimeChange);
     log.onChange(() => {
       this.#changed = true;
@@ -234,6 +256,31 @@ export class Partition implements ProposalTarget {
   get stack(): MachineStack {
     if (this.isAbsent) throw errorOf(this.#noReplica());
     return this.#stack;
+  }
+
+  /** Collects the values of a query. Unlike {@link stack}, it also exists without a replica. */
+  get answers(): AnswerValues {
+    return this.#stack.answers;
+  }
+
+  /** Whether rows may have references. */
+  get hasReferences(): boolean {
+    return this.#stack.values.minBytes < Infinity;
+  }
+
+  /** Whether an outcome or an entry waits for values from disk. */
+  get isReading(): boolean {
+    return !this.#held.isEmpty || this.#stalled !== undefined;
+  }
+
+  /** Set if {@link applyCommitted} cannot continue before this resolves. */
+  get loading(): Promise<void> | undefined {
+    return this.#stalled?.loaded;
+  }
+
+  /** Only a partition with held outcomes waits, because their release wakes it. */
+  get isBacklogged(): boolean {
+    return !this.#held.isEmpty && this.#parts.values?.isBacklogged === true;
   }
 
   /** The reason why new operations are rejected, or `undefined` if they are accepted. */
@@ -289,7 +336,7 @@ export class Partition implements ProposalTarget {
     return this.#gather.count > 0;
   }
 
-  /** Whether every accepted operation has received its outcome. */
+  /** Whether every accepted operation has been applied. See also {@link isReading}. */
   get idle(): boolean {
     return this.#gather.count === 0 && this.#outbox.count === 0;
   }
@@ -483,19 +530,20 @@ export class Partition implements ProposalTarget {
 
   /**
    * Applies committed entries until another step as slow as the last one would miss `deadlineMs`
-   * (monotonic time). Returns whether all entries are applied.
+   * (monotonic time). Returns false if it should be called again at once.
    */
   applyCommitted(deadlineMs: number, startMs = this.#parts.clock.monotonicMs()): boolean {
     this.hasPendingWork = false;
     if (this.#replaced) return true;
+    this.#held.release();
+    if (this.#stalled !== undefined) return this.#resume(this.#stalled);
     // A leader applies entries one at a time, so that it can yield after any slow entry.
     const maxBytes = this.#leadership === undefined ? limits.batchMaxBytes : 1;
     const { clock } = this.#parts;
     for (let sinceMs = startMs, nowMs = sinceMs; ; sinceMs = nowMs) {
       const entries = this.log.committed(maxBytes);
       if (entries.length === 0) break;
-      for (const entry of entries) this.#apply.entry(entry, this.#ownBatches);
-      this.#applied();
+      if (!this.#applyEntries(entries)) return true;
       nowMs = clock.monotonicMs();
       if (2 * nowMs - sinceMs <= deadlineMs) continue;
       if (this.#changed) this.#observe();
@@ -505,6 +553,33 @@ export class Partition implements ProposalTarget {
     if (this.#changed) this.#observe();
     if (this.mayPropose) this.#propose();
     return true;
+  }
+
+  /** Returns false if one of them has to wait for a value. */
+  #applyEntries(entries: readonly LogEntry[]): boolean {
+    for (const entry of entries) {
+      const loading = this.#apply.prepare(entry);
+      if (loading !== undefined) {
+        this.#stalled = new StalledEntries(entries.slice(entries.indexOf(entry)), loading, () =>
+          this.wake(),
+        );
+        break;
+      }
+      this.#apply.entry(entry, this.#ownBatches);
+    }
+    this.#applied();
+    return this.#stalled === undefined;
+  }
+
+  /** Takes no further entries in this turn, so that checkpoints and waiters cannot starve. */
+  #resume(stalled: StalledEntries): boolean {
+    if (!stalled.isLoaded || this.#stopped) return true;
+    this.#stalled = undefined;
+    stalled.end();
+    if (!this.#applyEntries(stalled.entries)) return true;
+    if (this.mayPropose) this.#propose();
+    this.hasPendingWork = true;
+    return false;
   }
 
   /** Called every second. Resends lost batches, and rejects operations if there is no leader. */
@@ -563,6 +638,12 @@ export class Partition implements ProposalTarget {
   /** Stops the partition. Gathered operations get STOPPED, and sent ones UNKNOWNOUTCOME. */
   fail(): void {
     this.stop();
+    this.#held.release(
+      errorOutcome(
+        "UNKNOWNOUTCOME",
+        "the node stopped before the values of the response were read",
+      ),
+    );
     this.#gather.refuse(
       errorOutcome("STOPPED", "the node has stopped; the operation was not applied"),
     );
@@ -614,6 +695,8 @@ export class Partition implements ProposalTarget {
 
   #halt(): void {
     this.#stopped = true;
+    if (this.#stalled !== undefined) this.checkpointer.stop();
+    this.#stalled?.end();
     this.#parts.logClock.unwatch(this.#onTimeChange);
     this.#leadership?.end();
     this.#barriers.rejectAll(errorOf(stopped));
@@ -629,7 +712,8 @@ export class Partition implements ProposalTarget {
     const { idRoom, onNotice } = this.#parts;
     const { pending } = this.#stack.notices;
     if (pending.length > 0)
-      for (const { owner, notice } of pending.splice(0)) onNotice?.(this.id, owner, notice);
+      for (const { owner, notice } of pending.splice(0))
+        this.#held.afterOutcomes(() => onNotice?.(this.id, owner, notice));
     const { arenas } = this.#gather.writer;
     if (this.log.dropsGivenBatches === true) arenas.releaseBefore(this.#outbox.oldestBatch);
     else arenas.clear();
@@ -698,7 +782,12 @@ export class Partition implements ProposalTarget {
   }
 
   #levelChanges(): OwnOperation[] {
-    return this.#targetLevel > this.level ? [levelOperation(this.#targetLevel)] : [];
+    const changes = this.#targetLevel > this.level ? [levelOperation(this.#targetLevel)] : [];
+    const { minBytes } = this.#stack.values;
+    const { referenceMinBytes = minBytes } = this.#parts;
+    if (referenceMinBytes !== minBytes && this.#targetLevel >= 3)
+      changes.push(thresholdOperation(referenceMinBytes));
+    return changes;
   }
 
   get #targetLevel(): number {

@@ -13,6 +13,8 @@ export interface ProposalTarget {
   mustAcceptWaiters(): void;
   /** Whether operations may be proposed now, and would go to the log immediately. */
   readonly mayPropose: boolean;
+  /** Whether so many values are being read that waiters should get no more work. */
+  readonly isBacklogged?: boolean;
   /** This replica's estimate of log time. */
   readonly time: TimeLine;
   open(): OperationWriter;

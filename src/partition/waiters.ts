@@ -323,7 +323,8 @@ export class Waiters implements OutcomeSink {
    * Sets no alarm while proposing is blocked: it would ring in a loop. {@link serve} sets it later.
    */
   #setDue(): void {
-    this.#due.set(this.#partition.mayPropose && !this.isPaused ? this.#nextDue() : Infinity);
+    const { mayPropose, isBacklogged = false } = this.#partition;
+    this.#due.set(mayPropose && !isBacklogged && !this.isPaused ? this.#nextDue() : Infinity);
   }
 
   /** The log time at which the next awaited session is due, or Infinity if none is known. */
@@ -340,7 +341,7 @@ export class Waiters implements OutcomeSink {
   #serve(waitQueue: WaitQueue, nowMs: number, expected = 0): void {
     const partition = this.#partition;
     if (this.isPaused) return;
-    if (!partition.mayPropose) {
+    if (!partition.mayPropose || partition.isBacklogged === true) {
       // Tasks that are already ready trigger no further notification, so keep the source pending.
       this.#pending.add(waitQueue);
       return;

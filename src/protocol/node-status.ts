@@ -45,6 +45,23 @@ const handler = {
   lastError: text("error of the last failed delivery").optional(),
 };
 
+const values = {
+  liveBytes: count("size of the values that are stored on disk instead of in memory"),
+  deadBytes: count("space in value files that is not reclaimed yet"),
+  files: count("value files beside the log"),
+  fileBytes: count("their size, without their indexes"),
+  cacheBytes: count("memory used by cached values"),
+  hits: count("values found in the cache since startup"),
+  misses: count("values that a request had to wait for"),
+  waitedMs: count("total duration of those waits"),
+  readBytes: count("size of the values read for requests, or ahead of them"),
+  copiedBytes: count("bytes written to reclaim space"),
+  scrubbedBytes: count("size of the values that the scrub has checked"),
+  damaged: count("values whose last read has failed"),
+};
+
+export type ValueStatus = ValuesOf<typeof values>;
+
 /** What a node knows without asking another. INFO, TRUBA.STATUS and `/v1/status` all show it. */
 const localStatus = {
   cluster: heartbeat.cluster,
@@ -62,6 +79,8 @@ const localStatus = {
   }),
   logBytes: count("disk space used by the log"),
   logWarning: text("why the log stays above its bound").optional(),
+  values: object(values).optional(),
+  valueWarning: text("what to do about damaged values").optional(),
   handlers: list(object(handler)),
 };
 

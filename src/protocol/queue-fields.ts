@@ -205,6 +205,9 @@ const endedAtMs = moment("when the task ended").optional();
 const waitsFor = task
   .with({ help: "the leased task with the same key, until whose end this task is delayed" })
   .optional();
+export const damaged = text(
+  "why the values of this item cannot be read; they are then absent",
+).optional();
 const wholeSizes = {
   payloadBytes: count("size of the whole payload; only in a preview").optional(),
   resultBytes: count("size of the whole result; only in a preview").optional(),
@@ -244,13 +247,14 @@ export const peekedTask = object({
   pushedAtMs,
   dueAtMs,
   expiresAtMs,
-  payload,
+  payload: payload.optional(),
   ...labels,
   ...notes,
   waitsFor,
   endedAtMs,
   result: result.optional(),
   ...wholeSizes,
+  damaged,
 });
 
 const ends = ["dead", "done", "cancelled", "expired", "moved"] as const;
@@ -289,6 +293,7 @@ export const queueEvent = object({
   payload: payload.with({ help: "the data of a done task; only with keepValues" }).optional(),
   startedAtMs,
   ...wholeSizes,
+  damaged,
 });
 
 /** If the only lease is lost, or any lease in an atomic group, the response is error LEASELOST. */

@@ -14,7 +14,7 @@ import {
   taking,
   text,
 } from "./field.ts";
-import { traceparent, stack, stackOption } from "./queue-fields.ts";
+import { damaged, stack, stackOption, traceparent } from "./queue-fields.ts";
 import { checkKindName, checkTag } from "./text-formats.ts";
 import { defineVerbs } from "./verb-facts.ts";
 import { checkTakeableKindName } from "./workflow-names.ts";
@@ -272,7 +272,9 @@ export const sessionVerbs = defineVerbs(group, {
         "COUNT",
       ),
     },
-    response: { sessions: list(object({ ...info, records: records.optional(), signals })) },
+    response: {
+      sessions: list(object({ ...info, records: records.optional(), signals, damaged })),
+    },
     errors: ["NOKIND"],
   },
   "session.revive": {

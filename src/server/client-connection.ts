@@ -10,6 +10,7 @@
 import { limits } from "../base/limits.ts";
 import type { Address, Connection } from "../base/network/network.ts";
 import { type ErrorOutcome, type Outcome, done, outcomeOf } from "../machines/outcome.ts";
+import { cacheMiss } from "../values/answer-values.ts";
 import { Admission } from "./admission.ts";
 import { ForwardedReads } from "./forwarded-reads.ts";
 import { ReplyQueue, type TurnRead } from "./reply-queue.ts";
@@ -242,21 +243,28 @@ export abstract class ClientConnection implements Reader, ListedClient {
     ways: TurnRead,
   ): void {
     const { requests, routing, store } = this.context.node;
-    const holdsWrites = this.order.readWaits(scope, barrier !== undefined);
+    const holdsWrites = this.order.readWaits(
+      scope,
+      barrier !== undefined || this.context.node.hasReferences,
+    );
     let queried: (() => void) | undefined;
+    let needsDisk = false;
     const answer = (outcome: Outcome = done): void => {
-      if (holdsWrites) this.order.readDone(scope);
       // A subscription opened on a closed connection would never be cleaned up.
       if (this.#closed) return;
       if (outcome.kind === "error") this.writeError(outcome);
-      else if (queried === undefined) ways.read();
-      else queried();
+      else if (queried !== undefined) queried();
+      else if (!maybeRead(ways)) {
+        needsDisk = true;
+        return void begin(this.queue.expectAgain(answer));
+      }
+      if (holdsWrites) this.order.readDone(scope);
     };
-    if (barrier === undefined) return this.queue.inTurn(answer);
-    const early = typeof barrier === "function" ? barrier : outcomeOfBarrier(barrier);
+    const early = typeof barrier === "object" ? outcomeOfBarrier(barrier) : barrier;
     // A local replica that was removed may have failed the barrier, and a re-added one may lag it.
     const { switches } = routing.counters;
-    const isHere = (): boolean => requests.isLocal(scope) && routing.counters.switches === switches;
+    const isHere = (): boolean =>
+      !needsDisk && requests.isLocal(scope) && routing.counters.switches === switches;
     const begin = async (tag: number): Promise<void> => {
       let outcome: Outcome | undefined;
       if (isHere())
@@ -275,7 +283,8 @@ export abstract class ClientConnection implements Reader, ListedClient {
         this.settleRead(tag, outcome);
       else queried = undefined;
     };
-    this.queue.expectInTurn((tag) => void begin(tag), answer);
+    if (barrier === undefined) this.queue.inTurn(answer);
+    else this.queue.expectInTurn((tag) => void begin(tag), answer);
   }
 
   /**
@@ -397,6 +406,17 @@ export abstract class ClientConnection implements Reader, ListedClient {
     this.#held = undefined;
     held?.take();
     this.#read();
+  }
+}
+
+/** Returns false if the read needs a value from disk. */
+function maybeRead(ways: TurnRead): boolean {
+  try {
+    ways.read();
+    return true;
+  } catch (error) {
+    if (error !== cacheMiss) throw error;
+    return false;
   }
 }
 

@@ -1,8 +1,8 @@
 /**
- * Forwards one connection's reads of records that have no local replica. Queries are not ordered
- * with pending writes, so a read is sent only when it reaches the head of the reply queue. Later
- * reads join the batch, up to the first request without an outcome, so pipelined reads share one
- * round trip.
+ * Forwards one connection's reads of records that have no local replica, or whose values are on
+ * disk. Queries are not ordered with pending writes, so a read is sent only when it reaches the
+ * head of the reply queue. Later reads join the batch, up to the first request without an outcome,
+ * so pipelined reads share one round trip.
  *
  * Only one batch is in flight at a time. This bounds memory, and ensures that a read never sees an
  * older partition state than the previous read.

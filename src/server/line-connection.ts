@@ -29,6 +29,7 @@ import { replicasWaitMs } from "../protocol/heartbeat.ts";
 import { LineDecoder } from "../protocol/line-decoder.ts";
 import { LineRequest } from "../protocol/line-request.ts";
 import { byteText } from "../protocol/resp-writer.ts";
+import { cacheMiss } from "../values/answer-values.ts";
 import type { NeededRole } from "./access.ts";
 import { ClientConnection } from "./client-connection.ts";
 import { heartbeatOf } from "./heartbeat.ts";
@@ -127,8 +128,12 @@ export class LineConnection extends ClientConnection {
     const { key, node } = this.context;
     const failed = key.parseUuidOnly(given, 0, given.length);
     if (failed !== undefined) return this.refuse(failed);
-    if (this.queue.length === 0 && node.requests.isAlone)
-      return this.#writeValue(viewRecord(key, node));
+    try {
+      if (this.queue.length === 0 && node.requests.isAlone)
+        return this.#writeValue(viewRecord(key, node));
+    } catch (error) {
+      if (error !== cacheMiss) throw error;
+    }
     const { slot } = key;
     const kept = Buffer.from(given);
     const read = { keys: [{ key: kept, slot }], withValues: true, isLocal: false };

@@ -7,6 +7,7 @@ import type { ServerContext } from "./server-context.ts";
 
 export function localStatus({ node, version, deliveries }: ServerContext): LocalStatus {
   const { identity, memory } = node;
+  const values = node.hasReferences ? node.values.status : undefined;
   return {
     cluster: identity.clusterName,
     node: identity.name,
@@ -25,6 +26,10 @@ export function localStatus({ node, version, deliveries }: ServerContext): Local
       upgrade: upgradeNotice(node),
       database: databaseStatus(node),
       logWarning: node.logWatch.pin?.warning,
+      values,
+      valueWarning: values?.damaged
+        ? `damaged values on disk: ${values.damaged}; "truba verify" names their items, which must be deleted or written again`
+        : undefined,
     }),
   };
 }

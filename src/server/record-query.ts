@@ -52,6 +52,9 @@ export async function queryTogether(
 ): Promise<RecordAnswer[]> {
   const first = must(reads[0]);
   let found = await ask(node, reads, first.isLocal, equalShare);
+  // A damaged value fails its whole query, but must fail only the read that wants it.
+  if (reads.length > 1 && found.some((each) => "kind" in each && each.code === "DATADAMAGED"))
+    return queryTogether(node, reads.slice(0, reads.length >> 1));
   if (first.isLocal && hasMiss(must(found[0]))) {
     // A failed barrier must not fail the later reads, which may need none.
     found = until(await ask(node, reads, false, equalShare), (each, i) => i > 0 && "kind" in each);

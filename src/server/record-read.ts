@@ -22,8 +22,8 @@ export function findRecord(
   return { records, address: records.find(key.buffer, 0, key.bytes) };
 }
 
-/** The version is 0 if the record does not exist. The value is valid until the state changes. */
-export function viewRecord(key: RecordKeyParser, node: Node): ValueOutcome {
+/** See `RecordMachine.view`. The version is 0 if the record does not exist. */
+export function viewRecord(key: RecordKeyParser, node: Node, withValue = true): ValueOutcome {
   const { records, address } = findRecord(key, node);
-  return records.view(address);
+  return records.view(address, withValue);
 }

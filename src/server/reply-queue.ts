@@ -11,7 +11,7 @@ export type Render = (outcome: Outcome) => void;
 
 /** The two ways to run a read that has reached the head of the queue. */
 export interface TurnRead {
-  /** Writes the reply from this node's replicas. */
+  /** Writes the reply from this node's replicas, or throws `cacheMiss` and writes nothing. */
   read(): void;
   /** Queries local or remote replicas. Resolves with a function that writes the reply. */
   query(): Promise<() => void>;
@@ -66,6 +66,13 @@ export class ReplyQueue implements OutcomeSink {
     if (isNext) begin(tag);
     else must(this.#entries.at(-1)).run = () => begin(tag);
     return tag;
+  }
+
+  /** Like {@link expect}, for the task or renderer that is running: it keeps its place. */
+  expectAgain(render: Render): number {
+    if (this.length === 0) return this.expect(render);
+    this.#entries[--this.#head] = { outcome: undefined, render, run: undefined };
+    return this.#base + this.#head;
   }
 
   /** Whether a queued entry already has its outcome. */

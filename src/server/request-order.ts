@@ -50,9 +50,9 @@ export class RequestOrder {
   }
 
   /** Records a queued read. Returns whether {@link readDone} must be called when it runs. */
-  readWaits(scope: ReadScope, hasBarrier: boolean): boolean {
-    // A barrier can complete at any time, even after writes that were sent later.
-    if (hasBarrier) this.writeAnywhere();
+  readWaits(scope: ReadScope, mayBeLate: boolean): boolean {
+    // A barrier or a read from disk can complete even after writes that were sent later.
+    if (mayBeLate) this.writeAnywhere();
     if (scope !== "all" && partitionOfSlot(scope, this.#partitions) === this.#writesOn)
       return false;
     this.blockWrites(scope);

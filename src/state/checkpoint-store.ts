@@ -20,7 +20,7 @@ import { encodeManifest, sortedJson } from "./manifest.ts";
 import type { Manifest } from "./manifest.ts";
 import { incomingName, runFileName } from "./run-format.ts";
 import type { RowSink, RowSource, RunInfo } from "./run-format.ts";
-import { mergeRuns, planMerge } from "./run-merge.ts";
+import { type RunRow, eachLiveRow, mergeRuns, planMerge } from "./run-merge.ts";
 import { RunReader } from "./run-reader.ts";
 import { encodeRows, RunWriter } from "./run-writer.ts";
 import { inspectCheckpointDirectory, makeDirectoryDurably } from "./store-directory.ts";
@@ -200,6 +200,19 @@ export class CheckpointStore {
       this.#merging = undefined;
     });
     return this.#merging;
+  }
+
+  /**
+   * Visits the live rows of the newest checkpoint, which must exist, even if it is replaced
+   * meanwhile. Throws TrubaError DATADAMAGED or system errors. It must end before {@link close}.
+   */
+  async eachRow(visit: (row: RunRow) => void): Promise<void> {
+    const { runs } = this;
+    const exported = await this.exportFiles();
+    const place = { files: this.#files, directory: this.#directory, partition: this.#partition };
+    await eachLiveRow({ ...place, clock: this.#clock }, runs, visit).finally(() =>
+      exported.release(),
+    );
   }
 
   /** Exports the newest checkpoint, which must exist. Its files are kept until it is released. */

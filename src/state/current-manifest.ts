@@ -3,7 +3,8 @@
  * one atomic step. Files left over from a crash or an error are removed later.
  */
 import type { FileSystem } from "../base/files/file-system.ts";
-import { type Manifest, commitManifest, prepareManifest } from "./manifest.ts";
+import { type Manifest, encodeManifest, manifestName } from "./manifest.ts";
+import { commitFile, prepareFile } from "./replaced-file.ts";
 import { type RunInfo, runFileName } from "./run-format.ts";
 import type { StrayFiles } from "./stray-files.ts";
 
@@ -75,14 +76,15 @@ export class CurrentManifest {
   async #put(added: readonly RunInfo[], changed: ManifestContent): Promise<void> {
     const { files, directory, partition, strays, nextRun } = this.#parts;
     const manifest = { partition, nextRun: nextRun(), ...changed };
+    const path = `${directory}/${manifestName}`;
     try {
-      await prepareManifest(files, directory, manifest);
+      await prepareFile(files, path, encodeManifest(manifest));
     } catch (error) {
       for (const run of added) await strays.remove(this.pathOf(run));
       throw error;
     }
     try {
-      await commitManifest(files, directory);
+      await commitFile(files, path);
     } catch (error) {
       // The new manifest may be on disk, so keep its runs until a later manifest is durable.
       for (const run of added) strays.add(this.pathOf(run));

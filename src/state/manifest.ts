@@ -4,10 +4,10 @@
  * valid even after a crash.
  */
 import { assert } from "../base/assert.ts";
-import { checksum } from "../base/checksum.ts";
 import { errorText, systemErrorCode, TrubaError } from "../base/errors.ts";
 import type { FileSystem } from "../base/files/file-system.ts";
 import { limits } from "../base/limits.ts";
+import { decodeCheckedJson, encodeCheckedJson, isCount, isObject } from "./checked-json.ts";
 import { damaged, runFooterBytes, runHeaderBytes } from "./run-format.ts";
 import type { RunInfo } from "./run-format.ts";
 
@@ -28,8 +28,7 @@ export interface Manifest {
 /** Encodes a manifest as one line of JSON, followed by one line with its checksum. */
 export function encodeManifest({ partition, nextRun, runs, state }: Manifest): Buffer {
   const json = sortedJson({ format: manifestFormatVersion, partition, nextRun, runs, state });
-  const line = Buffer.from(json, "utf8");
-  const bytes = Buffer.concat([line, Buffer.from(`\n${checksumText(line)}\n`, "latin1")]);
+  const bytes = encodeCheckedJson(json);
   assert(bytes.length <= limits.manifestMaxBytes, "the manifest exceeds its size limit");
   return bytes;
 }
@@ -39,12 +38,7 @@ export function encodeManifest({ partition, nextRun, runs, state }: Manifest): B
  * DATAVERSION if a newer version wrote it.
  */
 export function decodeManifest(bytes: Buffer, path: string, partition: number): Manifest {
-  const end = bytes.indexOf(0x0a);
-  const line = bytes.subarray(0, Math.max(end, 0));
-  if (end < 0 || !bytes.subarray(end).equals(Buffer.from(`\n${checksumText(line)}\n`, "latin1"))) {
-    throw damaged(path, "manifest checksum mismatch");
-  }
-  const content = parseObject(line, path);
+  const content = decodeCheckedJson(bytes, path, "manifest");
   if (content["format"] !== manifestFormatVersion) {
     const found = JSON.stringify(content["format"]);
     const text = `${path}: the manifest has format ${found}; this version reads ${manifestFormatVersion}`;
@@ -89,40 +83,6 @@ export function readManifest(
   }
 }
 
-/**
- * Writes and syncs a new manifest next to the current one, which stays in effect. Throws system
- * errors, in which case the current checkpoint is unaffected.
- */
-export async function prepareManifest(
-  files: FileSystem,
-  directory: string,
-  manifest: Manifest,
-): Promise<void> {
-  const path = `${directory}/${manifestNewName}`;
-  if (files.existsSync(path)) files.unlinkSync(path);
-  const handle = files.openSync(path, "create");
-  try {
-    try {
-      await handle.write(encodeManifest(manifest), 0);
-      await handle.syncData();
-    } finally {
-      handle.closeSync();
-    }
-    // Make the directory entries of the new manifest and its runs durable.
-    await files.syncDirectory(directory);
-  } catch (error) {
-    // If this fails, the next attempt removes the file.
-    await files.unlink(path).catch(() => {});
-    throw error;
-  }
-}
-
-/** Activates the prepared manifest. If this throws, a crash may leave the old or the new one. */
-export async function commitManifest(files: FileSystem, directory: string): Promise<void> {
-  await files.rename(`${directory}/${manifestNewName}`, `${directory}/${manifestName}`);
-  await files.syncDirectory(directory);
-}
-
 /** Serializes to compact JSON with sorted keys, so that equal content produces equal text. */
 export function sortedJson(value: unknown): string {
   return JSON.stringify(value, (_name, inner: unknown) => {
@@ -139,29 +99,6 @@ export function sortedJson(value: unknown): string {
 function isJson(value: unknown): boolean {
   if (typeof value === "number") return Number.isFinite(value);
   return typeof value === "string" || typeof value === "boolean" || typeof value === "object";
-}
-
-function checksumText(line: Uint8Array): string {
-  return checksum(line).toString(16).padStart(8, "0");
-}
-
-function parseObject(line: Buffer, path: string): Readonly<Record<string, unknown>> {
-  let content: unknown;
-  try {
-    content = JSON.parse(line.toString("utf8"));
-  } catch (error) {
-    throw damaged(path, `the manifest is not JSON: ${errorText(error)}`, error);
-  }
-  if (!isObject(content)) throw damaged(path, "the manifest is not an object");
-  return content;
-}
-
-function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
-}
-
-function isCount(value: unknown): value is number {
-  return typeof value === "number" && Number.isSafeInteger(value) && value >= 0;
 }
 
 function isRunList(value: unknown, nextRun: number): value is readonly RunInfo[] {

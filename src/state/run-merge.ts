@@ -9,11 +9,13 @@
  *   large.
  */
 import { must } from "../base/assert.ts";
+import type { FileSystem } from "../base/files/file-system.ts";
 import { limits } from "../base/limits.ts";
+import type { Clock } from "../base/time/clock.ts";
 import type { RunInfo } from "./run-format.ts";
-import type { RunReader } from "./run-reader.ts";
+import { RunReader } from "./run-reader.ts";
 import type { RunWriter } from "./run-writer.ts";
-import type { TimeSlice } from "./time-slice.ts";
+import { TimeSlice } from "./time-slice.ts";
 
 /** The number of rows processed between two checks of the clock. */
 const rowsPerClockCheck = 16;
@@ -48,7 +50,7 @@ function bounded(from: number, to: number): MergePlan {
 export interface RunMerge {
   /** One reader per run, oldest first, each positioned at the start. */
   readonly readers: readonly RunReader[];
-  readonly writer: RunWriter;
+  readonly writer: Pick<RunWriter, "add" | "isFull" | "flush">;
   /** Allowed only if the oldest run is being merged, since deletions then have nothing to hide. */
   readonly dropDeleted: boolean;
   readonly slice: TimeSlice;
@@ -71,6 +73,36 @@ export async function mergeRuns(merge: RunMerge): Promise<boolean> {
     if (!writer.isFull()) continue;
     await writer.flush();
     slice.restart();
+  }
+}
+
+/** A row of a run. Its buffer is valid during the visit only. */
+export type RunRow = Pick<RunReader, "table" | "buffer" | "keyStart" | "bodyStart" | "bodyBytes">;
+
+/** Visits the live rows of a checkpoint. Throws like {@link mergeRuns}. */
+export async function eachLiveRow(
+  {
+    files,
+    clock,
+    directory,
+    partition,
+  }: { files: FileSystem; clock: Clock; directory: string; partition: number },
+  runs: readonly RunInfo[],
+  visit: (row: RunRow) => void,
+): Promise<void> {
+  const writer: RunMerge["writer"] = {
+    add: (table, _hash, buffer, keyStart, _keyBytes, bodyStart, bodyBytes) =>
+      visit({ table, buffer, keyStart, bodyStart, bodyBytes }),
+    isFull: () => false,
+    flush: async () => {},
+  };
+  const readers: RunReader[] = [];
+  try {
+    for (const run of runs) readers.push(new RunReader(files, directory, partition, run));
+    const slice = new TimeSlice(clock);
+    await mergeRuns({ readers, writer, dropDeleted: true, slice, isCancelled: () => false });
+  } finally {
+    for (const reader of readers) await reader.close();
   }
 }
 

@@ -37,6 +37,8 @@ export class Table {
   rewrittenBytes = 0;
   readonly slab: Slab;
   onChange: ChangeHook | undefined;
+  /** Called for each row that becomes live or stops being live, before {@link onChange}. */
+  onCount: ((address: number, sign: 1 | -1) => void) | undefined;
   /** Receives a moved row's new and old address. If unset, rows never move. */
   onMove: ((address: number, before: number) => void) | undefined;
   readonly #privateOrder: KeyOrder;
@@ -390,6 +392,7 @@ export class Table {
     this.#sum.tally(words[first + 2] as number, bytes, sign);
     this.#live += sign;
     this.liveBytes += sign * bytes;
+    this.onCount?.(address, sign);
     return address;
   }
 

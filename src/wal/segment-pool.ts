@@ -12,7 +12,7 @@ import type { FileHandle, FileSystem } from "../base/files/file-system.ts";
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
 import { nextSpareNumber } from "./recovery.ts";
-import { listLog, pathOf } from "./segment.ts";
+import { listLog, pathOf, sizeOf } from "./segment.ts";
 import type { DiskSpace } from "./wal-options.ts";
 
 export interface SegmentPoolOptions {
@@ -29,11 +29,16 @@ export interface SegmentPoolOptions {
   readonly onFailure: (error: Error) => void;
 }
 
-/** A segment that the log has released for recycling. */
-interface Returned {
+/** A segment that the log has released. */
+export interface ReleasedSegment {
   readonly path: string;
   readonly length: number;
-  /** Its name as a spare, or empty if it was deleted. Once set, only the directory sync remains. */
+  /** Renames the segment instead of recycling it. `done` is called once the name is durable. */
+  readonly keep?: { readonly name: string; done(): void };
+}
+
+interface Returned extends ReleasedSegment {
+  /** Its name as a spare, or empty if it is none. Once set, only the directory sync remains. */
   spare?: string;
 }
 
@@ -161,8 +166,8 @@ export class SegmentPool {
   }
 
   /** Queues a segment for recycling. It must be older than all segments in use. */
-  recycle(path: string, length: number): void {
-    this.#returned.push({ path, length });
+  recycle(segment: ReleasedSegment): void {
+    this.#returned.push({ ...segment });
     this.#wake();
   }
 
@@ -305,16 +310,18 @@ export class SegmentPool {
   /** Recycles one segment. Safe to call again after a partial failure. */
   async #recycleOne(returned: Returned): Promise<void> {
     const { files, directory, segmentBytes } = this.#options;
-    const { path, length } = returned;
+    const { path, length, keep } = returned;
     if (returned.spare === undefined) {
       const isWanted = this.#spares.length < this.#sparesMax && length === segmentBytes;
-      const name = isWanted ? this.#newName() : "";
-      if (isWanted) await files.rename(path, pathOf(directory, name));
+      const spare = isWanted && keep === undefined ? this.#newName() : "";
+      const name = keep?.name ?? spare;
+      if (name !== "") await files.rename(path, pathOf(directory, name));
       else await files.unlink(path);
-      returned.spare = name;
+      returned.spare = spare;
     }
     await files.syncDirectory(directory);
     if (returned.spare !== "") this.#offer(returned.spare);
+    keep?.done();
   }
 
   async #remove(path: string): Promise<void> {
@@ -381,14 +388,5 @@ export class SegmentPool {
 
   #newName(): string {
     return `spare-${this.#nextNumber++}`;
-  }
-}
-
-function sizeOf(files: FileSystem, path: string): number {
-  const handle = files.openSync(path, "read");
-  try {
-    return handle.sizeSync();
-  } finally {
-    handle.closeSync();
   }
 }

@@ -25,6 +25,15 @@ export function pathOf(directory: string, file: string): string {
   return `${directory}/${file}`;
 }
 
+export function sizeOf(files: FileSystem, path: string): number {
+  const handle = files.openSync(path, "read");
+  try {
+    return handle.sizeSync();
+  } finally {
+    handle.closeSync();
+  }
+}
+
 /** The files in a log's directory. */
 export interface DirectoryListing {
   /** The ids of the segments, in ascending order. */

@@ -43,6 +43,8 @@ export interface WalOptions {
    * version of Truba wrote it.
    */
   readonly onDamage?: "refuse" | "retire";
+  /** Releases no segment before `Wal.releaseTo` is called. */
+  readonly awaitsKeeper?: boolean;
   /** Called once if the log fails permanently. No further write is confirmed after that. */
   readonly onFailure: (error: Error) => void;
   /**

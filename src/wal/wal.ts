@@ -13,14 +13,15 @@ import { assert, must } from "../base/assert.ts";
 import { isOutOfSpace, TrubaError } from "../base/errors.ts";
 import { BatchBuffer, type BatchPlace } from "./batch-buffer.ts";
 import { BatchWriter } from "./batch-writer.ts";
+import type { EntryPlaces } from "./entry-index.ts";
 import { EntryReader, type WalEntry } from "./entry-reader.ts";
 import { encodeVote, kinds, saltOf, sealPadBytes, segmentHeaderBytes } from "./format.ts";
 import type { WalRecordKind } from "./format.ts";
 import { GroupLog, type StoredHardState, type WalGroup } from "./group.ts";
 import { type RecoveredLog, repairLog, readLog } from "./recovery.ts";
-import { pathOf, segmentFile } from "./segment.ts";
+import { type Segment, pathOf, segmentFile } from "./segment.ts";
 import { SegmentList } from "./segment-list.ts";
-import { SegmentPool } from "./segment-pool.ts";
+import { type ReleasedSegment, SegmentPool } from "./segment-pool.ts";
 import { StagedBatches } from "./staged-batches.ts";
 import { type WalOptions, type WalStatistics, sharedWalOptions } from "./wal-options.ts";
 
@@ -47,6 +48,8 @@ export class Wal {
   #closing: Promise<void> | undefined;
   /** Called when a write has completed or failed. */
   #onIdle: (() => void) | undefined;
+  /** Receives the released segments. */
+  #keeper: ((segment: Segment) => void) | undefined;
 
   private constructor(options: WalOptions, log: RecoveredLog) {
     this.#options = options;
@@ -56,6 +59,7 @@ export class Wal {
     this.#unsealed = log.lastBatch?.records.some(({ kind }) => kind !== kinds.pad) ?? false;
     this.#staged = new StagedBatches(options.segmentBytes);
     this.#lost = log.replay.lost;
+    if (options.awaitsKeeper !== true) this.#keeper = (segment) => this.recycle(segment);
     for (const group of this.#groups.values()) group.stageFromDurable();
     const onFailure = (error: Error) => this.#fail(error);
     const roomBytes = (): number => this.#writer.roomBytes;
@@ -274,6 +278,24 @@ export class Wal {
     return first > entries.last ? 0 : this.activeSegment - entries.segmentOf(first) + 1;
   }
 
+  /** Where a group's durable entries are, including the trimmed ones of unreleased segments. */
+  placesOf(group: number): EntryPlaces {
+    return this.#group(group).entries;
+  }
+
+  /**
+   * Hands each segment that no group needs to `keeper`, during whose call {@link placesOf} still
+   * has its entries. The keeper must pass the segments to {@link recycle} in the same order.
+   */
+  releaseTo(keeper: (segment: Pick<Segment, "id" | "length">) => void): void {
+    this.#keeper = keeper;
+    this.#release();
+  }
+
+  recycle(segment: ReleasedSegment): void {
+    this.#pool.recycle(segment);
+  }
+
   /** The id of the segment that is being written. Ids are consecutive. */
   get activeSegment(): number {
     return this.#writer.segment;
@@ -421,11 +443,15 @@ export class Wal {
     for (const group of this.#groups.values()) group.restate(batch);
   }
 
-  /** Recycles the oldest segments that no group needs. */
+  /** Releases the oldest segments that no group needs. */
   #release(): void {
+    if (this.#keeper === undefined) return;
     let needed = this.#writer.segment;
     for (const group of this.#groups.values()) needed = Math.min(needed, group.oldestSegment);
-    for (const { path, length } of this.#segments.release(needed)) this.#pool.recycle(path, length);
+    for (const segment of this.#segments.release(needed)) {
+      this.#keeper(segment);
+      for (const { entries } of this.#groups.values()) entries.forget(segment.id);
+    }
   }
 
   #mustRun(): void {

@@ -254,7 +254,7 @@ suite("graceful shutdown of a node", () => {
       const context = { owner: read.openOwner() };
       const left = async (name: string, state: "waiting" | "leased" = "waiting") =>
         (await read.call("queue.peek", { queue: name, state }, context)).tasks.map(
-          ({ payload, deliveries }) => `${Buffer.from(payload).toString()} ${deliveries}`,
+          ({ payload, deliveries }) => `${Buffer.from(must(payload)).toString()} ${deliveries}`,
         );
       assert.deepEqual(await left("default"), ["stays 0"]);
       if (maxLevel === 2) assert.deepEqual(await left("stopping"), ["worked 0", "consumed 0"]);

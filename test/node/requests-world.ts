@@ -1,4 +1,5 @@
 /** An in-memory node on a virtual clock, with shorthands for requests. */
+import { must } from "../../src/base/assert.ts";
 import { TrubaError } from "../../src/base/errors.ts";
 import { MemoryFileSystem } from "../../src/base/files/memory-file-system.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
@@ -77,8 +78,8 @@ export class RequestsWorld {
 }
 
 /** Returns the payloads of tasks as strings. */
-export function payloadsOf(tasks: readonly { readonly payload: Uint8Array }[]): string[] {
-  return tasks.map(({ payload }) => textOf(payload));
+export function payloadsOf(tasks: readonly { readonly payload?: Uint8Array }[]): string[] {
+  return tasks.map(({ payload }) => textOf(must(payload)));
 }
 
 export function textOf(bytes: Uint8Array): string {

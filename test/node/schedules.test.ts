@@ -31,7 +31,7 @@ suite("schedules", () => {
   /** Lists the due times in the queue as HH:MM. With `from` = 5, they include their dates. */
   const fired = async (from = 11): Promise<string> => {
     const { tasks } = await call("queue.peek", { queue: "q", count: 1_000 });
-    return tasks.map(({ payload }) => textOf(payload).slice(from, 16)).join(" ");
+    return tasks.map(({ payload }) => textOf(must(payload)).slice(from, 16)).join(" ");
   };
   const sleep = async (ms: number): Promise<void> => {
     await world.clock.advance(0);

@@ -194,6 +194,11 @@ function ThisNode({ status }: { status: NodeStatus }) {
             ["Data in memory", `${sizeText(memoryLimit.dataBytes)}${share}`],
             ["Log on disk", status.database ? undefined : sizeText(status.logBytes)],
             [
+              "Values on disk",
+              status.values &&
+                `${sizeText(status.values.liveBytes)} live, ${sizeText(status.values.deadBytes)} dead`,
+            ],
+            [
               "Free disk space",
               disk && `${sizeText(disk.freeBytes)} of ${sizeText(disk.totalBytes)}`,
             ],

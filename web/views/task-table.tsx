@@ -120,7 +120,13 @@ function Summary({ queue, task }: { queue: string; task: ListedTask }) {
   const isDone = task.state === "done";
   return (
     <>
-      <BytesLine base64={task.payload} wholeBytes={task.payloadBytes} />
+      {task.payload === undefined ? (
+        <span class="line bad" title={task.damaged}>
+          The value is damaged.
+        </span>
+      ) : (
+        <BytesLine base64={task.payload} wholeBytes={task.payloadBytes} />
+      )}
       {key !== undefined && <small class="line">Key: {key}</small>}
       {waitsFor !== undefined && (
         <small class="line">

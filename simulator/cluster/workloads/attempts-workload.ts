@@ -7,6 +7,7 @@
  *   A2  poison work ends dead, with a reason
  *   A3  good work keeps making progress
  */
+import { must } from "../../../src/base/assert.ts";
 import { delay } from "../../../src/base/time/clock.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { type Random, chance, randomBelow } from "../../../src/base/random.ts";
@@ -217,7 +218,7 @@ function deadOn({ partitions }: Node): { text: string; reason: string | undefine
         queues.has(queue) ? queues.read("queue.peek", { queue, ...page }).tasks : [],
       )
       .map(({ payload, failures }) => ({
-        text: Buffer.from(payload).toString(),
+        text: Buffer.from(must(payload)).toString(),
         reason: failures?.at(-1)?.reason,
       })),
     ...sessions.read("session.list", page).sessions.map(({ session, lastError }) => ({

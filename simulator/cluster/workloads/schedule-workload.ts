@@ -85,13 +85,13 @@ export class ScheduleWorkload implements MachineWorkload {
   #problem(
     plan: Plan,
     row: Schedule,
-    tasks: readonly { payload: Uint8Array; pushedAtMs: number }[],
+    tasks: readonly { payload?: Uint8Array; pushedAtMs: number }[],
   ): string | undefined {
     const missesNone = plan.catchUp === "all" && !plan.pauses;
     let lastMs = 0;
     let owedMs = dueAfter(plan, row.sinceMs);
     for (const { payload, pushedAtMs } of tasks) {
-      const dueMs = Date.parse(Buffer.from(payload).toString());
+      const dueMs = Date.parse(Buffer.from(must(payload)).toString());
       if (dueAfter(plan, dueMs - 1) !== dueMs) return `fired for ${dueMs}, which is no due time`;
       if (dueMs <= lastMs) return `fired for ${dueMs} after it had fired for ${lastMs}`;
       if (pushedAtMs < dueMs) return `fired early: for ${dueMs} at ${pushedAtMs}`;

@@ -182,7 +182,7 @@ export class StateWorkload implements MachineWorkload {
           count: limits.listMaxCount,
         });
         for (const { task, deliveries, payload } of tasks)
-          found.push({ queue: name, task, state, deliveries, payload });
+          found.push({ queue: name, task, state, deliveries, payload: must(payload) });
       }
     }
     return found;

@@ -148,7 +148,7 @@ function contentOf({
 }
 
 function verificationText(verification: Verification): string {
-  const { data, log, checkpoints, documents, notes, damage } = verification;
+  const { data, log, checkpoints, values, documents, notes, damage } = verification;
   const texts = [
     pairsText([
       ["Data", data],
@@ -156,6 +156,10 @@ function verificationText(verification: Verification): string {
       [
         "Checkpoints",
         `${checkpoints.partitions} partitions, ${checkpoints.runs} runs, ${checkpoints.rows} rows, ${checkpoints.bytes} bytes`,
+      ],
+      [
+        "Values",
+        `${values.count} on disk, ${values.bytes} bytes, ${values.files} files beside the log`,
       ],
       [
         "Documents",

@@ -65,7 +65,20 @@ function logRows(local: Local): Row[] {
     return [["Log", `${database.name}, ${database.connection}`], ...inboxRows(database.inbox)];
   return [
     ["Log", `${sizeText(logBytes)} on disk, segments: ${segments} in use, ${spareSegments} spare`],
+    ...valueRows(local.values),
     ["Sync", `${syncMode}, ${Number(syncAverageMs.toFixed(3))} ms on average`],
+  ];
+}
+
+function valueRows(values: Local["values"]): Row[] {
+  if (values === undefined) return [];
+  const { liveBytes, deadBytes, files, cacheBytes, hits, misses } = values;
+  return [
+    [
+      "Values",
+      `${sizeText(liveBytes)} live and ${sizeText(deadBytes)} dead on disk, files: ${files}`,
+    ],
+    ["Cache", `${sizeText(cacheBytes)}, hits: ${cellText(hits)}, misses: ${cellText(misses)}`],
   ];
 }
 
@@ -125,6 +138,7 @@ function noticeRows({ local, heartbeat, nodes, cluster }: Status): Row[] {
   const warnings = new Set([
     heartbeat.warning ?? (placement ? undefined : downVotersWarning(nodes)),
     local.logWarning,
+    local.valueWarning,
     ...(placement?.warnings ?? []),
     ...nodes.map(({ problem }) => problem),
     ...(local.database?.inboxWarnings ?? []),

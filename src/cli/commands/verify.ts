@@ -1,18 +1,21 @@
 /**
  * Checks a data directory without changing it: identity, log (by the recovery table), manifests,
- * runs, and gaps between log and checkpoints. A fault that prevents a start is damage; a fault that
- * a start repairs is a note.
+ * runs, gaps between log and checkpoints, and values. A fault that prevents a start or loses a
+ * value is damage; any other is a note.
  */
 import { TrubaError } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/files/file-system.ts";
 import { documentsGroup } from "../../documents/storage/journal.ts";
 import { isAssigned } from "../../node/backup/folder-backup.ts";
 import { checkCheckpoints, type CheckpointReport } from "../../state/checkpoint-check.ts";
+import type { Manifest } from "../../state/manifest.ts";
+import type { ValueReport } from "../../values/value-check.ts";
 import { Replay } from "../../wal/replay.ts";
 import { type Finding, scanWal } from "../../wal/scan.ts";
 import type { DataDirectory } from "./data-directory.ts";
 import { ProgressLine, type TextSink } from "../output.ts";
 import { type DocumentsReport, DocumentsVerification } from "./verify-documents.ts";
+import { verifyValues } from "./verify-values.ts";
 
 export interface Verification extends DocumentsReport {
   readonly data: string;
@@ -28,6 +31,7 @@ export interface Verification extends DocumentsReport {
     ending: string;
   };
   readonly checkpoints: { partitions: number; runs: number; rows: number; bytes: number };
+  readonly values: ValueReport["totals"];
 }
 
 /** Throws file system errors. Progress is written to `watcher` if it is a terminal. */
@@ -42,6 +46,7 @@ export async function verifyData(
     node: known?.name,
     log: { segments: 0, bytes: 0, batches: 0, records: 0, sequence: 0, ending: "" },
     checkpoints: { partitions: 0, runs: 0, rows: 0, bytes: 0 },
+    values: { files: 0, count: 0, bytes: 0 },
     documents: { count: 0, history: 0, bytes: 0 },
     notes: [],
     damage: [],
@@ -56,8 +61,19 @@ export async function verifyData(
   const isLogIntact = verifyLog(directory, known?.nodeId, { result, replay, progress, documents });
   progress.finish();
   await documents.finish();
-  const positions = await verifyCheckpoints(directory, partitionsOf(directory), result, watcher);
-  if (isLogIntact) verifyContinuity(directory, replay, positions, result);
+  const { positions, manifests } = await verifyCheckpoints(
+    directory,
+    partitionsOf(directory),
+    result,
+    watcher,
+  );
+  if (!isLogIntact) return result;
+  verifyContinuity(directory, replay, positions, result);
+  await verifyValues(
+    directory,
+    { manifests, replay, progress: new ProgressLine("Values", watcher) },
+    result,
+  );
   return result;
 }
 
@@ -117,15 +133,18 @@ function partitionsOf({ files, path, identity }: DataDirectory): number[] {
   return names.filter((name) => /^\d{4,}$/.test(name)).map(Number);
 }
 
-/** Returns the position of each partition's checkpoint, where it has one. */
+/**
+ * Returns the position of each partition's checkpoint, where it has one, and the intact manifests.
+ */
 async function verifyCheckpoints(
   directory: DataDirectory,
   partitions: readonly number[],
   { checkpoints, notes, damage }: Verification,
   watcher: TextSink,
-): Promise<ReadonlyMap<number, number>> {
+): Promise<{ positions: ReadonlyMap<number, number>; manifests: ReadonlyMap<number, Manifest> }> {
   const progress = new ProgressLine("Checkpoints", watcher);
   const positions = new Map<number, number>();
+  const manifests = new Map<number, Manifest>();
   let read = 0;
   let total = 0;
   for (const partition of partitions)
@@ -150,9 +169,11 @@ async function verifyCheckpoints(
       damage.push({ code: error.code, text: error.message, lost });
     const position = report.manifest?.state?.["position"];
     if (typeof position === "number") positions.set(partition, position);
+    if (report.manifest !== undefined && report.damage.length === 0)
+      manifests.set(partition, report.manifest);
   }
   progress.finish();
-  return positions;
+  return { positions, manifests };
 }
 
 /** The total size of the files with this extension, for the progress bar. */

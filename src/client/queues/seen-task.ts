@@ -3,7 +3,7 @@ import { TrubaError } from "../../base/errors.ts";
 import { present } from "../../base/present.ts";
 import { type PeekedTask, type ResponseOf, type TaskState } from "../../protocol/requests.ts";
 import type { QueueDefinition } from "../definitions.ts";
-import { readable, type ReadableValue, withValue } from "../values.ts";
+import { type ReadableValue, readable, unreadable, withValue } from "../values.ts";
 
 /** A task as returned by `peek`, without a lease. */
 export interface SeenTask<Out> extends FoundTask<Out, never> {
@@ -12,7 +12,7 @@ export interface SeenTask<Out> extends FoundTask<Out, never> {
 
 /** A task that a search has found. Unlike a {@link SeenTask}, it may be done. */
 export interface FoundTask<Out, Result> extends Omit<PeekedTask, keyof Encoded>, ReadableValue {
-  /** The pushed value. Throws TrubaError BADVALUE if it does not fit the schema. */
+  /** The pushed value. Throws TrubaError BADVALUE if it does not fit the schema, or DATADAMAGED. */
   readonly value: Out;
   readonly result?: Result;
   readonly progress?: unknown;
@@ -34,10 +34,12 @@ interface Encoded {
 
 /** Decodes a task or an event. A value or result that fails its schema throws when it is read. */
 export async function decoded<Seen>(
-  { payload, result, progress, ...rest }: Encoded,
+  { payload, result, progress, ...rest }: Encoded & { readonly damaged?: string },
   { values, results }: QueueDefinition<never, unknown>,
 ): Promise<Seen> {
   const facts = progress === undefined ? rest : { ...rest, progress: progressOf(progress) };
+  if (rest.damaged !== undefined)
+    return unreadable(facts, rest.damaged, ["value", "result", "text", "json"]) as Seen;
   const seen =
     payload === undefined
       ? facts

@@ -35,7 +35,7 @@ import {
   transactionNames,
 } from "../queues/transaction.ts";
 import type { AnyTransaction } from "../queues/transaction-libraries.ts";
-import { withValue } from "../values.ts";
+import { unreadable, withValue } from "../values.ts";
 
 /** Options of `new`. */
 export interface NewSessionOptions extends WriteOptions {
@@ -332,6 +332,8 @@ export class Sessions<In, Out> {
 
   async #seen({ records = [], signals, ...info }: ListedSession): Promise<SeenSession<Out>> {
     const { values } = this.#definition;
+    if (info.damaged !== undefined)
+      return unreadable(info, info.damaged, ["records", "signals"]) as SeenSession<Out>;
     const decoded = signals?.map(({ record, atMs }) =>
       withValue({ at: new Date(atMs) }, "record", () => values.decode(record)),
     );

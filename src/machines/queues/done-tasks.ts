@@ -4,9 +4,9 @@
  */
 import type { State } from "../../state/state.ts";
 import { type NumberSet, changeSet } from "../number-set.ts";
-import { TaskRows } from "./task-row.ts";
+import { TaskRows, taskReferences } from "./task-row.ts";
 
-const tableId = 38;
+export const doneTaskReferences = { ...taskReferences, id: 38 };
 
 export class DoneTasks {
   readonly rows: TaskRows;
@@ -14,7 +14,7 @@ export class DoneTasks {
   readonly byQueue = new Map<number, NumberSet>();
 
   constructor(state: State) {
-    this.rows = new TaskRows(state, tableId);
+    this.rows = new TaskRows(state, doneTaskReferences.id);
     this.rows.table.onChange = (before, after) => {
       if (before !== 0) this.#index(before, "delete");
       if (after !== 0) this.#index(after, "add");
@@ -27,8 +27,7 @@ export class DoneTasks {
 
   /** Copies a row of the table of tasks. */
   add(tasks: TaskRows, task: number): void {
-    const payload = tasks.payloadView(task);
-    this.rows.put(tasks.read(task), payload, 0, payload.length);
+    this.rows.put(tasks.read(task), tasks.payload(task));
   }
 
   /** Returns whether the task was kept. */

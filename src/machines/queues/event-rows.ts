@@ -4,7 +4,8 @@
  *
  *     key    f64 number of the queue, f64 number of the event: 1, 2, 3 in each queue
  *     body    0  u8   type, its index in `types`
- *             1  u8   flags: 1 has a detail, 2 has the key of its task
+ *             1  u8   flags: 1 has a detail, 2 has the key of its task,
+ *                     4 a reference replaces the detail, which is a result
  *             2  u32  deliveries of the task
  *             6  f64  task, 0 = none
  *            14  f64  log time, ms
@@ -19,6 +20,14 @@ import { limits } from "../../base/limits.ts";
 import type { QueueEvent } from "../../protocol/requests.ts";
 import type { State } from "../../state/state.ts";
 import type { Table } from "../../state/table.ts";
+import {
+  type ReferringTable,
+  type Value,
+  isReference,
+  referenceBefore,
+  storedBytesOf,
+  writeValue,
+} from "../../values/reference.ts";
 import { NumberSet } from "../number-set.ts";
 import { type SlotByNumber, type TableSlots, slotsByKey } from "../row-slots.ts";
 import { SortedRows } from "../sorted-rows.ts";
@@ -31,6 +40,15 @@ const fixedBytes = 30;
 const counter = 0;
 const flagDetail = 1;
 const flagKey = 2;
+const flagReference = 4;
+
+export const eventReferences: ReferringTable = {
+  id: tableId,
+  // A queue's counter is shorter than any event.
+  hasReference: (buffer, bodyStart, bodyEnd) =>
+    bodyEnd - bodyStart > fixedBytes && (buffer.readUInt8(bodyStart + 1) & flagReference) !== 0,
+  itemOf: ({ body }) => `task ${body.readDoubleLE(6)}`,
+};
 
 /** A type is stored as its index in this list. Types before `failed` end a task in its queue. */
 const types = [
@@ -49,10 +67,14 @@ export interface NewEvent {
   readonly type: QueueEvent["type"];
   readonly task: number;
   readonly deliveries: number;
-  readonly detail: Buffer | undefined;
+  readonly detail: Value | undefined;
   readonly key: Buffer | undefined;
   readonly atMs: number;
   readonly untilMs: number;
+}
+
+export interface StoredEvent extends Omit<QueueEvent, "result"> {
+  readonly result?: Value;
 }
 
 interface QueueEvents {
@@ -63,7 +85,6 @@ interface QueueEvents {
   byTaskKey?: KeyIndex;
 }
 
-/** The `result` of an event that is read here is not a copy. */
 export class EventRows {
   readonly #table: Table;
   /** Rows of (expiry time, queue number, event number). */
@@ -103,18 +124,21 @@ export class EventRows {
     table.slab.buffer(counted).writeDoubleLE(number, table.bodyStart(counted));
     table.put(counted);
     const { detail, key } = event;
-    const bytes = detailOffset(key) + (detail?.length ?? 0);
+    const bytes = detailOffset(key) + (detail === undefined ? 0 : storedBytesOf(detail));
     const address = table.prepare(this.#keyOf(queue, number), 0, keyBytes, bytes);
     const buffer = table.slab.buffer(address);
     const body = table.bodyStart(address);
     buffer[body] = types.indexOf(event.type);
-    buffer[body + 1] = (detail === undefined ? 0 : flagDetail) | (key === undefined ? 0 : flagKey);
+    buffer[body + 1] =
+      (detail === undefined ? 0 : flagDetail) |
+      (key === undefined ? 0 : flagKey) |
+      (detail !== undefined && isReference(detail) ? flagReference : 0);
     buffer.writeUInt32LE(event.deliveries, body + 2);
     buffer.writeDoubleLE(event.task, body + 6);
     buffer.writeDoubleLE(event.atMs, body + 14);
     buffer.writeDoubleLE(event.untilMs, body + 22);
     if (key !== undefined) writeText(buffer, body + fixedBytes, key);
-    detail?.copy(buffer, body + detailOffset(key));
+    if (detail !== undefined) writeValue(buffer, body + detailOffset(key), detail);
     table.put(address);
     if (number > limits.keptEventsMaxCount) this.#remove(queue, number - limits.keptEventsMaxCount);
   }
@@ -122,13 +146,13 @@ export class EventRows {
   /**
    * Visits the events after `after` until `visit` returns false. Returns true if it visited all.
    */
-  each(queue: number, after: number, visit: (event: QueueEvent) => boolean): boolean {
+  each(queue: number, after: number, visit: (event: StoredEvent) => boolean): boolean {
     const numbers = this.#byQueue.get(queue)?.numbers;
     return numbers?.each(after, (number) => visit(this.#read(queue, number))) ?? true;
   }
 
   /** Returns the last retained event that ended the task in this queue. */
-  endOf(queue: number, task: number): QueueEvent | undefined {
+  endOf(queue: number, task: number): StoredEvent | undefined {
     let last = 0;
     this.#byQueue.get(queue)?.ends.each(task - 1, (each, number) => {
       if (each === task) last = number;
@@ -162,7 +186,7 @@ export class EventRows {
     return rows;
   }
 
-  #read(queue: number, event: number): QueueEvent {
+  #read(queue: number, event: number): StoredEvent {
     const table = this.#table;
     const address = this.#find(queue, event);
     const buffer = table.slab.buffer(address);
@@ -178,7 +202,10 @@ export class EventRows {
       ...(key && { key: key.toString() }),
     };
     if ((buffer.readUInt8(body + 1) & flagDetail) === 0) return facts;
-    const detail = buffer.subarray(body + detailOffset(key), table.bodyEnd(address));
+    const end = table.bodyEnd(address);
+    if (eventReferences.hasReference(buffer, body, end))
+      return { ...facts, result: referenceBefore(buffer, end) };
+    const detail = buffer.subarray(body + detailOffset(key), end);
     if (type === "done") return { ...facts, result: detail };
     const text = detail.toString("utf8");
     if (type === "progress") return { ...facts, progress: text };

@@ -4,6 +4,7 @@ import { limits } from "../../base/limits.ts";
 import { present, without } from "../../base/present.ts";
 import type { TaskFailure } from "../../protocol/requests.ts";
 import { haveSameFrames } from "../../protocol/stack.ts";
+import { ownedValue } from "../../values/reference.ts";
 import type { Moment } from "../machine.ts";
 import { queuedTask } from "./key-rules.ts";
 import { insertQueue } from "./queue-admin.ts";
@@ -18,6 +19,8 @@ export interface GiveBackOptions {
   readonly uncounted: boolean;
   /** If true, the task becomes dead even if it has deliveries left. */
   readonly dead?: boolean;
+  /** If true, a dead task stays out of the dead-letter queue. */
+  readonly stays?: boolean;
   /** The failure reason reported by the holder, which is always recorded. */
   readonly reason?: string | undefined;
   readonly stack?: string | undefined;
@@ -76,7 +79,8 @@ export function giveBack(
   const key = tables.tasks.uniqueKeyOf(task);
   if (dies) {
     announceEnd(tables, moment, number, task, { type: "dead", detail });
-    deadLetterTask(tables, moment, { number, task, queue, deliveries });
+    const name = options.stays === true ? null : queue.rules.deadLetter;
+    deadLetterTask(tables, moment, { number, task, queue, deliveries, name });
   } else if (expiry !== 0 && expiry <= moment.timestamp) endTask(tables, moment, number, expired);
   else if (key !== undefined && queuedTask(tables, moment, queue, key) !== 0)
     endTask(tables, moment, number, replaced);
@@ -107,10 +111,11 @@ function deadLetterTask(
     readonly task: number;
     readonly queue: QueueState;
     readonly deliveries: number;
+    /** The dead-letter queue. */
+    readonly name: string | null;
   },
 ): void {
-  const { number, task, queue, deliveries } = dead;
-  const name = queue.rules.deadLetter;
+  const { number, task, queue, deliveries, name } = dead;
   const target =
     name === null
       ? undefined
@@ -118,16 +123,14 @@ function deadLetterTask(
   const row = tables.tasks.read(task);
   const { priority } = row;
   if (target === undefined) {
-    if (row.expiresAtMs !== 0) {
-      const payload = tables.tasks.payload(task);
-      tables.tasks.put({ ...row, expiresAtMs: 0 }, payload, 0, payload.length);
-    }
+    if (row.expiresAtMs !== 0)
+      tables.tasks.put({ ...row, expiresAtMs: 0 }, tables.tasks.payload(task));
     tables.deliveries.putDead(number, deliveries);
     return;
   }
   // Without an origin, its key would have to be free in the dead-letter queue.
   const isMarked = queue.rules.marksDead || row.key !== undefined;
-  const payload = tables.tasks.payload(task);
+  const payload = ownedValue(tables.tasks.payload(task));
   tables.removeTask(number, task);
   tables.tasks.put(
     {
@@ -138,7 +141,5 @@ function deadLetterTask(
       origin: isMarked ? { queue: queue.number, priority, deliveries } : undefined,
     },
     payload,
-    0,
-    payload.length,
   );
 }

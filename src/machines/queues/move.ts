@@ -1,4 +1,5 @@
 /** Operations that cancel one task, or move it to another time, priority or queue. */
+import { ownedValue } from "../../values/reference.ts";
 import { storedRefusal } from "../error-wording.ts";
 import type { Moment } from "../machine.ts";
 import type { OperationReader } from "../operation.ts";
@@ -74,7 +75,7 @@ export function moveTask(
   const dueAtMs = deliveries.dueAt(delivery);
   const byWall = deliveries.isWallClockDelay(delivery);
   const isBlocked = deliveries.isBlocked(delivery);
-  const payload = tasks.payload(task);
+  const payload = ownedValue(tasks.payload(task));
   if (!stays) announceEnd(tables, moment, number, task, { type: "moved", detail: to.nameBytes });
   tables.removeTask(number, task);
   if ((flags & pushAt) !== 0) deliveries.putUntil(number, count, timeMs);
@@ -84,7 +85,7 @@ export function moveTask(
   else if (byWall) deliveries.putUntil(number, count, dueAtMs);
   else deliveries.putDelayed(number, count, dueAtMs);
   if (stays && isBlocked) deliveries.block(number);
-  tasks.put({ ...row, queue: to.number, priority, origin }, payload, 0, payload.length);
+  tasks.put({ ...row, queue: to.number, priority, origin }, payload);
   return { kind: "queue", changed: true };
 }
 

@@ -63,7 +63,18 @@ export function popTasks(
     const untilMs = moment.timestamp + queue.rules.ratePeriodMs;
     tables.rates.put({ lease: terms.lease, queue: queue.number, count: tasks.length, untilMs });
   }
+  if (tables.context.answers.mustWait) readAhead(tables, queue);
   return { kind: "tasks", tasks };
+}
+
+/** Starts reading the next payloads, so that they share this pop's read. */
+function readAhead({ tasks, context }: QueueTables, queue: QueueState): void {
+  let bytes = 0;
+  queue.walkWaiting(0, Infinity, (number) => {
+    const payload = tasks.payload(tasks.find(number));
+    bytes += payload.length;
+    return context.answers.maybeReadAhead(payload) && bytes < limits.valueReadAheadBytes;
+  });
 }
 
 /**
@@ -93,7 +104,7 @@ function leaseTask(
     deliveries,
     pushedAtMs: tables.tasks.pushedAtMs(task),
     leaseEndsAtMs,
-    payload: tables.tasks.payload(task),
+    payload: tables.context.answers.copy(tables.tasks.payload(task), "task", number),
     // This field stays after the older ones, because RESP2 returns fields as an ordered list.
     leaseMs,
   };

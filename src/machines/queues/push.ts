@@ -87,7 +87,7 @@ export function pushTask(
     if (push.atMs > 0) tables.deliveries.putUntil(task, 0, push.atMs);
     else if (push.delayMs > 0) tables.deliveries.putDelayed(task, 0, timestamp + push.delayMs);
     if (running !== 0) tables.deliveries.block(task);
-    const start = operation.skip(isBulk ? operation.u32() : end - at);
+    const payload = readBytes(operation, isBulk ? operation.u32() : end - at);
     const row = {
       number: task,
       queue: queue.number,
@@ -99,7 +99,8 @@ export function pushTask(
       traceparent,
       key,
     };
-    tables.tasks.put(row, buffer, start, operation.at);
+    const isNeededSoon = queue.payloadBytes < limits.valueCachedQueueBytes;
+    tables.tasks.put(row, tables.context.values.toStore(payload, isNeededSoon));
   }
   moment.number += count - 1;
   // Only now, so that the queue does not report that it is empty.

@@ -16,6 +16,7 @@ import {
   isSearch,
   targetOf,
 } from "../../protocol/requests.ts";
+import { markDamaged } from "../damaged-items.ts";
 import { dead, delayed, leased, taskStates, waiting } from "./delivery-row.ts";
 import { taskOfKey } from "./key-rules.ts";
 import { defaultName } from "./queue-admin.ts";
@@ -79,7 +80,20 @@ export class QueueReader {
       }
       tasks.push(task);
     }
-    return { tasks, ...present({ next }) };
+    const page = { tasks, ...present({ next }) };
+    const { answers } = this.#tables.context;
+    if (answers.mustWait)
+      answers.afterReads((damageOf) => {
+        markDamaged(tasks, damageOf);
+        const hasMatch = (value: Buffer): boolean =>
+          damageOf([value]) === undefined && value.includes(must(request.match));
+        const matching = tasks.filter(
+          ({ task }) => found?.undecided.get(task)?.some(hasMatch) !== false,
+        );
+        page.tasks = matching.slice(0, count);
+        if (matching.length > count) page.next = must(page.tasks.at(-1)).task;
+      });
+    return page;
   }
 
   #numbers(
@@ -152,6 +166,8 @@ export class QueueReader {
       bytes += valueBytes(event);
       return events.push(event) < count && bytes < limits.takeMaxBytes;
     });
+    const { answers } = this.#tables.context;
+    if (answers.mustWait) answers.afterReads((damageOf) => markDamaged(events, damageOf));
     const last = isAll ? newest : must(events.at(-1)).event;
     return { events, last, missed: last - after - events.length };
   }

@@ -31,7 +31,7 @@ import { queueRowSlots } from "./queue-slots.ts";
 import { type QueueTotals, QueueTables } from "./queue-tables.ts";
 import { reviveFoundTasks, reviveTasks } from "./revive.ts";
 import { checkForRun, pushForRun } from "./run-tasks.ts";
-import { settleTasks } from "./settle.ts";
+import { failDamagedTask, settleTasks } from "./settle.ts";
 import { dropTasksOfDeletedQueues, purgeTasks } from "./sweep.ts";
 import { endTask, expired } from "./task-end.ts";
 import { statusView } from "./task-view.ts";
@@ -157,6 +157,8 @@ export class QueueMachine implements TimedMachine, Holder {
       case operationCodes.queueCheckForRun:
       case operationCodes.queueCancelForRun:
         return checkForRun(tables, operation, moment);
+      case operationCodes.queueDamaged:
+        return failDamagedTask(tables, operation, moment);
       case operationCodes.queueCancel:
         return cancelTask(tables, operation, moment);
       case operationCodes.queueMove:

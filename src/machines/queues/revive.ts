@@ -4,6 +4,7 @@
  */
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
+import { ownedValue } from "../../values/reference.ts";
 import type { Moment } from "../machine.ts";
 import type { OperationReader } from "../operation.ts";
 import type { CountOutcome, ErrorOutcome } from "../outcome.ts";
@@ -130,13 +131,8 @@ function revive(tables: QueueTables, moment: Moment, queue: QueueState, number: 
   }
   const row = tasks.read(task);
   const { priority } = must(row.origin);
-  const payload = tasks.payload(task);
+  const payload = ownedValue(tasks.payload(task));
   announceEnd(tables, moment, number, task, { type: "moved", detail: queue.nameBytes });
   tables.removeTask(number, task);
-  tasks.put(
-    { ...row, queue: queue.number, priority, origin: undefined },
-    payload,
-    0,
-    payload.length,
-  );
+  tasks.put({ ...row, queue: queue.number, priority, origin: undefined }, payload);
 }

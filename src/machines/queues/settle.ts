@@ -2,7 +2,12 @@
 import { must } from "../../base/assert.ts";
 import type { Moment } from "../machine.ts";
 import { type OperationReader, operationCodes } from "../operation.ts";
-import { type ErrorOutcome, type SettledOutcome, errorOutcome } from "../outcome.ts";
+import {
+  type ErrorOutcome,
+  type QueueOutcome,
+  type SettledOutcome,
+  errorOutcome,
+} from "../outcome.ts";
 import { readOwner } from "../owner.ts";
 import { leased } from "./delivery-row.ts";
 import { type GiveBackOptions, giveBack } from "./give-back.ts";
@@ -68,6 +73,26 @@ export function settleTasks(
   if (count === 1 && lost.length === 1)
     return errorOutcome("LEASELOST", `the lease of task ${must(lost[0])} does not hold`);
   return { kind: "settled", settled: count - lost.length, lost, leaseEndsAtMs };
+}
+
+/** See `damaged-items.ts`. No consumer of a dead-letter queue could read the task either. */
+export function failDamagedTask(
+  tables: QueueTables,
+  operation: OperationReader,
+  moment: Moment,
+): QueueOutcome {
+  const number = operation.f64();
+  const changed = heldDelivery(tables, number, operation.f64()) !== 0;
+  const reason = operation.buffer.toString("utf8", operation.at, operation.end);
+  if (changed)
+    giveBack(tables, moment, number, {
+      delayMs: 0,
+      uncounted: false,
+      dead: true,
+      stays: true,
+      reason,
+    });
+  return { kind: "queue", changed };
 }
 
 function readNack(operation: OperationReader): GiveBackOptions {

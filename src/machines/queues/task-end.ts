@@ -113,5 +113,6 @@ export function announce(
   const untilMs = Math.ceil((atMs + (keepMs ?? limits.keepDefaultMs)) / 1_000) * 1_000;
   const deliveries = tables.deliveries.deliveriesAt(tables.deliveries.find(task));
   const key = task === 0 ? undefined : tables.tasks.keyOf(tables.tasks.find(task));
-  tables.events.add(queue.number, { type, task, deliveries, detail, key, atMs, untilMs });
+  const stored = type === "done" && detail ? tables.context.values.toStore(detail) : detail;
+  tables.events.add(queue.number, { type, task, deliveries, detail: stored, key, atMs, untilMs });
 }

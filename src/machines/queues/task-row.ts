@@ -6,7 +6,8 @@
  *     body    0  f64  number of its queue
  *             8  u48  log time at which it was pushed, ms
  *            14  u8   flags: 1 has a priority (else 0), 2 has an expiry, 4 is a dead letter,
- *                     8 has a group, 16 has a traceparent, 32 has a key
+ *                     8 has a group, 16 has a traceparent, 32 has a key,
+ *                     64 a reference replaces the payload
  *            15       [i64 priority], [f64 expiry, log time in ms],
  *                     [f64 queue in which it died, i64 priority and u32 deliveries there],
  *                     [u8 bytes, group], [u8 bytes, traceparent], [u8 bytes, key], payload
@@ -15,6 +16,14 @@ import { viewOf } from "../../base/bytes.ts";
 import type { Int64 } from "../../protocol/requests.ts";
 import type { State } from "../../state/state.ts";
 import type { Table } from "../../state/table.ts";
+import {
+  type ReferringTable,
+  type Value,
+  isReference,
+  referenceBefore,
+  storedBytesOf,
+  writeValue,
+} from "../../values/reference.ts";
 import { int64At, setInt64At } from "./int64.ts";
 
 const tableId = 4;
@@ -27,9 +36,17 @@ const flagOrigin = 4;
 const flagGroup = 8;
 const flagTrace = 16;
 const flagKey = 32;
+const flagReference = 64;
 /** A pseudo-flag that locates the payload, which follows all optional parts. */
-const flagPayload = 64;
+const flagPayload = 128;
 const originBytes = 20;
+
+export const taskReferences: ReferringTable = {
+  id: tableId,
+  hasReference: (buffer, bodyStart) =>
+    ((buffer[bodyStart + flagsAt] as number) & flagReference) !== 0,
+  itemOf: ({ key }) => `task ${key.readDoubleLE()}`,
+};
 
 /** The queue in which a dead letter died, and its priority and deliveries there. */
 interface Origin {
@@ -68,7 +85,7 @@ export class TaskRows {
     return this.table.find(this.#key, 0, keyBytes);
   }
 
-  put(task: NewTask, source: Buffer, start: number, end: number): void {
+  put(task: NewTask, payload: Value): void {
     const { table } = this;
     const hasPriority = task.priority !== 0;
     const hasExpiry = task.expiresAtMs > 0;
@@ -82,7 +99,7 @@ export class TaskRows {
       (traceparent === undefined ? 0 : 1 + traceparent.length) +
       (key === undefined ? 0 : 1 + key.length);
     this.#keyView.setFloat64(0, task.number, true);
-    const address = table.prepare(this.#key, 0, keyBytes, headBytes + end - start);
+    const address = table.prepare(this.#key, 0, keyBytes, headBytes + storedBytesOf(payload));
     const buffer = table.slab.buffer(address);
     let at = table.bodyStart(address);
     buffer.writeDoubleLE(task.queue, at);
@@ -93,7 +110,8 @@ export class TaskRows {
       (origin === undefined ? 0 : flagOrigin) |
       (group === undefined ? 0 : flagGroup) |
       (traceparent === undefined ? 0 : flagTrace) |
-      (key === undefined ? 0 : flagKey);
+      (key === undefined ? 0 : flagKey) |
+      (isReference(payload) ? flagReference : 0);
     at += fixedBytes;
     if (hasPriority) {
       setInt64At(buffer, at, task.priority);
@@ -108,7 +126,7 @@ export class TaskRows {
     if (group !== undefined) at = writeText(buffer, at, group);
     if (traceparent !== undefined) at = writeText(buffer, at, traceparent);
     if (key !== undefined) at = writeText(buffer, at, key);
-    source.copy(buffer, at, start, end);
+    writeValue(buffer, at, payload);
     table.put(address);
   }
 
@@ -165,7 +183,7 @@ export class TaskRows {
 
   /** Whether the task has no origin, group, traceparent or key. */
   isPlain(address: number): boolean {
-    return this.#flagsOf(address) < flagOrigin;
+    return (this.#flagsOf(address) & ~flagReference) < flagOrigin;
   }
 
   /** Whether the task is ordered by its group. A dead letter keeps its group only as a label. */
@@ -222,22 +240,15 @@ export class TaskRows {
   }
 
   payloadBytes(address: number): number {
+    if ((this.#flagsOf(address) & flagReference) !== 0) return this.payload(address).length;
     return this.table.bodyEnd(address) - this.#startOf(address, flagPayload);
   }
 
-  /** Returns the payload without a copy. It is valid until the row changes. */
-  payloadView(address: number): Buffer {
-    const start = this.#startOf(address, flagPayload);
-    return this.table.slab.buffer(address).subarray(start, this.table.bodyEnd(address));
-  }
-
-  /** Returns a copy of the payload. */
-  payload(address: number): Buffer {
+  payload(address: number): Value {
+    const buffer = this.table.slab.buffer(address);
     const end = this.table.bodyEnd(address);
-    const start = this.#startOf(address, flagPayload);
-    const copy = Buffer.allocUnsafe(end - start);
-    this.table.slab.buffer(address).copy(copy, 0, start, end);
-    return copy;
+    if ((this.#flagsOf(address) & flagReference) !== 0) return referenceBefore(buffer, end);
+    return buffer.subarray(this.#startOf(address, flagPayload), end);
   }
 
   #flagsOf(address: number): number {

@@ -2,10 +2,10 @@
  * Searches the tasks of a queue in order of their numbers. There is no index of their contents, so
  * one call does a bounded amount of work, and returns a cursor.
  */
-import { asBuffer } from "../../base/bytes.ts";
 import { limits } from "../../base/limits.ts";
 import { withoutFrames } from "../../protocol/stack.ts";
 import type { RequestOf } from "../../protocol/requests.ts";
+import type { Value } from "../../values/reference.ts";
 import type { NumberSet } from "../number-set.ts";
 import { taskStates } from "./delivery-row.ts";
 import type { QueueTables } from "./queue-tables.ts";
@@ -16,26 +16,41 @@ type Search = RequestOf<"queue.peek">;
 /** The cost of each kind of work, in bytes that could be searched in the same time. */
 const costs = { task: 256, foundTask: 4_096, parsedByte: 4 };
 
-/** `next` is the last task that was examined. It is absent once all of them have been. */
+export interface FoundTasks {
+  readonly numbers: number[];
+  /** The last task that was examined. It is absent once all of them have been. */
+  readonly next?: number;
+  /** Those of `numbers` that match only if one of these values does, which are not read yet. */
+  readonly undecided: ReadonlyMap<number, readonly Buffer[]>;
+}
+
 export function searchTasks(
   tables: QueueTables,
   queue: QueueState,
   search: Search & { readonly count: number },
-): { numbers: number[]; next?: number } {
+): FoundTasks {
   const { match, newest = false, count, state = match === undefined ? "waiting" : "any" } = search;
   const sets = setsOf(tables, queue, state);
   const filter = match === undefined ? undefined : new TaskFilter(tables, match);
   const numbers: number[] = [];
+  const undecided = new Map<number, readonly Buffer[]>();
   let last = search.after || (newest ? Infinity : 0);
   let cost = 0;
   for (;;) {
     const number = newest ? previousIn(sets, last) : nextIn(sets, last);
-    if (number === 0 || number === Infinity) return { numbers };
+    if (number === 0 || number === Infinity) return { numbers, undecided };
     const isSpent = cost + (filter?.cost ?? 0) >= limits.taskSearchMaxBytes;
-    if (isSpent || numbers.length === count) return { numbers, next: last };
+    if (isSpent || numbers.length - undecided.size === count)
+      return { numbers, next: last, undecided };
     last = number;
     cost += costs.task;
-    if (filter?.matches(number) === false) continue;
+    if (filter?.matches(number) === false) {
+      if (filter.unread.length === 0) continue;
+      undecided.set(
+        number,
+        filter.unread.map((value) => tables.context.answers.copy(value, "task", number)),
+      );
+    }
     numbers.push(number);
     cost += costs.foundTask + costs.parsedByte * tables.notes.bytesOf(number);
   }
@@ -45,6 +60,8 @@ export function searchTasks(
 class TaskFilter {
   /** The work so far. */
   cost = 0;
+  /** The last task's values that are not in memory, and so were not searched. */
+  unread: Value[] = [];
   readonly #tables: QueueTables;
   readonly #text: string;
   readonly #bytes: Buffer;
@@ -60,11 +77,12 @@ class TaskFilter {
 
   matches(number: number): boolean {
     const { tasks, done, events } = this.#tables;
+    if (this.unread.length > 0) this.unread = [];
     const live = tasks.find(number);
     const rows = live === 0 ? done.rows : tasks;
     const task = live || rows.find(number);
     return (
-      this.#has(rows.payloadView(task)) ||
+      this.#has(rows.payload(task)) ||
       this.#has(rows.keyOf(task)) ||
       rows.groupOf(task)?.includes(this.#text) === true ||
       this.#hasFailure(number) ||
@@ -72,15 +90,17 @@ class TaskFilter {
     );
   }
 
-  #has(bytes: Buffer | undefined, wanted = this.#bytes): boolean {
-    if (bytes === undefined) return false;
-    this.cost += costs.task + bytes.length;
-    return bytes.includes(wanted);
+  #has(value: Value | undefined, wanted = this.#bytes): boolean {
+    if (value === undefined) return false;
+    this.cost += costs.task + value.length;
+    const bytes = this.#tables.context.answers.view(value);
+    if (bytes === undefined) this.unread.push(value);
+    return bytes?.includes(wanted) === true;
   }
 
-  #hasResult(result: Uint8Array | undefined): boolean {
+  #hasResult(result: Value | undefined): boolean {
     this.cost += 2 * costs.task;
-    return this.#has(result && asBuffer(result));
+    return this.#has(result);
   }
 
   /** Skips the frames of a stack, or else an order's number would match a line's. */

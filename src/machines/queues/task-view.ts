@@ -3,6 +3,7 @@ import { assert, must } from "../../base/assert.ts";
 import { present, without } from "../../base/present.ts";
 import type { PeekedTask, QueueEvent, ResponseOf } from "../../protocol/requests.ts";
 import { dead, delayed, leased, taskStates } from "./delivery-row.ts";
+import type { StoredEvent } from "./event-rows.ts";
 import type { TaskNotes } from "./note-rows.ts";
 import type { QueueTables } from "./queue-tables.ts";
 import type { QueueState } from "./queue.ts";
@@ -30,7 +31,7 @@ export function taskView(
     pushedAtMs: tasks.pushedAtMs(task),
     dueAtMs: state === delayed || state === leased ? deliveries.dueAt(delivery) : 0,
     expiresAtMs: tasks.expiresAtMs(task),
-    ...payloadFields(tasks, task, previewBytes),
+    ...payloadFields(tables, tasks, task, previewBytes),
     ...tasks.labelsOf(task),
     ...noteFields(tables.notes.of(number), previewBytes),
     ...(deliveries.isBlocked(delivery) && {
@@ -49,33 +50,36 @@ export function statusView(
   if (listed !== undefined) return listed;
   const end = tables.events.endOf(queue.number, number);
   if (end === undefined) return undefined;
-  const { event: _, task: __, type: state, atMs, ...details } = end;
+  const { event: _, task: __, result: ___, type: state, atMs, ...details } = end;
   assert(
     state !== "failed" && state !== "progress" && state !== "empty",
     "the event does not end a task",
   );
-  return { task: number, state, endedAtMs: atMs, ...details, ...resultFields(end) };
+  return { task: number, state, endedAtMs: atMs, ...details, ...resultFields(tables, end) };
 }
 
 export function eventView(
-  { done, notes }: QueueTables,
-  event: QueueEvent,
+  tables: QueueTables,
+  event: StoredEvent,
   previewBytes?: number,
 ): QueueEvent {
-  if (event.type !== "done") return event;
-  const task = done.rows.find(event.task);
-  const view = { ...event, ...resultFields(event, previewBytes) };
+  const { done, notes } = tables;
+  const { result: _, ...facts } = event;
+  const view = { ...facts, ...resultFields(tables, event, previewBytes) };
+  const task = event.type === "done" ? done.rows.find(event.task) : 0;
   if (task === 0) return view;
   const started = present({ startedAtMs: notes.of(event.task)?.startedAtMs });
-  return { ...view, ...payloadFields(done.rows, task, previewBytes), ...started };
+  return { ...view, ...payloadFields(tables, done.rows, task, previewBytes), ...started };
 }
 
 function doneView(
-  { done: { rows }, events, notes }: QueueTables,
+  tables: QueueTables,
   queue: QueueState,
   number: number,
   previewBytes: number | undefined,
 ): PeekedTask | undefined {
+  const { events, notes } = tables;
+  const { rows } = tables.done;
   const task = rows.find(number);
   if (task === 0 || rows.queueOf(task) !== queue.number) return undefined;
   const end = must(events.endOf(queue.number, number), "a kept task has no event");
@@ -87,23 +91,32 @@ function doneView(
     pushedAtMs: rows.pushedAtMs(task),
     dueAtMs: 0,
     expiresAtMs: 0,
-    ...payloadFields(rows, task, previewBytes),
+    ...payloadFields(tables, rows, task, previewBytes),
     ...rows.labelsOf(task),
     ...noteFields(notes.of(number), previewBytes),
     endedAtMs: end.atMs,
-    ...resultFields(end, previewBytes),
+    ...resultFields(tables, end, previewBytes),
   };
 }
 
-function payloadFields(rows: TaskRows, task: number, previewBytes: number | undefined) {
-  const whole = rows.payloadView(task);
-  const payload = Buffer.from(whole.subarray(0, previewBytes));
+function payloadFields(
+  { context }: QueueTables,
+  rows: TaskRows,
+  task: number,
+  previewBytes: number | undefined,
+) {
+  const whole = rows.payload(task);
+  const payload = context.answers.copy(whole, "task", rows.numberOf(task), previewBytes);
   return previewBytes === undefined ? { payload } : { payload, payloadBytes: whole.length };
 }
 
-function resultFields({ result: whole }: QueueEvent, previewBytes?: number) {
+function resultFields(
+  { context }: QueueTables,
+  { task, result: whole }: StoredEvent,
+  previewBytes?: number,
+) {
   if (whole === undefined) return undefined;
-  const result = Buffer.from(whole.subarray(0, previewBytes));
+  const result = context.answers.copy(whole, "task", task, previewBytes);
   return previewBytes === undefined ? { result } : { result, resultBytes: whole.length };
 }
 

@@ -5,21 +5,35 @@
  *     body of a row    f64 version = number of the operation that wrote it,
  *                      f64 expiry (log time in ms, 0 = never), [whole key], value
  *
+ * The version is negative if a reference replaces the value (feature level 3).
  * Rows and operations carry the whole key (u16 bytes, key) only if the row's key is a hash.
  *
  * A record counts as deleted as soon as a batch's log time reaches its expiry. The leader proposes
  * a `due` operation at that time.
  */
+import { shown } from "../../base/shown-value.ts";
 import { slotOf } from "../../placement/slots.ts";
 import type { KeyOrder } from "../../state/key-order.ts";
 import type { State } from "../../state/state.ts";
 import { OrderedMap } from "../../state/ordered-map.ts";
 import type { Table } from "../../state/table.ts";
+import { type AnswerValues, cacheMiss } from "../../values/answer-values.ts";
+import {
+  type Reference,
+  type ReferringTable,
+  type Value,
+  isReference,
+  referenceBefore,
+  referenceBytes,
+  writeReference,
+} from "../../values/reference.ts";
+import type { RowValues } from "../../values/row-values.ts";
+import type { MachineContext } from "../notices.ts";
 import { type OperationReader, operationCodes, type CodeOf, codesOf } from "../operation.ts";
 import type { Moment, TimedMachine } from "../machine.ts";
 import type { Outcome, RecordOutcome, RecordStatus, ValueOutcome } from "../outcome.ts";
 import type { TableSlots } from "../row-slots.ts";
-import { incremented } from "./counter.ts";
+import { incremented, notInteger } from "./counter.ts";
 import {
   flagNx,
   flagXx,
@@ -36,6 +50,20 @@ import { isHashedKey, recordKeyBytes } from "./record-key.ts";
 
 const tableId = 1;
 const bodyHeaderBytes = 16;
+/** No integer is longer. Such a value stays in its row, so INCR never needs a file. */
+const counterMaxBytes = 20;
+
+export const recordReferences: ReferringTable = {
+  id: tableId,
+  hasReference: (buffer, bodyStart) => (buffer[bodyStart + 7] as number) >= 0x80,
+  itemOf({ key, body }) {
+    const start = bodyHeaderBytes + 2;
+    const whole = isHashedKey(key, 0, key.length)
+      ? body.subarray(start, -referenceBytes)
+      : recordKeyBytes(key, 0, key.length);
+    return `record ${shown(whole.toString())}`;
+  },
+};
 
 export class RecordMachine implements TimedMachine {
   readonly codes = codesOf("record");
@@ -43,8 +71,12 @@ export class RecordMachine implements TimedMachine {
   /** Maps (expiry, version) to the row address. */
   readonly #expiries = new OrderedMap();
   readonly #moment: Moment;
+  readonly #values: RowValues;
+  readonly #answers: AnswerValues;
 
-  constructor(state: State, moment: Moment) {
+  constructor(state: State, moment: Moment, context: Pick<MachineContext, "values" | "answers">) {
+    this.#values = context.values;
+    this.#answers = context.answers;
     this.#moment = moment;
     this.#table = state.addTable(tableId);
     this.#table.onChange = (before, after) => {
@@ -80,7 +112,7 @@ export class RecordMachine implements TimedMachine {
       case operationCodes.recordIncrement:
         return this.#increment(operation, moment, keyStart, keyBytes);
       case operationCodes.recordGet:
-        return this.#valueAt(this.find(operation.buffer, keyStart, keyBytes));
+        return this.read(this.find(operation.buffer, keyStart, keyBytes));
       default:
         return code satisfies never;
     }
@@ -125,12 +157,24 @@ export class RecordMachine implements TimedMachine {
   }
 
   version(address: number): number {
-    return this.#table.f64(address, 0);
+    return Math.abs(this.#table.f64(address, 0));
   }
 
   /** Log time at which the record expires, in ms; 0 = never. */
   expiresAt(address: number): number {
     return this.#table.f64(address, 8);
+  }
+
+  /** Whether the row has a reference from {@link valueStart} on, instead of the value. */
+  hasReference(address: number): boolean {
+    return this.#table.f64(address, 0) < 0;
+  }
+
+  value(address: number): Value {
+    const [buffer, end] = [this.buffer(address), this.valueEnd(address)];
+    return this.hasReference(address)
+      ? referenceBefore(buffer, end)
+      : buffer.subarray(this.valueStart(address), end);
   }
 
   valueStart(address: number): number {
@@ -161,14 +205,47 @@ export class RecordMachine implements TimedMachine {
     return buffer.subarray(start, this.valueStart(address));
   }
 
-  /** Reads the record at an address (0 = none). The value is valid until the state next changes. */
-  view(address: number): ValueOutcome {
+  /**
+   * Reads the record at an address (0 = none). The value is valid until the state next changes.
+   * Throws `cacheMiss` if it is wanted, and is not in memory.
+   */
+  view(address: number, withValue = true): ValueOutcome {
+    if (address === 0 || !withValue) return this.#outcomeAt(address, undefined);
+    const value = this.#answers.view(this.value(address));
+    if (value === undefined) throw cacheMiss;
+    return this.#outcomeAt(address, value);
+  }
+
+  /** Like {@link view}, but copies the value into an answer. */
+  read(address: number): ValueOutcome {
+    if (address === 0) return this.#outcomeAt(0, undefined);
+    const key = this.hasReference(address) ? shown(this.key(address).toString()) : "";
+    return this.#outcomeAt(address, this.#answers.copy(this.value(address), "record", key));
+  }
+
+  /** For an operation that is about to be applied. See `RowValues.prepareComparison`. */
+  prepareComparison(operation: OperationReader): Promise<void> | undefined {
+    const { code, buffer } = operation;
+    if (code !== operationCodes.recordSet && code !== operationCodes.recordDelete) return undefined;
+    const flags = operation.u8();
+    if ((flags & flagIfEqual) === 0) return undefined;
+    const keyBytes = operation.u8();
+    const address = this.find(buffer, operation.skip(keyBytes), keyBytes);
+    if (address === 0) return undefined;
+    const value = this.value(address);
+    if (!isReference(value)) return undefined;
+    if ((flags & flagIfVersion) !== 0) operation.skip(8);
+    if ((flags & flagExpiry) !== 0) operation.skip(8);
+    const required =
+      code === operationCodes.recordSet
+        ? requiredValue(operation)
+        : finalValue(operation, this.#isHashed(address));
+    return this.#values.prepareComparison(value, required);
+  }
+
+  #outcomeAt(address: number, value: Buffer | undefined): ValueOutcome {
     if (address === 0) return { kind: "value", version: 0, value: undefined };
-    const seen = {
-      kind: "value",
-      version: this.version(address),
-      value: this.#value(address),
-    } as const;
+    const seen = { kind: "value", version: this.version(address), value } as const;
     const expiresAtMs = this.expiresAt(address);
     return expiresAtMs === 0 ? seen : { ...seen, expiresAtMs };
   }
@@ -203,7 +280,7 @@ export class RecordMachine implements TimedMachine {
     const table = this.#table;
     const slot = table.slotOf(source, keyStart, keyBytes);
     const existing = this.#unexpired(table.rowAt(slot));
-    const old = (flags & flagOld) !== 0 ? this.#valueAt(existing) : undefined;
+    const old = (flags & flagOld) !== 0 ? this.read(existing) : undefined;
     if ((flags & (flagNx | flagXx | flagIfVersion | flagIfEqual)) !== 0) {
       const refused =
         (flags & flagIfEqual) === 0
@@ -213,15 +290,30 @@ export class RecordMachine implements TimedMachine {
     }
     const keeps = (flags & flagKeepExpiry) !== 0 && existing !== 0;
     const expiry = keeps ? this.expiresAt(existing) : expiryAt(flags, expiryMs, moment);
-    const valueBytes = operation.end - operation.at;
-    const address = table.prepare(source, keyStart, keyBytes, bodyHeaderBytes + valueBytes);
+    const { at, end } = operation;
+    const reference =
+      end - at < this.#values.minBytes
+        ? undefined
+        : this.#referenceTo(finalValue(operation, isHashedKey(source, keyStart, keyBytes)));
+    const copiedEnd = reference === undefined ? end : end - reference.length;
+    const bodyBytes =
+      bodyHeaderBytes + copiedEnd - at + (reference === undefined ? 0 : referenceBytes);
+    const address = table.prepare(source, keyStart, keyBytes, bodyBytes);
+    const buffer = table.slab.buffer(address);
     const view = table.slab.view(address);
     const body = table.bodyStart(address);
-    view.setFloat64(body, moment.number, true);
+    view.setFloat64(body, reference === undefined ? moment.number : -moment.number, true);
     view.setFloat64(body + 8, expiry, true);
-    source.copy(table.slab.buffer(address), body + bodyHeaderBytes, operation.at, operation.end);
+    source.copy(buffer, body + bodyHeaderBytes, at, copiedEnd);
+    if (reference !== undefined)
+      writeReference(buffer, body + bodyBytes - referenceBytes, reference);
     table.put(address, slot);
     return old ?? recordOutcome(existing === 0 ? "created" : "updated", moment.number);
+  }
+
+  #referenceTo(bytes: Buffer): Reference | undefined {
+    const value = bytes.length > counterMaxBytes ? this.#values.toStore(bytes) : bytes;
+    return isReference(value) ? value : undefined;
   }
 
   /** Changes the record's expiry, which creates a new version. */
@@ -234,7 +326,7 @@ export class RecordMachine implements TimedMachine {
   ): Outcome {
     const expiryMs = (flags & flagExpiry) !== 0 ? operation.f64() : 0;
     const existing = this.find(operation.buffer, keyStart, keyBytes);
-    const old = (flags & flagOld) !== 0 ? this.#valueAt(existing) : undefined;
+    const old = (flags & flagOld) !== 0 ? this.read(existing) : undefined;
     if (existing === 0) return old ?? recordOutcome("missing", 0);
     const expiry = expiryAt(flags, expiryMs, moment);
     if (!mayExpire(flags, { from: this.expiresAt(existing), to: expiry }))
@@ -247,7 +339,7 @@ export class RecordMachine implements TimedMachine {
     const buffer = table.slab.buffer(address);
     const body = table.bodyStart(address);
     from.copy(buffer, body, start, end);
-    buffer.writeDoubleLE(moment.number, body);
+    buffer.writeDoubleLE(this.hasReference(existing) ? -moment.number : moment.number, body);
     buffer.writeDoubleLE(expiry, body + 8);
     table.put(address);
     return old ?? recordOutcome("updated", moment.number);
@@ -262,7 +354,9 @@ export class RecordMachine implements TimedMachine {
   ): Outcome {
     const { buffer: source, at, end } = operation;
     const amountAt = end - 8;
-    const old = this.view(this.find(source, keyStart, keyBytes));
+    const existing = this.find(source, keyStart, keyBytes);
+    if (existing !== 0 && this.hasReference(existing)) return notInteger;
+    const old = this.view(existing);
     const outcome = incremented(old.value, source.readBigInt64LE(amountAt));
     if (outcome.kind === "error") return outcome;
     const text = String(outcome.value);
@@ -279,12 +373,6 @@ export class RecordMachine implements TimedMachine {
     return outcome;
   }
 
-  /** A copy of the record at an address; 0 = none. */
-  #valueAt(address: number): ValueOutcome {
-    const seen = this.view(address);
-    return seen.value === undefined ? seen : { ...seen, value: Buffer.from(seen.value) };
-  }
-
   #delete(operation: OperationReader, flags: number, keyStart: number, keyBytes: number): Outcome {
     const required = (flags & flagIfVersion) !== 0 ? operation.f64() : 0;
     const existing = this.find(operation.buffer, keyStart, keyBytes);
@@ -292,7 +380,7 @@ export class RecordMachine implements TimedMachine {
       const refused = this.#failedCondition(flags, required, existing);
       if (refused !== undefined) return refused;
     }
-    const old = (flags & flagOld) !== 0 ? this.#valueAt(existing) : undefined;
+    const old = (flags & flagOld) !== 0 ? this.read(existing) : undefined;
     if (existing === 0) return old ?? recordOutcome("missing", 0);
     const version = this.version(existing);
     if ((flags & flagIfEqual) !== 0 && !this.#hasValue(existing, operation))
@@ -302,21 +390,15 @@ export class RecordMachine implements TimedMachine {
   }
 
   /** Whether the record's value equals the value at the end of the operation. */
-  #hasValue(address: number, { buffer, at, end }: OperationReader): boolean {
-    const isHashed = this.#isHashed(address);
-    const start = isHashed ? at + 2 + buffer.readUInt16LE(at) : at;
-    return this.#value(address).equals(buffer.subarray(start, end));
+  #hasValue(address: number, operation: OperationReader): boolean {
+    return this.#values.equals(this.value(address), finalValue(operation, this.#isHashed(address)));
   }
 
   #failedEquality(operation: OperationReader, existing: number): RecordOutcome | undefined {
-    const required = operation.buffer.subarray(operation.skip(operation.u32()), operation.at);
+    const required = requiredValue(operation);
     if (existing === 0) return recordOutcome("notfound", 0);
-    if (this.#value(existing).equals(required)) return undefined;
+    if (this.#values.equals(this.value(existing), required)) return undefined;
     return recordOutcome("conflict", this.version(existing));
-  }
-
-  #value(address: number): Buffer {
-    return this.buffer(address).subarray(this.valueStart(address), this.valueEnd(address));
   }
 
   #check(operation: OperationReader, keyStart: number, keyBytes: number): RecordOutcome {
@@ -347,6 +429,16 @@ export class RecordMachine implements TimedMachine {
     if (added) this.#expiries.set(expiry, this.version(address), address);
     else this.#expiries.delete(expiry, this.version(address));
   }
+}
+
+/** The value that ends an operation, after the whole key if the row's key is a hash. */
+function finalValue({ buffer, at, end }: OperationReader, isHashed: boolean): Buffer {
+  return buffer.subarray(isHashed ? at + 2 + buffer.readUInt16LE(at) : at, end);
+}
+
+/** Reads the value of a SET's IFEQ. */
+function requiredValue(operation: OperationReader): Buffer {
+  return operation.buffer.subarray(operation.skip(operation.u32()), operation.at);
 }
 
 /** Computes the expiry as log time; 0 = never. A time not after the batch expires immediately. */

@@ -1,9 +1,11 @@
 /** The state transitions of a session. `sessions.ts` decodes operations and checks the epoch. */
 import { limits } from "../../base/limits.ts";
 import type { DeliveredSession, RequestOf } from "../../protocol/requests.ts";
+import type { Value } from "../../values/reference.ts";
 import type { Moment } from "../machine.ts";
 import type { ErrorOutcome, SessionOutcome, SessionStatus } from "../outcome.ts";
 import { type Owner, detached } from "../owner.ts";
+import { eventSummary } from "./event-summary.ts";
 import { dueAfter, kindDelayMs, useKindDelay, notHandled } from "./repeat-time.ts";
 import { sessionIdText } from "./session-id.ts";
 import type { RecordsSize } from "./session-notes.ts";
@@ -60,7 +62,7 @@ export class SessionLifecycle {
     const bytes = data?.length ?? 0;
     if (bytes > kind.maxBytes) return tooLong("a new session", bytes, kind);
     const { number, timestamp } = moment;
-    if (data !== undefined) records.put(number, 0, data);
+    if (data !== undefined) records.put(number, 0, data, this.#summarizerOf(kind.number));
     notes.setText(number, "traceparent", traceparent);
     this.#count("added", kind.number);
     return this.#put("created", {
@@ -150,6 +152,17 @@ export class SessionLifecycle {
     return this.#die({ ...dead, epoch: moment.number, owner: detached });
   }
 
+  /** Makes a held session dead, because one of its records cannot be read. */
+  failDamaged(session: SessionRow, reason: string, moment: Moment): void {
+    const { kinds, runs } = this.#tables;
+    this.turn(
+      session,
+      { records: [], replaces: false, next: "dead", afterMs: 0, reason, seen: Infinity },
+      moment,
+    );
+    if (kinds.isWorkflow(session.kind)) runs().died(session.number, moment, reason);
+  }
+
   /** Stores the session without counting its delivery. */
   release(session: SessionRow, moment: Moment, afterMs = 0): SessionOutcome {
     const repeats = Math.max(0, session.repeats - 1);
@@ -220,13 +233,14 @@ export class SessionLifecycle {
     rows.put({ ...session, state: "active", owner, epoch, dueAtMs, repeats });
     const traceparent = notes.text(session.number, "traceparent");
     const failures = notes.failures(session.number);
+    const id = idOf(session);
     return {
-      session: idOf(session),
+      session: id,
       epoch,
       kind: kind.name,
       repeats,
       createdAtMs: session.openedAtMs,
-      records: records.read(session.number, session.recordsCount),
+      records: records.read(session.number, session.recordsCount, "session", id),
       ...(traceparent === undefined ? {} : { traceparent }),
       ...(failures === 0 ? {} : { failures }),
       ...(kinds.isWorkflow(kind.number) && { run: runs().delivered(session.number, moment) }),
@@ -260,7 +274,7 @@ export class SessionLifecycle {
   }
 
   /** Appends the records, stores the session, and resets its repeat and failure counts. */
-  #wake(session: SessionRow, records: readonly Buffer[], dueAtMs: number): SessionOutcome {
+  #wake(session: SessionRow, records: readonly Value[], dueAtMs: number): SessionOutcome {
     const longer = this.#withRecords(session, records);
     this.#tables.notes.setFailures(session.number, 0);
     return this.#put("stored", { ...longer, state: "stored", dueAtMs, repeats: 0 });
@@ -284,14 +298,18 @@ export class SessionLifecycle {
     return tooManyRecords({ ...session, recordsCount }, maxCount);
   }
 
-  #withRecords(session: SessionRow, records: readonly Buffer[]): SessionRow {
+  #withRecords(session: SessionRow, records: readonly Value[]): SessionRow {
     return records.reduce((each, record) => this.#withRecord(each, record), session);
   }
 
-  #withRecord(session: SessionRow, record: Buffer): SessionRow {
+  #withRecord(session: SessionRow, record: Value): SessionRow {
     const { number, recordsCount, bytes } = session;
-    this.#tables.records.put(number, recordsCount, record);
+    this.#tables.records.put(number, recordsCount, record, this.#summarizerOf(session.kind));
     return { ...session, recordsCount: recordsCount + 1, bytes: bytes + record.length };
+  }
+
+  #summarizerOf(kind: number): typeof eventSummary | undefined {
+    return this.#tables.kinds.isWorkflow(kind) ? eventSummary : undefined;
   }
 
   /** Restarts the session's silence timeout. */

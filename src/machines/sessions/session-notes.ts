@@ -5,19 +5,25 @@
  *     place 0          the traceparent, as text
  *           1          the reason for the last failure, as text
  *           2          signals received while active: u32 pending records, u32 their bytes
- *           3 …        those records
+ *           3 …        those records, or their references as in session-records.ts
  *           65,533     for a run: its running steps, as JSON (feature level 3)
  *           65,534     the stack of the last failure, as text (feature level 3)
  *           65,535     f64 consecutive deliveries that ended with a retry (feature level 2)
  *           65,536 …   f64 log time of each of those signals (feature level 2)
  */
-import { must } from "../../base/assert.ts";
 import type { WaitingSignal } from "../../protocol/requests.ts";
 import type { State } from "../../state/state.ts";
+import type { AnswerValues } from "../../values/answer-values.ts";
+import { type Value, ownedValue } from "../../values/reference.ts";
+import type { MachineContext } from "../notices.ts";
 import type { SlotByNumber, TableSlots } from "../row-slots.ts";
-import { SessionRecords } from "./session-records.ts";
+import { PlacedRows } from "./placed-rows.ts";
+import { sessionIdText } from "./session-id.ts";
+import { SessionRecords, sessionReferences } from "./session-records.ts";
+import type { SessionRow } from "./session-row.ts";
 
 const tableId = 20;
+export const signalReferences = { ...sessionReferences, id: 45 };
 const places = {
   traceparent: 0,
   reason: 1,
@@ -39,14 +45,18 @@ export interface RecordsSize {
 const noRecords: RecordsSize = { recordsCount: 0, bytes: 0 };
 
 export class SessionNotes {
-  readonly #rows: SessionRecords;
+  readonly #rows: PlacedRows;
+  readonly #signals: SessionRecords;
+  readonly #answers: AnswerValues;
 
-  constructor(state: State) {
-    this.#rows = new SessionRecords(state, tableId);
+  constructor(state: State, context: MachineContext) {
+    this.#rows = new PlacedRows(state, tableId);
+    this.#signals = new SessionRecords(state, context, this.#rows, signalReferences);
+    this.#answers = context.answers;
   }
 
-  slots(ofSession: SlotByNumber): TableSlots {
-    return this.#rows.slots(ofSession);
+  slots(ofSession: SlotByNumber): TableSlots[] {
+    return this.#signals.slots(ofSession);
   }
 
   text(session: number, note: TextNote): string | undefined {
@@ -81,18 +91,22 @@ export class SessionNotes {
     else this.#putNumber(session, places.failures, count);
   }
 
-  /** Copies the pending signals. Those stored at feature level 1 get the time `defaultMs`. */
-  signals(session: number, defaultMs: number): WaitingSignal[] {
-    return Array.from({ length: this.waiting(session).recordsCount }, (_, i) => ({
-      record: must(this.#rows.get(session, places.firstRecord + i)),
-      atMs: this.#number(session, places.firstTime + i) ?? defaultMs,
+  /** Copies the pending signals into an answer. Those of feature level 1 get the session's time. */
+  signals({ number, tag, openedAtMs }: SessionRow): WaitingSignal[] {
+    return Array.from({ length: this.waiting(number).recordsCount }, (_, i) => ({
+      record: this.#answers.copy(
+        this.#signals.get(number, places.firstRecord + i),
+        "session",
+        sessionIdText(number, tag),
+      ),
+      atMs: this.#number(number, places.firstTime + i) ?? openedAtMs,
     }));
   }
 
   addSignal(session: number, record: Buffer | undefined, atMs: number | undefined): void {
     const { recordsCount, bytes } = this.waiting(session);
     if (record !== undefined) {
-      this.#rows.put(session, places.firstRecord + recordsCount, record);
+      this.#signals.put(session, places.firstRecord + recordsCount, record);
       if (atMs !== undefined) this.#putNumber(session, places.firstTime + recordsCount, atMs);
     }
     const row = Buffer.alloc(8);
@@ -102,13 +116,13 @@ export class SessionNotes {
   }
 
   /** Removes the signals and returns their records, or `undefined` if there was no signal. */
-  takeSignals(session: number): Buffer[] | undefined {
+  takeSignals(session: number): Value[] | undefined {
     const { recordsCount } = this.waiting(session);
     if (!this.#rows.maybeRemove(session, places.signals)) return undefined;
     const records = Array.from({ length: recordsCount }, (_, i) =>
-      must(this.#rows.get(session, places.firstRecord + i)),
+      ownedValue(this.#signals.get(session, places.firstRecord + i)),
     );
-    this.#rows.drop(session, places.firstRecord, places.firstRecord + recordsCount);
+    this.#signals.drop(session, places.firstRecord, places.firstRecord + recordsCount);
     for (let i = 0; i < recordsCount; i++) this.#rows.maybeRemove(session, places.firstTime + i);
     return records;
   }

@@ -34,8 +34,8 @@ export interface RunLayer {
   /** Returns the bytes that a delivery carries in addition to the session's records. */
   inboxBytes(number: number): number;
   delivered(number: number, moment: Moment): DeliveredRun;
-  /** Called when the session has died because it lost its owner too many times. */
-  died(number: number, moment: Moment): void;
+  /** Called when the session has died of `damage`, or else lost its owner too many times. */
+  died(number: number, moment: Moment, damage?: string): void;
   /** Returns a run's slot. Also works for a finished run, whose records outlive its session. */
   slotOf(number: number): number;
 }
@@ -52,10 +52,10 @@ export function getSession(
   if (address === 0 || !rows.hasTag(address, tag) || kinds.isWorkflow(rows.kind(address)))
     throw errorOf(noSession(number, tag.toString("utf8")));
   const found = rows.read(address);
-  const signals = notes.signals(number, found.openedAtMs);
+  const signals = notes.signals(found);
   return {
     ...infoOf(found, kinds, notes),
-    records: records.read(number, found.recordsCount),
+    records: records.read(number, found.recordsCount, "session", session),
     ...(signals.length === 0 ? {} : { signals }),
     ...present({ lastStack: notes.text(number, "stack") }),
   };

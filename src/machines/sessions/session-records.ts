@@ -1,73 +1,111 @@
 /**
- * Session records. Each is a separate row, so appending one does not rewrite the others.
+ * Session records, by their place in the session. A record's row has no room for a flag, so
+ * references have a second table (feature level 3). Both have the keys of `placed-rows.ts`.
  *
- *     key of a row     f64 number of the session, u32 place of the record in it, from 0
- *     body of a row    the record
+ *     body in the first table     the record
+ *     body in the second table    summary, reference
+ *
+ * The summary is the part of a record that apply may need. It is empty unless the session is a run.
  */
 import { assert, must } from "../../base/assert.ts";
 import type { State } from "../../state/state.ts";
-import type { Table } from "../../state/table.ts";
-import { type SlotByNumber, type TableSlots, slotsByKey } from "../row-slots.ts";
+import {
+  type ReferringTable,
+  type Value,
+  isReference,
+  referenceBefore,
+  referenceBytes,
+  writeReference,
+} from "../../values/reference.ts";
+import type { MachineContext } from "../notices.ts";
+import type { SlotByNumber, TableSlots } from "../row-slots.ts";
+import { PlacedRows } from "./placed-rows.ts";
 
-const recordsTableId = 8;
-const keyBytes = 12;
+const tableId = 8;
+const missing = "a record of a session is missing";
+const noSummary: Buffer = Buffer.alloc(0);
+
+export const sessionReferences: ReferringTable = {
+  id: 44,
+  hasReference: () => true,
+  itemOf: ({ key }) => `session or run number ${key.readDoubleLE()}`,
+};
 
 export class SessionRecords {
-  readonly #table: Table;
-  readonly #key = Buffer.alloc(keyBytes);
+  readonly #context: MachineContext;
+  readonly #inline: PlacedRows;
+  readonly #references: PlacedRows;
 
-  /** `session-notes.ts` passes its own `tableId` for a second table with the same layout. */
-  constructor(state: State, tableId = recordsTableId) {
-    this.#table = state.addMovableTable(tableId);
+  /** `session-notes.ts` passes its own tables, for the pending signals. */
+  constructor(
+    state: State,
+    context: MachineContext,
+    inline = new PlacedRows(state, tableId),
+    referring = sessionReferences,
+  ) {
+    this.#context = context;
+    this.#inline = inline;
+    this.#references = new PlacedRows(state, referring.id);
   }
 
-  /** The number of records across all sessions. */
-  get count(): number {
-    return this.#table.count;
+  slots(ofSession: SlotByNumber): TableSlots[] {
+    return [this.#inline.slots(ofSession), this.#references.slots(ofSession)];
   }
 
-  slots(ofSession: SlotByNumber): TableSlots {
-    return slotsByKey(this.#table, ofSession);
+  /** A record stays in its row if `summaryOf` returns `undefined`. */
+  put(
+    session: number,
+    place: number,
+    record: Value,
+    summaryOf?: (record: Buffer) => Buffer | undefined,
+  ): void {
+    const { values } = this.#context;
+    const needsSummary =
+      summaryOf !== undefined && record.length >= values.minBytes && !isReference(record);
+    const summary = needsSummary ? summaryOf(record) : noSummary;
+    const value = summary === undefined ? record : values.toStore(record);
+    if (!isReference(value)) {
+      this.#references.maybeRemove(session, place);
+      return this.#inline.put(session, place, value);
+    }
+    const { length } = must(summary);
+    const body = Buffer.concat([must(summary)], length + referenceBytes);
+    writeReference(body, length, value);
+    this.#inline.maybeRemove(session, place);
+    this.#references.put(session, place, body);
   }
 
-  put(session: number, place: number, record: Buffer): void {
-    const address = this.#table.prepare(this.#keyOf(session, place), 0, keyBytes, record.length);
-    record.copy(this.#table.slab.buffer(address), this.#table.bodyStart(address));
-    this.#table.put(address);
+  get(session: number, place: number): Value {
+    const body = this.#references.get(session, place);
+    return body === undefined
+      ? must(this.#inline.get(session, place), missing)
+      : referenceBefore(body, body.length);
   }
 
-  /** A copy of one record. */
-  get(session: number, place: number): Buffer | undefined {
-    const table = this.#table;
-    const address = table.count === 0 ? 0 : table.find(this.#keyOf(session, place), 0, keyBytes);
-    if (address === 0) return undefined;
-    const start = table.bodyStart(address);
-    return Buffer.from(table.slab.buffer(address).subarray(start, table.bodyEnd(address)));
-  }
-
-  /** Copies of the records from 0 to `count` - 1. */
-  read(session: number, count: number): Buffer[] {
+  /** Copies the records from 0 to `count` - 1 into an answer. */
+  read(session: number, count: number, noun: "session" | "run", id: string): Buffer[] {
     const records: Buffer[] = [];
     for (let place = 0; place < count; place++)
-      records.push(must(this.get(session, place), "a record of a session is missing"));
+      records.push(this.#context.answers.copy(this.get(session, place), noun, id));
     return records;
   }
 
-  maybeRemove(session: number, place: number): boolean {
-    return this.count > 0 && this.#table.remove(this.#keyOf(session, place), 0, keyBytes);
+  /** The same records for apply, without copies: of a referenced one, only its summary. */
+  summaries(session: number, count: number): Buffer[] {
+    return Array.from(
+      { length: count },
+      (_, place) =>
+        this.#inline.get(session, place) ??
+        must(this.#references.get(session, place), missing).subarray(0, -referenceBytes),
+    );
   }
 
   /** Drops the records from `from` to `count` - 1. */
   drop(session: number, from: number, count: number): void {
-    for (let place = from; place < count; place++) {
-      const removed = this.maybeRemove(session, place);
-      assert(removed, "a record of a session is missing");
-    }
-  }
-
-  #keyOf(session: number, place: number): Buffer {
-    this.#key.writeDoubleLE(session);
-    this.#key.writeUInt32LE(place, 8);
-    return this.#key;
+    for (let place = from; place < count; place++)
+      assert(
+        this.#inline.maybeRemove(session, place) || this.#references.maybeRemove(session, place),
+        missing,
+      );
   }
 }

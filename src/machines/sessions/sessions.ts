@@ -79,8 +79,8 @@ export class SessionMachine implements TimedMachine, Holder {
     this.#tables = {
       kinds: this.#kinds,
       rows: this.#rows,
-      records: new SessionRecords(state),
-      notes: new SessionNotes(state),
+      records: new SessionRecords(state, context),
+      notes: new SessionNotes(state, context),
       index: this.#index,
       context,
       runs: () => must(this.#runs, "the session machine has no workflow layer"),
@@ -186,7 +186,7 @@ export class SessionMachine implements TimedMachine, Holder {
       const address = rows.find(number);
       return address === 0 ? runs().slotOf(number) : sessions.slotOf(address);
     };
-    return [kinds.slots(), sessions, records.slots(ofSession), notes.slots(ofSession)];
+    return [kinds.slots(), sessions, ...records.slots(ofSession), ...notes.slots(ofSession)];
   }
 
   nextDue(): number {
@@ -253,6 +253,8 @@ export class SessionMachine implements TimedMachine, Holder {
         return this.#open(operation, moment);
       case operationCodes.sessionTake:
         return this.#take(operation, moment);
+      case operationCodes.sessionDamaged:
+        return this.#failDamaged(operation, moment);
       case operationCodes.sessionKinds:
         this.#kinds.set(decodeKinds(operation), (number) => this.#index.isUsed(number));
         return done;
@@ -302,6 +304,14 @@ export class SessionMachine implements TimedMachine, Holder {
     return this.#life.open({ kind, tag, data, owner, afterMs, traceparent }, moment);
   }
 
+  /** See `damaged-items.ts`. */
+  #failDamaged(operation: OperationReader, moment: Moment): Outcome {
+    const address = this.#rows.find(operation.f64());
+    if (address !== 0 && this.#rows.epoch(address) === operation.f64())
+      this.#life.failDamaged(this.#rows.read(address), rest(operation).toString(), moment);
+    return done;
+  }
+
   /** Applies an operation on one session. Only operations by its owner also carry an epoch. */
   #applyToOne(operation: OperationReader, moment: Moment): Outcome {
     const { code } = operation;
@@ -338,8 +348,8 @@ export class SessionMachine implements TimedMachine, Holder {
     return outcome.kind === "session" ? this.#withSignals(outcome, session) : outcome;
   }
 
-  #withSignals(outcome: SessionOutcome, { number, openedAtMs }: SessionRow): SessionOutcome {
-    const signals = this.#tables.notes.signals(number, openedAtMs);
+  #withSignals(outcome: SessionOutcome, session: SessionRow): SessionOutcome {
+    const signals = this.#tables.notes.signals(session);
     return signals.length === 0 ? outcome : { ...outcome, signals };
   }
 

@@ -10,7 +10,7 @@ import { type RunTables, sessionOf } from "./run-tables.ts";
 /** `undefined` if the history cannot be read. */
 export function callsOf(tables: RunTables, run: RunRow): RecordedCalls | undefined {
   const { recordsCount } = sessionOf(tables, run);
-  return RecordedCalls.of(tables.sessions.records.read(run.number, recordsCount));
+  return RecordedCalls.of(tables.sessions.records.summaries(run.number, recordsCount));
 }
 
 export function cancelTasks(tables: RunTables, run: RunRow, tasks: readonly PushedTask[]): void {

@@ -13,7 +13,7 @@ import { must } from "../../base/assert.ts";
 import { type RunSignal, runSignalTypes } from "../../protocol/workflow-verbs.ts";
 import type { State } from "../../state/state.ts";
 import type { SlotByNumber, TableSlots } from "../row-slots.ts";
-import { SessionRecords } from "../sessions/session-records.ts";
+import { PlacedRows } from "../sessions/placed-rows.ts";
 import type { RunRow } from "./run-row.ts";
 
 const tableId = 35;
@@ -35,10 +35,10 @@ export type NewSignal = Omit<StoredSignal, "index">;
 
 /** Methods that change the inbox return the run with its new counts, for the caller to store. */
 export class RunNotes {
-  readonly #rows: SessionRecords;
+  readonly #rows: PlacedRows;
 
   constructor(state: State) {
-    this.#rows = new SessionRecords(state, tableId);
+    this.#rows = new PlacedRows(state, tableId);
   }
 
   slots(ofRun: SlotByNumber): TableSlots {

@@ -108,9 +108,13 @@ export class RunReads {
 
   #get(run: RunRow): ResponseOf<"workflow.get"> {
     const records = this.#records(run);
-    const history = records.length === 0 ? undefined : decodeHistory(records);
+    const { answers } = this.#tables.sessions.context;
+    const known = answers.mustWait
+      ? this.#tables.sessions.records.summaries(run.number, records.length)
+      : records;
+    const history = known.length === 0 ? undefined : decodeHistory(known);
     const unused = this.#tables.notes.signals(run).filter(({ type }) => type === "signal");
-    return {
+    const response = {
       ...this.#info(run),
       ...present({
         input: JSON.stringify(history?.input),
@@ -122,6 +126,14 @@ export class RunReads {
       ...(isFinished(run) && run.signalsCount > 0 && { droppedSignals: run.signalsCount }),
       ...present({ lastEvent: this.#tables.output.countsOf(run)?.last }),
     };
+    if (answers.mustWait)
+      answers.afterReads((damageOf) => {
+        const damage = damageOf(records);
+        if (damage !== undefined) throw new TrubaError("DATADAMAGED", damage);
+        // The summaries lack the steps' results.
+        response.steps = stepsOf(decodeHistory(records).events, isFinished(run));
+      });
+    return response;
   }
 
   #list({ workflow, state, after, count = 100 }: RequestOf<"workflow.list">): RunInfo[] {
@@ -196,7 +208,7 @@ export class RunReads {
 
   #records(run: RunRow): Buffer[] {
     const { recordsCount } = isFinished(run) ? run : sessionOf(this.#tables, run);
-    return this.#tables.sessions.records.read(run.number, recordsCount);
+    return this.#tables.sessions.records.read(run.number, recordsCount, "run", run.id);
   }
 
   #output(run: RunRow): string | undefined {

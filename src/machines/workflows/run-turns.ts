@@ -93,14 +93,15 @@ export class RunTurns {
     return { kind: "count", count: 1 };
   }
 
-  /** Fails a run whose session died because too many consecutive workers crashed or hung on it. */
-  died(number: number, moment: Moment): void {
+  /** Fails a run whose history has `damage`, or on which too many workers crashed or hung. */
+  died(number: number, moment: Moment, damage?: string): void {
     const { runs, sessions } = this.#tables;
     const steps = (this.runningSteps(number) ?? []).map(
       ({ type, name }) => `, in ${type} "${name}"`,
     );
     const message = `its worker was lost ${limits.repeatsDefaultCount} times in a row without progress; last: ${sessions.notes.text(number, "reason")}${steps.join("")}`;
-    const error = JSON.stringify({ name: "TrubaError", message, code: "REPEATLIMIT" });
+    const code = damage === undefined ? "REPEATLIMIT" : "DATADAMAGED";
+    const error = JSON.stringify({ name: "TrubaError", message: damage ?? message, code });
     const run = must(runs.get(number));
     this.#tables.output.discardOpen(run);
     this.#ends.end(run, "failed", error, moment);

@@ -195,8 +195,8 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
     return { id, state, version, restarts, ...this.#life.turns.inbox(run, 0, moment) };
   }
 
-  died(number: number, moment: Moment): void {
-    this.#life.turns.died(number, moment);
+  died(number: number, moment: Moment, damage?: string): void {
+    this.#life.turns.died(number, moment, damage);
   }
 
   slotOf(number: number): number {

@@ -12,6 +12,7 @@ import { limits } from "../../base/limits.ts";
 import type { Link } from "../../cluster/link.ts";
 import type { Documents } from "../../documents/documents.ts";
 import { exportDocuments } from "../../documents/document-export.ts";
+import { referencesUnsupported } from "../../values/row-values.ts";
 import { type BackupPart, encodeBackup } from "./backup-format.ts";
 import { clusterOf } from "./cluster-settings.ts";
 import { CutCollector, type CutCollectorNode } from "./cut-collector.ts";
@@ -24,6 +25,7 @@ export type BackupStream = AsyncGenerator<Buffer, void, void>;
 /** The parts of the node that a backup uses. */
 interface BackupSource extends CutCollectorNode, InboxSource {
   readonly documents: Documents;
+  readonly hasReferences: boolean;
   readonly routing: { readonly counters: { readonly writes: number } };
 }
 
@@ -48,6 +50,7 @@ export class Backups {
    * is running. Also throws STOPPED, DOCUMENTDAMAGED, or any error of a linearizable read.
    */
   async *stream(): BackupStream {
+    if (this.#node.hasReferences) throw referencesUnsupported("backups");
     this.#cutter.mustRun();
     if (this.#running !== undefined)
       throw new TrubaError("OVERLOADED", "another backup of this node is running");

@@ -5,6 +5,7 @@
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
+import { markDamaged } from "../../machines/damaged-items.ts";
 import { errorOf } from "../../machines/outcome.ts";
 import { recordKey } from "../../machines/records/record-request.ts";
 import { readSchedules } from "../../machines/schedules/schedule-read.ts";
@@ -62,13 +63,15 @@ export const queries = {
     const listed = stack.sessions.read("session.list", input.request).sessions;
     let { usedBytes } = input;
     if (input.request.steps !== true) return { sessions: listed, usedBytes };
-    const sessions: SessionInfo[] = [];
+    const sessions: ResponseOf<"session.get">[] = [];
     for (const { session, bytes, recordsCount } of listed) {
       const isFirst = sessions.length === 0 && input.usedBytes === 0;
       usedBytes += 1 + bytes + recordsCount * recordOverheadBytes;
       if (usedBytes > limits.takeMaxBytes && !isFirst) break;
       sessions.push(stack.sessions.read("session.get", { session }));
     }
+    if (stack.answers.mustWait)
+      stack.answers.afterReads((damageOf) => markDamaged(sessions, damageOf));
     return { sessions, usedBytes };
   },
 
@@ -203,10 +206,10 @@ function mustSupport(partition: Partition, verb: Verb): void {
 
 function readRecord({ stack }: Partition, { key }: RequestOf<"record.get">): object {
   const { buffer, bytes } = recordKey(key);
-  const { version, value, expiresAtMs } = stack.records.view(stack.records.find(buffer, 0, bytes));
+  const { version, value, expiresAtMs } = stack.records.read(stack.records.find(buffer, 0, bytes));
   return {
     version,
-    value: value === undefined ? null : Buffer.from(value),
+    value: value ?? null,
     ...present({ expiresAtMs }),
   };
 }

@@ -43,11 +43,11 @@ export const recordQueries = {
     return wanted.map(([key, withValue]) => {
       const parsed = recordKey(key);
       const address = records.find(parsed.buffer, 0, parsed.bytes);
-      const { version, value, expiresAtMs = 0 } = records.view(address);
-      if (value === undefined) return [0, 0, 0];
-      if (withValue) bytes += value.length;
-      const isSent = withValue && bytes <= maxBytes;
-      return [version, expiresAtMs, isSent ? Buffer.from(value) : value.length];
+      if (address === 0) return [0, 0, 0];
+      const { length } = records.value(address);
+      if (withValue) bytes += length;
+      const value = withValue && bytes <= maxBytes ? records.read(address).value : undefined;
+      return [records.version(address), records.expiresAt(address), value ?? length];
     });
   },
 

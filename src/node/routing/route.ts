@@ -236,7 +236,11 @@ export class PartitionRoute implements ProposalTarget {
     try {
       if (!call.isLocal && !node.isAlone()) await replica().barrier();
       const within = { replica, waitMs: call.waitMs, signal };
-      return await runQuery(replica(), call, (wait) => waitingReads.until(wait, within));
+      const partition = replica();
+      const { answer, reads } = partition.answers.collect(() =>
+        runQuery(partition, call, (wait) => waitingReads.until(wait, within)),
+      );
+      return await (reads?.resolve(answer) ?? answer);
     } catch (error) {
       throw error instanceof TrubaError && !this.#isLocal ? new RouteChanged() : error;
     }

@@ -17,7 +17,7 @@ export interface WaitingRead<Answer> {
   /** Otherwise its timer may fire late, which suits readers that just retry after a timeout. */
   readonly endsOnTime?: boolean;
   read(partition: Partition): Answer;
-  /** Called once after each read. */
+  /** Called once after each read, when the answer's values may not be read yet. */
   isAnswer(answer: Answer): boolean;
 }
 
@@ -42,8 +42,8 @@ export class WaitingReads {
     const { replica, waitMs, signal } = within;
     signal?.throwIfAborted();
     const partition = replica();
-    const answer = wait.read(partition);
-    if (wait.isAnswer(answer) || waitMs <= 0) return answer;
+    const { answer, reads } = partition.answers.collect(() => wait.read(partition));
+    if (wait.isAnswer(answer) || waitMs <= 0) return reads?.resolve(answer) ?? answer;
     partition.mustAcceptWaiters();
     if (this.#waiting >= limits.waitersMaxCount)
       throw new TrubaError(
@@ -91,7 +91,7 @@ class ReadWatcher<Answer> implements Watcher {
   #isAsleep = false;
   #isOver = false;
   #watchers: Watchers | undefined;
-  #resolve: ((answer: Answer) => void) | undefined;
+  #resolve: ((answer: Answer | Promise<Answer>) => void) | undefined;
   #reject: ((error: unknown) => void) | undefined;
 
   constructor(wait: WaitingRead<Answer>, within: WaitLimits, defer: (read: () => void) => void) {
@@ -130,8 +130,9 @@ class ReadWatcher<Answer> implements Watcher {
     try {
       this.#within.signal?.throwIfAborted();
       const partition = this.#within.replica();
-      const answer = this.#wait.read(partition);
-      if (this.#wait.isAnswer(answer) || this.#isOver) return this.#resolve?.(answer);
+      const { answer, reads } = partition.answers.collect(() => this.#wait.read(partition));
+      if (this.#wait.isAnswer(answer) || this.#isOver)
+        return this.#resolve?.(reads?.resolve(answer) ?? answer);
       partition.mustAcceptWaiters();
       this.#sleep(partition, answer);
     } catch (error) {

@@ -169,6 +169,10 @@ function truba(context: ServerContext): readonly InfoLine[] {
     ["truba_log_sync_mode", usage.syncMode],
     ["truba_log_sync_average_ms", usage.syncAverageMs.toFixed(3)],
     ["truba_log_sync_max_ms", log.syncMaxMs.toFixed(3)],
+    ["truba_values_live_bytes", status.values?.liveBytes],
+    ["truba_values_dead_bytes", status.values?.deadBytes],
+    ["truba_values_misses", status.values?.misses],
+    ["truba_values_damaged", status.values?.damaged],
     // Measured since the previous INFO.
     ["truba_event_loop_delay_p99_ms", p99Ms.toFixed(3)],
     ["truba_event_loop_delay_max_ms", maxMs.toFixed(3)],

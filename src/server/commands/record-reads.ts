@@ -36,7 +36,9 @@ function read(facts: Facts, render: ReadCommand["render"]): ReadCommand {
     run(call, client) {
       const records: ValueOutcome[] = [];
       for (let i = 1; i <= keysCount(command, call); i++)
-        records.push(viewRecord(keyAt(call, i, client.context), client.context.node));
+        records.push(
+          viewRecord(keyAt(call, i, client.context), client.context.node, command.readsValues),
+        );
       command.render(records, call, client);
     },
   };
@@ -72,6 +74,8 @@ const get: ReadCommand = {
   // Fast path: GET is the most frequent read, so it replies straight from the stored row.
   run(call, client, reply) {
     const { records, address } = findRecord(keyAt(call, 1, client.context), client.context.node);
+    if (address !== 0 && records.hasReference(address))
+      return get.render([records.view(address)], call, client);
     countRead(client, address !== 0);
     if (address === 0) reply.nullBulk();
     else

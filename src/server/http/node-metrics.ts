@@ -19,6 +19,7 @@ import { type Metric, metric, metricsOfEach, samplesBy } from "./metrics-registr
 import { placementMetrics } from "./placement-metrics.ts";
 import { postgresMetrics } from "./postgres-metrics.ts";
 import { type MetricsSources, sum, surfaceMetrics } from "./surface-metrics.ts";
+import { valueMetrics } from "./value-metrics.ts";
 import { workflowMetrics } from "./workflow-metrics.ts";
 
 export function nodeMetrics(sources: MetricsSources): readonly Metric[] {
@@ -38,6 +39,7 @@ export function databaseMetrics(
   return [
     ...pipelineMetrics(node),
     ...logMetrics(node, freeBytes),
+    ...valueMetrics(node.values),
     ...clusterMetrics(node),
     ...placementMetrics(node),
     metric("truba_feature_level", "The cluster's feature level.", () => node.cluster.level),

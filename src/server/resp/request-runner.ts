@@ -1,7 +1,8 @@
 /**
  * Dispatches one RESP connection's requests: writes go to their partitions, reads run in turn. In a
  * cluster a read also waits for a barrier, unless the connection reads locally and finds its keys.
- * A read of a partition that has no replica here is forwarded as a query.
+ * A read of a partition that has no replica here is forwarded as a query, as is one that needs a
+ * value from disk.
  *
  * A call's bytes are in the socket's read buffer, which the next read overwrites. So a command that
  * may finish later gets a copy.
@@ -13,6 +14,7 @@ import { growthOf } from "../../machines/growth.ts";
 import { type Outcome, type ValueOutcome, outcomeOf } from "../../machines/outcome.ts";
 import type { OutcomeSink } from "../../partition/answer.ts";
 import { slotOf } from "../../placement/slots.ts";
+import { cacheMiss } from "../../values/answer-values.ts";
 import { type Call, CallView, CopiedCall, bytesOf } from "../call.ts";
 import type { CommandIndex } from "../command-index.ts";
 import {
@@ -216,18 +218,29 @@ export class RequestRunner {
 
   #read(command: PlainCommand | ReadCommand, call: Call): void {
     const client = this.#client;
-    const { queue, reply } = client;
+    const { queue } = client;
     const { requests } = client.context.node;
-    if (requests.isAlone && queue.length === 0) return command.run(call, client, reply);
+    if (requests.isAlone && queue.length === 0) return this.#readNow(command, call);
     const scope = this.#scopeOf(command, call);
     if (scope !== undefined && command.kind === "read" && !client.readsRecordsHere(scope))
       return this.#forward(command, new CopiedCall(call), scope);
     const isFound =
       scope === undefined || (requests.isLocal(scope) && this.#findsLocally(command, call));
-    if (isFound && queue.length === 0) return command.run(call, client, reply);
+    if (isFound && queue.length === 0) return this.#readNow(command, call);
     const copy = new CopiedCall(call);
     if (scope === undefined) queue.inTurn(() => runCommand(command, copy, client));
     else this.#readInTurn(command, copy, scope, isFound);
+  }
+
+  #readNow(command: PlainCommand | ReadCommand, call: Call): void {
+    try {
+      command.run(call, this.#client, this.#client.reply);
+    } catch (error) {
+      if (error !== cacheMiss) throw error;
+      const scope = must(this.#scopeOf(command, call));
+      if (command.kind === "read") this.#forward(command, new CopiedCall(call), scope);
+      else this.#readInTurn(command, new CopiedCall(call), scope, true);
+    }
   }
 
   #readInTurn(

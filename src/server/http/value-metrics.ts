@@ -1,0 +1,55 @@
+/** Metrics of the values that stay on disk. */
+import type { ValueStore } from "../../values/value-store.ts";
+import { type Metric, metric } from "./metrics-registry.ts";
+
+export function valueMetrics(values: ValueStore): readonly Metric[] {
+  return [
+    metric(
+      "truba_values_live_bytes",
+      "Size of the values that are stored on disk instead of in memory.",
+      () => values.status.liveBytes,
+    ),
+    metric(
+      "truba_values_dead_bytes",
+      "Space in value files that is not reclaimed yet.",
+      () => values.status.deadBytes,
+    ),
+    metric("truba_values_files", "Value files beside the log.", () => values.status.files),
+    metric(
+      "truba_values_cache_bytes",
+      "Memory used by cached values.",
+      () => values.status.cacheBytes,
+    ),
+    metric("truba_values_cache_hits_total", "Values found in the cache.", () => values.status.hits),
+    metric(
+      "truba_values_cache_misses_total",
+      "Values that a request had to wait for.",
+      () => values.status.misses,
+    ),
+    metric(
+      "truba_values_wait_seconds_total",
+      "Time from a cache miss until its value was read.",
+      () => values.status.waitedMs / 1_000,
+    ),
+    metric(
+      "truba_values_read_bytes_total",
+      "Size of the values read for requests, or ahead of them.",
+      () => values.status.readBytes,
+    ),
+    metric(
+      "truba_values_copied_bytes_total",
+      "Bytes written to reclaim space in value files.",
+      () => values.status.copiedBytes,
+    ),
+    metric(
+      "truba_values_scrubbed_bytes_total",
+      "Size of the values that the scrub has checked.",
+      () => values.status.scrubbedBytes,
+    ),
+    metric(
+      "truba_values_damaged",
+      "Values on disk whose last read has failed.",
+      () => values.status.damaged,
+    ),
+  ];
+}

@@ -1,0 +1,64 @@
+/** The reads that one answer waits for. See answer-values.ts. */
+import { TrubaError, asError } from "../base/errors.ts";
+import type { Reference } from "./reference.ts";
+import type { ValueSource } from "./value-source.ts";
+
+/** Describes the first of these buffers whose value is damaged. */
+export type DamageOf = (buffers: readonly (Uint8Array | undefined)[]) => string | undefined;
+
+/**
+ * Runs when the reads have ended. It must remove every damaged value from the answer, or throw. The
+ * state has changed meanwhile, so it must not read any table.
+ */
+export type Completion = (damageOf: DamageOf) => void;
+
+export class AnswerReads {
+  /** Without it, any damage fails the whole answer. */
+  completion: Completion | undefined;
+  readonly #source: ValueSource;
+  readonly #wanted: { reference: Reference; item: string; target: Buffer }[] = [];
+  readonly #damage = new Map<Uint8Array | undefined, string>();
+
+  constructor(source: ValueSource) {
+    this.#source = source;
+  }
+
+  /** Returns the buffer that will hold the first `length` bytes of the value. */
+  add(reference: Reference, item: string, length: number): Buffer {
+    const target = Buffer.alloc(length);
+    this.#wanted.push({ reference, item, target });
+    return target;
+  }
+
+  /** Calls `done` once, in a later turn. With an error, the answer must not be used. */
+  start(done: (error: Error | undefined) => void): void {
+    let left = this.#wanted.length;
+    for (const { reference, item, target } of this.#wanted)
+      this.#source.read(reference, (result) => {
+        if ("damage" in result)
+          this.#damage.set(target, `a value of ${item} is damaged: ${result.damage}`);
+        else result.copy(target);
+        if (--left === 0) done(this.#complete());
+      });
+  }
+
+  /** Like {@link start}. Rejects with TrubaError DATADAMAGED, or the error of the completion. */
+  resolve<Answer>(answer: Answer): Promise<Answer> {
+    return new Promise((resolve, reject) => {
+      this.start((error) => (error === undefined ? resolve(answer) : reject(error)));
+    });
+  }
+
+  #complete(): Error | undefined {
+    if (this.completion === undefined) {
+      const [text] = this.#damage.values();
+      return text === undefined ? undefined : new TrubaError("DATADAMAGED", text);
+    }
+    try {
+      this.completion((buffers) => buffers.map((each) => this.#damage.get(each)).find(Boolean));
+      return undefined;
+    } catch (error) {
+      return asError(error);
+    }
+  }
+}

@@ -1,0 +1,57 @@
+/**
+ * Collects references from the durable checkpoints. Rows in memory would not do for a pass: a crash
+ * returns to the checkpoint, and a scan can miss a reference that moves to another row meanwhile.
+ */
+import type { RunRow } from "../state/run-merge.ts";
+import type { FileMap } from "./file-map.ts";
+import {
+  type NodeReference,
+  type ReferringTable,
+  inPartition,
+  referenceBefore,
+} from "./reference.ts";
+import type { ValueFile } from "./value-file.ts";
+
+export interface DurableRows {
+  readonly tables: readonly ReferringTable[];
+  /** Visits the rows of a partition's checkpoint. Rejects with DATADAMAGED or a system error. */
+  each(partition: number, visit: (row: RunRow) => void): Promise<void>;
+}
+
+/** `item` names the row's item, and may be called during the visit only. */
+export function eachReference(
+  rows: DurableRows,
+  partition: number,
+  visit: (reference: NodeReference, item: () => string) => void,
+): Promise<void> {
+  const tables = new Map(rows.tables.map((table) => [table.id, table]));
+  return rows.each(partition, ({ table: id, buffer, keyStart, bodyStart, bodyBytes }) => {
+    const table = tables.get(id);
+    const end = bodyStart + bodyBytes;
+    if (table?.hasReference(buffer, bodyStart, end) !== true) return;
+    visit(inPartition(partition, referenceBefore(buffer, end)), () =>
+      table.itemOf({
+        key: buffer.subarray(keyStart, bodyStart),
+        body: buffer.subarray(bodyStart, end),
+      }),
+    );
+  });
+}
+
+/** The references into each of these files. */
+export async function referencesInto(
+  files: readonly ValueFile[],
+  { rows, map }: { readonly rows: DurableRows; readonly map: FileMap },
+): Promise<Map<ValueFile, NodeReference[]>> {
+  const found = new Map(files.map((file): [ValueFile, NodeReference[]] => [file, []]));
+  const partitions = files.flatMap(({ shares }) =>
+    [...shares].flatMap(([partition, { durableBytes }]) => (durableBytes > 0 ? partition : [])),
+  );
+  for (const partition of new Set(partitions))
+    await eachReference(rows, partition, (reference) => {
+      // A newer checkpoint may have freed the file meanwhile.
+      const file = map.shareOf(partition, reference.position)?.file;
+      if (file !== undefined) found.get(file)?.push(reference);
+    });
+  return found;
+}

@@ -1,0 +1,104 @@
+/**
+ * The index of a value file. An extent says where the bytes of an entry are, from some offset on.
+ *
+ *     header    0  u8[8]  magic "TRUBAIDX"
+ *               8  u32    format version (1)
+ *              12  u32    checksum of the extents
+ *     extent    0  u16    partition
+ *               2  u48    position of the entry
+ *               8  u32    offset in the entry
+ *              12  u32    offset in the file
+ *
+ * Extents are sorted by their first three fields.
+ *
+ * A reference has its value's checksum, so a wrong extent cannot produce a wrong value. A damaged
+ * index is therefore still used, and loses only the values of its damaged extents.
+ */
+import { checksum } from "../base/checksum.ts";
+import type { NodeReference } from "./reference.ts";
+
+const magicAndVersion = Buffer.from("TRUBAIDX\x01\0\0\0", "latin1");
+const headerBytes = 16;
+const extentBytes = 16;
+
+export interface Extent extends Pick<NodeReference, "partition" | "position" | "offset"> {
+  readonly fileOffset: number;
+}
+
+export class FileIndex {
+  /** The contents of the index file. */
+  readonly bytes: Buffer;
+  readonly isDamaged: boolean;
+
+  private constructor(bytes: Buffer, isDamaged: boolean) {
+    this.bytes = bytes;
+    this.isDamaged = isDamaged;
+  }
+
+  /** Sorts `extents` in place. */
+  static of(extents: Extent[]): FileIndex {
+    return new FileIndex(encode(extents), false);
+  }
+
+  /** The catalog's version covers its files, so another version here is damage too. */
+  static decode(bytes: Buffer): FileIndex {
+    if (bytes.subarray(0, headerBytes).equals(headerOf(bytes))) return new FileIndex(bytes, false);
+    // Sorted again, since one misplaced extent would mislead the searches for all others.
+    const extents = Array.from({ length: countOf(bytes) }, (_, index) => extentAt(bytes, index));
+    return new FileIndex(encode(extents), true);
+  }
+
+  /** The offset of a value in the file, unless the index lacks its entry. */
+  find(reference: NodeReference): number | undefined {
+    let found: Extent | undefined;
+    for (let from = 0, to = countOf(this.bytes); from < to;) {
+      const middle = (from + to) >>> 1;
+      const extent = extentAt(this.bytes, middle);
+      if (compare(extent, reference) > 0) to = middle;
+      else {
+        found = extent;
+        from = middle + 1;
+      }
+    }
+    if (found?.partition !== reference.partition || found.position !== reference.position)
+      return undefined;
+    return found.fileOffset + reference.offset - found.offset;
+  }
+}
+
+function encode(extents: Extent[]): Buffer {
+  const bytes = Buffer.alloc(headerBytes + extents.length * extentBytes);
+  let at = headerBytes;
+  for (const { partition, position, offset, fileOffset } of extents.sort(compare)) {
+    at = bytes.writeUInt16LE(partition, at);
+    at = bytes.writeUIntLE(position, at, 6);
+    at = bytes.writeUInt32LE(offset, at);
+    at = bytes.writeUInt32LE(fileOffset, at);
+  }
+  headerOf(bytes).copy(bytes);
+  return bytes;
+}
+
+function headerOf(bytes: Buffer): Buffer {
+  const header = Buffer.concat([magicAndVersion], headerBytes);
+  header.writeUInt32LE(checksum(bytes.subarray(headerBytes)), magicAndVersion.length);
+  return header;
+}
+
+function countOf({ length }: Buffer): number {
+  return Math.max(0, Math.floor((length - headerBytes) / extentBytes));
+}
+
+function extentAt(bytes: Buffer, index: number): Extent {
+  const at = headerBytes + index * extentBytes;
+  return {
+    partition: bytes.readUInt16LE(at),
+    position: bytes.readUIntLE(at + 2, 6),
+    offset: bytes.readUInt32LE(at + 8),
+    fileOffset: bytes.readUInt32LE(at + 12),
+  };
+}
+
+function compare(a: Extent, b: Extent | NodeReference): number {
+  return a.partition - b.partition || a.position - b.position || a.offset - b.offset;
+}

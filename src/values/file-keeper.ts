@@ -1,0 +1,330 @@
+/**
+ * The owner of a node's value files. It keeps the segments that the log releases, deletes dead
+ * files, and copies sparse ones into packs, one step at a time. A step that fails has changed
+ * nothing, and is repeated after the next tick.
+ *
+ * The invariant: every reference of a durable checkpoint, or of a later entry, is readable. A
+ * released file has only entries that a checkpoint covers, so it can lose references but gain none.
+ *
+ * 1. A file and its index are durable before the catalog lists them.
+ * 2. A segment is renamed only after that, and segments leave the log oldest first.
+ * 3. A file is deleted only once a durable catalog lacks it, and no read pins it.
+ */
+import { assert, must } from "../base/assert.ts";
+import { TrubaError, asError, errorText, systemErrorCode } from "../base/errors.ts";
+import { limits } from "../base/limits.ts";
+import { nextTurn } from "../base/time/clock.ts";
+import { commitFile, prepareFile, writeSyncedFile } from "../state/replaced-file.ts";
+import { pathOf, sizeOf } from "../wal/segment.ts";
+import type { Wal } from "../wal/wal.ts";
+import { type OpenedCatalog, catalogName, encodeCatalog } from "./catalog.ts";
+import { type DurableRows, referencesInto } from "./durable-references.ts";
+import { type FileMap, withChange } from "./file-map.ts";
+import type { FileReader, ValueDisk } from "./file-reader.ts";
+import { PackWriter } from "./pack-writer.ts";
+import { planPacks } from "./reclaim-plan.ts";
+import { type NodeReference, referenceKey } from "./reference.ts";
+import { type Count, ValueFile } from "./value-file.ts";
+
+export interface KeeperParts extends ValueDisk {
+  readonly wal: Wal;
+  readonly catalog: OpenedCatalog;
+  readonly map: FileMap;
+  readonly reader: FileReader;
+  readonly rows: DurableRows;
+  /** Called for a bug. Errors of the disk are retried instead. */
+  readonly onFailure: (error: Error) => void;
+}
+
+/** The sources of one pack, with the values to copy from each. */
+type Sources = (readonly [ValueFile, readonly NodeReference[]])[];
+
+export class FileKeeper {
+  isDiskShort = false;
+  /** The bytes that passes have written. */
+  copiedBytes = 0;
+  readonly #parts: KeeperParts;
+  #nextPack: number;
+  /** `stale` if the catalog must be written again, for example because its sync has failed. */
+  #catalog: "missing" | "stale" | "current";
+  /** The segments that the log has released and that are not handled yet, oldest first. */
+  readonly #arrived: ValueFile[] = [];
+  /** The files that wait for their deletion. */
+  readonly #unlisted = new Set<ValueFile>();
+  /** The packs that the running pass has yet to write. */
+  #pass: Sources[] = [];
+  /** The steps that have failed since the last tick. */
+  readonly #failed = new Set<string>();
+  #isFailing = false;
+  #working: Promise<void> | undefined;
+  #isWoken = false;
+  #isRunning = false;
+
+  constructor(parts: KeeperParts) {
+    this.#parts = parts;
+    this.#nextPack = parts.catalog.nextPack;
+    this.#catalog = parts.catalog.exists ? "current" : "missing";
+  }
+
+  /** Call it once all partitions are loaded. Until then every file appears to be dead. */
+  start(): void {
+    const { files, directory, catalog, wal, map } = this.#parts;
+    for (const name of catalog.leftovers) files.unlinkSync(pathOf(directory, name));
+    this.#isRunning = true;
+    wal.releaseTo(({ id, length }) => {
+      this.#arrived.push(map.release(id, length));
+      this.#passOn();
+      this.wake();
+    });
+    this.wake();
+  }
+
+  async stop(): Promise<void> {
+    this.#isRunning = false;
+    await this.#working;
+  }
+
+  /** Called every second. */
+  tick(): void {
+    this.#isFailing = this.#failed.size > 0;
+    this.#failed.clear();
+    this.wake();
+  }
+
+  /** Stores a change of a listed file. */
+  rewriteCatalog(): void {
+    this.#catalog = "stale";
+    this.wake();
+  }
+
+  /** Whether a checkpoint would let space be reclaimed. Deletions hardly make the log grow. */
+  get needsCheckpoint(): boolean {
+    const shrunk = this.#parts.map.released.filter(
+      (file) => file.total("liveBytes") < file.total("durableBytes"),
+    );
+    if (shrunk.some((file) => file.total("liveBytes") === 0)) return true;
+    return shrunk.length > 0 && this.#pass.length === 0 && this.#plan("liveBytes").length > 0;
+  }
+
+  wake(): void {
+    const hasFiles = this.#parts.map.released.length > 0 || this.#unlisted.size > 0;
+    if (!this.#isRunning || !hasFiles) return;
+    this.#isWoken = true;
+    this.#working ??= this.#work().catch((error: unknown) => this.#parts.onFailure(asError(error)));
+  }
+
+  async #work(): Promise<void> {
+    while (this.#isWoken && this.#isRunning) {
+      await nextTurn(this.#parts.clock);
+      this.#isWoken = false;
+      // The steps that free space come first, and do not depend on those that need space.
+      await this.#attempt("writing the catalog", () => this.#unlistDead());
+      await this.#attempt("deleting a value file", () => this.#deleteUnlisted());
+      await this.#attempt("keeping a segment", () => this.#keepArrived());
+      await this.#attempt("copying values", () => this.#continuePass());
+    }
+    this.#working = undefined;
+  }
+
+  async #attempt(name: string, step: () => Promise<void>): Promise<void> {
+    if (!this.#isRunning || this.#failed.has(name)) return;
+    try {
+      await step();
+    } catch (error) {
+      if (!(error instanceof TrubaError) && systemErrorCode(error) === undefined) throw error;
+      this.#failed.add(name);
+      const level = this.#isFailing || !this.#isRunning ? "debug" : "error";
+      this.#parts.logger[level]({ error: errorText(error) }, `${name} failed; retrying later`);
+    }
+  }
+
+  async #unlistDead(): Promise<void> {
+    const dead = this.#parts.map.released.filter((file) => !file.hasLogName && isDead(file));
+    if (dead.length === 0 && this.#catalog !== "stale") return;
+    await this.#writeCatalog(dead, []);
+    this.#replace(dead, []);
+  }
+
+  async #deleteUnlisted(): Promise<void> {
+    const { wal, reader, directory } = this.#parts;
+    if (this.#catalog === "stale") return;
+    for (const file of this.#unlisted) {
+      if (file.pins > 0) continue;
+      await this.#unlink(file.indexName);
+      if (this.#isReusable(file))
+        wal.recycle({ path: pathOf(directory, file.name), length: file.bytes });
+      else await this.#unlink(file.name);
+      reader.forget(file);
+      this.#unlisted.delete(file);
+    }
+  }
+
+  /** An error on a spare stops the log, so only a sound segment may become one. */
+  #isReusable({ pack, damaged, name, bytes }: ValueFile): boolean {
+    const { files, directory } = this.#parts;
+    const path = pathOf(directory, name);
+    return (
+      pack === 0 && damaged.size === 0 && files.existsSync(path) && sizeOf(files, path) === bytes
+    );
+  }
+
+  async #keepArrived(): Promise<void> {
+    const { files, directory } = this.#parts;
+    this.#passOn();
+    const kept = this.#arrived.filter((file) => !file.isListed && !mayRecycle(file));
+    if (kept.length === 0) return;
+    // Value files without a catalog then prove that it was lost.
+    if (this.#catalog === "missing") await this.#writeCatalog([], []);
+    for (const file of kept) {
+      if (file.unwrittenIndex === undefined || !this.#arrived.includes(file)) continue;
+      file.pins++;
+      await writeSyncedFile(
+        files,
+        pathOf(directory, file.indexName),
+        file.unwrittenIndex.bytes,
+      ).finally(() => file.pins--);
+      file.unwrittenIndex = undefined;
+    }
+    await this.#writeCatalog(
+      [],
+      kept.filter((file) => file.unwrittenIndex === undefined),
+    );
+    this.#passOn();
+  }
+
+  /** Lets the log rename or recycle the arrived segments, as far as their fate is decided. */
+  #passOn(): void {
+    const { wal, map, directory } = this.#parts;
+    for (let file = this.#arrived[0]; file !== undefined; file = this.#arrived[0]) {
+      const path = pathOf(directory, file.logName);
+      if (file.isListed) wal.recycle({ path, length: file.bytes, keep: this.#renaming(file) });
+      else if (mayRecycle(file) && file.pins === 0) {
+        map.replace([file], []);
+        wal.recycle({ path, length: file.bytes });
+      } else return;
+      this.#arrived.shift();
+    }
+  }
+
+  #renaming(file: ValueFile): { name: string; done(): void } {
+    const done = (): void => {
+      file.hasLogName = false;
+      this.wake();
+    };
+    return { name: file.name, done };
+  }
+
+  async #continuePass(): Promise<void> {
+    if (this.#pass.length === 0) {
+      const plan = this.#plan("durableBytes");
+      if (plan.length === 0) return;
+      const found = await referencesInto(plan.flat(), this.#parts);
+      this.#pass = plan.map((sources) => sources.map((file) => [file, must(found.get(file))]));
+    }
+    this.#isWoken = true;
+    const sources = must(this.#pass.shift()).filter(([file]) => file.isListed);
+    if (sources.some(([file]) => !isDead(file))) await this.#replaceByPack(sources);
+  }
+
+  #plan(count: Count): ValueFile[][] {
+    const { map, wal, clock, files, directory } = this.#parts;
+    const nowMs = clock.monotonicMs();
+    const uses = map.released.map((file) => {
+      const mayCopy = !file.hasLogName && file.retryAtMs <= nowMs && !isDead(file);
+      return { file, bytes: file.bytes, liveBytes: file.total(count), mayCopy };
+    });
+    const plan = planPacks(uses, { segmentBytes: wal.segmentBytes, isDiskShort: this.isDiskShort });
+    if (plan.length === 0) return [];
+    // A pack must leave space for the log and the checkpoints.
+    const maxBytes = files.freeBytesSync(directory) / 2;
+    return plan
+      .filter((sources) => sources.reduce((sum, { liveBytes }) => sum + liveBytes, 0) <= maxBytes)
+      .map((sources) => sources.map(({ file }) => file));
+  }
+
+  async #replaceByPack(sources: Sources): Promise<void> {
+    const replaced = sources.map(([file]) => file);
+    const { segment } = must(replaced[0]);
+    const pack = new ValueFile({
+      segment,
+      pack: this.#nextPack++,
+      checkedAtMs: this.#parts.clock.wallMs(),
+    });
+    this.#unlisted.add(pack);
+    await this.#writePack(pack, sources);
+    pack.inherit(replaced);
+    await this.#writeCatalog(replaced, [pack]);
+    this.#unlisted.delete(pack);
+    // The counts have changed during the write.
+    pack.inherit(replaced);
+    this.#replace(replaced, [pack]);
+    this.copiedBytes += pack.bytes;
+  }
+
+  async #writePack(pack: ValueFile, sources: Sources): Promise<void> {
+    const { files, directory, reader, clock } = this.#parts;
+    const handle = files.openSync(pathOf(directory, pack.name), "create");
+    try {
+      const writer = new PackWriter(handle);
+      for (const [file, references] of sources) {
+        const foundBytes = references.reduce((sum, { length }) => sum + length, 0);
+        assert(foundBytes >= file.total("liveBytes"), "a pass must find every live reference");
+        const steps = reader.scan(file, references, (reference, bytes, damage) => {
+          // Copying would make the loss permanent, so the file stays.
+          if (damage?.mayPass === true) {
+            file.retryAtMs = clock.monotonicMs() + limits.valueCopyRetryMs;
+            throw new TrubaError("DATADAMAGED", damage.damage);
+          }
+          if (damage !== undefined) pack.damaged.add(referenceKey(reference, reference.partition));
+          writer.add(reference, bytes);
+        });
+        for await (const _ of steps) {
+          if (!this.#isRunning) throw new TrubaError("STOPPED", "the node has stopped");
+          await writer.writeSome();
+        }
+      }
+      const index = await writer.finish();
+      pack.bytes = writer.bytes;
+      await writeSyncedFile(files, pathOf(directory, pack.indexName), index.bytes);
+    } finally {
+      handle.closeSync();
+    }
+  }
+
+  async #writeCatalog(removed: readonly ValueFile[], added: readonly ValueFile[]): Promise<void> {
+    const { files, directory, map } = this.#parts;
+    const path = pathOf(directory, catalogName);
+    const listed = withChange(
+      map.all.filter(({ isListed }) => isListed),
+      removed,
+      added,
+    );
+    await prepareFile(files, path, encodeCatalog({ nextPack: this.#nextPack, files: listed }));
+    // If this fails, either catalog may be on disk, so the files of both must stay.
+    if (this.#catalog !== "missing") this.#catalog = "stale";
+    await commitFile(files, path);
+    this.#catalog = "current";
+    for (const file of removed) file.isListed = false;
+    for (const file of added) file.isListed = true;
+  }
+
+  #replace(removed: readonly ValueFile[], added: readonly ValueFile[]): void {
+    this.#parts.map.replace(removed, added);
+    for (const file of removed) this.#unlisted.add(file);
+  }
+
+  async #unlink(name: string): Promise<void> {
+    const { files, directory } = this.#parts;
+    const path = pathOf(directory, name);
+    if (files.existsSync(path)) await files.unlink(path);
+  }
+}
+
+function isDead(file: ValueFile): boolean {
+  return file.total("durableBytes") === 0;
+}
+
+/** Once a segment has an index file, a catalog whose sync has failed may list it. */
+function mayRecycle(file: ValueFile): boolean {
+  return isDead(file) && file.unwrittenIndex !== undefined;
+}

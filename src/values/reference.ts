@@ -1,0 +1,86 @@
+/**
+ * A row refers to a large value by its place in the log entry that brought it. That place is equal
+ * on all replicas, wherever each of them stores the bytes. A reference ends the body of its row:
+ *
+ *      0  u48  position of the entry
+ *      6  u24  offset of the value in the entry
+ *      9  u24  length of the value
+ *     12  u32  checksum of the value
+ */
+
+export const referenceBytes = 16;
+
+export interface Reference {
+  readonly position: number;
+  readonly offset: number;
+  readonly length: number;
+  readonly checksum: number;
+}
+
+/** A reference that names its partition. */
+export interface NodeReference extends Reference {
+  readonly partition: number;
+}
+
+/** The handle by which machines pass a value. Bytes of a row are valid until the row changes. */
+export type Value = Buffer | Reference;
+
+/** Declares which rows of a table end in a reference. */
+export interface ReferringTable {
+  readonly id: number;
+  hasReference(buffer: Buffer, bodyStart: number, bodyEnd: number): boolean;
+  /** Names the item of such a row in a report of damage. */
+  itemOf(row: { readonly key: Buffer; readonly body: Buffer }): string;
+}
+
+export function isReference(value: Value): value is Reference {
+  return !ArrayBuffer.isView(value);
+}
+
+/** Reads the reference that ends at `end`. */
+export function referenceBefore(buffer: Buffer, end: number): Reference {
+  const at = end - referenceBytes;
+  return {
+    position: buffer.readUIntLE(at, 6),
+    offset: buffer.readUIntLE(at + 6, 3),
+    length: buffer.readUIntLE(at + 9, 3),
+    checksum: buffer.readUInt32LE(at + 12),
+  };
+}
+
+export function writeReference(buffer: Buffer, at: number, reference: Reference): void {
+  buffer.writeUIntLE(reference.position, at, 6);
+  buffer.writeUIntLE(reference.offset, at + 6, 3);
+  buffer.writeUIntLE(reference.length, at + 9, 3);
+  buffer.writeUInt32LE(reference.checksum, at + 12);
+}
+
+/** The bytes that a value takes in a row. */
+export function storedBytesOf(value: Value): number {
+  return isReference(value) ? referenceBytes : value.length;
+}
+
+export function writeValue(buffer: Buffer, at: number, value: Value): void {
+  if (isReference(value)) writeReference(buffer, at, value);
+  else buffer.set(value, at);
+}
+
+/** Returns a handle that outlives its row. */
+export function ownedValue(value: Value): Value {
+  return isReference(value) ? value : Buffer.from(value);
+}
+
+export function inPartition(partition: number, reference: Reference): NodeReference {
+  const { position, offset, length, checksum } = reference;
+  return { partition, position, offset, length, checksum };
+}
+
+/** Both must belong to one partition. */
+export function isSameReference(a: Reference, b: Reference): boolean {
+  return a.position === b.position && a.offset === b.offset;
+}
+
+/** A key for a map of references. */
+export function referenceKey({ position, offset }: Reference, partition = 0): string {
+  return `${partition} ${position} ${offset}`;
+}
