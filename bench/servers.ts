@@ -14,6 +14,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 
 import { unreachable } from "../src/base/assert.ts";
+import { testValuesVariable } from "../src/values/value-options.ts";
 import { redisVersion } from "./measure.ts";
 import { RABBITMQ, RabbitMq } from "./rabbitmq.ts";
 import { redisArguments } from "./redis.ts";
@@ -137,7 +138,9 @@ export class Arena {
   ): Promise<RunningServer> {
     const port = await freePort();
     const environment =
-      name === "rabbitmq" ? (await this.#erlang()).environment(data, port) : process.env;
+      name === "rabbitmq" ? (await this.#erlang()).environment(data, port) : { ...process.env };
+    // The earlier build is the baseline, and may not know the variable.
+    if (name === "earlier") Reflect.deleteProperty(environment, testValuesVariable);
     const { program, args } = this.#command(name, port, data);
     args.push(...flags);
     const isModule = program.endsWith(".js");

@@ -1,7 +1,8 @@
 /**
  * `npm run crash -- --rounds 200 --seed N`: runs the crash test of test/processes for any number of
- * rounds. The seed fixes the load and the steps before each kill, but the exact point at which the process dies
- * depends on the machine.
+ * rounds. The seed fixes the load and the steps before each kill, but the exact point at which the
+ * process dies depends on the machine. `--values` kills a node that reclaims values on disk
+ * instead.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -9,11 +10,13 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { runCrashRounds } from "../test/processes/fixtures/crash-rounds.ts";
 import { notBuilt } from "../test/processes/fixtures/program.ts";
+import { runValueRounds } from "../test/processes/fixtures/value-rounds.ts";
 
 const { values } = parseArgs({
   options: {
     rounds: { type: "string", default: "200" },
     seed: { type: "string", default: String(Date.now() % 1_000_000) },
+    values: { type: "boolean", default: false },
     "load-max-steps": { type: "string", default: "6000" },
   },
 });
@@ -36,7 +39,7 @@ const seed = wholeNumber("seed", 0xffff_ffff);
 const directory = mkdtempSync(join(tmpdir(), "truba-crash-"));
 console.log(`${rounds} rounds, seed ${seed}, data in ${directory}`);
 const started = performance.now();
-const summary = await runCrashRounds({
+const summary = await (values.values ? runValueRounds : runCrashRounds)({
   rounds,
   seed,
   directory,

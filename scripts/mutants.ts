@@ -54,6 +54,7 @@ const modes: Readonly<Record<string, readonly string[]>> = {
   members: ["--members"],
   placement: ["--placement"],
   store: ["--store"],
+  value: ["--values"],
 };
 
 /** Bugs that no seed reaches must fail a test file. The first matching prefix applies. */
@@ -118,7 +119,8 @@ async function check(mutant: Mutant, lane: number): Promise<void> {
 
 async function judge(mutant: Mutant, lane: number): Promise<Verdict> {
   const testFile = testFiles.find(([prefix]) => mutant.name.startsWith(prefix))?.[1];
-  const bundle = await bundles.program(testFile ?? "simulator/main.ts", {
+  const simulator = `simulator/${mutant.name.startsWith("value-") ? "node-crash-main" : "main"}.ts`;
+  const bundle = await bundles.program(testFile ?? simulator, {
     edit: (file, source) => applyMutant(mutant, file, source),
   });
   const mode = modes[mutant.name.replace(/-.*/, "")] ?? ["--network", "datagrams"];

@@ -6,6 +6,7 @@ import { NodeNetwork } from "../src/base/network/node-network.ts";
 import { SeededRandom } from "../src/base/seeded-random.ts";
 import { SystemClock } from "../src/base/time/system-clock.ts";
 import { Node, type NodeOptions } from "../src/node/node.ts";
+import "./values-on-disk.ts";
 
 export type NodeSetup = Partial<Environment & NodeOptions>;
 

@@ -1,8 +1,7 @@
 /**
  * The node that the suites of the surfaces talk to: a lone node, or a gateway. A gateway is a
  * member without any replica, whose data is on a second node in this process, the host.
- * TRUBA_TEST_GATEWAY=1 makes every such node a gateway. TRUBA_TEST_VALUES=1,0 makes a lone node
- * read every value from its disk.
+ * TRUBA_TEST_GATEWAY=1 makes every such node a gateway.
  */
 import assert from "node:assert/strict";
 import { SimulatedClock } from "../simulator/simulated-clock.ts";
@@ -16,7 +15,6 @@ import { SeededRandom } from "../src/base/seeded-random.ts";
 import { SystemClock } from "../src/base/time/system-clock.ts";
 import type { Node } from "../src/node/node.ts";
 import { readinessError } from "../src/node/readiness.ts";
-import { testValueOptions } from "../src/values/value-options.ts";
 import { type NodeSetup, keepAlive, openNode, stopNode } from "./node-builder.ts";
 
 export const isGatewayRun = process.env["TRUBA_TEST_GATEWAY"] === "1";
@@ -104,8 +102,7 @@ export class TestedNode {
 
   async #start(): Promise<void> {
     if (this.#host === undefined) {
-      const values = this.#setup.log === undefined ? testValueOptions(process.env) : undefined;
-      this.#tested = { node: await openNode({ values, ...this.#setup }) };
+      this.#tested = { node: await openNode(this.#setup) };
       return;
     }
     using _ = keepAlive();

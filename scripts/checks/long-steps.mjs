@@ -25,6 +25,7 @@ export const rounds = {
   },
   mutants: { command: "scripts/mutants.ts --jobs 1", progress: /^\S+ +\d+ s {2}/ },
   crash: { command: "scripts/crash.ts --rounds # --seed @", size: [10, 200] },
+  "crash-values": { command: "scripts/crash.ts --values --rounds # --seed @", size: [6, 50] },
   "cluster-stalls": {
     command: "scripts/cluster-rounds.ts --faults pause,full --rounds # --seed @",
     size: [6, 20],
@@ -109,6 +110,13 @@ export const suites = {
   gateway: {
     files: testFiles(["test/server/", "test/client/", "test/cli/repl/", "test/delivery/"]),
     variables: "TRUBA_TEST_GATEWAY=1",
+  },
+  "values-on-disk": {
+    // Backups refuse such values.
+    files: testFiles(["test/server/", "test/client/", "test/cli/repl/", "test/delivery/"]).filter(
+      (file) => !file.includes("restore"),
+    ),
+    variables: "TRUBA_TEST_VALUES=1,0",
   },
   suites: { files: testFiles().filter(hasLongRound), variables: "TEST_ROUND=long" },
   whole: {

@@ -208,16 +208,17 @@ log
     const { runLogDump } = await import("./commands/log-commands.ts");
     await runLogDump(options);
   });
-log
-  .command("verify")
-  .description("check the log and checkpoints; exit with code 1 if anything is damaged")
-  .option("-d, --data <DIR>", "data directory (default: as for serve)")
-  .option("--config <FILE>", "configuration file (default: truba.yaml, if it exists)")
-  .option("--json", "print one line of JSON", false)
-  .action(async (options) => {
-    const { runLogVerify } = await import("./commands/log-commands.ts");
-    await runLogVerify(options);
-  });
+for (const parent of [program, log])
+  parent
+    .command("verify")
+    .description("check a stopped node's files; exit with code 1 if anything is damaged")
+    .option("-d, --data <DIR>", "data directory (default: as for serve)")
+    .option("--config <FILE>", "configuration file (default: truba.yaml, if it exists)")
+    .option("--json", "print one line of JSON", false)
+    .action(async (options) => {
+      const { runLogVerify } = await import("./commands/log-commands.ts");
+      await runLogVerify(options);
+    });
 
 program.commandsGroup("Help:").helpCommand(true);
 

@@ -188,8 +188,8 @@ async function openWritable(
   };
   try {
     mustNotBeRestoring(files, path);
-    if (options.values !== undefined && options.log !== undefined)
-      throw referencesUnsupported("PostgreSQL");
+    if (options.values !== undefined && (options.log ?? options.cluster?.join[0]) !== undefined)
+      throw referencesUnsupported("clusters or PostgreSQL");
     const store =
       options.log &&
       (await openStore(environment, { ...options, ...ownBuild(options) }, options.log));

@@ -265,7 +265,7 @@ export class Partition implements ProposalTarget {
 
   /** Whether rows may have references. */
   get hasReferences(): boolean {
-    return this.#stack.values.minBytes < Infinity;
+    return this.#stack.values.minBytes < Infinity || this.#parts.referenceMinBytes !== undefined;
   }
 
   /** Whether an outcome or an entry waits for values from disk. */
@@ -275,7 +275,7 @@ export class Partition implements ProposalTarget {
 
   /** Set if {@link applyCommitted} cannot continue before this resolves. */
   get loading(): Promise<void> | undefined {
-    return this.#stalled?.loaded;
+    return this.#stopped ? undefined : this.#stalled?.loaded;
   }
 
   /** Only a partition with held outcomes waits, because their release wakes it. */

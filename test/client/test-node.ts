@@ -32,6 +32,7 @@ export interface TestNodeOptions extends ContextOptions, GatewayChoice {
   readonly log?: NodeOptions["log"];
   readonly cluster?: NodeOptions["cluster"];
   readonly maxLevel?: number;
+  readonly values?: NodeOptions["values"];
 }
 
 export class TestNode {
@@ -61,6 +62,7 @@ export class TestNode {
       dataDirectory: "memory",
       log: (options.clock ?? options.files) === undefined ? engineLog() : options.log,
       cluster: options.cluster,
+      values: options.values,
       ...present({ maxLevel: options.maxLevel }),
       partitions: options.partitions ?? 4,
       requestIdsBytes: options.requestIdsBytes,

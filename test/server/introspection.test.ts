@@ -5,6 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { commandTable } from "../../src/server/command-table.ts";
 import { readUsage } from "../../src/server/command-usage.ts";
 import { notThroughGateway } from "../tested-node.ts";
+import { hasValuesOnDisk } from "../values-on-disk.ts";
 import { TestServer, type Wire, keyOf, request } from "./test-server.ts";
 
 async function info(wire: Wire, ...sections: readonly string[]): Promise<Map<string, string>> {
@@ -57,7 +58,12 @@ suite("INFO", () => {
       assert.equal(found.get("truba_records"), "10");
       assert.equal(found.get("truba_request_ids"), "10");
       assert.equal(found.get("truba_pipeline_operations"), "0");
-      assert.equal(found.get("truba_checkpoint_changed_rows"), "24", "with 4 rows of levels");
+      const rows = hasValuesOnDisk ? "28" : "24";
+      assert.equal(
+        found.get("truba_checkpoint_changed_rows"),
+        rows,
+        "with the rows of levels and thresholds",
+      );
       assert.ok(Number(found.get("truba_log_bytes")) > 0);
       assert.ok(Number(found.get("used_memory")) > 1_000_000);
       assert.equal(await wire.call("SAVE"), "+OK\r\n");

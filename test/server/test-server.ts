@@ -15,6 +15,7 @@ import type { ServerContext } from "../../src/server/server-context.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { SimulatedFileSystem } from "../../simulator/simulated-file-system.ts";
 import { SimulatedNetwork } from "../../simulator/simulated-network.ts";
+import type { ValueOptions } from "../../src/values/value-options.ts";
 import { type GatewayChoice, TestedNode, isGatewayRun } from "../tested-node.ts";
 import { advertised, clientPort, type ContextOptions, serverContext } from "./ports.ts";
 
@@ -146,6 +147,7 @@ export class WireNetwork implements Network {
 export interface TestServerOptions extends ContextOptions, GatewayChoice {
   readonly partitions?: number;
   readonly seed?: number;
+  readonly values?: ValueOptions;
   readonly replicationFactor?: number;
   /** Session kinds. There are none by default. */
   readonly kinds?: readonly KindSettings[];
@@ -226,9 +228,9 @@ export class TestServer {
 
   async #open(): Promise<TestedNode> {
     const { clock, files } = this;
-    const { partitions = 4, replicationFactor = 1, kinds = [], gateway } = this.#options;
+    const { partitions = 4, replicationFactor = 1, kinds = [], gateway, values } = this.#options;
     const setup = { partitions, replicationFactor, kinds, name: "test", dataDirectory: "/data" };
-    const world = { clock, files, random: this.#random, gateway };
+    const world = { clock, files, random: this.#random, gateway, values };
     const tested = await clock.drive(TestedNode.open({ ...world, ...setup }));
     if (clock.wallMs() < beginMs) await clock.advanceSettled(beginMs - clock.wallMs());
     // At this point a single node has applied one operation, which sets its session kinds.

@@ -104,7 +104,7 @@ export function nodeRoutes({ context, metrics, http }: NodeRoutesParts): readonl
       description:
         "Returns the same file that `truba backup` writes. Check it with `truba backup verify`.",
       answers: streamAnswers,
-      errors: ["DOCUMENTDAMAGED"],
+      errors: ["DOCUMENTDAMAGED", "NOTSUPPORTED"],
       handle: () => backupAnswer(node.backups.stream()),
     },
   ];

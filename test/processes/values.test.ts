@@ -1,0 +1,104 @@
+/** Values on disk with real processes: kills, `truba verify`, status, and what refuses them. */
+import assert from "node:assert/strict";
+import { readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { suite, test } from "node:test";
+import { until } from "../checks.ts";
+import { seedOfRound } from "../round.ts";
+import { textOf } from "./fixtures/client.ts";
+import {
+  ServerProcess,
+  TemporaryDirectory,
+  anyPort,
+  notBuilt,
+  run,
+  runServe,
+} from "./fixtures/program.ts";
+import { runValueRounds } from "./fixtures/value-rounds.ts";
+
+const environment = { TRUBA_TEST_VALUES: "512,0" };
+
+suite("values on disk", { skip: notBuilt }, () => {
+  test("P1: kills during a pass lose no value", async (t) => {
+    using directory = new TemporaryDirectory();
+    const { valuesChecked } = await runValueRounds({
+      rounds: 2,
+      seed: seedOfRound(t),
+      directory: directory.path,
+      onRound() {},
+    });
+    assert.ok(valuesChecked > 1_000);
+  });
+
+  test("P7: verify names the damaged items, and status and metrics count them", async () => {
+    await using server = await ServerProcess.start({ environment, http: anyPort });
+    const wal = join(server.data, "wal");
+    const file = join(wal, "0000000000000001.val");
+    using client = await server.connect();
+    await client.call("QUEUE.PUSH", "default", "the task".padEnd(1_000));
+    for (let key = 0; key < 40; key++)
+      await client.call("SET", `key-${key}`, `the record ${key}.`.padEnd(1_000_000));
+    await until(
+      () => readdirSync(wal).includes("0000000000000001.val"),
+      "a segment is kept",
+      60_000,
+    );
+    await server.end("SIGTERM");
+    const verify = () => run(["verify", "--data", server.data]);
+    assert.match((await verify()).stdout, /Values +\d\d on disk[^]*No damage found/);
+
+    const bytes = readFileSync(file);
+    for (const text of ["the task", "the record 3."]) bytes.write("?", bytes.indexOf(text));
+    writeFileSync(file, bytes);
+    const { code, stdout } = await verify();
+    assert.equal(code, 1);
+    assert.match(stdout, /1\.val at offset \d+: checksum mismatch/);
+    assert.deepEqual(stdout.match(/(?<=lost: a value of )(task|record \S+)/g)?.sort(), [
+      'record "key-3"',
+      "task",
+    ]);
+
+    await server.start();
+    using again = await server.connect();
+    assert.match(textOf(await again.call("GET", "key-3")), /^-DATADAMAGED/);
+    const status = await run(["status", "--address", server.address]);
+    assert.match(
+      status.stdout,
+      /Values +38\S* MiB live and .* dead[^]*misses: 1\n[^]*damaged values on disk: 1/,
+    );
+    const metrics = await (await fetch(`${server.url}/metrics`)).text();
+    for (const line of ["live_bytes 40001000", "cache_misses_total 1", "damaged 1"])
+      assert.ok(metrics.includes(`\ntruba_values_${line}\n`), line);
+
+    await server.end("SIGTERM");
+    rmSync(file);
+    assert.match(
+      (await verify()).stdout,
+      /DAMAGED: .*1\.val: the file is listed in the catalog but missing/,
+    );
+  });
+
+  test("backups, a joining node and PostgreSQL refuse them", async () => {
+    using directory = new TemporaryDirectory();
+    await using server = await ServerProcess.start({ environment });
+    const backup = join(directory.path, "backup");
+    const data = join(directory.path, "other");
+    const ends = [
+      await run(["backup", backup, "--address", server.address]),
+      await runServe({ data, flags: ["--join", server.address] }),
+      await runServe({ data, environment, flags: ["--join", server.address] }),
+      await runServe({
+        data,
+        environment,
+        flags: ["--log", `postgres://user@${server.address}/none`],
+      }),
+    ];
+    await server.end("SIGTERM");
+    ends.push(await run(["backup", backup, "--data", server.data]));
+    for (const { code, stderr } of ends) {
+      assert.match(stderr, /keeps its values on disk, which is not supported yet/);
+      assert.ok(code !== null && code > 0);
+    }
+    assert.deepEqual(readdirSync(directory.path), ["other"]);
+  });
+});

@@ -1,0 +1,156 @@
+/**
+ * Values on disk through the library and the ports. The long round also runs all their ordinary
+ * suites that way: see test/values-on-disk.ts.
+ */
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { must } from "../../src/base/assert.ts";
+import type { FileSystem } from "../../src/base/files/file-system.ts";
+import { MemoryFileSystem } from "../../src/base/files/memory-file-system.ts";
+import { session, workflow } from "../../src/index.ts";
+import { until } from "../checks.ts";
+import { TestNode } from "../client/test-node.ts";
+import { type Way, clientOf, ways } from "../client/ways.ts";
+import { TestServer, keyOf, request } from "../server/test-server.ts";
+
+const values = { minBytes: 512, cacheBytes: 0 };
+const damaged = { code: "DATADAMAGED" };
+const large = (text: string): string => text.padEnd(600, ".");
+const bulk = (text: string): string => `$600\r\n${large(text)}\r\n`;
+
+/** Changes the first occurrence of a text in the first segment. */
+function damage(files: FileSystem, directory: string, text: string): void {
+  const file = files.openSync(`${directory}/wal/0000000000000001.wal`, "write");
+  const bytes = Buffer.alloc(1_000_000);
+  file.readSync(bytes, 0);
+  file.writeSync(Buffer.from("?"), bytes.indexOf(large(text)));
+  file.closeSync();
+}
+
+async function open(way: Way) {
+  const files = new MemoryFileSystem();
+  const node = await TestNode.start({ files, values, sessions: [session("job")] });
+  const db = await clientOf(node, way);
+  return {
+    node,
+    db,
+    damage: (text: string) => damage(files, "memory", text),
+    [Symbol.asyncDispose]: () => db.close().then(() => node.stop()),
+  };
+}
+
+for (const way of ways)
+  suite(`P7: damaged values ${way}`, () => {
+    test("a worker gets the sound tasks, and the damaged one is listed as dead", async () => {
+      await using world = await open(way);
+      const tasks = world.db.queue("q");
+      await tasks.create();
+      for (const text of ["one", "two", "three"]) await tasks.push(large(text));
+      world.damage("two");
+      const handled: string[] = [];
+      tasks.work({ concurrency: 1 }, (task) => void handled.push(task.text()));
+      await until(async () => handled.length === 2 && (await tasks.count()).dead === 1);
+      assert.deepEqual(handled, [large("one"), large("three")]);
+      const dead = must((await tasks.peek({ state: "dead" }))[0]);
+      assert.match(must(dead.damaged), /a value of task \d+ is damaged/);
+      assert.throws(() => dead.value, damaged);
+      assert.throws(() => dead.text(), damaged);
+    });
+
+    test("a take gets the sound session, and the damaged one is listed as dead", async () => {
+      await using world = await open(way);
+      const { requests } = world.node.node;
+      const context = { owner: requests.openOwner() };
+      for (const text of ["one", "two"])
+        await requests.call(
+          "session.new",
+          { kind: "job", tag: "t", data: Buffer.from(large(text)), afterMs: 0 },
+          context,
+        );
+      world.damage("one");
+      const { sessions } = await requests.call(
+        "session.take",
+        { kinds: ["job"], waitMs: 60_000 },
+        context,
+      );
+      assert.equal(sessions[0]?.records.join(), large("two"));
+      const jobs = world.db.sessions(session("job"));
+      const [first, second] = await jobs.list({ steps: true });
+      assert.deepEqual([first?.state, second?.records.length], ["dead", 1]);
+      assert.match(must(first?.lastError), /is damaged/);
+      assert.throws(() => first?.records, damaged);
+      await assert.rejects(jobs.get(must(first).session), damaged);
+    });
+
+    test("a run with a damaged step fails, and another goes back over its values on disk", async () => {
+      await using world = await open(way);
+      const runs = world.db.workflows(workflow("w"));
+      const work = () =>
+        runs.work({ onError() {} }, async (ctx, input) => {
+          const result = await ctx.step("first", () => large(`result of ${input as string}`));
+          const signal = await ctx.waitFor("go");
+          await ctx.waitFor("end");
+          return [result, signal];
+        });
+      const worker = work();
+      for (const id of ["bad", "good"]) {
+        await runs.start(id, { id });
+        await runs.signal(id, "go", large("signal"));
+        await until(
+          async () =>
+            (await runs.get(id))?.steps?.length === 3 && (await runs.get(id))?.state === "waiting",
+        );
+      }
+      await worker.stop();
+      assert.equal((await runs.get("good"))?.steps?.[0]?.result, large("result of good"));
+      world.damage("result of bad");
+      await runs.retry("good", { from: "go" });
+      work();
+      for (const id of ["bad", "good"]) await runs.signal(id, "end");
+      assert.deepEqual(await runs.result("good"), [large("result of good"), large("signal")]);
+      await assert.rejects(runs.result("bad"), /is damaged/);
+      await assert.rejects(runs.get("bad"), damaged);
+    });
+  });
+
+suite("values on disk over the client port", () => {
+  test("a pipeline keeps its order, and no read sees a later write", async () => {
+    await using server = await TestServer.start({ values, partitions: 1 });
+    const wire = server.connect();
+    await wire.call("SET", "a", large("old"));
+    const pipeline = [
+      ["GETSET", "a", large("new")],
+      ["GET", "b"],
+      ["SET", "b", "1"],
+      ["GET", "a"],
+      ["PING"],
+      ["SET", "a", large("last")],
+      ["MGET", "a", "b"],
+      ["DEL", "a"],
+      ["GET", "a"],
+    ];
+    assert.equal(
+      await wire.ask(pipeline.map((words) => request(...words)).join("")),
+      `${bulk("old")}$-1\r\n+OK\r\n${bulk("new")}+PONG\r\n+OK\r\n*2\r\n${bulk("last")}$1\r\n1\r\n:1\r\n$-1\r\n`,
+    );
+  });
+
+  test("P7: a damaged record fails only its own command in a pipeline, and still exists", async () => {
+    await using server = await TestServer.start({ values, partitions: 1 });
+    const wire = server.connect();
+    for (const number of [1, 2, 3]) await wire.call("SET", keyOf(number), large(`value ${number}`));
+    await wire.call("SET", "filler", "x".repeat(8_192));
+    damage(server.files, "/data", "value 2");
+    const replies = await wire.ask(
+      [1, 3, 2, 1].map((number) => request("GET", keyOf(number))).join("") +
+        request("EXISTS", keyOf(2)),
+    );
+    assert.equal(
+      replies.replace(/-DATADAMAGED .*\r\n/, "!"),
+      `${bulk("value 1")}${bulk("value 3")}!${bulk("value 1")}:1\r\n`,
+    );
+    assert.equal(await wire.call("TTL", keyOf(2)), ":-1\r\n");
+    const lines = await server.connect().ask(`GET ${keyOf(2)}\nGET ${keyOf(3)}\n`);
+    assert.match(lines, /^Error: a value of record .* is damaged.*\nvalue 3\.+\n$/);
+  });
+});
