@@ -4,6 +4,8 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
+import { present } from "../../src/base/present.ts";
+import { testValuesVariable } from "../../src/values/value-options.ts";
 import { PostgresServer } from "../../test/postgres/postgres-server.ts";
 import { ProcessCluster } from "../../test/processes/fixtures/cluster.ts";
 import { eventually } from "../../test/processes/fixtures/eventually.ts";
@@ -31,6 +33,7 @@ export interface Plan {
 
 const environment = {
   NODE_OPTIONS: `--expose-gc --import ${import.meta.resolve("./probe.mjs")}`,
+  ...present({ [testValuesVariable]: process.env[testValuesVariable] }),
 };
 
 export function segmentBytesOf({ target, segmentBytes }: Plan): number {
