@@ -293,7 +293,6 @@ export const queueEvent = object({
   payload: payload.with({ help: "the data of a done task; only with keepValues" }).optional(),
   startedAtMs,
   ...wholeSizes,
-  damaged,
 });
 
 /** If the only lease is lost, or any lease in an atomic group, the response is error LEASELOST. */

@@ -290,7 +290,9 @@ export const queueVerbs = defineVerbs(group, {
     response: {
       events: list(queueEvent),
       last: count("value to pass as AFTER in the next request"),
-      missed: count("number of events that were skipped because they are no longer retained"),
+      missed: count(
+        "number of events that were skipped because they are no longer retained, or damaged",
+      ),
     },
     errors: ["NOQUEUE", "NOEVENTS"],
   },

@@ -95,6 +95,7 @@ suite("values on disk", { skip: notBuilt }, () => {
     ];
     await server.end("SIGTERM");
     ends.push(await run(["backup", backup, "--data", server.data]));
+    ends.push(await run(["recover", "--data", server.data, "--to", data, "--accept-data-loss"]));
     for (const { code, stderr } of ends) {
       assert.match(stderr, /keeps its values on disk, which is not supported yet/);
       assert.ok(code !== null && code > 0);

@@ -90,9 +90,8 @@ suite("P7: a damaged value", () => {
       });
     await world.turnOver();
     world.flip(10);
-    const { events } = await world.call("queue.events", { queue: "q", after: 0, count: 2 });
-    assert.deepEqual(pluck(events, "result"), [undefined, valueOf(11)]);
-    assert.match(must(events[0]?.damaged), /checksum mismatch/);
+    const { events, missed } = await world.call("queue.events", { queue: "q", after: 0, count: 2 });
+    assert.deepEqual([pluck(events, "result"), missed], [[valueOf(11)], 1]);
     await assert.rejects(world.call("queue.task", { queue: "q", task: must(tasks[0]).task }), {
       code: "DATADAMAGED",
     });

@@ -7,8 +7,8 @@ import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import type { FileSystem } from "../../src/base/files/file-system.ts";
 import { MemoryFileSystem } from "../../src/base/files/memory-file-system.ts";
-import { session, workflow } from "../../src/index.ts";
-import { until } from "../checks.ts";
+import { type WorkflowFunction, session, workflow } from "../../src/index.ts";
+import { Gate, pluck, until } from "../checks.ts";
 import { TestNode } from "../client/test-node.ts";
 import { type Way, clientOf, ways } from "../client/ways.ts";
 import { TestServer, keyOf, request } from "../server/test-server.ts";
@@ -57,6 +57,36 @@ for (const way of ways)
       assert.throws(() => dead.text(), damaged);
     });
 
+    test("a caller that waits for a task gets the damage, and not an empty result", async () => {
+      await using world = await open(way);
+      const { requests } = world.node.node;
+      const context = { owner: requests.openOwner() };
+      await requests.call(
+        "queue.create",
+        { queue: "q", keepMs: 3_600_000, keepValues: true },
+        context,
+      );
+      const tasks = world.db.queue("q");
+      await tasks.push(large("one"));
+      const { task, lease } = must(
+        (await requests.call("queue.pop", { queue: "q" }, context)).tasks[0],
+      );
+      await requests.call("queue.progress", { queue: "q", task, lease, progress: "1" }, context);
+      const waiting = new Gate();
+      const refused = assert.rejects(
+        tasks.result(task, { onProgress: () => waiting.open() }),
+        damaged,
+      );
+      await waiting.opened;
+      world.damage("one");
+      await requests.call(
+        "queue.ack",
+        { queue: "q", leases: [{ task, lease }], result: Buffer.from("done") },
+        context,
+      );
+      await refused;
+    });
+
     test("a take gets the sound session, and the damaged one is listed as dead", async () => {
       await using world = await open(way);
       const { requests } = world.node.node;
@@ -85,13 +115,13 @@ for (const way of ways)
     test("a run with a damaged step fails, and another goes back over its values on disk", async () => {
       await using world = await open(way);
       const runs = world.db.workflows(workflow("w"));
-      const work = () =>
-        runs.work({ onError() {} }, async (ctx, input) => {
-          const result = await ctx.step("first", () => large(`result of ${input as string}`));
-          const signal = await ctx.waitFor("go");
-          await ctx.waitFor("end");
-          return [result, signal];
-        });
+      const code: WorkflowFunction = async (ctx, input) => {
+        const result = await ctx.step("first", () => large(`result of ${input as string}`));
+        const signal = await ctx.waitFor("go");
+        await ctx.waitFor("end");
+        return [result, signal];
+      };
+      const work = () => runs.work({ onError() {} }, code);
       const worker = work();
       for (const id of ["bad", "good"]) {
         await runs.start(id, { id });
@@ -104,6 +134,7 @@ for (const way of ways)
       await worker.stop();
       assert.equal((await runs.get("good"))?.steps?.[0]?.result, large("result of good"));
       world.damage("result of bad");
+      assert.deepEqual(pluck(await runs.check(code), "id"), ["bad"]);
       await runs.retry("good", { from: "go" });
       work();
       for (const id of ["bad", "good"]) await runs.signal(id, "end");

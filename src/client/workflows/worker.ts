@@ -193,9 +193,12 @@ async function reasonToBlock(
   const stored = await caller
     .call("workflow.history", { workflow: definition.name, id }, limited)
     .catch((error: unknown) => {
-      if (!(error instanceof TrubaError) || error.code !== "NORUN") throw error;
+      if (error instanceof TrubaError && error.code === "DATADAMAGED") return error.message;
+      if (error instanceof TrubaError && error.code === "NORUN") return undefined;
+      throw error;
     });
-  if (stored === undefined || isFinished(stored)) return undefined;
+  if (typeof stored !== "object") return stored;
+  if (isFinished(stored)) return undefined;
   const { version, records } = stored;
   try {
     await new Replay({

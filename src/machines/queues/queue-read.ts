@@ -166,10 +166,20 @@ export class QueueReader {
       bytes += valueBytes(event);
       return events.push(event) < count && bytes < limits.takeMaxBytes;
     });
-    const { answers } = this.#tables.context;
-    if (answers.mustWait) answers.afterReads((damageOf) => markDamaged(events, damageOf));
+
     const last = isAll ? newest : must(events.at(-1)).event;
-    return { events, last, missed: last - after - events.length };
+    const page = { events, last, missed: last - after - events.length };
+    const { answers } = this.#tables.context;
+    // Without its result, a damaged event would look like that of a task that has none. Clients
+    // that miss an event read their task instead, and so get the error.
+    if (answers.mustWait)
+      answers.afterReads((damageOf) => {
+        page.events = events.filter(
+          ({ payload, result }) => damageOf([payload, result]) === undefined,
+        );
+        page.missed = last - after - page.events.length;
+      });
+    return page;
   }
 
   #list(request: RequestOf<"queue.list">): ResponseOf<"queue.list"> {

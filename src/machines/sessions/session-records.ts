@@ -20,6 +20,7 @@ import {
 import type { MachineContext } from "../notices.ts";
 import type { SlotByNumber, TableSlots } from "../row-slots.ts";
 import { PlacedRows } from "./placed-rows.ts";
+import { sessionIdText } from "./session-id.ts";
 
 const tableId = 8;
 const missing = "a record of a session is missing";
@@ -28,7 +29,7 @@ const noSummary: Buffer = Buffer.alloc(0);
 export const sessionReferences: ReferringTable = {
   id: 44,
   hasReference: () => true,
-  itemOf: ({ key }) => `session or run number ${key.readDoubleLE()}`,
+  itemOf: ({ key }) => `session or run ${sessionIdText(key.readDoubleLE(), "…")}`,
 };
 
 export class SessionRecords {
