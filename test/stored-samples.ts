@@ -72,8 +72,8 @@ const folder = join(import.meta.dirname, "stored");
 const tenYears = "3650d";
 
 export function samples(): readonly Sample[] {
-  const names = readdirSync(folder).filter((name) => !name.endsWith(".json"));
-  return names.map((name) => {
+  const folders = readdirSync(folder, { withFileTypes: true }).filter((each) => each.isDirectory());
+  return folders.map(({ name }) => {
     const said = JSON.parse(readFileSync(join(folder, name, "said.json"), "utf8")) as object;
     return { name, level: firstLevel, runs: [], hasInbox: false, ...said } as unknown as Sample;
   });

@@ -22,8 +22,9 @@ const copiedTables = [2, 9, 10, 11, 12, 31, 36];
 /**
  * The outcomes of version 0.3.0, and the tables that a restore clears: roster and inbox errors.
  * Messages are delivered as soon as a node starts; `workflows/restore.test.ts` splits them.
+ * Tables 43 to 45 have rows only with values on disk, which a backup refuses.
  */
-const emptyTables = [2, 30, 32, 39];
+const emptyTables = [2, 30, 32, 39, 43, 44, 45];
 const queueCounter = "3 00 ";
 
 /** Data of every kind under random names, and the requests that wrote it. */
