@@ -6,7 +6,6 @@
  */
 import { must } from "../base/assert.ts";
 import type { State } from "../state/state.ts";
-import type { Table } from "../state/table.ts";
 import type { ReferringTable } from "../values/reference.ts";
 import type { RowValues } from "../values/row-values.ts";
 import type { Machine } from "./machine.ts";
@@ -19,9 +18,9 @@ import { recordReferences } from "./records/records.ts";
 import { type TableSlots, sharedSettings } from "./row-slots.ts";
 import { signalReferences } from "./sessions/session-notes.ts";
 import { sessionReferences } from "./sessions/session-records.ts";
+import { SingleRow } from "./single-row.ts";
 
 const tableId = 43;
-const key = Buffer.of(0);
 
 /** A reference in any other table would not keep its file. */
 export const referringTables: readonly ReferringTable[] = [
@@ -36,38 +35,34 @@ export const referringTables: readonly ReferringTable[] = [
 export class ThresholdMachine implements Machine {
   readonly codes = [operationCodes.thresholdSet];
   readonly #state: State;
-  readonly #table: Table;
+  readonly #row: SingleRow;
   readonly #values: RowValues;
 
   constructor(state: State, values: RowValues) {
     this.#state = state;
-    this.#table = state.addMovableTable(tableId);
+    this.#row = new SingleRow(state, tableId);
     this.#values = values;
   }
 
   /** Throws like {@link loaded}. */
-  apply(operation: OperationReader): Outcome {
-    const table = this.#table;
-    const address = table.prepare(key, 0, key.length, 4);
-    table.slab.buffer(address).writeUInt32LE(operation.u32(), table.bodyStart(address));
-    table.put(address);
+  apply({ buffer, bodyStart, end }: OperationReader): Outcome {
+    this.#row.put(buffer.subarray(bodyStart, end));
     this.loaded();
     return done;
   }
 
   rowSlots(): TableSlots[] {
-    return [sharedSettings(this.#table)];
+    return [sharedSettings(this.#row.table)];
   }
 
   /** Throws TrubaError NOTSUPPORTED without a source of values, or DATADAMAGED if it lacks one. */
   loaded(): void {
-    const table = this.#table;
-    const address = table.find(key, 0, key.length);
-    if (address === 0) return;
+    const minBytes = this.#row.get()?.readUInt32LE();
+    if (minBytes === undefined) return;
     if (this.#values.minBytes === Infinity)
       for (const each of referringTables)
         this.#values.track(must(this.#state.table(each.id)), each);
-    this.#values.minBytes = table.slab.buffer(address).readUInt32LE(table.bodyStart(address));
+    this.#values.minBytes = minBytes;
   }
 }
 

@@ -7,22 +7,21 @@
 import { TrubaError } from "../../base/errors.ts";
 import { firstLevel, maxLevel } from "../../base/feature-level.ts";
 import type { State } from "../../state/state.ts";
-import type { Table } from "../../state/table.ts";
 import type { Machine } from "../machine.ts";
 import { type Operation, type OperationReader, operationCodes } from "../operation.ts";
 import { type Outcome, done } from "../outcome.ts";
 import { type TableSlots, sharedSettings } from "../row-slots.ts";
+import { SingleRow } from "../single-row.ts";
 
 const tableId = 31;
-const key = Buffer.of(0);
 
 export class LevelMachine implements Machine {
   readonly codes = [operationCodes.levelSet];
-  readonly #table: Table;
+  readonly #row: SingleRow;
   #current = firstLevel;
 
   constructor(state: State) {
-    this.#table = state.addTable(tableId);
+    this.#row = new SingleRow(state, tableId);
   }
 
   get current(): number {
@@ -33,24 +32,18 @@ export class LevelMachine implements Machine {
   apply(operation: OperationReader): Outcome {
     const level = supported(operation.u8());
     if (level <= this.#current) return done;
-    const table = this.#table;
-    const address = table.prepare(key, 0, key.length, 1);
-    table.slab.buffer(address).writeUInt8(level, table.bodyStart(address));
-    table.put(address);
+    this.#row.put(Buffer.of(level));
     this.#current = level;
     return done;
   }
 
   rowSlots(): TableSlots[] {
-    return [sharedSettings(this.#table)];
+    return [sharedSettings(this.#row.table)];
   }
 
   /** Throws TrubaError DATAVERSION if the checkpoint has an unsupported level. */
   loaded(): void {
-    const table = this.#table;
-    const address = table.find(key, 0, key.length);
-    if (address === 0) return;
-    this.#current = supported(table.slab.buffer(address).readUInt8(table.bodyStart(address)));
+    this.#current = supported(this.#row.get()?.readUInt8() ?? firstLevel);
   }
 }
 
