@@ -18,7 +18,7 @@ import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Random } from "../base/random.ts";
 import { LogTime } from "../client/log-time.ts";
-import type { LogEntry, SharedLog } from "../log/shared-log.ts";
+import type { SharedLog } from "../log/shared-log.ts";
 import { type Growth, growthOfOperation, growthOfGroup, growthRanks } from "../machines/growth.ts";
 import type { Moment } from "../machines/machine.ts";
 import { levelOperation } from "../machines/members/level.ts";
@@ -152,7 +152,7 @@ export class Partition implements ProposalTarget {
   readonly #digest: DigestCheck;
   readonly #stall: StallCheck;
   readonly #held = new HeldAnswers(this);
-  #stalled: StalledEntries | undefined;
+  readonly #stalled: StalledEntries;
   /** The estimate of log time, used while another replica stamps the log. */
   readonly #followed: LogTime;
   readonly #followedLine: TimeLine;
@@ -233,8 +233,8 @@ export class Partition implements ProposalTarget {
       writers: this.#writers,
     };
     this.#apply = new BatchApplier(shared);
+    this.#stalled = new StalledEntries(this.#apply, this.#ownBatches, () => this.wake());
     const { id: partition, store, logger, values } = parts;
-    const unapplied = (): Promise<void> | undefined => this.#stalled?.ended;
     this.checkpointer = new Checkpointer({
       ...shared,
       partition,
@@ -243,7 +243,7 @@ export class Partition implements ProposalTarget {
       clock,
       logger,
       values,
-      unapplied,
+      unapplied: () => this.#stalled.ended,
     });
     logClock.watch(this.#onTimeChange);
     log.onChange(() => {
@@ -270,12 +270,12 @@ export class Partition implements ProposalTarget {
 
   /** Whether an outcome or an entry waits for values from disk. */
   get isReading(): boolean {
-    return !this.#held.isEmpty || this.#stalled !== undefined;
+    return !this.#held.isEmpty || !this.#stalled.isEmpty;
   }
 
   /** Set if {@link applyCommitted} cannot continue before this resolves. */
   get loading(): Promise<void> | undefined {
-    return this.#stopped ? undefined : this.#stalled?.loaded;
+    return this.#stopped ? undefined : this.#stalled.loading;
   }
 
   /** Only a partition with held outcomes waits, because their release wakes it. */
@@ -536,14 +536,16 @@ export class Partition implements ProposalTarget {
     this.hasPendingWork = false;
     if (this.#replaced) return true;
     this.#held.release();
-    if (this.#stalled !== undefined) return this.#resume(this.#stalled);
+    if (!this.#stalled.isEmpty) return this.#resume();
     // A leader applies entries one at a time, so that it can yield after any slow entry.
     const maxBytes = this.#leadership === undefined ? limits.batchMaxBytes : 1;
     const { clock } = this.#parts;
     for (let sinceMs = startMs, nowMs = sinceMs; ; sinceMs = nowMs) {
       const entries = this.log.committed(maxBytes);
       if (entries.length === 0) break;
-      if (!this.#applyEntries(entries)) return true;
+      this.#stalled.applyOrKeep(entries);
+      this.#applied();
+      if (!this.#stalled.isEmpty) return true;
       nowMs = clock.monotonicMs();
       if (2 * nowMs - sinceMs <= deadlineMs) continue;
       if (this.#changed) this.#observe();
@@ -555,28 +557,11 @@ export class Partition implements ProposalTarget {
     return true;
   }
 
-  /** Returns false if one of them has to wait for a value. */
-  #applyEntries(entries: readonly LogEntry[]): boolean {
-    for (const entry of entries) {
-      const loading = this.#apply.prepare(entry);
-      if (loading !== undefined) {
-        this.#stalled = new StalledEntries(entries.slice(entries.indexOf(entry)), loading, () =>
-          this.wake(),
-        );
-        break;
-      }
-      this.#apply.entry(entry, this.#ownBatches);
-    }
-    this.#applied();
-    return this.#stalled === undefined;
-  }
-
   /** Takes no further entries in this turn, so that checkpoints and waiters cannot starve. */
-  #resume(stalled: StalledEntries): boolean {
-    if (!stalled.isLoaded || this.#stopped) return true;
-    this.#stalled = undefined;
-    stalled.end();
-    if (!this.#applyEntries(stalled.entries)) return true;
+  #resume(): boolean {
+    if (this.#stopped || !this.#stalled.maybeResume()) return true;
+    this.#applied();
+    if (!this.#stalled.isEmpty) return true;
     if (this.mayPropose) this.#propose();
     this.hasPendingWork = true;
     return false;
@@ -695,8 +680,8 @@ export class Partition implements ProposalTarget {
 
   #halt(): void {
     this.#stopped = true;
-    if (this.#stalled !== undefined) this.checkpointer.stop();
-    this.#stalled?.end();
+    if (!this.#stalled.isEmpty) this.checkpointer.stop();
+    this.#stalled.abandon();
     this.#parts.logClock.unwatch(this.#onTimeChange);
     this.#leadership?.end();
     this.#barriers.rejectAll(errorOf(stopped));
