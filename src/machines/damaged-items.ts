@@ -49,9 +49,9 @@ export function markDamaged(items: readonly ListedItem[], damageOf: DamageOf): v
   for (const item of items) {
     const damaged = damageOf(valuesOf(item));
     if (damaged === undefined) continue;
-    for (const name of ["payload", "result", "records", "signals"])
-      Reflect.deleteProperty(item, name);
-    Object.assign(item, { damaged });
+    for (const name of ["payload", "result", "signals"]) Reflect.deleteProperty(item, name);
+    // The library of 0.5.0 reads absent records as an empty list. With null, reading them throws.
+    Object.assign(item, { damaged }, item.records && { records: null });
   }
 }
 

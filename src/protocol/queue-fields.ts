@@ -206,7 +206,7 @@ const waitsFor = task
   .with({ help: "the leased task with the same key, until whose end this task is delayed" })
   .optional();
 export const damaged = text(
-  "why the values of this item cannot be read; they are then absent",
+  "why the values of this item cannot be read; they are then absent or null",
 ).optional();
 const wholeSizes = {
   payloadBytes: count("size of the whole payload; only in a preview").optional(),

@@ -273,7 +273,7 @@ export const sessionVerbs = defineVerbs(group, {
       ),
     },
     response: {
-      sessions: list(object({ ...info, records: records.optional(), signals, damaged })),
+      sessions: list(object({ ...info, records: records.orNull().optional(), signals, damaged })),
     },
     errors: ["NOKIND"],
   },

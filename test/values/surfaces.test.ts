@@ -110,6 +110,9 @@ for (const way of ways)
       assert.match(must(first?.lastError), /is damaged/);
       assert.throws(() => first?.records, damaged);
       await assert.rejects(jobs.get(must(first).session), damaged);
+      // The library of 0.5.0 would show absent records as an empty list.
+      const listed = await requests.call("session.list", { steps: true }, context);
+      assert.equal(listed.sessions[0]?.records, null);
     });
 
     test("a run with a damaged step fails, and another goes back over its values on disk", async () => {

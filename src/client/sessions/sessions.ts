@@ -1,4 +1,5 @@
 /** The public API for the sessions of one kind. */
+import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { present } from "../../base/present.ts";
 import { isDate } from "../../base/realm.ts";
@@ -332,8 +333,8 @@ export class Sessions<In, Out> {
 
   async #seen({ records = [], signals, ...info }: ListedSession): Promise<SeenSession<Out>> {
     const { values } = this.#definition;
-    if (info.damaged !== undefined)
-      return unreadable(info, info.damaged, ["records", "signals"]) as SeenSession<Out>;
+    if (records === null)
+      return unreadable(info, must(info.damaged), ["records", "signals"]) as SeenSession<Out>;
     const decoded = signals?.map(({ record, atMs }) =>
       withValue({ at: new Date(atMs) }, "record", () => values.decode(record)),
     );
