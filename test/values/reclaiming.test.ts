@@ -56,24 +56,25 @@ suite("P8: reclaiming the space of values", () => {
     assert.deepEqual(await world.damagedOf(upTo(40)), []);
   });
 
-  test("a full disk can be drained although every file has a value that stays", async () => {
-    const world = await ValueWorld.open({ diskReserveBytes: 4 * segmentBytes });
-    world.files.capacityBytes = 32 * segmentBytes;
-    const pushed: number[] = [];
-    const kept: number[] = [];
-    const full = await refusal(async () => {
-      for (const number of upTo(2_000)) {
-        await (number % 10 === 0 ? world.set([number]) : world.push([number]));
-        (number % 10 === 0 ? kept : pushed).push(number);
-      }
+  for (const segments of [4, 1, 0.5])
+    test(`a full disk with a reserve of ${segments} × a segment can be drained, although every file has a value that stays`, async () => {
+      const world = await ValueWorld.open({ diskReserveBytes: segments * segmentBytes });
+      world.files.capacityBytes = 32 * segmentBytes;
+      const pushed: number[] = [];
+      const kept: number[] = [];
+      const full = await refusal(async () => {
+        for (const number of upTo(2_000)) {
+          await (number % 10 === 0 ? world.set([number]) : world.push([number]));
+          (number % 10 === 0 ? kept : pushed).push(number);
+        }
+      });
+      assert.equal(full.code, "DISKFULL");
+      await world.restart();
+      await drain(world, pushed);
+      await world.rest();
+      await world.push(upTo(300));
+      assert.deepEqual(await world.damagedOf(kept), []);
     });
-    assert.equal(full.code, "DISKFULL");
-    await world.restart();
-    await drain(world, pushed);
-    await world.rest();
-    await world.push(upTo(300));
-    assert.deepEqual(await world.damagedOf(kept), []);
-  });
 
   test("a start reads no value file, and keeps references on without the option", async () => {
     const world = await ValueWorld.open();
