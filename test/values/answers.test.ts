@@ -101,7 +101,8 @@ suite("answers with values on disk", () => {
   test("P8: waiters get no more work while too many bytes wait to be read", () =>
     withLimits({ valuePendingMaxBytes: 1_000 }, async () => {
       const world = await ValueWorld.open();
-      await world.push([1, 2]);
+      // An unanswered pop still claims a task, so two tasks would leave none for the second pop.
+      await world.push([1, 2, 3]);
       world.readMs = 500;
       const pop = () => world.host.call("queue.pop", { queue: "q", waitMs: 60_000 });
       void pop();
@@ -117,8 +118,10 @@ suite("answers with values on disk", () => {
     await world.push([1, 2]);
     world.readMs = 500;
     const first = world.host.call("queue.pop", { queue: "q" });
+    // The ports close after the drain, so the answer must come first.
+    const answer = await world.clock.drive(Promise.race([first, world.node.drain()]));
+    assert.deepEqual(pluck(answer?.tasks ?? [], "payload"), [valueOf(1)]);
     await world.clock.drive(world.host.stop());
-    assert.deepEqual(pluck((await first).tasks, "payload"), [valueOf(1)]);
     await world.start();
     const second = world.host.call("queue.pop", { queue: "q" });
     await world.clock.advanceSettled(10);

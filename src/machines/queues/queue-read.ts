@@ -166,7 +166,6 @@ export class QueueReader {
       bytes += valueBytes(event);
       return events.push(event) < count && bytes < limits.takeMaxBytes;
     });
-
     const last = isAll ? newest : must(events.at(-1)).event;
     const page = { events, last, missed: last - after - events.length };
     const { answers } = this.#tables.context;
