@@ -227,7 +227,7 @@ export class FileKeeper {
   }
 
   #plan(count: Count): ValueFile[][] {
-    const { map, wal, clock, files, directory } = this.#parts;
+    const { map, wal, clock } = this.#parts;
     const nowMs = clock.monotonicMs();
     const uses = map.released.map((file) => {
       const mayCopy = !file.hasLogName && file.retryAtMs <= nowMs && !isDead(file);
@@ -236,10 +236,20 @@ export class FileKeeper {
     const plan = planPacks(uses, { segmentBytes: wal.segmentBytes, isDiskShort: this.isDiskShort });
     if (plan.length === 0) return [];
     // A pack must leave space for the log and the checkpoints.
-    const maxBytes = files.freeBytesSync(directory) / 2;
+    const maxBytes = this.#freeBytes() / 2;
     return plan
       .filter((sources) => sources.reduce((sum, { liveBytes }) => sum + liveBytes, 0) <= maxBytes)
       .map((sources) => sources.map(({ file }) => file));
+  }
+
+  /** An error must not escape into a timer. The log makes the same call, and reports it. */
+  #freeBytes(): number {
+    try {
+      return this.#parts.files.freeBytesSync(this.#parts.directory);
+    } catch (error) {
+      if (systemErrorCode(error) === undefined) throw error;
+      return 0;
+    }
   }
 
   async #replaceByPack(sources: Sources): Promise<void> {

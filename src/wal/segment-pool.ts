@@ -364,13 +364,18 @@ export class SegmentPool {
   }
 
   #failed(error: unknown): void {
-    if (isOutOfSpace(error) || isOutOfFiles(error)) {
-      this.#outOfSpace ||= isOutOfSpace(error);
-      this.#mayTry = false;
-      if (!this.#waitsForSpace) this.#rejectWaiter();
+    if (!isOutOfSpace(error) && !isOutOfFiles(error)) return this.#stopWith(error);
+    this.#outOfSpace ||= isOutOfSpace(error);
+    this.#mayTry = false;
+    if (!this.#waitsForSpace) this.#rejectWaiter();
+    try {
       this.#updateLevel();
-      return;
+    } catch (next) {
+      this.#stopWith(next);
     }
+  }
+
+  #stopWith(error: unknown): void {
     this.#stopped = true;
     this.#timer?.cancel();
     this.#rejectWaiter();

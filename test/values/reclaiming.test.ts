@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { keepAll, loseAll } from "../../simulator/crash-chooser.ts";
+import { PowerLossError } from "../../simulator/disk-error.ts";
 import type { SimulatedFileSystem } from "../../simulator/simulated-file-system.ts";
 import { valueFileBytes } from "../../simulator/values/value-host.ts";
 import { valueRun } from "../../simulator/values/value-run.ts";
@@ -75,6 +76,21 @@ suite("P8: reclaiming the space of values", () => {
       await world.push(upTo(300));
       assert.deepEqual(await world.damagedOf(kept), []);
     });
+
+  test("a failing check of the free space throws from no timer, and the log stops the node", async (t) => {
+    const world = await ValueWorld.open();
+    await world.set(upTo(100));
+    await world.turnOver();
+    await world.delete(others.slice(0, 20));
+    world.node.values.setDiskShort(true);
+    const check = t.mock.method(world.files, "freeBytesSync", () => {
+      throw new PowerLossError("statfs");
+    });
+    world.node.values.tick();
+    assert.equal(check.mock.callCount(), 1);
+    await world.rest();
+    assert.match(String(world.host.fatal), /statfs/);
+  });
 
   test("a start reads no value file, and keeps references on without the option", async () => {
     const world = await ValueWorld.open();

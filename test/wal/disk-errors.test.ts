@@ -1,6 +1,7 @@
 /** Disk errors in a running log: fatal ones are reported once, others are retried. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { PowerLossError } from "../../simulator/disk-error.ts";
 import { keepAll } from "../../simulator/crash-chooser.ts";
 import { copyOf, newDisk, openRun, segmentBytes, WalRun } from "./wal-disk.ts";
 
@@ -100,6 +101,19 @@ suite("P1, P7: write and sync errors are fatal", () => {
     disk.files.fail({ on: "sync", code: "EIO", path: /spare/ });
     await using run = await settledRun(disk);
     assert.equal(run.failures.length, 1);
+  });
+
+  test("a failing check of the free space after ENOSPC is fatal", async (t) => {
+    const { disk } = await withoutSpare();
+    disk.files.fail({ on: "write", code: "ENOSPC", path: /spare/ });
+    disk.files.onOperation = ({ kind, path }) => {
+      if (kind !== "create" || !path.includes("spare")) return;
+      t.mock.method(disk.files, "freeBytesSync", () => {
+        throw new PowerLossError("statfs");
+      });
+    };
+    await using run = await settledRun(disk);
+    assert.match(run.failures.join(), /statfs/);
   });
 });
 
