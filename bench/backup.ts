@@ -1,13 +1,14 @@
 /**
  * Backup and restore of 200 MB and of 2 GB, as commands against a server. While 64 clients
  * overwrite records, it compares the write rate and the server's peak memory with and without a
- * backup.
+ * backup. The time of a backup is compared with that of copying and syncing its file.
  *
  *     node --import tsx bench/backup.ts [--rounds 5] [--megabytes 2000] [--dir DIR]
  */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { rmSync } from "node:fs";
+import { copyFile, open } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
@@ -71,6 +72,17 @@ async function underLoad<T>({ server, count }: Filled, work: () => Promise<T>) {
   return { result, rate, peakBytes: load.peakBytes };
 }
 
+/** Resolves with the seconds that it takes to copy a file and sync the copy. */
+async function copyAndSync(file: string): Promise<number> {
+  const start = performance.now();
+  await copyFile(file, `${file}.copy`);
+  const copy = await open(`${file}.copy`, "r+");
+  await copy.sync().finally(() => copy.close());
+  const seconds = (performance.now() - start) / 1_000;
+  rmSync(`${file}.copy`);
+  return seconds;
+}
+
 async function measure(arena: Arena, filled: Filled) {
   const { server } = filled;
   const [file, data] = [join(arena.directory, "backup"), join(arena.directory, "restored")];
@@ -80,6 +92,7 @@ async function measure(arena: Arena, filled: Filled) {
   const alone = await underLoad(filled, () => sleep(1_000 * beside.result.seconds));
   rmSync(file);
   const backup = await backUp();
+  const copySeconds = await copyAndSync(file);
   const restore = await command(server, "restore", file, "--data", data);
   for (const path of [file, data]) rmSync(path, { recursive: true });
   return {
@@ -89,6 +102,8 @@ async function measure(arena: Arena, filled: Filled) {
     "peak memory of the command, MiB": beside.result.peakBytes / mebibyte,
     "backup under load, s": beside.result.seconds,
     "backup, s": backup.seconds,
+    "copy and sync, s": copySeconds,
+    "backup / copy and sync": backup.seconds / copySeconds,
     "restore, s": restore.seconds,
     "peak memory of the restore, MiB": restore.peakBytes / mebibyte,
   };
@@ -133,7 +148,9 @@ try {
     table.push([name, ...columns.map(spreadText), name.endsWith(", s") ? spreadText(ratios) : ""]);
   }
   console.log(markdownTable(table));
-  console.log("Targets: at most 128 MiB added, a write ratio of 0.5, ratios of time up to 12.");
+  console.log(
+    "Targets: at most 128 MiB added, a write ratio of 0.5, 3 × the copy, ratios of time up to 12.",
+  );
 } finally {
   await arena.close();
 }

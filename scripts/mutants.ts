@@ -54,6 +54,7 @@ const modes: Readonly<Record<string, readonly string[]>> = {
   members: ["--members"],
   placement: ["--placement"],
   store: ["--store"],
+  transfer: ["--transfers"],
   value: ["--values"],
 };
 

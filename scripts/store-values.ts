@@ -18,7 +18,7 @@ await world.call("queue.ack", { queue: "q", leases: [{ task, lease }], result: v
 const { session } = await world.call("session.new", { kind: "job", data: valueOf(4) });
 await world.call("session.signal", { session, data: valueOf(5) });
 for (const number of [6, 7]) {
-  world.node.values.setDiskShort(number === 6);
+  world.node.values.files.setDiskShort(number === 6);
   await world.set([number]);
   await world.turnOver();
 }

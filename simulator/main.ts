@@ -11,6 +11,7 @@
  *     npm run simulate -- --attempts --seeds 50     poison, throttling, outages, orderly restarts
  *     npm run simulate -- --members --seeds 50      bootstraps, wipes, removals and recoveries
  *     npm run simulate -- --placement --seeds 50    spread clusters grow, lose nodes and shrink
+ *     npm run simulate -- --transfers --seeds 50    values are sent, repaired and backed up
  *     npm run simulate -- --network streams         every run has this network, or `datagrams`
  *     npm run simulate -- --store --seeds 50        nodes on one database, instead of Raft
  *
@@ -26,6 +27,7 @@ import type { Topic, TraceLine } from "./cluster/trace.ts";
 import { type MemberReport, runMemberSeed } from "./members/member-run.ts";
 import { type PlacementReport, runPlacementSeed } from "./placement/placement-run.ts";
 import { type StoreReport, runStoreSeed } from "./store/store-run.ts";
+import { type TransferReport, runTransferSeed } from "./transfers/transfer-run.ts";
 
 const progressEveryMs = 15_000;
 /** The length and contents of the shortened trace. */
@@ -52,19 +54,20 @@ const { values } = parseArgs({
     lifecycle: { type: "boolean", default: false },
     members: { type: "boolean", default: false },
     placement: { type: "boolean", default: false },
+    transfers: { type: "boolean", default: false },
     store: { type: "boolean", default: false },
     documents: { type: "boolean", default: false },
   },
 });
 const first = Number(values.seed ?? 1);
 const count = values.seeds === undefined ? Infinity : Number(values.seeds);
-const { documents, handlers, attempts, lifecycle, members, placement, store } = values;
+const { documents, handlers, attempts, lifecycle, members, placement, transfers, store } = values;
 const network = (["streams", "datagrams"] as const).find((one) => one === values.network);
 if (network !== values.network)
   throw new Error(`--network is streams or datagrams, not ${values.network}`);
 const runOnOwnLog = placement ? runPlacementSeed : members ? runMemberSeed : runSeed;
-const run = store ? runStoreSeed : runOnOwnLog;
-const modes = { documents, handlers, attempts, lifecycle, members, placement, store };
+const run = store ? runStoreSeed : transfers ? runTransferSeed : runOnOwnLog;
+const modes = { documents, handlers, attempts, lifecycle, members, placement, transfers, store };
 const wanted = [
   ...Object.entries(modes).flatMap(([name, isOn]) => (isOn ? ` --${name}` : [])),
   network === undefined ? "" : ` --network ${network}`,
@@ -108,8 +111,14 @@ const numbers = [
   "reclaimsAfterDeaths",
   "leasesAcrossMoves",
   "leasesOfDeadGateways",
+  "interruptions",
+  "repairs",
   "undecided",
-] as const satisfies readonly (keyof (SeedReport & StoreReport & MemberReport & PlacementReport))[];
+] as const satisfies readonly (keyof (SeedReport &
+  StoreReport &
+  MemberReport &
+  PlacementReport &
+  TransferReport))[];
 const totals = new Map<string, number>();
 const clock = new SystemClock();
 const startedMs = clock.monotonicMs();

@@ -167,6 +167,8 @@ export class NodeSimulation {
       name: "simulated",
       walSegmentBytes: this.options.segmentBytes,
       diskReserveBytes: 2 ** 28,
+      // The model is compared with the rows. simulator/values has the crashes with references.
+      values: { minBytes: Infinity },
     }).then((node) => this.#adopt(node));
     try {
       await this.clock.drive(opening);

@@ -1,5 +1,5 @@
 /**
- * With TRUBA_TEST_VALUES=1,0 every standalone node of this process keeps all values on its disk,
+ * With TRUBA_TEST_VALUES=1,0 every node of this process keeps all values in its log,
  * without a cache. So the ordinary suites test that every surface can wait for a read.
  */
 import { Node } from "../src/node/node.ts";
@@ -8,17 +8,10 @@ import { mutate } from "./mutate.ts";
 
 const values = testValueOptions(process.env);
 
-export const hasValuesOnDisk = values !== undefined;
-
-if (hasValuesOnDisk)
+if (values !== undefined)
   mutate(
     Node,
     "open",
     (open) => (environment, options) =>
-      open(
-        environment,
-        (options.log ?? options.cluster) === undefined
-          ? { ...options, values: options.values ?? values }
-          : options,
-      ),
+      open(environment, { ...options, values: options.values ?? values }),
   );

@@ -112,10 +112,7 @@ export const suites = {
     variables: "TRUBA_TEST_GATEWAY=1",
   },
   "values-on-disk": {
-    // Backups refuse such values.
-    files: testFiles(["test/server/", "test/client/", "test/cli/repl/", "test/delivery/"]).filter(
-      (file) => !file.includes("restore"),
-    ),
+    files: testFiles(["test/server/", "test/client/", "test/cli/repl/", "test/delivery/"]),
     variables: "TRUBA_TEST_VALUES=1,0",
   },
   suites: { files: testFiles().filter(hasLongRound), variables: "TEST_ROUND=long" },
@@ -145,6 +142,7 @@ export const simulations = {
   placement: { flags: "--placement", share: 3, fullSeeds: 1_000 },
   members: { flags: "--members", share: 2, fullSeeds: 1_000 },
   store: { flags: "--store", share: 2, fullSeeds: 1_000 },
+  transfers: { flags: "--transfers", share: 1, fullSeeds: 1_000 },
   lifecycle: { flags: "--lifecycle", share: 1, fullSeeds: 300 },
   "simulate-attempts": { flags: "--attempts", share: 1, fullSeeds: 300 },
   "simulate-handlers": { flags: "--handlers", share: 1, fullSeeds: 300 },

@@ -81,5 +81,5 @@ export const slowUnitFiles = filesOf(`
   client/http/reclaim client/queues/keys server/health
   server/members server/redis-habits server/spread-status server/takes server/transcripts
   simulator/cluster simulator/documents simulator/handlers simulator/store simulator/workload
-  state/checkpoint-store-crash stored values/reclaiming wal/crash-points wal/retire
+  state/checkpoint-store-crash stored values/cluster values/reclaiming wal/crash-points wal/retire
 `);

@@ -17,6 +17,7 @@ import { Node } from "../../src/node/node.ts";
 import { SimulatedClock } from "../simulated-clock.ts";
 import { SimulatedFileSystem } from "../simulated-file-system.ts";
 import { SimulatedNetwork } from "../simulated-network.ts";
+import { auditValues } from "../values/value-audit.ts";
 import type { Cluster } from "./cluster.ts";
 import { drawInterval, pick } from "./swarm.ts";
 import { Violation } from "./violation.ts";
@@ -101,7 +102,9 @@ export class Backups {
           faults.push(new Violation(id, `${of} with digest ${digest}; the log had ${known}`));
       },
     });
-    await clock.drive(unpacking);
+    const { damagedValues } = await clock.drive(unpacking);
+    if (damagedValues > 0 && must(this.#cluster.machines[host]).rots === 0)
+      throw new Violation(-1, `Backup: that of h${host} has ${damagedValues} damaged values`);
     if (faults[0] !== undefined) throw faults[0];
   }
 
@@ -124,7 +127,11 @@ export class Backups {
   }
 
   /** Starts the restored node, checks it, and returns a summary of its contents. */
-  async #restoredState({ environment, clock, files }: ReturnType<typeof machine>): Promise<string> {
+  async #restoredState({
+    environment,
+    clock,
+    files,
+  }: ReturnType<typeof restoreMachine>): Promise<string> {
     files.failAfter(Infinity);
     const { network } = environment;
     const cluster = { version: "1", secret: undefined, admits: () => true, network };
@@ -149,6 +156,7 @@ export class Backups {
       if (stack.queues.totals.leased + stack.sessions.totals.active > 0)
         throw new Violation(id, "Restore: a lease or an epoch of the old cluster is still valid");
     }
+    await clock.drive(auditValues(node));
     const texts = node.partitions.map(({ stack }) => `${stack.records.count} records`);
     for (const { name } of node.documents.stored) {
       await clock.drive(node.documents.read(name));
@@ -162,16 +170,16 @@ export class Backups {
     return texts.join(", ");
   }
 
-  #machine(): ReturnType<typeof machine> {
-    return machine(this.#random);
+  #machine(): ReturnType<typeof restoreMachine> {
+    return restoreMachine(this.#random);
   }
 }
 
 /** Creates a machine with its own clock and an empty directory. */
-function machine(random: Random) {
+export function restoreMachine(random: Random) {
   const clock = new SimulatedClock();
   const files = new SimulatedFileSystem({ clock, directories: [directory] });
   const network = new SimulatedNetwork({ clock, random });
   const environment: Environment = { clock, random, files, network, logger: silentLogger };
-  return { environment, clock, files };
+  return { environment, clock, files, directory };
 }

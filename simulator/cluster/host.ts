@@ -19,6 +19,7 @@ import { type Operation, operationNumbers } from "../disk-faults.ts";
 import { SimulationError } from "../node-state.ts";
 import { type DiskClock, SimulatedFileSystem } from "../simulated-file-system.ts";
 import { type SimulatedHost, SimulatedNetwork } from "../simulated-network.ts";
+import { auditValues, damageReport } from "../values/value-audit.ts";
 import type { Directory } from "./directory.ts";
 import { HostClock } from "./host-clock.ts";
 import type { Paths } from "./network/paths.ts";
@@ -142,7 +143,7 @@ export class Host {
       random: new SeededRandom(random.u32()),
       files: this.files,
       network: new SimulatedNetwork({ clock, random: new SeededRandom(1) }),
-      logger: silentLogger,
+      logger: { ...silentLogger, error: (_, text) => this.#complained(incarnation, text) },
     };
     Node.open(environment, {
       dataDirectory,
@@ -269,6 +270,14 @@ export class Host {
     node.onFatal((error) => this.#stoppedItself(incarnation, error));
     this.#world.trace.say("host", -1, `h${this.number} open`);
     this.#world.opened(this);
+    // A value that cannot be read is logged.
+    auditValues(node).catch(() => {});
+  }
+
+  #complained(incarnation: number, text: string): void {
+    if (incarnation !== this.#incarnation || !this.files.alive || this.rots > 0) return;
+    if (damageReport.test(text))
+      this.#world.violate(new SimulationError(`P7: the sound host ${this.number} says: ${text}`));
   }
 
   #failedToOpen(incarnation: number, error: unknown): void {

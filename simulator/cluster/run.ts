@@ -3,6 +3,7 @@ import { firstLevel, maxLevel } from "../../src/base/feature-level.ts";
 import type { SimulationError } from "../node-state.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { SimulatedClock } from "../simulated-clock.ts";
+import { cacheAllValues, drawValueLimits, requireValues } from "../values/value-audit.ts";
 import { Violation } from "./violation.ts";
 import { Backups } from "./backups.ts";
 import { ClientClock } from "./workloads/client-clock.ts";
@@ -75,7 +76,8 @@ export interface RunOptions {
 export async function runSeed(seed: number, options: RunOptions = {}): Promise<SeedReport> {
   const random = new SeededRandom(seed);
   const drawn = drawSwarm(random, new SeededRandom(seed ^ 0x51ce), options.network);
-  const fitted = ownLoadOf(options)?.swarmOf(drawn) ?? drawn;
+  const shaped = ownLoadOf(options)?.swarmOf(drawn) ?? drawn;
+  const fitted = { ...shaped, limits: { ...drawValueLimits(seed), ...shaped.limits } };
   const swarm = options.adjust?.(fitted) ?? fitted;
   return withLimits(swarm.limits, () => runSwarm(seed, random, swarm, options));
 }
@@ -170,12 +172,15 @@ async function play(cluster: Cluster, workload: Workload, backups?: Backups): Pr
   await cluster.documents?.require();
   const drills = new Drills(cluster);
   await drills.settle();
+  const nodes = () => cluster.machines.flatMap(({ node }) => node ?? []);
+  const world = { nodes, pass: (ms: number) => cluster.pass(ms) };
+  await cacheAllValues(world);
   await new Steadiness(cluster).require();
   const { undecided } = workload.check();
   await drills.require();
   await drills.settle();
-  const nodes = () => cluster.machines.flatMap(({ node }) => node ?? []);
-  await requireLogTurnover({ nodes, pass: (ms) => cluster.pass(ms) }, cluster.random);
+  await requireValues(world);
+  await requireLogTurnover(world, cluster.random);
   await requirePartialFailure(cluster);
   await cluster.documents?.drill();
   await backups?.require();

@@ -5,7 +5,7 @@ import type { Environment } from "../../src/base/environment.ts";
 import { TrubaError, errorText } from "../../src/base/errors.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import type { Address } from "../../src/base/network/network.ts";
-import type { Random } from "../../src/base/random.ts";
+import { type Random, randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import type { ClusterOptions } from "../../src/cluster/cluster-parts.ts";
 import { Node, type NodeOptions } from "../../src/node/node.ts";
@@ -15,6 +15,7 @@ import type { Trace } from "../cluster/trace.ts";
 import { ProcessClock } from "../process-clock.ts";
 import { SimulatedFileSystem } from "../simulated-file-system.ts";
 import type { SimulatedNetwork } from "../simulated-network.ts";
+import { damageReport } from "../values/value-audit.ts";
 
 const usualDirectory = "/srv/data";
 export const walSegmentBytes = 65_536;
@@ -52,6 +53,10 @@ export class MemberHost {
   options: HostOptions = {};
   files: SimulatedFileSystem;
   dataDirectory = usualDirectory;
+  /** The longest that a read or a sync of its disk takes. */
+  diskMaxMs = 0;
+  /** Whether its value files were damaged on purpose. */
+  hasDamage = false;
   /** Why the last process exited with code 2. */
   refusal: string | undefined;
   /** The last process stopped because its node was removed. */
@@ -158,6 +163,8 @@ export class MemberHost {
       if (this.#process !== process) return;
       this.warnings.push(`${text} ${JSON.stringify(fields)}`);
       this.#say(must(this.warnings.at(-1)));
+      if (damageReport.test(text) && !this.hasDamage)
+        this.#world.failed(this, this.warnings.at(-1));
     };
     const random = new SeededRandom(this.#world.random.u32());
     const logger = { ...silentLogger, warn, error: warn };
@@ -201,7 +208,7 @@ export class MemberHost {
   }
 
   #newDisk(): SimulatedFileSystem {
-    const { time } = this.#world;
+    const { time, random } = this.#world;
     const present = (): Clock => this.#process?.clock ?? time;
     return new SimulatedFileSystem({
       clock: {
@@ -212,6 +219,10 @@ export class MemberHost {
         elapse: () => {},
       },
       directories: ["/srv"],
+      latencyMs: ({ kind }) =>
+        this.diskMaxMs > 0 && /^(read|sync)/.test(kind)
+          ? randomBelow(random, this.diskMaxMs + 1)
+          : 0,
     });
   }
 

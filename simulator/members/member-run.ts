@@ -3,9 +3,11 @@ import { must } from "../../src/base/assert.ts";
 import { randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { type RunOptions, type SeedReport, describe } from "../cluster/run.ts";
+import { withLimits } from "../cluster/small-limits.ts";
 import { pick } from "../cluster/swarm.ts";
 import { requireLogTurnover } from "../cluster/checkers/log-turnover.ts";
 import { Violation } from "../cluster/violation.ts";
+import { drawValueLimits } from "../values/value-audit.ts";
 import { MemberLoad } from "./member-load.ts";
 import { MemberWorld } from "./member-world.ts";
 import { Operator, type OperatorParts } from "./operator.ts";
@@ -26,7 +28,8 @@ export async function runMemberSeed(
   const outages = new Outages(world, fork());
   const parts = { world, random: fork(), outages, load: new MemberLoad(world, fork()) };
   const operator = new Operator(parts);
-  const violation = await play(operator, parts).then(() => undefined, describe);
+  const playing = withLimits(drawValueLimits(seed), () => play(operator, parts));
+  const violation = await playing.then(() => undefined, describe);
   const { trace, time, deaths } = world;
   return {
     seed,

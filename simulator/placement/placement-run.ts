@@ -14,6 +14,7 @@ import { pick, recordLimits } from "../cluster/swarm.ts";
 import { Workload } from "../cluster/workloads/workload.ts";
 import { MemberWorld } from "../members/member-world.ts";
 import { type OutageKind, Outages } from "../members/outages.ts";
+import { cacheAllValues, drawValueLimits } from "../values/value-audit.ts";
 import { Consumer, consumedKind } from "./consumer.ts";
 import { Holder, heldKind } from "./holder.ts";
 import { Lister, lastingKind } from "./lister.ts";
@@ -63,7 +64,8 @@ export async function runPlacementSeed(
   const outages = new Outages(world, new SeededRandom(random.u32()));
   const scene = { shape, world, outages, counts: newCounts(), tags: tagsOf(shape.partitions) };
   const load = { reads: 0, writes: 0, undecided: 0 };
-  const violation = await withLimits(shape.limits, () => play(scene, random)).then(
+  const drawn = { ...drawValueLimits(seed), ...shape.limits };
+  const violation = await withLimits(drawn, () => play(scene, random)).then(
     (counts) => void Object.assign(load, counts),
     describe,
   );
@@ -109,9 +111,10 @@ async function play(scene: Scene, random: Random): Promise<object> {
   await untilAll(scene, probes, "ended");
   await outages.until("all requests are answered, and all work is drained", () => isDrained, 0);
   await operator.settle();
+  const nodes = () => outages.members.map(({ node }) => must(node));
+  await cacheAllValues({ nodes, pass: (ms) => world.pass(ms) });
   await outages.until("the replicas of each partition are equal", () => areEqual(scene), 0);
   const { undecided } = workload.check();
-  const nodes = () => outages.members.map(({ node }) => must(node));
   await requireLogTurnover({ nodes, pass: (ms) => world.pass(ms) }, random);
   outages.note(Infinity);
   await new PartialFailure(world.failureWorld(outages.members), random).require();

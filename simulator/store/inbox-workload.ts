@@ -86,7 +86,8 @@ export class InboxWorkload {
     // The last attempt of a row may be older than the queue.
     const isValidRejection = ({ target, error = "" }: TableRow): boolean =>
       target === full
-        ? /^(QUEUEFULL|NOQUEUE) /.test(error) && tasksOf(node, full).length === fullSize
+        ? /^(QUEUEFULL|NOQUEUE) /.test(error) &&
+          machineOf(node, full)?.read("queue.count", { queue: full }).waiting === fullSize
         : error.startsWith(`${hopeless[target]} `);
     return rows.every(isValidRejection);
   }
@@ -103,7 +104,7 @@ export class InboxWorkload {
     };
     for (const queue of queues)
       for (const { payload } of tasksOf(node, queue)) count(queue, must(payload));
-    for (const { records } of sessionsOf(node)) count(sessionTarget, must(records[0]));
+    for (const { records } of sessionsOf(node)) count(sessionTarget, must(records()[0]));
     for (const { id, number, target } of accepted)
       for (const payload of must(this.#payloads.get(id))) {
         const key = `${payload} in ${target}`;
@@ -268,6 +269,9 @@ function sessionsOf({ partitions }: Node) {
     .flatMap(({ stack: { sessions } }) =>
       sessions
         .read("session.list", request)
-        .sessions.map(({ session }) => sessions.read("session.get", { session })),
+        .sessions.map(({ session }) => ({
+          session,
+          records: () => sessions.read("session.get", { session }).records,
+        })),
     );
 }

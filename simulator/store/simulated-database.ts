@@ -13,12 +13,16 @@ import type {
   StoreEntry,
 } from "../../src/log/log-store.ts";
 import type { PiecePlace, StoredCheckpoint } from "../../src/log/stored-checkpoints.ts";
+import type { FoundValues, LiveRange, LogPoint } from "../../src/log/stored-values.ts";
+import { type Reference, referenceKey } from "../../src/values/reference.ts";
 import { SimulatedInbox } from "./simulated-inbox.ts";
+import { KeptValues, valueIn } from "./simulated-values.ts";
 
 interface LogTables {
-  /** By position, from 0. Those below `first` count as deleted. */
+  /** By position, from 0. Those below `first` count as deleted, unless they are kept. */
   readonly entries: StoreEntry[];
   first: number;
+  kept?: KeptValues | undefined;
   /** The standby has the entries up to here. */
   replicated: number;
   checkpoint: StoredCheckpoint | undefined;
@@ -180,7 +184,7 @@ export class SimulatedDatabase {
       if (checkpoint?.files.some((file) => file.key === key) !== true) files.delete(key);
   }
 
-  commitCheckpoint(id: number, checkpoint: StoredCheckpoint): boolean {
+  commitCheckpoint(id: number, checkpoint: StoredCheckpoint, keepsValues = false): boolean {
     const log = must(this.#logs[id]);
     const { position, mark, files } = checkpoint;
     const replaced = log.checkpoint?.position ?? 0;
@@ -191,10 +195,37 @@ export class SimulatedDatabase {
     for (const key of log.files.keys())
       if (!files.some((file) => file.key === key)) log.files.delete(key);
     log.checkpoint = checkpoint;
+    if (keepsValues) log.kept ??= new KeptValues();
+    for (const entry of log.entries.slice(Math.max(log.first, 1), replaced))
+      log.kept?.entries.set(entry.position, entry);
     log.first = Math.max(replaced, 1);
     // A standby that has this commit has all earlier ones.
     if (position > log.replicated) this.replicate();
     return true;
+  }
+
+  readValues(state: LogPoint, references: readonly Reference[]): FoundValues {
+    const { checkpoint, kept } = this.tables(state.log);
+    const values = references.map((reference) => {
+      const entry = this.#entryAt(state.log, reference.position);
+      if (entry !== undefined) return valueIn(entry.batch, reference);
+      return kept?.pieces.get(referenceKey(reference))?.bytes;
+    });
+    const hasPoint = this.#entryAt(state.log, state.position)?.mark === state.mark;
+    return { hasPoint, checkpoint: checkpoint?.position ?? 0, values };
+  }
+
+  reclaim({ log, position, mark }: LogPoint, range: LiveRange): number | undefined {
+    const { checkpoint, first, kept } = this.tables(log);
+    const upTo = Math.min(range.upTo, position - 1, first - 1);
+    if (upTo <= range.after || (checkpoint?.position ?? 0) < position) return undefined;
+    if (this.#entryAt(log, position)?.mark !== mark) return undefined;
+    return kept?.reclaim({ ...range, upTo });
+  }
+
+  #entryAt(log: number, position: number): StoreEntry | undefined {
+    const { entries, first, kept } = this.tables(log);
+    return position >= first ? entries[position] : kept?.entries.get(position);
   }
 }
 
@@ -202,6 +233,7 @@ function restored(log: LogTables): LogTables {
   return {
     ...log,
     entries: [...log.entries],
+    kept: log.kept && new KeptValues(log.kept),
     replicated: log.entries.length - 1,
     files: new Map([...log.files].map(([key, pieces]) => [key, new Map(pieces)])),
   };

@@ -14,6 +14,7 @@ import type {
   StoreCluster,
 } from "../../src/log/log-store.ts";
 import type { PiecePlace, StoredCheckpoint } from "../../src/log/stored-checkpoints.ts";
+import type { StoredValues } from "../../src/log/stored-values.ts";
 import type { SimulatedDatabase } from "./simulated-database.ts";
 
 /** Shared by all connections; the run changes it. */
@@ -52,6 +53,12 @@ export class SimulatedStore implements LogStore {
     page: (after) => this.#call(() => this.#database.inbox.page(after)),
     onNews: (listener) => this.#listen(this.#database.inbox.listeners, listener),
     summary: () => this.#call(() => this.#database.inbox.summary()),
+  };
+  readonly values: StoredValues = {
+    isUsable: true,
+    read: (state, references) => this.#call(() => this.#database.readValues(state, references)),
+    keptBytes: (log) => this.#call(() => this.#database.tables(log).kept?.bytes ?? 0),
+    reclaim: (checkpoint, range) => this.#call(() => this.#database.reclaim(checkpoint, range)),
   };
   /** No call gets through. */
   isCut = false;
@@ -142,8 +149,8 @@ export class SimulatedStore implements LogStore {
     return this.#call(() => this.#database.dropFiles(log, keys));
   }
 
-  commitCheckpoint(log: number, checkpoint: StoredCheckpoint): Promise<boolean> {
-    return this.#call(() => this.#database.commitCheckpoint(log, checkpoint));
+  commitCheckpoint(log: number, checkpoint: StoredCheckpoint, keeps?: boolean): Promise<boolean> {
+    return this.#call(() => this.#database.commitCheckpoint(log, checkpoint, keeps));
   }
 
   close(): void {

@@ -11,6 +11,7 @@ import type { Trace } from "../cluster/trace.ts";
 import { Violation } from "../cluster/violation.ts";
 import type { SimulationError } from "../node-state.ts";
 import type { SimulatedClock } from "../simulated-clock.ts";
+import { auditValues, damageReport } from "../values/value-audit.ts";
 import { SimulatedDatabase } from "./simulated-database.ts";
 import type { StoreWeather } from "./simulated-store.ts";
 import { StoreHost, type StoreWorld } from "./store-host.ts";
@@ -115,6 +116,10 @@ export class StoreCluster implements ClusterPort, StoreWorld {
     this.#seen.set(node, seen);
     for (const replica of node.partitions) {
       const { id, position } = replica;
+      // Its log is ahead of its state, so the mark is not that of this position.
+      if (node.store?.logs[id]?.point.position !== position) continue;
+      if (seen[id]?.replica !== replica)
+        auditValues(node).catch((error: Violation) => this.violate(error));
       if (seen[id] !== undefined && seen[id].replica !== replica) this.counts.snapshots++;
       else if (seen[id]?.position === position) continue;
       seen[id] = { replica, position };
@@ -126,7 +131,8 @@ export class StoreCluster implements ClusterPort, StoreWorld {
     this.trace.say("host", -1, `h${host.number}: ${text}`);
     const isLoss = text.startsWith("the database has lost");
     if (isLoss) this.counts.losses++;
-    if ((isLoss && this.weather.isSynchronous) || text.startsWith("replicas have diverged"))
+    const isForbidden = text.startsWith("replicas have diverged") || damageReport.test(text);
+    if ((isLoss && this.weather.isSynchronous) || isForbidden)
       this.violate(new Violation(-1, `host ${host.number} says: ${text}`));
   }
 

@@ -3,6 +3,7 @@
  * asynchronous standby acknowledged writes may vanish, so the clients' histories are not judged.
  */
 import { must } from "../../src/base/assert.ts";
+import { limits } from "../../src/base/limits.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { markOfToken } from "../../src/log/store-token.ts";
 import type { Partition } from "../../src/partition/partition.ts";
@@ -13,6 +14,7 @@ import { Trace } from "../cluster/trace.ts";
 import { Violation } from "../cluster/violation.ts";
 import { Workload } from "../cluster/workloads/workload.ts";
 import { SimulatedClock } from "../simulated-clock.ts";
+import { cacheAllValues, drawValueLimits, requireValues } from "../values/value-audit.ts";
 import { InboxWorkload } from "./inbox-workload.ts";
 import { StoreCluster } from "./store-cluster.ts";
 import { drawStoreSwarm } from "./store-swarm.ts";
@@ -32,7 +34,8 @@ export async function runStoreSeed(
   { onLine }: Pick<RunOptions, "onLine"> = {},
 ): Promise<StoreReport> {
   const random = new SeededRandom(seed);
-  const swarm = drawStoreSwarm(random);
+  const drawn = drawStoreSwarm(random);
+  const swarm = { ...drawn, limits: { ...drawValueLimits(seed), ...drawn.limits } };
   const time = new SimulatedClock();
   const trace = new Trace(() => time.monotonicMs(), onLine);
   trace.say("fault", -1, `seed ${seed}: ${JSON.stringify(swarm)}`);
@@ -76,18 +79,28 @@ async function play(
   cluster.heal();
   inbox.drain();
   await until(cluster, "all nodes serve the database's log", () => allServe(cluster));
-  await checkInbox(cluster, inbox);
+  const nodes = () => cluster.machines.flatMap(({ node }) => node ?? []);
+  const world = { nodes, pass: (ms: number) => cluster.pass(ms) };
+  await checkInbox(cluster, inbox, () => cacheAllValues(world));
   let isStopped = false;
   void workload.stop().then(() => (isStopped = true));
   await until(cluster, "every operation is answered", () => isStopped);
+  await until(cluster, "all nodes have caught up", () => isConverged(cluster));
+  await cacheAllValues(world);
   await until(cluster, "all states are equal", () => isConverged(cluster));
   const undecided = cluster.weather.isSynchronous ? workload.check().undecided : 0;
   must(cluster.machines[0]).die("wipe");
   await until(cluster, "a node with an empty disk has the same state", () => isConverged(cluster));
+  await requireValues(world);
+  await until(cluster, "the database has reclaimed its dead values", () => isReclaimed(cluster));
   return undecided;
 }
 
-async function checkInbox(cluster: StoreCluster, inbox: InboxWorkload): Promise<void> {
+async function checkInbox(
+  cluster: StoreCluster,
+  inbox: InboxWorkload,
+  cacheValues: () => Promise<void>,
+): Promise<void> {
   const { database } = cluster;
   await until(cluster, "the inbox holds only rows that cannot be accepted", () => inbox.isDrained);
   const { ends } = database;
@@ -98,6 +111,7 @@ async function checkInbox(cluster: StoreCluster, inbox: InboxWorkload): Promise<
     "a node has applied the pushes of the inbox",
     () => cluster.nodeOn(0)?.partitions.every(hasAll) === true,
   );
+  await cacheValues();
   inbox.check(must(cluster.nodeOn(0)));
   inbox.clean();
   await until(cluster, "no refusal of the inbox stays in the state", () => inbox.isClean);
@@ -115,6 +129,15 @@ function allServe({ machines, database }: StoreCluster): boolean {
         ledTerm > 0 &&
         database.tables(id).entries[position]?.mark === markOfToken(log.status().token),
     ),
+  );
+}
+
+function isReclaimed({ database, machines }: StoreCluster): boolean {
+  return machines.some(({ node }) =>
+    node?.partitions.every(({ id, stack, checkpointer }) => {
+      const slackBytes = checkpointer.runBytes + limits.storeCheckpointBytes;
+      return (database.tables(id).kept?.bytes ?? 0) <= 2 * stack.values.liveBytes + slackBytes;
+    }),
   );
 }
 

@@ -206,7 +206,7 @@ class Run {
   /** Copies every sparse file, and restarts. A load counts the live bytes anew. */
   async #changeLayout(host: ValueHost): Promise<ValueHost> {
     const before = summaryOf(host);
-    host.node.values.setDiskShort(true);
+    host.node.values.files.setDiskShort(true);
     await this.#clock.drive(host.node.checkpoint());
     await this.#clock.advanceSettled(5_000);
     await this.#clock.drive(host.stop());

@@ -512,6 +512,12 @@ export const limits = {
   confirmSilenceMaxMs: 60_000,
 
   // Values on disk (internal)
+  /** A value of at least this size stays in the log instead of in memory. */
+  referenceMinBytes: 512,
+  /** A block of values for a peer or a backup ends with the value that reaches this size. */
+  valueBlockBytes: 1_048_576,
+  /** References that a transfer or backup sorts at once, at about 50 bytes of memory each. */
+  valueWindowCount: 1_000_000,
   /** The cache of values has at least this size, or a sixteenth of a smaller memory limit. */
   valueCacheMinBytes: 16_777_216,
   /** Its size without a memory limit. */
@@ -742,6 +748,8 @@ export const limits = {
   storeCheckpointBytes: 16_777_216,
   /** Checkpoint data stored in one database row. */
   storePieceBytes: 1_048_576,
+  /** Live values that a node names in one request to delete the dead ones between them. */
+  storeReclaimCount: 2_048,
   /** Largest table that a node vacuums after a checkpoint. Vacuuming delays its heartbeats. */
   storeVacuumMaxBytes: 1_073_741_824,
   /** Maximum time that a checkpoint is deferred for a node that is catching up. */

@@ -4,13 +4,20 @@
  * acknowledges each section with `taken`, which provides flow control. Any failure closes the
  * connection, and Raft starts the transfer again.
  *
- *     raft (the snapshot message)   manifest   { file (its name)   piece … } …   end
+ *     raft (the snapshot message)   manifest   { file (its name)   piece … } …   values …   end
+ *
+ * Two acknowledgements carry a position, with which a transfer resumes. That of the message has the
+ * oldest checkpoint that the receiver accepts. That of the manifest says up to where it has values.
  */
+import { must } from "../base/assert.ts";
 import { delay } from "../base/time/clock.ts";
 import type { Environment } from "../base/environment.ts";
 import { TrubaError, errorText } from "../base/errors.ts";
+import { exportedBytesOf } from "../partition/exported-partition.ts";
+import { stateOfManifest } from "../partition/manifest-state.ts";
 import { decodeMessage } from "../raft/message-codec.ts";
 import type { Message, ReplicaId } from "../raft/vocabulary.ts";
+import type { ValueReceiver } from "../values/incoming-values.ts";
 import type { ClusterNode } from "./cluster-parts.ts";
 import { sectionKinds } from "./frames.ts";
 import type { Link } from "./link.ts";
@@ -126,20 +133,22 @@ export class Checkpoints {
     };
     link.enqueue(partition, message);
     link.flush();
-    await awaitAck();
-    const exported = await this.#node.exportCheckpoint(partition);
-    const totalBytes = exported.files.reduce((sum, { bytes }) => sum + bytes, 0);
+    const exported = await this.#node.exportCheckpoint(partition, positionIn(await awaitAck()));
     let sentBytes = 0;
+    const sendBytes = async (kind: number, body: Buffer): Promise<void> => {
+      await sendSection(kind, body);
+      sentBytes += body.length;
+      const share = Math.min(1, sentBytes / exportedBytesOf([exported]));
+      this.#sending.set(keyOf(partition, message.to), share);
+    };
     try {
-      await sendSection(sectionKinds.manifest, exported.manifest);
+      const after = positionIn(await sendSection(sectionKinds.manifest, exported.manifest));
       for (const { name, bytes } of exported.files) {
         await sendSection(sectionKinds.file, name);
-        for (let at = 0; at < bytes; at += pieceBytes) {
-          await sendSection(sectionKinds.piece, await exported.read(name, at, pieceBytes));
-          sentBytes += Math.min(pieceBytes, bytes - at);
-          this.#sending.set(keyOf(partition, message.to), sentBytes / totalBytes);
-        }
+        for (let at = 0; at < bytes; at += pieceBytes)
+          await sendBytes(sectionKinds.piece, await exported.read(name, at, pieceBytes));
       }
+      for await (const block of exported.values(after)) await sendBytes(sectionKinds.values, block);
     } finally {
       exported.release();
     }
@@ -148,8 +157,9 @@ export class Checkpoints {
 
   async #read(link: Link, next: () => Promise<Section>): Promise<void> {
     const node = this.#node;
-    const more = (): Promise<Section> => {
-      link.send(sectionKinds.taken);
+    const { incoming } = node.values.files;
+    const more = (position?: number): Promise<Section> => {
+      link.send(sectionKinds.taken, position?.toString());
       return next();
     };
     const { partition, body } = await next();
@@ -159,23 +169,38 @@ export class Checkpoints {
     if (node.groups[partition]?.replica !== message.to || this.#receiving.has(partition)) return;
     const receiver = node.receiveCheckpoint(partition);
     this.#receiving.add(partition);
+    let values: ValueReceiver | undefined;
     try {
-      await receiver.begin((await more()).body);
+      const manifest = (await more(incoming.minPosition(partition))).body;
+      await receiver.begin(manifest);
+      const { position } = stateOfManifest(manifest, "the received manifest", partition);
+      // Raft rejects a checkpoint that the replica has passed, so it needs no values.
+      if (position > must(node.partitions[partition]).position)
+        values = incoming.receive(partition, position);
       let name = "";
-      for (let part = await more(); part.kind !== sectionKinds.end; part = await more()) {
+      let part = await more(values?.after ?? position);
+      for (; part.kind !== sectionKinds.end; part = await more()) {
         if (part.kind === sectionKinds.file) name = part.body.toString();
+        else if (part.kind === sectionKinds.values) await values?.write(part.body);
         else await receiver.write(name, part.body);
       }
+      await values?.finish();
       if (await node.installCheckpoint(partition, await receiver.finish(), message)) {
         this.installed++;
         this.#environment.logger.debug({ partition }, "installed checkpoint from the leader");
       }
       link.send(sectionKinds.taken);
     } finally {
+      await values?.end();
       await receiver.abandon();
       this.#receiving.delete(partition);
     }
   }
+}
+
+/** Versions before 0.6.0 send no body, which counts as 0. */
+function positionIn({ body }: Section): number {
+  return Number(body.toString());
 }
 
 function keyOf(partition: number, replica: ReplicaId): string {

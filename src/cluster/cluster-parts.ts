@@ -4,13 +4,11 @@ import type { Address, Connection, Listener, Network } from "../base/network/net
 import type { RaftGroup } from "../log/raft-group.ts";
 import type { Operation } from "../machines/operation.ts";
 import type { Outcome } from "../machines/outcome.ts";
+import type { ExportedPartition } from "../partition/exported-partition.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { Message, ReplicaId } from "../raft/vocabulary.ts";
-import type {
-  CheckpointReceiver,
-  ExportedCheckpoint,
-  ReceivedCheckpoint,
-} from "../state/checkpoint-transfer.ts";
+import type { CheckpointReceiver, ReceivedCheckpoint } from "../state/checkpoint-transfer.ts";
+import type { ValueFiles } from "../values/value-files.ts";
 import type { MemoryReport, Placement } from "./cluster-view.ts";
 import type { Credentials } from "./hello-check.ts";
 import type { Link } from "./link.ts";
@@ -78,8 +76,6 @@ interface ClusterRoute {
 export interface ClusterNode {
   /** Whether a standalone node stays at the feature level of its data. */
   readonly keepsLevel?: boolean;
-  /** Whether it keeps values on disk, which it could not send to a peer. */
-  readonly hasReferences?: boolean;
   readonly identity: {
     readonly clusterId: string;
     readonly clusterName: string;
@@ -104,6 +100,7 @@ export interface ClusterNode {
   readonly memory: { readonly report: MemoryReport | undefined; readonly spareBytes: number };
   readonly workers: { report(others: readonly Status[]): WorkerReport | undefined };
   readonly backups: { serve(link: Link): void };
+  readonly values: { readonly files: Pick<ValueFiles, "incoming" | "readIntact"> };
   readonly condition: string;
   readonly checkpoints: { readonly segmentsCount: number };
   readonly wal: {
@@ -117,7 +114,7 @@ export interface ClusterNode {
   readonly partitions: readonly Partition[];
   readonly groups: readonly (RaftGroup | undefined)[];
   readonly retired: readonly PartitionReplica[];
-  exportCheckpoint(partition: number): Promise<ExportedCheckpoint>;
+  exportCheckpoint(partition: number, minPosition: number): Promise<ExportedPartition>;
   receiveCheckpoint(partition: number): CheckpointReceiver;
   installCheckpoint(partition: number, it: ReceivedCheckpoint, message: Message): Promise<boolean>;
   removeReplica(partition: number): Promise<void>;

@@ -18,7 +18,6 @@ import type { NodeWatch } from "../partition/failure-detector.ts";
 import { decodeMessage } from "../raft/message-codec.ts";
 import type { PeerSender } from "../raft/peer-sender.ts";
 import { type Message, messageTypes } from "../raft/vocabulary.ts";
-import { referencesUnsupported } from "../values/row-values.ts";
 import { AddressChecks } from "./address-checks.ts";
 import { Checkpoints } from "./checkpoints.ts";
 import type { ClusterNode, ClusterOptions, ClusterParts } from "./cluster-parts.ts";
@@ -32,7 +31,13 @@ import { LeaderDuties } from "./leader-duties.ts";
 import type { Link } from "./link.ts";
 import { LogRetention } from "./log-retention.ts";
 import { MemberChanges } from "./member-changes.ts";
-import { PeerRefusal, type Status, readPositions, readRoster, readStatus } from "./messages.ts";
+import {
+  type PeerRefusal,
+  type Status,
+  readPositions,
+  readRoster,
+  readStatus,
+} from "./messages.ts";
 import { OwnMembership } from "./own-membership.ts";
 import { OwnReports } from "./own-reports.ts";
 import { Peers, type Purpose } from "./peers.ts";
@@ -44,6 +49,7 @@ import { LocalReplicas } from "./local-replicas.ts";
 import { StatusReporter } from "./status-reporter.ts";
 import { Statuses } from "./statuses.ts";
 import { Surveyor } from "./surveyor.ts";
+import { ValueRepairs } from "./value-repairs.ts";
 
 const tickEveryMs = 100;
 /** See `Link.abbreviates`. */
@@ -57,6 +63,7 @@ export class Cluster implements PeerSender, NodeWatch {
   readonly health: Health;
   readonly own: OwnMembership;
   readonly checkpoints: Checkpoints;
+  readonly repairs: ValueRepairs;
   readonly retention: LogRetention;
   readonly deadAfterTicks: number;
   /** False for an embedded database. */
@@ -99,6 +106,8 @@ export class Cluster implements PeerSender, NodeWatch {
     this.deadAfterTicks = Math.ceil(deadAfterMs / 1_000);
     this.retention = new LogRetention({ node, local });
     this.checkpoints = new Checkpoints(environment, node, this.retention);
+    const dial = (other: number): Promise<Link> => this.dial(other, "repair");
+    this.repairs = new ValueRepairs({ ...environment, node, local, directory, dial });
     this.#addresses = new AddressChecks(async (other) =>
       (await this.dial(other, "ask")).close("checked"),
     );
@@ -121,11 +130,7 @@ export class Cluster implements PeerSender, NodeWatch {
       build: node.build,
       welcome: () => ({ ...self, roster: local.roster }),
       address: () => local.facts.address,
-      called: (hello) => {
-        if (node.hasReferences === true)
-          throw new PeerRefusal("VERSION", referencesUnsupported("clusters").message);
-        this.own.called(hello);
-      },
+      called: (hello) => this.own.called(hello),
       confirmRoster: () => this.#confirmRoster(),
       up: (other) => this.#peerUp(other),
       down: (other, byPeer) => this.#peerDown(other, byPeer),
@@ -133,6 +138,7 @@ export class Cluster implements PeerSender, NodeWatch {
       checkpoint: (link) => void this.checkpoints.receive(link),
       forward: (link, run) => parts.hosts(link, run),
       backup: (link) => node.backups.serve(link),
+      repair: (link) => void this.repairs.serve(link),
       refused: (refusal, address) => this.#refused(refusal, address),
     });
     this.view = new RosterView({
@@ -214,6 +220,7 @@ export class Cluster implements PeerSender, NodeWatch {
     this.#reporter.stop();
     this.#peers.stop();
     this.checkpoints.stop();
+    this.repairs.stop();
   }
 
   /** Called after each turn, in which entries may have been applied. */

@@ -34,6 +34,8 @@ export const sectionKinds = {
   repeats: 14,
   /** The fields of a status that differ from the previous status on the link. */
   statusChanges: 15,
+  /** A block of values, or a request for one. No value has a reference below level 3. */
+  values: 16,
 } as const;
 
 /** `body` is a view into the frame. */

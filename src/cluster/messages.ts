@@ -92,10 +92,14 @@ export interface Status extends Claim {
   readonly linked?: readonly Pick<NodeFacts, "node" | "address">[];
   /** The sender is leaving, its clients' work has ended, and another member has its documents. */
   readonly drained?: boolean;
-  /** The sender's replicas. This field and the next two are sent only once a cluster is spread. */
+  /**
+   * The sender's replicas. This field and the next three are sent only once a cluster is spread.
+   */
   readonly replicas?: readonly PackedReport[];
   /** See `OwnReports.spareBytes`. */
   readonly spareBytes?: number;
+  /** Absent before version 0.6.0. */
+  readonly spareDiskBytes?: number;
   /**
    * Entries that the sender's replicas lack. A receiver with other partitions cannot compute it.
    */
@@ -204,12 +208,13 @@ export function readStatus(text: string | Buffer, previous?: Status): Status {
     linked = [],
     replicas = [],
     spareBytes = 0,
+    spareDiskBytes = 0,
     lag = 0,
     health = healthReport,
     workers = sampleWorkerReport,
   } = status;
   const hasVoters = Array.isArray(voters) && voters.every((ids) => isLike(ids ?? [], [0]));
-  const hasReplicas = isLike(replicas, [[[0]]]) && isLike([spareBytes, lag], [0]);
+  const hasReplicas = isLike(replicas, [[[0]]]) && isLike([spareBytes, spareDiskBytes, lag], [0]);
   const hasLinks = isLike(linked, [{ node: 0, address: noAddress }]);
   const hasReports = isLike(health, healthReport) && isLike(workers, sampleWorkerReport);
   if (hasVoters && hasReplicas && hasLinks && hasReports) return status;

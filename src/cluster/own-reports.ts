@@ -24,13 +24,18 @@ export class OwnReports {
     this.#parts = parts;
   }
 
-  /** The largest replica that fits in this node's memory and disk; 0 if it rejects new data. */
+  /** The size of the rows that fit in this node's memory and disk; 0 if it rejects new data. */
   get spareBytes(): number {
     const { memory, wal, condition } = this.#parts.node;
     if (condition === "diskfull" || memory.report?.isFull === true) return 0;
     // The disk must fit two checkpoints, because a new one is written before the old is deleted.
     const bytes = Math.min(memory.spareBytes, wal.spareBytes / 2, Number.MAX_SAFE_INTEGER);
     return Math.max(1, Math.floor(bytes));
+  }
+
+  /** The disk space that new data may use. */
+  get spareDiskBytes(): number {
+    return Math.min(this.#parts.node.wal.spareBytes, Number.MAX_SAFE_INTEGER);
   }
 
   all(): ReplicaReport[] {
@@ -53,6 +58,7 @@ export class OwnReports {
       partition,
       term,
       bytes: bytesOf(localPartition),
+      valueBytes: localPartition.isAbsent ? 0 : localPartition.stack.values.liveBytes,
       service,
       voters: configuration.voters,
       lead,
@@ -68,9 +74,9 @@ export class OwnReports {
 
   #service(partition: number): ReplicaReport["service"] {
     const { node, directory } = this.#parts;
-    const { serves, idle } = must(node.partitions[partition]);
+    const { serves, idle, isReading } = must(node.partitions[partition]);
     if (node.routes[partition]?.local !== undefined) return serves ? "serving" : "readable";
-    return idle && !directory.keeps(partition) ? "released" : "loading";
+    return idle && !isReading && !directory.keeps(partition) ? "released" : "loading";
   }
 
   #learners(partition: number, group: RaftGroup): Map<ReplicaId, number> {

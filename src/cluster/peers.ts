@@ -51,6 +51,8 @@ export interface PeerEvents {
   forward(link: Link, run: number): void;
   /** A peer that is making a backup has connected to fetch partitions. */
   backup(link: Link): void;
+  /** A peer has connected to fetch values that are damaged on its disk. */
+  repair(link: Link): void;
   refused(refusal: PeerRefusal, address: Address): void;
 }
 
@@ -62,7 +64,7 @@ export interface Target {
   readonly relay?: number | undefined;
 }
 
-export type Purpose = "link" | "checkpoint" | "forward" | "backup" | "ask";
+export type Purpose = "link" | "checkpoint" | "forward" | "backup" | "repair" | "ask";
 
 interface Peer {
   readonly link: Link;
@@ -264,6 +266,7 @@ export class Peers {
     else if (purpose === "checkpoint") this.#events.checkpoint(link);
     else if (purpose === "forward") this.#events.forward(link, run);
     else if (purpose === "backup") this.#events.backup(link);
+    else if (purpose === "repair") this.#events.repair(link);
   }
 
   /** Relays only within the cluster, and only to a member's address in the roster. */

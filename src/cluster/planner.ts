@@ -19,8 +19,10 @@ import { type Member, type Roster, isLeaving, isUniform, targetReplicaCount } fr
 export interface NodeHealth {
   /** An unreachable node is `silent`, `dead` after `dead-after`, `lost` after `rebuild-after`. */
   readonly state: "up" | "silent" | "dead" | "lost";
-  /** The size of the largest replica that fits in its memory and on its disk. */
+  /** The size of the rows that fit in its memory and on its disk. */
   readonly spareBytes: number;
+  /** The disk space that new data may use, if the node reports it. */
+  readonly spareDiskBytes?: number | undefined;
   /** Whether the node rejects new data. */
   readonly isFull: boolean;
   /** Whether the node runs, but its disk or its address keeps it from receiving a replica. */
@@ -37,6 +39,8 @@ export interface PartitionHealth {
   /** Replicas that do not replicate; see health.ts. */
   readonly unhealthy?: readonly ReplicaId[];
   readonly bytes: number;
+  /** The values that a replica has on disk, beside its rows. */
+  readonly valueBytes?: number | undefined;
   /** Whether the draining replica has permanently lost its vote and has stopped serving. */
   readonly isDrained: boolean;
 }
@@ -122,11 +126,14 @@ class Plan {
     this.#before = roster;
     this.#nextReplica = roster.nextReplica;
     this.#hosts = roster.members.map((member) => {
-      const { state, spareBytes, isFull, isImpaired } = must(nodes.get(member.node));
+      const { state, spareBytes, spareDiskBytes, isFull, isImpaired } = must(
+        nodes.get(member.node),
+      );
       return {
         member,
         state,
         spareBytes,
+        spareDiskBytes,
         isFull,
         isImpaired,
         replicas: [...member.replicas],
@@ -216,13 +223,14 @@ class Plan {
   }
 
   #groupOf(partition: number, health: PartitionHealth, draining: ReplicaId | undefined): Group {
-    const { leader, voters, caughtUp, bytes, isDrained } = health;
+    const { leader, voters, caughtUp, bytes, valueBytes, isDrained } = health;
     const group: Group = {
       partition,
       leader,
       voters,
       caughtUp,
       bytes,
+      valueBytes,
       isDrained,
       kept: [],
       draining: undefined,
@@ -313,14 +321,16 @@ function isRunning(host: Host): boolean {
 
 /** A target needs the capacity for the replica, or one failure would overload the next node. */
 export function hasCapacity(
-  { isFull, isImpaired, spareBytes }: NodeHealth,
-  bytes: number,
+  { isFull, isImpaired, spareBytes, spareDiskBytes = Infinity }: NodeHealth,
+  { bytes, valueBytes = 0 }: Pick<PartitionHealth, "bytes" | "valueBytes">,
 ): boolean {
-  return !isFull && isImpaired !== true && spareBytes >= bytes;
+  // Runs and value files both grow to twice their live bytes before space is reclaimed.
+  const fits = spareBytes >= bytes && spareDiskBytes >= 2 * (bytes + valueBytes);
+  return !isFull && isImpaired !== true && fits;
 }
 
-function canTake(host: Host, { partition, bytes }: Group): boolean {
-  return host.replicas[partition] === 0 && hasCapacity(host, bytes);
+function canTake(host: Host, group: Group): boolean {
+  return host.replicas[group.partition] === 0 && hasCapacity(host, group);
 }
 
 /** Whether this is a learner that cannot catch up. It has no vote, so it is replaced quickly. */

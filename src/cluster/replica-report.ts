@@ -2,7 +2,7 @@
  * A node's report on one of its replicas, sent in its status once the cluster has been spread. A
  * node may have 1,024 replicas, so a report is encoded compactly as lists of numbers:
  *
- *     every replica   [partition, term, bytes, service]   [voters]
+ *     every replica   [partition, term, bytes, service, value bytes]   [voters]
  *     a leader's      the same, then   [learner, percent, …]   [totals]
  */
 import { TrubaError } from "../base/errors.ts";
@@ -23,6 +23,8 @@ export interface ReplicaReport {
   readonly partition: number;
   readonly term: number;
   readonly bytes: number;
+  /** The values on its disk. Versions before 0.6.0 do not send it. */
+  readonly valueBytes: number;
   readonly service: (typeof services)[number];
   readonly voters: readonly ReplicaId[];
   /** Set if the replica is the leader. */
@@ -43,8 +45,8 @@ export function caughtUpOf(lead: LeaderReport | undefined): ReplicaId[] {
 }
 
 export function packReport(report: ReplicaReport): PackedReport {
-  const { partition, term, bytes, service, voters, lead } = report;
-  const head = [partition, term, bytes, services.indexOf(service)];
+  const { partition, term, bytes, valueBytes, service, voters, lead } = report;
+  const head = [partition, term, bytes, services.indexOf(service), valueBytes];
   if (lead === undefined) return [head, voters];
   return [head, voters, [...lead.learners].flat(), packTotals(lead.totals)];
 }
@@ -55,7 +57,7 @@ export function unpackReport([head, voters, learners, totals]: PackedReport): Re
   const [partition, term, bytes, service] = [next(), next(), next(), services[next()]];
   if (service === undefined || voters === undefined) throw malformed();
   const lead = learners && { learners: unpackLearners(learners), totals: unpackTotals(totals) };
-  return { partition, term, bytes, service, voters, lead };
+  return { partition, term, bytes, valueBytes: head?.[4] ?? 0, service, voters, lead };
 }
 
 function unpackLearners(pairs: readonly number[]): Map<ReplicaId, number> {

@@ -154,6 +154,7 @@ export class StatusReporter {
       ...(directory.forwards && {
         replicas: reports.all().map(packReport),
         spareBytes: reports.spareBytes,
+        spareDiskBytes: reports.spareDiskBytes,
         lag: view.lag,
       }),
     };

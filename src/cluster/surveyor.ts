@@ -91,11 +91,11 @@ export class Surveyor {
 
   #nodeHealth(node: number): NodeHealth {
     const { local, statuses, reports, health } = this.#parts;
-    const spareBytes =
-      node === local.facts.node ? reports.spareBytes : statuses.last(node)?.spareBytes;
+    const { spareBytes = -1, spareDiskBytes } =
+      node === local.facts.node ? reports : (statuses.last(node) ?? {});
     const state = this.#stateOf(node);
     const isImpaired = state === "up" && !health.canReceive(node);
-    return { state, spareBytes: spareBytes ?? -1, isFull: spareBytes === 0, isImpaired };
+    return { state, spareBytes, spareDiskBytes, isFull: spareBytes === 0, isImpaired };
   }
 
   #partitionHealth(partition: number): PartitionHealth {
@@ -112,6 +112,7 @@ export class Surveyor {
         .filter((holder) => health.problemOf(holder.node, partition) !== undefined)
         .map(({ replicas }) => replicas[partition] ?? 0),
       bytes: report?.bytes ?? 0,
+      valueBytes: report?.valueBytes,
       isDrained: this.#isDrained(partition),
     };
   }

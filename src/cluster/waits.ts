@@ -167,7 +167,7 @@ function blockedBy(name: string, { text, remedy }: MemberProblem): string {
 
 function fits({ node }: Member, partition: number, { nodes, partitions }: Survey): boolean {
   const health = nodes.get(node);
-  return health?.state === "up" && hasCapacity(health, partitions[partition]?.bytes ?? 0);
+  return health?.state === "up" && hasCapacity(health, partitions[partition] ?? { bytes: 0 });
 }
 
 function countOf({ replicas }: Member): number {

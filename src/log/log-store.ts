@@ -7,9 +7,11 @@
  * The next call reconnects.
  */
 import { TrubaError } from "../base/errors.ts";
+import type { StreamedValue } from "../values/value-block.ts";
 import type { InboxAnswer, InboxPush, InboxRequest, StoreInbox } from "./inbox.ts";
 import type { LogEntry, Position } from "./shared-log.ts";
 import type { CheckpointTarget, StoredCheckpoints } from "./stored-checkpoints.ts";
+import type { StoredValues } from "./stored-values.ts";
 
 /** Identifies an entry. After a failover, its position may hold an entry with a different mark. */
 export interface Cursor {
@@ -94,6 +96,7 @@ export interface LogStore {
   /** The store's name in messages. It contains no secrets. */
   readonly name: string;
   readonly checkpoints: StoredCheckpoints;
+  readonly values: StoredValues;
   readonly inbox: StoreInbox;
   /** Whether {@link onNews} notifications currently work. If not, the node polls. */
   readonly notifies: boolean;
@@ -131,6 +134,10 @@ export interface StoreImport extends CheckpointTarget {
   begin(cluster: StoreCluster): Promise<void>;
   /** Appends waiting rows to the inbox. Rejects with TrubaError BADCONFIG if there is no inbox. */
   addToInbox(rows: readonly InboxPush[]): Promise<void>;
+  /** Rejects with TrubaError BADCONFIG unless `StoredValues.isUsable` will be true. */
+  mustKeepValues(): Promise<void>;
+  /** Stores values as pieces. They must precede the checkpoint of their log. */
+  addValues(values: readonly StreamedValue[]): Promise<void>;
   /** Rejects with TrubaError UNKNOWNOUTCOME if the commit was not confirmed. */
   commit(): Promise<void>;
 }

@@ -13,6 +13,7 @@ import { limits } from "../base/limits.ts";
 import type { Cursor, LogAnswer, LogRequest, StoreEntry } from "./log-store.ts";
 import type { LogEntry, LogStatus, Position, SharedLog } from "./shared-log.ts";
 import { markOfToken, tokenOfMark } from "./store-token.ts";
+import type { LogPoint } from "./stored-values.ts";
 
 /** The overhead counted per entry, so that many small entries also trigger a checkpoint. */
 const entryExtraBytes = 256;
@@ -172,6 +173,11 @@ export class StoreLog implements SharedLog {
     this.#listener = listener;
   }
 
+  /** The last entry that {@link committed} has returned. */
+  get point(): LogPoint {
+    return { log: this.id, position: this.#returned.position, mark: this.#returned.mark ?? 0 };
+  }
+
   get adrift(): "trimmed" | "lost" | undefined {
     return this.#adrift;
   }
@@ -210,13 +216,8 @@ export class StoreLog implements SharedLog {
   answered(request: LogRequest, { cursor, last, entries }: LogAnswer): void {
     this.#unsent.splice(0, request.batches.length);
     // The reader's position changed during the exchange, so the response is stale.
-    if (request.cursor !== this.#fetched) return;
-    if (cursor !== "found") {
-      this.#adrift = cursor;
-      for (const barrier of this.#barriers) barrier.position = Infinity;
-      this.endTerm();
-      return;
-    }
+    if (request.cursor !== this.#fetched || this.#adrift !== undefined) return;
+    if (cursor !== "found") return this.setAdrift(cursor);
     for (const entry of entries) {
       // A gap means a concurrent trim. The next exchange reports the cursor as trimmed.
       if (entry.position !== this.#fetched.position + 1) break;
@@ -234,6 +235,13 @@ export class StoreLog implements SharedLog {
     if (this.#unsent.length > 0) this.#host.want();
     if (this.#heldBytes === 0) this.#maybeFetchMore();
     if (beginsTerm || entries.length > 0) this.#listener();
+  }
+
+  /** Called when the store lacks something that this node needs in order to continue. */
+  setAdrift(why: "trimmed" | "lost"): void {
+    this.#adrift ??= why;
+    for (const barrier of this.#barriers) barrier.position = Infinity;
+    this.endTerm();
   }
 
   /** Called when the connection is lost or the server changed. The next response starts a term. */

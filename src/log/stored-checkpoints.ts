@@ -32,8 +32,14 @@ export interface StoredCheckpoints {
    * newer, its entry is in the log, and its files are complete.
    *
    * It then deletes entry 0, so that new nodes start from the checkpoint and share its files.
+   *
+   * From the first call with `keepsValues` on, the entries count as trimmed but are kept.
    */
-  commitCheckpoint(log: number, checkpoint: StoredCheckpoint): Promise<boolean>;
+  commitCheckpoint(
+    log: number,
+    checkpoint: StoredCheckpoint,
+    keepsValues?: boolean,
+  ): Promise<boolean>;
 }
 
 export type CheckpointTarget = Pick<StoredCheckpoints, "writePiece" | "commitCheckpoint">;

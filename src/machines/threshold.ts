@@ -55,7 +55,7 @@ export class ThresholdMachine implements Machine {
     return [sharedSettings(this.#row.table)];
   }
 
-  /** Throws TrubaError NOTSUPPORTED without a source of values, or DATADAMAGED if it lacks one. */
+  /** Throws TrubaError DATADAMAGED if no file holds a value. */
   loaded(): void {
     const minBytes = this.#row.get()?.readUInt32LE();
     if (minBytes === undefined) return;

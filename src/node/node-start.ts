@@ -10,7 +10,6 @@ import type { ClusterOptions } from "../cluster/cluster-parts.ts";
 import { assignmentOf } from "../cluster/roster.ts";
 import { type KindSettings, checkKinds } from "../machines/sessions/kinds.ts";
 import { type OpenedCatalog, openCatalog } from "../values/catalog.ts";
-import { referencesUnsupported } from "../values/row-values.ts";
 import type { ValueOptions } from "../values/value-options.ts";
 import { listLog } from "../wal/segment.ts";
 import type { DiskSpace } from "../wal/wal-options.ts";
@@ -51,7 +50,7 @@ export interface NodeOptions extends BootstrapOptions {
   readonly documents?: DocumentOptions | undefined;
   /** Memory for request ids. Default `limits.requestIdsBytes`. */
   readonly requestIdsBytes?: number | undefined;
-  /** Keeps large values on disk. Only for a standalone node. */
+  /** For tests. By default, values from `limits.referenceMinBytes` on stay in the log. */
   readonly values?: ValueOptions | undefined;
   /** If absent, memory is not limited. */
   readonly memory?: MemoryOptions | undefined;
@@ -188,21 +187,19 @@ async function openWritable(
   };
   try {
     mustNotBeRestoring(files, path);
-    if (options.values !== undefined && (options.log ?? options.cluster?.join[0]) !== undefined)
-      throw referencesUnsupported("clusters or PostgreSQL");
     const store =
       options.log &&
       (await openStore(environment, { ...options, ...ownBuild(options) }, options.log));
     const cluster = options.cluster && { ...options.cluster, ...ownBuild(options) };
     const stored = store?.identity ?? (await identify(environment, { ...options, cluster }));
     const mayRetire = stored.membership?.isReplaceable === true;
-    if (options.values !== undefined && stored.membership !== undefined)
-      throw referencesUnsupported("clusters");
     const isNew = !isConfirmed(files, path);
     if (!isNew) mustHoldLog(files, path);
     await disk.openStores(stored.partitions, mayRetire || store !== undefined);
     if (store !== undefined) await disk.dropDamaged(damage);
-    const catalog = openCatalog(files, `${path}/wal`);
+    const catalog = openCatalog(files, `${path}/wal`, mayRetire ? "retire" : "refuse");
+    if (catalog.damage !== undefined)
+      environment.logger.error({ damage: catalog.damage }, "value files are lost");
     const segmentBytes = segmentBytesOf(files, options);
     wal = await openWal(environment, { ...options, segmentBytes, mayRetire }, stored, events);
     const identity = confirmIdentity(files, path, stored);
@@ -284,7 +281,7 @@ const lockRetryMs = 100;
 function openWal(
   { files, clock, logger }: Environment,
   options: NodeOptions & { readonly segmentBytes: number; readonly mayRetire: boolean },
-  { nodeId, membership }: StoredIdentity,
+  { nodeId }: StoredIdentity,
   events: DiskEvents,
 ): Promise<Wal> {
   return Wal.open({
@@ -296,7 +293,7 @@ function openWal(
     nodeId,
     reserveBytes: options.diskReserveBytes,
     onDamage: options.mayRetire ? "retire" : "refuse",
-    awaitsKeeper: membership === undefined,
+    awaitsKeeper: true,
     onFailure: (error) => events.failed(error),
     onSpace: (space) => events.space(space),
   });

@@ -26,17 +26,15 @@ import { errorOf } from "../machines/outcome.ts";
 import { referringTables } from "../machines/threshold.ts";
 import { isStamped, stampBatch } from "../partition/batch.ts";
 import type { PipelineLoad } from "../partition/batch-builder.ts";
+import type { ExportedPartition } from "../partition/exported-partition.ts";
 import { LogClock } from "../partition/log-clock.ts";
 import type { Partition } from "../partition/partition.ts";
 import { RequestIdBudget } from "../partition/request-id-budget.ts";
 import { RunCounters } from "../partition/run-counters.ts";
 import type { Message } from "../raft/vocabulary.ts";
-import type {
-  CheckpointReceiver,
-  ExportedCheckpoint,
-  ReceivedCheckpoint,
-} from "../state/checkpoint-transfer.ts";
+import type { CheckpointReceiver, ReceivedCheckpoint } from "../state/checkpoint-transfer.ts";
 import { clusterKeyOrder } from "../state/key-order.ts";
+import { ValueFiles } from "../values/value-files.ts";
 import { ValueStore } from "../values/value-store.ts";
 import type { DiskSpace, Wal } from "../wal/wal.ts";
 import { Backups } from "./backup/online-backup.ts";
@@ -117,7 +115,6 @@ export class Node {
     this.build = ownBuild(options);
     this.keepsLevel = options.keepsLevel === true && !directory.isNew;
     this.wal = wal;
-    this.values = this.#makeValues(clock, options);
     this.inbox = store?.store.inbox;
     this.backups = new Backups({ ...environment, clock }, this, directory.path);
     this.retired = disk.retired;
@@ -131,6 +128,7 @@ export class Node {
     const logClock = new LogClock(clock, this.identity.membership !== undefined);
     this.peers = this.#makePeers(options.cluster ?? closedCluster(environment), logClock);
     this.store = this.#makeStore(logClock);
+    this.values = this.#makeValues(clock, options);
     this.cluster = this.store?.nodes ?? this.peers.view;
     const wake = (): void => this.#turns.schedule.wake();
     const guest = (): Documents | undefined => this.#documents;
@@ -152,7 +150,7 @@ export class Node {
       logs: this.#logs,
       wal,
       disk,
-      values: this.#replicated ? undefined : this.values,
+      values: this.values,
       keyOrder: clusterKeyOrder(this.identity.clusterId),
       hasEnded: () => this.#ended,
       hasSetKinds: (partition) => must(this.routes[partition]).hasBegun,
@@ -167,7 +165,7 @@ export class Node {
         run: this.run,
         kinds: options.kinds,
         targetLevel: () => this.cluster.level,
-        referenceMinBytes: options.values?.minBytes,
+        referenceMinBytes: (current) => options.values?.minBytes ?? this.#defaultMinBytes(current),
         watch: this.store?.nodes ?? this.peers,
         idRoom,
         wake,
@@ -245,7 +243,7 @@ export class Node {
       });
       if (node.#failure !== undefined) throw node.#failure;
       await node.#start().catch(async (error: unknown) => {
-        await node.values.stop();
+        await node.values.files.stop();
         throw error;
       });
       return node;
@@ -330,7 +328,7 @@ export class Node {
   setDiskSpace(space: DiskSpace): void {
     this.#condition.setDiskSpace(space);
     this.#rounds.isDiskFull = this.#condition.diskFull;
-    this.values.setDiskShort(this.#condition.diskFull);
+    this.values.files.setDiskShort(this.#condition.diskFull);
     this.#turns.wake();
   }
 
@@ -383,7 +381,7 @@ export class Node {
     this.#condition.stop();
     try {
       this.#documents?.stopCheckpoints();
-      await Promise.all([this.#rounds.stop(), this.values.stop()]);
+      await Promise.all([this.#rounds.stop(), this.values.files.stop()]);
       await this.store?.stop();
       // A backup may be writing checkpoints outside of a round.
       for (const { checkpointer } of this.partitions) checkpointer.stop();
@@ -398,7 +396,7 @@ export class Node {
       // Wakes callers waiting on the logs. The next start repairs any half-changed replica.
       this.#logs.fail(new Error("the node has stopped"));
       // The last entries may have started reads.
-      await this.values.stop();
+      await this.values.files.stop();
       await this.#replicas.settled();
       await this.#directory.disk.close();
     } finally {
@@ -420,14 +418,14 @@ export class Node {
   }
 
   /**
-   * Exports the newest checkpoint, creating one if there is none. Throws TrubaError NOTLEADER if
-   * there is no local replica.
+   * Exports the newest checkpoint, creating one if there is none or it is below `minPosition`.
+   * Throws TrubaError NOTLEADER if there is no local replica, or STOPPED.
    */
-  async exportCheckpoint(partition: number): Promise<ExportedCheckpoint> {
-    return this.#replicas.exportCheckpoint(partition);
+  async exportCheckpoint(partition: number, minPosition = 0): Promise<ExportedPartition> {
+    return this.#replicas.exportCheckpoint(partition, minPosition);
   }
 
-  /** Returns a receiver that stores a checkpoint sent by a peer. */
+  /** Returns a receiver that stores the runs of a peer's checkpoint. */
   receiveCheckpoint(partition: number): CheckpointReceiver {
     return this.#directory.disk.store(partition).receive();
   }
@@ -480,7 +478,7 @@ export class Node {
     this.#documents?.fail(error);
     // The state may be corrupt, so it must not be checkpointed.
     void this.#rounds.stop();
-    void this.values.stop();
+    void this.values.files.stop();
     for (const { checkpointer } of this.partitions) checkpointer.stop();
     this.#environment.clock.soon(() => {
       for (const listener of this.#turnEnded) listener();
@@ -549,13 +547,13 @@ export class Node {
 
   #makeValues(clock: Environment["clock"], options: NodeOptions): ValueStore {
     const { wal, catalog, path } = this.#directory;
-    return new ValueStore({
+    const files = new ValueFiles({
       ...this.#environment,
       clock,
       wal,
       catalog,
       directory: `${path}/wal`,
-      cacheBytes: options.values?.cacheBytes,
+      others: this.peers.repairs,
       rows: {
         tables: referringTables,
         each: (id, visit) => must(this.partitions[id]).checkpointer.eachDurableRow(visit),
@@ -563,6 +561,15 @@ export class Node {
       checkpoint: () => this.checkpoint(),
       onFailure: (error) => this.fail(error),
     });
+    const cacheBytes = options.values?.cacheBytes;
+    return new ValueStore({ clock, files, database: this.store?.values, cacheBytes });
+  }
+
+  /** In files that are in memory, values would only escape the memory limit. */
+  #defaultMinBytes(current: number): number {
+    const canKeep =
+      this.store?.values.isUsable ?? !(this.#environment.files instanceof MemoryFileSystem);
+    return canKeep && current === Infinity ? limits.referenceMinBytes : current;
   }
 
   #makeMemoryLimit(clock: Environment["clock"], options: NodeOptions["memory"]): MemoryLimit {
@@ -613,7 +620,7 @@ export class Node {
     const started = clock.monotonicMs();
     await this.#replicas.load();
     for (const partition of this.partitions) await this.#replay(partition);
-    this.values.start();
+    this.values.files.start();
     this.#logs.start();
     if (!this.#replicated) await this.#lead();
     const wake = (): void => this.#turns.wake();
@@ -695,7 +702,7 @@ export class Node {
         node.routing.flush();
         node.peers.turnEnded();
         node.#rounds.maybeRun();
-        node.values.turnEnded();
+        node.values.files.turnEnded();
       },
     };
   }

@@ -14,11 +14,12 @@ import type { RaftLog } from "../log/raft-log.ts";
 import type { RaftLogs } from "../log/raft-logs.ts";
 import type { SharedLog } from "../log/shared-log.ts";
 import { AbsentLog } from "../partition/absent-log.ts";
+import type { ExportedPartition } from "../partition/exported-partition.ts";
 import { readManifestState } from "../partition/manifest-state.ts";
 import type { LogClock } from "../partition/log-clock.ts";
 import { type PartitionParts, Partition } from "../partition/partition.ts";
 import type { Message } from "../raft/vocabulary.ts";
-import type { ExportedCheckpoint, ReceivedCheckpoint } from "../state/checkpoint-transfer.ts";
+import type { ReceivedCheckpoint } from "../state/checkpoint-transfer.ts";
 import type { KeyOrder } from "../state/key-order.ts";
 import type { ValueStore } from "../values/value-store.ts";
 import type { Wal } from "../wal/wal.ts";
@@ -53,8 +54,7 @@ interface ReplicasParts {
   readonly storeLogs: readonly SharedLog[] | undefined;
   readonly wal: Wal;
   readonly disk: DiskReplicas;
-  /** Absent where references are not supported. */
-  readonly values: ValueStore | undefined;
+  readonly values: ValueStore;
   readonly shared: SharedParts;
   readonly logClock: LogClock;
   /** The order of the records in all replicas of the cluster. */
@@ -109,7 +109,7 @@ export class Replicas {
   }
 
   /** See `Node.exportCheckpoint`. */
-  async exportCheckpoint(id: number): Promise<ExportedCheckpoint> {
+  async exportCheckpoint(id: number, minPosition: number): Promise<ExportedPartition> {
     const { checkpointer } = must(this.partitions[id]);
     const log = this.#logs[id];
     if (log === undefined)
@@ -119,8 +119,11 @@ export class Replicas {
     const { token } = readManifestState(must(store.state), id);
     // A replica that joined after the checkpoint is not a member in it, so it needs a newer one.
     if (isOlder(Buffer.from(token, "hex"), log.status().token)) await checkpointer.run();
+    if (checkpointer.position < minPosition) await checkpointer.run();
     await checkpointer.check();
-    return store.exportFiles();
+    const exported = await checkpointer.export();
+    if (exported !== undefined) return exported;
+    throw new TrubaError("STOPPED", `the replica of partition ${id} has stopped`);
   }
 
   /**
@@ -241,6 +244,7 @@ export class Replicas {
     stageMark(wal, id, replica);
     await this.#durable(() => wal.group(id).reset !== reset);
     await before.checkpointer.settled();
+    this.#parts.values.files.drop(id);
     await disk.drop(id);
     // Recreate the placeholder, so that it uses the new, empty checkpoint store.
     this.#put(this.#make(id));
@@ -295,14 +299,14 @@ export class Replicas {
       log,
       store: disk.store(id),
       releasedMaxBytes,
-      values: this.#parts.values?.sourceOf(id),
+      values: log instanceof AbsentLog ? undefined : this.#parts.values.newState(id),
       kinds,
       waiters,
     };
   }
 
   async #load(partition: Partition): Promise<void> {
-    if (partition.isAbsent) return;
+    if (partition.isAbsent) return this.#parts.values.files.drop(partition.id);
     try {
       await partition.load();
     } catch (error) {

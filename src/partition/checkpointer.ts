@@ -11,12 +11,12 @@ import { isStoreToken } from "../log/store-token.ts";
 import type { Moment } from "../machines/machine.ts";
 import type { MachineStack } from "../machines/stack.ts";
 import type { CheckpointStore } from "../state/checkpoint-store.ts";
-import type { ExportedCheckpoint } from "../state/checkpoint-transfer.ts";
 import type { RunInfo } from "../state/run-format.ts";
 import type { RunRow } from "../state/run-merge.ts";
 import type { State } from "../state/state.ts";
-import type { ValueSource } from "../values/value-source.ts";
+import type { PartitionValues } from "../values/partition-values.ts";
 import type { DigestCheck } from "./digest-check.ts";
+import { type ExportedPartition, exportPartition } from "./exported-partition.ts";
 import {
   type ContentCounts,
   type ManifestState,
@@ -36,7 +36,7 @@ export interface CheckpointerParts {
   readonly store: CheckpointStore;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly values?: ValueSource | undefined;
+  readonly values?: PartitionValues | undefined;
   /** Set while the log has returned entries that are not applied yet. */
   readonly unapplied?: () => Promise<void> | undefined;
 }
@@ -45,6 +45,8 @@ export class Checkpointer {
   readonly #parts: CheckpointerParts;
   #position = 0;
   #running: Promise<boolean> | undefined;
+  /** Set while the store may have a newer checkpoint than the values know of. Never rejects. */
+  #adding: Promise<unknown> | undefined;
   #stopped = false;
   /**
    * False for a manifest of an early version. It lists no members, so no peer can start from it.
@@ -71,9 +73,10 @@ export class Checkpointer {
 
   /** Loads the newest checkpoint, if any; returns its log token. Throws TrubaError DATADAMAGED. */
   async load(): Promise<{ token: Uint8Array; installed: boolean } | undefined> {
-    const { store, state, stack, moment, digest, writers, partition } = this.#parts;
-    if (store.state === undefined) return undefined;
-    const loaded = readManifestState(store.state, partition);
+    const { store, state, stack, moment, digest, writers, partition, values } = this.#parts;
+    const loaded = store.state && readManifestState(store.state, partition);
+    values?.open(loaded ?? { position: 0, installed: 0 });
+    if (loaded === undefined) return undefined;
     await store.load(state.load);
     if (state.digest !== loaded.digest) {
       throw new TrubaError(
@@ -88,8 +91,8 @@ export class Checkpointer {
     stack.releasedOnce.restoreHorizon(loaded.horizon);
     writers.restore(loaded.writers);
     stack.loaded();
-    this.#parts.values?.frozen();
-    this.#parts.values?.checkpointed();
+    values?.frozen();
+    values?.checkpointed(loaded.position);
     this.#position = loaded.position;
     this.#hasToken = loaded.token !== "";
     if (!this.#hasToken) return undefined;
@@ -115,12 +118,24 @@ export class Checkpointer {
   async exportAt({
     cut,
     queued,
-  }: Record<"cut" | "queued", Promise<unknown>>): Promise<ExportedCheckpoint | undefined> {
+  }: Record<"cut" | "queued", Promise<unknown>>): Promise<ExportedPartition | undefined> {
     const { position } = this.#parts.moment;
-    const isDurable = await this.#occupy(cut.then(() => !this.#stopped && this.#write(queued)));
-    if (!isDurable || this.#stopped || this.#position === 0) return undefined;
-    assert(this.#position >= position, "an export must include all entries applied before it");
-    return this.#parts.store.exportFiles();
+    // In a database, another node could reclaim the values while the checkpoint is being written.
+    const pinned = this.#parts.values?.pin(position);
+    try {
+      const isDurable = await this.#occupy(cut.then(() => !this.#stopped && this.#write(queued)));
+      if (!isDurable || this.#position === 0) return undefined;
+      assert(this.#position >= position, "an export must include all entries applied before it");
+      return await this.export();
+    } finally {
+      pinned?.release();
+    }
+  }
+
+  /** Exports the newest checkpoint, which must exist. `undefined` if the replica has stopped. */
+  async export(): Promise<ExportedPartition | undefined> {
+    while (this.#adding !== undefined) await this.#adding;
+    return this.#stopped ? undefined : exportPartition(this.#parts);
   }
 
   /**
@@ -215,8 +230,12 @@ export class Checkpointer {
     try {
       if (queued !== undefined) await queued;
       await frozen.sort(clock);
-      if (isFull) await store.addBase(frozen, manifest);
-      else await store.addDelta(frozen, manifest);
+      await values?.prepareCheckpoint();
+      const adding = (isFull ? store.addBase(frozen, manifest) : store.addDelta(frozen, manifest))
+        .then(() => values?.checkpointed(manifest.position))
+        .finally(() => (this.#adding = undefined));
+      this.#adding = adding.catch(() => {});
+      await adding;
       durable = true;
     } catch (error) {
       logger[this.#isFailing ? "debug" : "error"](
@@ -230,7 +249,6 @@ export class Checkpointer {
     if (repairs) this.#isDamaged = false;
     this.#position = manifest.position;
     this.#hasToken = true;
-    values?.checkpointed();
     log.trim(manifest.position);
     logger.debug(
       { partition, position: manifest.position, ms: Math.round(clock.monotonicMs() - started) },
@@ -273,6 +291,7 @@ export class Checkpointer {
       notedDigest: digest.noted.digest,
       writers: String(writers),
       installed: 0,
+      valueBytes: stack.values.liveBytes,
       token: Buffer.from(token).toString("hex"),
       ...countContents(stack),
     };

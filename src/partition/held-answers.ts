@@ -3,6 +3,7 @@
  * wait behind them, and so do all notices: a holder must get its task before that task's notices.
  */
 import { must } from "../base/assert.ts";
+import { TrubaError } from "../base/errors.ts";
 import { Fifo } from "../base/fifo.ts";
 import { withoutDamaged } from "../machines/damaged-items.ts";
 import { type ErrorOutcome, type Outcome, errorOutcome } from "../machines/outcome.ts";
@@ -24,13 +25,19 @@ interface AnsweringPartition {
 }
 
 export class HeldAnswers {
-  readonly #partition: AnsweringPartition;
+  #partition: AnsweringPartition;
   readonly #held = new Fifo<HeldOutcome | (() => void)>();
   /** The newest held outcome of each sink. */
   readonly #newest = new Map<OutcomeSink, HeldOutcome>();
 
   constructor(partition: AnsweringPartition) {
     this.#partition = partition;
+  }
+
+  /** Called when another object takes over the partition. */
+  attachTo(partition: AnsweringPartition): this {
+    this.#partition = partition;
+    return this;
   }
 
   get isEmpty(): boolean {
@@ -72,9 +79,11 @@ export class HeldAnswers {
       reads.completion = (damageOf) => {
         held.outcome = withoutDamaged(outcome, damageOf, (each) => this.#partition.propose(each));
       };
-    reads.start((error) => {
+    reads.start("outcome", (error) => {
+      const isOutage = error instanceof TrubaError && error.code === "NOQUORUM";
+      const code = isOutage ? "UNKNOWNOUTCOME" : "DATADAMAGED";
       if (error !== undefined)
-        held.outcome = errorOutcome("DATADAMAGED", `the request was applied, but ${error.message}`);
+        held.outcome = errorOutcome(code, `the request was applied, but ${error.message}`);
       held.isReady = true;
       this.#partition.wake();
     });

@@ -1,6 +1,7 @@
 /** The part of a partition's state that is stored in the manifest instead of in tables. */
 import { TrubaError } from "../base/errors.ts";
 import type { MachineStack } from "../machines/stack.ts";
+import { decodeManifest } from "../state/manifest.ts";
 
 /** The integer fields. Manifests of every version have them. */
 const counts = [
@@ -26,6 +27,8 @@ export interface ManifestState extends Readonly<Record<(typeof counts)[number], 
    * 1 if installed from a peer, in which case this node's log may end earlier or conflict with it.
    */
   readonly installed: 0 | 1;
+  /** The total length of the values that rows refer to. 0 in manifests of earlier versions. */
+  readonly valueBytes: number;
 }
 
 /** Stored beside the state, so that a backup can be summarized without loading its rows. */
@@ -81,5 +84,11 @@ export function readManifestState(
     token,
     writers,
     installed,
+    valueBytes: found.has("valueBytes") ? count("valueBytes") : 0,
   };
+}
+
+/** The state in an encoded manifest from `source`. Throws TrubaError DATADAMAGED or DATAVERSION. */
+export function stateOfManifest(bytes: Buffer, source: string, partition: number): ManifestState {
+  return readManifestState(decodeManifest(bytes, source, partition).state ?? {}, partition);
 }

@@ -4,10 +4,15 @@ import type { Environment } from "../base/environment.ts";
 import type { LogEntry } from "../log/shared-log.ts";
 import type { Moment } from "../machines/machine.ts";
 import { releasedOutcomesMaxBytes } from "../machines/once/released-outcomes.ts";
+import type { RowSlot } from "../machines/row-slots.ts";
 import { MachineStack } from "../machines/stack.ts";
+import { referringTables } from "../machines/threshold.ts";
 import type { CheckpointStore } from "../state/checkpoint-store.ts";
 import { State } from "../state/state.ts";
 import type { Table } from "../state/table.ts";
+import type { PartitionValues } from "../values/partition-values.ts";
+import type { Reference } from "../values/reference.ts";
+import { referenceOfRow } from "../values/row-values.ts";
 import { AbsentLog } from "./absent-log.ts";
 import { BatchApplier, type OwnBatches } from "./apply.ts";
 import { Checkpointer } from "./checkpointer.ts";
@@ -27,6 +32,14 @@ export interface TableRows {
   readonly addresses: readonly number[];
 }
 
+interface OfflineParts {
+  readonly id: number;
+  readonly partitions: number;
+  readonly store: CheckpointStore;
+  /** Needed to apply entries, and to export values. */
+  readonly values?: PartitionValues;
+}
+
 export class OfflinePartition {
   readonly id: number;
   readonly store: CheckpointStore;
@@ -37,30 +50,38 @@ export class OfflinePartition {
   readonly #environment: Environment;
   readonly #writers = new Writers();
   readonly #digest = new DigestCheck(0, () => {});
+  readonly #values: PartitionValues | undefined;
   readonly #apply: BatchApplier;
 
-  constructor(
-    environment: Environment,
-    { id, partitions, store }: { id: number; partitions: number; store: CheckpointStore },
-  ) {
+  constructor(environment: Environment, { id, partitions, store, values }: OfflineParts) {
     const { clock, random, logger } = environment;
     const { moment } = this;
     const state = new State(random.u32());
     const releasedMaxBytes = Math.floor(releasedOutcomesMaxBytes / partitions);
-    const stack = new MachineStack(state, moment, { releasedMaxBytes });
+    const stack = new MachineStack(state, moment, { releasedMaxBytes, values });
     const shared = { node: 0, state, stack, moment, digest: this.#digest, writers: this.#writers };
     const log = new AbsentLog();
     this.id = id;
     this.store = store;
     this.state = state;
     this.stack = stack;
-    this.checkpointer = new Checkpointer({ ...shared, partition: id, log, store, clock, logger });
+    this.checkpointer = new Checkpointer({
+      ...shared,
+      partition: id,
+      log,
+      store,
+      clock,
+      logger,
+      values,
+    });
+    this.#values = values;
     this.#environment = environment;
     this.#apply = new BatchApplier(shared);
   }
 
   /** Applies the next entry. Throws TrubaError DATADAMAGED or DATAVERSION. */
-  apply(entry: LogEntry): void {
+  async apply(entry: LogEntry): Promise<void> {
+    await this.#apply.prepare(entry);
     this.#apply.entry(entry, noWaiters);
   }
 
@@ -98,5 +119,19 @@ export class OfflinePartition {
     const rows = this.state.freeze();
     await rows.sort(this.#environment.clock);
     await this.store.addDelta(rows, { ...this.checkpointer.manifestState(), ...log });
+    this.#values?.frozen();
+    this.#values?.checkpointed(this.moment.position);
+  }
+
+  /** Visits the reference of each row that has one, with the row's slot. */
+  eachReference(visit: (reference: Reference, slot: RowSlot) => void): void {
+    for (const { table, slotOf } of this.stack.values.liveBytes > 0 ? this.stack.rowSlots() : []) {
+      const layout = referringTables.find(({ id }) => id === table.id);
+      if (layout === undefined) continue;
+      table.each((address) => {
+        const reference = referenceOfRow(table, layout, address);
+        if (reference !== undefined) visit(reference, slotOf(address));
+      });
+    }
   }
 }

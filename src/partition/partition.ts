@@ -40,7 +40,7 @@ import type { CheckpointStore } from "../state/checkpoint-store.ts";
 import type { Notice } from "../protocol/notice.ts";
 import { State } from "../state/state.ts";
 import type { AnswerValues } from "../values/answer-values.ts";
-import type { ValueSource } from "../values/value-source.ts";
+import type { PartitionValues } from "../values/partition-values.ts";
 import { AbsentLog } from "./absent-log.ts";
 import { type BatchWaiters, type OutcomeSink, readOnlySink } from "./answer.ts";
 import { BatchApplier, type OwnBatches } from "./apply.ts";
@@ -85,10 +85,10 @@ export interface PartitionParts {
   readonly run: number;
   /** See `MachineStack`. */
   readonly releasedMaxBytes: number;
-  /** Absent where references are not supported. */
-  readonly values?: ValueSource | undefined;
-  /** The size from which new values should become references. If absent, it is kept. */
-  readonly referenceMinBytes?: number | undefined;
+  /** Absent without a replica. */
+  readonly values?: PartitionValues | undefined;
+  /** The size from which new values should become references, given the current one. */
+  readonly referenceMinBytes?: (current: number) => number;
   readonly idRoom: RequestIdBudget;
   readonly runCounters?: RunCounters;
   /** Reports the liveness of other nodes. Absent on a standalone node. */
@@ -151,7 +151,7 @@ export class Partition implements ProposalTarget {
   readonly #apply: BatchApplier;
   readonly #digest: DigestCheck;
   readonly #stall: StallCheck;
-  readonly #held = new HeldAnswers(this);
+  readonly #held: HeldAnswers;
   readonly #stalled: StalledEntries;
   /** The estimate of log time, used while another replica stamps the log. */
   readonly #followed: LogTime;
@@ -211,11 +211,13 @@ export class Partition implements ProposalTarget {
       this.#outbox = new Outbox(parts);
       this.#barriers = new Barriers();
       this.#own = new OwnOperations();
+      this.#held = new HeldAnswers(this);
     } else {
       this.#gather = before.#gather;
       this.#outbox = before.#outbox;
       this.#barriers = before.#barriers;
       this.#own = before.#own;
+      this.#held = before.#held.attachTo(this);
       this.#hasBegun = before.#hasBegun;
     }
     this.waiters = before?.waiters ?? parts.waiters ?? new Waiters(clock, this, this.#stack);
@@ -265,7 +267,7 @@ export class Partition implements ProposalTarget {
 
   /** Whether rows may have references. */
   get hasReferences(): boolean {
-    return this.#stack.values.minBytes < Infinity || this.#parts.referenceMinBytes !== undefined;
+    return this.#stack.values.minBytes < Infinity || this.#referenceMinBytes < Infinity;
   }
 
   /** Whether an outcome or an entry waits for values from disk. */
@@ -534,8 +536,8 @@ export class Partition implements ProposalTarget {
    */
   applyCommitted(deadlineMs: number, startMs = this.#parts.clock.monotonicMs()): boolean {
     this.hasPendingWork = false;
-    if (this.#replaced) return true;
     this.#held.release();
+    if (this.#replaced) return true;
     if (!this.#stalled.isEmpty) return this.#resume();
     // A leader applies entries one at a time, so that it can yield after any slow entry.
     const maxBytes = this.#leadership === undefined ? limits.batchMaxBytes : 1;
@@ -644,6 +646,8 @@ export class Partition implements ProposalTarget {
     this.#leadership?.end();
     this.#leadership = undefined;
     this.checkpointer.stop();
+    this.#stalled.abandon();
+    this.#parts.values?.close();
   }
 
   /**
@@ -662,6 +666,7 @@ export class Partition implements ProposalTarget {
     else this.stop();
     this.freeze();
     this.#parts.idRoom.note(this.id, 0);
+    this.#held.release(errorOutcome("UNKNOWNOUTCOME", `${why} before the response was read`));
     this.#gather.refuse(errorOutcome("NOTLEADER", why, limits.notLeaderRetryAfterMs));
     this.#outbox.giveUp(errorOutcome("UNKNOWNOUTCOME", `${why} before the write was confirmed`));
   }
@@ -694,6 +699,7 @@ export class Partition implements ProposalTarget {
   /** Bookkeeping after entries were applied. */
   #applied(): void {
     this.#stall.progressed();
+    this.#parts.values?.forgetLost();
     const { idRoom, onNotice } = this.#parts;
     const { pending } = this.#stack.notices;
     if (pending.length > 0)
@@ -768,11 +774,17 @@ export class Partition implements ProposalTarget {
 
   #levelChanges(): OwnOperation[] {
     const changes = this.#targetLevel > this.level ? [levelOperation(this.#targetLevel)] : [];
-    const { minBytes } = this.#stack.values;
-    const { referenceMinBytes = minBytes } = this.#parts;
-    if (referenceMinBytes !== minBytes && this.#targetLevel >= 3)
-      changes.push(thresholdOperation(referenceMinBytes));
+    if (this.#referenceMinBytes !== this.#stack.values.minBytes)
+      changes.push(thresholdOperation(this.#referenceMinBytes));
     return changes;
+  }
+
+  /** The threshold that the partition should have. */
+  get #referenceMinBytes(): number {
+    const { minBytes } = this.#stack.values;
+    return this.#targetLevel < 3
+      ? minBytes
+      : (this.#parts.referenceMinBytes?.(minBytes) ?? minBytes);
   }
 
   get #targetLevel(): number {

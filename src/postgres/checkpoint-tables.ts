@@ -5,19 +5,22 @@
  * complete, writes fail if their primary key is missing, and tables are locked in the same order as
  * a restore locks them.
  */
-import { limits } from "../base/limits.ts";
 import type { PiecePlace, StoredCheckpoint, StoredCheckpoints } from "../log/stored-checkpoints.ts";
 import type { Lane } from "./lane.ts";
 import { quoted, unsynced } from "./schema.ts";
-import { type PostgresSession, type Row, jsonOf } from "./session.ts";
+import { type Row, jsonOf } from "./session.ts";
 import { incompleteTablesSql, refuseIncomplete } from "./schema-completeness.ts";
+import { vacuum } from "./vacuum.ts";
+import type { ValueTables } from "./value-tables.ts";
 
 export class CheckpointTables implements StoredCheckpoints {
   readonly #side: Lane;
   readonly #name: string;
   readonly #schema: string;
+  readonly #values: ValueTables;
 
-  constructor(side: Lane, schema: string) {
+  constructor(side: Lane, schema: string, values: ValueTables) {
+    this.#values = values;
     this.#side = side;
     this.#name = schema;
     this.#schema = quoted(schema);
@@ -70,23 +73,36 @@ export class CheckpointTables implements StoredCheckpoints {
          AND key NOT IN (SELECT f.key FROM json_to_recordset(stored.files) f(key text))`,
       [log, keys],
     );
-    await this.#vacuum();
+    await vacuum(this.#side, this.#schema, ["runs"]);
   }
 
-  async commitCheckpoint(log: number, checkpoint: StoredCheckpoint): Promise<boolean> {
+  async commitCheckpoint(
+    log: number,
+    checkpoint: StoredCheckpoint,
+    keepsValues = false,
+  ): Promise<boolean> {
     const { position, mark, manifest, files } = checkpoint;
     const s = this.#schema;
-    const [[stored] = []] = await this.#side.query(
-      `CALL ${s}.commit_checkpoint($1, $2, $3, $4, $5, NULL)`,
-      [log, position, mark, manifest, JSON.stringify(files)],
-    );
+    // The first procedure would delete the values, so without the second the call must fail.
+    const call =
+      keepsValues || this.#values.isUsable
+        ? `commit_checkpoint_2($1, $2, $3, $4, $5, ${keepsValues}, NULL)`
+        : "commit_checkpoint($1, $2, $3, $4, $5, NULL)";
+    const [[stored] = []] = await this.#side.query(`CALL ${s}.${call}`, [
+      log,
+      position,
+      mark,
+      manifest,
+      JSON.stringify(files),
+    ]);
     if (stored !== "t") return false;
     await this.#side.query(
       `DELETE FROM ${s}.entries USING ${unsynced} WHERE (log, position) = ($1, 0)
        AND EXISTS (SELECT FROM ${s}.checkpoints WHERE log = $1 AND position > 0)`,
       [log],
     );
-    await this.#vacuum();
+    // Kept entries are vacuumed when they have been reclaimed.
+    await vacuum(this.#side, s, keepsValues ? ["runs"] : ["runs", "entries"]);
     return true;
   }
 
@@ -98,23 +114,5 @@ export class CheckpointTables implements StoredCheckpoints {
     );
     refuseIncomplete(this.#name, incomplete);
     return row;
-  }
-
-  /**
-   * Reclaims the space of deleted rows for the next upload. Autovacuum runs once a minute at best,
-   * and the tables would grow by everything written in between. It still handles large tables,
-   * tables that the role does not own, and any failure here. Truncation is off because its lock
-   * would block appends.
-   */
-  async #vacuum(): Promise<void> {
-    const tables = ["runs", "entries"].map((table) => `${this.#schema}.${table}`);
-    const work = async (session: PostgresSession): Promise<void> => {
-      for (const table of tables) {
-        const [[bytes] = []] = await session.query("SELECT pg_total_relation_size($1)", [table]);
-        if (Number(bytes) <= limits.storeVacuumMaxBytes)
-          await session.query(`VACUUM (SKIP_LOCKED, TRUNCATE false) ${table}`);
-      }
-    };
-    await this.#side.run(work).catch(() => {});
   }
 }

@@ -10,7 +10,7 @@ import type { InboxAnswer } from "../log/inbox.ts";
 import type { Exchange, ExchangeAnswer, LogAnswer, StoreEntry } from "../log/log-store.ts";
 import { type Row, jsonOf } from "./session.ts";
 
-const sumBytes = 4;
+export const sumBytes = 4;
 
 type Head = [state: LogAnswer["cursor"], oldEnd: number, newEnd: number, stampMs: number];
 /** `list` has five numbers per entry: the index of its request, position, mark, stamp, length. */

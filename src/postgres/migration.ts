@@ -6,13 +6,28 @@ import { TrubaError, errorText, systemErrorCode } from "../base/errors.ts";
 import { inboxGrantsSql, inboxSql, inboxUpdateGrantsSql, inboxUpdateSql } from "./inbox-schema.ts";
 import { type Primary, readFacts } from "./primary.ts";
 import { grantsSql, quoted, schemaFormat, schemaSql } from "./schema.ts";
+import { valueGrantsSql, valueSql } from "./value-schema.ts";
+
+interface Part {
+  readonly routine: string;
+  /** A routine of an earlier part, which only its owner may replace. */
+  readonly replaces?: string;
+  readonly sql: (schema: string) => string;
+  readonly grants: (names: { schema: string; role: string }) => string;
+}
 
 /** The parts of the schema. Each is created atomically, unless its `routine` already exists. */
-const parts = [
+const parts: readonly Part[] = [
   { routine: "log_format", sql: schemaSql, grants: grantsSql },
   { routine: "exchange_2", sql: inboxSql, grants: inboxGrantsSql },
-  { routine: "exchange_3", sql: inboxUpdateSql, grants: inboxUpdateGrantsSql },
-] as const;
+  {
+    routine: "exchange_3",
+    replaces: "inbox_add",
+    sql: inboxUpdateSql,
+    grants: inboxUpdateGrantsSql,
+  },
+  { routine: "reclaim", replaces: "append", sql: valueSql, grants: valueGrantsSql },
+];
 
 /** A script for a schema owner to run. It works on an empty database and on any schema version. */
 export function migrationScript({ schema, role }: { schema: string; role: string }): string {
@@ -42,13 +57,18 @@ export function ensureSchema(
   return withPrivilegeErrors(primary, schema, async () => {
     if (!facts.hasTables && (await maybeCreate(primary, schema))) return "created";
     await checkFormat(primary, schema);
-    const missing = await missingSql(primary, schema);
-    if (missing === "") return "current";
-    if (!facts.mayCreate || !(await mayReplace(primary, schema))) return "outdated";
-    await primary.session.query(missing).catch(async (error: unknown) => {
-      if (primary.session.isBroken || (await missingSql(primary, schema)) !== "") throw error;
+    const missing = await missingParts(primary, schema);
+    if (missing.length === 0) return "current";
+    const allowed: Part[] = [];
+    for (const part of facts.mayCreate ? missing : [])
+      if (await mayAdd(primary, schema, part)) allowed.push(part);
+    if (allowed.length === 0) return "outdated";
+    const { session } = primary;
+    await session.query(allowed.map(({ sql }) => sql(schema)).join("\n")).catch(async (error) => {
+      const left = session.isBroken ? allowed : await missingParts(primary, schema);
+      if (allowed.some((part) => left.includes(part))) throw error;
     });
-    return "migrated";
+    return allowed.length < missing.length ? "outdated" : "migrated";
   });
 }
 
@@ -85,19 +105,18 @@ async function maybeCreate({ session, facts }: Primary, schema: string): Promise
   }
 }
 
-/** The SQL of the parts that the schema lacks. */
-async function missingSql({ session }: Primary, schema: string): Promise<string> {
+async function missingParts({ session }: Primary, schema: string): Promise<Part[]> {
   const [found = []] = await session.query(
     `SELECT ${parts.map(({ routine }) => `to_regproc('${quoted(schema)}.${routine}')`).join()}`,
   );
-  return parts.flatMap(({ sql }, index) => (found[index] === null ? sql(schema) : [])).join("\n");
+  return parts.filter((_, index) => found[index] === null);
 }
 
-/** The migration replaces `inbox_add`, which only its owner may do. */
-async function mayReplace({ session }: Primary, schema: string): Promise<boolean> {
+async function mayAdd({ session }: Primary, schema: string, { replaces }: Part): Promise<boolean> {
+  if (replaces === undefined) return true;
   const [[isOwner] = []] = await session.query(
     "SELECT pg_has_role(proowner, 'USAGE') FROM pg_proc WHERE oid = to_regproc($1)",
-    [`${quoted(schema)}.inbox_add`],
+    [`${quoted(schema)}.${replaces}`],
   );
   return isOwner !== "f";
 }

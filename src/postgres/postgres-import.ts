@@ -5,17 +5,22 @@ import { TrubaError, errorText } from "../base/errors.ts";
 import type { InboxPush } from "../log/inbox.ts";
 import type { StoreCluster, StoreImport } from "../log/log-store.ts";
 import type { PiecePlace, StoredCheckpoint } from "../log/stored-checkpoints.ts";
+import type { StreamedValue } from "../values/value-block.ts";
 import { inboxRightSql } from "./inbox-table.ts";
 import { ensureSchema } from "./migration.ts";
 import { type PostgresOptions, type Primary, connectPrimary } from "./primary.ts";
 import { ownerRemedy, quoted } from "./schema.ts";
 import { checkSchemaComplete } from "./schema-completeness.ts";
 import type { Row } from "./session.ts";
+import { valuesUsableSql } from "./value-schema.ts";
+import { referenceArrays } from "./value-tables.ts";
 
 export class PostgresImport implements StoreImport {
   readonly #options: PostgresOptions;
   readonly #schema: string;
   readonly #clock: Clock;
+  /** The size of the pieces of each log. */
+  readonly #keptBytes = new Map<number, number>();
   #primary: Primary | undefined;
   #onCommit = (): void => {};
 
@@ -55,7 +60,38 @@ export class PostgresImport implements StoreImport {
        INSERT INTO ${this.#schema}.checkpoints VALUES ($1, $2, $3, $4, $5)`,
       [log, position, mark, manifest, JSON.stringify(files)],
     );
+    if (this.#keptBytes.has(log))
+      await this.#query(`INSERT INTO ${this.#schema}.entries VALUES ($1, -1, $2, $3, '')`, [
+        log,
+        position,
+        this.#keptBytes.get(log),
+      ]);
     return true;
+  }
+
+  async mustKeepValues(): Promise<void> {
+    const [[isUsable] = []] = await this.#query(valuesUsableSql, [this.#schema]);
+    if (isUsable === "t") return;
+    const text = `the backup keeps large values in the log, but schema ${this.#options.schema} has no table pieces that the role may use; ${ownerRemedy}`;
+    throw new TrubaError("BADCONFIG", text);
+  }
+
+  async addValues(values: readonly StreamedValue[]): Promise<void> {
+    const references = values.map(({ reference }) => reference);
+    for (const { partition, length } of references)
+      this.#keptBytes.set(partition, (this.#keptBytes.get(partition) ?? 0) + length);
+    await this.#query(
+      `INSERT INTO ${this.#schema}.pieces
+       SELECT log, at, start,
+         substring($5::bytea FROM (sum(bytes) OVER (ORDER BY place))::int - bytes + 1 FOR bytes)
+       FROM unnest($1::int[], $2::bigint[], $3::int[], $4::int[])
+         WITH ORDINALITY given(log, at, start, bytes, place)`,
+      [
+        references.map(({ partition }) => partition),
+        ...referenceArrays(references),
+        Buffer.concat(values.map(({ bytes }) => bytes)),
+      ],
+    );
   }
 
   async addToInbox(rows: readonly InboxPush[]): Promise<void> {

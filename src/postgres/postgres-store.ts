@@ -1,6 +1,7 @@
 /**
  * PostgreSQL as the {@link LogStore}. A node has two connections: one for exchanges and
- * notifications, and one for heartbeats and checkpoints, so that those never delay a write.
+ * notifications, and one for heartbeats and checkpoints, so that those never delay a write. It
+ * opens a third when it first reads a value that is not cached.
  */
 import { must } from "../base/assert.ts";
 import type { Clock } from "../base/time/clock.ts";
@@ -33,6 +34,7 @@ import {
 import { ownerRemedy, quoted, unsynced, wallMsSql } from "./schema.ts";
 import type { PostgresSession } from "./session.ts";
 import { checkSchemaComplete } from "./schema-completeness.ts";
+import { ValueTables } from "./value-tables.ts";
 
 /** Every heartbeat sends a notification. NOTIFY counts as working for this long after each one. */
 const notifiedMs = 2_500;
@@ -40,6 +42,7 @@ const notifiedMs = 2_500;
 export class PostgresStore implements LogStore {
   readonly name: string;
   readonly checkpoints: CheckpointTables;
+  readonly values: ValueTables;
   readonly inbox: InboxTable;
   readonly #options: PostgresOptions;
   readonly #schema: string;
@@ -47,6 +50,7 @@ export class PostgresStore implements LogStore {
   readonly #logger: Logger;
   readonly #main = new Lane(() => this.#connect(true));
   readonly #side = new Lane(() => this.#connect(false));
+  readonly #reads = new Lane(() => this.#connect(false));
   #clusterId: string | undefined;
   #server: string | undefined;
   /** The payload of this node's own notifications. */
@@ -56,7 +60,8 @@ export class PostgresStore implements LogStore {
 
   constructor(options: PostgresOptions, { clock, logger }: { clock: Clock; logger: Logger }) {
     this.name = `schema ${options.schema} of ${options.address.text}`;
-    this.checkpoints = new CheckpointTables(this.#side, options.schema);
+    this.values = new ValueTables({ reads: this.#reads, side: this.#side }, options.schema);
+    this.checkpoints = new CheckpointTables(this.#side, options.schema, this.values);
     this.inbox = new InboxTable(this.#side, options.schema);
     this.#options = options;
     this.#schema = quoted(options.schema);
@@ -83,6 +88,7 @@ export class PostgresStore implements LogStore {
         (await withPrivilegeErrors(primary, schema, () => this.#createCluster(session, founded)));
       this.#clusterId = cluster.clusterId;
       await this.inbox.detect(session);
+      await this.values.detect(session);
       this.#warn(primary);
       return cluster;
     });
@@ -96,8 +102,9 @@ export class PostgresStore implements LogStore {
       // If the wait for the standby is cancelled, the commit succeeds with only a warning.
       if (session.warning !== undefined) throw new TrubaError("UNKNOWNOUTCOME", session.warning);
       const answer = exchangeAnswer(exchange, must(row), version === 1 ? "hex" : "base64");
-      // After a failover, the other connection may still point to the old primary.
-      if (answer.server !== (this.#server ?? answer.server)) this.#side.disconnect();
+      // After a failover, the other connections may still point to the old primary.
+      if (answer.server !== (this.#server ?? answer.server))
+        for (const lane of [this.#side, this.#reads]) lane.disconnect();
       this.#server = answer.server;
       return answer;
     });
@@ -135,6 +142,7 @@ export class PostgresStore implements LogStore {
   close(): void {
     this.#main.close();
     this.#side.close();
+    this.#reads.close();
   }
 
   async #connect(listens: boolean): Promise<PostgresSession> {
@@ -145,6 +153,7 @@ export class PostgresStore implements LogStore {
         await checkSchemaComplete(session, { schema: this.#options.schema, mayBeNew: false });
         await this.#checkCluster(session, this.#clusterId);
         await this.inbox.detect(session);
+        await this.values.detect(session);
       }
       if (
         listens &&
@@ -199,6 +208,10 @@ export class PostgresStore implements LogStore {
       this.#logger.warn({}, text);
     } else if (this.inbox.version < 3) {
       const text = `role ${facts.role} lacks the privileges to migrate ${this.name} or to use its new routines, so the pushes of long transactions can arrive out of order, and the SQL function push accepts no key; ${ownerRemedy}`;
+      this.#logger.warn({}, text);
+    }
+    if (!this.values.isUsable) {
+      const text = `role ${facts.role} lacks the privileges to create or use the table pieces of ${this.name}, so large values stay in memory; ${ownerRemedy}, then restart`;
       this.#logger.warn({}, text);
     }
     if (facts.settings["synchronous_standby_names"] !== "") return;

@@ -10,9 +10,13 @@ import type { PostgresSession } from "./session.ts";
 /** The tables, in the order in which a restore locks them. */
 const tables = ["runs", "nodes", "entries", "cluster", "checkpoints"];
 
-/** An SQL expression: the tables that are missing or have no primary key, or NULL. */
+/**
+ * An SQL expression: the tables that are missing or have no primary key, or NULL. A schema of an
+ * earlier version has no `pieces`.
+ */
 export function incompleteTablesSql(schema: string): string {
-  return `(SELECT string_agg(t, ', ') FROM unnest('{${tables.join(",")}}'::text[]) t
+  return `(SELECT string_agg(t, ', ') FROM unnest('{${tables.join(",")}}'::text[] || ARRAY(
+      SELECT relname::text FROM pg_class WHERE relname = 'pieces' AND relnamespace = ${namespaceSql(schema)})) t
     WHERE NOT EXISTS (SELECT FROM pg_index WHERE indisprimary AND indrelid = (
       SELECT oid FROM pg_class WHERE relname = t AND relnamespace = ${namespaceSql(schema)})))`;
 }

@@ -21,7 +21,9 @@ export function quoted(name: string): string {
 /** The SQL that populates an empty schema. `schema` must have passed `readSchemaName`. */
 export function schemaSql(schema: string): string {
   const s = quoted(schema);
-  return [tables(s), append(s), exchange(s, schema), commitCheckpoint(s)].join("\n\n");
+  const trim = `DELETE FROM ${s}.entries WHERE log = l AND position < replaced;`;
+  const commit = commitCheckpoint(s, { name: "commit_checkpoint", parameters: "", trim });
+  return [tables(s), append(s), exchange(s, schema), commit].join("\n\n");
 }
 
 /** The GRANT statements for a role that does not own the schema. */
@@ -63,9 +65,12 @@ ALTER TABLE ${s}.entries ALTER batch SET STORAGE EXTERNAL, SET (toast_tuple_targ
 ALTER TABLE ${s}.runs ALTER piece SET STORAGE EXTERNAL;`;
 }
 
-function append(s: string): string {
+/** With `trimPosition`, an SQL expression, it replaces the function and keeps its privileges. */
+export function append(s: string, trimPosition?: string): string {
+  const [replace, isUntrimmed] =
+    trimPosition === undefined ? ["", ""] : ["OR REPLACE ", `\n      AND seen >= ${trimPosition}`];
   return `-- Appends to one log if it holds the caller's last entry. The state is found, trimmed or lost.
-CREATE FUNCTION ${s}.append(
+CREATE ${replace}FUNCTION ${s}.append(
   l int, seen bigint, seen_mark bigint, batches bytea[], new_mark bigint, floor_ms bigint,
   OUT state text, OUT old_end bigint, OUT new_end bigint, OUT new_stamp bigint
 ) LANGUAGE plpgsql AS $$
@@ -79,7 +84,7 @@ BEGIN
     FROM ${s}.entries WHERE log = l ORDER BY position DESC LIMIT 1;
   new_end := old_end;
   IF seen <> old_end THEN
-    SELECT mark INTO found_mark FROM ${s}.entries WHERE log = l AND position = seen;
+    SELECT mark INTO found_mark FROM ${s}.entries WHERE log = l AND position = seen${isUntrimmed};
   END IF;
   state := CASE WHEN found_mark = coalesce(seen_mark, found_mark) THEN 'found'
     WHEN found_mark IS NULL AND seen < old_end THEN 'trimmed' ELSE 'lost' END;
@@ -159,11 +164,14 @@ BEGIN
 END $$;`;
 }
 
-function commitCheckpoint(s: string): string {
+export function commitCheckpoint(
+  s: string,
+  { name, parameters, trim }: Record<"name" | "parameters" | "trim", string>,
+): string {
   return `-- Entries stay from the replaced checkpoint on, so that nodes a little behind can read on.
-CREATE PROCEDURE ${s}.commit_checkpoint(
+CREATE PROCEDURE ${s}.${name}(
   l int, new_position bigint, new_mark bigint, new_manifest bytea, new_files json,
-  INOUT stored boolean
+  ${parameters}INOUT stored boolean
 ) LANGUAGE plpgsql AS $$
 DECLARE replaced bigint;
 BEGIN
@@ -180,7 +188,7 @@ BEGIN
       WHERE log = l;
     DELETE FROM ${s}.runs
       WHERE log = l AND key NOT IN (SELECT f.key FROM json_to_recordset(new_files) f(key text));
-    DELETE FROM ${s}.entries WHERE log = l AND position < replaced;
+    ${trim}
   END IF;
   COMMIT;
 END $$;`;

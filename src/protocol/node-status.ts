@@ -56,6 +56,8 @@ const values = {
   waitedMs: count("total duration of those waits"),
   readBytes: count("size of the values read for requests, or ahead of them"),
   copiedBytes: count("bytes written to reclaim space"),
+  receivedBytes: count("size of the values received with checkpoints of other nodes"),
+  repaired: count("damaged values that were replaced with the copy of another replica"),
   scrubbedBytes: count("size of the values that the scrub has checked"),
   damaged: count("values whose last read has failed"),
 };

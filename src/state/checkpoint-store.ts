@@ -9,6 +9,7 @@
  */
 import { dirname } from "node:path";
 import { assert, must } from "../base/assert.ts";
+import { TrubaError } from "../base/errors.ts";
 import type { Clock } from "../base/time/clock.ts";
 import type { FileSystem } from "../base/files/file-system.ts";
 import type { Logger } from "../base/logger.ts";
@@ -16,11 +17,11 @@ import { CheckpointReceiver, ExportedCheckpoint } from "./checkpoint-transfer.ts
 import type { ReceivedCheckpoint } from "./checkpoint-transfer.ts";
 import { checkWholeRun } from "./checkpoint-check.ts";
 import { CurrentManifest } from "./current-manifest.ts";
-import { encodeManifest, sortedJson } from "./manifest.ts";
+import { sortedJson } from "./manifest.ts";
 import type { Manifest } from "./manifest.ts";
 import { incomingName, runFileName } from "./run-format.ts";
 import type { RowSink, RowSource, RunInfo } from "./run-format.ts";
-import { type RunRow, eachLiveRow, mergeRuns, planMerge } from "./run-merge.ts";
+import { type RunRow, mergeRuns, planMerge } from "./run-merge.ts";
 import { RunReader } from "./run-reader.ts";
 import { encodeRows, RunWriter } from "./run-writer.ts";
 import { inspectCheckpointDirectory, makeDirectoryDurably } from "./store-directory.ts";
@@ -203,16 +204,14 @@ export class CheckpointStore {
   }
 
   /**
-   * Visits the live rows of the newest checkpoint, which must exist, even if it is replaced
-   * meanwhile. Throws TrubaError DATADAMAGED or system errors. It must end before {@link close}.
+   * Visits the live rows of the newest checkpoint, even if it is replaced meanwhile. Throws
+   * TrubaError DATADAMAGED, STOPPED if the replica was removed, or system errors.
    */
   async eachRow(visit: (row: RunRow) => void): Promise<void> {
-    const { runs } = this;
+    if (this.#closed || this.state === undefined)
+      throw new TrubaError("STOPPED", `partition ${this.#partition} has no checkpoint`);
     const exported = await this.exportFiles();
-    const place = { files: this.#files, directory: this.#directory, partition: this.#partition };
-    await eachLiveRow({ ...place, clock: this.#clock }, runs, visit).finally(() =>
-      exported.release(),
-    );
+    await exported.eachRow(visit).finally(() => exported.release());
   }
 
   /** Exports the newest checkpoint, which must exist. Its files are kept until it is released. */
@@ -222,10 +221,14 @@ export class CheckpointStore {
     assert(manifest.state !== null, "there is no checkpoint to export");
     const { runs } = manifest;
     for (const run of runs) this.#strays.pin(this.#current.pathOf(run));
-    const files = runs.map(({ id, bytes }) => ({ name: runFileName(id), bytes }));
     const exported = new ExportedCheckpoint(
-      { files: this.#files, directory: this.#directory },
-      { manifest: encodeManifest(manifest), files },
+      {
+        files: this.#files,
+        clock: this.#clock,
+        directory: this.#directory,
+        partition: this.#partition,
+      },
+      manifest,
       () => {
         this.#exports.delete(exported);
         for (const run of runs) this.#strays.unpin(this.#current.pathOf(run));

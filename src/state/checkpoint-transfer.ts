@@ -7,7 +7,7 @@ import { TrubaError } from "../base/errors.ts";
 import type { FileHandle, FileSystem } from "../base/files/file-system.ts";
 import { limits } from "../base/limits.ts";
 import { checkWholeRun } from "./checkpoint-check.ts";
-import { decodeManifest } from "./manifest.ts";
+import { decodeManifest, encodeManifest } from "./manifest.ts";
 import type { Manifest } from "./manifest.ts";
 import {
   checkRunHeader,
@@ -21,6 +21,7 @@ import {
   writeRunHeader,
 } from "./run-format.ts";
 import type { RunInfo } from "./run-format.ts";
+import { type RunPlace, type RunRow, eachLiveRow } from "./run-merge.ts";
 
 export interface ExportedFile {
   readonly name: string;
@@ -35,7 +36,8 @@ export class ExportedCheckpoint {
   readonly manifest: Buffer;
   /** The run files, in the order in which the receiver must write them. */
   readonly files: readonly ExportedFile[];
-  readonly #source: { readonly files: FileSystem; readonly directory: string };
+  readonly #source: RunPlace;
+  readonly #runs: readonly RunInfo[];
   readonly #onRelease: () => void;
   readonly #handles = new Map<string, FileHandle>();
   /** The reads in progress. */
@@ -44,14 +46,11 @@ export class ExportedCheckpoint {
   #closed = false;
 
   /** Use `CheckpointStore.exportFiles` to create one. */
-  constructor(
-    source: { readonly files: FileSystem; readonly directory: string },
-    content: { readonly manifest: Buffer; readonly files: readonly ExportedFile[] },
-    onRelease: () => void,
-  ) {
+  constructor(source: RunPlace, manifest: Manifest, onRelease: () => void) {
     this.#source = source;
-    this.manifest = content.manifest;
-    this.files = content.files;
+    this.#runs = manifest.runs;
+    this.manifest = encodeManifest(manifest);
+    this.files = manifest.runs.map(({ id, bytes }) => ({ name: runFileName(id), bytes }));
     this.#onRelease = onRelease;
   }
 
@@ -61,7 +60,7 @@ export class ExportedCheckpoint {
    * STOPPED after a release, and system errors.
    */
   async read(name: string, offset: number, length: number): Promise<Buffer> {
-    if (this.#released) throw new TrubaError("STOPPED", "the exported checkpoint was released");
+    this.#mustBeHeld();
     const file = this.files.find((one) => one.name === name);
     if (file === undefined) throw new TrubaError("NOTFOUND", `the checkpoint has no file ${name}`);
     assert(offset >= 0, "an offset must not be negative");
@@ -72,14 +71,19 @@ export class ExportedCheckpoint {
       handle = this.#source.files.openSync(`${this.#source.directory}/${name}`, "read");
       this.#handles.set(name, handle);
     }
-    const reading = handle.read(target, offset);
-    this.#reading.add(reading);
-    try {
-      return target.subarray(0, await reading);
-    } finally {
-      this.#reading.delete(reading);
-      this.#closeIfReleased();
-    }
+    return target.subarray(0, await this.#during(handle.read(target, offset)));
+  }
+
+  /**
+   * Visits the live rows. Throws TrubaError DATADAMAGED, STOPPED after a release, or system errors.
+   */
+  async eachRow(visit: (row: RunRow) => void): Promise<void> {
+    this.#mustBeHeld();
+    const scan = eachLiveRow(this.#source, this.#runs, (row) => {
+      this.#mustBeHeld();
+      visit(row);
+    });
+    await this.#during(scan);
   }
 
   /** Allows the files to be deleted once the reads in progress have finished. Idempotent. */
@@ -92,6 +96,20 @@ export class ExportedCheckpoint {
   async end(): Promise<void> {
     this.release();
     await Promise.allSettled(this.#reading);
+  }
+
+  #mustBeHeld(): void {
+    if (this.#released) throw new TrubaError("STOPPED", "the exported checkpoint was released");
+  }
+
+  async #during<T>(reading: Promise<T>): Promise<T> {
+    this.#reading.add(reading);
+    try {
+      return await reading;
+    } finally {
+      this.#reading.delete(reading);
+      this.#closeIfReleased();
+    }
   }
 
   #closeIfReleased(): void {

@@ -79,14 +79,16 @@ export async function mergeRuns(merge: RunMerge): Promise<boolean> {
 /** A row of a run. Its buffer is valid during the visit only. */
 export type RunRow = Pick<RunReader, "table" | "buffer" | "keyStart" | "bodyStart" | "bodyBytes">;
 
+export interface RunPlace {
+  readonly files: FileSystem;
+  readonly clock: Clock;
+  readonly directory: string;
+  readonly partition: number;
+}
+
 /** Visits the live rows of a checkpoint. Throws like {@link mergeRuns}. */
 export async function eachLiveRow(
-  {
-    files,
-    clock,
-    directory,
-    partition,
-  }: { files: FileSystem; clock: Clock; directory: string; partition: number },
+  { files, clock, directory, partition }: RunPlace,
   runs: readonly RunInfo[],
   visit: (row: RunRow) => void,
 ): Promise<void> {

@@ -1,7 +1,8 @@
 /** The reads that one answer waits for. See answer-values.ts. */
 import { TrubaError, asError } from "../base/errors.ts";
+import { limits } from "../base/limits.ts";
 import type { Reference } from "./reference.ts";
-import type { ValueSource } from "./value-source.ts";
+import type { ReadPurpose, ValueSource } from "./value-source.ts";
 
 /** Describes the first of these buffers whose value is damaged. */
 export type DamageOf = (buffers: readonly (Uint8Array | undefined)[]) => string | undefined;
@@ -18,6 +19,7 @@ export class AnswerReads {
   readonly #source: ValueSource;
   readonly #wanted: { reference: Reference; item: string; target: Buffer }[] = [];
   readonly #damage = new Map<Uint8Array | undefined, string>();
+  #outage: string | undefined;
 
   constructor(source: ValueSource) {
     this.#source = source;
@@ -31,25 +33,30 @@ export class AnswerReads {
   }
 
   /** Calls `done` once, in a later turn. With an error, the answer must not be used. */
-  start(done: (error: Error | undefined) => void): void {
+  start(purpose: ReadPurpose, done: (error: Error | undefined) => void): void {
     let left = this.#wanted.length;
     for (const { reference, item, target } of this.#wanted)
-      this.#source.read(reference, (result) => {
-        if ("damage" in result)
+      this.#source.read(reference, purpose, (result) => {
+        if ("outage" in result) this.#outage = result.outage;
+        else if ("damage" in result)
           this.#damage.set(target, `a value of ${item} is damaged: ${result.damage}`);
         else result.copy(target);
         if (--left === 0) done(this.#complete());
       });
   }
 
-  /** Like {@link start}. Rejects with TrubaError DATADAMAGED, or the error of the completion. */
+  /** For a query. Rejects with TrubaError DATADAMAGED or NOQUORUM, or the completion's error. */
   resolve<Answer>(answer: Answer): Promise<Answer> {
     return new Promise((resolve, reject) => {
-      this.start((error) => (error === undefined ? resolve(answer) : reject(error)));
+      this.start("query", (error) => (error === undefined ? resolve(answer) : reject(error)));
     });
   }
 
   #complete(): Error | undefined {
+    if (this.#outage !== undefined)
+      return new TrubaError("NOQUORUM", `a value cannot be read: ${this.#outage}`, {
+        retryAfterMs: limits.notLeaderRetryAfterMs,
+      });
     if (this.completion === undefined) {
       const [text] = this.#damage.values();
       return text === undefined ? undefined : new TrubaError("DATADAMAGED", text);

@@ -24,40 +24,69 @@ export interface OpenedCatalog extends Catalog {
   readonly exists: boolean;
   /** The names of value files that it does not list, which a crash has left. */
   readonly leftovers: readonly string[];
+  /** Set if damage was tolerated. */
+  readonly damage?: string | undefined;
 }
 
 interface StoredFile extends Pick<ValueFile, "segment" | "pack" | "bytes" | "checkedAtMs"> {
+  readonly transfer?: number | undefined;
   readonly ranges: readonly (readonly [partition: number, first: number, last: number])[];
 }
 
 export function encodeCatalog({ nextPack, files }: Catalog): Buffer {
-  const stored = files.map(({ segment, pack, bytes, checkedAtMs, shares }): StoredFile => {
-    const ranges = [...shares].map(([id, { first, last }]) => [id, first, last] as const);
-    return { segment, pack, bytes, checkedAtMs, ranges };
-  });
+  const stored = files.map(
+    ({ segment, pack, bytes, checkedAtMs, transfer, shares }): StoredFile => {
+      const ranges = [...shares].map(([id, { first, last }]) => [id, first, last] as const);
+      return { segment, pack, bytes, checkedAtMs, transfer, ranges };
+    },
+  );
   return encodeCheckedJson(JSON.stringify({ format: formatVersion, nextPack, files: stored }));
 }
 
 /**
  * Reads the catalog in a log's directory, and checks that its files exist. Changes nothing. Throws
- * TrubaError DATADAMAGED or DATAVERSION.
+ * TrubaError DATADAMAGED or DATAVERSION. With `retire`, it omits what is lost instead, and the
+ * replicas that need it fail to load.
  */
-export function openCatalog(files: FileSystem, directory: string): OpenedCatalog {
+export function openCatalog(
+  files: FileSystem,
+  directory: string,
+  onDamage: "refuse" | "retire" = "refuse",
+): OpenedCatalog {
   const path = pathOf(directory, catalogName);
   const names = new Set(files.existsSync(directory) ? files.listSync(directory) : []);
   const exists = names.has(catalogName);
-  const catalog = exists ? decodeCatalog(readWhole(files, path), path) : { nextPack: 1, files: [] };
-  for (const file of catalog.files) {
+  let damage: string | undefined;
+  const tolerate = (error: unknown): void => {
+    if (onDamage === "refuse" || !(error instanceof TrubaError) || error.code !== "DATADAMAGED")
+      throw error;
+    damage ??= error.message;
+  };
+  let catalog: Catalog = { nextPack: 1, files: [] };
+  try {
+    if (exists) catalog = decodeCatalog(readWhole(files, path), path);
+  } catch (error) {
+    tolerate(error);
+  }
+  const found = catalog.files.filter((file) => {
     // A segment is listed before it is renamed.
     file.hasLogName = file.pack === 0 && !names.has(file.name) && names.has(file.logName);
-    for (const name of [file.hasLogName ? file.logName : file.name, file.indexName])
-      if (!names.delete(name))
-        throw damaged(pathOf(directory, name), "the file is listed in the catalog but missing");
-  }
+    const lost = namesOf(file).find((name) => !names.has(name));
+    if (lost !== undefined)
+      tolerate(damaged(pathOf(directory, lost), "the file is listed in the catalog but missing"));
+    return lost === undefined;
+  });
+  // A transfer cannot resume after a gap.
+  const kept = found.filter(({ transfer }) => damage === undefined || transfer === undefined);
+  for (const name of kept.flatMap(namesOf)) names.delete(name);
   const leftovers = [...names].filter(isValueFileName);
   if (!exists && leftovers.length > 0)
-    throw damaged(path, `the catalog is missing, although value files exist (${leftovers[0]})`);
-  return { ...catalog, exists, leftovers };
+    tolerate(damaged(path, `the catalog is missing, although value files exist (${leftovers[0]})`));
+  return { nextPack: catalog.nextPack, files: kept, exists, leftovers, damage };
+}
+
+function namesOf(file: ValueFile): string[] {
+  return [file.hasLogName ? file.logName : file.name, file.indexName];
 }
 
 function decodeCatalog(bytes: Buffer, path: string): Catalog {
@@ -72,9 +101,16 @@ function decodeCatalog(bytes: Buffer, path: string): Catalog {
 }
 
 function isStoredFile(value: unknown): value is StoredFile {
-  const { segment, pack, bytes, checkedAtMs, ranges } = Object(value) as Record<string, unknown>;
+  const {
+    segment,
+    pack,
+    bytes,
+    checkedAtMs,
+    transfer = 0,
+    ranges,
+  } = Object(value) as Record<string, unknown>;
   return (
-    [segment, pack, bytes].every(isCount) &&
+    [segment, pack, bytes, transfer].every(isCount) &&
     typeof checkedAtMs === "number" &&
     Array.isArray(ranges) &&
     ranges.every((range) => Array.isArray(range) && range.length === 3 && range.every(isCount))
@@ -84,6 +120,7 @@ function isStoredFile(value: unknown): value is StoredFile {
 function fileOf(stored: StoredFile): ValueFile {
   const file = new ValueFile(stored);
   file.bytes = stored.bytes;
+  file.transfer = stored.transfer;
   file.isListed = true;
   for (const [partition, first, last] of stored.ranges)
     Object.assign(file.shareOf(partition), { first, last });

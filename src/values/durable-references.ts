@@ -2,6 +2,7 @@
  * Collects references from the durable checkpoints. Rows in memory would not do for a pass: a crash
  * returns to the checkpoint, and a scan can miss a reference that moves to another row meanwhile.
  */
+import { TrubaError } from "../base/errors.ts";
 import type { RunRow } from "../state/run-merge.ts";
 import type { FileMap } from "./file-map.ts";
 import {
@@ -14,8 +15,13 @@ import type { ValueFile } from "./value-file.ts";
 
 export interface DurableRows {
   readonly tables: readonly ReferringTable[];
-  /** Visits the rows of a partition's checkpoint. Rejects with DATADAMAGED or a system error. */
+  /** Visits the rows of a partition's checkpoint. Rejects with TrubaError or a system error. */
   each(partition: number, visit: (row: RunRow) => void): Promise<void>;
+}
+
+/** Whether the work has ended only because its replica or node has. */
+export function isInterruption(error: unknown): boolean {
+  return error instanceof TrubaError && error.code === "STOPPED";
 }
 
 /** `item` names the row's item, and may be called during the visit only. */

@@ -14,23 +14,25 @@ import { assert, must } from "../base/assert.ts";
 import { TrubaError, asError, errorText, systemErrorCode } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { nextTurn } from "../base/time/clock.ts";
-import { commitFile, prepareFile, writeSyncedFile } from "../state/replaced-file.ts";
+import { writeSyncedFile } from "../state/replaced-file.ts";
 import { pathOf, sizeOf } from "../wal/segment.ts";
 import type { Wal } from "../wal/wal.ts";
-import { type OpenedCatalog, catalogName, encodeCatalog } from "./catalog.ts";
-import { type DurableRows, referencesInto } from "./durable-references.ts";
-import { type FileMap, withChange } from "./file-map.ts";
+import type { CatalogWriter } from "./catalog-writer.ts";
+import type { OpenedCatalog } from "./catalog.ts";
+import { type DurableRows, isInterruption, referencesInto } from "./durable-references.ts";
+import type { FileMap } from "./file-map.ts";
 import type { FileReader, ValueDisk } from "./file-reader.ts";
 import { PackWriter } from "./pack-writer.ts";
 import { planPacks } from "./reclaim-plan.ts";
-import { type NodeReference, referenceKey } from "./reference.ts";
-import { type Count, ValueFile } from "./value-file.ts";
+import type { NodeReference } from "./reference.ts";
+import type { Count, ValueFile } from "./value-file.ts";
 
 export interface KeeperParts extends ValueDisk {
   readonly wal: Wal;
   readonly catalog: OpenedCatalog;
   readonly map: FileMap;
   readonly reader: FileReader;
+  readonly writer: CatalogWriter;
   readonly rows: DurableRows;
   /** Called for a bug. Errors of the disk are retried instead. */
   readonly onFailure: (error: Error) => void;
@@ -43,10 +45,9 @@ export class FileKeeper {
   isDiskShort = false;
   /** The bytes that passes have written. */
   copiedBytes = 0;
+  /** The damaged values that they have replaced with another replica's copy. */
+  repairedCount = 0;
   readonly #parts: KeeperParts;
-  #nextPack: number;
-  /** `stale` if the catalog must be written again, for example because its sync has failed. */
-  #catalog: "missing" | "stale" | "current";
   /** The segments that the log has released and that are not handled yet, oldest first. */
   readonly #arrived: ValueFile[] = [];
   /** The files that wait for their deletion. */
@@ -62,8 +63,6 @@ export class FileKeeper {
 
   constructor(parts: KeeperParts) {
     this.#parts = parts;
-    this.#nextPack = parts.catalog.nextPack;
-    this.#catalog = parts.catalog.exists ? "current" : "missing";
   }
 
   /** Call it once all partitions are loaded. Until then every file appears to be dead. */
@@ -93,8 +92,14 @@ export class FileKeeper {
 
   /** Stores a change of a listed file. */
   rewriteCatalog(): void {
-    this.#catalog = "stale";
+    this.#parts.writer.markStale();
     this.wake();
+  }
+
+  /** Deletes files that the map lacks, once the catalog lacks them too. */
+  delete(files: readonly ValueFile[]): void {
+    for (const file of files) this.#unlisted.add(file);
+    if (files.length > 0) this.wake();
   }
 
   /** Whether a checkpoint would let space be reclaimed. Deletions hardly make the log grow. */
@@ -107,8 +112,9 @@ export class FileKeeper {
   }
 
   wake(): void {
-    const hasFiles = this.#parts.map.released.length > 0 || this.#unlisted.size > 0;
-    if (!this.#isRunning || !hasFiles) return;
+    const { map, writer } = this.#parts;
+    const hasWork = map.released.length > 0 || this.#unlisted.size > 0 || writer.isStale;
+    if (!this.#isRunning || !hasWork) return;
     this.#isWoken = true;
     this.#working ??= this.#work().catch((error: unknown) => this.#parts.onFailure(asError(error)));
   }
@@ -133,22 +139,23 @@ export class FileKeeper {
     } catch (error) {
       if (!(error instanceof TrubaError) && systemErrorCode(error) === undefined) throw error;
       this.#failed.add(name);
-      const level = this.#isFailing || !this.#isRunning ? "debug" : "error";
+      const level =
+        this.#isFailing || !this.#isRunning || isInterruption(error) ? "debug" : "error";
       this.#parts.logger[level]({ error: errorText(error) }, `${name} failed; retrying later`);
     }
   }
 
   async #unlistDead(): Promise<void> {
     const dead = this.#parts.map.released.filter((file) => !file.hasLogName && isDead(file));
-    if (dead.length === 0 && this.#catalog !== "stale") return;
-    await this.#writeCatalog(dead, []);
-    this.#replace(dead, []);
+    if (dead.length === 0) return this.#parts.writer.flush();
+    await this.#parts.writer.replace(dead);
+    this.delete(dead);
   }
 
   async #deleteUnlisted(): Promise<void> {
-    const { wal, reader, directory } = this.#parts;
-    if (this.#catalog === "stale") return;
+    const { wal, reader, writer, directory } = this.#parts;
     for (const file of this.#unlisted) {
+      if (writer.isStale) return;
       if (file.pins > 0) continue;
       await this.#unlink(file.indexName);
       if (this.#isReusable(file))
@@ -169,12 +176,11 @@ export class FileKeeper {
   }
 
   async #keepArrived(): Promise<void> {
-    const { files, directory } = this.#parts;
+    const { files, directory, writer } = this.#parts;
     this.#passOn();
     const kept = this.#arrived.filter((file) => !file.isListed && !mayRecycle(file));
     if (kept.length === 0) return;
-    // Value files without a catalog then prove that it was lost.
-    if (this.#catalog === "missing") await this.#writeCatalog([], []);
+    await writer.create();
     for (const file of kept) {
       if (file.unwrittenIndex === undefined || !this.#arrived.includes(file)) continue;
       file.pins++;
@@ -185,10 +191,7 @@ export class FileKeeper {
       ).finally(() => file.pins--);
       file.unwrittenIndex = undefined;
     }
-    await this.#writeCatalog(
-      [],
-      kept.filter((file) => file.unwrittenIndex === undefined),
-    );
+    await writer.list(kept.filter((file) => file.unwrittenIndex === undefined));
     this.#passOn();
   }
 
@@ -198,7 +201,7 @@ export class FileKeeper {
     for (let file = this.#arrived[0]; file !== undefined; file = this.#arrived[0]) {
       const path = pathOf(directory, file.logName);
       if (file.isListed) wal.recycle({ path, length: file.bytes, keep: this.#renaming(file) });
-      else if (mayRecycle(file) && file.pins === 0) {
+      else if (mayRecycle(file)) {
         map.replace([file], []);
         wal.recycle({ path, length: file.bytes });
       } else return;
@@ -231,7 +234,8 @@ export class FileKeeper {
     const nowMs = clock.monotonicMs();
     const uses = map.released.map((file) => {
       const mayCopy = !file.hasLogName && file.retryAtMs <= nowMs && !isDead(file);
-      return { file, bytes: file.bytes, liveBytes: file.total(count), mayCopy };
+      const mustCopy = file.isRepairable;
+      return { file, bytes: file.bytes, liveBytes: file.total(count), mayCopy, mustCopy };
     });
     const plan = planPacks(uses, { segmentBytes: wal.segmentBytes, isDiskShort: this.isDiskShort });
     if (plan.length === 0) return [];
@@ -253,29 +257,24 @@ export class FileKeeper {
   }
 
   async #replaceByPack(sources: Sources): Promise<void> {
+    const { writer } = this.#parts;
     const replaced = sources.map(([file]) => file);
-    const { segment } = must(replaced[0]);
-    const pack = new ValueFile({
-      segment,
-      pack: this.#nextPack++,
-      checkedAtMs: this.#parts.clock.wallMs(),
-    });
+    const pack = writer.newPack(must(replaced[0]).segment);
     this.#unlisted.add(pack);
     await this.#writePack(pack, sources);
-    pack.inherit(replaced);
-    await this.#writeCatalog(replaced, [pack]);
+    await writer.replace(replaced, pack);
     this.#unlisted.delete(pack);
-    // The counts have changed during the write.
-    pack.inherit(replaced);
-    this.#replace(replaced, [pack]);
+    this.delete(replaced);
     this.copiedBytes += pack.bytes;
+    for (const { damaged, isRepairable } of replaced)
+      for (const key of isRepairable ? damaged : [])
+        if (!pack.damaged.has(key)) this.repairedCount++;
   }
 
   async #writePack(pack: ValueFile, sources: Sources): Promise<void> {
-    const { files, directory, reader, clock } = this.#parts;
-    const handle = files.openSync(pathOf(directory, pack.name), "create");
+    const { reader, clock } = this.#parts;
+    const writer = new PackWriter(this.#parts, pack);
     try {
-      const writer = new PackWriter(handle);
       for (const [file, references] of sources) {
         const foundBytes = references.reduce((sum, { length }) => sum + length, 0);
         assert(foundBytes >= file.total("liveBytes"), "a pass must find every live reference");
@@ -285,42 +284,17 @@ export class FileKeeper {
             file.retryAtMs = clock.monotonicMs() + limits.valueCopyRetryMs;
             throw new TrubaError("DATADAMAGED", damage.damage);
           }
-          if (damage !== undefined) pack.damaged.add(referenceKey(reference, reference.partition));
-          writer.add(reference, bytes);
+          writer.add({ reference, bytes, isDamaged: damage !== undefined });
         });
         for await (const _ of steps) {
           if (!this.#isRunning) throw new TrubaError("STOPPED", "the node has stopped");
           await writer.writeSome();
         }
       }
-      const index = await writer.finish();
-      pack.bytes = writer.bytes;
-      await writeSyncedFile(files, pathOf(directory, pack.indexName), index.bytes);
+      await writer.finish();
     } finally {
-      handle.closeSync();
+      writer.close();
     }
-  }
-
-  async #writeCatalog(removed: readonly ValueFile[], added: readonly ValueFile[]): Promise<void> {
-    const { files, directory, map } = this.#parts;
-    const path = pathOf(directory, catalogName);
-    const listed = withChange(
-      map.all.filter(({ isListed }) => isListed),
-      removed,
-      added,
-    );
-    await prepareFile(files, path, encodeCatalog({ nextPack: this.#nextPack, files: listed }));
-    // If this fails, either catalog may be on disk, so the files of both must stay.
-    if (this.#catalog !== "missing") this.#catalog = "stale";
-    await commitFile(files, path);
-    this.#catalog = "current";
-    for (const file of removed) file.isListed = false;
-    for (const file of added) file.isListed = true;
-  }
-
-  #replace(removed: readonly ValueFile[], added: readonly ValueFile[]): void {
-    this.#parts.map.replace(removed, added);
-    for (const file of removed) this.#unlisted.add(file);
   }
 
   async #unlink(name: string): Promise<void> {
@@ -334,7 +308,10 @@ function isDead(file: ValueFile): boolean {
   return file.total("durableBytes") === 0;
 }
 
-/** Once a segment has an index file, a catalog whose sync has failed may list it. */
+/**
+ * Once a segment has an index file, a catalog whose sync has failed may list it. A pinned one is
+ * kept too, or all later segments would have to wait for the end of a backup.
+ */
 function mayRecycle(file: ValueFile): boolean {
-  return isDead(file) && file.unwrittenIndex !== undefined;
+  return isDead(file) && file.unwrittenIndex !== undefined && file.pins === 0;
 }

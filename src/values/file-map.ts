@@ -10,6 +10,10 @@ import { recordHeaderBytes } from "../wal/format.ts";
 import { type Extent, FileIndex } from "./file-index.ts";
 import type { NodeReference } from "./reference.ts";
 import { type FileShare, ValueFile } from "./value-file.ts";
+import type { LoadedCheckpoint } from "./value-storage.ts";
+
+/** A file, and the last position that it has of some partition. */
+export type FileRange = Readonly<Pick<FileShare, "file" | "last">>;
 
 export class FileMap {
   readonly #placesOf: (partition: number) => EntryPlaces;
@@ -17,6 +21,7 @@ export class FileMap {
   /** The segments of the log that have had a reference, by id. */
   readonly #inLog = new Map<number, ValueFile>();
   #released: readonly ValueFile[] = [];
+  #incoming: readonly ValueFile[];
   /** The shares of the released files by partition, oldest first. */
   #shares: FileShare[][] = [];
 
@@ -27,10 +32,10 @@ export class FileMap {
   ) {
     this.#placesOf = placesOf;
     this.#clock = clock;
-    for (const file of listed) if (file.hasLogName) this.#inLog.set(file.segment, file);
+    this.#incoming = listed.filter(({ transfer }) => transfer !== undefined);
     this.replace(
       [],
-      listed.filter(({ hasLogName }) => !hasLogName),
+      listed.filter(({ transfer }) => transfer === undefined),
     );
   }
 
@@ -39,18 +44,56 @@ export class FileMap {
     return this.#released;
   }
 
+  /** The packs of unfinished transfers. No row refers to them yet. */
+  get incoming(): readonly ValueFile[] {
+    return this.#incoming;
+  }
+
+  /** The files that rows may refer to. */
   get all(): ValueFile[] {
     return [...this.#released, ...this.#inLog.values()];
   }
 
   /** `undefined` if no file has the entry. */
   shareOf(partition: number, position: number): FileShare | undefined {
+    // Released files come first: until it is reset, the log may conflict with an installed pack.
+    const shares = this.#shares[partition];
+    if (shares !== undefined && position <= must(shares.at(-1)).last) {
+      const share = must(shares[prefixLength(shares, ({ last }) => last < position)]);
+      return share.first <= position ? share : undefined;
+    }
     const places = this.#placesOf(partition);
-    if (position >= places.oldest && position <= places.last)
-      return this.#segment(places.segmentOf(position)).shareOf(partition);
-    const shares = this.#shares[partition] ?? [];
-    const share = shares[prefixLength(shares, ({ last }) => last < position)];
-    return share !== undefined && share.first <= position ? share : undefined;
+    if (position < places.oldest || position > places.last) return undefined;
+    return this.#segment(places.segmentOf(position)).shareOf(partition);
+  }
+
+  sharesOf(partition: number): FileShare[] {
+    const inLog = [...this.#inLog.values()].flatMap(({ shares }) => shares.get(partition) ?? []);
+    return [...(this.#shares[partition] ?? []), ...inLog];
+  }
+
+  /** The files that the partition's durable checkpoint refers to, oldest first. */
+  durableRangesOf(partition: number): FileRange[] {
+    const places = this.#placesOf(partition);
+    return this.sharesOf(partition)
+      .filter(({ durableBytes }) => durableBytes > 0)
+      .map(({ file, last }) => ({
+        file,
+        last: this.isInLog(file) ? places.lastIn(file.segment) : last,
+      }))
+      .sort((a, b) => a.last - b.last);
+  }
+
+  /** Omits the references that no file holds. */
+  byFile(references: readonly NodeReference[]): Map<ValueFile, NodeReference[]> {
+    const found = new Map<ValueFile, NodeReference[]>();
+    for (const reference of references) {
+      const file = this.shareOf(reference.partition, reference.position)?.file;
+      if (file === undefined) continue;
+      if (!found.has(file)) found.set(file, []);
+      must(found.get(file)).push(reference);
+    }
+    return found;
   }
 
   isInLog(file: ValueFile): boolean {
@@ -64,12 +107,12 @@ export class FileMap {
 
   /** Takes over the log's oldest segment, just before the log forgets its entries. */
   release(segment: number, bytes: number): ValueFile {
+    const listed = this.#released.find((file) => file.hasLogName && file.segment === segment);
     const file = this.#segment(segment);
     this.#inLog.delete(segment);
-    if (!file.isListed) {
-      file.bytes = bytes;
-      file.unwrittenIndex = this.#indexOf(file);
-    }
+    if (listed !== undefined) return listed;
+    file.bytes = bytes;
+    file.unwrittenIndex = this.#indexOf(file);
     this.replace([], [file]);
     return file;
   }
@@ -85,6 +128,47 @@ export class FileMap {
       }
   }
 
+  incomingOf(partition: number): ValueFile[] {
+    return this.#incoming.filter(({ shares }) => shares.has(partition));
+  }
+
+  addIncoming(pack: ValueFile): void {
+    this.#incoming = [...this.#incoming, pack];
+  }
+
+  takeIncoming(partition: number): ValueFile[] {
+    const packs = this.incomingOf(partition);
+    this.#incoming = withChange(this.#incoming, packs, []);
+    return packs;
+  }
+
+  /** If the checkpoint ends a transfer, its packs replace the partition's newest values. */
+  maybeInstall(partition: number, { position, installed }: LoadedCheckpoint): boolean {
+    const transfer = this.incomingOf(partition).at(-1)?.transfer ?? Infinity;
+    if (installed === 0 || transfer > position) return false;
+    const packs = this.takeIncoming(partition);
+    this.maybeDropFrom(partition, must(packs[0]).shareOf(partition).first);
+    for (const pack of packs) {
+      pack.transfer = undefined;
+      pack.isListed = true;
+      // It must not appear to be dead while the rows are being loaded.
+      pack.shareOf(partition).durableBytes = pack.bytes;
+    }
+    this.replace([], packs);
+    return true;
+  }
+
+  /** Forgets a partition's entries from `position` on. True if it had any released file. */
+  maybeDropFrom(partition: number, position: number): boolean {
+    const hadFiles = this.#shares[partition] !== undefined;
+    for (const share of this.sharesOf(partition)) {
+      share.last = Math.min(share.last, position - 1);
+      if (share.first >= position) share.file.shares.delete(partition);
+    }
+    if (hadFiles) this.replace([], []);
+    return hadFiles;
+  }
+
   /** The log's own table has no entry that Raft has overwritten, so the index has none either. */
   #indexOf({ segment, shares }: ValueFile): FileIndex {
     const extents: Extent[] = [];
@@ -92,6 +176,8 @@ export class FileMap {
       const places = this.#placesOf(partition);
       share.first = places.oldest;
       share.last = places.lastIn(segment);
+      // The replica was reset or removed, or its values here are dead. A read may still need them.
+      if (share.last < share.first || share.durableBytes === 0) shares.delete(partition);
       for (let position = share.first; position <= share.last; position++) {
         const fileOffset = this.offsetInLog({ partition, position, offset: 0 });
         extents.push({ partition, position, offset: 0, fileOffset });
@@ -110,14 +196,13 @@ export class FileMap {
   }
 }
 
-/** Returns a changed list of files, oldest first. */
+/** The added files take the place of the first removed one, or else come last. */
 export function withChange(
   files: readonly ValueFile[],
   removed: readonly ValueFile[],
   added: readonly ValueFile[],
 ): ValueFile[] {
   const gone = new Set(removed);
-  return [...files.filter((file) => !gone.has(file)), ...added].sort(
-    (a, b) => a.segment - b.segment,
-  );
+  const at = removed[0] === undefined ? files.length : files.indexOf(removed[0]);
+  return files.toSpliced(at, 0, ...added).filter((file) => !gone.has(file));
 }

@@ -17,8 +17,10 @@ import { pathOf } from "../wal/segment.ts";
 import { FileIndex } from "./file-index.ts";
 import type { FileMap } from "./file-map.ts";
 import { type NodeReference, referenceKey } from "./reference.ts";
+import { inBatches } from "./value-block.ts";
 import type { ValueFile } from "./value-file.ts";
 import type { ValueDamage } from "./value-source.ts";
+import type { Visit } from "./value-storage.ts";
 
 export interface ValueDisk {
   readonly files: FileSystem;
@@ -28,12 +30,24 @@ export interface ValueDisk {
   readonly directory: string;
 }
 
-/** `bytes` is what the disk has returned, and is valid during the call only. */
-export type Visit = (
-  reference: NodeReference,
-  bytes: Buffer,
-  damage: ValueDamage | undefined,
-) => void;
+/** Supplies the values that are damaged on this node. */
+export interface OtherReplicas {
+  readonly exist: boolean;
+  /** Resolves with the verified values that could be had. Never rejects. */
+  copiesOf(references: readonly NodeReference[]): Promise<Map<NodeReference, Buffer>>;
+}
+
+export const noOtherReplicas: OtherReplicas = { exist: false, copiesOf: async () => new Map() };
+
+/** A value that the file did not return intact. */
+interface Failure {
+  readonly reference: NodeReference;
+  readonly bytes: Buffer;
+  readonly damage: ValueDamage;
+}
+
+/** Reads some values, and resolves with the size of the read. */
+type Step = () => Promise<number>;
 
 /** One read of a file. */
 interface Span {
@@ -45,6 +59,8 @@ interface Span {
 interface Reading {
   readonly file: ValueFile;
   readonly visit: Visit;
+  /** Whether failed values are skipped silently, because they may be dead on this node. */
+  readonly skipsFailures?: true;
   /** Whether the offsets come from a damaged index. */
   isInDoubt: boolean;
 }
@@ -56,6 +72,7 @@ const descriptorRetryMs = 50;
 export class FileReader {
   readonly #disk: ValueDisk;
   readonly #map: FileMap;
+  readonly #others: OtherReplicas;
   /** One buffer for each read that may start now. */
   readonly #free = Array.from({ length: limits.valueReadsMaxCount }, () => ({ buffer: noBytes }));
   readonly #waiting = new Fifo<() => void>();
@@ -63,16 +80,20 @@ export class FileReader {
   readonly #indexes = new Map<ValueFile, { loading: Promise<FileIndex>; bytes: number }>();
   #indexBytes = 0;
 
-  constructor(disk: ValueDisk, map: FileMap) {
+  constructor(disk: ValueDisk, map: FileMap, others: OtherReplicas) {
+    this.#others = others;
     this.#disk = disk;
     this.#map = map;
   }
 
   /** Visits each reference once. The caller keeps the file pinned. */
-  async read(file: ValueFile, references: readonly NodeReference[], visit: Visit): Promise<void> {
-    const reading = { file, visit, isInDoubt: false };
-    const spans = await this.#plan(reading, references, limits.valueReadGapBytes);
-    await Promise.all(spans.map((span) => this.#readSpan(reading, span)));
+  read(file: ValueFile, references: readonly NodeReference[], visit: Visit): Promise<void> {
+    return this.#readAll({ file, visit, isInDoubt: false }, references);
+  }
+
+  /** Like {@link read}, but visits only the values that this file has intact. */
+  readIntact(file: ValueFile, references: readonly NodeReference[], visit: Visit): Promise<void> {
+    return this.#readAll({ file, visit, isInDoubt: false, skipsFailures: true }, references);
   }
 
   /**
@@ -85,10 +106,8 @@ export class FileReader {
     visit: Visit,
   ): AsyncIterable<number> {
     const reading = { file, visit, isInDoubt: false };
-    for (const span of await this.#plan(reading, references, limits.valueScanGapBytes)) {
-      await this.#readSpan(reading, span);
-      yield span.end - span.start;
-    }
+    for (const step of await this.#plan(reading, references, limits.valueScanGapBytes))
+      yield await step();
   }
 
   /** The index of a file that the log has released. */
@@ -111,75 +130,97 @@ export class FileReader {
     this.#indexes.delete(file);
   }
 
+  async #readAll(reading: Reading, references: readonly NodeReference[]): Promise<void> {
+    const steps = await this.#plan(reading, references, limits.valueReadGapBytes);
+    await Promise.all(steps.map((step) => step()));
+  }
+
+  /** The offsets in a segment of the log are taken at once, because the log may forget them. */
   async #plan(
     reading: Reading,
     references: readonly NodeReference[],
     gapBytes: number,
-  ): Promise<Span[]> {
+  ): Promise<Step[]> {
     const { file } = reading;
     const index = this.#map.isInLog(file) ? undefined : await this.indexOf(file);
     reading.isInDoubt = index?.isDamaged === true;
     const values: Span["values"] = [];
+    const unknown: NodeReference[] = [];
     for (const reference of references) {
       const at = index === undefined ? this.#map.offsetInLog(reference) : index.find(reference);
-      if (at !== undefined) values.push({ reference, at });
-      else {
-        const damage = `${pathOf(this.#disk.directory, file.indexName)}: the index lacks entry ${reference.position} of partition ${reference.partition}`;
-        this.#report(reading, reference, noBytes, { damage, mayPass: true });
-      }
+      if (at === undefined) unknown.push(reference);
+      else values.push({ reference, at });
     }
-    const spans: Span[] = [];
-    for (const value of values.sort((a, b) => a.at - b.at)) {
-      const last = spans.at(-1);
-      const end = value.at + value.reference.length;
-      if (last && value.at - last.end <= gapBytes && end - last.start <= limits.valueReadMaxBytes) {
-        last.end = Math.max(last.end, end);
-        last.values.push(value);
-      } else spans.push({ start: value.at, end, values: [value] });
-    }
-    return spans;
+    const failureOf = (reference: NodeReference): Failure => {
+      const damage = `${pathOf(this.#disk.directory, file.indexName)}: the index lacks entry ${reference.position} of partition ${reference.partition}`;
+      return { reference, bytes: noBytes, damage: { damage, mayPass: true } };
+    };
+    const repairs = [...inBatches(unknown, limits.valueReadMaxBytes)].map(
+      (batch) => () => this.#repair(reading, batch.map(failureOf)).then(() => 0),
+    );
+    const reads = spansOf(values, gapBytes).map((span) => () => this.#readSpan(reading, span));
+    return [...repairs, ...reads];
   }
 
-  async #readSpan(reading: Reading, { start, end, values }: Span, isRetry = false): Promise<void> {
-    const { file } = reading;
-    const failed = await this.#inTurn(end - start, async (buffer) => {
+  async #readSpan(reading: Reading, span: Span): Promise<number> {
+    const failures: Failure[] = [];
+    // One bad sector fails a whole read, so each failed value gets a read of its own.
+    for (const { reference, at } of await this.#readOnce(reading, span)) {
+      const own = { start: at, end: at + reference.length, values: [{ reference, at }] };
+      failures.push(...(await this.#readOnce(reading, own)));
+    }
+    if (failures.length > 0) await this.#repair(reading, failures);
+    return span.end - span.start;
+  }
+
+  /** Visits the intact values, and resolves with the others. */
+  #readOnce({ file, visit, isInDoubt }: Reading, { start, end, values }: Span) {
+    return this.#inTurn(end - start, async (buffer) => {
       const names = file.hasLogName ? [file.logName, file.name] : [file.name];
       const got = await this.#withFile(names, (handle) => handle.read(buffer, start));
       const read = buffer.subarray(0, typeof got === "number" ? got : 0);
-      return values.filter(({ reference, at }) => {
+      const failures: (Failure & { readonly at: number })[] = [];
+      for (const { reference, at } of values) {
         const bytes = read.subarray(at - start, at - start + reference.length);
         const fault =
           typeof got === "number" ? faultOf(reference, bytes) : `the read failed with ${got}`;
-        if (fault !== undefined && !isRetry) return true;
-        const damage = fault && {
+        if (fault === undefined) {
+          if (file.damaged.size > 0)
+            file.damaged.delete(referenceKey(reference, reference.partition));
+          visit(reference, bytes, undefined);
+          continue;
+        }
+        const damage = {
           damage: `${pathOf(this.#disk.directory, must(names[0]))} at offset ${at}: ${fault}`,
-          mayPass: reading.isInDoubt || bytes.length < reference.length,
+          mayPass: isInDoubt || bytes.length < reference.length,
         };
-        this.#report(reading, reference, bytes, damage || undefined);
-        return false;
-      });
+        failures.push({ reference, at, bytes: Buffer.from(bytes), damage });
+      }
+      return failures;
     });
-    // One bad sector fails a whole read, so each value gets a read of its own.
-    for (const value of failed) {
-      const own = { start: value.at, end: value.at + value.reference.length, values: [value] };
-      await this.#readSpan(reading, own, true);
-    }
   }
 
-  #report({ file, visit }: Reading, ...[reference, bytes, damage]: Parameters<Visit>): void {
-    const { partition, position } = reference;
-    if (damage !== undefined) {
-      const key = referenceKey(reference, partition);
+  /** Reports the damage, and visits each value with another replica's copy if there is one. */
+  async #repair({ file, visit, skipsFailures }: Reading, failures: Failure[]): Promise<void> {
+    if (skipsFailures) return;
+    const remedy = this.#others.exist
+      ? "reading it from another replica"
+      : '"truba verify" lists all damaged values';
+    for (const { reference, damage } of failures) {
+      const { partition, position } = reference;
+      const facts = { partition, position, error: damage.damage };
       // A lost file would otherwise log a line for each of its values.
       if (file.damaged.size === 0)
-        this.#disk.logger.error(
-          { partition, position, error: damage.damage },
-          'a value on disk is damaged; "truba verify" lists all damaged values',
-        );
-      file.damaged.add(key);
+        this.#disk.logger.error(facts, `a value on disk is damaged; ${remedy}`);
+      file.damaged.add(referenceKey(reference, partition));
       if (damage.mayPass) this.forget(file);
-    } else if (file.damaged.size > 0) file.damaged.delete(referenceKey(reference, partition));
-    visit(reference, bytes, damage);
+    }
+    const copies = await this.#others.copiesOf(failures.map(({ reference }) => reference));
+    if (copies.size > 0) file.isRepairable = true;
+    for (const { reference, bytes, damage } of failures) {
+      const copy = copies.get(reference);
+      visit(reference, copy ?? bytes, copy === undefined ? damage : undefined);
+    }
   }
 
   async #loadIndex({ indexName }: ValueFile): Promise<FileIndex> {
@@ -222,6 +263,19 @@ export class FileReader {
       }
     }
   }
+}
+
+function spansOf(values: Span["values"], gapBytes: number): Span[] {
+  const spans: Span[] = [];
+  for (const value of values.sort((a, b) => a.at - b.at)) {
+    const last = spans.at(-1);
+    const end = value.at + value.reference.length;
+    if (last && value.at - last.end <= gapBytes && end - last.start <= limits.valueReadMaxBytes) {
+      last.end = Math.max(last.end, end);
+      last.values.push(value);
+    } else spans.push({ start: value.at, end, values: [value] });
+  }
+  return spans;
 }
 
 function faultOf(reference: NodeReference, bytes: Buffer): string | undefined {

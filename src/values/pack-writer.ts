@@ -1,20 +1,29 @@
 /** Writes a pack: the bytes of values, one after another. Its index describes them. */
 import type { FileHandle } from "../base/files/file-system.ts";
 import { limits } from "../base/limits.ts";
+import { writeSyncedFile } from "../state/replaced-file.ts";
+import { pathOf } from "../wal/segment.ts";
 import { type Extent, FileIndex } from "./file-index.ts";
-import type { NodeReference } from "./reference.ts";
+import type { ValueDisk } from "./file-reader.ts";
+import { referenceKey } from "./reference.ts";
+import type { StreamedValue } from "./value-block.ts";
+import type { ValueFile } from "./value-file.ts";
 
 export class PackWriter {
+  readonly pack: ValueFile;
+  readonly #disk: ValueDisk;
   readonly #handle: FileHandle;
   readonly #extents: Extent[] = [];
   #buffer = Buffer.alloc(0);
   #bufferedBytes = 0;
   #writtenBytes = 0;
   #syncedBytes = 0;
+  #isClosed = false;
 
-  /** The caller closes the file. */
-  constructor(handle: FileHandle) {
-    this.#handle = handle;
+  constructor(disk: ValueDisk, pack: ValueFile) {
+    this.pack = pack;
+    this.#disk = disk;
+    this.#handle = disk.files.openSync(pathOf(disk.directory, pack.name), "create");
   }
 
   get bytes(): number {
@@ -22,7 +31,9 @@ export class PackWriter {
   }
 
   /** Must not be called during a write. */
-  add({ partition, position, offset }: NodeReference, bytes: Buffer): void {
+  add({ reference, bytes, isDamaged }: StreamedValue): void {
+    const { partition, position, offset } = reference;
+    if (isDamaged) this.pack.damaged.add(referenceKey(reference, partition));
     this.#extents.push({ partition, position, offset, fileOffset: this.bytes });
     const end = this.#bufferedBytes + bytes.length;
     if (end > this.#buffer.length) this.#buffer = Buffer.concat([this.#buffer], 2 * end);
@@ -39,11 +50,20 @@ export class PackWriter {
     this.#syncedBytes = this.#writtenBytes;
   }
 
-  /** Makes the contents durable, but not the file's name. */
-  async finish(): Promise<FileIndex> {
+  /** Makes the pack and its index durable, but not their names. */
+  async finish(): Promise<void> {
+    const { files, directory } = this.#disk;
     await this.#write();
     await this.#handle.syncData();
-    return FileIndex.of(this.#extents);
+    this.close();
+    this.pack.bytes = this.bytes;
+    const index = FileIndex.of(this.#extents);
+    await writeSyncedFile(files, pathOf(directory, this.pack.indexName), index.bytes);
+  }
+
+  close(): void {
+    if (!this.#isClosed) this.#handle.closeSync();
+    this.#isClosed = true;
   }
 
   async #write(): Promise<void> {

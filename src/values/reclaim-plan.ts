@@ -11,6 +11,8 @@ export interface FileUse {
   readonly bytes: number;
   readonly liveBytes: number;
   readonly mayCopy: boolean;
+  /** Whether the copy would repair damage. */
+  readonly mustCopy?: boolean;
 }
 
 /**
@@ -31,6 +33,10 @@ export function planPacks<File extends FileUse>(
   files: readonly File[],
   { segmentBytes, isDiskShort }: { segmentBytes: number; isDiskShort: boolean },
 ): File[][] {
+  const repairs = files.filter(({ mayCopy, mustCopy }) => mayCopy && mustCopy === true);
+  // On a short disk such a copy may not fit, and must not keep others from freeing space.
+  if (repairs.length > 0 && !isDiskShort)
+    return repairs.slice(0, limits.valuePassMaxPacks).map((file) => [file]);
   const { liveBytes, deadBytes } = sumOf(files);
   if (!isDiskShort && deadBytes <= beginRatio * liveBytes + slackSegments * segmentBytes) return [];
   let excessBytes = isDiskShort ? deadBytes : deadBytes - endRatio * liveBytes;

@@ -80,6 +80,11 @@ export function isSameReference(a: Reference, b: Reference): boolean {
   return a.position === b.position && a.offset === b.offset;
 }
 
+/** The order of the log. */
+export function compareReferences(a: Reference, b: Reference): number {
+  return a.position - b.position || a.offset - b.offset;
+}
+
 /** A key for a map of references. */
 export function referenceKey({ position, offset }: Reference, partition = 0): string {
   return `${partition} ${position} ${offset}`;

@@ -4,7 +4,6 @@
  */
 import { must } from "../base/assert.ts";
 import { checksum } from "../base/checksum.ts";
-import { TrubaError } from "../base/errors.ts";
 import type { Table } from "../state/table.ts";
 import {
   type Reference,
@@ -18,14 +17,12 @@ import type { ValueSource } from "./value-source.ts";
 
 const noEntry = Buffer.alloc(0);
 
-export function referencesUnsupported(feature: string): TrubaError {
-  const text = `the data keeps its values on disk, which is not supported yet for ${feature}`;
-  return new TrubaError("NOTSUPPORTED", text);
-}
-
 export class RowValues {
   /** Values of at least this size become references. */
   minBytes = Infinity;
+  /** The total length of the values that rows refer to. */
+  liveBytes = 0;
+  /** Absent in a restore, which applies no entry and answers nothing. */
   readonly #source: ValueSource | undefined;
   #entry: Buffer = noEntry;
   #position = 0;
@@ -36,15 +33,13 @@ export class RowValues {
     this.#source = source;
   }
 
-  /** Counts a table's references, now and at every change. Throws TrubaError NOTSUPPORTED. */
+  /** Counts a table's references, now and at every change. */
   track(table: Table, layout: ReferringTable): void {
-    const source = this.#source;
-    if (source === undefined) throw referencesUnsupported("backups, clusters or PostgreSQL");
     const count = (address: number, change: 1 | -1): void => {
-      const buffer = table.slab.buffer(address);
-      const end = table.bodyEnd(address);
-      if (layout.hasReference(buffer, table.bodyStart(address), end))
-        source.count(referenceBefore(buffer, end), change);
+      const reference = referenceOfRow(table, layout, address);
+      if (reference === undefined) return;
+      this.liveBytes += change * reference.length;
+      this.#source?.count(reference, change);
     };
     table.each((address) => count(address, 1));
     table.onCount = count;
@@ -86,8 +81,10 @@ export class RowValues {
     this.#compared.set(key, cached && Buffer.from(cached));
     if (cached !== undefined) return undefined;
     return new Promise((resolve) => {
-      source.read(reference, (result) => {
-        if (!("damage" in result)) this.#compared.set(key, Buffer.from(result));
+      source.read(reference, "comparison", (result) => {
+        // Other replicas compare the bytes, so this one tries again.
+        if ("outage" in result) this.#compared.delete(key);
+        else if (!("damage" in result)) this.#compared.set(key, Buffer.from(result));
         resolve();
       });
     });
@@ -101,6 +98,17 @@ export class RowValues {
       return other.equals(this.#entry.subarray(offset, offset + length));
     return this.#compared.get(referenceKey(value))?.equals(other) ?? mayEqual(value, other);
   }
+}
+
+export function referenceOfRow(
+  table: Table,
+  layout: ReferringTable,
+  address: number,
+): Reference | undefined {
+  const buffer = table.slab.buffer(address);
+  const end = table.bodyEnd(address);
+  const hasOne = layout.hasReference(buffer, table.bodyStart(address), end);
+  return hasOne ? referenceBefore(buffer, end) : undefined;
 }
 
 function mayEqual(reference: Reference, bytes: Buffer): boolean {

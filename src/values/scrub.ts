@@ -4,16 +4,17 @@
  */
 import { errorText } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
-import { type DurableRows, referencesInto } from "./durable-references.ts";
+import { type DurableRows, isInterruption, referencesInto } from "./durable-references.ts";
 import type { FileKeeper } from "./file-keeper.ts";
 import type { FileMap } from "./file-map.ts";
-import type { FileReader, ValueDisk } from "./file-reader.ts";
+import type { FileReader, OtherReplicas, ValueDisk } from "./file-reader.ts";
 import type { ValueFile } from "./value-file.ts";
 
 interface ScrubParts extends ValueDisk {
   readonly map: FileMap;
   readonly reader: FileReader;
   readonly keeper: FileKeeper;
+  readonly others: OtherReplicas;
   readonly rows: DurableRows;
   /** Runs a round of checkpoints. */
   readonly checkpoint: () => Promise<boolean>;
@@ -44,13 +45,13 @@ export class Scrub {
     // A time far in the future comes from a clock that was wrong.
     const due = map.all.filter(
       (file) =>
-        Math.abs(nowMs - file.checkedAtMs) >= limits.valueScrubEveryMs &&
-        file.total("liveBytes") > 0,
+        Math.abs(nowMs - file.checkedAtMs) >= this.#intervalMs(file) && file.total("liveBytes") > 0,
     );
     if (due.length === 0 || this.#isStopped) return;
     due.sort((a, b) => a.checkedAtMs - b.checkedAtMs);
     this.#running = this.#check(due.slice(0, limits.valueScrubMaxFiles))
       .catch((error: unknown) => {
+        if (isInterruption(error)) return;
         this.#notBeforeMs = clock.monotonicMs() + limits.valueCopyRetryMs;
         logger.error({ error: errorText(error) }, "the scrub of values failed; retrying later");
       })
@@ -63,13 +64,21 @@ export class Scrub {
     await this.#running;
   }
 
+  /** A replica that was unreachable may have returned with a copy of a damaged value. */
+  #intervalMs({ damaged, isRepairable }: ValueFile): number {
+    const awaitsCopy = damaged.size > 0 && !isRepairable && this.#parts.others.exist;
+    return awaitsCopy ? limits.valueCopyRetryMs : limits.valueScrubEveryMs;
+  }
+
   async #check(files: readonly ValueFile[]): Promise<void> {
     const { clock, map, reader, keeper, checkpoint } = this.#parts;
     // The log of a quiet node has values that no checkpoint knows.
     if (files.some((file) => file.total("liveBytes") !== file.total("durableBytes")))
       await checkpoint();
-    for (const [file, references] of await referencesInto(files, this.#parts)) {
+    for (const [file, found] of await referencesInto(files, this.#parts)) {
       if (!map.all.includes(file)) continue;
+      // A replica may have been replaced or removed meanwhile.
+      const references = map.byFile(found).get(file) ?? [];
       reader.forget(file);
       file.pins++;
       try {

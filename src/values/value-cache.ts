@@ -73,6 +73,16 @@ export class ValueCache {
     this.#slab.free(address);
   }
 
+  deleteAll(partition: number): void {
+    const slab = this.#slab;
+    for (const [hash, address] of this.#blocks) {
+      if (slab.buffer(address).readUInt16LE(slab.offset(address) + referenceBytes) !== partition)
+        continue;
+      this.#blocks.delete(hash);
+      slab.free(address);
+    }
+  }
+
   #evict(): void {
     for (const [hash, address] of this.#blocks) {
       if (this.memoryBytes <= this.#maxBytes * (1 - evictedRatio)) return;

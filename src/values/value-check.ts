@@ -7,14 +7,15 @@ import { pathOf } from "../wal/segment.ts";
 import { openCatalog } from "./catalog.ts";
 import { type DurableRows, eachReference, referencesInto } from "./durable-references.ts";
 import { FileMap } from "./file-map.ts";
-import { FileReader, type ValueDisk, type Visit } from "./file-reader.ts";
+import { FileReader, type ValueDisk, noOtherReplicas } from "./file-reader.ts";
 import { referenceKey } from "./reference.ts";
+import type { LoadedCheckpoint, Visit } from "./value-storage.ts";
 
 export interface ValueCheckOptions extends ValueDisk {
   readonly placesOf: (partition: number) => EntryPlaces;
   readonly rows: DurableRows;
-  /** The partitions that have an intact checkpoint. */
-  readonly partitions: readonly number[];
+  /** The intact checkpoints, by partition. */
+  readonly checkpoints: ReadonlyMap<number, LoadedCheckpoint>;
   readonly onProgress?: (bytes: number, totalBytes: number) => void;
 }
 
@@ -29,10 +30,12 @@ const windowFiles = 16;
 
 /** Throws TrubaError DATADAMAGED or DATAVERSION for what prevents a start: see `openCatalog`. */
 export async function checkValues(options: ValueCheckOptions): Promise<ValueReport> {
-  const { files, directory, clock, placesOf, rows, partitions, onProgress } = options;
+  const { files, directory, clock, placesOf, rows, checkpoints, onProgress } = options;
+  const partitions = [...checkpoints.keys()];
   const catalog = openCatalog(files, directory);
   const map = new FileMap(catalog.files, placesOf, clock);
-  const reader = new FileReader(options, map);
+  for (const [partition, checkpoint] of checkpoints) map.maybeInstall(partition, checkpoint);
+  const reader = new FileReader(options, map, noOtherReplicas);
   const totals = { files: catalog.files.length, count: 0, bytes: 0 };
   const notes = catalog.leftovers.map((name) => `${pathOf(directory, name)}: unreferenced file`);
   const faults = new Map<string, string>();

@@ -22,7 +22,7 @@ export class FileShare {
 }
 
 export class ValueFile {
-  /** The id of the segment, or of a pack's oldest source. It orders the files. */
+  /** The id of the segment, or of a pack's oldest source; 0 for received values. */
   readonly segment: number;
   /** The number of a pack, or 0 for a segment. */
   readonly pack: number;
@@ -35,12 +35,18 @@ export class ValueFile {
   isListed = false;
   /** Set from the release of a segment until its index file is durable. */
   unwrittenIndex: FileIndex | undefined;
-  /** The reads in progress. The file is neither deleted nor recycled before they end. */
+  /**
+   * The reads and exports in progress. The file is neither deleted nor recycled before they end.
+   */
   pins = 0;
   /** The wall-clock time of its last scrub, or of its creation. */
   checkedAtMs: number;
   /** The keys of the references whose last read has failed. */
   readonly damaged = new Set<string>();
+  /** Whether another replica has supplied one of them, so that a copy would be better. */
+  isRepairable = false;
+  /** For a pack of an unfinished transfer: the position of the checkpoint that it came with. */
+  transfer: number | undefined;
   /** After a read error, no pass copies the file before this monotonic time. */
   retryAtMs = -Infinity;
 
@@ -66,6 +72,10 @@ export class ValueFile {
     let share = this.shares.get(partition);
     if (share === undefined) this.shares.set(partition, (share = new FileShare(this)));
     return share;
+  }
+
+  forgetDamage(partition: number): void {
+    for (const key of this.damaged) if (key.startsWith(`${partition} `)) this.damaged.delete(key);
   }
 
   total(count: Count): number {

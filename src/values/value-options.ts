@@ -1,7 +1,7 @@
-/** Switches references on. Only tests and benchmarks do so. */
+/** Lets tests and benchmarks change which values stay on disk, and how many are cached. */
 import { TrubaError } from "../base/errors.ts";
 
-/** Data that has had references keeps them without these options. */
+/** The data keeps its threshold when it is opened without these options. */
 export interface ValueOptions {
   /** Values of at least this size become references. */
   readonly minBytes: number;

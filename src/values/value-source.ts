@@ -1,4 +1,4 @@
-/** The interface between one partition and the storage of its referenced values. */
+/** The interface between a partition's machines and its referenced values. */
 import type { Reference } from "./reference.ts";
 
 export interface ValueDamage {
@@ -8,8 +8,19 @@ export interface ValueDamage {
   readonly mayPass: boolean;
 }
 
+/** This node cannot read the value now, although it is not known to be damaged. */
+export interface ValueOutage {
+  readonly outage: string;
+}
+
 /** Receives verified bytes, which are valid during the call only. Must not throw. */
-export type ValueSink = (result: Buffer | ValueDamage) => void;
+export type ValueSink = (result: Buffer | ValueDamage | ValueOutage) => void;
+
+/**
+ * A query can be repeated, so it fails while the database is unavailable. The others wait: the
+ * outcome of the entry being applied, and a comparison in the next one.
+ */
+export type ReadPurpose = "query" | "outcome" | "comparison";
 
 export interface ValueSource {
   /**
@@ -17,10 +28,6 @@ export interface ValueSource {
    * DATADAMAGED if no file holds its entry.
    */
   count(reference: Reference, change: 1 | -1): void;
-  /** A checkpoint has taken the rows that are counted now. */
-  frozen(): void;
-  /** That checkpoint is durable. Must be called before the log is trimmed to it. */
-  checkpointed(): void;
   /** Offers a new value to the cache, which copies it. */
   offer(reference: Reference, bytes: Buffer): void;
   /** The cached bytes. They are valid until the state changes or the turn ends. */
@@ -29,9 +36,7 @@ export interface ValueSource {
    * Calls `sink` once, in a later turn. A row must have had the reference
    * in the current turn; the value then stays readable whatever happens to that row.
    */
-  read(reference: Reference, sink: ValueSink): void;
+  read(reference: Reference, purpose: ReadPurpose, sink: ValueSink): void;
   /** Reads a value into the cache, unless it is cached or being read. */
   maybeReadAhead(reference: Reference): boolean;
-  /** Whether the node has so many bytes to read that it should hand out no more work. */
-  readonly isBacklogged: boolean;
 }

@@ -61,9 +61,13 @@ export class EntryIndex {
 
   /** The last index in this or an older segment, or `oldest - 1` if there is none. */
   lastIn(segment: number): number {
-    let index = this.#oldest;
-    while (index <= this.#last && this.segmentOf(index) <= segment) index++;
-    return index - 1;
+    let from = this.#oldest;
+    for (let to = this.#last + 1; from < to;) {
+      const middle = Math.floor((from + to) / 2);
+      if (this.segmentOf(middle) <= segment) from = middle + 1;
+      else to = middle;
+    }
+    return from - 1;
   }
 
   /** Drops the entries of a released segment. */

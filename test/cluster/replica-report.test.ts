@@ -7,6 +7,7 @@ const follower: ReplicaReport = {
   partition: 9,
   term: 4,
   bytes: 700,
+  valueBytes: 5_000_000_000,
   service: "serving",
   voters: [1, 2, 3],
   lead: undefined,
@@ -23,10 +24,12 @@ const leader: ReplicaReport = { ...follower, lead: { learners: new Map([[8, 40]]
 
 suite("cluster: replica reports", () => {
   test("encodes a replica report as fixed lists of numbers and decodes it unchanged", () => {
-    const text = "[[9,4,700,2],[1,2,3],[8,40],[11,12,13,14,15,16,17,18,19,20,21]]";
+    const text = "[[9,4,700,2,5000000000],[1,2,3],[8,40],[11,12,13,14,15,16,17,18,19,20,21]]";
     assert.equal(JSON.stringify(packReport(leader)), text);
     for (const report of [follower, leader])
       assert.deepEqual(unpackReport(packReport(report)), report);
+    const ofRelease = packReport(leader).with(0, [9, 4, 700, 2]);
+    assert.deepEqual(unpackReport(ofRelease), { ...leader, valueBytes: 0 });
   });
 
   test("rejects a replica report with a missing list, a missing number or an unknown service", () => {

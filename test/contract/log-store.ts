@@ -157,6 +157,57 @@ export function logStoreContract(name: string, make: MakeStore): void {
       assert.deepEqual(await listed(), ["run 2 at 0", "run 2 at 7", "run 4 at 0", "run 4 at 7"]);
     });
 
+    /** Entries 1 to 6 of 100 bytes, of which 1 to 4 are trimmed but kept. */
+    const withKeptEntries = async (t: TestContext): Promise<LogStore> => {
+      const store = await opened(t);
+      await ask(store, { batches: [1, 2, 3, 4, 5, 6].map(entryOf) });
+      await store.checkpoints.commitCheckpoint(0, await uploaded(store, 5), true);
+      await store.checkpoints.commitCheckpoint(0, await uploaded(store, 6), false);
+      return store;
+    };
+    const point = { log: 0, position: 6, mark: 7 };
+
+    test("kept entries count as trimmed, and their values stay readable", async (t) => {
+      const store = await withKeptEntries(t);
+      assert.equal((await ask(store, { cursor: { position: 4, mark: 7 } })).cursor, "trimmed");
+      assert.equal((await ask(store, { cursor: { position: 5, mark: 7 } })).entries.length, 1);
+      const references = [at(6, 90, 10), at(7, 0, 1), at(1, 3, 50)];
+      const values = [entryOf(6).subarray(90), undefined, entryOf(1).subarray(3, 53)];
+      assert.deepEqual(await store.values.read(point, references), {
+        hasPoint: true,
+        checkpoint: 6,
+        values,
+      });
+      assert.equal((await store.values.read({ ...point, mark: 8 }, references)).hasPoint, false);
+    });
+
+    test("reclaiming keeps dense entries, copies the values of sparse ones, and deletes the rest", async (t) => {
+      const { values } = await withKeptEntries(t);
+      const entryBytes = (await values.keptBytes(0)) / 4;
+      const references = [at(1, 5, 90), at(2, 10, 10), at(2, 30, 20)];
+      const dead = [at(1, 0, 5), at(2, 0, 10), at(3, 0, 10), at(5, 0, 10)];
+      const read = async () => (await values.read(point, [...references, ...dead])).values;
+      const before = await read();
+      assert.equal(await values.reclaim(point, { after: 0, upTo: 6, references }), 4);
+      assert.deepEqual(await read(), before.with(4, undefined).with(5, undefined));
+      assert.equal(await values.keptBytes(0), entryBytes + 30);
+      await values.reclaim(point, { after: 0, upTo: 6, references: references.slice(2) });
+      assert.deepEqual((await read()).slice(0, 3), [undefined, undefined, before[2]]);
+      assert.equal(await values.keptBytes(0), 20);
+    });
+
+    test("reclaims nothing outside the range, nor for a checkpoint that is lost or not stored", async (t) => {
+      const store = await withKeptEntries(t);
+      const { values } = store;
+      await ask(store, { cursor: point, batches: [entryOf(7)] });
+      const bytes = await values.keptBytes(0);
+      const all = { after: 0, upTo: 6, references: [] };
+      for (const fault of [{ mark: 8 }, { position: 7 }, { position: 1 }, { log: 1 }])
+        assert.equal(await values.reclaim({ ...point, ...fault }, all), undefined);
+      assert.equal(await values.reclaim(point, { ...all, after: 1, upTo: 2 }), 2);
+      assert.equal(await values.keptBytes(0), (3 / 4) * bytes);
+    });
+
     test("beat returns the node rows from before its update, and a closed store rejects calls", async (t) => {
       const store = await opened(t);
       assert.deepEqual(await store.beat(1, "first"), []);
@@ -173,6 +224,14 @@ export function logStoreContract(name: string, make: MakeStore): void {
   });
 
   sharedLogContract(name, () => logOver(make()()));
+}
+
+function entryOf(position: number): Buffer {
+  return Buffer.from(Array.from({ length: 100 }, (_, offset) => position + offset));
+}
+
+function at(position: number, offset: number, length: number) {
+  return { position, offset, length, checksum: 0 };
 }
 
 async function uploaded(store: LogStore, position: number): Promise<StoredCheckpoint> {

@@ -7,10 +7,13 @@ import { MemoryFileSystem } from "../../src/base/files/memory-file-system.ts";
 import { SystemClock } from "../../src/base/time/system-clock.ts";
 import { SystemRandom } from "../../src/base/system-random.ts";
 import { Truba } from "../../src/client/truba.ts";
+import { type RestoreOptions, restoreBackup } from "../../src/node/backup/restore.ts";
 import { LocalChannel } from "../../src/node/local-channel.ts";
 import type { Node } from "../../src/node/node.ts";
 import { readPostgresAddress } from "../../src/postgres/address.ts";
+import { PostgresImport } from "../../src/postgres/postgres-import.ts";
 import { PostgresStore } from "../../src/postgres/postgres-store.ts";
+import { environmentOf } from "../node/backup/backup-world.ts";
 import { type NodeSetup, openNode, stopNode } from "../node-builder.ts";
 
 export interface Log {
@@ -29,7 +32,7 @@ export interface Instance extends AsyncDisposable {
 
 interface InstanceSetup extends Pick<
   NodeSetup,
-  "clock" | "files" | "partitions" | "maxLevel" | "memory"
+  "clock" | "files" | "partitions" | "maxLevel" | "memory" | "values"
 > {
   /** Default: an hour, so that a stall does not count as a node's death. */
   readonly deadAfterMs?: number;
@@ -41,10 +44,24 @@ export function freshLog({ url }: { readonly url: string }): Log {
   return { url, schema: `t${randomUUID().slice(0, 8)}` };
 }
 
-export function storeOf({ url, schema }: Log, logger: Logger = silentLogger): PostgresStore {
+function optionsOf({ url, schema }: Log) {
   const address = readPostgresAddress(url);
   assert.ok("urls" in address);
-  return new PostgresStore({ address, schema }, { clock: new SystemClock(), logger });
+  return { address, schema };
+}
+
+export function storeOf(log: Log, logger: Logger = silentLogger): PostgresStore {
+  return new PostgresStore(optionsOf(log), { clock: new SystemClock(), logger });
+}
+
+/** Restores a backup into the database, and discards the data directory. */
+export async function restoreInto(log: Log, options: Omit<RestoreOptions, "directory">) {
+  const environment = environmentOf({ clock: new SystemClock() });
+  const store = new PostgresImport(optionsOf(log), environment.clock);
+  environment.files.makeDirectorySync("data");
+  await restoreBackup(environment, { ...options, directory: "data", store }).finally(() =>
+    store.close(),
+  );
 }
 
 export async function instance(log: Log, given: InstanceSetup = {}): Promise<Instance> {

@@ -6,13 +6,15 @@ import { eventually } from "./fixtures/eventually.ts";
 import { ServerProcess, anyPort, notBuilt, run } from "./fixtures/program.ts";
 
 const mib = 1_048_576;
-const payload = Buffer.alloc(50_000, "task");
+/** A larger one would stay on disk. */
+const payload = Buffer.alloc(500, "task");
+const batch = Array.from({ length: 100 }, () => payload);
 
 /** Pushes from 16 concurrent loops until each is rejected. Resolves with the number of tasks. */
 async function fill(db: Truba): Promise<number> {
   let count = 0;
   const lane = async (): Promise<never> => {
-    for (; ; count++) await db.queue("default").push(payload);
+    for (; ; count += batch.length) await db.queue("default").pushMany(batch);
   };
   for (const error of await Promise.all(Array.from({ length: 16 }, () => lane().catch((e) => e))))
     assert.ok(error instanceof TrubaError && error.code === "MEMORYFULL", String(error));
@@ -22,7 +24,7 @@ async function fill(db: Truba): Promise<number> {
 async function workOff(db: Truba, count: number): Promise<void> {
   const jobs = db.queue("default");
   assert.equal((await jobs.count()).waiting, count);
-  for (let tasks = await jobs.popMany(50); tasks.length > 0; tasks = await jobs.popMany(50))
+  for (let tasks = await jobs.popMany(500); tasks.length > 0; tasks = await jobs.popMany(500))
     await Promise.all(tasks.map((task) => task.ack()));
   const isAccepted = () => jobs.push(payload).then(Boolean, () => false);
   await eventually(isAccepted, () => "pushes stay refused");
@@ -42,6 +44,14 @@ suite("the memory limit", { skip: notBuilt }, () => {
     await server.kill();
     await server.start();
     await workOff(db, count);
+  });
+
+  test("by default, large payloads exceed the limit without filling the memory", async () => {
+    await using server = await ServerProcess.start({ flags: ["--max-memory", "320MiB"] });
+    await using db = await connect(server.address);
+    const large = Array.from({ length: 16 }, () => Buffer.alloc(50_000, "task"));
+    for (let round = 0; round < 450; round++) await db.queue("default").pushMany(large);
+    assert.ok(server.residentBytes() < 320 * mib);
   });
 
   test("an embedded database rejects pushes at maxMemory, and too small a limit is an error", async () => {

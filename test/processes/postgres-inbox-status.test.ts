@@ -84,7 +84,7 @@ describe("the status of an inbox", { skip: noPostgres || notBuilt, concurrency: 
     const jobs = it.db.queue("jobs");
     await jobs.create();
     const fill = async (): Promise<void> => {
-      for (;;) await jobs.push(Buffer.alloc(1_000_000));
+      for (;;) await jobs.pushMany(Array(500).fill("x".repeat(500)));
     };
     await assert.rejects(fill(), { code: "MEMORYFULL" });
     await server.sql(`SELECT ${log.schema}.push('jobs', 'x');

@@ -431,7 +431,7 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
     await db.queue("ballast").create();
     await assert.rejects(
       async () => {
-        for (;;) await db.queue("ballast").push("x".repeat(500_000));
+        for (;;) await db.queue("ballast").pushMany(Array(500).fill("x".repeat(500)));
       },
       { code: "MEMORYFULL" },
     );

@@ -1,4 +1,4 @@
-/** Values on disk with real processes: kills, `truba verify`, status, and what refuses them. */
+/** Values on disk with real processes: kills, `truba verify`, status and backups. */
 import assert from "node:assert/strict";
 import { readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -6,14 +6,7 @@ import { suite, test } from "node:test";
 import { until } from "../checks.ts";
 import { seedOfRound } from "../round.ts";
 import { textOf } from "./fixtures/client.ts";
-import {
-  ServerProcess,
-  TemporaryDirectory,
-  anyPort,
-  notBuilt,
-  run,
-  runServe,
-} from "./fixtures/program.ts";
+import { ServerProcess, TemporaryDirectory, anyPort, notBuilt, run } from "./fixtures/program.ts";
 import { runValueRounds } from "./fixtures/value-rounds.ts";
 
 const environment = { TRUBA_TEST_VALUES: "512,0" };
@@ -70,36 +63,23 @@ suite("values on disk", { skip: notBuilt }, () => {
     for (const line of ["live_bytes 40001000", "cache_misses_total 1", "damaged 1"])
       assert.ok(metrics.includes(`\ntruba_values_${line}\n`), line);
 
+    using directory = new TemporaryDirectory();
+    const backup = join(directory.path, "backup");
+    for (const words of [
+      ["backup", backup, "--address", server.address],
+      ["backup", "verify", backup],
+      ["restore", backup, "--data", join(directory.path, "data")],
+    ]) {
+      const end = await run(words);
+      assert.match(end.stderr, /warning: damaged values without an intact copy: 2;/);
+      assert.equal(end.code, 0);
+    }
+
     await server.end("SIGTERM");
     rmSync(file);
     assert.match(
       (await verify()).stdout,
       /DAMAGED: .*1\.val: the file is listed in the catalog but missing/,
     );
-  });
-
-  test("backups, a joining node and PostgreSQL refuse them", async () => {
-    using directory = new TemporaryDirectory();
-    await using server = await ServerProcess.start({ environment });
-    const backup = join(directory.path, "backup");
-    const data = join(directory.path, "other");
-    const ends = [
-      await run(["backup", backup, "--address", server.address]),
-      await runServe({ data, flags: ["--join", server.address] }),
-      await runServe({ data, environment, flags: ["--join", server.address] }),
-      await runServe({
-        data,
-        environment,
-        flags: ["--log", `postgres://user@${server.address}/none`],
-      }),
-    ];
-    await server.end("SIGTERM");
-    ends.push(await run(["backup", backup, "--data", server.data]));
-    ends.push(await run(["recover", "--data", server.data, "--to", data, "--accept-data-loss"]));
-    for (const { code, stderr } of ends) {
-      assert.match(stderr, /keeps its values on disk, which is not supported yet/);
-      assert.ok(code !== null && code > 0);
-    }
-    assert.deepEqual(readdirSync(directory.path), ["other"]);
   });
 });

@@ -5,7 +5,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { commandTable } from "../../src/server/command-table.ts";
 import { readUsage } from "../../src/server/command-usage.ts";
 import { notThroughGateway } from "../tested-node.ts";
-import { hasValuesOnDisk } from "../values-on-disk.ts";
 import { TestServer, type Wire, keyOf, request } from "./test-server.ts";
 
 async function info(wire: Wire, ...sections: readonly string[]): Promise<Map<string, string>> {
@@ -58,10 +57,9 @@ suite("INFO", () => {
       assert.equal(found.get("truba_records"), "10");
       assert.equal(found.get("truba_request_ids"), "10");
       assert.equal(found.get("truba_pipeline_operations"), "0");
-      const rows = hasValuesOnDisk ? "28" : "24";
       assert.equal(
         found.get("truba_checkpoint_changed_rows"),
-        rows,
+        "28",
         "with the rows of levels and thresholds",
       );
       assert.ok(Number(found.get("truba_log_bytes")) > 0);

@@ -101,7 +101,7 @@ suite("P7: a damaged value", () => {
     const world = await filled();
     for (const number of [5, 30, 55]) world.flip(number);
     await world.delete(others);
-    world.node.values.setDiskShort(true);
+    world.node.values.files.setDiskShort(true);
     await world.rest();
     assert.deepEqual([world.paths(/\.val$/), world.status.damaged], [[], 3]);
     await world.restart();
@@ -112,7 +112,7 @@ suite("P7: a damaged value", () => {
     const world = await filled();
     breakSector(world, 30);
     await world.delete(others);
-    world.node.values.setDiskShort(true);
+    world.node.values.files.setDiskShort(true);
     await world.rest();
     assert.deepEqual(world.paths(/\.val$/), [world.placeOf(30).path]);
     world.files.clearFaults();

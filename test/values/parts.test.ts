@@ -103,7 +103,7 @@ suite("the formats of values", () => {
     for (const index of upTo(40)) entries.put(index + 39, 2, 100 * index);
     entries.dropTo(50);
     const map = new FileMap([], () => entries, new SimulatedClock());
-    map.shareOf(0, 1);
+    Object.assign(map.shareOf(0, 1) ?? {}, { durableBytes: 1 });
     const index = map.release(1, 4_096).unwrittenIndex;
     entries.forget(1);
     assert.deepEqual(
@@ -167,7 +167,7 @@ suite("the cache of values", () => {
   });
 
   test("gives an unfilled buffer only to a caller that can wait", async () => {
-    const answers = new AnswerValues((await ValueWorld.open()).node.values.sourceOf(0));
+    const answers = new AnswerValues((await ValueWorld.open()).node.values.newState(0));
     assert.notEqual(answers.collect(() => answers.copy(at(1), "task", 1)).reads, undefined);
     assert.throws(() => answers.copy(at(1), "task", 1), cacheMiss);
   });

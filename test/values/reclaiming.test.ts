@@ -82,7 +82,7 @@ suite("P8: reclaiming the space of values", () => {
     await world.set(upTo(100));
     await world.turnOver();
     await world.delete(others.slice(0, 20));
-    world.node.values.setDiskShort(true);
+    world.node.values.files.setDiskShort(true);
     const check = t.mock.method(world.files, "freeBytesSync", () => {
       throw new PowerLossError("statfs");
     });
@@ -107,11 +107,11 @@ suite("P8: reclaiming the space of values", () => {
   });
 
   test("rows from before the threshold stay in memory", async () => {
-    const world = await ValueWorld.open({ values: undefined });
+    const world = await ValueWorld.open({ values: undefined, maxLevel: 2 });
     await world.set([1]);
     await world.turnOver();
     assert.deepEqual(world.paths(/catalog|\.val$/), []);
-    await world.restart({ values: { minBytes: 512 } });
+    await world.restart({ maxLevel: 3 });
     await world.set([2]);
     assert.deepEqual([await world.damagedOf([1, 2]), world.status.liveBytes], [[], 1_000]);
   });

@@ -216,11 +216,22 @@ class Exchange {
         this.#readBehindBarrier(attempt, partition, request);
         break;
       case "local":
-        this.#settle(attempt, request.read(partition), node.groups[request.partition]?.replica);
+        this.#readLocally(attempt, node, request);
         break;
       default:
         unreachable(request);
     }
+  }
+
+  /** The answer counts from the moment at which the state was read, if its values are on disk. */
+  #readLocally(attempt: Attempt, node: Node, request: PartitionRequest | LookRequest): void {
+    const { surroundings } = this.#parts;
+    const replica = node.groups[request.partition]?.replica;
+    const moment = surroundings.tick();
+    read(must(node.partitions[request.partition]), request, (outcome) => {
+      if (surroundings.lives.of(attempt.host) === attempt.life)
+        this.#settle(attempt, outcome, { replica, moment });
+    });
   }
 
   #submit(attempt: Attempt, node: Node, request: NodeRequest | PartitionRequest): void {
@@ -265,7 +276,7 @@ class Exchange {
           return;
         }
         if (oracle !== undefined) requireAll(oracle, attempt.host, now, committed);
-        this.#respond(attempt, request.read(now));
+        read(now, request, (outcome) => this.#respond(attempt, outcome));
       },
       (error: unknown) => {
         if (!(error instanceof TrubaError)) throw error;
@@ -282,7 +293,11 @@ class Exchange {
     clock.after(this.#latency(), () => this.#settle(attempt, outcome));
   }
 
-  #settle(attempt: Attempt, outcome: Outcome, replica = 0): void {
+  #settle(
+    attempt: Attempt,
+    outcome: Outcome,
+    local?: { replica: number | undefined; moment: number },
+  ): void {
     const { request, surroundings, answeredBy } = this.#parts;
     if (attempt.result !== undefined)
       throw new SimulationError(
@@ -290,7 +305,7 @@ class Exchange {
       );
     attempt.result = resultOf(outcome, request);
     if (attempt.result === "answered") {
-      const moment = surroundings.tick();
+      const { replica = 0, moment = surroundings.tick() } = local ?? {};
       // Each forwarded read may go to another replica.
       const place = surroundings.cluster.forwards ? `${moment}` : `${attempt.life}/${replica}`;
       request.answered(outcome, moment, place);
@@ -361,4 +376,16 @@ class Exchange {
     const { shape } = this.#parts.surroundings;
     return (shape.latencyMaxMs * randomBelow(this.#parts.random, 1_001)) / 1_000;
   }
+}
+
+function read(
+  partition: Partition,
+  request: Pick<LookRequest, "read">,
+  done: (outcome: Outcome) => void,
+): void {
+  const { answer, reads } = partition.answers.collect(() => request.read(partition));
+  if (reads === undefined) return done(answer);
+  reads.start("query", (error) =>
+    done(error instanceof TrubaError ? errorOutcome(error.code, error.message) : answer),
+  );
 }

@@ -109,10 +109,8 @@ export class RecordRequest implements PartitionRequest, RecordCall {
     const key = Buffer.from(this.actions[0]?.key ?? "", "hex");
     const address = records.find(key, 0, key.length);
     if (address === 0) return { kind: "value", version: 0, value: undefined };
-    const bytes = records
-      .buffer(address)
-      .subarray(records.valueStart(address), records.valueEnd(address));
-    return { kind: "value", version: records.version(address), value: Buffer.from(bytes) };
+    const value = partition.answers.copy(records.value(address), "record", key.toString("hex"));
+    return { kind: "value", version: records.version(address), value };
   }
 
   sent(moment: number): void {

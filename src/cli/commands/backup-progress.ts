@@ -49,6 +49,10 @@ export function summaryText(summary: BackupSummary): string {
   return `cluster ${cellText(clusterName)} as of ${time}: ${contents.join(", ")}, ${sizeText(bytes)}`;
 }
 
+export function printWarnings(warnings: readonly string[]): void {
+  for (const warning of warnings) process.stderr.write(`truba: warning: ${warning}\n`);
+}
+
 export function counted(count: number, noun: string): string {
   return `${cellText(count)} ${noun}${count === 1 ? "" : "s"}`;
 }

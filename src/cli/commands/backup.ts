@@ -8,7 +8,7 @@ import { OverlayFileSystem } from "../../base/files/overlay-file-system.ts";
 import { writeWholeFile } from "../../base/files/whole-file.ts";
 import { addressText } from "../../client/addresses.ts";
 import { isWildcard } from "../../cluster/join.ts";
-import { BackupReader, checked } from "../../node/backup/backup-reader.ts";
+import { BackupReader, checked, damageWarnings } from "../../node/backup/backup-reader.ts";
 import { backUpFolder } from "../../node/backup/folder-backup.ts";
 import type { BackupStream } from "../../node/backup/online-backup.ts";
 import { Node } from "../../node/node.ts";
@@ -16,7 +16,7 @@ import { storedClusterId } from "../../postgres/postgres-import.ts";
 import { PostgresStore } from "../../postgres/postgres-store.ts";
 import { maybeJoinOwner } from "../folder-connection.ts";
 import { backupOfAnyNode, backupOfNode } from "./backup-download.ts";
-import { summaryText, temporaryDirectory, withProgress } from "./backup-progress.ts";
+import { printWarnings, summaryText, temporaryDirectory, withProgress } from "./backup-progress.ts";
 import { CommandFailure, badUsage } from "../command-failure.ts";
 import {
   badConfigurationExitCode,
@@ -59,7 +59,7 @@ export async function runBackup(file: string, flags: BackupFlags): Promise<void>
     else for await (const chunk of chunks()) await print(chunk);
   });
   process.exitCode = 0;
-  for (const note of notes) process.stderr.write(`truba: warning: ${note}\n`);
+  printWarnings([...notes, ...damageWarnings(reader.end())]);
   (isPipe ? process.stderr : process.stdout).write(`backed up ${summaryText(reader.end())}\n`);
 }
 

@@ -7,6 +7,7 @@ import { shown } from "../../base/shown-value.ts";
 import { spoolName } from "../../node/backup/inbox-pages.ts";
 import { type Restored, restoreBackup } from "../../node/backup/restore.ts";
 import { refusedPushesName } from "../../node/backup/restored-inbox.ts";
+import { damageWarnings } from "../../node/backup/backup-reader.ts";
 import { unpackBackup } from "../../node/backup/unpacking.ts";
 import { partitionDirectory } from "../../node/disk-replicas.ts";
 import {
@@ -17,7 +18,13 @@ import {
 } from "../../node/identity.ts";
 import { PostgresImport, notEmpty, storedClusterId } from "../../postgres/postgres-import.ts";
 import type { PostgresOptions } from "../../postgres/primary.ts";
-import { counted, summaryText, temporaryDirectory, withProgress } from "./backup-progress.ts";
+import {
+  counted,
+  printWarnings,
+  summaryText,
+  temporaryDirectory,
+  withProgress,
+} from "./backup-progress.ts";
 import { CommandFailure, badUsage } from "../command-failure.ts";
 import { processConfiguration } from "../config/configuration.ts";
 import { cellText, jsonLine } from "../output.ts";
@@ -60,6 +67,7 @@ export async function runVerify(file: string, { json }: { json: boolean }): Prom
   const { estimatedBytes: _, ...facts } = summary;
   const text = `the backup is intact: ${summaryText(summary)}\n`;
   process.stdout.write(json ? jsonLine({ ...facts, partitions }) : text);
+  printWarnings(damageWarnings(summary));
 }
 
 export async function runRestore(file: string, flags: RestoreFlags): Promise<void> {
@@ -74,7 +82,7 @@ export async function runRestore(file: string, flags: RestoreFlags): Promise<voi
     );
   const directory = values.data;
   const environment = systemEnvironment();
-  let warning = "";
+  const warnings: string[] = [];
   const text = await withProgress("Restore", async (onProgress) => {
     const chunks = inputOf(file);
     const target = await RestoreTarget.take(environment, directory);
@@ -88,7 +96,7 @@ export async function runRestore(file: string, flags: RestoreFlags): Promise<voi
     store?.onCommit(() => target.keep());
     const options = { ...shape, chunks, onProgress, directory, store, withoutDocuments };
     const summary = await restoreBackup(environment, options).finally(() => store?.close());
-    warning = refusalsText(summary, directory);
+    warnings.push(...refusalWarnings(summary, directory), ...damageWarnings(summary));
     const documents = withoutDocuments ? 0 : summary.documents;
     const isSplit = partitions !== undefined && partitions !== summary.partitions;
     const split = isSplit ? `; split into ${counted(partitions, "partition")}` : "";
@@ -99,15 +107,17 @@ export async function runRestore(file: string, flags: RestoreFlags): Promise<voi
   const schema = postgres === undefined ? "" : ` --log-schema ${postgres.schema}`;
   const start = `truba serve --data ${cellText(directory)}${log}${schema}${listenText(members)}`;
   process.stdout.write(`${text}Start it with: ${start}\n`);
-  process.stderr.write(warning);
+  printWarnings(warnings);
 }
 
-function refusalsText({ refusals }: Restored, directory: string): string {
-  if (refusals.size === 0) return "";
+function refusalWarnings({ refusals }: Restored, directory: string): string[] {
+  if (refusals.size === 0) return [];
   const count = [...refusals.values()].reduce((sum, each) => sum + each);
   const reasons = [...refusals].map(([code, each]) => `${cellText(each)} ${code}`).join(", ");
   const path = cellText(join(directory, refusedPushesName));
-  return `truba: warning: NOT RESTORED: ${counted(count, "inbox row")} (${reasons}). These committed pushes were rejected, and the built-in log has no inbox to retry them from. They were saved to ${path}; fix the causes and push them again\n`;
+  return [
+    `NOT RESTORED: ${counted(count, "inbox row")} (${reasons}). These committed pushes were rejected, and the built-in log has no inbox to retry them from. They were saved to ${path}; fix the causes and push them again`,
+  ];
 }
 
 /** Opens the backup for reading. Throws immediately if the file cannot be opened. */

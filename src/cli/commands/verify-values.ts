@@ -4,6 +4,7 @@ import { TrubaError } from "../../base/errors.ts";
 import { silentLogger } from "../../base/logger.ts";
 import { SystemClock } from "../../base/time/system-clock.ts";
 import { referringTables } from "../../machines/threshold.ts";
+import { readManifestState } from "../../partition/manifest-state.ts";
 import type { Manifest } from "../../state/manifest.ts";
 import { eachLiveRow } from "../../state/run-merge.ts";
 import { type ValueReport, checkValues } from "../../values/value-check.ts";
@@ -28,7 +29,11 @@ export async function verifyValues(
       ...disk,
       directory: directory.wal,
       placesOf: (partition) => replay.group(partition).entries,
-      partitions: [...manifests.keys()],
+      checkpoints: new Map(
+        [...manifests].flatMap(([id, { state }]) =>
+          state === null ? [] : [[id, readManifestState(state, id)]],
+        ),
+      ),
       rows: {
         tables: referringTables,
         each(partition, visit) {

@@ -1,27 +1,32 @@
 /**
  * The backup file format and its encoder. All numbers are little-endian.
  *
- *     file      0  u8[8] "TrubaBak"    8  u32 format (1)    12  records
+ *     file      0  u8[8] "TrubaBak"    8  u32 format (1 or 2)    12  records
  *     record    0  u32 bytes of the body    4  u32 checksum of kind and body    8  u8 kind    9  body
  *
  *     header       JSON: {@link BackupHeader}
  *     inbox        a page of rows that the partitions lack (inbox-pages.ts): any number, in order
- *     partition    its manifest, then its files: every partition, in order
+ *     partition    its manifest, its files, then its values: every partition, in order
  *     document     its name, then its files: sorted by name
  *       file       its name, then its pieces
  *       piece      the next bytes of the file
+ *       values     format 2: a block of the value stream (values/value-block.ts)
  *     trailer      JSON: {@link BackupTrailer}; nothing follows
+ *
+ * Data below feature level 3 is written in format 1, so that a rollback can restore it.
  */
 import { createHash } from "node:crypto";
 import { checksum } from "../../base/checksum.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { InboxPush } from "../../log/inbox.ts";
+import type { ExportedPartition } from "../../partition/exported-partition.ts";
 import type { ExportedFile } from "../../state/checkpoint-transfer.ts";
 import { encodePage } from "./inbox-pages.ts";
 
 export const backupMagic = Buffer.from("TrubaBak", "latin1");
-export const backupFormat = 1;
+/** The newest format. */
+export const backupFormat = 2;
 export const startBytes = 12;
 export const kindAt = 8;
 export const recordHeaderBytes = 9;
@@ -34,6 +39,7 @@ export const recordKinds = {
   piece: 5,
   trailer: 6,
   inbox: 7,
+  values: 8,
 } as const;
 
 export interface BackupHeader {
@@ -54,7 +60,7 @@ export interface BackupHeader {
 
 export interface BackupTrailer {
   readonly documents: number;
-  /** The hash of all bytes before the trailer, in hexadecimal. */
+  /** See {@link BackupHash}. */
   readonly sha256: string;
 }
 
@@ -67,7 +73,31 @@ export interface PinnedFiles {
 }
 
 /** A partition's checkpoint, or a document. */
-export type BackupPart = PinnedFiles & ({ readonly manifest: Buffer } | { readonly name: string });
+export type BackupPart = ExportedPartition | (PinnedFiles & { readonly name: string });
+
+/**
+ * The SHA-256 of the start and of the records before the trailer. It reveals lost and reordered
+ * records. In format 2 a body enters it through its checksum, which is nine times as fast.
+ */
+export class BackupHash {
+  readonly format: number;
+  readonly #hash = createHash("sha256");
+
+  constructor(start: Buffer) {
+    this.format = start.readUInt32LE(backupMagic.length);
+    this.#hash.update(start);
+  }
+
+  add(record: Buffer): Buffer {
+    this.#hash.update(this.format === 1 ? record : record.subarray(0, recordHeaderBytes));
+    return record;
+  }
+
+  /** In hexadecimal. */
+  digest(): string {
+    return this.#hash.digest("hex");
+  }
+}
 
 /** Yields the bytes of a backup. Releases each part after it has been written or has failed. */
 export async function* encodeBackup(
@@ -75,17 +105,13 @@ export async function* encodeBackup(
   parts: AsyncIterable<BackupPart>,
   inbox: AsyncIterable<readonly InboxPush[]> | readonly never[] = [],
 ): AsyncGenerator<Buffer, void, void> {
-  const hash = createHash("sha256");
-  const hashed = (bytes: Buffer): Buffer => {
-    hash.update(bytes);
-    return bytes;
-  };
   const start = Buffer.alloc(startBytes);
   backupMagic.copy(start);
-  start.writeUInt32LE(backupFormat, backupMagic.length);
-  yield hashed(Buffer.concat([start, encodeRecord(recordKinds.header, JSON.stringify(header))]));
+  start.writeUInt32LE(header.level < 3 ? 1 : backupFormat, backupMagic.length);
+  const hash = new BackupHash(start);
+  yield Buffer.concat([start, hash.add(encodeRecord(recordKinds.header, JSON.stringify(header)))]);
   for await (const rows of inbox) {
-    const record = hashed(encodeRecord(recordKinds.inbox, encodePage(rows)));
+    const record = hash.add(encodeRecord(recordKinds.inbox, encodePage(rows)));
     for (let at = 0; at < record.length; at += limits.backupPieceBytes)
       yield record.subarray(at, at + limits.backupPieceBytes);
   }
@@ -93,12 +119,12 @@ export async function* encodeBackup(
   for await (const part of parts) {
     try {
       if ("name" in part) documents++;
-      for await (const record of recordsOf(part)) yield hashed(record);
+      for await (const record of recordsOf(part)) yield hash.add(record);
     } finally {
       part.release();
     }
   }
-  const trailer: BackupTrailer = { documents, sha256: hash.digest("hex") };
+  const trailer: BackupTrailer = { documents, sha256: hash.digest() };
   yield encodeRecord(recordKinds.trailer, JSON.stringify(trailer));
 }
 
@@ -129,4 +155,6 @@ async function* recordsOf(part: BackupPart): AsyncGenerator<Buffer, void, void> 
       yield encodeRecord(recordKinds.piece, piece);
     }
   }
+  if ("values" in part)
+    for await (const block of part.values()) yield encodeRecord(recordKinds.values, block);
 }

@@ -3,7 +3,6 @@
  * safe as path components are returned. A backup is known to be complete only after
  * {@link BackupReader.end} succeeds.
  */
-import { createHash } from "node:crypto";
 import { must } from "../../base/assert.ts";
 import { checksum } from "../../base/checksum.ts";
 import { TrubaError } from "../../base/errors.ts";
@@ -14,7 +13,9 @@ import { isDocumentName } from "../../documents/document-name.ts";
 import type { InboxPush } from "../../log/inbox.ts";
 import { type ContentCounts, readContentCounts } from "../../partition/manifest-state.ts";
 import { decodeManifest } from "../../state/manifest.ts";
+import { countDamaged } from "../../values/value-block.ts";
 import {
+  BackupHash,
   type BackupHeader,
   backupFormat,
   backupMagic,
@@ -31,13 +32,16 @@ export type BackupItem =
   | { readonly kind: "partition"; readonly partition: number; readonly manifest: Buffer }
   | { readonly kind: "document"; readonly name: string }
   /** `at` is the offset of `bytes` in the backup file. */
-  | { readonly kind: "piece"; readonly file: string; readonly bytes: Buffer; readonly at: number };
+  | { readonly kind: "piece"; readonly file: string; readonly bytes: Buffer; readonly at: number }
+  | { readonly kind: "values"; readonly bytes: Buffer; readonly at: number };
 
 export interface BackupSummary extends BackupHeader {
   /** `undefined` if a partition's manifest does not have them. */
   readonly contents: ContentCounts | undefined;
   readonly documents: number;
   readonly inboxRows: number;
+  /** The values that were already damaged when the backup was taken. */
+  readonly damagedValues: number;
   readonly bytes: number;
   /** The hash from the trailer, which uniquely identifies this backup. */
   readonly sha256: string;
@@ -47,7 +51,7 @@ const runName = /^\d{8,15}\.run$/;
 const documentFileName = /^(checkpoint-1|(history|order)-[1-9]\d{0,14})$/;
 
 export class BackupReader {
-  readonly #hash = createHash("sha256");
+  #hash: BackupHash | undefined;
   #chunks: Buffer[] = [];
   #bufferedBytes = 0;
   /** The number of bytes that must be buffered before decoding can continue. */
@@ -58,11 +62,13 @@ export class BackupReader {
   #partitions = 0;
   readonly #contents: (ContentCounts | undefined)[] = [];
   #inboxRows = 0;
+  #damagedValues = 0;
   #documents = 0;
   #document = "";
   /** The files of the current partition or document. */
   readonly #files = new Set<string>();
   #file: string | undefined;
+  #hasValues = false;
   #hasEnded = false;
   #sha256 = "";
 
@@ -82,10 +88,13 @@ export class BackupReader {
     let rest = this.#chunks.length === 1 ? chunk : Buffer.concat(this.#chunks);
     if (this.#offset === 0) {
       checkStart(rest);
+      this.#hash = new BackupHash(rest.subarray(0, startBytes));
       rest = this.#consume(rest, startBytes);
     }
     while (rest.length >= (this.#neededBytes = this.#recordBytes(rest))) {
-      const item = this.#decode(rest.subarray(0, this.#neededBytes));
+      const record = rest.subarray(0, this.#neededBytes);
+      const item = this.#decode(record);
+      if (!this.#hasEnded) must(this.#hash).add(record);
       if (item !== undefined) items.push(item);
       rest = this.#consume(rest, this.#neededBytes);
     }
@@ -102,13 +111,16 @@ export class BackupReader {
       throw new TrubaError("DATADAMAGED", `the backup is ${text}`);
     }
     if (this.#bufferedBytes > 0) throw this.#damaged("unexpected data after the trailer");
-    const counts = { documents: this.#documents, inboxRows: this.#inboxRows };
+    const counts = {
+      documents: this.#documents,
+      inboxRows: this.#inboxRows,
+      damagedValues: this.#damagedValues,
+    };
     const contents = totalContents(this.#contents);
     return { ...must(this.#header), ...counts, contents, bytes, sha256: this.#sha256 };
   }
 
   #consume(bytes: Buffer, count: number): Buffer {
-    if (!this.#hasEnded) this.#hash.update(bytes.subarray(0, count));
     this.#offset += count;
     return bytes.subarray(count);
   }
@@ -117,9 +129,7 @@ export class BackupReader {
     if (rest.length < recordHeaderBytes) return recordHeaderBytes;
     if (this.#hasEnded) throw this.#damaged("unexpected data after the trailer");
     const bodyBytes = rest.readUInt32LE(0);
-    // Apart from inbox pages, the largest record body is a manifest.
-    const bodyMaxBytes =
-      rest[kindAt] === recordKinds.inbox ? limits.backupInboxPageMaxBytes : limits.manifestMaxBytes;
+    const bodyMaxBytes = bodyMaxBytesOf(rest.readUInt8(kindAt));
     if (bodyBytes <= bodyMaxBytes) return recordHeaderBytes + bodyBytes;
     throw this.#damaged(`a record has ${bodyBytes} bytes; the limit is ${bodyMaxBytes}`);
   }
@@ -138,6 +148,8 @@ export class BackupReader {
     if (kind === recordKinds.piece && this.#file !== undefined)
       return { kind: "piece", file: this.#file, bytes: body, at: this.#offset + recordHeaderBytes };
     if (kind === recordKinds.file && this.#partitions > 0) return this.#beginFile(body.toString());
+    if (kind === recordKinds.values && this.#partitions > 0) return this.#readValues(body);
+    this.#hasValues = false;
     this.#files.clear();
     this.#file = undefined;
     if (this.#partitions < this.#header.partitions) {
@@ -189,7 +201,17 @@ export class BackupReader {
     return { kind: "inbox", rows };
   }
 
+  #readValues(bytes: Buffer): BackupItem {
+    if (must(this.#hash).format === 1 || this.#documents > 0)
+      throw this.#damaged("unexpected block of values");
+    this.#file = undefined;
+    this.#hasValues = true;
+    this.#damagedValues += countDamaged(bytes);
+    return { kind: "values", bytes, at: this.#offset + recordHeaderBytes };
+  }
+
   #beginFile(name: string): undefined {
+    if (this.#hasValues) throw this.#damaged("a file follows the values of its partition");
     if (!(this.#documents === 0 ? runName : documentFileName).test(name) || this.#files.has(name))
       throw this.#damaged(`unexpected file name ${shown(name)}`);
     this.#files.add(name);
@@ -207,7 +229,7 @@ export class BackupReader {
 
   #checkTrailer(body: Buffer): undefined {
     const fields = this.#fieldsOf(body);
-    const sha256 = this.#hash.digest("hex");
+    const sha256 = must(this.#hash).digest();
     if (fields.get("sha256") !== sha256 || fields.get("documents") !== this.#documents)
       throw this.#damaged("the contents do not match the trailer's SHA-256 or document count");
     this.#sha256 = sha256;
@@ -244,6 +266,11 @@ export async function* checked(
   reader.end();
 }
 
+export function damageWarnings({ damagedValues }: BackupSummary): string[] {
+  const text = `damaged values without an intact copy: ${damagedValues}; reading their items fails with DATADAMAGED, also after a restore`;
+  return damagedValues === 0 ? [] : [text];
+}
+
 /** Returns `undefined` unless the counts of all partitions are known. */
 export function totalContents(
   partitions: readonly (ContentCounts | undefined)[],
@@ -267,13 +294,20 @@ function contentsOf(manifest: Buffer, partition: number): ContentCounts | undefi
   }
 }
 
+function bodyMaxBytesOf(kind: number): number {
+  if (kind === recordKinds.inbox) return limits.backupInboxPageMaxBytes;
+  // A block also travels between nodes. Of the other bodies, a manifest is the largest.
+  return kind === recordKinds.values ? limits.peerFrameMaxBytes : limits.manifestMaxBytes;
+}
+
 function checkStart(bytes: Buffer): void {
   if (!bytes.subarray(0, backupMagic.length).equals(backupMagic)) {
     const text = 'this is not a Truba backup: it does not begin with "TrubaBak"';
     throw new TrubaError("DATADAMAGED", `${text}; if it is compressed, decompress it first`);
   }
   const format = bytes.readUInt32LE(backupMagic.length);
-  if (format !== backupFormat) throw tooNewError(`format ${format}`, `format ${backupFormat}`);
+  if (format < 1 || format > backupFormat)
+    throw tooNewError(`format ${format}`, `format ${backupFormat}`);
 }
 
 function tooNewError(found: string, supported: string): TrubaError {

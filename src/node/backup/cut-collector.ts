@@ -77,13 +77,19 @@ export class CutCollector {
     const isGone = first && isError(await given.read(first.name, 0, 0).catch(failureOf));
     if (isGone) given.release();
     const cut = isGone ? must((await this.cut([id]))[0]) : given;
-    const { manifest, level, files } = cut;
     const failed = (error: unknown): never => {
       const text = `partition ${id} moved or its node disconnected while it was being read; retry the backup (${failureOf(error).message})`;
       throw new TrubaError("STOPPED", text, { cause: error });
     };
     const read: Cut["read"] = (...piece) => cut.read(...piece).catch(failed);
-    return { manifest, level, files, read, release: () => cut.release() };
+    const values: Cut["values"] = async function* () {
+      try {
+        yield* cut.values();
+      } catch (error) {
+        failed(error);
+      }
+    };
+    return { ...cut, read, values };
   }
 
   serve(link: Link): void {

@@ -6,16 +6,16 @@
 import type { Environment } from "../../base/environment.ts";
 import { MemoryFileSystem } from "../../base/files/memory-file-system.ts";
 import { limits } from "../../base/limits.ts";
+import { type ExportedPartition, exportPartition } from "../../partition/exported-partition.ts";
 import { OfflinePartition, type TableRows } from "../../partition/offline-partition.ts";
 import { CheckpointStore } from "../../state/checkpoint-store.ts";
-import type { PartitionPart } from "./survivors.ts";
 
 interface EmptyPartitions {
   readonly ids: readonly number[];
   /** The partition count of the old cluster. */
   readonly partitions: number;
   /** The surviving partition whose settings and log time they get. */
-  readonly model: { readonly id: number; readonly part: PartitionPart };
+  readonly model: { readonly id: number; readonly part: ExportedPartition };
   /** The operation number from which the restore skips ahead (restored-number.ts). */
   readonly number: number;
 }
@@ -24,7 +24,7 @@ interface EmptyPartitions {
 export async function emptyPartitions(
   given: Environment,
   { ids, partitions, model, number }: EmptyPartitions,
-): Promise<Map<number, PartitionPart>> {
+): Promise<Map<number, ExportedPartition>> {
   const open = async (id: number): Promise<OfflinePartition> => {
     const environment = { ...given, files: new MemoryFileSystem() };
     const { store } = await CheckpointStore.open({
@@ -37,18 +37,21 @@ export async function emptyPartitions(
   const source = await open(model.id);
   await load(source, model.part);
   const settings = settingRows(source);
-  const parts = new Map<number, PartitionPart>();
+  const parts = new Map<number, ExportedPartition>();
   for (const id of ids) {
     const partition = await open(id);
     await partition.inherit(source, settings);
     partition.moment.number = number;
     await partition.write({ term: 1, token: "", installed: 0 });
-    parts.set(id, await partition.store.exportFiles());
+    parts.set(id, await exportPartition({ partition: id, store: partition.store }));
   }
   return parts;
 }
 
-async function load({ store, checkpointer }: OfflinePartition, part: PartitionPart): Promise<void> {
+async function load(
+  { store, checkpointer }: OfflinePartition,
+  part: ExportedPartition,
+): Promise<void> {
   try {
     const receiver = store.receive();
     await receiver.begin(part.manifest);

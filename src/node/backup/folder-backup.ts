@@ -17,10 +17,18 @@ import { Documents } from "../../documents/documents.ts";
 import { Journal } from "../../documents/storage/journal.ts";
 import { RecoveredReplica } from "../../log/recovered-replica.ts";
 import { fromStoredBody } from "../../log/stored-entry.ts";
+import {
+  type ExportedPartition,
+  exportPartition,
+  exportedBytesOf,
+} from "../../partition/exported-partition.ts";
 import { OfflinePartition } from "../../partition/offline-partition.ts";
 import { entryKinds } from "../../raft/vocabulary.ts";
 import { CheckpointStore } from "../../state/checkpoint-store.ts";
-import type { ExportedCheckpoint } from "../../state/checkpoint-transfer.ts";
+import { type OpenedCatalog, openCatalog } from "../../values/catalog.ts";
+import { type OtherReplicas, noOtherReplicas } from "../../values/file-reader.ts";
+import { ValueFiles } from "../../values/value-files.ts";
+import { ValueStore } from "../../values/value-store.ts";
 import type { Wal } from "../../wal/wal.ts";
 import { partitionDirectory } from "../disk-replicas.ts";
 import type { StoredIdentity } from "../identity.ts";
@@ -49,16 +57,15 @@ export async function* backUpFolder(
   const createdAtMs = environment.clock.wallMs();
   const folder = await DirectoryReplay.open(environment, given, "refuse");
   try {
-    const checkpoints: ExportedCheckpoint[] = [];
+    const checkpoints: ExportedPartition[] = [];
     for (let id = 0; id < given.identity.partitions; id++)
       checkpoints.push(await folder.partition(id));
     const documents = await folder.documents();
-    const runs = checkpoints.flatMap(({ files }) => files);
     const header = {
       ...settingsOf(given.identity),
       level: folder.level,
       createdAtMs,
-      estimatedBytes: runs.reduce((sum, { bytes }) => sum + bytes, documents.fileBytes),
+      estimatedBytes: exportedBytesOf(checkpoints) + documents.fileBytes,
     };
     const parts = async function* (): AsyncGenerator<BackupPart> {
       yield* checkpoints;
@@ -90,20 +97,39 @@ function mustHoldAll({ path, identity }: StoppedDirectory): void {
   throw new TrubaError("BADCONFIG", text);
 }
 
+interface ReplayParts {
+  readonly wal: Wal;
+  readonly catalog: OpenedCatalog;
+  readonly others: OtherReplicas;
+}
+
 /** Reads each part of a data directory separately, so damage to one leaves the others readable. */
 export class DirectoryReplay {
   /** The highest feature level of the partitions that were replayed. */
   level = firstLevel;
+  readonly values: ValueStore;
   readonly #environment: Environment;
   readonly #folder: StoppedDirectory;
   readonly #wal: Wal;
   readonly #stores: CheckpointStore[] = [];
   #documents: Documents | undefined;
 
-  private constructor(environment: Environment, folder: StoppedDirectory, wal: Wal) {
+  private constructor(environment: Environment, folder: StoppedDirectory, parts: ReplayParts) {
+    const files = new ValueFiles({
+      ...environment,
+      ...parts,
+      directory: `${folder.path}/wal`,
+      // It is never started, so it reclaims nothing.
+      rows: { tables: [], each: async () => {} },
+      checkpoint: async () => false,
+      onFailure(error) {
+        throw error;
+      },
+    });
+    this.values = new ValueStore({ clock: environment.clock, files, cacheBytes: 0 });
     this.#environment = environment;
     this.#folder = folder;
-    this.#wal = wal;
+    this.#wal = parts.wal;
   }
 
   /** See `Wal.open` for `onDamage`. Throws TrubaError DATADAMAGED or DATAVERSION. */
@@ -111,12 +137,14 @@ export class DirectoryReplay {
     given: Environment,
     folder: StoppedDirectory,
     onDamage: "refuse" | "retire",
+    others = noOtherReplicas,
   ): Promise<DirectoryReplay> {
     const environment = { ...given, files: new OverlayFileSystem(given.files) };
     const { path, identity } = folder;
     mustHoldLog(environment.files, path);
+    const catalog = openCatalog(environment.files, `${path}/wal`, onDamage);
     const wal = await openOfflineWal(environment, { path, nodeId: identity.nodeId, onDamage });
-    return new DirectoryReplay(environment, folder, wal);
+    return new DirectoryReplay(environment, folder, { wal, catalog, others });
   }
 
   /** The overlay file system. */
@@ -134,7 +162,7 @@ export class DirectoryReplay {
   /**
    * Replays the partition's log and checkpoints it. Throws TrubaError DATADAMAGED or DATAVERSION.
    */
-  async partition(id: number): Promise<ExportedCheckpoint> {
+  async partition(id: number): Promise<ExportedPartition> {
     const environment = this.#environment;
     const { path, identity } = this.#folder;
     // The WAL reports damage to a group that it has no record of only after the group is requested.
@@ -145,10 +173,11 @@ export class DirectoryReplay {
     const { store } = await CheckpointStore.open({ ...environment, directory, partition: id });
     this.#stores.push(store);
     const { partitions } = identity;
-    const partition = new OfflinePartition(environment, { id, partitions, store });
+    const values = this.values.newState(id);
+    const partition = new OfflinePartition(environment, { id, partitions, store, values });
     await replay(partition, this.#wal, environment);
     this.level = Math.max(this.level, partition.stack.level.current);
-    return store.exportFiles();
+    return exportPartition({ partition: id, store, values });
   }
 
   /** Throws TrubaError DATADAMAGED or DATAVERSION. */
@@ -191,7 +220,7 @@ async function replay(
   while (moment.position < last) {
     for (const { index, body } of wal.read(id, moment.position + 1, limits.batchMaxBytes)) {
       const { kind, data } = fromStoredBody(body);
-      partition.apply({
+      await partition.apply({
         position: index,
         batch: kind === entryKinds.normal ? data : Buffer.alloc(0),
       });

@@ -14,9 +14,8 @@
 import { must } from "../../base/assert.ts";
 import { TrubaError, errorText } from "../../base/errors.ts";
 import type { InboxPage, InboxPush, StoreInbox, StoredRow } from "../../log/inbox.ts";
-import { readManifestState } from "../../partition/manifest-state.ts";
+import { stateOfManifest } from "../../partition/manifest-state.ts";
 import type { Partition } from "../../partition/partition.ts";
-import { decodeManifest } from "../../state/manifest.ts";
 import type { InboxSpool, SpooledPage } from "./inbox-pages.ts";
 import type { Cut, CutSource } from "./local-cut.ts";
 
@@ -67,8 +66,8 @@ export class InboxCut {
       throw new TrubaError("STOPPED", text);
     }
     const accepted = this.#watches.flatMap((watch, id) => {
-      const { state } = decodeManifest(must(cuts[id]).manifest, "the cut", id);
-      return watch.acceptedUpTo(readManifestState(must(state), id).position);
+      const { position } = stateOfManifest(must(cuts[id]).manifest, "the cut", id);
+      return watch.acceptedUpTo(position);
     });
     this.#accepted = Float64Array.from(accepted).sort();
   }

@@ -4,12 +4,10 @@
  */
 import { must } from "../../base/assert.ts";
 import { TrubaError, errorText, systemErrorCode } from "../../base/errors.ts";
+import type { ExportedPartition } from "../../partition/exported-partition.ts";
 import type { Partition } from "../../partition/partition.ts";
-import type { ExportedCheckpoint } from "../../state/checkpoint-transfer.ts";
-import type { PinnedFiles } from "./backup-format.ts";
 
-export interface Cut extends PinnedFiles {
-  readonly manifest: Buffer;
+export interface Cut extends ExportedPartition {
   /** The feature level of the partition. */
   readonly level: number;
 }
@@ -53,7 +51,7 @@ export async function cutReplicas(
   const replicas = remaining().map(replica);
   // A checkpoint in progress started before the barriers, so wait for it instead of reusing it.
   const cut = Promise.all(replicas.map(({ checkpointer }) => checkpointer.settled()));
-  let queued: Promise<ExportedCheckpoint | undefined> = Promise.resolve(undefined);
+  let queued: Promise<ExportedPartition | undefined> = Promise.resolve(undefined);
   const exports = replicas.map(async (partition) => {
     const { id, checkpointer } = partition;
     const exported = await (queued = checkpointer.exportAt({ cut, queued }));

@@ -14,6 +14,8 @@ export function openOfflineWal(
     directory: `${path}/wal`,
     segmentBytes: limits.walSegmentMinBytes,
     ...options,
+    // Trimmed segments may hold values, so none is recycled.
+    awaitsKeeper: true,
     // A backup writes to memory only, and a restore writes no record.
     onFailure() {},
     onSpace() {},

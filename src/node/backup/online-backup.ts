@@ -1,9 +1,9 @@
 /**
  * Backs up a running node, one backup at a time. Each partition in the backup is a prefix of its
  * log and contains every write acknowledged before the backup started. The node keeps serving,
- * because the backup only reads checkpoint files, locally or from other nodes (cut-collector.ts).
- * The files stay pinned until they are sent. On PostgreSQL, the backup also contains the committed
- * pushes that are still in the inbox (inbox-cut.ts).
+ * because the backup only reads checkpoints and values, locally or from other nodes
+ * (cut-collector.ts). The files stay pinned until they are sent. On PostgreSQL, the backup also
+ * contains the committed pushes that are still in the inbox (inbox-cut.ts).
  */
 import { afterSilence, delay } from "../../base/time/clock.ts";
 import type { Environment } from "../../base/environment.ts";
@@ -12,7 +12,7 @@ import { limits } from "../../base/limits.ts";
 import type { Link } from "../../cluster/link.ts";
 import type { Documents } from "../../documents/documents.ts";
 import { exportDocuments } from "../../documents/document-export.ts";
-import { referencesUnsupported } from "../../values/row-values.ts";
+import { exportedBytesOf } from "../../partition/exported-partition.ts";
 import { type BackupPart, encodeBackup } from "./backup-format.ts";
 import { clusterOf } from "./cluster-settings.ts";
 import { CutCollector, type CutCollectorNode } from "./cut-collector.ts";
@@ -25,7 +25,6 @@ export type BackupStream = AsyncGenerator<Buffer, void, void>;
 /** The parts of the node that a backup uses. */
 interface BackupSource extends CutCollectorNode, InboxSource {
   readonly documents: Documents;
-  readonly hasReferences: boolean;
   readonly routing: { readonly counters: { readonly writes: number } };
 }
 
@@ -50,7 +49,6 @@ export class Backups {
    * is running. Also throws STOPPED, DOCUMENTDAMAGED, or any error of a linearizable read.
    */
   async *stream(): BackupStream {
-    if (this.#node.hasReferences) throw referencesUnsupported("backups");
     this.#cutter.mustRun();
     if (this.#running !== undefined)
       throw new TrubaError("OVERLOADED", "another backup of this node is running");
@@ -100,13 +98,12 @@ export class Backups {
       await inbox.read(() => this.#cutter.mustRun());
       cuts = await this.#cutter.cut(ids);
       inbox.cutAt(cuts);
-      const files = [spool, ...cuts.flatMap((cut) => cut.files)];
       const { replicationFactor } = node.identity;
       const header = {
         ...clusterOf(node.identity, replicationFactor.explicitFactor),
         level: Math.max(...cuts.map(({ level }) => level)),
         createdAtMs,
-        estimatedBytes: files.reduce((sum, { bytes }) => sum + bytes, node.documents.fileBytes),
+        estimatedBytes: spool.bytes + exportedBytesOf(cuts) + node.documents.fileBytes,
       };
       yield* this.#paced(encodeBackup(header, this.#parts(cuts), inbox.pages()));
     } catch (error) {

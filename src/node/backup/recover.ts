@@ -8,23 +8,19 @@ import type { Environment } from "../../base/environment.ts";
 import { TrubaError } from "../../base/errors.ts";
 import type { Roster } from "../../cluster/roster.ts";
 import type { ExportedDocument } from "../../documents/document-export.ts";
-import { readManifestState } from "../../partition/manifest-state.ts";
+import { type ExportedPartition, exportedBytesOf } from "../../partition/exported-partition.ts";
+import { stateOfManifest } from "../../partition/manifest-state.ts";
 import { type SlotRange, slotRange } from "../../placement/slots.ts";
-import { decodeManifest } from "../../state/manifest.ts";
 import type { StoredIdentity } from "../identity.ts";
 import { type BackupPart, encodeBackup } from "./backup-format.ts";
+import { damageWarnings } from "./backup-reader.ts";
 import type { ClusterSettings } from "./cluster-settings.ts";
 import { mergeDocument } from "./document-merge.ts";
 import { emptyPartitions } from "./empty-partitions.ts";
 import { type StoppedDirectory, settingsOf } from "./folder-backup.ts";
 import { type RestoreOptions, type Restored, restoreBackup } from "./restore.ts";
 import { checkCounts } from "./split.ts";
-import {
-  type PartitionPart,
-  type Survivor,
-  survivingBackup,
-  survivingFolder,
-} from "./survivors.ts";
+import { type Survivor, survivingBackup, survivingFolder } from "./survivors.ts";
 
 export interface RecoverOptions extends Pick<
   RestoreOptions,
@@ -109,7 +105,7 @@ export async function recoverCluster(
     }
     // The order matters: among equally up-to-date replicas, the first is used.
     for (const each of [...folders.toReversed(), folder])
-      survivors.unshift(await survivingFolder(environment, each));
+      survivors.unshift(await survivingFolder(environment, each, survivors));
     const warnings = survivors.flatMap((survivor) => survivor.warnings);
     const newest = newestIdentity([folder, ...folders]);
     const roster = newest.membership?.roster;
@@ -140,7 +136,7 @@ export async function recoverCluster(
         ...(replicas[0]?.survivor.cluster ?? settingsOf(newest)),
         level: Math.max(...best.map(({ survivor }) => survivor.cluster.level)),
         createdAtMs: environment.clock.wallMs(),
-        estimatedBytes: parts.flatMap(({ files }) => files).reduce((sum, f) => sum + f.bytes, 0),
+        estimatedBytes: exportedBytesOf(parts),
       };
       const chunks = encodeBackup(header, toAsyncIterable(parts));
       // Logs that end in the same entry are identical (thesis §3.5), on any survivor.
@@ -148,6 +144,7 @@ export async function recoverCluster(
         .map((each) => (each ? `${each.found.term}:${each.found.position}` : "empty"))
         .join();
       restored = await restoreBackup(environment, { ...options, directory, chunks, contentId });
+      warnings.push(...damageWarnings(restored));
     }
     const recovery = { partitions, lost, documents: documents.length, mergedDocuments, warnings };
     return options.members && restored ? { ...recovery, share: restored } : recovery;
@@ -167,7 +164,7 @@ function versionOf({ identity }: StoppedDirectory): number {
 
 interface Candidate {
   readonly survivor: Survivor;
-  readonly part: PartitionPart;
+  readonly part: ExportedPartition;
   readonly found: RecoveredPartition;
   /** The number of its last operation. */
   readonly number: number;
@@ -227,7 +224,7 @@ function replacements(
   environment: Environment,
   best: readonly Candidate[],
   ids: readonly number[],
-): Promise<Map<number, PartitionPart>> {
+): Promise<Map<number, ExportedPartition>> {
   // A replica that was catching up may lack the latest settings.
   const { found, part } = must(best.toSorted((a, b) => b.found.timeMs - a.found.timeMs)[0]);
   // The lost numbers are unknown. If an earlier restore took them beyond those of the clock, it did
@@ -256,8 +253,12 @@ function bestReplica(
       warnings.push(`partition ${partition} of ${source} was skipped: ${part}`);
       continue;
     }
-    const { state } = decodeManifest(part.manifest, source, partition);
-    const { term, position, number, timestamp: timeMs } = readManifestState(state ?? {}, partition);
+    const {
+      term,
+      position,
+      number,
+      timestamp: timeMs,
+    } = stateOfManifest(part.manifest, source, partition);
     candidates.push({
       survivor,
       part,

@@ -7,8 +7,10 @@
  *     awaited    the partitions            taken, once they are cut
  *     manifest   a partition               manifest: {@link Description}
  *     piece      {@link PieceRequest}      piece: the bytes
+ *     values     a partition               values: its next block, or nothing after the last
  *
- * All bodies except file bytes are JSON. Any response may instead be `end`, with an error message.
+ * All bodies except file bytes and blocks are JSON. Any response may instead be `end`, with an
+ * error message.
  */
 import { TrubaError, errorText } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
@@ -16,6 +18,7 @@ import { sectionsOf } from "../../cluster/checkpoints.ts";
 import { sectionKinds } from "../../cluster/frames.ts";
 import type { Link } from "../../cluster/link.ts";
 import { readPositions, readerOf } from "../../cluster/messages.ts";
+import { stateOfManifest } from "../../partition/manifest-state.ts";
 import { type Cut, type Cuts, failureOf, releaseCuts } from "./local-cut.ts";
 
 interface Description extends Pick<Cut, "files" | "level"> {
@@ -61,12 +64,23 @@ export async function fetchCuts(link: Link, host: string, ids: readonly number[]
       const { manifest, level, files } = readDescription(
         await ask(sectionKinds.manifest, partition),
       );
+      const { valueBytes } = stateOfManifest(Buffer.from(manifest), host, partition);
       cuts.set(partition, {
         manifest: Buffer.from(manifest),
         level,
         files,
         read: (name, offset, length) =>
           ask(sectionKinds.piece, { partition, name, offset, length }),
+        valueBytes,
+        async *values() {
+          // A host of 0.5.0 has none, and does not know the request.
+          if (valueBytes === 0) return;
+          for (;;) {
+            const block = await ask(sectionKinds.values, partition);
+            if (block.length === 0) return;
+            yield block;
+          }
+        },
         release: () => release(partition),
       });
     } catch (error) {
@@ -85,6 +99,7 @@ export async function serveCuts(
   const next = sectionsOf(link);
   let cuts: Cuts = new Map();
   let reading = 0;
+  let values: { readonly cut: Cut; readonly blocks: AsyncIterator<Buffer, void> } | undefined;
   const cutOf = (partition: number): Cut => {
     const cut =
       cuts.get(partition) ??
@@ -101,6 +116,10 @@ export async function serveCuts(
       const { manifest, level, files } = cutOf(readPartition(body));
       const description: Description = { manifest: manifest.toString(), level, files };
       link.send(kind, JSON.stringify(description));
+    } else if (kind === sectionKinds.values) {
+      const cut = cutOf(readPartition(body));
+      if (values?.cut !== cut) values = { cut, blocks: cut.values()[Symbol.asyncIterator]() };
+      link.send(kind, (await values.blocks.next()).value ?? "");
     } else {
       const { partition, name, offset, length } = readPieceRequest(body);
       if (offset < 0 || length < 0 || length > limits.backupPieceBytes)

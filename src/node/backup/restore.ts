@@ -5,7 +5,8 @@
  *     1. mark the directory as incomplete        2. unpack, and detach each partition
  *     3. commit the checkpoints to the store     4. remove the mark
  *
- * A crash before step 4 leaves a directory that nodes refuse to use. Step 3 is one transaction.
+ * A crash before step 4 leaves a directory that nodes refuse to use. Step 3 ends the one
+ * transaction that has also received the values.
  */
 import { assert, must } from "../../base/assert.ts";
 import type { Environment } from "../../base/environment.ts";
@@ -25,10 +26,12 @@ import { openOfflineWal } from "./offline-wal.ts";
 import { RestoredInbox } from "./restored-inbox.ts";
 import { MemberShare, type NewMembers, checkMembers, documentHolder } from "./restored-members.ts";
 import { restoredNumber } from "./restored-number.ts";
+import { RestoredPacks } from "./restored-packs.ts";
 import {
   type PartitionCounts,
   checkCounts,
   childrenOf,
+  ownersOf,
   parentDirectory,
   splitPartition,
 } from "./split.ts";
@@ -73,17 +76,19 @@ export async function restoreBackup(
   options: RestoreOptions,
 ): Promise<Restored> {
   const inbox = new RestoredInbox(environment.files, options.directory);
+  const packs = new RestoredPacks(environment, options.directory);
   try {
-    return { ...(await restore(environment, options, inbox)), refusals: inbox.refusals };
+    return { ...(await restore(environment, options, { inbox, packs })), refusals: inbox.refusals };
   } finally {
     inbox.close();
+    packs.close();
   }
 }
 
 async function restore(
   environment: Environment,
   options: RestoreOptions,
-  inbox: RestoredInbox,
+  { inbox, packs }: { inbox: RestoredInbox; packs: RestoredPacks },
 ): Promise<Omit<Restored, "refusals">> {
   const { files, random } = environment;
   const { directory, store, members, bump } = options;
@@ -99,6 +104,13 @@ async function restore(
   let counts: PartitionCounts = { from: 1, to: 1 };
   let kept = 0;
   let createdAtMs = 0;
+  let hasThreshold = false;
+  let importing: Promise<void> | undefined;
+  // As late as possible, since an open transaction holds back the database's vacuum.
+  const beginImport = (target: StoreImport): Promise<void> =>
+    (importing ??= target.begin(must(made)).then(async () => {
+      if (hasThreshold) await target.mustKeepValues();
+    }));
   const isKept = (partition: number): boolean => share?.keeps(partition) ?? true;
   const write = async (partition: OfflinePartition): Promise<void> => {
     share?.addRoster(partition);
@@ -130,11 +142,20 @@ async function restore(
         ? parentDirectory(directory, parent, counts)
         : undefined,
     async partition(partition) {
+      hasThreshold ||= partition.stack.values.minBytes < Infinity;
       partition.detach(restoredNumber(environment, partition, bump));
       if (counts.to === counts.from) await write(partition);
       else await splitPartition(environment, partition, { directory, counts, isKept, write });
     },
+    ownersOf: (parent, slot) =>
+      counts.to === counts.from ? [parent] : ownersOf(parent, slot, counts).filter(isKept),
+    async values(values) {
+      if (store === undefined) return packs.add(values);
+      await beginImport(store);
+      await store.addValues(values);
+    },
   });
+  await packs.finish();
   let identity = must(made);
   if (share !== undefined) {
     // The restore id depends on the backup's hash, which is known only after it is fully read.
@@ -146,8 +167,10 @@ async function restore(
   const wal = await openOfflineWal(environment, { path: directory, nodeId: identity.nodeId });
   await wal.close();
   await inbox.sync();
-  if (store !== undefined)
+  if (store !== undefined) {
+    await beginImport(store);
     await importIntoStore(store, environment, { directory, identity, inbox });
+  }
   finishRestore(files, directory);
   return { ...summary, identity, kept };
 }
@@ -175,11 +198,10 @@ async function importIntoStore(
     inbox,
   }: { directory: string; identity: StoredIdentity; inbox: RestoredInbox },
 ): Promise<void> {
-  const { clusterId, clusterName, partitions, nodeId: node } = identity;
+  const { partitions, nodeId: node } = identity;
   const disk = new DiskReplicas(environment, directory);
   try {
     await disk.openStores(partitions, false);
-    await store.begin({ clusterId, clusterName, partitions });
     for await (const rows of inbox.pages(0)) await store.addToInbox(rows);
     for (let log = 0; log < partitions; log++)
       await upload({ store, log, node, disk: disk.store(log) });

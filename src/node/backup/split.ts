@@ -8,6 +8,7 @@ import { assert, must } from "../../base/assert.ts";
 import type { Environment } from "../../base/environment.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
+import type { RowSlot } from "../../machines/row-slots.ts";
 import { OfflinePartition, type TableRows } from "../../partition/offline-partition.ts";
 import { partitionOfSlot } from "../../placement/slots.ts";
 import { CheckpointStore } from "../../state/checkpoint-store.ts";
@@ -29,6 +30,12 @@ export function checkCounts({ from, to }: PartitionCounts): void {
 export function childrenOf(parent: number, { from, to }: PartitionCounts): number[] {
   const count = to / from;
   return Array.from({ length: count }, (_, place) => parent * count + place);
+}
+
+/** The children that get a row of `parent`. */
+export function ownersOf(parent: number, slot: RowSlot, counts: PartitionCounts): number[] {
+  if (typeof slot === "number") return [partitionOfSlot(slot, counts.to)];
+  return childrenOf(parent, counts).slice(0, slot === "all" ? undefined : 1);
 }
 
 /**
@@ -86,7 +93,7 @@ function rowsByChild(parent: OfflinePartition, counts: PartitionCounts): Map<num
     const shared: number[] = [];
     table.each((address) => {
       const slot = slotOf(address);
-      const id = typeof slot === "number" ? partitionOfSlot(slot, counts.to) : first;
+      const id = slot === "all" ? first : must(ownersOf(parent.id, slot, counts)[0]);
       const addresses = slot === "all" ? shared : own[id - first];
       if (addresses === undefined) {
         const text = `table ${table.id} has a row of slot ${slot}, which belongs to another partition`;

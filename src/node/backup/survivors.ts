@@ -7,11 +7,13 @@ import { firstLevel } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import { type ExportedDocument, exportDocuments } from "../../documents/document-export.ts";
 import type { Documents } from "../../documents/documents.ts";
+import type { ExportedPartition } from "../../partition/exported-partition.ts";
+import type { OtherReplicas } from "../../values/file-reader.ts";
+import type { NodeReference } from "../../values/reference.ts";
+import type { ValueFiles } from "../../values/value-files.ts";
 import type { BackupHeader, PinnedFiles } from "./backup-format.ts";
 import { BackupReader } from "./backup-reader.ts";
 import { DirectoryReplay, type StoppedDirectory, isAssigned, settingsOf } from "./folder-backup.ts";
-
-export type PartitionPart = PinnedFiles & { readonly manifest: Buffer };
 
 export interface Survivor {
   readonly path: string;
@@ -19,23 +21,34 @@ export interface Survivor {
   /**
    * Per partition: the replica, a description of its damage, or `undefined` if none was assigned.
    */
-  readonly partitions: readonly (PartitionPart | string | undefined)[];
+  readonly partitions: readonly (ExportedPartition | string | undefined)[];
   /** The intact documents. */
   readonly documents: readonly ExportedDocument[];
   /** Warnings about damaged documents. */
   readonly warnings: readonly string[];
+  /** Set for a data directory. */
+  readonly values?: ValueFiles;
   /** The parts remain readable until this is called. */
   close(): Promise<void>;
 }
 
-/** Replays the directory without modifying it. Throws TrubaError DATAVERSION or a system error. */
+/**
+ * Replays the directory without modifying it. A damaged value is later read from any of
+ * `survivors`. Throws TrubaError DATAVERSION or a system error.
+ */
 export async function survivingFolder(
   environment: Environment,
   given: StoppedDirectory,
+  survivors: readonly Survivor[],
 ): Promise<Survivor> {
   const { path, identity } = given;
   const ids = Array.from({ length: identity.partitions }, (_, id) => id);
-  const folder = await DirectoryReplay.open(environment, given, "retire").catch(damageOf);
+  const folder = await DirectoryReplay.open(
+    environment,
+    given,
+    "retire",
+    copiesIn(survivors),
+  ).catch(damageOf);
   if (typeof folder === "string") {
     return {
       path,
@@ -47,7 +60,7 @@ export async function survivingFolder(
     };
   }
   try {
-    const partitions: (PartitionPart | string | undefined)[] = [];
+    const partitions: (ExportedPartition | string | undefined)[] = [];
     for (const id of ids) {
       // Read unassigned partitions too: a replica awaiting deletion may be the only one left.
       const part = await folder.partition(id).catch(damageOf);
@@ -55,11 +68,22 @@ export async function survivingFolder(
     }
     const cluster = { ...settingsOf(identity), level: folder.level };
     const documents = await intactDocuments(folder, path);
-    return { path, cluster, partitions, ...documents, close: () => folder.close() };
+    const values = folder.values.files;
+    return { path, cluster, partitions, ...documents, values, close: () => folder.close() };
   } catch (error) {
     await folder.close();
     throw error;
   }
+}
+
+function copiesIn(survivors: readonly Survivor[]): OtherReplicas {
+  const copiesOf: OtherReplicas["copiesOf"] = async (references) => {
+    const copies = new Map<NodeReference, Buffer>();
+    for (const { values } of survivors)
+      await values?.readIntact(references, (each, bytes) => copies.set(each, Buffer.from(bytes)));
+    return copies;
+  };
+  return { exist: true, copiesOf };
 }
 
 async function intactDocuments(
@@ -101,7 +125,7 @@ function damageOf(error: unknown): string {
 export async function survivingBackup({ files }: Environment, path: string): Promise<Survivor> {
   const handle = files.openSync(path, "read");
   const reader = new BackupReader();
-  const partitions: PartitionPart[] = [];
+  const partitions: ExportedPartition[] = [];
   const documents: ExportedDocument[] = [];
   try {
     let part: FilesInBackup | undefined;
@@ -109,6 +133,7 @@ export async function survivingBackup({ files }: Environment, path: string): Pro
       const chunk = Buffer.allocUnsafe(limits.backupPieceBytes);
       for (const item of reader.push(chunk.subarray(0, await handle.read(chunk, offset)))) {
         if (item.kind === "piece") must(part).add(item);
+        else if (item.kind === "values") must(part).addBlock(item);
         else part = new FilesInBackup(handle);
         if (item.kind === "partition")
           partitions.push(Object.assign(must(part), { manifest: Buffer.from(item.manifest) }));
@@ -130,6 +155,8 @@ type Piece = Readonly<Record<"offset" | "at" | "bytes", number>>;
 
 /** The files of one partition or document, read directly from a backup file. */
 class FilesInBackup implements PinnedFiles {
+  valueBytes = 0;
+  readonly #blocks: Omit<Piece, "offset">[] = [];
   readonly #handle: FileHandle;
   readonly #files = new Map<string, { name: string; bytes: number; pieces: Piece[] }>();
 
@@ -146,6 +173,18 @@ class FilesInBackup implements PinnedFiles {
     file.pieces.push({ offset: file.bytes, at, bytes: bytes.length });
     file.bytes += bytes.length;
     this.#files.set(name, file);
+  }
+
+  addBlock({ at, bytes }: { at: number; bytes: Buffer }): void {
+    this.#blocks.push({ at, bytes: bytes.length });
+    this.valueBytes += bytes.length;
+  }
+
+  async *values(): AsyncGenerator<Buffer> {
+    for (const { at, bytes } of this.#blocks) {
+      const block = Buffer.allocUnsafe(bytes);
+      yield block.subarray(0, await this.#handle.read(block, at));
+    }
   }
 
   async read(name: string, offset: number, length: number): Promise<Buffer> {

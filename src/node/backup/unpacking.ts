@@ -5,10 +5,13 @@ import type { FileHandle } from "../../base/files/file-system.ts";
 import { directoryOf } from "../../documents/document-name.ts";
 import { restoreDocument } from "../../documents/document-restore.ts";
 import type { InboxPush } from "../../log/inbox.ts";
+import type { RowSlot } from "../../machines/row-slots.ts";
 import { type ContentCounts, countContents } from "../../partition/manifest-state.ts";
 import { OfflinePartition } from "../../partition/offline-partition.ts";
 import { CheckpointStore } from "../../state/checkpoint-store.ts";
 import { makeDirectoryDurably } from "../../state/store-directory.ts";
+import { inPartition } from "../../values/reference.ts";
+import { type StreamedValue, decodeBlock } from "../../values/value-block.ts";
 import { partitionDirectory } from "../disk-replicas.ts";
 import type { BackupHeader } from "./backup-format.ts";
 import {
@@ -17,6 +20,7 @@ import {
   type BackupSummary,
   totalContents,
 } from "./backup-reader.ts";
+import { ValueMatch } from "./value-match.ts";
 
 export interface BackupInput {
   readonly chunks: AsyncIterable<Buffer> | Iterable<Buffer>;
@@ -37,12 +41,18 @@ export interface UnpackOptions extends BackupInput {
   directoryOf?(partition: number): string | undefined;
   /** Receives each partition once it is loaded and verified. May write or remove its files. */
   partition(partition: OfflinePartition): Promise<void>;
+  /** The partitions that get the value of a row of `parent`. Defaults to `parent` itself. */
+  ownersOf?(parent: number, slot: RowSlot): readonly number[];
+  /** Receives the verified values that follow a partition, each addressed to one of its owners. */
+  values?(values: readonly StreamedValue[]): Promise<void>;
 }
 
 /** A partition or document that is being unpacked. */
 interface PartWriter {
   readonly title: string;
   write(file: string, bytes: Buffer): Promise<void>;
+  /** Verifies a block of values, which follows all files. */
+  match?(block: Buffer): Promise<StreamedValue[]>;
   /** Verifies the unpacked files and makes them durable. */
   finish(): Promise<void>;
   close(): Promise<void>;
@@ -84,9 +94,16 @@ export async function unpackBackup(
   const asDamage = (error: unknown): never => {
     throw indicatesDamage(error) ? damaged(writer?.title ?? "a partition", error) : error;
   };
+  const takeValues = async (block: Buffer): Promise<void> => {
+    const values = (await writer?.match?.(block).catch(asDamage)) ?? [];
+    if (values.length > 0) await unpacking.values?.(values);
+  };
   try {
     for await (const chunk of unpacking.chunks) {
-      for (const item of reader.push(chunk)) await take(item).catch(asDamage);
+      for (const item of reader.push(chunk)) {
+        if (item.kind === "values") await takeValues(item.bytes);
+        else await take(item).catch(asDamage);
+      }
       unpacking.onProgress?.(reader.progress);
     }
     const summary = reader.end();
@@ -114,17 +131,26 @@ async function partitionWriter(
   const { store } = await CheckpointStore.open({ ...environment, directory, partition: id });
   const receiver = store.receive();
   await receiver.begin(manifest);
+  const load = async (): Promise<ValueMatch> => {
+    await store.adopt(await receiver.finish());
+    const partition = new OfflinePartition(environment, { id, partitions, store });
+    await partition.checkpointer.load();
+    if (partition.moment.position < 1)
+      throw new TrubaError("DATADAMAGED", "its checkpoint has no log position");
+    await unpacking.partition(partition);
+    return new ValueMatch((visit) =>
+      partition.eachReference((reference, slot) => {
+        for (const owner of unpacking.ownersOf?.(id, slot) ?? [id])
+          visit(inPartition(owner, reference));
+      }),
+    );
+  };
+  let values: ValueMatch | undefined;
   return {
     title: `partition ${id}`,
     write: (file, bytes) => receiver.write(file, bytes),
-    async finish() {
-      await store.adopt(await receiver.finish());
-      const partition = new OfflinePartition(environment, { id, partitions, store });
-      await partition.checkpointer.load();
-      if (partition.moment.position < 1)
-        throw new TrubaError("DATADAMAGED", "its checkpoint has no log position");
-      await unpacking.partition(partition);
-    },
+    match: async (block) => (values ??= await load()).take(decodeBlock(block, id)),
+    finish: async () => (values ?? (await load())).end(),
     close: () => store.close(),
   };
 }

@@ -21,9 +21,11 @@ import type { StoredCheckpoint } from "../../log/stored-checkpoints.ts";
 import type { Checkpointer } from "../../partition/checkpointer.ts";
 import type { Replicas } from "../replicas.ts";
 import type { DiskReplicas } from "../disk-replicas.ts";
+import type { DatabaseValues } from "./database-values.ts";
 import type { LostWrites } from "./lost-writes.ts";
 import type { StoreNodes } from "./store-nodes.ts";
 import { download, sweep, upload } from "./store-transfer.ts";
+import { ValueReclaimer } from "./value-reclaimer.ts";
 
 interface StoreCheckpointsParts {
   readonly store: LogStore;
@@ -31,6 +33,7 @@ interface StoreCheckpointsParts {
   readonly node: number;
   readonly disk: DiskReplicas;
   readonly view: StoreNodes;
+  readonly values: DatabaseValues;
   readonly lost: LostWrites;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -67,6 +70,7 @@ export async function finishUploads(
 
 export class StoreCheckpoints {
   readonly #parts: StoreCheckpointsParts;
+  readonly #reclaimer: ValueReclaimer;
   /** The positions of the latest local checkpoints considered for upload, newest first. */
   #offered: number[] = [];
   /** The position of the second newest local checkpoint. */
@@ -92,13 +96,24 @@ export class StoreCheckpoints {
 
   constructor(parts: StoreCheckpointsParts) {
     this.#parts = parts;
+    this.#reclaimer = new ValueReclaimer({ ...parts, log: parts.log.id, nodes: parts.view });
+  }
+
+  /** Called every second. */
+  tick(): void {
+    const { log } = this.#parts;
+    if (!this.#stopped && log.leadingTerm > 0)
+      this.#reclaimer.tick(must(this.#parts.replicas().partitions[log.id]));
   }
 
   /** Starts the job that is due, if any. Called in every turn. */
   maybeRun(): void {
     const { log, clock } = this.#parts;
     if (this.#job !== undefined || this.#stopped || this.#isFinishing) return;
-    const isDue = this.#hasGrown || this.#checkpointer.position > (this.#offered[0] ?? 0);
+    const isDue =
+      this.#hasGrown ||
+      this.#reclaimer.needsCheckpoint ||
+      this.#checkpointer.position > (this.#offered[0] ?? 0);
     if (log.adrift === undefined && !((isDue || this.#isOverdue) && log.leadingTerm > 0)) return;
     if (clock.monotonicMs() < this.#notBeforeMs) return;
     this.#begin(log.adrift === undefined ? this.#save() : this.#restore());
@@ -119,6 +134,7 @@ export class StoreCheckpoints {
   async stop(): Promise<void> {
     this.#stopped = true;
     await this.#job;
+    await this.#reclaimer.stop();
   }
 
   get #checkpointer(): Checkpointer {
@@ -158,7 +174,8 @@ export class StoreCheckpoints {
     const { store, log, view } = this.#parts;
     const checkpointer = this.#checkpointer;
     const previous = checkpointer.position;
-    if (this.#hasGrown) {
+    const { needsCheckpoint } = this.#reclaimer;
+    if (this.#hasGrown || needsCheckpoint) {
       const eventsCount = this.#eventsCount;
       if (!(await checkpointer.run())) return this.#backOff();
       this.#savedEventsCount = eventsCount;
@@ -168,15 +185,18 @@ export class StoreCheckpoints {
     const stored = await store.checkpoints.checkpoint(log.id);
     const storedPosition = stored?.position ?? 0;
     this.#sawStored(storedPosition);
-    const isOldest = view.nodes().find(({ isUp }) => isUp)?.isSelf === true;
+    const { isOldest } = view;
     const isBehind = storedPosition < this.#previous;
     // A rolling deploy may stop the oldest node first. Its upload was already delayed once.
     const inherits = this.#isOverdue && isOldest && isBehind;
     if (!inherits && this.#holdsBack(storedPosition)) return this.#backOff();
     const isNew = position > (this.#offered[0] ?? 0);
     const wanted = isOldest ? position : (this.#offered[takeoverLagCount - 1] ?? 0);
-    const sends = storedPosition < wanted && (isNew || inherits || this.#isFinishing);
-    if (sends && (await this.#upload(checkpointer, stored))) this.#sawStored(position);
+    const sends =
+      storedPosition < wanted && (isNew || needsCheckpoint || inherits || this.#isFinishing);
+    const isStored = sends && (await this.#upload(checkpointer, stored));
+    if (isStored) this.#sawStored(position);
+    if (isStored || needsCheckpoint) await this.#reclaimer.offer();
     if (isNew) this.#offered = [position, ...this.#offered].slice(0, takeoverLagCount);
     this.#heldSinceMs = undefined;
     this.#isOverdue = isBehind && !isOldest;
@@ -184,7 +204,7 @@ export class StoreCheckpoints {
   }
 
   async #upload(checkpointer: Checkpointer, stored?: StoredCheckpoint): Promise<boolean> {
-    const { log, node, view, logger } = this.#parts;
+    const { log, node, view, values, logger } = this.#parts;
     const store = this.#parts.store.checkpoints;
     const shared = { store, log: log.id, node, disk: this.#parts.disk.store(log.id), stored };
     this.#isUploading = true;
@@ -193,7 +213,7 @@ export class StoreCheckpoints {
       const text = "deleted the pieces of an interrupted checkpoint upload from the database";
       logger.warn({ partition: log.id, pieces: dropped }, text);
     }
-    return upload({ ...shared, checkpointer, present });
+    return upload({ ...shared, checkpointer, present, keepsValues: values.isUsed(log.id) });
   }
 
   #sawStored(position: number): void {
@@ -220,6 +240,7 @@ export class StoreCheckpoints {
       lost.restartsAt(position);
       this.#offered = [position];
       this.#previous = 0;
+      this.#reclaimer.clear();
       this.#savedEventsCount = 0;
       this.#sawStored(position);
       // A failure is fatal, because the state may be only partly replaced.

@@ -14,6 +14,7 @@ import { ended } from "../../partition/own-operations.ts";
 import type { Replicas } from "../replicas.ts";
 import type { DiskReplicas } from "../disk-replicas.ts";
 import type { WorkerLists } from "../worker-lists.ts";
+import { DatabaseValues } from "./database-values.ts";
 import { InboxReader } from "./inbox-reader.ts";
 import { LostWrites } from "./lost-writes.ts";
 import { StoreCheckpoints, finishUploads } from "./store-checkpoints.ts";
@@ -39,6 +40,7 @@ const noDocuments =
 
 export class StoreEngine {
   readonly nodes: StoreNodes;
+  readonly values: DatabaseValues;
   /** The error returned for every document write, or `undefined` if writes are accepted. */
   readonly documentRefusal: TrubaError | undefined;
   readonly #opened: OpenedStore;
@@ -93,10 +95,13 @@ export class StoreEngine {
       workers: host.workers,
       database: () => this.#database(),
     });
+    const positionOf = (id: number): number => must(replicas().partitions[id]).position;
+    this.values = new DatabaseValues({ ...shared, logs: this.logs, positionOf });
     this.#lost = this.logs.map((log) => new LostWrites(log, logger));
     this.#checkpoints = this.logs.map((log) => {
       const lost = must(this.#lost[log.id]);
-      return new StoreCheckpoints({ ...shared, log, disk, replicas, lost, view: this.nodes });
+      const { nodes: view, values } = this;
+      return new StoreCheckpoints({ ...shared, log, disk, replicas, lost, view, values });
     });
   }
 
@@ -120,6 +125,7 @@ export class StoreEngine {
   /** Called every second. */
   look(): void {
     this.#logs.tick();
+    for (const checkpoints of this.#checkpoints) checkpoints.tick();
     void this.nodes.sendHeartbeat();
     void this.#inbox.check();
   }
@@ -167,6 +173,7 @@ export class StoreEngine {
     this.#failure ??= error;
     this.#logs.fail(error);
     this.#inbox.stop();
+    this.values.stop();
     for (const checkpoints of this.#checkpoints) void checkpoints.stop();
     this.#opened.store.close();
   }
@@ -195,6 +202,7 @@ export class StoreEngine {
       startedMs: this.#startedMs,
       role: leads ? "leader" : "follower",
       reached: leads ? undefined : this.logs.map(reached),
+      needed: this.logs.map(({ id }) => this.values.oldestNeeded(id)),
       term: Math.max(...this.logs.map((log) => log.status().term)),
       lag: this.logs.reduce((sum, { lag }) => sum + lag, 0),
     };

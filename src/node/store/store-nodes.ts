@@ -28,6 +28,8 @@ export interface StoreNodeFacts
   readonly startedMs: number;
   /** Set while the node catches up: its position in each log, or 0 while loading the checkpoint. */
   readonly reached?: readonly number[] | undefined;
+  /** By log; see `DatabaseValues.oldestNeeded`. Absent before version 0.6.0. */
+  readonly needed?: readonly (number | null)[] | undefined;
 }
 
 interface StoreNodesParts {
@@ -120,6 +122,20 @@ export class StoreNodes implements ClusterView, NodeWatch {
     );
   }
 
+  /** Whether no running node can still read a value that was dead at this position. */
+  async haveAllPassed(log: number, position: number): Promise<boolean> {
+    if (!(await this.#maybeReadAgain())) return false;
+    const running = this.#others.filter(({ node }) => this.mayBeRunning(node));
+    return [this.#parts.facts(), ...running].every(
+      ({ needed }) => (needed?.[log] ?? position) >= position,
+    );
+  }
+
+  /** Whether this is the oldest running node, which stores the checkpoints. */
+  get isOldest(): boolean {
+    return this.nodes().find(({ isUp }) => isUp)?.isSelf === true;
+  }
+
   /** A store has no roster, so the cluster's feature level is the highest of any partition. */
   get level(): number {
     return this.#parts.level();
@@ -137,7 +153,7 @@ export class StoreNodes implements ClusterView, NodeWatch {
   }
 
   #known(member: Member): KnownNode {
-    const { ageMs, startedMs: _, reached: __, ...facts } = member;
+    const { ageMs, startedMs: _, reached: __, needed: ___, ...facts } = member;
     const isSelf = facts.node === this.#parts.node;
     const isUp = isSelf || ageMs + this.#sinceReadMs <= limits.peerSilenceMaxMs;
     const { name, source = name, address, http } = facts;
@@ -180,16 +196,20 @@ export class StoreNodes implements ClusterView, NodeWatch {
 
   async agreeOnLevel(upgrade: Upgrade): Promise<void> {
     if (this.level >= upgrade.level) return;
-    // A heartbeat in flight may have read the rows before an outdated instance started.
-    await this.#beating;
-    const askedMs = this.#parts.clock.monotonicMs();
-    await this.sendHeartbeat();
-    if (this.#readAtMs < askedMs)
+    if (!(await this.#maybeReadAgain()))
       throw new TrubaError(
         "NOQUORUM",
         `cannot read the list of instances from ${this.#parts.store.name}`,
       );
     checkUpgrade(this.nodes(), upgrade);
+  }
+
+  /** A heartbeat in flight may have read the rows before another instance started. */
+  async #maybeReadAgain(): Promise<boolean> {
+    await this.#beating;
+    const askedMs = this.#parts.clock.monotonicMs();
+    await this.sendHeartbeat();
+    return this.#readAtMs >= askedMs;
   }
 
   get #sinceReadMs(): number {

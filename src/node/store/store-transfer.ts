@@ -16,7 +16,7 @@ import type {
 } from "../../log/stored-checkpoints.ts";
 import { markOfToken } from "../../log/store-token.ts";
 import type { Checkpointer } from "../../partition/checkpointer.ts";
-import { readManifestState } from "../../partition/manifest-state.ts";
+import { stateOfManifest } from "../../partition/manifest-state.ts";
 import type { CheckpointStore } from "../../state/checkpoint-store.ts";
 import type { CheckpointReceiver, ReceivedCheckpoint } from "../../state/checkpoint-transfer.ts";
 import { type Manifest, decodeManifest, encodeManifest } from "../../state/manifest.ts";
@@ -31,6 +31,8 @@ interface Upload {
   readonly checkpointer?: Checkpointer;
   /** The store's current checkpoint, whose runs are not uploaded again. */
   readonly stored?: StoredCheckpoint | undefined;
+  /** Whether older states may have had values, even if the checkpoint has none. */
+  readonly keepsValues?: boolean;
   /** Pieces that an earlier attempt has uploaded. */
   readonly present?: readonly PiecePlace[];
 }
@@ -84,11 +86,11 @@ export async function upload(given: Upload): Promise<boolean> {
     }
     const runs = own.runs.map(asStored);
     const manifest = encodeManifest({ ...own, runs: runs.map(withoutKey) });
-    const { state } = decodeManifest(manifest, "the manifest to store", log);
-    const { position, token } = readManifestState(must(state), log);
+    const { position, token, valueBytes } = stateOfManifest(manifest, "the manifest to store", log);
+    const keepsValues = given.keepsValues === true || valueBytes > 0;
     const mark = markOfToken(Buffer.from(token, "hex"));
     const files = runs.map(({ key, bytes }) => ({ key, bytes }));
-    return await store.commitCheckpoint(log, { position, mark, manifest, files });
+    return await store.commitCheckpoint(log, { position, mark, manifest, files }, keepsValues);
   } finally {
     exported.release();
   }

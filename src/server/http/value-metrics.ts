@@ -47,6 +47,16 @@ export function valueMetrics(values: ValueStore): readonly Metric[] {
       () => values.status.scrubbedBytes,
     ),
     metric(
+      "truba_values_received_bytes_total",
+      "Size of the values received with checkpoints of other nodes.",
+      () => values.status.receivedBytes,
+    ),
+    metric(
+      "truba_values_repaired_total",
+      "Damaged values that were replaced with the copy of another replica.",
+      () => values.status.repaired,
+    ),
+    metric(
       "truba_values_damaged",
       "Values on disk whose last read has failed.",
       () => values.status.damaged,

@@ -22,7 +22,7 @@ import {
 import { byRound } from "../../round.ts";
 
 async function sample(): Promise<Buffer> {
-  await using world = await filledWorld();
+  await using world = await filledWorld({ values: { minBytes: 1 } });
   return await bytesOf(world.node.backups.stream());
 }
 
@@ -100,9 +100,35 @@ suite("the backup reader", () => {
     for (const partitions of [0, 1.5, 1_025, "2"])
       assert.throws(() => read(withHeader(backup, { partitions })), /header's partitions/);
     assert.throws(() => read(withHeader(backup, { partitions: 3 })), /partition 2 is missing/);
-    backup.writeUInt32LE(2, 8);
-    assert.throws(() => read(backup), { code, message: /format 2.*newer/ });
+    backup.writeUInt32LE(3, 8);
+    assert.throws(() => read(backup), { code, message: /format 3.*newer/ });
     assert.throws(() => read(Buffer.from("-- PostgreSQL database dump")), /not a Truba backup/);
+  });
+
+  test("writes format 1 below feature level 3, so that a rollback can restore it", async () => {
+    await using world = await filledWorld({ maxLevel: 2 });
+    const backups = [await bytesOf(world.node.backups.stream()), await sample()];
+    assert.deepEqual(
+      backups.map((backup) => backup.readUInt32LE(8)),
+      [1, 2],
+    );
+  });
+
+  test("rejects a value that is missing, changed or cut off, although all checksums of records match", async () => {
+    const backup = await sample();
+    const changes: [(block: Buffer) => Buffer, RegExp][] = [
+      [(block) => block.subarray(20), /the value at offset \d+ of entry \d+ is missing/],
+      [(block) => block.subarray(0, 20), /is missing/],
+      [(block) => block.fill("?", 17, 18), /has a wrong checksum/],
+      [(block) => block.subarray(0, -1), /ends inside a value/],
+    ];
+    for (const [change, message] of changes) {
+      const bad = forged(backup, (records) => {
+        const record = firstOf(records, recordKinds.values);
+        record.body = change(record.body);
+      });
+      await assert.rejects(unpack(bad), { code: "DATADAMAGED", message });
+    }
   });
 
   test("rejects names in a backup that would lead outside the target directory", async () => {

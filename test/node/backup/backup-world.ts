@@ -97,7 +97,11 @@ export function forged(backup: Buffer, change: (records: PlainRecord[]) => void)
   const encoded = records.map(({ kind, body }) => encodeRecord(kind, body));
   const before = Buffer.concat([backup.subarray(0, startBytes), ...encoded]);
   const documents = records.filter(({ kind }) => kind === recordKinds.document).length;
-  const sha256 = createHash("sha256").update(before).digest("hex");
+  const hashed = [backup.subarray(0, startBytes), ...encoded.map((each) => each.subarray(0, 9))];
+  const isFirstFormat = backup.readUInt32LE(8) === 1;
+  const sha256 = createHash("sha256")
+    .update(isFirstFormat ? before : Buffer.concat(hashed))
+    .digest("hex");
   const trailer = encodeRecord(recordKinds.trailer, JSON.stringify({ documents, sha256 }));
   return Buffer.concat([before, trailer]);
 }

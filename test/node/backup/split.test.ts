@@ -1,6 +1,7 @@
 /** A restore into more partitions, compared with a plain restore of the same backup. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { auditValues } from "../../../simulator/values/value-audit.ts";
 import { must } from "../../../src/base/assert.ts";
 import { MemoryFileSystem } from "../../../src/base/files/memory-file-system.ts";
 import { randomBelow, randomHex } from "../../../src/base/random.ts";
@@ -17,14 +18,13 @@ import { RequestsWorld, codeOf } from "../requests-world.ts";
 import { bytesOf, environmentOf, filledWorld, restored } from "./backup-world.ts";
 
 const tableIds = Array.from({ length: 255 }, (_, at) => at + 1);
-/** The tables of request ids (three forms), session kinds, the feature level and workflows. */
-const copiedTables = [2, 9, 10, 11, 12, 31, 36];
+/** The tables of request ids (three forms), session kinds, level, workflows and threshold. */
+const copiedTables = [2, 9, 10, 11, 12, 31, 36, 43];
 /**
  * The outcomes of version 0.3.0, and the tables that a restore clears: roster and inbox errors.
  * Messages are delivered as soon as a node starts; `workflows/restore.test.ts` splits them.
- * Tables 43 to 45 have rows only with values on disk, which a backup refuses.
  */
-const emptyTables = [2, 30, 32, 39, 43, 44, 45];
+const emptyTables = [2, 30, 32, 39];
 const queueCounter = "3 00 ";
 
 /** Data of every kind under random names, and the requests that wrote it. */
@@ -73,7 +73,7 @@ class Sample {
     const long = this.#name().repeat(40);
     for (const key of [this.#name(), uuid, `{${this.#name()}}${uuid}`, long, `{é}${long}`]) {
       const expiry = randomBelow(this.#random, 2) === 0 ? {} : { expiryMs: 60_000 };
-      await this.#write("record.set", { key, value: Buffer.from(this.#name()), ...expiry });
+      await this.#write("record.set", { key, value: Buffer.from(this.#name() + key), ...expiry });
       this.keys.push(key);
     }
   }
@@ -95,7 +95,7 @@ class Sample {
       const extra = [{}, { group: "g" }, { dedup: `d${i}` }, { delayMs: 30_000 }][i % 4];
       ({ task } = await this.#write("queue.push", {
         queue,
-        payload: Buffer.of(i),
+        payload: Buffer.alloc(1 + 20 * (i % 3), i),
         key: `k${i}`,
         ...extra,
       }));
@@ -116,7 +116,7 @@ class Sample {
 
   async #session(): Promise<void> {
     const tag = randomBelow(this.#random, 2) === 0 ? {} : { tag: `ü{${this.#name()}` };
-    const data = Buffer.from(this.#name());
+    const data = Buffer.from(this.#name().repeat(1 + (this.sessions.length % 4)));
     const { session, epoch } = await this.#write("session.new", { kind: "job", data, ...tag });
     await this.#write("session.store", { session, epoch, afterMs: 0, reason: "later" });
     await this.#write("session.signal", { session, data });
@@ -259,7 +259,7 @@ suite("a restore into more partitions", () => {
     [3, 4, 16],
   ] as const) {
     test(`a split from ${from} to ${to} partitions keeps each row once and serves the same data`, async () => {
-      await using world = await RequestsWorld.open({ partitions: from });
+      await using world = await RequestsWorld.open({ partitions: from, values: { minBytes: 9 } });
       const sample = new Sample(world, seed);
       await sample.fill();
       const backup = await bytesOf(world.node.backups.stream());
@@ -267,6 +267,9 @@ suite("a restore into more partitions", () => {
       await using plain = await restored(backup, { kinds: undefined });
       await using split = await restored(backup, { kinds: undefined, partitions: to });
       assert.equal(split.node.identity.partitions, to);
+      assert.ok(await auditValues(split.node));
+      const { liveBytes, fileBytes } = split.node.values.status;
+      assert.deepEqual([fileBytes, liveBytes > 0], [liveBytes, true], "each value is stored once");
 
       const filled = new Set(plain.node.partitions.flatMap(rowsOf).map(tableOf));
       const { state } = must(plain.node.partitions[0]);

@@ -1,0 +1,123 @@
+/**
+ * Fetches values that are damaged on this node from other replicas, and serves their requests. A
+ * request has its own connection, and one section each way:
+ *
+ *     values (JSON: references of one partition)      values (a block: values/value-block.ts)
+ */
+import { must } from "../base/assert.ts";
+import type { Environment } from "../base/environment.ts";
+import { TrubaError, errorText } from "../base/errors.ts";
+import { limits } from "../base/limits.ts";
+import type { OtherReplicas } from "../values/file-reader.ts";
+import type { NodeReference } from "../values/reference.ts";
+import { decodeBlock, encodeBlock, inBatches } from "../values/value-block.ts";
+import { sectionsOf } from "./checkpoints.ts";
+import type { ClusterNode } from "./cluster-parts.ts";
+import type { Directory } from "./directory.ts";
+import { sectionKinds } from "./frames.ts";
+import type { Link } from "./link.ts";
+import type { LocalReplicas } from "./local-replicas.ts";
+import { readerOf } from "./messages.ts";
+
+interface RepairParts extends Pick<Environment, "clock" | "logger"> {
+  readonly node: ClusterNode;
+  readonly local: LocalReplicas;
+  readonly directory: Directory;
+  readonly dial: (node: number) => Promise<Link>;
+}
+
+type Copies = Map<NodeReference, Buffer>;
+
+const readReferences = readerOf<NodeReference[]>([
+  { partition: 0, position: 0, offset: 0, length: 0, checksum: 0 },
+]);
+
+export class ValueRepairs implements OtherReplicas {
+  readonly #parts: RepairParts;
+  readonly #links = new Set<Link>();
+  #last: Promise<unknown> = Promise.resolve();
+  #isStopped = false;
+
+  constructor(parts: RepairParts) {
+    this.#parts = parts;
+  }
+
+  get exist(): boolean {
+    return !this.#parts.local.isAlone;
+  }
+
+  /** One at a time, so that a lost file cannot open a connection for each of its reads at once. */
+  copiesOf(references: readonly NodeReference[]): Promise<Copies> {
+    const fetching = this.#last.then(() => this.#askAll(references));
+    this.#last = fetching;
+    return fetching;
+  }
+
+  /** Never rejects. */
+  async serve(link: Link): Promise<void> {
+    const { partitions, values } = this.#parts.node;
+    const next = sectionsOf(link);
+    const answer = async (): Promise<void> => {
+      const references = readReferences((await next()).body);
+      const bytes = references.reduce((sum, { length }) => sum + Math.abs(length), 0);
+      if (bytes > limits.peerFrameMaxBytes || references.some((it) => !partitions[it.partition]))
+        throw new TrubaError("BADVALUE", "the request for values is invalid");
+      const block = await encodeBlock(references, (put) =>
+        values.files.readIntact(references, put),
+      );
+      link.send(sectionKinds.values, block);
+      // The peer closes the link once it has the block.
+      await next();
+    };
+    await this.#withLink(link, answer).catch(() => {});
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    for (const link of this.#links) link.close("this node is stopping");
+  }
+
+  async #askAll(references: readonly NodeReference[]): Promise<Copies> {
+    const { local, directory, logger } = this.#parts;
+    const copies: Copies = new Map();
+    for (const partition of new Set(references.map((each) => each.partition)))
+      for (const { node, name } of local.holdersOf(partition)) {
+        if (this.#isStopped || node === local.facts.node || !directory.isReachable(node)) continue;
+        const missing = references.filter((it) => it.partition === partition && !copies.has(it));
+        try {
+          for (const batch of inBatches(missing, limits.valueBlockBytes))
+            await this.#ask(node, batch, copies);
+        } catch (error) {
+          logger.warn({ partition, why: errorText(error) }, `failed to read values from ${name}`);
+        }
+      }
+    return copies;
+  }
+
+  async #ask(node: number, references: readonly NodeReference[], copies: Copies): Promise<void> {
+    const link = await this.#parts.dial(node);
+    const next = sectionsOf(link);
+    link.send(sectionKinds.values, JSON.stringify(references));
+    const { body } = await this.#withLink(link, next);
+    const values = decodeBlock(body, must(references[0]).partition);
+    for (const [index, wanted] of references.entries()) {
+      const value = values[index];
+      if (value?.isDamaged === false && value.reference.checksum === wanted.checksum)
+        copies.set(wanted, value.bytes);
+    }
+  }
+
+  /** The link's heartbeats would continue while the peer's disk is stalled. */
+  async #withLink<T>(link: Link, work: () => Promise<T>): Promise<T> {
+    const maxMs = this.#isStopped ? 0 : limits.peerSilenceMaxMs;
+    const timer = this.#parts.clock.after(maxMs, () => link.close("the request has timed out"));
+    this.#links.add(link);
+    try {
+      return await work();
+    } finally {
+      timer.cancel();
+      this.#links.delete(link);
+      link.close("the request has ended");
+    }
+  }
+}

@@ -1,0 +1,100 @@
+/** Reads and reclaims the values that stay in PostgreSQL. See value-schema.ts. */
+import type { FoundValues, LiveRange, LogPoint, StoredValues } from "../log/stored-values.ts";
+import type { Reference } from "../values/reference.ts";
+import type { Lane } from "./lane.ts";
+import { incompleteTablesSql, refuseIncomplete } from "./schema-completeness.ts";
+import { quoted } from "./schema.ts";
+import { type PostgresSession, type Row, jsonOf } from "./session.ts";
+import { vacuum } from "./vacuum.ts";
+import { valueInEntrySql, valuesUsableSql } from "./value-schema.ts";
+
+/** After its own connection has failed, this many reads share that of the heartbeats. */
+const sharedReadsCount = 100;
+
+export class ValueTables implements StoredValues {
+  isUsable = false;
+  readonly #lanes: Readonly<Record<"reads" | "side", Lane>>;
+  readonly #name: string;
+  readonly #schema: string;
+  #sharedReads = 0;
+
+  constructor(lanes: Record<"reads" | "side", Lane>, schema: string) {
+    this.#lanes = lanes;
+    this.#name = schema;
+    this.#schema = quoted(schema);
+  }
+
+  /** Called for each new connection: a restore may have brought back an older schema. */
+  async detect(session: PostgresSession): Promise<void> {
+    const [[isUsable] = []] = await session.query(valuesUsableSql, [this.#schema]);
+    this.isUsable = isUsable === "t";
+  }
+
+  async read(state: LogPoint, references: readonly Reference[]): Promise<FoundValues> {
+    const found = await this.#read(state, references, "NULL");
+    if (!found.values.includes(undefined)) return found;
+    // A restore in progress must not be mistaken for damage. That check would slow every read.
+    return this.#read(state, references, incompleteTablesSql(this.#name));
+  }
+
+  async keptBytes(log: number): Promise<number> {
+    const text = `SELECT stamp FROM ${this.#schema}.entries WHERE (log, position) = ($1, -1)`;
+    const [[bytes] = []] = await this.#lanes.side.query(text, [log]);
+    return Number(bytes ?? 0);
+  }
+
+  async reclaim(checkpoint: LogPoint, range: LiveRange): Promise<number | undefined> {
+    const { log, position, mark } = checkpoint;
+    const [[reached] = []] = await this.#lanes.side.query(
+      `CALL ${this.#schema}.reclaim($1, $2, $3, $4, $5, $6, $7, $8, NULL)`,
+      [log, position, mark, range.after, range.upTo, ...referenceArrays(range.references)],
+    );
+    if (typeof reached === "string") return Number(reached);
+    await vacuum(this.#lanes.side, this.#schema, ["entries", "pieces"]);
+    return undefined;
+  }
+
+  async #read(
+    { log, position, mark }: LogPoint,
+    references: readonly Reference[],
+    incompleteSql: string,
+  ): Promise<FoundValues> {
+    const s = this.#schema;
+    // The entry at which a backup was restored is empty.
+    const [[incomplete, hasPoint, checkpoint, lengths, text] = []] = await this.#query(
+      `WITH found AS MATERIALIZED (
+         SELECT place, coalesce(
+           (SELECT nullif(${valueInEntrySql}, '') FROM ${s}.entries e WHERE (log, position) = ($1, at)),
+           (SELECT piece FROM ${s}.pieces p WHERE (log, position, p.start) = ($1, at, w.start))) bytes
+         FROM unnest($4::bigint[], $5::int[], $6::int[]) WITH ORDINALITY w(at, start, bytes, place))
+       SELECT ${incompleteSql},
+         EXISTS (SELECT FROM ${s}.entries WHERE (log, position, mark) = ($1, $2, $3)),
+         (SELECT position FROM ${s}.checkpoints WHERE log = $1),
+         json_agg(length(bytes) ORDER BY place), encode(string_agg(bytes, '' ORDER BY place), 'base64')
+       FROM found`,
+      [log, position, mark, ...referenceArrays(references)],
+    );
+    refuseIncomplete(this.#name, incomplete);
+    const bytes = Buffer.from(text ?? "", "base64");
+    let end = 0;
+    const values = (jsonOf(lengths) as (number | null)[]).map((length) =>
+      length === null ? undefined : bytes.subarray(end, (end += length)),
+    );
+    return { hasPoint: hasPoint === "t", checkpoint: Number(checkpoint), values };
+  }
+
+  /** A limit on connections may allow only the two that earlier versions needed. */
+  #query(text: string, values: unknown[]): Promise<Row[]> {
+    if (this.#sharedReads-- > 0) return this.#lanes.side.query(text, values);
+    return this.#lanes.reads.query(text, values).catch(() => {
+      this.#sharedReads = sharedReadsCount;
+      return this.#lanes.side.query(text, values);
+    });
+  }
+}
+
+/** Positions, offsets and lengths, as SQL arrays. */
+export function referenceArrays(references: readonly Reference[]): string[] {
+  const fields = ["position", "offset", "length"] as const;
+  return fields.map((field) => `{${references.map((each) => each[field]).join()}}`);
+}

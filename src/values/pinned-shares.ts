@@ -1,0 +1,43 @@
+/** Keeps the files of one checkpoint, even if a pass replaces them or their values die. */
+import { TrubaError } from "../base/errors.ts";
+import type { FileRange } from "./file-map.ts";
+import type { FileReader } from "./file-reader.ts";
+import type { NodeReference } from "./reference.ts";
+import type { PinnedValues, Visit } from "./value-storage.ts";
+import { prefixLength } from "../base/bisect.ts";
+
+export class PinnedShares implements PinnedValues {
+  /** Oldest first. */
+  readonly #ranges: FileRange[];
+  readonly #reader: FileReader;
+
+  constructor(ranges: FileRange[], reader: FileReader) {
+    this.#ranges = ranges;
+    this.#reader = reader;
+    for (const { file } of ranges) file.pins++;
+  }
+
+  async read(references: readonly NodeReference[], visit: Visit): Promise<void> {
+    const reads: Promise<void>[] = [];
+    for (let rest = references; rest[0] !== undefined;) {
+      this.#releaseBelow(rest[0].position);
+      const [range] = this.#ranges;
+      if (range === undefined) throw new TrubaError("STOPPED", "the exported values were released");
+      const { file, last } = range;
+      const count = prefixLength(rest, ({ position }) => position <= last);
+      file.pins++;
+      reads.push(this.#reader.read(file, rest.slice(0, count), visit).finally(() => file.pins--));
+      rest = rest.slice(count);
+    }
+    await Promise.all(reads);
+  }
+
+  release(): void {
+    this.#releaseBelow(Infinity);
+  }
+
+  #releaseBelow(position: number): void {
+    const count = prefixLength(this.#ranges, ({ last }) => last < position);
+    for (const { file } of this.#ranges.splice(0, count)) file.pins--;
+  }
+}

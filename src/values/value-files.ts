@@ -1,0 +1,192 @@
+/** The storage of values on a node that has its own log: its segments, kept segments and packs. */
+import { assert } from "../base/assert.ts";
+import { damaged } from "../state/run-format.ts";
+import { CatalogWriter } from "./catalog-writer.ts";
+import { FileKeeper, type KeeperParts } from "./file-keeper.ts";
+import { FileMap } from "./file-map.ts";
+import { FileReader, type OtherReplicas } from "./file-reader.ts";
+import { IncomingValues } from "./incoming-values.ts";
+import { PinnedShares } from "./pinned-shares.ts";
+import { ReadQueue } from "./read-queue.ts";
+import { type NodeReference, referenceKey } from "./reference.ts";
+import { Scrub } from "./scrub.ts";
+import type { FileShare, ValueFile } from "./value-file.ts";
+import type { ValueSink } from "./value-source.ts";
+import type { LoadedCheckpoint, PinnedValues, ValueStorage } from "./value-storage.ts";
+
+interface ValueFilesParts extends Omit<KeeperParts, "map" | "reader" | "writer"> {
+  readonly others: OtherReplicas;
+  /** Runs a round of checkpoints. */
+  readonly checkpoint: () => Promise<boolean>;
+}
+
+export class ValueFiles implements ValueStorage {
+  readonly incoming: IncomingValues;
+  readonly #parts: ValueFilesParts;
+  readonly #map: FileMap;
+  readonly #reader: FileReader;
+  readonly #writer: CatalogWriter;
+  readonly #reads: ReadQueue;
+  readonly #keeper: FileKeeper;
+  readonly #scrub: Scrub;
+  /** The partitions whose live bytes are unknown, because their state is being replaced. */
+  readonly #uncounted = new Set<number>();
+  /** The bytes that have died outside the log since the last check for a checkpoint. */
+  #diedBytes = 0;
+
+  /** Nothing on disk is changed before {@link start}. */
+  constructor(parts: ValueFilesParts) {
+    const { catalog, wal, clock, others } = parts;
+    const map = new FileMap(catalog.files, (partition) => wal.placesOf(partition), clock);
+    this.#parts = parts;
+    this.#map = map;
+    this.#reader = new FileReader(parts, map, others);
+    this.#writer = new CatalogWriter({ ...parts, map });
+    const shared = { ...parts, map, reader: this.#reader, writer: this.#writer };
+    this.#reads = new ReadQueue(shared);
+    this.#keeper = new FileKeeper(shared);
+    this.#scrub = new Scrub({ ...shared, keeper: this.#keeper });
+    this.incoming = new IncomingValues({ ...shared, keeper: this.#keeper });
+  }
+
+  // ValueStorage
+
+  open(partition: number, checkpoint: LoadedCheckpoint): void {
+    // A crash may have interrupted the removal of an earlier replica.
+    if (checkpoint.position === 0 && this.#map.sharesOf(partition).length > 0) this.drop(partition);
+    if (this.#map.maybeInstall(partition, checkpoint)) this.#keeper.rewriteCatalog();
+  }
+
+  close(partition: number): void {
+    // The log is about to forget where its entries are.
+    this.#reads.startAll();
+    this.#uncounted.add(partition);
+    for (const share of this.#map.sharesOf(partition)) {
+      share.liveBytes = 0;
+      share.file.forgetDamage(partition);
+    }
+  }
+
+  count(partition: number, position: number, changedBytes: number): void {
+    const share = this.#shareOf(partition, position);
+    share.liveBytes += changedBytes;
+    assert(share.liveBytes >= 0, "a file cannot lose more references than it has");
+    if (share.file.isListed && changedBytes < 0) this.#diedBytes -= changedBytes;
+  }
+
+  forget(reference: NodeReference): void {
+    const keys = this.#map.shareOf(reference.partition, reference.position)?.file.damaged;
+    if (keys !== undefined && keys.size > 0)
+      keys.delete(referenceKey(reference, reference.partition));
+  }
+
+  frozen(partition: number): void {
+    for (const share of this.#map.sharesOf(partition)) share.frozenBytes = share.liveBytes;
+  }
+
+  /**
+   * After a crash, {@link open} repeats an installation or removal that the catalog lacks. It could
+   * not recognize either by a later checkpoint.
+   */
+  prepareCheckpoint(): Promise<void> {
+    return this.#writer.flush();
+  }
+
+  checkpointed(partition: number, position: number): void {
+    for (const share of this.#map.sharesOf(partition)) share.durableBytes = share.frozenBytes;
+    this.#uncounted.delete(partition);
+    this.incoming.discardUpTo(partition, position);
+    this.#keeper.wake();
+  }
+
+  read(reference: NodeReference, sink: ValueSink): void {
+    this.#reads.add(this.#shareOf(reference.partition, reference.position).file, reference, sink);
+  }
+
+  pin(partition: number): PinnedValues {
+    return new PinnedShares(this.#map.durableRangesOf(partition), this.#reader);
+  }
+
+  get damagedCount(): number {
+    return sumOf(this.#map.all, (file) => file.damaged.size);
+  }
+
+  // Used by the node
+
+  /** Gives up the values of a partition, once the removal of its replica is durable. */
+  drop(partition: number): void {
+    this.#uncounted.delete(partition);
+    this.incoming.discard(partition);
+    if (this.#map.maybeDropFrom(partition, 0)) this.#keeper.rewriteCatalog();
+  }
+
+  /** Reads values for another replica. Those that are absent or damaged here are skipped. */
+  async readIntact(
+    references: readonly NodeReference[],
+    visit: (reference: NodeReference, bytes: Buffer) => void,
+  ): Promise<void> {
+    const reads = [...this.#map.byFile(references)].map(async ([file, own]) => {
+      file.pins++;
+      await this.#reader.readIntact(file, own, visit).finally(() => file.pins--);
+    });
+    await Promise.all(reads);
+  }
+
+  /** Call it once all partitions are loaded. */
+  start(): void {
+    this.#keeper.start();
+  }
+
+  /** Ends the background work at once, and resolves when no file is in use. */
+  async stop(): Promise<void> {
+    const parts = [this.#keeper, this.#scrub, this.incoming];
+    await Promise.all([...parts.map((part) => part.stop()), this.#reads.settled()]);
+  }
+
+  /** Called every second. */
+  tick(): void {
+    this.#keeper.tick();
+    this.#scrub.tick();
+    this.#checkpointIfUseful();
+  }
+
+  turnEnded(): void {
+    if (this.#diedBytes >= this.#parts.wal.segmentBytes) this.#checkpointIfUseful();
+  }
+
+  setDiskShort(isShort: boolean): void {
+    this.#keeper.isDiskShort = isShort;
+  }
+
+  get status() {
+    const { released, incoming } = this.#map;
+    return {
+      deadBytes: sumOf(released, (file) => Math.max(0, file.bytes - file.total("liveBytes"))),
+      files: released.length + incoming.length,
+      fileBytes: sumOf([...released, ...incoming], ({ bytes }) => bytes),
+      copiedBytes: this.#keeper.copiedBytes,
+      receivedBytes: this.incoming.receivedBytes,
+      scrubbedBytes: this.#scrub.checkedBytes,
+      repaired: this.#keeper.repairedCount,
+    };
+  }
+
+  #shareOf(partition: number, position: number): FileShare {
+    const share = this.#map.shareOf(partition, position);
+    if (share !== undefined) return share;
+    throw damaged(
+      this.#parts.directory,
+      `a row refers to entry ${position} of partition ${partition}, which no file holds`,
+    );
+  }
+
+  #checkpointIfUseful(): void {
+    this.#diedBytes = 0;
+    if (this.#uncounted.size > 0) return;
+    if (this.#keeper.needsCheckpoint) void this.#parts.checkpoint();
+  }
+}
+
+function sumOf(files: readonly ValueFile[], amount: (file: ValueFile) => number): number {
+  return files.reduce((sum, file) => sum + amount(file), 0);
+}

@@ -1,0 +1,30 @@
+/** The value stream: the live values of a checkpoint in the order of the log, as blocks. */
+import { limits } from "../base/limits.ts";
+import { type ReferenceScan, sortedReferences } from "./sorted-references.ts";
+import { encodeBlock, inBatches } from "./value-block.ts";
+import type { PinnedValues } from "./value-storage.ts";
+
+/**
+ * Yields the values above the position `after`. A damaged value is marked, so that it cannot
+ * prevent every transfer and backup. The next block is read while the caller handles one.
+ */
+export async function* valueStream(
+  scan: ReferenceScan,
+  pinned: PinnedValues,
+  after: number,
+): AsyncGenerator<Buffer, void, void> {
+  let previous: Buffer | undefined;
+  for await (const window of sortedReferences(scan, after))
+    for (const references of inBatches(window, limits.valueBlockBytes)) {
+      const reading = encodeBlock(references, (put) =>
+        pinned.read(references, (reference, bytes, damage) => {
+          if (damage === undefined) put(reference, bytes);
+        }),
+      );
+      // The caller may stop before this block is awaited.
+      reading.catch(() => {});
+      if (previous !== undefined) yield previous;
+      previous = await reading;
+    }
+  if (previous !== undefined) yield previous;
+}

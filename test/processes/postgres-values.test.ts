@@ -1,0 +1,173 @@
+/** Values that stay in PostgreSQL. */
+import assert from "node:assert/strict";
+import { after, before, describe, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { withLimits } from "../../simulator/cluster/small-limits.ts";
+import { must } from "../../src/base/assert.ts";
+import { MemoryFileSystem } from "../../src/base/files/memory-file-system.ts";
+import { finishUpgrade } from "../../src/node/upgrade.ts";
+import { bytesOf, restored } from "../node/backup/backup-world.ts";
+import { type Instance, type Log, freshLog, instance, restoreInto } from "../postgres/instances.ts";
+import { PostgresServer, noPostgres, urlOf } from "../postgres/postgres-server.ts";
+import { upTo, valueOf } from "../values/value-world.ts";
+import { eventually } from "./fixtures/eventually.ts";
+
+const valueBytes = 10_000;
+const all = upTo(200);
+const storeCheckpointBytes = 100_000;
+
+async function set({ db }: Instance, numbers: readonly number[]): Promise<void> {
+  for (let at = 0; at < numbers.length; at += 10) {
+    const batch = numbers.slice(at, at + 10);
+    await Promise.all(batch.map((n) => db.records().set(`k${n}`, valueOf(n, valueBytes))));
+  }
+}
+
+async function remove({ db }: Instance, numbers: readonly number[]): Promise<void> {
+  await Promise.all(numbers.map((number) => db.records().delete(`k${number}`)));
+}
+
+async function assertValues({ db }: Instance, numbers: readonly number[]): Promise<void> {
+  const found = await Promise.all(numbers.map((number) => db.records().get(`k${number}`)));
+  for (const [at, number] of numbers.entries())
+    assert.ok(valueOf(number, valueBytes).equals(must(found[at]).value), `record ${number}`);
+}
+
+describe("values in PostgreSQL", { skip: noPostgres }, () => {
+  let server: PostgresServer;
+  before(async () => (server = await PostgresServer.create()));
+  after(() => server[Symbol.asyncDispose]());
+
+  const bytesIn = async ({ schema }: Log, table: string, column = "piece") =>
+    Number(await server.sql(`SELECT coalesce(sum(length(${column})), 0) FROM ${schema}.${table}`));
+  const untilEntriesAreGone = (log: Log) =>
+    eventually(async () => (await bytesIn(log, "entries", "batch")) < 4 * storeCheckpointBytes);
+
+  /** The first instance has written all records, and has stored a checkpoint of them. */
+  const withRecords = (title: string, body: (first: Instance, log: Log) => Promise<void>) =>
+    test(title, () =>
+      withLimits({ storeCheckpointBytes, storeReclaimCount: 4 }, async () => {
+        const log = freshLog(server);
+        await using first = await instance(log);
+        await set(first, all);
+        await first.node.checkpoint();
+        const { position } = must(first.node.partitions[0]).checkpointer;
+        await server.until(`SELECT position >= ${position} FROM ${log.schema}.checkpoints`, "true");
+        await body(first, log);
+      }),
+    );
+
+  withRecords("an instance with an empty folder loads only rows", async (_, log) => {
+    const files = new MemoryFileSystem();
+    await using second = await instance(log, { files });
+    const { liveBytes, readBytes } = second.node.values.status;
+    assert.deepEqual([liveBytes, readBytes], [all.length * valueBytes, 0]);
+    assert.ok((await bytesIn(log, "runs")) < liveBytes / 10);
+    await assertValues(second, all);
+    assert.doesNotMatch(files.listSync("data/wal").join(), /val|pack|catalog/);
+  });
+
+  withRecords(
+    "P8: deletions alone free the entries, and survivors become pieces",
+    async (first, log) => {
+      const kept = all.filter((number) => number % 10 === 5);
+      await remove(
+        first,
+        all.filter((number) => !kept.includes(number)),
+      );
+      await untilEntriesAreGone(log);
+      assert.ok((await bytesIn(log, "pieces")) > (kept.length * valueBytes) / 2);
+      await using second = await instance(log);
+      await assertValues(second, kept);
+      await remove(second, kept);
+      await server.until(`SELECT count(*) FROM ${log.schema}.pieces`, "0");
+    },
+  );
+
+  withRecords(
+    "a slow backup at another instance keeps the values that die meanwhile",
+    async (first, log) => {
+      await using second = await instance(log);
+      const stream = second.node.backups.stream();
+      const start = must((await stream.next()).value ?? undefined);
+      await remove(first, all);
+      await set(
+        first,
+        upTo(30).map(() => 1_000),
+      );
+      await sleep(3_000);
+      await using copy = await restored(Buffer.concat([start, await bytesOf(stream)]));
+      for (const n of all)
+        assert.deepEqual(
+          (await copy.call("record.get", { key: `k${n}` })).value,
+          valueOf(n, valueBytes),
+        );
+      await untilEntriesAreGone(log);
+    },
+  );
+
+  withRecords("a restore fills pieces, also in a split, and they are reclaimed", async (first) => {
+    const log = freshLog(server);
+    await restoreInto(log, { chunks: first.node.backups.stream(), partitions: 2 });
+    assert.equal(await bytesIn(log, "pieces"), all.length * valueBytes);
+    await using copy = await instance(log, { partitions: 2 });
+    await assertValues(copy, all);
+    await remove(copy, all);
+    await eventually(async () => (await bytesIn(log, "pieces")) <= 2 * storeCheckpointBytes);
+  });
+
+  withRecords("P7: a changed or deleted entry damages only its own values", async (_, log) => {
+    const place = (n: number) =>
+      `position('\\x${valueOf(n, valueBytes).toString("hex", 0, 32)}' IN batch)`;
+    await server.sql(`UPDATE ${log.schema}.entries SET batch = overlay(batch PLACING '????' FROM ${place(5)})
+      WHERE ${place(5)} > 0; DELETE FROM ${log.schema}.entries WHERE ${place(15)} > 0`);
+    await using second = await instance(log);
+    const records = second.db.records();
+    await assert.rejects(records.get("k5"), {
+      code: "DATADAMAGED",
+      message: /"k5".*entry \d+.*mismatch/,
+    });
+    await assert.rejects(records.get("k15"), { code: "DATADAMAGED", message: /is missing/ });
+    await assertValues(second, [4, 6, 25]);
+    assert.equal(second.node.values.status.damaged, 2);
+  });
+
+  withRecords(
+    "a role that may have only two connections still reads values",
+    async (_, { schema }) => {
+      await server.sql(`CREATE ROLE two LOGIN CONNECTION LIMIT 2; GRANT USAGE ON SCHEMA ${schema} TO two;
+      GRANT ALL ON ALL TABLES IN SCHEMA ${schema} TO two;
+      GRANT ALL ON ALL SEQUENCES IN SCHEMA ${schema} TO two`);
+      await using second = await instance({ schema, url: urlOf([server.port], "two") });
+      await assertValues(second, all);
+    },
+  );
+
+  test("while values cannot be read, a query fails and a pop waits", async () => {
+    const log = freshLog(server);
+    await using it = await instance(log, { values: { minBytes: 1, cacheBytes: 0 } });
+    const { requests } = it.node;
+    const context = { owner: requests.openOwner() };
+    await it.db.queue("default").push("payload");
+    await set(it, [1]);
+    await server.sql(`ALTER TABLE ${log.schema}.pieces RENAME piece TO away`);
+    const popping = requests.call("queue.pop", { queue: "default" }, context);
+    await assert.rejects(requests.call("record.get", { key: "k1" }, context), { code: "NOQUORUM" });
+    await server.sql(`ALTER TABLE ${log.schema}.pieces RENAME away TO piece`);
+    assert.equal(String((await popping).tasks[0]?.payload), "payload");
+  });
+
+  test("without the privileges for pieces, values stay in memory and a warning names the remedy", async () => {
+    const { schema, url } = freshLog(server);
+    await (await instance({ schema, url }, { maxLevel: 2 })).db.close();
+    await server.sql(`CREATE ROLE old LOGIN; GRANT USAGE ON SCHEMA ${schema} TO old;
+      GRANT ALL ON ALL TABLES IN SCHEMA ${schema} TO old; REVOKE ALL ON ${schema}.pieces FROM old;
+      GRANT ALL ON ALL SEQUENCES IN SCHEMA ${schema} TO old`);
+    await using it = await instance({ schema, url: urlOf([server.port], "old") });
+    await finishUpgrade(it.node);
+    await sleep(1_500);
+    await set(it, [1]);
+    assert.deepEqual([it.node.cluster.level, it.node.values.status.liveBytes], [3, 0]);
+    assert.match(it.said.join(), /large values stay in memory.*truba log init/);
+  });
+});

@@ -1,0 +1,55 @@
+/** The order and the bytes of the value stream. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { withLimits } from "../../simulator/cluster/small-limits.ts";
+import { checksum } from "../../src/base/checksum.ts";
+import { randomBelow } from "../../src/base/random.ts";
+import { SeededRandom } from "../../src/base/seeded-random.ts";
+import { hasCapacity } from "../../src/cluster/planner.ts";
+import { sortedReferences } from "../../src/values/sorted-references.ts";
+import { countDamaged, decodeBlock, encodeBlock } from "../../src/values/value-block.ts";
+import { upTo } from "./value-world.ts";
+
+test("references in any order are sorted in bounded windows, without repeats", async () => {
+  const random = new SeededRandom(1);
+  let position = 0;
+  const sorted = upTo(3_000).map((offset) => {
+    position += randomBelow(random, offset % 500 === 0 ? 2 ** 30 : 4);
+    return { partition: 0, position, offset, length: 1, checksum: random.u32() };
+  });
+  const rows = [...sorted, ...sorted.slice(900, 1_000)].sort((a, b) => a.checksum - b.checksum);
+  const after = sorted[700]?.position ?? 0;
+  const windows: unknown[][] = [];
+  await withLimits({ valueWindowCount: 300 }, async () => {
+    for await (const window of sortedReferences((visit) => rows.forEach(visit), after))
+      windows.push([...window]);
+  });
+  assert.deepEqual(
+    windows.flat(),
+    sorted.filter((each) => each.position > after),
+  );
+  assert.ok(windows.length < 20 && windows.every(({ length }) => length <= 300));
+});
+
+test("a block has a fixed layout, and marks a value that could not be read", async () => {
+  const bytes = Buffer.from("ab");
+  const intact = { partition: 9, position: 1, offset: 2, length: 2, checksum: checksum(bytes) };
+  const lost = { partition: 9, position: 3, offset: 4, length: 3, checksum: 5 };
+  const block = await encodeBlock([intact, lost], async (put) => put(intact, bytes));
+  const hex =
+    "010000000000 020000 020000 2f1dd1ca 01 6162 030000000000 040000 030000 05000000 00 000000";
+  assert.equal(block.toString("hex"), hex.replaceAll(" ", ""));
+  assert.deepEqual(decodeBlock(block, 9), [
+    { reference: intact, bytes, isDamaged: false },
+    { reference: lost, bytes: Buffer.alloc(3), isDamaged: true },
+  ]);
+  assert.equal(countDamaged(block), 1);
+});
+
+test("a replica needs memory for its rows only, and twice its size on disk", () => {
+  const node = { state: "up", isFull: false, spareBytes: 10 } as const;
+  const fits = [2_019, 2_020, undefined].map((spareDiskBytes) =>
+    hasCapacity({ ...node, spareDiskBytes }, { bytes: 10, valueBytes: 1_000 }),
+  );
+  assert.deepEqual(fits, [false, true, true]);
+});
