@@ -3,22 +3,30 @@
  * overwrite records, it compares the write rate and the server's peak memory with and without a
  * backup. The time of a backup is compared with that of copying and syncing its file.
  *
- *     node --import tsx bench/backup.ts [--rounds 5] [--megabytes 2000] [--dir DIR]
+ *     node --import tsx bench/backup.ts [--rounds 5] [--megabytes 2000] [--bytes 1000] [--dir DIR]
  */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { rmSync } from "node:fs";
-import { copyFile, open } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
+import { copyAndSync } from "./large-values.ts";
 import { setAll } from "./load.ts";
 import { residentBytes, spread } from "./measure.ts";
 import { RespClient } from "./resp-client.ts";
 import { Arena, type RunningServer } from "./servers.ts";
 import { markdownTable } from "./table.ts";
 
-const valueBytes = 1_000;
+const { values } = parseArgs({
+  options: {
+    rounds: { type: "string", default: "5" },
+    megabytes: { type: "string", default: "2000" },
+    bytes: { type: "string", default: "1000" },
+    dir: { type: "string" },
+  },
+});
+const valueBytes = Number(values.bytes);
 const clientsCount = 64;
 const mebibyte = 1_048_576;
 const value = "v".repeat(valueBytes);
@@ -72,17 +80,6 @@ async function underLoad<T>({ server, count }: Filled, work: () => Promise<T>) {
   return { result, rate, peakBytes: load.peakBytes };
 }
 
-/** Resolves with the seconds that it takes to copy a file and sync the copy. */
-async function copyAndSync(file: string): Promise<number> {
-  const start = performance.now();
-  await copyFile(file, `${file}.copy`);
-  const copy = await open(`${file}.copy`, "r+");
-  await copy.sync().finally(() => copy.close());
-  const seconds = (performance.now() - start) / 1_000;
-  rmSync(`${file}.copy`);
-  return seconds;
-}
-
 async function measure(arena: Arena, filled: Filled) {
   const { server } = filled;
   const [file, data] = [join(arena.directory, "backup"), join(arena.directory, "restored")];
@@ -115,13 +112,6 @@ function spreadText(figures: readonly number[]): string {
   return `${middle} (${low} to ${high})`;
 }
 
-const { values } = parseArgs({
-  options: {
-    rounds: { type: "string", default: "5" },
-    megabytes: { type: "string", default: "2000" },
-    dir: { type: "string" },
-  },
-});
 const sizes = [Number(values.megabytes) / 10, Number(values.megabytes)] as const;
 const arena = new Arena(values.dir);
 try {

@@ -7,21 +7,19 @@
  * Exits with code 1 if a value is wrong, or memory or value files exceed their bounds.
  */
 import assert from "node:assert/strict";
-import { randomBytes } from "node:crypto";
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { must } from "../src/base/assert.ts";
 import { type Truba, connect } from "../src/index.ts";
-import { testValuesVariable } from "../src/values/value-options.ts";
+import { numberedValues, times } from "./large-values.ts";
 import { describeMachine, processorSeconds, residentBytes, writtenBytes } from "./measure.ts";
 import { RespClient } from "./resp-client.ts";
 import { Arena, type RunningServer } from "./servers.ts";
 import { grouped, machineReport, markdownTable, mebibytes } from "./table.ts";
 
 const LIMIT_BYTES = 512 * 2 ** 20;
-const IN_FLIGHT = 64;
 const SAMPLE_MS = 100;
 const REST_MS = 5_000;
 
@@ -40,7 +38,7 @@ if (!(valueBytes >= 512 && count >= 1))
   throw new Error(
     `--bytes is ${flags.bytes} and --gigabytes ${flags.gigabytes}; they must be at least 512, and above 0`,
   );
-const noise = randomBytes(valueBytes + 1_000_003);
+const valueOf = numberedValues(valueBytes);
 const rows = [
   [
     "phase",
@@ -53,21 +51,6 @@ const rows = [
     "files at the end",
   ],
 ];
-
-/** Incompressible, and different for each number. */
-function valueOf(number: number): Buffer {
-  const value = Buffer.from(noise.subarray(number % 1_000_003).subarray(0, valueBytes));
-  value.writeUInt32LE(number);
-  return value;
-}
-
-async function times(total: number, step: (index: number) => Promise<unknown>): Promise<void> {
-  let next = 0;
-  const loop = async (): Promise<void> => {
-    while (next < total) await step(next++);
-  };
-  await Promise.all(Array.from({ length: IN_FLIGHT }, loop));
-}
 
 class Trial {
   readonly #arena: Arena;
@@ -218,7 +201,6 @@ const chosen = flags.only.split(",").map((name) => {
     throw new Error(`--only has "${name}"; known are ${[...scenarios.keys()].join(", ")}`);
   return { name, run };
 });
-process.env[testValuesVariable] = "512";
 const arena = new Arena(flags.dir);
 try {
   process.stdout.write(`${machineReport(describeMachine(arena.directory))}\n\n`);

@@ -267,11 +267,9 @@ function sessionsOf({ partitions }: Node) {
   return partitions
     .filter(({ stack }) => stack.sessions.totalsOf(inboxKind.name).stored > 0)
     .flatMap(({ stack: { sessions } }) =>
-      sessions
-        .read("session.list", request)
-        .sessions.map(({ session }) => ({
-          session,
-          records: () => sessions.read("session.get", { session }).records,
-        })),
+      sessions.read("session.list", request).sessions.map(({ session }) => ({
+        session,
+        records: () => sessions.read("session.get", { session }).records,
+      })),
     );
 }

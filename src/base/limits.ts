@@ -534,6 +534,8 @@ export const limits = {
   valueReadGapBytes: 32_768,
   /** The same for a pass or scrub, each of whose reads may wait for a long turn. */
   valueScanGapBytes: 1_048_576,
+  /** The same for a transfer or backup. The entries of other partitions lie in its gaps. */
+  valueExportGapBytes: 131_072,
   /** A pop that misses the cache also reads this much of the queue's next payloads. */
   valueReadAheadBytes: 262_144,
   /** Waiters get no more work while this much is waiting to be read. */

@@ -20,6 +20,8 @@ const emptyBuffer = Buffer.alloc(0);
 
 const carriageReturn = 0x0d;
 const lineFeed = 0x0a;
+/** Memory that is reserved for a bulk string before its bytes have arrived. */
+const reservedMaxBytes = 2_097_152;
 
 /**
  * The result of reading one element. `opened` means an aggregate began, and its elements follow.
@@ -40,6 +42,8 @@ export class RespReplyDecoder {
   #at = 0;
   /** The offset up to which the next element has been searched for a line ending. */
   #searched = 0;
+  /** The size of an incomplete bulk string, so that its buffer need not grow in many steps. */
+  #awaitedBytes = 0;
   #replyBytes = 0;
   #open: RespAggregate[] = [];
 
@@ -134,6 +138,7 @@ export class RespReplyDecoder {
       return this.#fail("the reply is too long");
     }
     const end = bodyStart + length;
+    this.#awaitedBytes = end + 2 > this.#limit ? Math.min(length, reservedMaxBytes) : 0;
     if (end + 2 > this.#limit) return "incomplete";
     if (this.#buffer[end] !== carriageReturn || this.#buffer[end + 1] !== lineFeed) {
       return this.#fail("a bulk string does not end in CRLF");
@@ -229,7 +234,7 @@ export class RespReplyDecoder {
   #append(chunk: Uint8Array): void {
     if (this.#limit + chunk.length > this.#buffer.length) {
       const rest = this.#limit - this.#at;
-      const larger = Buffer.allocUnsafeSlow((rest + chunk.length) * 2);
+      const larger = Buffer.allocUnsafeSlow((rest + chunk.length) * 2 + this.#awaitedBytes);
       this.#buffer.copy(larger, 0, this.#at, this.#limit);
       this.workBytes += rest;
       this.#buffer = larger;

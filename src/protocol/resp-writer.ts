@@ -68,10 +68,15 @@ export class RespWriter {
       this.#text += `$${length}\r\n${bytes.toString("latin1", start, end)}\r\n`;
       return;
     }
-    this.#text += `$${length}\r\n`;
+    this.ownedBulk(Buffer.from(bytes.subarray(start, end)));
+  }
+
+  /** Like {@link bulk}, without a copy. The bytes must not change any more. */
+  ownedBulk(bytes: Buffer): void {
+    this.#text += `$${bytes.length}\r\n`;
     this.#endText();
-    this.#parts.push(Buffer.from(bytes.subarray(start, end)));
-    this.#partsBytes += length;
+    this.#parts.push(bytes);
+    this.#partsBytes += bytes.length;
     this.#text = "\r\n";
   }
 

@@ -29,10 +29,15 @@ export class FileIndex {
   /** The contents of the index file. */
   readonly bytes: Buffer;
   readonly isDamaged: boolean;
+  /** The last search has ended after `#count` extents, between `#found` and `#next`. */
+  #count = 0;
+  #found: Extent | undefined;
+  #next: Extent | undefined;
 
   private constructor(bytes: Buffer, isDamaged: boolean) {
     this.bytes = bytes;
     this.isDamaged = isDamaged;
+    this.#moveTo(0);
   }
 
   /** Sorts `extents` in place. */
@@ -50,19 +55,37 @@ export class FileIndex {
 
   /** The offset of a value in the file, unless the index lacks its entry. */
   find(reference: NodeReference): number | undefined {
-    let found: Extent | undefined;
-    for (let from = 0, to = countOf(this.bytes); from < to;) {
-      const middle = (from + to) >>> 1;
-      const extent = extentAt(this.bytes, middle);
-      if (compare(extent, reference) > 0) to = middle;
-      else {
-        found = extent;
-        from = middle + 1;
-      }
-    }
+    // Values are mostly read in the order of the log, so the last answer or the next is tried
+    // first.
+    if (!this.#hasFound(reference)) this.#moveTo(this.#count + 1);
+    if (!this.#hasFound(reference)) this.#moveTo(this.#countUpTo(reference));
+    const found = this.#found;
     if (found?.partition !== reference.partition || found.position !== reference.position)
       return undefined;
     return found.fileOffset + reference.offset - found.offset;
+  }
+
+  #hasFound(reference: NodeReference): boolean {
+    const [found, next] = [this.#found, this.#next];
+    return (!found || compare(found, reference) <= 0) && (!next || compare(next, reference) > 0);
+  }
+
+  #moveTo(count: number): void {
+    const total = countOf(this.bytes);
+    this.#count = Math.min(count, total);
+    this.#found = this.#count > 0 ? extentAt(this.bytes, this.#count - 1) : undefined;
+    this.#next = this.#count < total ? extentAt(this.bytes, this.#count) : undefined;
+  }
+
+  /** The number of extents that begin at or before the value. */
+  #countUpTo(reference: NodeReference): number {
+    let from = 0;
+    for (let to = countOf(this.bytes); from < to;) {
+      const middle = (from + to) >>> 1;
+      if (compare(extentAt(this.bytes, middle), reference) > 0) to = middle;
+      else from = middle + 1;
+    }
+    return from;
   }
 }
 

@@ -87,13 +87,19 @@ export class FileReader {
   }
 
   /** Visits each reference once. The caller keeps the file pinned. */
-  read(file: ValueFile, references: readonly NodeReference[], visit: Visit): Promise<void> {
-    return this.#readAll({ file, visit, isInDoubt: false }, references);
+  read(
+    file: ValueFile,
+    references: readonly NodeReference[],
+    visit: Visit,
+    gapBytes: number = limits.valueReadGapBytes,
+  ): Promise<void> {
+    return this.#readAll({ file, visit, isInDoubt: false }, references, gapBytes);
   }
 
   /** Like {@link read}, but visits only the values that this file has intact. */
   readIntact(file: ValueFile, references: readonly NodeReference[], visit: Visit): Promise<void> {
-    return this.#readAll({ file, visit, isInDoubt: false, skipsFailures: true }, references);
+    const reading: Reading = { file, visit, isInDoubt: false, skipsFailures: true };
+    return this.#readAll(reading, references, limits.valueReadGapBytes);
   }
 
   /**
@@ -130,8 +136,12 @@ export class FileReader {
     this.#indexes.delete(file);
   }
 
-  async #readAll(reading: Reading, references: readonly NodeReference[]): Promise<void> {
-    const steps = await this.#plan(reading, references, limits.valueReadGapBytes);
+  async #readAll(
+    reading: Reading,
+    references: readonly NodeReference[],
+    gapBytes: number,
+  ): Promise<void> {
+    const steps = await this.#plan(reading, references, gapBytes);
     await Promise.all(steps.map((step) => step()));
   }
 

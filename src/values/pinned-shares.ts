@@ -1,10 +1,11 @@
 /** Keeps the files of one checkpoint, even if a pass replaces them or their values die. */
+import { prefixLength } from "../base/bisect.ts";
 import { TrubaError } from "../base/errors.ts";
+import { limits } from "../base/limits.ts";
 import type { FileRange } from "./file-map.ts";
 import type { FileReader } from "./file-reader.ts";
 import type { NodeReference } from "./reference.ts";
 import type { PinnedValues, Visit } from "./value-storage.ts";
-import { prefixLength } from "../base/bisect.ts";
 
 export class PinnedShares implements PinnedValues {
   /** Oldest first. */
@@ -26,7 +27,9 @@ export class PinnedShares implements PinnedValues {
       const { file, last } = range;
       const count = prefixLength(rest, ({ position }) => position <= last);
       file.pins++;
-      reads.push(this.#reader.read(file, rest.slice(0, count), visit).finally(() => file.pins--));
+      const own = rest.slice(0, count);
+      const reading = this.#reader.read(file, own, visit, limits.valueExportGapBytes);
+      reads.push(reading.finally(() => file.pins--));
       rest = rest.slice(count);
     }
     await Promise.all(reads);

@@ -4,7 +4,7 @@
  */
 import { must } from "../base/assert.ts";
 import { limits } from "../base/limits.ts";
-import { type NodeReference, compareReferences } from "./reference.ts";
+import { type NodeReference, isSameReference } from "./reference.ts";
 
 /** Visits all references. Every call must find the same ones. */
 export type ReferenceScan = (visit: (reference: NodeReference) => void) => Promise<void> | void;
@@ -56,13 +56,7 @@ class Window {
   }
 
   *drain(): Generator<NodeReference> {
-    for (const id of this.#ids) {
-      let previous: NodeReference | undefined;
-      for (const reference of referencesOf(this.#take(id)).sort(compare)) {
-        if (previous === undefined || compare(previous, reference) !== 0) yield reference;
-        previous = reference;
-      }
-    }
+    for (const id of this.#ids) yield* inOrder(this.#take(id));
   }
 
   get #ids(): Float64Array {
@@ -84,22 +78,32 @@ class Window {
   }
 }
 
-function referencesOf(bucket: readonly number[]): NodeReference[] {
+/** Sorts one number for each reference, which is several times as fast as comparing objects. */
+function inOrder(bucket: readonly number[]): NodeReference[] {
+  const field = (index: number, place: number) => bucket[index * fieldsCount + place] as number;
+  const count = bucket.length / fieldsCount;
+  const keys = new Float64Array(count).map(
+    (_, index) => ((field(index, 1) % bucketEntries) * 2 ** 24 + field(index, 2)) * count + index,
+  );
   const references: NodeReference[] = [];
-  let at = 0;
-  const next = (): number => bucket[at++] as number;
-  while (at < bucket.length)
-    references.push({
-      partition: next(),
-      position: next(),
-      offset: next(),
-      length: next(),
-      checksum: next(),
-    });
+  for (const key of keys.sort()) {
+    const index = key % count;
+    const reference = {
+      partition: field(index, 0),
+      position: field(index, 1),
+      offset: field(index, 2),
+      length: field(index, 3),
+      checksum: field(index, 4),
+    };
+    if (!endsWith(references, reference)) references.push(reference);
+  }
   return references;
 }
 
-/** In a split, the references of several partitions lead into one log. */
-function compare(a: NodeReference, b: NodeReference): number {
-  return compareReferences(a, b) || a.partition - b.partition;
+/** In a split, several partitions may refer to one value, and each needs its own copy. */
+function endsWith(sorted: readonly NodeReference[], reference: NodeReference): boolean {
+  const last = sorted.findLast(
+    (each) => each.partition === reference.partition || !isSameReference(each, reference),
+  );
+  return last !== undefined && isSameReference(last, reference);
 }

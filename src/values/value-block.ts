@@ -28,24 +28,27 @@ export async function encodeBlock(
   references: readonly NodeReference[],
   read: (put: (reference: NodeReference, bytes: Buffer) => void) => Promise<void>,
 ): Promise<Buffer> {
-  const starts = new Map<NodeReference, number>();
-  let end = 0;
+  const flags = new Map<NodeReference, number>();
+  const block = Buffer.allocUnsafe(
+    references.reduce((sum, { length }) => sum + valueHeaderBytes + length, 0),
+  );
+  let at = 0;
   for (const reference of references) {
-    starts.set(reference, end + valueHeaderBytes);
-    end += valueHeaderBytes + reference.length;
+    writeReference(block, at, reference);
+    flags.set(reference, at + referenceBytes);
+    block[at + referenceBytes] = 0;
+    at += valueHeaderBytes + reference.length;
   }
-  const block = Buffer.allocUnsafe(end);
-  for (const [reference, start] of starts) {
-    writeReference(block, start - valueHeaderBytes, reference);
-    block[start - 1] = 0;
-  }
+  let intactCount = 0;
   await read((reference, bytes) => {
-    const start = must(starts.get(reference));
-    block[start - 1] = 1;
-    block.set(bytes, start);
+    const flagAt = must(flags.get(reference));
+    block[flagAt] = 1;
+    block.set(bytes, flagAt + 1);
+    intactCount++;
   });
-  for (const [{ length }, start] of starts)
-    if (block[start - 1] === 0) block.fill(0, start, start + length);
+  if (intactCount < references.length)
+    for (const [{ length }, flagAt] of flags)
+      if (block[flagAt] === 0) block.fill(0, flagAt, flagAt + 1 + length);
   return block;
 }
 

@@ -36,8 +36,7 @@ export function answerChunk(
       );
     try {
       const { done, value } = await current.chunks.next();
-      return (reply) =>
-        done === true ? reply.nullBulk() : reply.bulk(asBuffer(value), 0, value.length);
+      return (reply) => (done === true ? reply.nullBulk() : reply.ownedBulk(asBuffer(value)));
     } catch (error) {
       // Otherwise the next request would get null, which signals a complete reply.
       replies.delete(client);

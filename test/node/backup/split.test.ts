@@ -23,8 +23,9 @@ const copiedTables = [2, 9, 10, 11, 12, 31, 36, 43];
 /**
  * The outcomes of version 0.3.0, and the tables that a restore clears: roster and inbox errors.
  * Messages are delivered as soon as a node starts; `workflows/restore.test.ts` splits them.
+ * A restore also releases every session, which makes records of its pending signals (45).
  */
-const emptyTables = [2, 30, 32, 39];
+const emptyTables = [2, 30, 32, 39, 45];
 const queueCounter = "3 00 ";
 
 /** Data of every kind under random names, and the requests that wrote it. */
@@ -120,6 +121,9 @@ class Sample {
     const { session, epoch } = await this.#write("session.new", { kind: "job", data, ...tag });
     await this.#write("session.store", { session, epoch, afterMs: 0, reason: "later" });
     await this.#write("session.signal", { session, data });
+    const held = await this.#world.call("session.new", { kind: "other", data });
+    await this.#write("session.signal", { session: held.session, data });
+    this.sessions.push(held.session);
     const schedule = this.#name();
     await this.#write("schedule.create", { schedule, kind: "other", cron: "0 3 1 1 *" });
     const fired = await this.#write("schedule.run", { schedule, kind: "other" });

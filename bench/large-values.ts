@@ -1,0 +1,38 @@
+/** Shared by the benchmarks with gigabytes of values. */
+import { randomBytes } from "node:crypto";
+import { rmSync } from "node:fs";
+import { copyFile, open } from "node:fs/promises";
+
+const IN_FLIGHT = 64;
+
+/** The values are incompressible, and different for each number. */
+export function numberedValues(valueBytes: number): (number: number) => Buffer {
+  const noise = randomBytes(valueBytes + 1_000_003);
+  return (number) => {
+    const value = Buffer.from(noise.subarray(number % 1_000_003).subarray(0, valueBytes));
+    value.writeUInt32LE(number);
+    return value;
+  };
+}
+
+export async function times(
+  total: number,
+  step: (index: number) => Promise<unknown>,
+): Promise<void> {
+  let next = 0;
+  const loop = async (): Promise<void> => {
+    while (next < total) await step(next++);
+  };
+  await Promise.all(Array.from({ length: IN_FLIGHT }, loop));
+}
+
+/** Resolves with the seconds that it takes to copy a file and sync the copy. */
+export async function copyAndSync(file: string): Promise<number> {
+  const start = performance.now();
+  await copyFile(file, `${file}.copy`);
+  const copy = await open(`${file}.copy`, "r+");
+  await copy.sync().finally(() => copy.close());
+  const seconds = (performance.now() - start) / 1_000;
+  rmSync(`${file}.copy`);
+  return seconds;
+}
