@@ -51,13 +51,16 @@ export function fillRatio(budget: MemoryBudget, { dataBytes, transferBytes }: Me
   return (dataBytes + (budget.reservesTransfer ? transferBytes / 2 : 0)) / budget.dataBytes;
 }
 
-/** The cache of values gets the budget that the data leaves, so it shrinks before MEMORYFULL. */
+/**
+ * The cache of values gets half of the budget that the data leaves, so it shrinks before
+ * MEMORYFULL. Evicted values stay resident until a full collection, and need the other half.
+ */
 export function cacheBytesOf(options: MemoryOptions | undefined, dataBytes: number): number {
   if (options === undefined) return limits.valueCacheDefaultBytes;
   const budget = budgetOf(options);
   const minBytes = Math.min(limits.valueCacheMinBytes, budget.limitBytes / 16);
   const maxBytes = options.maxBytes ?? limits.valueCacheDefaultBytes;
-  return Math.min(Math.max(budget.dataBytes - dataBytes, minBytes), maxBytes);
+  return Math.min(Math.max((budget.dataBytes - dataBytes) / 2, minBytes), maxBytes);
 }
 
 /** The largest replica that raises the fill ratio by no more than `ratio`. */

@@ -28,10 +28,16 @@ export function localStatus({ node, version, deliveries }: ServerContext): Local
       logWarning: node.logWatch.pin?.warning,
       values,
       valueWarning: values?.damaged
-        ? `damaged values on disk: ${values.damaged}; "truba verify" names their items, which must be deleted or written again`
+        ? `damaged values on disk: ${values.damaged}; ${remedyOf(node)}`
         : undefined,
     }),
   };
+}
+
+function remedyOf({ store, peers }: ServerContext["node"]): string {
+  const source = store === undefined ? '"truba verify" names' : "the errors of reads name";
+  const condition = peers.repairs.exist ? " if no other replica can repair them" : "";
+  return `${source} their items, which must be deleted or written again${condition}`;
 }
 
 export function usageOf(context: ServerContext): Usage {

@@ -190,9 +190,12 @@ suite("a node whose memory is full", () => {
 });
 
 suite("a cluster with a small member", () => {
+  // Large values fill the memory quickly, if they stay in their rows.
+  const values = { minBytes: Infinity };
+
   test("every node rejects new data while a member with full memory is up, and the leader stays", async () => {
     const world = new Machines();
-    const options = { walSegmentBytes: 1_048_576 };
+    const options = { values, walSegmentBytes: 1_048_576 };
     const a = await world.machine("a").start(options);
     await world.join("b", options);
     const c = await world.join("c", {
@@ -214,7 +217,7 @@ suite("a cluster with a small member", () => {
   test("a spread cluster rejects new data only in the partitions of the full member", async () => {
     const world = new Machines();
     const cluster = { rebalanceAfterMs: 0 };
-    const options = { walSegmentBytes: 1_048_576, replicationFactor: 1, cluster };
+    const options = { values, walSegmentBytes: 1_048_576, replicationFactor: 1, cluster };
     const a = await world.machine("a").start({ ...options, placement: "spread" });
     const limit = { ...memory, maxBytes: 4 * mib };
     const small = await world.join("b", { ...options, name: "small", memory: limit });
@@ -232,7 +235,7 @@ suite("a cluster with a small member", () => {
   test("a spread cluster gives a member no replica that exceeds its memory", async () => {
     const world = new Machines();
     const cluster = { rebalanceAfterMs: 0 };
-    const options = { walSegmentBytes: 1_048_576, replicationFactor: 1, cluster };
+    const options = { values, walSegmentBytes: 1_048_576, replicationFactor: 1, cluster };
     const a = await world.machine("a").start({ ...options, placement: "spread" });
     for (let round = 0; round < 40; round++)
       for (const tag of ["{a}", "{b}"]) await a.set(`${tag}${round}`, "x".repeat(50_000));

@@ -11,6 +11,7 @@ import { type Instance, type Log, freshLog, instance, restoreInto } from "../pos
 import { PostgresServer, noPostgres, urlOf } from "../postgres/postgres-server.ts";
 import { upTo, valueOf } from "../values/value-world.ts";
 import { eventually } from "./fixtures/eventually.ts";
+import { ServerProcess, notBuilt, run } from "./fixtures/program.ts";
 
 const valueBytes = 10_000;
 const all = upTo(200);
@@ -142,6 +143,17 @@ describe("values in PostgreSQL", { skip: noPostgres }, () => {
       await assertValues(second, all);
     },
   );
+
+  test("truba verify does not look for them in the folder", { skip: notBuilt }, async () => {
+    const { url, schema } = freshLog(server);
+    await using node = await ServerProcess.start({ flags: ["--log", url, "--log-schema", schema] });
+    using client = await node.connect();
+    await client.call("SET", "key", "x".repeat(1_000));
+    // A backup writes checkpoints.
+    assert.equal((await run(["backup", "-", "--address", node.address])).code, 0);
+    await node.end("SIGTERM");
+    assert.match((await run(["verify", "--data", node.data])).stdout, /No damage found/);
+  });
 
   test("while values cannot be read, a query fails and a pop waits", async () => {
     const log = freshLog(server);

@@ -152,7 +152,7 @@ suite("the cache of values", () => {
     assert.equal(cache.get(0, at(1 + 2 ** 30)), undefined);
   });
 
-  test("gets the memory that the data leaves", () => {
+  test("gets half of the memory that the data leaves", () => {
     const mib = 2 ** 20;
     const sizes = [
       [1_000, 100],
@@ -163,7 +163,7 @@ suite("the cache of values", () => {
       ([max, data = 0]) =>
         cacheBytesOf({ maxBytes: max && max * mib, machineBytes: 4_096 * mib }, data * mib) / mib,
     );
-    assert.deepEqual(sizes.map(Math.round), [600, 16, 2, 256]);
+    assert.deepEqual(sizes.map(Math.round), [300, 16, 2, 256]);
   });
 
   test("gives an unfilled buffer only to a caller that can wait", async () => {

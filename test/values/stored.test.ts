@@ -1,17 +1,52 @@
-/** The stored sample of value files, which scripts/store-values.ts has written. */
+/** The stored samples of values, which scripts/store-values.ts has written. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join, posix } from "node:path";
 import { test } from "node:test";
 import { gunzipSync } from "node:zlib";
+import { auditValues } from "../../simulator/values/value-audit.ts";
+import { restoreBackup } from "../../src/node/backup/restore.ts";
 import { pluck } from "../checks.ts";
+import { environmentOf } from "../node/backup/backup-world.ts";
+import { instance } from "../postgres/instances.ts";
+import { PostgresServer, noPostgres } from "../postgres/postgres-server.ts";
 import { ValueWorld, valueOf } from "./value-world.ts";
 
-test("P9: a directory with value files of format 1 opens whole", async () => {
+function sample(name: string): Buffer {
+  return gunzipSync(readFileSync(join(import.meta.dirname, "..", "stored", name)));
+}
+
+test("P10: a backup of format 2 restores whole", async () => {
   const world = new ValueWorld();
-  const stored = gunzipSync(
-    readFileSync(join(import.meta.dirname, "..", "stored", "values-1.json.gz")),
+  const { clock, files } = world;
+  const chunks = [sample("values-2.backup.gz")];
+  files.makeDirectorySync("/data");
+  await clock.drive(restoreBackup(environmentOf({ clock, files }), { chunks, directory: "/data" }));
+  await world.start();
+  const { tasks } = await world.call("queue.peek", { queue: "q", state: "any" });
+  const [session] = (await world.call("session.list", { steps: true })).sessions;
+  assert.deepEqual(
+    [...pluck(tasks, "payload"), tasks[0]?.result, ...(session?.records ?? [])],
+    [1, 2, 3, 4, 5].map((number) => valueOf(number)),
   );
+  assert.deepEqual([await world.damagedOf([6, 7, 8]), world.status.liveBytes], [[], 8_000]);
+});
+
+test("P10: a database with pieces and kept entries opens whole", { skip: noPostgres }, async () => {
+  await using server = await PostgresServer.create();
+  await server.sql(String(sample("values-1.sql.gz")).replaceAll(/^\\.*$/gm, ""));
+  await using it = await instance({ url: server.url, schema: "stored" });
+  const records = await Promise.all([6, 7, 8].map((number) => it.db.records().get(`${number}`)));
+  assert.deepEqual(
+    [...(await it.db.queue("q").peek()), ...records].map((item) => Buffer.from(item?.value ?? [])),
+    [2, 6, 7, 8].map((number) => valueOf(number)),
+  );
+  assert.ok(await auditValues(it.node));
+});
+
+test("P10: a directory with value files of format 1 opens whole", async () => {
+  const world = new ValueWorld();
+  const stored = sample("values-1.json.gz");
   for (const [path, base64] of JSON.parse(stored.toString()) as [string, string][]) {
     world.files.makeDirectorySync(posix.dirname(path));
     const file = world.files.openSync(path, "create");

@@ -23,6 +23,8 @@ export async function verifyValues(
   }: { manifests: ReadonlyMap<number, Manifest>; replay: Replay; progress: ProgressLine },
   result: DocumentsReport & { readonly values: ValueReport["totals"] },
 ): Promise<void> {
+  // With PostgreSQL, the directory has only the rows.
+  if (!(directory.identity instanceof TrubaError) && directory.identity.log !== undefined) return;
   const disk = { files: directory.files, clock: new SystemClock(), logger: silentLogger };
   try {
     const { totals, notes, damage } = await checkValues({
