@@ -15,6 +15,13 @@ export const segmentBytes = 32_768;
 const waitMaxMs = 120_000;
 const context = { owner: detached };
 
+const isSettled = ({ isReady, node }: MemberHost): boolean =>
+  isReady &&
+  must(node).replicas.every(({ id, serves }) => {
+    const { voters, learners } = must(node?.groups[id]).raft.configuration;
+    return serves && voters.length === 3 && learners.length === 0;
+  });
+
 /** The methods that wait throw Violation. */
 export class TransferCluster {
   readonly world: MemberWorld;
@@ -62,12 +69,6 @@ export class TransferCluster {
 
   /** Waits until all replicas serve and vote, and reads all their values. */
   async settle(): Promise<void> {
-    const isSettled = ({ isReady, node }: MemberHost): boolean =>
-      isReady &&
-      must(node).replicas.every(({ id, serves }) => {
-        const { voters, learners } = must(node?.groups[id]).raft.configuration;
-        return serves && voters.length === 3 && learners.length === 0;
-      });
     await this.until("all replicas have caught up", () => [...this.members].every(isSettled));
     await requireValues(this);
   }

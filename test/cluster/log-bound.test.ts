@@ -1,6 +1,6 @@
 /** The log is freed whichever features are in use, and the node reports when it is not. */
 import assert from "node:assert/strict";
-import { after, before, suite, test } from "node:test";
+import { afterEach, beforeEach, suite, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { type Machine, Machines, threeNodes } from "./machines.ts";
@@ -106,8 +106,8 @@ suite("the bound of the log", () => {
 suite("a member that needs a checkpoint", () => {
   // With many round trips, the transfer lasts as long as that of a large partition.
   const { valueBlockBytes } = limits;
-  before(() => void Object.assign(limits, { valueBlockBytes: 100_000 }));
-  after(() => void Object.assign(limits, { valueBlockBytes }));
+  beforeEach(() => void Object.assign(limits, { valueBlockBytes: 100_000 }));
+  afterEach(() => void Object.assign(limits, { valueBlockBytes }));
 
   test("one transfer is enough, although the log grows by many segments meanwhile", async () => {
     const { world, a, c, overwrite } = await farBehind();

@@ -38,6 +38,15 @@ export function logStoreContract(name: string, make: MakeStore): void {
     return store;
   };
 
+  /** Entries 1 to 6 of 100 bytes, of which 1 to 4 are trimmed but kept. */
+  const withKeptEntries = async (t: TestContext): Promise<LogStore> => {
+    const store = await opened(t);
+    await ask(store, { batches: [1, 2, 3, 4, 5, 6].map(entryOf) });
+    await store.checkpoints.commitCheckpoint(0, await uploaded(store, 5), true);
+    await store.checkpoints.commitCheckpoint(0, await uploaded(store, 6), false);
+    return store;
+  };
+
   suite(`LogStore contract: ${name}`, () => {
     test("when several nodes start together, exactly one founds the cluster", async (t) => {
       const stores = Array.from({ length: 4 }, make());
@@ -157,14 +166,6 @@ export function logStoreContract(name: string, make: MakeStore): void {
       assert.deepEqual(await listed(), ["run 2 at 0", "run 2 at 7", "run 4 at 0", "run 4 at 7"]);
     });
 
-    /** Entries 1 to 6 of 100 bytes, of which 1 to 4 are trimmed but kept. */
-    const withKeptEntries = async (t: TestContext): Promise<LogStore> => {
-      const store = await opened(t);
-      await ask(store, { batches: [1, 2, 3, 4, 5, 6].map(entryOf) });
-      await store.checkpoints.commitCheckpoint(0, await uploaded(store, 5), true);
-      await store.checkpoints.commitCheckpoint(0, await uploaded(store, 6), false);
-      return store;
-    };
     const point = { log: 0, position: 6, mark: 7 };
 
     test("kept entries count as trimmed, and their values stay readable", async (t) => {

@@ -194,7 +194,7 @@ suite("backups", { skip: notBuilt, concurrency: 2 }, () => {
   test("rejects truncated, damaged and newer backups, and a non-empty target directory", async () => {
     const good = await filledBackup();
     const bytes = fs.readFileSync(good);
-    const changed = (at: number) => Buffer.from(bytes).fill(bytes.readUInt8(at) ^ 2, at, at + 1);
+    const changed = (at: number) => Buffer.from(bytes).fill(bytes.readUInt8(at) ^ 1, at, at + 1);
     for (const [bad, message] of [
       [bytes.subarray(0, -1), /is truncated/],
       [changed(bytes.length >> 1), /is damaged at byte \d+/],

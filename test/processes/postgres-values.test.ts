@@ -17,6 +17,9 @@ const valueBytes = 10_000;
 const all = upTo(200);
 const storeCheckpointBytes = 100_000;
 
+const place = (n: number) =>
+  `position('\\x${valueOf(n, valueBytes).toString("hex", 0, 32)}' IN batch)`;
+
 async function set({ db }: Instance, numbers: readonly number[]): Promise<void> {
   for (let at = 0; at < numbers.length; at += 10) {
     const batch = numbers.slice(at, at + 10);
@@ -118,8 +121,6 @@ describe("values in PostgreSQL", { skip: noPostgres }, () => {
   });
 
   withRecords("P7: a changed or deleted entry damages only its own values", async (_, log) => {
-    const place = (n: number) =>
-      `position('\\x${valueOf(n, valueBytes).toString("hex", 0, 32)}' IN batch)`;
     await server.sql(`UPDATE ${log.schema}.entries SET batch = overlay(batch PLACING '????' FROM ${place(5)})
       WHERE ${place(5)} > 0; DELETE FROM ${log.schema}.entries WHERE ${place(15)} > 0`);
     await using second = await instance(log);
