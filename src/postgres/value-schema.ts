@@ -73,6 +73,8 @@ DECLARE stored bigint; dense bigint[]; of_pieces bigint; copied bigint; of_entri
 BEGIN
   PERFORM ${byIndex},
     ${unsynced}, set_config('lock_timeout', '5s', true);
+  -- In the order of a restore, which could otherwise be the victim of a deadlock.
+  LOCK TABLE ${s}.pieces, ${s}.entries IN ROW EXCLUSIVE MODE;
   SELECT position INTO STRICT stored FROM ${s}.checkpoints WHERE log = l FOR UPDATE;
   reached := least(up_to, seen - 1, ${trimPosition(s)} - 1);
   -- After a failover or restore, the caller's checkpoint may describe another log.

@@ -60,9 +60,10 @@ export class ValueTables implements StoredValues {
     incompleteSql: string,
   ): Promise<FoundValues> {
     const s = this.#schema;
+    // A database restore locks pieces before entries, so this query names it first.
     // The entry at which a backup was restored is empty.
     const [[incomplete, hasPoint, checkpoint, lengths, text] = []] = await this.#query(
-      `WITH found AS MATERIALIZED (
+      `WITH locked AS (SELECT FROM ${s}.pieces), found AS MATERIALIZED (
          SELECT place, coalesce(
            (SELECT nullif(${valueInEntrySql}, '') FROM ${s}.entries e WHERE (log, position) = ($1, at)),
            (SELECT piece FROM ${s}.pieces p WHERE (log, position, p.start) = ($1, at, w.start))) bytes

@@ -43,7 +43,9 @@ class World {
     const warn = (_fields: object, text: string): void => void this.warnings.push(text);
     const logger = { ...silentLogger, warn, error: warn };
     const setup = { clock, files, random, logger, partitions: 1, walSegmentBytes: 262_144 };
-    const node = await openNode({ ...setup, log: { store, finishMaxMs } });
+    // The payloads stay in their rows, so that few tasks make a large checkpoint.
+    const values = { minBytes: Infinity };
+    const node = await openNode({ ...setup, values, log: { store, finishMaxMs } });
     const channel = new LocalChannel(node, clock, () => stopNode(node));
     const db = new Truba(channel, { clock, random, logger });
     const tasks = db.queue("default");

@@ -22,6 +22,11 @@ async function texts({ db }: Instance, name = "default"): Promise<string[]> {
   return tasks.map((task) => task.text());
 }
 
+/** The one condition that `append` gains. It always holds until a log keeps entries for values. */
+function withoutTrimCheck(text: string): string {
+  return text.replace(/\s+AND seen >= coalesce\(\(SELECT mark .* position = -1\), 0\);/, ";");
+}
+
 suite("schema migration", { skip: noPostgres, concurrency: true }, () => {
   let server: PostgresServer;
   before(async () => (server = await PostgresServer.create()));
@@ -49,7 +54,7 @@ suite("schema migration", { skip: noPostgres, concurrency: true }, () => {
     const [a, b] = await Promise.all([instance(log), instance(log)]);
     await using _ = a;
     await b.db.close();
-    const migrated = await objectsOf(log.schema);
+    const migrated = (await objectsOf(log.schema)).map(withoutTrimCheck);
     assert.deepEqual(
       released.filter((each) => !migrated.includes(each)),
       [],
@@ -90,7 +95,7 @@ suite("schema migration", { skip: noPostgres, concurrency: true }, () => {
     await a.db.queue("jobs").create();
     await server.sql(`${migrationScript({ schema, role: "" })}
       REVOKE EXECUTE ON ALL ROUTINES IN SCHEMA ${schema} FROM PUBLIC`);
-    const migrated = await objectsOf(schema);
+    const migrated = (await objectsOf(schema)).map(withoutTrimCheck);
     const changed = released.filter((each) => !migrated.includes(each));
     assert.deepEqual(
       changed.map((text) => /\.(\w+)/.exec(text)?.[1]),

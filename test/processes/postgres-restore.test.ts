@@ -20,7 +20,7 @@ let server: PostgresServer;
 async function dump({ db, node }: Instance, { schema }: Log): Promise<void> {
   await db.queue("default").pushMany([1, 2, 3].map(() => randomBytes(5_000)));
   await node.checkpoint();
-  await server.until(`SELECT min(position) FROM ${schema}.entries`, "1");
+  await server.until(`SELECT min(position) FROM ${schema}.entries WHERE position >= 0`, "1");
   await db.queue("default").push("in an entry");
   await server.tool("pg_dump", `-Fc -n ${schema} -f ${schema}.dump ${server.url}`);
 }
