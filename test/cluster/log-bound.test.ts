@@ -106,7 +106,7 @@ suite("the bound of the log", () => {
 suite("a member that needs a checkpoint", () => {
   // With many round trips, the transfer lasts as long as that of a large partition.
   const { valueBlockBytes } = limits;
-  beforeEach(() => void Object.assign(limits, { valueBlockBytes: 100_000 }));
+  beforeEach(() => void Object.assign(limits, { valueBlockBytes: 60_000 }));
   afterEach(() => void Object.assign(limits, { valueBlockBytes }));
 
   test("one transfer is enough, although the log grows by many segments meanwhile", async () => {

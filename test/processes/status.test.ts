@@ -250,7 +250,7 @@ suite("truba log", { skip: notBuilt }, () => {
       /\n {2}batch \d+ at \d+: \d+ bytes, 1 records\n {4}entry: .*\n {6}writer .* 1 operations\n {8}recordSet /,
     );
     assert.match(stdout, /\n {4}hard state: group 1, index \d+, term 1, 8 bytes at \d+\n/);
-    assert.match(stdout, /writer \d+, sequence 1, 20\d\d-\S+Z, seed \d+, 1 operations\n/);
+    assert.match(stdout, /writer \d+, sequence 2, 20\d\d-\S+Z, seed \d+, 1 operations\n/);
     for (let number = 0; number < 20; number++)
       assert.ok(stdout.includes(`recordSet ${keyOf(number)} (request request-${number})\n`));
     assert.ok(stdout.includes(`recordDelete ${keyOf(3)}\n`));

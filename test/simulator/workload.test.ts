@@ -6,6 +6,7 @@ import { SeededRandom } from "../../src/base/seeded-random.ts";
 import type { Node } from "../../src/node/node.ts";
 import type { Requests } from "../../src/node/requests.ts";
 import type { Partition } from "../../src/partition/partition.ts";
+import { type Value, ownedValue } from "../../src/values/reference.ts";
 import type { ClusterPort } from "../../simulator/cluster/cluster-port.ts";
 import type { CheckReport } from "../../simulator/cluster/workloads/machine-workload.ts";
 import { Workload } from "../../simulator/cluster/workloads/workload.ts";
@@ -239,7 +240,7 @@ function withOther<T extends object>(whole: T, member: keyof T, other: unknown):
 }
 
 const readsOld = (nodes: LoneNodes): ClusterPort => {
-  const olds = new Map<string, { version: number; value: Buffer }>();
+  const olds = new Map<string, { version: number; value: Value }>();
   return broken(nodes, "stack", (partition) => {
     const { records } = partition.stack;
     return {
@@ -249,16 +250,12 @@ const readsOld = (nodes: LoneNodes): ClusterPort => {
           const hex = `${partition.id} ${key.toString("hex")}`;
           const address = records.find(key, 0, key.length);
           if (address === 0 || olds.has(hex)) return olds.has(hex) ? hex : 0;
-          const bytes = records
-            .buffer(address)
-            .subarray(records.valueStart(address), records.valueEnd(address));
-          olds.set(hex, { version: records.version(address), value: Buffer.from(bytes) });
+          const value = ownedValue(records.value(address));
+          olds.set(hex, { version: records.version(address), value });
           return hex;
         },
-        buffer: (hex: string) => must(olds.get(hex)).value,
+        value: (hex: string) => must(olds.get(hex)).value,
         version: (hex: string) => must(olds.get(hex)).version,
-        valueStart: () => 0,
-        valueEnd: (hex: string) => must(olds.get(hex)).value.length,
       },
     };
   });

@@ -71,7 +71,7 @@ function logRows(local: Local): Row[] {
 }
 
 function valueRows(values: Local["values"]): Row[] {
-  if (values === undefined) return [];
+  if (values === undefined || values.liveBytes + values.files === 0) return [];
   const { liveBytes, deadBytes, files, cacheBytes, hits, misses } = values;
   return [
     [
