@@ -628,14 +628,18 @@ export const limits = {
   // Backups (internal)
   /** Maximum file data in one backup record. */
   backupPieceBytes: 262_144,
+  /** A backup file is synced each time this much is written. */
+  backupSyncEveryBytes: 4_194_304,
   /** Maximum inbox rows in one backup record. A record also ends at `backupPieceBytes`. */
   backupInboxPageMaxCount: 2_000,
   /** Maximum size of a backup record of inbox rows. It fits the largest row, fully escaped. */
   backupInboxPageMaxBytes: 67_108_864,
   /** While the node is applying writes, a backup pauses after working this long. */
   backupSliceMs: 10,
-  /** Length of a backup's pause. It leaves writes half their throughput, even on two cores. */
-  backupPauseMs: 30,
+  /** The pause, relative to that work. It leaves writes half their rate, even on two cores. */
+  backupPauseRatio: 3,
+  /** Maximum length of one such pause. */
+  backupPauseMaxMs: 250,
 
   // Cluster
   /** Maximum partitions per cluster. Only a restore can change a cluster's partition count. */

@@ -22,6 +22,8 @@ const carriageReturn = 0x0d;
 const lineFeed = 0x0a;
 /** Memory that is reserved for a bulk string before its bytes have arrived. */
 const reservedMaxBytes = 2_097_152;
+/** A shorter bulk string is always copied. */
+const sharedMinBytes = 131_072;
 
 /**
  * The result of reading one element. `opened` means an aggregate began, and its elements follow.
@@ -36,6 +38,8 @@ export class RespReplyDecoder {
   workBytes = 0;
 
   #buffer: Buffer = emptyBuffer;
+  /** False while the buffer is a pushed chunk. */
+  #isInternal = false;
   /** The number of valid bytes in the buffer. */
   #limit = 0;
   /** The next element starts here. */
@@ -52,6 +56,7 @@ export class RespReplyDecoder {
     if (this.errorText !== "" || chunk.length === 0) return;
     if (this.#at === this.#limit) {
       this.#buffer = asBuffer(chunk);
+      this.#isInternal = false;
       this.#limit = chunk.length;
       this.#at = 0;
       this.#searched = 0;
@@ -144,12 +149,20 @@ export class RespReplyDecoder {
       return this.#fail("a bulk string does not end in CRLF");
     }
     this.#at = end + 2;
-    if (type === "$") return this.#emit(copyOf(this.#buffer, bodyStart, end));
+    if (type === "$") return this.#emit(this.#bytesOf(bodyStart, end));
     const text = this.#buffer.toString("utf8", bodyStart, end);
     if (type === "!") return this.#emit(new RespError(text));
     // A verbatim string starts with its format and a colon, such as `txt:`.
     if (length < 4 || text[3] !== ":") return this.#fail("a verbatim string has no format prefix");
     return this.#emit(text.slice(4));
+  }
+
+  /** A large value that nearly fills an internal buffer keeps it: read bytes never change there. */
+  #bytesOf(start: number, end: number): Buffer {
+    const buffer = this.#buffer;
+    const isShared =
+      this.#isInternal && end - start >= Math.max(sharedMinBytes, 0.75 * buffer.length);
+    return isShared ? buffer.subarray(start, end) : copyOf(buffer, start, end);
   }
 
   #readLine(type: string, line: string): ReplyProgress {
@@ -238,6 +251,7 @@ export class RespReplyDecoder {
       this.#buffer.copy(larger, 0, this.#at, this.#limit);
       this.workBytes += rest;
       this.#buffer = larger;
+      this.#isInternal = true;
       this.#searched = Math.max(0, this.#searched - this.#at);
       this.#at = 0;
       this.#limit = rest;

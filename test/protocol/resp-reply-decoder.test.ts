@@ -197,11 +197,15 @@ suite("RESP replies", () => {
     }
   });
 
-  test("a decoded value does not change when its input chunk is overwritten", () => {
-    const chunk = latin1("$3\r\nabc\r\n");
-    const decoder = new RespReplyDecoder();
-    const { replies: read } = decodeAll([chunk], decoder);
-    chunk.fill("x");
-    assert.deepEqual(read, [bytes("abc")]);
+  test("a decoded value changes neither with its input chunks nor with later replies", () => {
+    for (const length of [3, 1_000_000])
+      for (const size of [65_536, 10_000_000]) {
+        const values = ["a", "b", "c"].map((letter) => letter.repeat(length));
+        const stream = latin1(values.map((value) => `$${length}\r\n${value}\r\n`).join(""));
+        const single = latin1(`$${length}\r\n${values[0]}\r\n`);
+        const { replies: read } = decodeAll([single, ...cutEvery(stream, size)]);
+        for (const chunk of [single, stream]) chunk.fill("x");
+        assert.deepEqual(read, ["a".repeat(length), ...values].map(bytes));
+      }
   });
 });

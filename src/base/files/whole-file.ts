@@ -37,15 +37,20 @@ export async function writeWholeFile(
   await new NodeFileSystem().syncDirectory(dirname(path));
 }
 
+/** Syncing gigabytes at once would stall the syncs of a node on the same disk. */
 async function writeAll(file: fs.FileHandle, chunks: AsyncIterable<Uint8Array>): Promise<void> {
   let unsyncedBytes = 0;
+  let syncing = Promise.resolve();
   for await (const chunk of chunks) {
     await file.appendFile(chunk);
     unsyncedBytes += chunk.length;
-    if (unsyncedBytes < limits.runSyncEveryBytes) continue;
-    // Syncing gigabytes at once would stall the syncs of a node on the same disk.
-    await file.datasync();
+    if (unsyncedBytes < limits.backupSyncEveryBytes) continue;
+    await syncing;
+    // The next chunks are written meanwhile. A failure is thrown when the sync is awaited.
+    syncing = file.datasync();
+    syncing.catch(() => {});
     unsyncedBytes = 0;
   }
+  await syncing;
   await file.datasync();
 }

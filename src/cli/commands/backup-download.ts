@@ -12,7 +12,7 @@ import { clientOptionsOf, connectionFailure } from "../connection-options.ts";
 import { firstReachableAddress, openLink } from "../node-link.ts";
 
 /** The number of requests kept in flight, so that round trips do not limit throughput. */
-const windowCount = 8;
+const windowCount = 16;
 
 /**
  * Like {@link backupOfNode}, from the first of several addresses whose node can begin a backup.

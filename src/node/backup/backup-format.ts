@@ -16,7 +16,7 @@
  * Data below feature level 3 is written in format 1, so that a rollback can restore it.
  */
 import { createHash } from "node:crypto";
-import { checksum } from "../../base/checksum.ts";
+import { checksum, checksumNext } from "../../base/checksum.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { InboxPush } from "../../log/inbox.ts";
@@ -72,6 +72,8 @@ export interface PinnedFiles {
   release(): void;
 }
 
+export type BackupRecord = Readonly<Record<"header" | "body", Buffer>>;
+
 /** A partition's checkpoint, or a document. */
 export type BackupPart = ExportedPartition | (PinnedFiles & { readonly name: string });
 
@@ -88,9 +90,9 @@ export class BackupHash {
     this.#hash.update(start);
   }
 
-  add(record: Buffer): Buffer {
-    this.#hash.update(this.format === 1 ? record : record.subarray(0, recordHeaderBytes));
-    return record;
+  add({ header, body }: BackupRecord): void {
+    this.#hash.update(header);
+    if (this.format === 1) this.#hash.update(body);
   }
 
   /** In hexadecimal. */
@@ -109,9 +111,13 @@ export async function* encodeBackup(
   backupMagic.copy(start);
   start.writeUInt32LE(header.level < 3 ? 1 : backupFormat, backupMagic.length);
   const hash = new BackupHash(start);
-  yield Buffer.concat([start, hash.add(encodeRecord(recordKinds.header, JSON.stringify(header)))]);
+  const hashed = (record: BackupRecord): Buffer[] => {
+    hash.add(record);
+    return [record.header, record.body];
+  };
+  yield Buffer.concat([start, ...hashed(recordOf(recordKinds.header, JSON.stringify(header)))]);
   for await (const rows of inbox) {
-    const record = hash.add(encodeRecord(recordKinds.inbox, encodePage(rows)));
+    const record = Buffer.concat(hashed(recordOf(recordKinds.inbox, encodePage(rows))));
     for (let at = 0; at < record.length; at += limits.backupPieceBytes)
       yield record.subarray(at, at + limits.backupPieceBytes);
   }
@@ -119,7 +125,11 @@ export async function* encodeBackup(
   for await (const part of parts) {
     try {
       if ("name" in part) documents++;
-      for await (const record of recordsOf(part)) yield hash.add(record);
+      for await (const record of recordsOf(part)) {
+        // A copy of a large body would cost more, in garbage collection, than another chunk.
+        if (record.body.length >= limits.backupPieceBytes) yield* hashed(record);
+        else yield Buffer.concat(hashed(record));
+      }
     } finally {
       part.release();
     }
@@ -129,20 +139,28 @@ export async function* encodeBackup(
 }
 
 export function encodeRecord(kind: number, content: Buffer | string): Buffer {
-  const body = typeof content === "string" ? Buffer.from(content) : content;
-  const record = Buffer.allocUnsafe(recordHeaderBytes + body.length);
-  record.writeUInt32LE(body.length, 0);
-  record[kindAt] = kind;
-  body.copy(record, recordHeaderBytes);
-  record.writeUInt32LE(checksum(record.subarray(kindAt)), 4);
-  return record;
+  const { header, body } = recordOf(kind, content);
+  return Buffer.concat([header, body]);
 }
 
-async function* recordsOf(part: BackupPart): AsyncGenerator<Buffer, void, void> {
-  if ("name" in part) yield encodeRecord(recordKinds.document, part.name);
-  else yield encodeRecord(recordKinds.partition, part.manifest);
+export function checksumOf({ header, body }: BackupRecord): number {
+  return checksumNext(checksum(header.subarray(kindAt)), body);
+}
+
+function recordOf(kind: number, content: Buffer | string): BackupRecord {
+  const body = typeof content === "string" ? Buffer.from(content) : content;
+  const header = Buffer.alloc(recordHeaderBytes);
+  header.writeUInt32LE(body.length, 0);
+  header[kindAt] = kind;
+  header.writeUInt32LE(checksumOf({ header, body }), 4);
+  return { header, body };
+}
+
+async function* recordsOf(part: BackupPart): AsyncGenerator<BackupRecord, void, void> {
+  if ("name" in part) yield recordOf(recordKinds.document, part.name);
+  else yield recordOf(recordKinds.partition, part.manifest);
   for (const { name, bytes } of part.files) {
-    yield encodeRecord(recordKinds.file, name);
+    yield recordOf(recordKinds.file, name);
     for (let offset = 0; offset < bytes;) {
       const piece = await part.read(
         name,
@@ -152,9 +170,9 @@ async function* recordsOf(part: BackupPart): AsyncGenerator<Buffer, void, void> 
       if (piece.length === 0)
         throw new TrubaError("DATADAMAGED", `${name} ends after ${offset} of ${bytes} bytes`);
       offset += piece.length;
-      yield encodeRecord(recordKinds.piece, piece);
+      yield recordOf(recordKinds.piece, piece);
     }
   }
   if ("values" in part)
-    for await (const block of part.values()) yield encodeRecord(recordKinds.values, block);
+    for await (const block of part.values()) yield recordOf(recordKinds.values, block);
 }

@@ -4,7 +4,6 @@
  * {@link BackupReader.end} succeeds.
  */
 import { must } from "../../base/assert.ts";
-import { checksum } from "../../base/checksum.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { maxLevel } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
@@ -17,8 +16,10 @@ import { countDamaged } from "../../values/value-block.ts";
 import {
   BackupHash,
   type BackupHeader,
+  type BackupRecord,
   backupFormat,
   backupMagic,
+  checksumOf,
   kindAt,
   recordHeaderBytes,
   recordKinds,
@@ -52,10 +53,10 @@ const documentFileName = /^(checkpoint-1|(history|order)-[1-9]\d{0,14})$/;
 
 export class BackupReader {
   #hash: BackupHash | undefined;
-  #chunks: Buffer[] = [];
+  readonly #chunks: Buffer[] = [];
   #bufferedBytes = 0;
-  /** The number of bytes that must be buffered before decoding can continue. */
-  #neededBytes = startBytes;
+  /** Set while the body of the next record is incomplete. */
+  #recordHeader: Buffer | undefined;
   /** The offset of the next record. */
   #offset = 0;
   #header: BackupHeader | undefined;
@@ -84,28 +85,25 @@ export class BackupReader {
     const items: BackupItem[] = [];
     this.#chunks.push(chunk);
     this.#bufferedBytes += chunk.length;
-    if (this.#bufferedBytes < this.#neededBytes) return items;
-    let rest = this.#chunks.length === 1 ? chunk : Buffer.concat(this.#chunks);
-    if (this.#offset === 0) {
-      checkStart(rest);
-      this.#hash = new BackupHash(rest.subarray(0, startBytes));
-      rest = this.#consume(rest, startBytes);
+    if (this.#hash === undefined) {
+      const start = this.#maybeTake(startBytes);
+      if (start === undefined) return items;
+      checkStart(start);
+      this.#hash = new BackupHash(start);
+      this.#offset = startBytes;
     }
-    while (rest.length >= (this.#neededBytes = this.#recordBytes(rest))) {
-      const record = rest.subarray(0, this.#neededBytes);
+    for (let record = this.#nextRecord(); record !== undefined; record = this.#nextRecord()) {
       const item = this.#decode(record);
-      if (!this.#hasEnded) must(this.#hash).add(record);
+      if (!this.#hasEnded) this.#hash.add(record);
       if (item !== undefined) items.push(item);
-      rest = this.#consume(rest, this.#neededBytes);
+      this.#offset += recordHeaderBytes + record.body.length;
     }
-    this.#chunks = rest.length === 0 ? [] : [rest];
-    this.#bufferedBytes = rest.length;
     return items;
   }
 
   /** Signals the end of the input. Throws TrubaError DATADAMAGED if the backup is incomplete. */
   end(): BackupSummary {
-    const bytes = this.#offset + this.#bufferedBytes;
+    const bytes = this.#offset + (this.#recordHeader?.length ?? 0) + this.#bufferedBytes;
     if (!this.#hasEnded) {
       const text = bytes === 0 ? "empty" : `truncated: it ends after ${bytes} bytes`;
       throw new TrubaError("DATADAMAGED", `the backup is ${text}`);
@@ -120,25 +118,40 @@ export class BackupReader {
     return { ...must(this.#header), ...counts, contents, bytes, sha256: this.#sha256 };
   }
 
-  #consume(bytes: Buffer, count: number): Buffer {
-    this.#offset += count;
-    return bytes.subarray(count);
+  /** Copies only bytes that lie in several chunks. */
+  #maybeTake(count: number): Buffer | undefined {
+    if (this.#bufferedBytes < count) return undefined;
+    this.#bufferedBytes -= count;
+    const parts: Buffer[] = [];
+    for (let left = count; left > 0;) {
+      const chunk = must(this.#chunks[parts.length]);
+      parts.push(chunk.subarray(0, left));
+      left -= chunk.length;
+    }
+    const last = this.#chunks.splice(0, parts.length).at(-1);
+    const rest = last?.subarray(must(parts.at(-1)).length);
+    if (rest !== undefined && rest.length > 0) this.#chunks.unshift(rest);
+    return parts.length === 1 ? parts[0] : Buffer.concat(parts);
   }
 
-  #recordBytes(rest: Buffer): number {
-    if (rest.length < recordHeaderBytes) return recordHeaderBytes;
+  #nextRecord(): BackupRecord | undefined {
+    const header = (this.#recordHeader ??= this.#maybeTake(recordHeaderBytes));
+    if (header === undefined) return undefined;
     if (this.#hasEnded) throw this.#damaged("unexpected data after the trailer");
-    const bodyBytes = rest.readUInt32LE(0);
-    const bodyMaxBytes = bodyMaxBytesOf(rest.readUInt8(kindAt));
-    if (bodyBytes <= bodyMaxBytes) return recordHeaderBytes + bodyBytes;
-    throw this.#damaged(`a record has ${bodyBytes} bytes; the limit is ${bodyMaxBytes}`);
+    const bodyBytes = header.readUInt32LE(0);
+    const bodyMaxBytes = bodyMaxBytesOf(header.readUInt8(kindAt));
+    if (bodyBytes > bodyMaxBytes)
+      throw this.#damaged(`a record has ${bodyBytes} bytes; the limit is ${bodyMaxBytes}`);
+    const body = this.#maybeTake(bodyBytes);
+    if (body === undefined) return undefined;
+    this.#recordHeader = undefined;
+    return { header, body };
   }
 
-  #decode(record: Buffer): BackupItem | undefined {
-    if (checksum(record.subarray(kindAt)) !== record.readUInt32LE(4))
+  #decode({ header, body }: BackupRecord): BackupItem | undefined {
+    if (checksumOf({ header, body }) !== header.readUInt32LE(4))
       throw this.#damaged("a record has a wrong checksum");
-    const kind = record.readUInt8(kindAt);
-    const body = record.subarray(recordHeaderBytes);
+    const kind = header.readUInt8(kindAt);
     if (this.#header === undefined) {
       if (kind !== recordKinds.header) throw this.#damaged("the header is missing");
       this.#header = this.#readHeader(body);

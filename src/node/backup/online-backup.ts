@@ -120,18 +120,25 @@ export class Backups {
     yield* exportDocuments(this.#node.documents, this.#environment.files);
   }
 
-  /** Pauses between slices of backup work while the node is applying or forwarding writes. */
+  /**
+   * Pauses between slices of backup work while the node is applying or forwarding writes. A block of
+   * small values makes a long slice, so the pause grows with it. Waiting for the reader is no work.
+   */
   async *#paced(chunks: BackupStream): BackupStream {
     const { clock } = this.#environment;
-    let sinceMs = clock.monotonicMs();
+    let workedMs = 0;
     let applied = this.#applied;
+    let resumedMs = clock.monotonicMs();
     for await (const chunk of chunks) {
+      workedMs += clock.monotonicMs() - resumedMs;
       yield chunk;
-      const workedMs = clock.monotonicMs() - sinceMs;
-      if (workedMs < limits.backupSliceMs) continue;
-      if (this.#applied > applied) await delay(clock, limits.backupPauseMs);
-      sinceMs = clock.monotonicMs();
-      applied = this.#applied;
+      if (workedMs >= limits.backupSliceMs) {
+        const pauseMs = Math.min(workedMs * limits.backupPauseRatio, limits.backupPauseMaxMs);
+        if (this.#applied > applied) await delay(clock, pauseMs);
+        workedMs = 0;
+        applied = this.#applied;
+      }
+      resumedMs = clock.monotonicMs();
     }
   }
 

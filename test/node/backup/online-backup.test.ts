@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
+import { delay } from "../../../src/base/time/clock.ts";
 import { type RequestsWorld, textOf, turn } from "../requests-world.ts";
 import { add, bytesOf, filledWorld, restored } from "./backup-world.ts";
 
@@ -51,6 +52,32 @@ suite("a backup of a running node", () => {
     await using copy = await restored(await backup);
     assert.equal(await get(copy), "third");
     assert.equal((await copy.node.documents.read("notes")).text, '{"a":1,"b":2,"late":true}');
+  });
+
+  test("an online backup pauses in proportion to its work, but only beside writes", async () => {
+    await using world = await filledWorld({ values: { minBytes: 512 } });
+    const { clock, files } = world;
+    const value = Buffer.alloc(limits.valueMaxBytes);
+    for (let key = 0; key < 8; key++) await world.call("record.set", { key: `${key}`, value });
+    const open = files.openSync.bind(files);
+    files.openSync = (path, mode) => {
+      const handle = open(path, mode);
+      const read = handle.read.bind(handle);
+      // Reading the values is the only work that takes time.
+      if (path.endsWith(".wal"))
+        handle.read = (...rest) => delay(clock, 40).then(() => read(...rest));
+      return handle;
+    };
+    const timeOfBackup = async (eachStep: () => Promise<unknown>): Promise<number> => {
+      const startMs = clock.monotonicMs();
+      const backup = bytesOf(world.node.backups.stream());
+      while (!Buffer.isBuffer(await Promise.race([backup, eachStep()]))) await clock.advance(10);
+      return clock.monotonicMs() - startMs;
+    };
+    const aloneMs = await timeOfBackup(turn);
+    const besideMs = await timeOfBackup(() => set(world, "busy"));
+    assert.ok(aloneMs < 2 * 8 * 40, `${aloneMs} ms alone`);
+    assert.ok(besideMs > 1.5 * aloneMs, `${besideMs} ms beside writes`);
   });
 
   test("an online backup pins its files across merges and releases them when it ends", async () => {
