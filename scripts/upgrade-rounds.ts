@@ -1,13 +1,14 @@
 /**
  * A rolling upgrade from the last release, with real processes on both engines. The released
  * library sends every verb meanwhile. Nodes are upgraded in turn, one is rolled back, and the
- * upgrade is finished. After each step the digests must be equal; at the end no write is lost or
- * doubled.
+ * upgrade is finished. After each step the digests must be equal, and every node must return the
+ * large values of all steps. At the end no write is lost or doubled.
  *
  *     npm run build && node --import tsx scripts/upgrade-rounds.ts [--release BUILT_CLONE]
  */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
+import { randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -32,6 +33,9 @@ import {
 const releaseCommit = "bfbd6d4";
 /** A lost connection ends its leases and sessions, and a change of a document is never resent. */
 const lostConnection = new Set(["LEASELOST", "FENCED", "REPEATLIMIT", "UNKNOWNOUTCOME"]);
+/** A client stays with its node, so its calls must outlast a restart on a busy machine. */
+const patient = { discover: false, timeout: "2m" } as const;
+const largeBytes = 50_000;
 
 const { values } = parseArgs({ options: { release: { type: "string" } } });
 using scratch = new TemporaryDirectory();
@@ -128,13 +132,13 @@ async function upgrade(engine: string, logFlags: readonly string[]): Promise<voi
   await whole();
   await using writes = new ClusterLoad();
   await writes.start(cluster, { connect: released.connect, connectHttp });
-  // A player stays with its node, so its calls must outlast a restart on a busy machine.
-  const patient = { discover: false, timeout: "2m" } as const;
   for (const [at, { address }] of cluster.nodes.entries())
     players.push(new Player(await released.connect(address, patient), `p${at}`));
+  const large = new Map<string, Buffer>();
   const step = async (title: string, change?: () => Promise<unknown>): Promise<void> => {
     await change?.();
     await whole();
+    await addLargeValue(cluster, large, title);
     await Promise.all(players.map((player) => player.nextRound()));
     const compared = writes.pauseFor(sameDigests(cluster));
     for (const player of players) player.pause = compared.catch(() => {});
@@ -160,10 +164,13 @@ async function upgrade(engine: string, logFlags: readonly string[]): Promise<voi
   const backup = join(scratch.path, "before-finish.backup");
   assert.equal((await command("backup", backup)).code, 0);
   await step("n1 upgraded again", restart(0, main));
+  const valuesOnDisk = /"truba_values_live_bytes":[1-9]/;
+  assert.doesNotMatch((await command("status", "--json")).stdout, valuesOnDisk);
   await step("upgrade finished", async () => {
     const { code, stderr } = await command("upgrade", "finish");
     assert.equal(code, 0, stderr);
   });
+  assert.match((await command("status", "--json")).stdout, valuesOnDisk);
   await step("n3 restarted", restart(2, main));
   await step("workers of both versions at level 3", mixWorkers("after"));
   await step("a run that goes back", () => playMixedRewind(released, cluster.node(0).address));
@@ -179,6 +186,23 @@ async function upgrade(engine: string, logFlags: readonly string[]): Promise<voi
   console.log(
     `${engine}: All held: ${tags.length} rounds of every verb (${interrupted} more lost their connection), ${operations} linearizable accesses, ${tasks} tasks done once`,
   );
+}
+
+/** Writes one more large record, and reads all of them at every node. */
+async function addLargeValue(
+  { nodes }: ProcessCluster,
+  written: Map<string, Buffer>,
+  newKey: string,
+): Promise<void> {
+  for (const { address } of nodes) {
+    await using db = await released.connect(address, patient);
+    if (!written.has(newKey)) {
+      written.set(newKey, randomBytes(largeBytes));
+      await db.records().set(newKey, must(written.get(newKey)));
+    }
+    for (const [key, value] of written)
+      assert.ok(value.equals(must(await db.records().get(key)).value), `${key} at ${address}`);
+  }
 }
 
 async function assertKept(address: string, tags: readonly string[]): Promise<void> {
