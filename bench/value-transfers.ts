@@ -4,6 +4,8 @@
  *
  *     node --import tsx bench/value-transfers.ts [--gigabytes 5] [--bytes 50000] [--rounds 5]
  *
+ * `--only-backup` only compares backups with copies, on one node.
+ *
  * Exits with code 1 if a value is wrong, or a node exceeds its memory limit.
  */
 import assert from "node:assert/strict";
@@ -34,6 +36,7 @@ const { values: given } = parseArgs({
     gigabytes: { type: "string", default: "5" },
     bytes: { type: "string", default: "50000" },
     rounds: { type: "string", default: "5" },
+    "only-backup": { type: "boolean", default: false },
   },
 });
 const totalBytes = Number(given.gigabytes) * 1e9;
@@ -119,6 +122,28 @@ async function rebuild(node: ServerProcess): Promise<void> {
   console.log(`  received ${(receivedBytes / totalBytes).toFixed(2)} × the data`);
 }
 
+function backUp({ address }: ServerProcess, file: string): Promise<number> {
+  rmSync(file, { force: true });
+  return timed("a backup", () => command("backup", file, "--address", address));
+}
+
+async function compareWithCopies(node: ServerProcess, file: string): Promise<void> {
+  const ratios: number[] = [];
+  for (let round = 0; round < Number(given.rounds); round++)
+    ratios.push((await backUp(node, file)) / (await copyAndSync(file)));
+  const { median, min, max } = spread(ratios);
+  console.log(
+    `backup / copy and sync: ${median.toFixed(2)} (${min.toFixed(2)} to ${max.toFixed(2)})`,
+  );
+}
+
+async function onOneNode(file: string): Promise<void> {
+  await using node = await ServerProcess.start({ flags });
+  await using db = await clientOf(node);
+  await timed("filling one node", () => times(count, (key) => write(db, key)));
+  await compareWithCopies(node, file);
+}
+
 async function onCluster(file: string): Promise<void> {
   await using cluster = await ProcessCluster.start({ flags });
   await using db = await clientOf(cluster.node(0));
@@ -126,26 +151,16 @@ async function onCluster(file: string): Promise<void> {
   await timed("filling three nodes", () => times(count, (key) => write(db, key)));
   await underLoad(db, () => timed("rebuilding one, with two kills", () => rebuild(wiped)));
   await checkValues(wiped);
-  const backUp = (title: string): Promise<number> => {
-    rmSync(file, { force: true });
-    return timed(title, () => command("backup", file, "--address", cluster.node(0).address));
-  };
   const alone = () => underLoad(db, () => timed("writes alone", () => sleep(15_000)));
   const rates = [
     await alone(),
-    await underLoad(db, () => backUp("a backup under load")),
+    await underLoad(db, () => backUp(cluster.node(0), file)),
     await alone(),
   ] as const;
   console.log(
     `writes beside a backup / alone: ${((2 * rates[1]) / (rates[0] + rates[2])).toFixed(2)}`,
   );
-  const ratios: number[] = [];
-  for (let round = 0; round < Number(given.rounds); round++)
-    ratios.push((await backUp("a backup")) / (await copyAndSync(file)));
-  const { median, min, max } = spread(ratios);
-  console.log(
-    `backup / copy and sync: ${median.toFixed(2)} (${min.toFixed(2)} to ${max.toFixed(2)})`,
-  );
+  await compareWithCopies(cluster.node(0), file);
   checkMemory(cluster.nodes);
 }
 
@@ -157,7 +172,7 @@ async function throughDatabase(file: string, data: string): Promise<void> {
   await using node = new ServerProcess({ flags: [...flags, ...log], http: anyPort });
   await timed("starting with an empty folder", () => node.start());
   await checkValues(node);
-  await timed("a backup of it", () => command("backup", file, "--address", node.address));
+  await backUp(node, file);
   checkMemory([node]);
 }
 
@@ -169,5 +184,5 @@ async function intoFolder(file: string, data: string): Promise<void> {
 }
 
 using directory = new TemporaryDirectory();
-for (const step of [onCluster, throughDatabase, intoFolder])
+for (const step of given["only-backup"] ? [onOneNode] : [onCluster, throughDatabase, intoFolder])
   await step(join(directory.path, "backup"), join(directory.path, "data"));

@@ -1,0 +1,100 @@
+/** Backups that the command takes itself: of a data directory, or of a log in PostgreSQL. */
+import { TrubaError } from "../../base/errors.ts";
+import { holdFolder } from "../../base/files/folder-lock.ts";
+import { OverlayFileSystem } from "../../base/files/overlay-file-system.ts";
+import { limits } from "../../base/limits.ts";
+import { backUpFolder } from "../../node/backup/folder-backup.ts";
+import type { BackupStream } from "../../node/backup/online-backup.ts";
+import { Node } from "../../node/node.ts";
+import { storedClusterId } from "../../postgres/postgres-import.ts";
+import { PostgresStore } from "../../postgres/postgres-store.ts";
+import { CommandFailure, badUsage } from "../command-failure.ts";
+import { badConfigurationExitCode, processConfiguration } from "../config/configuration.ts";
+import type { NodeFlags } from "../connection-flags.ts";
+import { maybeJoinOwner } from "../folder-connection.ts";
+import { systemEnvironment } from "../system-environment.ts";
+import { backupOfNode } from "./backup-download.ts";
+import { temporaryDirectory } from "./backup-progress.ts";
+import { findDataDirectory } from "./data-directory.ts";
+
+export interface BackupFlags
+  extends NodeFlags, Readonly<Partial<Record<"data" | "log" | "logSchema" | "config", string>>> {
+  /** Whether `--address` was given explicitly. */
+  readonly hasAddress: boolean;
+}
+
+export async function* backupOfDirectory(
+  given: string,
+  flags: BackupFlags,
+  notes: string[],
+): BackupStream {
+  const { path } = findDataDirectory(given);
+  const folder = await maybeJoinOwner(path);
+  if (folder !== undefined) {
+    try {
+      yield* backupOfNode({ ...flags, address: path, folder });
+      return;
+    } finally {
+      await folder.close();
+    }
+  }
+  const lock = await holdFolder(path).catch((error: unknown) => {
+    if (!(error instanceof TrubaError)) throw error;
+    throw new CommandFailure(`${error.message}; stop that node, or back it up with --address`);
+  });
+  try {
+    const { identity } = findDataDirectory(given);
+    if (identity instanceof TrubaError) throw identity;
+    if (identity.log !== undefined) {
+      yield* backupOfDatabase(flags, notes, path);
+      return;
+    }
+    if ((flags.log ?? "own") !== "own") throw badUsage(`${path} contains its own log; omit --log`);
+    if ((identity.membership?.roster.members.length ?? 1) > 1)
+      notes.push(
+        "this node is one member of a cluster; the backup lacks any writes that it had not received",
+      );
+    yield* backUpFolder(systemEnvironment(), { path, identity });
+  } finally {
+    lock.release();
+  }
+}
+
+/** Opens a temporary node on the database, using an empty directory or an overlay of `cache`. */
+export async function* backupOfDatabase(
+  flags: BackupFlags,
+  notes: string[],
+  cache?: string,
+): BackupStream {
+  const { values, postgres } = processConfiguration({ ...flags });
+  if (values === undefined) process.exit(badConfigurationExitCode);
+  if (postgres === undefined)
+    throw badUsage("the log is in PostgreSQL; specify it with --log postgres://USER@HOST/DATABASE");
+  const system = systemEnvironment();
+  const store = new PostgresStore(postgres, system);
+  // Opening a node on an empty schema would create a new cluster there.
+  if ((await storedClusterId(postgres, system.clock)) === undefined)
+    throw new CommandFailure(`${store.name} contains no Truba log`);
+  if (cache === undefined)
+    notes.push(
+      "documents are not stored in the database; to include them, use --address or add --data",
+    );
+  const files = cache === undefined ? system.files : new OverlayFileSystem(system.files);
+  // A node's timers do not keep the process alive.
+  const alive = setInterval(() => {}, 2 ** 30);
+  const node = await Node.open(
+    { ...system, files },
+    {
+      dataDirectory: cache ?? temporaryDirectory(),
+      walSegmentBytes: limits.walSegmentMinBytes,
+      log: { store, deadAfterMs: values.deadAfter },
+    },
+  );
+  try {
+    yield* node.backups.stream();
+  } finally {
+    await node.drain();
+    await node.stop();
+    clearInterval(alive);
+  }
+}
