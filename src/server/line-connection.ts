@@ -34,7 +34,7 @@ import type { NeededRole } from "./access.ts";
 import { ClientConnection } from "./client-connection.ts";
 import { heartbeatOf } from "./heartbeat.ts";
 import { queryRecords } from "./record-query.ts";
-import { viewRecord } from "./record-read.ts";
+import { missesCache, viewRecord } from "./record-read.ts";
 
 /** Bytes `start` to `end` of a buffer, without the end of line. */
 interface Line {
@@ -138,7 +138,8 @@ export class LineConnection extends ClientConnection {
     const kept = Buffer.from(given);
     const read = { keys: [{ key: kept, slot }], withValues: true, isLocal: false };
     const render = ([record]: readonly ValueOutcome[]): void => this.#writeValue(must(record));
-    if (!this.readsRecordsHere(slot)) return this.forwardedReads.add(slot, read, render);
+    if (!this.readsRecordsHere(slot) || missesCache(key, node))
+      return this.forwardedReads.add(slot, read, render);
     this.readInTurn(slot, node.requests.barrier(slot), {
       read: () => this.#writeValue(viewRecord(recordKey(kept), node)),
       query: () => queryRecords(node, read).then((records) => () => render(records)),

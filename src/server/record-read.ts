@@ -22,6 +22,13 @@ export function findRecord(
   return { records, address: records.find(key.buffer, 0, key.bytes) };
 }
 
+/** Whether a read of the value would wait for the disk or database. */
+export function missesCache(key: RecordKeyParser, node: Node): boolean {
+  const { records, values, answers } = node.routeOf(key.slot).mustBeLocal().stack;
+  const address = values.liveBytes === 0 ? 0 : records.find(key.buffer, 0, key.bytes);
+  return address !== 0 && !answers.isInMemory(records.value(address));
+}
+
 /** See `RecordMachine.view`. The version is 0 if the record does not exist. */
 export function viewRecord(key: RecordKeyParser, node: Node, withValue = true): ValueOutcome {
   const { records, address } = findRecord(key, node);

@@ -63,6 +63,10 @@ export class AnswerValues {
     return isReference(value) ? must(this.#source).cached(value) : value;
   }
 
+  isInMemory(value: Value): boolean {
+    return !isReference(value) || must(this.#source).isCached(value);
+  }
+
   /** Copies up to `maxBytes` of a value. `noun` and `id` name its item if it is damaged. */
   copy(value: Value, noun: string, id: string | number, maxBytes = value.length): Buffer {
     this.requestedBytes += value.length;

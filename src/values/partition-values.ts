@@ -65,6 +65,10 @@ export class PartitionValues implements ValueSource {
     return bytes;
   }
 
+  isCached(reference: Reference): boolean {
+    return this.#parts.cache.get(this.#partition, reference) !== undefined;
+  }
+
   read(reference: Reference, purpose: ReadPurpose, sink: ValueSink): void {
     const { clock, counters } = this.#parts;
     counters.misses++;
@@ -75,7 +79,7 @@ export class PartitionValues implements ValueSource {
 
   maybeReadAhead(reference: Reference): boolean {
     if (this.#isClosed || this.#readers.has(referenceKey(reference))) return false;
-    if (this.#parts.cache.get(this.#partition, reference) !== undefined) return false;
+    if (this.isCached(reference)) return false;
     this.#begin(reference, "query");
     return true;
   }

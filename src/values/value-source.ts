@@ -32,6 +32,8 @@ export interface ValueSource {
   offer(reference: Reference, bytes: Buffer): void;
   /** The cached bytes. They are valid until the state changes or the turn ends. */
   cached(reference: Reference): Buffer | undefined;
+  /** Unlike {@link cached}, this does not count as a hit. */
+  isCached(reference: Reference): boolean;
   /**
    * Calls `sink` once, in a later turn. A row must have had the reference
    * in the current turn; the value then stays readable whatever happens to that row.

@@ -169,6 +169,28 @@ suite("values on disk over the client port", () => {
     );
   });
 
+  test("pipelined reads that wait for their turn share the reads of the disk", async () => {
+    await using server = await TestServer.start({ values, partitions: 1 });
+    const keys = Array.from({ length: 32 }, (_, number) => keyOf(number));
+    const wire = server.connect();
+    for (const key of keys) await wire.call("SET", key, large(key));
+    const { files } = server;
+    const openFile = files.openSync.bind(files);
+    let reads = 0;
+    files.openSync = (path, mode) => {
+      if (path.endsWith(".wal")) reads++;
+      return openFile(path, mode);
+    };
+    // In a cluster every read waits for its turn. Here a write before them has that effect.
+    const gets = keys.map((key) => request("GET", key)).join("");
+    const replies = await wire.ask(request("SET", "first", "1") + gets);
+    assert.equal(replies, `+OK\r\n${keys.map(bulk).join("")}`);
+    const lines = keys.map((key) => `GET ${key}\n`).join("");
+    const answers = await server.connect().ask(`SET ${keyOf(99)} 1\n${lines}`);
+    assert.ok(answers.endsWith(keys.map((key) => `${large(key)}\n`).join("")));
+    assert.equal(reads, 2);
+  });
+
   test("P7: a damaged record fails only its own command in a pipeline, and still exists", async () => {
     await using server = await TestServer.start({ values, partitions: 1 });
     const wire = server.connect();

@@ -34,7 +34,7 @@ import {
   wrongArity,
 } from "../command.ts";
 import { type RecordRead, queryRecords } from "../record-query.ts";
-import { findRecord, keyAt } from "../record-read.ts";
+import { findRecord, keyAt, missesCache } from "../record-read.ts";
 import type { Render } from "../reply-queue.ts";
 import type { ReadScope } from "../request-order.ts";
 import { LogRequests } from "./log-requests.ts";
@@ -222,7 +222,7 @@ export class RequestRunner {
     const { requests } = client.context.node;
     if (requests.isAlone && queue.length === 0) return this.#readNow(command, call);
     const scope = this.#scopeOf(command, call);
-    if (scope !== undefined && command.kind === "read" && !client.readsRecordsHere(scope))
+    if (scope !== undefined && command.kind === "read" && this.#isForwarded(command, call, scope))
       return this.#forward(command, new CopiedCall(call), scope);
     const isFound =
       scope === undefined || (requests.isLocal(scope) && this.#findsLocally(command, call));
@@ -230,6 +230,13 @@ export class RequestRunner {
     const copy = new CopiedCall(call);
     if (scope === undefined) queue.inTurn(() => runCommand(command, copy, client));
     else this.#readInTurn(command, copy, scope, isFound);
+  }
+
+  /** Reads in their turn would wait for their values one after another; forwarded ones together. */
+  #isForwarded({ readsValues }: ReadCommand, call: Call, scope: ReadScope): boolean {
+    const { context } = this.#client;
+    if (!this.#client.readsRecordsHere(scope)) return true;
+    return readsValues && missesCache(keyAt(call, 1, context), context.node);
   }
 
   #readNow(command: PlainCommand | ReadCommand, call: Call): void {
