@@ -121,8 +121,9 @@ export class Backups {
   }
 
   /**
-   * Pauses between slices of backup work while the node is applying or forwarding writes. A block of
-   * small values makes a long slice, so the pause grows with it. Waiting for the reader is no work.
+   * Pauses between slices of backup work while the node is applying or forwarding writes. A block
+   * of small values makes a long slice, so the pause grows with it. Waiting for the reader does not
+   * count as work.
    */
   async *#paced(chunks: BackupStream): BackupStream {
     const { clock } = this.#environment;
