@@ -29,4 +29,10 @@ suite("simulated nodes that deliver to a handler", () => {
       assert.ok(writes > byRound({ short: 50, long: 100 }), `${writes} jobs`);
     }
   });
+
+  test("the checks of both modes can read values that are not cached", async () => {
+    const handlers = await runSeed(5_270_003, { handlers: true, adjust: faultsFor(3_000) });
+    const attempts = await runSeed(5_280_010, { attempts: true, adjust: faultsFor(3_000) });
+    assert.deepEqual([handlers.violation, attempts.violation], [undefined, undefined]);
+  });
 });

@@ -43,8 +43,13 @@ export class HandlerChecks {
     const { sessions } = partition.stack;
     const active = sessions.read("session.list", { state: "active" }).sessions;
     if (active.some((one) => one.session === session && one.epoch === epoch)) {
-      const durable = sessions.read("session.get", { session }).records.join();
-      if (durable !== records) refuse(`is posted with ${records}, but the log has ${durable}`);
+      const { answer, reads } = partition.answers.collect(() =>
+        sessions.read("session.get", { session }),
+      );
+      const durable = answer.records.join();
+      // Of the records that are not cached, only the lengths are known at once.
+      if (reads === undefined ? durable !== records : durable.length !== records.length)
+        refuse(`is posted with ${records}, but the log has ${durable}`);
     }
     const epochs = this.#sessions.get(session) ?? new Map<number, Delivery>();
     const firstPostMs = partition.timestamp;

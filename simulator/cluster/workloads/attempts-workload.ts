@@ -18,6 +18,7 @@ import { detached } from "../../../src/machines/owner.ts";
 import { kindDefaults } from "../../../src/machines/sessions/kinds.ts";
 import { LocalChannel } from "../../../src/node/local-channel.ts";
 import type { Node } from "../../../src/node/node.ts";
+import type { Partition } from "../../../src/partition/partition.ts";
 import {
   AttemptsHandler,
   type Job,
@@ -49,6 +50,11 @@ export function attemptsSwarm(swarm: Swarm): Swarm {
   return { ...swarm, ...calm, ...members, kinds, safetyMs: 40_000 };
 }
 
+interface DeadJob {
+  readonly text: string;
+  readonly reason: string | undefined;
+}
+
 export class AttemptsWorkload {
   readonly #cluster: Cluster;
   readonly #random: Random;
@@ -56,6 +62,8 @@ export class AttemptsWorkload {
   readonly #deliveries = new WeakMap<Node, Deliveries>();
   /** Acknowledged jobs that are neither done nor dead. */
   readonly #open = new Set<Job>();
+  /** Found dead, and not checked yet. */
+  readonly #dead: DeadJob[] = [];
   #isInjectingFaults = true;
   #acknowledged = 0;
 
@@ -89,17 +97,16 @@ export class AttemptsWorkload {
 
   #check(calmAtMs: number): void {
     const nowMs = this.#cluster.time.monotonicMs();
-    for (const { node } of this.#cluster.machines) {
-      for (const { text, reason } of node === undefined ? [] : deadOn(node)) {
-        const job = this.#handler.jobOf(text);
-        if (!isPoison(job)) throw violation("A1", job, `never failed, and is dead: ${reason}`);
-        // A job already suspected for its own 503 may hit an outage before the breaker opens.
-        const metOutage =
-          job.nature === "unavailable" && /answered (410|50[24])/.test(reason ?? "");
-        if (!metOutage && !/poison|answered 50[03]|took longer/.test(reason ?? ""))
-          throw violation("A2", job, `is dead with the reason ${reason}`);
-        this.#open.delete(job);
-      }
+    for (const { node } of this.#cluster.machines)
+      for (const partition of node?.partitions ?? []) findDead(partition, this.#dead);
+    for (const { text, reason } of this.#dead.splice(0)) {
+      const job = this.#handler.jobOf(text);
+      if (!isPoison(job)) throw violation("A1", job, `never failed, and is dead: ${reason}`);
+      // A job already suspected for its own 503 may hit an outage before the breaker opens.
+      const metOutage = job.nature === "unavailable" && /answered (410|50[24])/.test(reason ?? "");
+      if (!metOutage && !/poison|answered 50[03]|took longer/.test(reason ?? ""))
+        throw violation("A2", job, `is dead with the reason ${reason}`);
+      this.#open.delete(job);
     }
     for (const job of this.#open) {
       const waitedMs = nowMs - Math.max(job.enteredMs, this.#handler.downUntilMs);
@@ -209,23 +216,29 @@ export class AttemptsWorkload {
   }
 }
 
-/** The dead tasks and sessions in a node's replicas. */
-function deadOn({ partitions }: Node): { text: string; reason: string | undefined }[] {
+/** Adds a replica's dead tasks and sessions to `found`, once their values have been read. */
+function findDead({ stack: { queues, sessions }, answers }: Partition, found: DeadJob[]): void {
   const page = { state: "dead", count: 1_000 } as const;
-  return partitions.flatMap(({ stack: { queues, sessions } }) => [
+  const { answer, reads } = answers.collect(() => [
     ...names
       .flatMap((queue) =>
         queues.has(queue) ? queues.read("queue.peek", { queue, ...page }).tasks : [],
       )
       .map(({ payload, failures }) => ({
-        text: Buffer.from(must(payload)).toString(),
+        values: [must(payload)],
         reason: failures?.at(-1)?.reason,
       })),
     ...sessions.read("session.list", page).sessions.map(({ session, lastError }) => ({
-      text: sessions.read("session.get", { session }).records.join(),
+      values: sessions.read("session.get", { session }).records,
       reason: lastError,
     })),
   ]);
+  const add = (error?: Error): void => {
+    for (const { values, reason } of error === undefined ? answer : [])
+      found.push({ text: values.map((value) => Buffer.from(value)).join(), reason });
+  };
+  if (reads === undefined) add();
+  else reads.start("query", add);
 }
 
 function violation(invariant: string, { id, nature }: Job, text: string): Violation {
