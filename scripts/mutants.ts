@@ -68,7 +68,9 @@ const testFiles = [
   ["unit-recall-", "test/node/routing/forwarded-writes.test.ts"],
   ["unit-recovery-", "test/node/backup/spread-backup.test.ts"],
   ["unit-retry-after-", "test/delivery/breaker.test.ts"],
+  ["unit-transfer-", "test/values/cluster.test.ts"],
   ["unit-undo-", "test/client/workflows/cancel.test.ts"],
+  ["unit-value-", "test/values/parts.test.ts"],
   ["workflow-", "test/client/workflows/random.test.ts"],
 ] as const;
 

@@ -170,8 +170,9 @@ async function upgrade(engine: string, logFlags: readonly string[]): Promise<voi
     const { code, stderr } = await command("upgrade", "finish");
     assert.equal(code, 0, stderr);
   });
-  assert.match((await command("status", "--json")).stdout, valuesOnDisk);
   await step("n3 restarted", restart(2, main));
+  // A leader switches references on at its next tick after the finish.
+  assert.match((await command("status", "--json")).stdout, valuesOnDisk);
   await step("workers of both versions at level 3", mixWorkers("after"));
   await step("a run that goes back", () => playMixedRewind(released, cluster.node(0).address));
   for (const player of players) await player[Symbol.asyncDispose]();

@@ -92,6 +92,24 @@ suite("the value stream", () => {
     assert.ok(received(c).includes(first));
   });
 
+  test("a lagging replica keeps its packs over a restart, and gets the values of its log again", async () => {
+    const { world, cluster, c, set } = await filled();
+    await set([count]);
+    await cluster.result(must(c.node).checkpoint());
+    c.end("kill");
+    await set(upTo(count).map((number) => count + 1 + number));
+    c.start();
+    await withLimits({ valueBlockBytes: valueBytes }, () =>
+      cluster.until("some packs have arrived", () => received(c).length > 5),
+    );
+    c.end("powerLoss");
+    const [first = ""] = received(c);
+    c.start();
+    await cluster.settle();
+    await world.pass(2_000);
+    assert.ok(received(c).includes(first));
+  });
+
   test("refuses to resume with an older checkpoint, which may need other values", async () => {
     const { world, cluster, a, b, c } = await halfReceived();
     for (const { name } of [a, b]) world.network.partitionOneWay(name, c.name);

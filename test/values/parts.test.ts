@@ -116,6 +116,29 @@ suite("the formats of values", () => {
     );
   });
 
+  test("the index has the later entry if Raft has overwritten one in the same segment", () => {
+    const entries = new EntryIndex();
+    for (const [place, index] of [1, 2, 3, 2].entries()) entries.put(index, 1, 100 * place);
+    entries.dropTo(2);
+    const map = new FileMap([], () => entries, new SimulatedClock());
+    Object.assign(map.shareOf(0, 1) ?? {}, { durableBytes: 1 });
+    const index = map.release(1, 4_096).unwrittenIndex;
+    assert.deepEqual(
+      [1, 2, 3].map((position) => index?.find(at(position))),
+      [56, 356, undefined],
+    );
+  });
+
+  test("a reloaded state finds no cached value of the last, whose positions may be reused", async () => {
+    const { values } = (await ValueWorld.open()).node;
+    const [lost, reused] = [at(9), { ...at(9), checksum: 1 }];
+    const before = values.newState(1);
+    before.offer(lost, Buffer.alloc(lost.length));
+    assert.ok(before.isCached(lost));
+    before.close();
+    assert.equal(values.newState(1).cached(reused), undefined);
+  });
+
   test("only the result of a call leaves a run's row", () => {
     const call = '{"type":"step","name":"a","occurrence":1,"atMs":5,"event":"done"';
     assert.equal(
