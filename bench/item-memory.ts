@@ -4,7 +4,6 @@
  *
  *     node --import tsx bench/item-memory.ts [--count 100000]
  */
-import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { type Truba, connect } from "../src/index.ts";
@@ -25,8 +24,6 @@ const items: Readonly<Record<string, (db: Truba, index: number) => Promise<unkno
   record: (db, index) => db.records().set(`id${index}`, value),
   "record that expires": (db, index) => db.records().set(`id${index}`, value, { expiry: "1h" }),
   session: (db) => db.sessions("kind").new(value),
-  // The input of a run stays in memory.
-  "run with a short input": (db) => db.workflows("flow").start(1, { id: randomUUID() }),
 };
 
 for (const [name, add] of Object.entries(items)) {
