@@ -130,7 +130,7 @@ suite("the formats of values", () => {
   });
 
   test("a reloaded state finds no cached value of the last, whose positions may be reused", async () => {
-    const { values } = (await ValueWorld.open()).node;
+    const { values } = (await ValueWorld.open({ values: { minBytes: 512 } })).node;
     const [lost, reused] = [at(9), { ...at(9), checksum: 1 }];
     const before = values.newState(1);
     before.offer(lost, Buffer.alloc(lost.length));
