@@ -157,7 +157,7 @@ export class RespReplyDecoder {
     return this.#emit(text.slice(4));
   }
 
-  /** A large value that nearly fills an internal buffer keeps it: read bytes never change there. */
+  /** Avoids a copy if the value nearly fills an internal buffer, which is never overwritten. */
   #bytesOf(start: number, end: number): Buffer {
     const buffer = this.#buffer;
     const isShared =

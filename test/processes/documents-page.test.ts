@@ -237,22 +237,14 @@ suite("the document page", { skip: notBuilt || noChromium }, () => {
     await page.getByRole("tree").focus();
     await page.keyboard.press("End");
     assert.ok((await page.getByRole("treeitem").count()) < 120);
-    const costOfChanges = async (on: typeof page, name: string): Promise<number> => {
-      const busyMs = await processorTimeOf(on);
-      for (let i = 0; i < 10; i++)
-        await a.patch([{ op: "replace", path: "/part4/user-14999/i", value: -i }], name);
-      await shows(on, "Final transactions", "-9");
-      return busyMs();
-    };
-    const bigMs = await costOfChanges(page, "big");
+    const busyMs = await processorTimeOf(page);
+    for (let i = 0; i < 10; i++)
+      await a.patch([{ op: "replace", path: "/part4/user-14999/i", value: -i }], "big");
+    await shows(page, "Final transactions", "-9");
+    const usedMs = await busyMs();
+    assert.ok(usedMs < 1_000, `ten changes have kept the page busy for ${usedMs} ms`);
     await shoot(page, "documents-big");
     await closePage(page);
-    await a.patch([{ op: "add", path: "/part4", value: { "user-14999": { i: 1 } } }], "small");
-    const small = await follow(browser, a, undefined, "small");
-    await row(small, "part4").waitFor();
-    const smallMs = await costOfChanges(small, "small");
-    assert.ok(bigMs < 20 * smallMs, `ten changes took ${bigMs} ms; in a small document ${smallMs}`);
-    await closePage(small);
   });
 
   test("the tree, the history and the patch form can be operated by keyboard alone", async () => {

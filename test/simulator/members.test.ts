@@ -6,5 +6,5 @@ import { runMemberSeed } from "../../simulator/members/member-run.ts";
 test("a recovered node that becomes the only member recycles its log segments", async () => {
   const { violation, recoveries } = await runMemberSeed(1_798_570_052);
   assert.equal(violation, undefined);
-  assert.ok(recoveries > 0, "the seed must include a recovery");
+  assert.equal(recoveries, 1);
 });
