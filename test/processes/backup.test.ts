@@ -12,6 +12,7 @@ import { PostgresServer, noPostgres } from "../postgres/postgres-server.ts";
 import { sameDigests } from "./fixtures/cluster-rounds.ts";
 import { ProcessCluster } from "./fixtures/cluster.ts";
 import { eventually } from "./fixtures/eventually.ts";
+import { FaultShim, noShim } from "./fixtures/fault-shim.ts";
 import { fingerprint } from "./fixtures/log-damage.ts";
 import {
   type Ended,
@@ -236,6 +237,31 @@ suite("backups", { skip: notBuilt, concurrency: 2 }, () => {
       for (const partial of others()) await fails(["backup", "verify", partial], /is truncated/);
     }
   });
+
+  test(
+    "a backup continues short writes, and fails if one sync does",
+    { skip: noShim },
+    async () => {
+      await using server = await ServerProcess.start();
+      // Two syncs run beside the writes, and a third follows them.
+      await fillNode(server, 220);
+      const [shim, file] = [new FaultShim(dirname(place())), place()];
+      const words = ["backup", file, "--address", server.address];
+      const { environment } = shim;
+      fs.writeFileSync(file, "yesterday");
+      for (const skip of [0, 1, 2]) {
+        shim.set([{ call: "fdatasync", skip, times: 1, fault: "EIO", part: ".partial" }]);
+        const { code, stderr } = await run(words, { environment });
+        assert.match(stderr, /^truba: .*EIO.*\n$/m);
+        assert.deepEqual([code, fs.readdirSync(dirname(file))], [1, ["x"]]);
+        assert.equal(fs.readFileSync(file, "utf8"), "yesterday");
+      }
+      shim.set([{ call: "write", times: 200, fault: "short", part: ".partial" }]);
+      await succeeds(words, { environment });
+      assert.match(shim.done.at(-1) ?? "", /^write short/);
+      await assertRestores(file, { tasks: 220 });
+    },
+  );
 
   test("after kill -9 of a restore, no node starts on the directory until it is repeated", async () => {
     const file = await filledBackup(100);

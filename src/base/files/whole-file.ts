@@ -42,7 +42,8 @@ async function writeAll(file: fs.FileHandle, chunks: AsyncIterable<Uint8Array>):
   let unsyncedBytes = 0;
   let syncing = Promise.resolve();
   for await (const chunk of chunks) {
-    await file.appendFile(chunk);
+    // `appendFile` would divide a block into several calls.
+    for (let at = 0; at < chunk.length;) at += (await file.write(chunk, at)).bytesWritten;
     unsyncedBytes += chunk.length;
     if (unsyncedBytes < limits.backupSyncEveryBytes) continue;
     await syncing;
