@@ -7,6 +7,7 @@
  *      9  u24  length of the value
  *     12  u32  checksum of the value
  */
+import { assert } from "../base/assert.ts";
 
 export const referenceBytes = 16;
 
@@ -40,12 +41,20 @@ export function isReference(value: Value): value is Reference {
 /** Reads the reference that ends at `end`. */
 export function referenceBefore(buffer: Buffer, end: number): Reference {
   const at = end - referenceBytes;
+  assert(at >= 0, "a reference must lie within its buffer");
   return {
-    position: buffer.readUIntLE(at, 6),
-    offset: buffer.readUIntLE(at + 6, 3),
-    length: buffer.readUIntLE(at + 9, 3),
+    position: uint24At(buffer, at) + uint24At(buffer, at + 3) * 2 ** 24,
+    offset: uint24At(buffer, at + 6),
+    length: uint24At(buffer, at + 9),
     checksum: buffer.readUInt32LE(at + 12),
   };
+}
+
+/** `readUIntLE` is slow, and a backup reads each reference several times. */
+function uint24At(buffer: Buffer, at: number): number {
+  return (
+    (buffer[at] as number) | ((buffer[at + 1] as number) << 8) | ((buffer[at + 2] as number) << 16)
+  );
 }
 
 export function writeReference(buffer: Buffer, at: number, reference: Reference): void {

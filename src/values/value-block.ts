@@ -4,7 +4,7 @@
  *      0  reference    16  u8 1 if the value is intact    17  its bytes, or as many zeros
  */
 import { must } from "../base/assert.ts";
-import { checksum } from "../base/checksum.ts";
+import { checksum, checksumIn, checksumJoined } from "../base/checksum.ts";
 import { TrubaError } from "../base/errors.ts";
 import {
   type NodeReference,
@@ -62,6 +62,24 @@ export function decodeBlock(block: Buffer, partition: number): StreamedValue[] {
     const text = `a value of entry ${reference.position} of partition ${partition} has a wrong checksum`;
     throw new TrubaError("DATADAMAGED", text);
   });
+}
+
+/**
+ * Extends a checksum by the block, but takes that of each intact value from its reference. This
+ * saves a pass over the values, and also reveals one that has changed since it was verified.
+ */
+export function checksumWithBlock(previous: number, block: Buffer): number {
+  const view = new DataView(block.buffer, block.byteOffset, block.length);
+  let sum = previous;
+  for (const start of startsOf(block)) {
+    const reference = referenceBefore(block, start - 1);
+    sum = checksumIn(view, start - valueHeaderBytes, start, sum);
+    sum =
+      block[start - 1] === 0
+        ? checksumIn(view, start, start + reference.length, sum)
+        : checksumJoined(sum, reference);
+  }
+  return sum;
 }
 
 /** Throws TrubaError DATADAMAGED. */

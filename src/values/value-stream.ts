@@ -13,7 +13,7 @@ export async function* valueStream(
   pinned: PinnedValues,
   after: number,
 ): AsyncGenerator<Buffer, void, void> {
-  let previous: Buffer | undefined;
+  let previous: Promise<Buffer> | undefined;
   for await (const window of sortedReferences(scan, after))
     for (const references of inBatches(window, limits.valueBlockBytes)) {
       const reading = encodeBlock(references, (put) =>
@@ -23,8 +23,8 @@ export async function* valueStream(
       );
       // The caller may stop before this block is awaited.
       reading.catch(() => {});
-      if (previous !== undefined) yield previous;
-      previous = await reading;
+      if (previous !== undefined) yield await previous;
+      previous = reading;
     }
-  if (previous !== undefined) yield previous;
+  if (previous !== undefined) yield await previous;
 }

@@ -2,12 +2,18 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { withLimits } from "../../simulator/cluster/small-limits.ts";
-import { checksum } from "../../src/base/checksum.ts";
+import { checksum, checksumNext } from "../../src/base/checksum.ts";
 import { randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { hasCapacity } from "../../src/cluster/planner.ts";
+import { referenceBefore, writeReference } from "../../src/values/reference.ts";
 import { sortedReferences } from "../../src/values/sorted-references.ts";
-import { countDamaged, decodeBlock, encodeBlock } from "../../src/values/value-block.ts";
+import {
+  checksumWithBlock,
+  countDamaged,
+  decodeBlock,
+  encodeBlock,
+} from "../../src/values/value-block.ts";
 import { upTo } from "./value-world.ts";
 
 test("references in any order are sorted in bounded windows, without repeats", async () => {
@@ -44,6 +50,15 @@ test("a block has a fixed layout, and marks a value that could not be read", asy
     { reference: lost, bytes: Buffer.alloc(3), isDamaged: true },
   ]);
   assert.equal(countDamaged(block), 1);
+  assert.equal(checksumWithBlock(7, block), checksumNext(7, block));
+});
+
+test("a reference keeps the highest bits of its fields", () => {
+  const [position, offset, length] = [2 ** 48 - 2, 2 ** 24 - 3, 2 ** 24 - 4];
+  const reference = { position, offset, length, checksum: 2 ** 32 - 5 };
+  const row = Buffer.alloc(19);
+  writeReference(row, 3, reference);
+  assert.deepEqual(referenceBefore(row, row.length), reference);
 });
 
 test("a replica needs memory for its rows only, and twice its size on disk", () => {

@@ -22,6 +22,7 @@ import { limits } from "../../base/limits.ts";
 import type { InboxPush } from "../../log/inbox.ts";
 import type { ExportedPartition } from "../../partition/exported-partition.ts";
 import type { ExportedFile } from "../../state/checkpoint-transfer.ts";
+import { checksumWithBlock } from "../../values/value-block.ts";
 import { encodePage } from "./inbox-pages.ts";
 
 export const backupMagic = Buffer.from("TrubaBak", "latin1");
@@ -73,6 +74,8 @@ export interface PinnedFiles {
 }
 
 export type BackupRecord = Readonly<Record<"header" | "body", Buffer>>;
+
+type ExtendChecksum = (previous: number, body: Buffer) => number;
 
 /** A partition's checkpoint, or a document. */
 export type BackupPart = ExportedPartition | (PinnedFiles & { readonly name: string });
@@ -143,16 +146,19 @@ export function encodeRecord(kind: number, content: Buffer | string): Buffer {
   return Buffer.concat([header, body]);
 }
 
-export function checksumOf({ header, body }: BackupRecord): number {
-  return checksumNext(checksum(header.subarray(kindAt)), body);
+export function checksumOf(
+  { header, body }: BackupRecord,
+  extend: ExtendChecksum = checksumNext,
+): number {
+  return extend(checksum(header.subarray(kindAt)), body);
 }
 
-function recordOf(kind: number, content: Buffer | string): BackupRecord {
+function recordOf(kind: number, content: Buffer | string, extend?: ExtendChecksum): BackupRecord {
   const body = typeof content === "string" ? Buffer.from(content) : content;
   const header = Buffer.alloc(recordHeaderBytes);
   header.writeUInt32LE(body.length, 0);
   header[kindAt] = kind;
-  header.writeUInt32LE(checksumOf({ header, body }), 4);
+  header.writeUInt32LE(checksumOf({ header, body }, extend), 4);
   return { header, body };
 }
 
@@ -174,5 +180,6 @@ async function* recordsOf(part: BackupPart): AsyncGenerator<BackupRecord, void, 
     }
   }
   if ("values" in part)
-    for await (const block of part.values()) yield recordOf(recordKinds.values, block);
+    for await (const block of part.values())
+      yield recordOf(recordKinds.values, block, checksumWithBlock);
 }
