@@ -22,7 +22,7 @@ import {
   ServerProcess,
   TemporaryDirectory,
   anyPort,
-  run,
+  begin,
 } from "../test/processes/fixtures/program.ts";
 import { copyAndSync, numberedValues, times } from "./large-values.ts";
 import { residentBytes, spread } from "./measure.ts";
@@ -58,8 +58,9 @@ async function timed(title: string, work: () => Promise<unknown>): Promise<numbe
   return seconds;
 }
 
+/** Without the time limit of the tests, which a restore of gigabytes can exceed. */
 async function command(...words: string[]): Promise<void> {
-  const { code, stderr } = await run(words);
+  const { code, stderr } = await begin(words, { input: "" }).ended;
   assert.deepEqual([code, stderr], [0, ""]);
 }
 
