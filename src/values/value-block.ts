@@ -4,6 +4,7 @@
  *      0  reference    16  u8 1 if the value is intact    17  its bytes, or as many zeros
  */
 import { must } from "../base/assert.ts";
+import { viewOf } from "../base/bytes.ts";
 import { checksum, checksumIn, checksumJoined } from "../base/checksum.ts";
 import { TrubaError } from "../base/errors.ts";
 import {
@@ -69,7 +70,7 @@ export function decodeBlock(block: Buffer, partition: number): StreamedValue[] {
  * saves a pass over the values, and also reveals one that has changed since it was verified.
  */
 export function checksumWithBlock(previous: number, block: Buffer): number {
-  const view = new DataView(block.buffer, block.byteOffset, block.length);
+  const view = viewOf(block);
   let sum = previous;
   for (const start of startsOf(block)) {
     const reference = referenceBefore(block, start - 1);
