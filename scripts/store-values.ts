@@ -1,18 +1,20 @@
 /**
  * Writes a sample of value files: a reference in each table that has them, and values in a pack, a
  * kept segment and the log. It can also write their backup, or the dump of a database with pieces
- * and kept entries. test/values/stored.test.ts opens them.
+ * and kept entries. test/values/stored.test.ts opens them. A name with "bundles" adds a queue with
+ * bundled tasks.
  *
  *     node --import tsx scripts/store-values.ts test/stored/values-FORMAT.(json|backup|sql).gz
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
+import { withLimits } from "../simulator/cluster/small-limits.ts";
 import { must } from "../src/base/assert.ts";
 import { bytesOf } from "../test/node/backup/backup-world.ts";
 import { instance, restoreInto } from "../test/postgres/instances.ts";
 import { PostgresServer } from "../test/postgres/postgres-server.ts";
-import { ValueWorld, valueOf } from "../test/values/value-world.ts";
+import { ValueWorld, upTo, valueOf } from "../test/values/value-world.ts";
 
 /** Records 7 and 8 are written again, so that they lie in a kept and in an untrimmed entry. */
 async function dumpOf(backup: Buffer): Promise<Buffer> {
@@ -45,6 +47,17 @@ for (const number of [6, 7]) {
   await world.turnOver();
 }
 await world.set([8]);
+if (target.includes("bundles"))
+  await withLimits({ bundleAfterTasks: 0, bundleMaxTasks: 4 }, async () => {
+    await world.call("queue.create", { queue: "long", implementation: "priority" });
+    for (const number of upTo(8))
+      await world.call("queue.push", {
+        queue: "long",
+        payload: valueOf(number),
+        priority: -(number % 2),
+      });
+    await world.turnOver();
+  });
 const isFolder = target.endsWith(".json.gz");
 const backup = isFolder ? undefined : await world.clock.drive(bytesOf(world.node.backups.stream()));
 await world.clock.drive(world.host.stop());

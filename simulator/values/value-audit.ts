@@ -11,7 +11,7 @@ import { referringTables } from "../../src/machines/threshold.ts";
 import type { Node } from "../../src/node/node.ts";
 import type { Partition } from "../../src/partition/partition.ts";
 import type { Reference } from "../../src/values/reference.ts";
-import { referenceOfRow } from "../../src/values/row-values.ts";
+import { eachReferenceOfRow } from "../../src/values/row-values.ts";
 import type { DrawnLimits } from "../cluster/small-limits.ts";
 import { pick } from "../cluster/swarm.ts";
 import { Violation } from "../cluster/violation.ts";
@@ -29,6 +29,9 @@ export function drawValueLimits(seed: number): DrawnLimits {
     valueBlockBytes: pick(random, [2_000, 10_000, limits.valueBlockBytes]),
     valueWindowCount: pick(random, [100, limits.valueWindowCount]),
     storeReclaimCount: pick(random, [8, limits.storeReclaimCount]),
+    bundleAfterTasks: pick(random, [0, 0, 3, limits.bundleAfterTasks]),
+    bundleMaxTasks: pick(random, [2, 3, 8]),
+    walSparseBatchBytes: pick(random, [1, limits.walSparseBatchBytes]),
   };
 }
 
@@ -36,10 +39,9 @@ export function referencesOf({ state }: Partition): Reference[] {
   const references: Reference[] = [];
   for (const layout of referringTables) {
     const table = must(state.table(layout.id));
-    table.each((address) => {
-      const reference = referenceOfRow(table, layout, address);
-      if (reference !== undefined) references.push(reference);
-    });
+    table.each((address) =>
+      eachReferenceOfRow(table, layout, address, (each) => references.push(each)),
+    );
   }
   return references;
 }

@@ -59,8 +59,10 @@ export async function valueRun(seed: number): Promise<ValueRun> {
     valueScrubEveryMs: 5_000,
     valueCachedQueueBytes: 2_048,
   };
+  const backlog = { bundleAfterTasks: 0, bundleMaxTasks: 2 + (seed % 5), walSparseBatchBytes: 1 };
+  const drawn = { ...(seed % 3 === 0 && small), ...(seed % 2 === 0 && backlog) };
   try {
-    return await withLimits(seed % 3 === 0 ? small : {}, () => new Run(seed).play());
+    return await withLimits(drawn, () => new Run(seed).play());
   } catch (cause) {
     const text = `seed ${seed} with values on disk: ${errorText(cause)}`;
     throw new SimulationError(`${text}\n  again: npm run simulate:crash -- --seed ${seed}`, {

@@ -514,6 +514,10 @@ export const limits = {
   // Values on disk (internal)
   /** A value of at least this size stays in the log instead of in memory. */
   referenceMinBytes: 512,
+  /** A priority of a queue with more waiting tasks than this packs its new ones into bundles. */
+  bundleAfterTasks: 4_096,
+  /** Tasks in one bundle, including its head. */
+  bundleMaxTasks: 128,
   /** A block of values for a peer or a backup ends with the value that reaches this size. */
   valueBlockBytes: 1_048_576,
   /** References that a transfer or backup sorts at once, at about 50 bytes of memory each. */
@@ -553,9 +557,11 @@ export const limits = {
 
   // Log (internal)
   /** Number of live log segments, including the open one, that triggers checkpoints. */
-  checkpointSegmentsCount: 3,
+  checkpointSegmentsCount: 2,
   /** Checkpoints are deferred up to this many segments while the same rows keep being rewritten. */
   checkpointSegmentsMaxCount: 8,
+  /** A new segment is not filled with zeros if the last one's batches averaged this size. */
+  walSparseBatchBytes: 65_536,
   /** A run's event is slow to replay, so it counts as this much log towards the next checkpoint. */
   checkpointEventBytes: 512,
   /** The node warns if its log has more segments than that, and frees none for this long. */

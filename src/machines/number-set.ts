@@ -8,6 +8,9 @@ import { SortedRows } from "./sorted-rows.ts";
 /** Up to this size, a plain array uses several times less memory than `SortedRows`. */
 const arrayMaxCount = 16;
 
+/** The part of a set that a search in either direction needs. */
+export type SortedNumbers = Pick<NumberSet, "size" | "nextAbove" | "previousBelow">;
+
 export class NumberSet {
   /** The only number in the set, or 0 if the set is empty or `#more` holds the numbers. */
   #only = 0;
@@ -84,6 +87,13 @@ export class NumberSet {
     if (more === undefined) return this.#only < before ? this.#only : 0;
     if (!Array.isArray(more)) return more.below(before);
     return more.findLast((number) => number < before) ?? 0;
+  }
+
+  /** Returns the lowest of the `count` highest numbers, or 0 if the set has fewer. */
+  nthHighest(count: number): number {
+    const more = this.#more;
+    if (more === undefined) return count === 1 ? this.#only : 0;
+    return Array.isArray(more) ? (more.at(-count) ?? 0) : more.nthLast(count);
   }
 
   /** Returns up to `maxCount` of the lowest numbers. */

@@ -146,6 +146,17 @@ export class SortedRows {
     return at === block.from ? 0 : (block.cells[at - 1] as number);
   }
 
+  /** Returns the first number of the row that begins the last `count`, or 0 if there are fewer. */
+  nthLast(count: number): number {
+    let cellsCount = count * this.#width;
+    for (let index = this.#blocks.length - 1; index >= 0; index--) {
+      const { cells, from, to } = must(this.#blocks[index]);
+      if (cellsCount <= to - from) return cells[to - cellsCount] as number;
+      cellsCount -= to - from;
+    }
+    return 0;
+  }
+
   /** Returns the index of the last block that starts at or before this row, or 0 if none does. */
   #blockOf(a: number, b: number, c: number): number {
     const firsts = this.#firsts;

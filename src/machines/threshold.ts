@@ -11,6 +11,7 @@ import type { RowValues } from "../values/row-values.ts";
 import type { Machine } from "./machine.ts";
 import { type Operation, type OperationReader, operationCodes } from "./operation.ts";
 import { type Outcome, done } from "./outcome.ts";
+import { bundleReferences } from "./queues/bundle-row.ts";
 import { doneTaskReferences } from "./queues/done-tasks.ts";
 import { eventReferences } from "./queues/event-rows.ts";
 import { taskReferences } from "./queues/task-row.ts";
@@ -26,6 +27,7 @@ const tableId = 43;
 export const referringTables: readonly ReferringTable[] = [
   recordReferences,
   taskReferences,
+  bundleReferences,
   doneTaskReferences,
   eventReferences,
   sessionReferences,

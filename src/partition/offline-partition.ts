@@ -12,7 +12,7 @@ import { State } from "../state/state.ts";
 import type { Table } from "../state/table.ts";
 import type { PartitionValues } from "../values/partition-values.ts";
 import type { Reference } from "../values/reference.ts";
-import { referenceOfRow } from "../values/row-values.ts";
+import { eachReferenceOfRow } from "../values/row-values.ts";
 import { AbsentLog } from "./absent-log.ts";
 import { BatchApplier, type OwnBatches } from "./apply.ts";
 import { Checkpointer } from "./checkpointer.ts";
@@ -123,15 +123,14 @@ export class OfflinePartition {
     this.#values?.checkpointed(this.moment.position);
   }
 
-  /** Visits the reference of each row that has one, with the row's slot. */
+  /** Visits each reference, with the slot of its row. */
   eachReference(visit: (reference: Reference, slot: RowSlot) => void): void {
     for (const { table, slotOf } of this.stack.values.liveBytes > 0 ? this.stack.rowSlots() : []) {
       const layout = referringTables.find(({ id }) => id === table.id);
       if (layout === undefined) continue;
-      table.each((address) => {
-        const reference = referenceOfRow(table, layout, address);
-        if (reference !== undefined) visit(reference, slotOf(address));
-      });
+      table.each((address) =>
+        eachReferenceOfRow(table, layout, address, (each) => visit(each, slotOf(address))),
+      );
     }
   }
 }

@@ -5,12 +5,7 @@
 import { TrubaError } from "../base/errors.ts";
 import type { RunRow } from "../state/run-merge.ts";
 import type { FileMap } from "./file-map.ts";
-import {
-  type NodeReference,
-  type ReferringTable,
-  inPartition,
-  referenceBefore,
-} from "./reference.ts";
+import { type NodeReference, type ReferringTable, inPartition } from "./reference.ts";
 import type { ValueFile } from "./value-file.ts";
 
 export interface DurableRows {
@@ -24,7 +19,7 @@ export function isInterruption(error: unknown): boolean {
   return error instanceof TrubaError && error.code === "STOPPED";
 }
 
-/** `item` names the row's item, and may be called during the visit only. */
+/** `item` names the value's item, and may be called during the visit only. */
 export function eachReference(
   rows: DurableRows,
   partition: number,
@@ -34,11 +29,10 @@ export function eachReference(
   return rows.each(partition, ({ table: id, buffer, keyStart, bodyStart, bodyBytes }) => {
     const table = tables.get(id);
     const end = bodyStart + bodyBytes;
-    if (table?.hasReference(buffer, bodyStart, end) !== true) return;
-    visit(inPartition(partition, referenceBefore(buffer, end)), () =>
-      table.itemOf({
-        key: buffer.subarray(keyStart, bodyStart),
-        body: buffer.subarray(bodyStart, end),
+    table?.eachReference(buffer, bodyStart, end, (reference, index) =>
+      visit(inPartition(partition, reference), () => {
+        const key = buffer.subarray(keyStart, bodyStart);
+        return table.itemOf({ key, body: buffer.subarray(bodyStart, end) }, index);
       }),
     );
   });

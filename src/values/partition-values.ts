@@ -3,7 +3,13 @@ import { must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import type { Clock } from "../base/time/clock.ts";
-import { type Reference, inPartition, isSameReference, referenceKey } from "./reference.ts";
+import {
+  type Reference,
+  type ReferenceSpan,
+  inPartition,
+  isSameReference,
+  referenceKey,
+} from "./reference.ts";
 import type { ValueCache } from "./value-cache.ts";
 import type { ReadPurpose, ValueSink, ValueSource } from "./value-source.ts";
 import type { LoadedCheckpoint, PinnedValues, ValueStorage } from "./value-storage.ts";
@@ -52,6 +58,14 @@ export class PartitionValues implements ValueSource {
       this.#lost = reference;
     } else if (this.#lost !== undefined && isSameReference(this.#lost, reference))
       this.#lost = undefined;
+  }
+
+  maybeCountSpan(span: ReferenceSpan): boolean {
+    const { storage } = this.#parts;
+    if (storage.crossesFiles?.(this.#partition, span) === true) return false;
+    storage.count(this.#partition, span.first, span.bytes);
+    this.liveBytes += span.bytes;
+    return true;
   }
 
   offer(reference: Reference, bytes: Buffer): void {

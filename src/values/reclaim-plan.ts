@@ -21,7 +21,8 @@ export interface FileUse {
 const beginRatio = 3 / 4;
 /** It frees enough to get down to this share, because each pass reads all rows. */
 const endRatio = 5 / 8;
-const slackSegments = 2;
+/** More slack lets more values die before a pass has to copy them. */
+const slackSegments = 4;
 /** A file with less than this share of a pack joins its neighbours, which bounds their number. */
 const smallRatio = 1 / 4;
 

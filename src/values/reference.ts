@@ -1,6 +1,6 @@
 /**
  * A row refers to a large value by its place in the log entry that brought it. That place is equal
- * on all replicas, wherever each of them stores the bytes. A reference ends the body of its row:
+ * on all replicas, wherever each of them stores the bytes. Outside a bundle, it ends its row:
  *
  *      0  u48  position of the entry
  *      6  u24  offset of the value in the entry
@@ -26,12 +26,29 @@ export interface NodeReference extends Reference {
 /** The handle by which machines pass a value. Bytes of a row are valid until the row changes. */
 export type Value = Buffer | Reference;
 
-/** Declares which rows of a table end in a reference. */
+/** The lowest and highest position of some references, and the total length of their values. */
+export type ReferenceSpan = Readonly<Record<"first" | "last" | "bytes", number>>;
+
+/** `index` counts the references of one row. */
+export type ReferenceVisit = (reference: Reference, index: number) => void;
+
+/** Declares where the rows of a table have references. */
 export interface ReferringTable {
   readonly id: number;
-  hasReference(buffer: Buffer, bodyStart: number, bodyEnd: number): boolean;
-  /** Names the item of such a row in a report of damage. */
-  itemOf(row: { readonly key: Buffer; readonly body: Buffer }): string;
+  eachReference(buffer: Buffer, bodyStart: number, bodyEnd: number, visit: ReferenceVisit): void;
+  /** For rows with many references, so that a start need not count them one by one. */
+  spanOf?(view: DataView, bodyStart: number): ReferenceSpan;
+  /** Names the item of a reference in a report of damage. */
+  itemOf(row: { readonly key: Buffer; readonly body: Buffer }, index: number): string;
+}
+
+/** For a table whose rows end in one reference if they pass this test. */
+export function atEndIf(
+  hasReference: (buffer: Buffer, bodyStart: number, bodyEnd: number) => boolean,
+): ReferringTable["eachReference"] {
+  return (buffer, bodyStart, bodyEnd, visit) => {
+    if (hasReference(buffer, bodyStart, bodyEnd)) visit(referenceBefore(buffer, bodyEnd), 0);
+  };
 }
 
 export function isReference(value: Value): value is Reference {
@@ -58,10 +75,18 @@ function uint24At(buffer: Buffer, at: number): number {
 }
 
 export function writeReference(buffer: Buffer, at: number, reference: Reference): void {
-  buffer.writeUIntLE(reference.position, at, 6);
-  buffer.writeUIntLE(reference.offset, at + 6, 3);
-  buffer.writeUIntLE(reference.length, at + 9, 3);
+  setUint24At(buffer, at, reference.position % 2 ** 24);
+  setUint24At(buffer, at + 3, Math.floor(reference.position / 2 ** 24));
+  setUint24At(buffer, at + 6, reference.offset);
+  setUint24At(buffer, at + 9, reference.length);
   buffer.writeUInt32LE(reference.checksum, at + 12);
+}
+
+function setUint24At(buffer: Buffer, at: number, value: number): void {
+  assert(value < 2 ** 24, "a field of a reference must fit into 24 bits");
+  buffer[at] = value;
+  buffer[at + 1] = value >>> 8;
+  buffer[at + 2] = value >>> 16;
 }
 
 /** The bytes that a value takes in a row. */

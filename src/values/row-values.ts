@@ -7,10 +7,10 @@ import { checksum } from "../base/checksum.ts";
 import type { Table } from "../state/table.ts";
 import {
   type Reference,
+  type ReferenceVisit,
   type ReferringTable,
   type Value,
   isReference,
-  referenceBefore,
   referenceKey,
 } from "./reference.ts";
 import type { ValueSource } from "./value-source.ts";
@@ -28,6 +28,9 @@ export class RowValues {
   #position = 0;
   /** The values that the next entry compares. `undefined` if one is unreadable. */
   readonly #compared = new Map<string, Buffer | undefined>();
+  #isMoving = false;
+  readonly #gained = (reference: Reference): void => this.#count(reference, 1);
+  readonly #lost = (reference: Reference): void => this.#count(reference, -1);
 
   constructor(source: ValueSource | undefined) {
     this.#source = source;
@@ -35,14 +38,23 @@ export class RowValues {
 
   /** Counts a table's references, now and at every change. */
   track(table: Table, layout: ReferringTable): void {
-    const count = (address: number, change: 1 | -1): void => {
-      const reference = referenceOfRow(table, layout, address);
-      if (reference === undefined) return;
-      this.liveBytes += change * reference.length;
-      this.#source?.count(reference, change);
+    table.each((address) => {
+      const span = layout.spanOf?.(table.slab.view(address), table.bodyStart(address));
+      if (span !== undefined && this.#source?.maybeCountSpan(span) !== false)
+        this.liveBytes += span.bytes;
+      else eachReferenceOfRow(table, layout, address, this.#gained);
+    });
+    table.onCount = (address, change) => {
+      if (this.#isMoving) return;
+      eachReferenceOfRow(table, layout, address, change > 0 ? this.#gained : this.#lost);
     };
-    table.each((address) => count(address, 1));
-    table.onCount = count;
+  }
+
+  /** Runs a change that only moves references between rows. Their values stay in the cache. */
+  whileMoving(move: () => void): void {
+    this.#isMoving = true;
+    move();
+    this.#isMoving = false;
   }
 
   beginEntry(position: number, entry: Buffer): void {
@@ -98,17 +110,21 @@ export class RowValues {
       return other.equals(this.#entry.subarray(offset, offset + length));
     return this.#compared.get(referenceKey(value))?.equals(other) ?? mayEqual(value, other);
   }
+
+  #count(reference: Reference, change: 1 | -1): void {
+    this.liveBytes += change * reference.length;
+    this.#source?.count(reference, change);
+  }
 }
 
-export function referenceOfRow(
+export function eachReferenceOfRow(
   table: Table,
   layout: ReferringTable,
   address: number,
-): Reference | undefined {
+  visit: ReferenceVisit,
+): void {
   const buffer = table.slab.buffer(address);
-  const end = table.bodyEnd(address);
-  const hasOne = layout.hasReference(buffer, table.bodyStart(address), end);
-  return hasOne ? referenceBefore(buffer, end) : undefined;
+  layout.eachReference(buffer, table.bodyStart(address), table.bodyEnd(address), visit);
 }
 
 function mayEqual(reference: Reference, bytes: Buffer): boolean {

@@ -8,7 +8,7 @@ import { FileReader, type OtherReplicas } from "./file-reader.ts";
 import { IncomingValues } from "./incoming-values.ts";
 import { PinnedShares } from "./pinned-shares.ts";
 import { ReadQueue } from "./read-queue.ts";
-import { type NodeReference, referenceKey } from "./reference.ts";
+import { type NodeReference, type ReferenceSpan, referenceKey } from "./reference.ts";
 import { Scrub } from "./scrub.ts";
 import type { FileShare, ValueFile } from "./value-file.ts";
 import type { ValueSink } from "./value-source.ts";
@@ -72,6 +72,10 @@ export class ValueFiles implements ValueStorage {
     share.liveBytes += changedBytes;
     assert(share.liveBytes >= 0, "a file cannot lose more references than it has");
     if (share.file.isListed && changedBytes < 0) this.#diedBytes -= changedBytes;
+  }
+
+  crossesFiles(partition: number, { first, last }: ReferenceSpan): boolean {
+    return this.#shareOf(partition, first) !== this.#shareOf(partition, last);
   }
 
   forget(reference: NodeReference): void {

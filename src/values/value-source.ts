@@ -1,5 +1,5 @@
 /** The interface between a partition's machines and its referenced values. */
-import type { Reference } from "./reference.ts";
+import type { Reference, ReferenceSpan } from "./reference.ts";
 
 export interface ValueDamage {
   /** The file, the offset and the fault. */
@@ -28,6 +28,8 @@ export interface ValueSource {
    * DATADAMAGED if no file holds its entry.
    */
   count(reference: Reference, change: 1 | -1): void;
+  /** Counts the references of a loaded row at once, unless they lie in several files. */
+  maybeCountSpan(span: ReferenceSpan): boolean;
   /** Offers a new value to the cache, which copies it. */
   offer(reference: Reference, bytes: Buffer): void;
   /** The cached bytes. They are valid until the state changes or the turn ends. */

@@ -1,5 +1,5 @@
 /** Where a node's referenced values are: in its own files, or in the database that has its log. */
-import type { NodeReference } from "./reference.ts";
+import type { NodeReference, ReferenceSpan } from "./reference.ts";
 import type { ReadPurpose, ValueDamage, ValueSink } from "./value-source.ts";
 
 /** `bytes` is what the storage has returned, and is valid during the call only. */
@@ -35,6 +35,8 @@ export interface ValueStorage {
   close(partition: number): void;
   /** See `ValueSource.count`. */
   count(partition: number, position: number, changedBytes: number): void;
+  /** Absent if {@link count} does not distinguish files. Throws like it. */
+  crossesFiles?(partition: number, span: ReferenceSpan): boolean;
   /** No row has the reference any more. */
   forget(reference: NodeReference): void;
   /** A checkpoint has taken the rows that are counted now. */

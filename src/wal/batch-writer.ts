@@ -78,6 +78,8 @@ export class BatchWriter {
   readonly #mode: SyncMode;
   #batches = 0;
   #bytes = 0;
+  /** What this process has written to the active segment. */
+  #inSegment = { batches: 0, bytes: 0 };
   #maxMs = 0;
   /** Duration of each write and its sync, in seconds. */
   readonly #syncDurations = new Histogram(syncBounds);
@@ -228,7 +230,9 @@ export class BatchWriter {
    * Yields the steps that switch to the next segment. Each write is synced before the next step.
    */
   *#rotate(): Generator<DiskStep, undefined> {
-    const spare = must(this.#options.pool.take());
+    const batchBytes = this.#inSegment.bytes / Math.max(1, this.#inSegment.batches);
+    const spare = must(this.#options.pool.take(batchBytes));
+    this.#inSegment = { batches: 0, bytes: 0 };
     const old = must(this.#handle);
     this.#retiring = old;
     const oldPosition = this.#position;
@@ -331,6 +335,8 @@ export class BatchWriter {
     this.#advance(bytes);
     this.#batches += 1;
     this.#bytes += bytes;
+    this.#inSegment.batches += 1;
+    this.#inSegment.bytes += bytes;
     this.#options.onDurable(batch, place);
   }
 

@@ -4,6 +4,10 @@
  * A new segment is filled with zeros as `spare-N.tmp`, synced, and renamed `spare-N`, so log writes
  * never need to allocate space. A recycled segment is renamed, and the directory synced, before it
  * is changed or the next one is handled. So segments disappear oldest first, even on power loss.
+ *
+ * A log that keeps its segments for their values would write each byte twice that way. If its
+ * batches are large, it gets sparse files instead. The last spare then stays in the pool, and is
+ * deleted when a write runs out of space. So the open segment can still be filled.
  */
 import { must } from "../base/assert.ts";
 import { checkAfter, type Clock, nextTurn, type Timer } from "../base/time/clock.ts";
@@ -115,9 +119,12 @@ export class SegmentPool {
     this.#check();
   }
 
-  /** Removes a spare from the pool and returns its path. The caller then owns the file. */
-  take(): string | undefined {
-    const name = this.#spares.shift();
+  /**
+   * Returns the path of the next segment, if the pool has a spare. The caller then owns the file,
+   * and must sync it. `batchBytes` is the expected size of its writes. Throws file system errors.
+   */
+  take(batchBytes = 0): string | undefined {
+    const name = this.#maybeCreateSparse(batchBytes) ?? this.#spares.shift();
     if (name === undefined) return undefined;
     this.#busyUntilMs = this.#options.clock.monotonicMs() + limits.walIdleAfterMs;
     this.#wake();
@@ -150,6 +157,7 @@ export class SegmentPool {
     );
     if (isOutOfSpace(error)) {
       this.#blocked = true;
+      this.#wake();
       this.#updateLevel();
     }
     return new Promise((resolve, reject) => {
@@ -163,6 +171,7 @@ export class SegmentPool {
     if (!this.#blocked) return;
     this.#blocked = false;
     this.#updateLevel();
+    this.#wake();
   }
 
   /** Queues a segment for recycling. It must be older than all segments in use. */
@@ -257,6 +266,7 @@ export class SegmentPool {
 
   /** The maximum number of spares to keep at the moment. */
   get #sparesMax(): number {
+    if (this.#blocked) return 0;
     if (this.#level !== "enough") return sparesMaxWhenFull;
     const isBusy = this.#options.clock.monotonicMs() < this.#busyUntilMs;
     return isBusy ? limits.checkpointSegmentsMaxCount : sparesMax;
@@ -295,6 +305,7 @@ export class SegmentPool {
       await this.#remove(pathOf(this.#options.directory, must(this.#spares.pop())));
     } else if (
       this.#spares.length === 0 &&
+      !this.#blocked &&
       (this.#waiter !== undefined || this.#freeBytes() >= this.#neededBytes())
     ) {
       await this.prepare();
@@ -354,6 +365,29 @@ export class SegmentPool {
     if (!finished) return;
     files.renameSync(`${path}.tmp`, path);
     this.#offer(name);
+  }
+
+  /** A sync into a hole also writes metadata, which costs little only beside a large batch. */
+  #maybeCreateSparse(batchBytes: number): string | undefined {
+    const { files, directory, segmentBytes } = this.#options;
+    if (this.#spares.length !== 1 || batchBytes < limits.walSparseBatchBytes) return undefined;
+    // Filling the hole must not use up the reserve.
+    if (this.#freeBytes() < this.#neededBytes() + 2 * segmentBytes) return undefined;
+    const name = `${this.#newName()}.tmp`;
+    const path = pathOf(directory, name);
+    try {
+      const handle = files.openSync(path, "create");
+      try {
+        handle.writeSync(new Uint8Array(1), segmentBytes - 1);
+      } finally {
+        handle.closeSync();
+      }
+      return name;
+    } catch (error) {
+      if (!isOutOfSpace(error) && !isOutOfFiles(error)) throw error;
+      if (files.existsSync(path)) files.unlinkSync(path);
+      return undefined;
+    }
   }
 
   #offer(name: string): void {

@@ -13,6 +13,7 @@ import { MachineStack } from "../../src/machines/stack.ts";
 import type { Slab } from "../../src/state/slab.ts";
 import { State } from "../../src/state/state.ts";
 import { CheckedSlab } from "../state/checked-slab.ts";
+import { MemoryValues } from "./memory-values.ts";
 
 export type Group = { readonly group: readonly Operation[] };
 
@@ -21,6 +22,7 @@ export class BaseReplica {
   readonly slab: Slab;
   readonly state: State;
   readonly stack: MachineStack;
+  readonly values = new MemoryValues();
   /** Collects the operations of the next batch. */
   readonly writer = new OperationWriter();
   /** Whether batches are applied as format 1, which version 0.3.0 wrote. */
@@ -31,7 +33,10 @@ export class BaseReplica {
   constructor(indexSeed: number, slab: Slab = new CheckedSlab(), releasedMaxBytes = 1_048_576) {
     this.slab = slab;
     this.state = new State(indexSeed, slab);
-    this.stack = new MachineStack(this.state, this.moment, { releasedMaxBytes });
+    this.stack = new MachineStack(this.state, this.moment, {
+      releasedMaxBytes,
+      values: this.values,
+    });
   }
 
   /** Applies the collected operations as one batch. */
@@ -40,17 +45,22 @@ export class BaseReplica {
     const outcomes: Outcome[] = [];
     this.moment.position++;
     this.moment.timestamp = Math.max(this.moment.timestamp, timestamp);
+    if (this.stack.values.minBytes < Infinity)
+      this.values.entries.set(this.moment.position, Buffer.from(bytes));
+    this.stack.values.beginEntry(this.moment.position, bytes);
     for (let at = 0; at < bytes.length;) {
       at = this.#reader.open(bytes, at);
       outcomes.push(this.stack.apply(this.#reader, this.moment, this.isReleased));
     }
+    this.stack.values.endEntry();
     // Overwrites the batch, as a node does when it reuses the memory.
     bytes.fill(0xdd);
     return outcomes;
   }
 
   /** Loads all rows of another replica, as a restart from its checkpoint does. */
-  restore({ state, moment }: BaseReplica): this {
+  restore({ state, moment, values }: BaseReplica): this {
+    this.values.entries = values.entries;
     for (let id = 1; id <= 255; id++) {
       const table = state.table(id);
       table?.each((address) => {

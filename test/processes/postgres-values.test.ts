@@ -120,6 +120,20 @@ describe("values in PostgreSQL", { skip: noPostgres }, () => {
     await eventually(async () => (await bytesIn(log, "pieces")) <= 2 * storeCheckpointBytes);
   });
 
+  withRecords("bundled tasks keep their payloads when the entries are reclaimed", (first, log) =>
+    withLimits({ bundleAfterTasks: 0, bundleMaxTasks: 4 }, async () => {
+      const payloads = upTo(12).map((number) => valueOf(number));
+      for (const payload of payloads)
+        await Promise.all([first.db.queue("default").push(payload), set(first, upTo(10))]);
+      await remove(first, all);
+      await untilEntriesAreGone(log);
+      await using second = await instance(log);
+      assert.equal(second.node.values.status.liveBytes, 12_000);
+      for (const payload of payloads)
+        assert.ok(payload.equals(must(await second.db.queue("default").pop()).value));
+    }),
+  );
+
   withRecords("P7: a changed or deleted entry damages only its own values", async (_, log) => {
     await server.sql(`UPDATE ${log.schema}.entries SET batch = overlay(batch PLACING '????' FROM ${place(5)})
       WHERE ${place(5)} > 0; DELETE FROM ${log.schema}.entries WHERE ${place(15)} > 0`);

@@ -44,15 +44,31 @@ test("P10: a database with pieces and kept entries opens whole", { skip: noPostg
   assert.ok(await auditValues(it.node));
 });
 
-test("P10: a directory with value files of format 1 opens whole", async () => {
+function directoryOf(name: string): ValueWorld {
   const world = new ValueWorld();
-  const stored = sample("values-1.json.gz");
+  const stored = sample(name);
   for (const [path, base64] of JSON.parse(stored.toString()) as [string, string][]) {
     world.files.makeDirectorySync(posix.dirname(path));
     const file = world.files.openSync(path, "create");
     file.writeSync(Buffer.from(base64, "base64"), 0);
     file.closeSync();
   }
+  return world;
+}
+
+test("P10: a directory with bundles opens whole", async () => {
+  const world = directoryOf("values-bundles-1.json.gz");
+  await world.start();
+  assert.equal(world.node.partitions[0]?.state.table(46)?.count, 2);
+  const { tasks } = await world.call("queue.pop", { queue: "long", count: 9 });
+  assert.deepEqual(
+    tasks.map(({ priority, payload }) => [priority, payload]),
+    [1, 3, 5, 7, 0, 2, 4, 6].map((number) => [0 - (number % 2), valueOf(number)]),
+  );
+});
+
+test("P10: a directory with value files of format 1 opens whole", async () => {
+  const world = directoryOf("values-1.json.gz");
   assert.deepEqual(
     [/\.pack$/, /\.val$/].map((kind) => world.paths(kind).length),
     [1, 1],

@@ -23,6 +23,7 @@ import type { Table } from "../../state/table.ts";
 import {
   type ReferringTable,
   type Value,
+  atEndIf,
   isReference,
   referenceBefore,
   storedBytesOf,
@@ -44,9 +45,7 @@ const flagReference = 4;
 
 export const eventReferences: ReferringTable = {
   id: tableId,
-  // A queue's counter is shorter than any event.
-  hasReference: (buffer, bodyStart, bodyEnd) =>
-    bodyEnd - bodyStart > fixedBytes && (buffer.readUInt8(bodyStart + 1) & flagReference) !== 0,
+  eachReference: atEndIf(hasReference),
   itemOf: ({ body }) => `task ${body.readDoubleLE(6)}`,
 };
 
@@ -203,8 +202,7 @@ export class EventRows {
     };
     if ((buffer.readUInt8(body + 1) & flagDetail) === 0) return facts;
     const end = table.bodyEnd(address);
-    if (eventReferences.hasReference(buffer, body, end))
-      return { ...facts, result: referenceBefore(buffer, end) };
+    if (hasReference(buffer, body, end)) return { ...facts, result: referenceBefore(buffer, end) };
     const detail = buffer.subarray(body + detailOffset(key), end);
     if (type === "done") return { ...facts, result: detail };
     const text = detail.toString("utf8");
@@ -261,4 +259,11 @@ export class EventRows {
 
 function detailOffset(key: Buffer | undefined): number {
   return fixedBytes + (key === undefined ? 0 : 1 + key.length);
+}
+
+function hasReference(buffer: Buffer, bodyStart: number, bodyEnd: number): boolean {
+  // A queue's counter is shorter than any event.
+  return (
+    bodyEnd - bodyStart > fixedBytes && (buffer.readUInt8(bodyStart + 1) & flagReference) !== 0
+  );
 }

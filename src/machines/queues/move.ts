@@ -4,6 +4,7 @@ import { storedRefusal } from "../error-wording.ts";
 import type { Moment } from "../machine.ts";
 import type { OperationReader } from "../operation.ts";
 import { type ErrorOutcome, type QueueOutcome, errorOutcome } from "../outcome.ts";
+import { takeOut } from "./bundling.ts";
 import { dead, delayed, leased } from "./delivery-row.ts";
 import { readInt64 } from "./int64.ts";
 import { takenKeyError, taskOfKey } from "./key-rules.ts";
@@ -25,6 +26,7 @@ export function cancelTask(
   const { number, key } = readTarget(tables, queue, operation);
   const running = key === undefined ? 0 : tables.keys.leased(queue.number, key);
   if (running !== 0 && running !== number) endTask(tables, moment, running, cancelled);
+  takeOut(tables, queue, number);
   const task = tables.taskOf(queue, number);
   if (task === 0) return { kind: "queue", changed: false };
   if (tables.queueOf(task) !== queue) announce(tables, moment, queue, number, cancelled);
@@ -51,6 +53,7 @@ export function moveTask(
   const newPriority = readInt64(operation);
   const timeMs = operation.f64();
 
+  takeOut(tables, queue, number);
   const task = tables.taskOf(queue, number);
   if (task === 0 && key !== undefined) return storedRefusal("noKey", queue.name, key.toString());
   if (task === 0) return errorOutcome("NOTASK", `queue "${queue.name}" has no task ${number}`);

@@ -10,11 +10,13 @@ export interface Order {
   leave(priority: Int64, number: number): void;
   /** Returns the next task without removing it, or 0 if there is none. */
   first(): number;
+  /** For a priority without tasks, returns an empty list or `undefined`. */
+  listOf(priority: Int64): TaskList | undefined;
   /** Visits the non-empty lists in order until `visit` returns false. It must not modify them. */
   each(visit: (fifo: TaskList) => boolean): void;
 }
 
-/** The waiting tasks of one priority, sorted by number. */
+/** The waiting tasks of one priority that have rows, sorted by number. */
 export class TaskList extends NumberSet {
   readonly priority: Int64;
 

@@ -1,10 +1,12 @@
 /** The pop operation, which leases waiting tasks to a consumer. */
+import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import type { DeliveredTask } from "../../protocol/requests.ts";
 import type { Moment } from "../machine.ts";
 import type { OperationReader } from "../operation.ts";
 import { type Owner, readOwner } from "../owner.ts";
 import type { ErrorOutcome, TasksOutcome } from "../outcome.ts";
+import { openBundle } from "./bundling.ts";
 import { queueFor, readName } from "./queue-admin.ts";
 import type { QueueTables } from "./queue-tables.ts";
 import type { QueueState } from "./queue.ts";
@@ -55,6 +57,7 @@ export function popTasks(
     if (tasks.length >= startable && !mayPrefetch(tables, queue, number)) break;
     bytes += tables.tasks.payloadBytes(task);
     if (tasks.length > 0 && bytes > limits.takeMaxBytes) break;
+    openBundle(tables, number);
     tasks.push(leaseTask(tables, number, task, terms));
     if (queue.rules.keepValues)
       tables.notes.put(number, { ...tables.notes.of(number), startedAtMs: moment.timestamp });
@@ -71,7 +74,8 @@ export function popTasks(
 function readAhead({ tasks, context }: QueueTables, queue: QueueState): void {
   let bytes = 0;
   queue.walkWaiting(0, Infinity, (number) => {
-    const payload = tasks.payload(tasks.find(number));
+    const task = tasks.find(number);
+    const payload = task === 0 ? must(queue.bundledTask(number)).payload : tasks.payload(task);
     bytes += payload.length;
     return context.answers.maybeReadAhead(payload) && bytes < limits.valueReadAheadBytes;
   });

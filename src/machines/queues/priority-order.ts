@@ -26,7 +26,7 @@ export class PriorityOrder implements Order {
   }
 
   leave(priority: Int64, number: number): void {
-    const fifo = must(this.#find(priority), "the task's priority has no list");
+    const fifo = must(this.listOf(priority), "the task's priority has no list");
     fifo.delete(number);
     this.numbers.delete(number);
     if (fifo.size > 0) return;
@@ -46,20 +46,20 @@ export class PriorityOrder implements Order {
     this.#priorities.each(-Infinity, (high, low) => visit(this.#fifoAt(high, low)));
   }
 
-  #fifoAt(high: number, low: number): TaskList {
-    return must(this.#find(int64Of(this.#sign * high, this.#sign * low)));
-  }
-
-  #find(priority: Int64): TaskList | undefined {
+  listOf(priority: Int64): TaskList | undefined {
     if (this.#latest?.priority === priority) return this.#latest;
     const fifo = this.#fifos.get(priority);
     if (fifo !== undefined) this.#latest = fifo;
     return fifo;
   }
 
+  #fifoAt(high: number, low: number): TaskList {
+    return must(this.listOf(int64Of(this.#sign * high, this.#sign * low)));
+  }
+
   /** Returns the list for this priority, and creates it if needed. */
   #fifoFor(priority: Int64): TaskList {
-    const known = this.#find(priority);
+    const known = this.listOf(priority);
     if (known !== undefined) return known;
     const fifo = new TaskList(priority);
     this.#fifos.set(priority, fifo);

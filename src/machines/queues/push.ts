@@ -1,9 +1,11 @@
 /** Applies push operations. */
 import { limits } from "../../base/limits.ts";
 import type { Int64 } from "../../protocol/requests.ts";
+import { isReference } from "../../values/reference.ts";
 import type { Moment } from "../machine.ts";
-import type { OperationReader } from "../operation.ts";
+import { type OperationReader, operationCodes } from "../operation.ts";
 import { type ErrorOutcome, type PushedOutcome, errorOutcome } from "../outcome.ts";
+import { bundleNewest } from "./bundling.ts";
 import { readInt64 } from "./int64.ts";
 import { queuedTask } from "./key-rules.ts";
 import { queueFor, readName } from "./queue-admin.ts";
@@ -100,7 +102,11 @@ export function pushTask(
       key,
     };
     const isNeededSoon = queue.payloadBytes < limits.valueCachedQueueBytes;
-    tables.tasks.put(row, tables.context.values.toStore(payload, isNeededSoon));
+    const stored = tables.context.values.toStore(payload, isNeededSoon);
+    tables.tasks.put(row, stored);
+    // The task of a run gets its reply address only after this push.
+    if (isReference(stored) && operation.code !== operationCodes.queuePushForRun)
+      bundleNewest(tables, queue, row);
   }
   moment.number += count - 1;
   // Only now, so that the queue does not report that it is empty.

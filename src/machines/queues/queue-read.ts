@@ -112,24 +112,19 @@ export class QueueReader {
   }
 
   /**
-   * With several priorities, delivery order differs from number order, so the walk starts at the
-   * front and skips to `after`. If that task is no longer waiting, its position is unknown and the
-   * walk compares task numbers instead.
+   * With several priorities, delivery order differs from number order. If the task `after` is no
+   * longer waiting, its position is unknown and the walk compares task numbers instead.
    */
   #walkWaiting(queue: QueueState, after: number, visit: (number: number) => boolean): void {
     const { tasks, deliveries } = this.#tables;
+    const bundled = queue.bundledTask(after);
+    if (bundled !== undefined) return queue.resumeWalk(bundled, visit);
     const task = tasks.find(after);
     const isOwn = task !== 0 && tasks.queueOf(task) === queue.number;
-    let prioritiesCount = 0;
-    queue.order.each(() => ++prioritiesCount < 2);
-    if (prioritiesCount < 2 || !isOwn || deliveries.stateAt(deliveries.find(after)) !== waiting)
-      return queue.walkWaiting(after, Infinity, visit);
-    let isPassed = false;
-    queue.walkWaiting(0, Infinity, (number) => {
-      if (isPassed) return visit(number);
-      isPassed = number === after;
-      return true;
-    });
+    if (!isOwn || deliveries.stateAt(deliveries.find(after)) !== waiting)
+      queue.walkWaiting(after, Infinity, visit);
+    else if (tasks.isGrouped(task)) queue.resumeWalk({ number: after }, visit);
+    else queue.resumeWalk({ number: after, priority: tasks.priorityOf(task) }, visit);
   }
 
   #task(request: RequestOf<"queue.task">): ResponseOf<"queue.task"> {

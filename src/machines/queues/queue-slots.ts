@@ -5,7 +5,7 @@ import { type RowSlot, type TableSlots, slotsByKey } from "../row-slots.ts";
 import type { QueueTables } from "./queue-tables.ts";
 
 export function queueRowSlots(tables: QueueTables): TableSlots[] {
-  const { queues, tasks, done } = tables;
+  const { queues, tasks, bundles, done } = tables;
   const slots = new Map(
     tables.names.map((name) => [must(tables.named(name)).number, slotOfAscii(name)]),
   );
@@ -22,6 +22,7 @@ export function queueRowSlots(tables: QueueTables): TableSlots[] {
       slotOf: (address) => (queues.isQueue(address) ? ofQueue(queues.numberOf(address)) : "all"),
     },
     { table: tasks.table, slotOf: (address) => ofQueue(tasks.queueOf(address)) },
+    { table: bundles.table, slotOf: (address) => ofQueue(bundles.queueOf(address)) },
     slotsByKey(done.rows.table, ofTask),
     slotsByKey(tables.deliveries.table, ofTask),
     tables.replies.slots(ofTask),

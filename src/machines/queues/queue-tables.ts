@@ -6,7 +6,7 @@
  * A task's state spans its own row and its delivery row. Write the delivery row first when creating
  * a task, and remove it last when removing the task. Then the task hook always sees the state.
  */
-import { must } from "../../base/assert.ts";
+import { assert, must } from "../../base/assert.ts";
 import type { State } from "../../state/state.ts";
 import type { Moment } from "../machine.ts";
 import type { MachineContext } from "../notices.ts";
@@ -14,6 +14,8 @@ import { NumberSet, changeSet } from "../number-set.ts";
 import { Holdings } from "../owner.ts";
 import { SortedRows } from "../sorted-rows.ts";
 import { ActivityRing } from "./activity-ring.ts";
+import { BundleList } from "./bundle-list.ts";
+import { BundleRows } from "./bundle-row.ts";
 import { DedupRows } from "./dedup-rows.ts";
 import { DeliveryRows, delayed, leased, waiting } from "./delivery-row.ts";
 import { DoneTasks } from "./done-tasks.ts";
@@ -41,6 +43,7 @@ export class QueueTables {
   readonly context: MachineContext;
   readonly queues: QueueRows;
   readonly tasks: TaskRows;
+  readonly bundles: BundleRows;
   readonly deliveries: DeliveryRows;
   readonly dedup: DedupRows;
   readonly notes: NoteRows;
@@ -77,6 +80,8 @@ export class QueueTables {
   #loading = false;
   /** The number of task groups across all queues. */
   groupsCount = 0;
+  /** The number of tasks in bundles, across all queues. */
+  bundledCount = 0;
 
   constructor(state: State, moment: Moment, context: MachineContext) {
     this.#moment = moment;
@@ -84,6 +89,7 @@ export class QueueTables {
     this.activity = new ActivityRing(moment);
     this.queues = new QueueRows(state);
     this.tasks = new TaskRows(state);
+    this.bundles = new BundleRows(state);
     this.deliveries = new DeliveryRows(state);
     this.dedup = new DedupRows(state);
     this.notes = new NoteRows(state);
@@ -97,6 +103,10 @@ export class QueueTables {
     this.queues.table.onChange = (before, after) => this.#queueChanged(before, after);
     this.tasks.table.onChange = (before, after) => this.#taskChanged(before, after);
     this.deliveries.table.onChange = (before, after) => this.#deliveryChanged(before, after);
+    this.bundles.table.onChange = (before, after) => {
+      if (before !== 0) this.#indexBundle(before, -1);
+      if (after !== 0) this.#indexBundle(after, 1);
+    };
   }
 
   get totals(): QueueTotals {
@@ -115,6 +125,7 @@ export class QueueTables {
     this.activity.loaded();
     this.queues.table.each((address) => this.#queueChanged(0, address));
     this.tasks.table.each((address) => this.#taskChanged(0, address));
+    this.bundles.table.each((address) => this.#indexBundle(address, 1));
     this.deliveries.table.each((address) =>
       this.#indexDelivery(address, this.deliveries.numberOf(address)),
     );
@@ -147,7 +158,7 @@ export class QueueTables {
     return this.#latest?.number === number ? this.#latest : this.#numbered(number);
   }
 
-  /** Returns the address of a task that is in this queue or is its dead letter, otherwise 0. */
+  /** Returns the row of a task of this queue or its dead letter, or 0. A bundled one has none. */
   taskOf(queue: QueueState, number: number): number {
     const task = this.tasks.find(number);
     if (task === 0 || this.tasks.queueOf(task) === queue.number) return task;
@@ -296,6 +307,22 @@ export class QueueTables {
     }
   }
 
+  #indexBundle(bundle: number, sign: 1 | -1): void {
+    const { bundles } = this;
+    const queue = this.#numbered(bundles.queueOf(bundle));
+    const priority = bundles.priorityOf(bundle);
+    const list = queue.bundles.get(priority) ?? new BundleList(bundles);
+    list.index(bundle, sign);
+    if (list.size > 0) queue.bundles.set(priority, list);
+    else queue.bundles.delete(priority);
+    if (!this.#loading) this.activity.touch(queue);
+    const count = sign * bundles.countOf(bundle);
+    queue.counts[waiting] = queue.count(waiting) + count;
+    queue.payloadBytes += sign * bundles.payloadBytes(bundle);
+    this.bundledCount += count;
+    if (!queue.wasDeleted) this.#totals[waiting] = must(this.#totals[waiting]) + count;
+  }
+
   #isGrouped(queue: QueueState, task: number): boolean {
     return queue.groups !== undefined && this.tasks.isGrouped(task);
   }
@@ -387,6 +414,7 @@ export class QueueTables {
   }
 
   #leave(queue: QueueState, state: number, task: number, number: number): void {
+    assert(state !== waiting || this.bundles.find(number) === 0, "a head has left its bundle");
     this.activity.touch(queue);
     queue.counts[state] = queue.count(state) - 1;
     if (state === leased) queue.offeredSinceMs = this.#moment.timestamp;

@@ -1,14 +1,24 @@
 /** A queue in memory: its row, task counts and order. All can be rebuilt from the tables. */
 import type { Int64 } from "../../protocol/requests.ts";
-import { NumberSet } from "../number-set.ts";
+import { NumberSet, type SortedNumbers } from "../number-set.ts";
+import type { BundleList } from "./bundle-list.ts";
+import type { BundledTask } from "./bundle-row.ts";
 import { dead, delayed, leased, waiting } from "./delivery-row.ts";
-import type { Order } from "./order.ts";
+import type { Order, TaskList } from "./order.ts";
 import { PriorityOrder } from "./priority-order.ts";
 import type { QueueRow } from "./queue-row.ts";
 import type { QueueRules } from "./queue-rules.ts";
 import { RangeOrder } from "./range-order.ts";
 import { SingleOrder } from "./single-order.ts";
 import type { TaskGroups } from "./task-groups.ts";
+
+/** The numbers that a walk of waiting tasks visits. */
+interface Walk {
+  readonly groupedAfter: number;
+  /** The lower bound for the priority that has this place in the delivery order. */
+  readonly afterIn: (place: number) => number;
+  readonly upTo: number;
+}
 
 export class QueueState {
   readonly number: number;
@@ -28,8 +38,10 @@ export class QueueState {
   offeredSinceMs = 0;
   /** The queue's newest row in activity-ring.ts. */
   activityRow = -1;
-  /** The waiting tasks without a group. */
+  /** The waiting tasks that are in neither a group nor a bundle. */
   readonly order: Order;
+  /** The bundled tasks, by priority. No list is empty. */
+  readonly bundles = new Map<Int64, BundleList>();
   /** Created when the queue receives its first grouped task. */
   groups: TaskGroups | undefined;
   readonly #delayed = new NumberSet();
@@ -85,16 +97,24 @@ export class QueueState {
     return this.groups?.next(single, this.rules.order === "lowest") ?? single;
   }
 
+  bundledTask(number: number): BundledTask | undefined {
+    for (const list of this.bundles.values()) {
+      const task = list.find(number);
+      if (task !== undefined) return task;
+    }
+    return undefined;
+  }
+
   /** Indexes a task that has entered a state. The caller updates `counts`. */
   enter(state: number, priority: Int64, number: number): void {
     if (state === waiting) this.order.add(priority, number);
-    else this.#numbersIn(state).add(number);
+    else this.numbersIn(state).add(number);
   }
 
   /** Removes a task from the index of its previous state. The caller updates `counts`. */
   leave(state: number, priority: Int64, number: number): void {
     if (state === waiting) this.order.leave(priority, number);
-    else this.#numbersIn(state).delete(number);
+    else this.numbersIn(state).delete(number);
   }
 
   /** Returns the lowest task number in the queue, or Infinity if the queue is empty. */
@@ -115,7 +135,33 @@ export class QueueState {
    * by number.
    */
   walkWaiting(after: number, upTo: number, visit: (number: number) => boolean): void {
-    let last = after;
+    this.#walkWaiting({ groupedAfter: after, afterIn: () => after, upTo }, visit);
+  }
+
+  /** Continues a walk of all waiting tasks after this one. A grouped task needs no `priority`. */
+  resumeWalk(
+    { number, priority }: { number: number; priority?: Int64 },
+    visit: (number: number) => boolean,
+  ): void {
+    let groupedAfter = number;
+    let passedCount = 0;
+    this.order.each((list) => {
+      const bundled = this.bundles.get(list.priority)?.previousBelow(Infinity) ?? 0;
+      const highest = Math.max(list.nthHighest(1), bundled);
+      if (priority === undefined ? highest > number : list.priority === priority) return false;
+      groupedAfter = Math.max(groupedAfter, highest);
+      passedCount++;
+      return true;
+    });
+    const afterIn = (place: number): number => {
+      if (place === passedCount) return number;
+      return place < passedCount ? Infinity : 0;
+    };
+    this.#walkWaiting({ groupedAfter, afterIn, upTo: Infinity }, visit);
+  }
+
+  #walkWaiting({ groupedAfter, afterIn, upTo }: Walk, visit: (number: number) => boolean): void {
+    let last = groupedAfter;
     let proceed = true;
     const visitGrouped = (until: number): boolean => {
       this.groups?.waiting.each(last, (number) => {
@@ -125,35 +171,43 @@ export class QueueState {
       });
       return proceed;
     };
-    this.#walkUngrouped(after, upTo, (number) => visitGrouped(number) && (proceed = visit(number)));
+    const visitUngrouped = (number: number): boolean =>
+      number <= upTo && visitGrouped(number) && (proceed = visit(number));
+    let place = 0;
+    if (this.order.numbers.first <= upTo)
+      this.order.each((list) => {
+        this.#walkPriority(list, afterIn(place++), visitUngrouped);
+        return proceed;
+      });
     if (proceed) visitGrouped(upTo);
   }
 
-  #walkUngrouped(after: number, upTo: number, visit: (number: number) => boolean): void {
-    if (this.order.numbers.first > upTo) return;
-    this.order.each((fifo) => {
-      let proceed = true;
-      fifo.each(after, (number) => {
-        if (number > upTo) return false;
-        proceed = visit(number);
-        return proceed;
-      });
-      return proceed;
-    });
+  /** Visits the tasks of a list and the bundled ones of its priority, by number. */
+  #walkPriority(list: TaskList, after: number, visit: (number: number) => boolean): void {
+    const bundled = this.bundles.get(list.priority);
+    if (bundled === undefined) return void list.each(after, visit);
+    let next = bundled.nextAbove(after);
+    const visitBundled = (before: number): boolean => {
+      for (; next < before; next = bundled.nextAbove(next)) if (!visit(next)) return false;
+      return true;
+    };
+    if (list.each(after, (number) => visitBundled(number) && visit(number))) visitBundled(Infinity);
   }
 
   /** Visits a non-waiting state's tasks above `after`, by number, until `visit` returns false. */
   walk(state: number, after: number, visit: (number: number) => boolean): void {
-    this.#numbersIn(state).each(after, visit);
+    this.numbersIn(state).each(after, visit);
   }
 
-  /** The sets that together hold the tasks of a state. The caller must not change them. */
-  setsOf(state: number): NumberSet[] {
-    if (state !== waiting) return [this.#numbersIn(state)];
-    return [this.order.numbers, ...(this.groups === undefined ? [] : [this.groups.waiting])];
+  /** The sets that together hold the tasks of a state. */
+  setsOf(state: number): SortedNumbers[] {
+    if (state !== waiting) return [this.numbersIn(state)];
+    const grouped = this.groups === undefined ? [] : [this.groups.waiting];
+    return [this.order.numbers, ...grouped, ...this.bundles.values()];
   }
 
-  #numbersIn(state: number): NumberSet {
+  /** The tasks of a state other than waiting. The caller must not change the set. */
+  numbersIn(state: number): NumberSet {
     if (state === delayed) return this.#delayed;
     return state === leased ? this.#leased : this.#dead;
   }

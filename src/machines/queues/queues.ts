@@ -1,8 +1,8 @@
 /**
  * The queue state machine (docs/reference/queues-and-sessions.md#queues). Tasks are delivered by
  * priority, then by number, which is push order. When a lease expires, the task returns to its old
- * position. The table layouts are in `queue-row.ts`, `task-row.ts`, `delivery-row.ts` and
- * `*-rows.ts`; their indexes are in `queue-tables.ts`.
+ * position. The table layouts are in `queue-row.ts`, `task-row.ts`, `bundle-row.ts`,
+ * `delivery-row.ts` and `*-rows.ts`; their indexes are in `queue-tables.ts`.
  *
  * A deadline has the same effect however late it is handled. An expired task is never delivered,
  * even while its row remains. A lease stays valid until the `due` operation that ends it.
@@ -96,9 +96,9 @@ export class QueueMachine implements TimedMachine, Holder {
 
   /** The estimated heap memory of the indexes. */
   get indexBytes(): number {
-    const { totals, dedup, groupsCount, keys, done, replies } = this.#tables;
+    const { totals, dedup, groupsCount, bundledCount, keys, done, replies } = this.#tables;
     const tasks = totals.waiting + totals.delayed + totals.leased + totals.dead;
-    const sortedCount = tasks + keys.size + done.rows.table.count;
+    const sortedCount = Math.max(0, tasks - bundledCount) + keys.size + done.rows.table.count;
     return (
       sortedEntryBytes * sortedCount +
       mapEntryBytes * (dedup.table.count + replies.count + 3 * groupsCount)

@@ -47,6 +47,11 @@ export class RangeOrder implements Order {
     return place < 0 ? 0 : this.#fifoAt(place).first;
   }
 
+  listOf(priority: Int64): TaskList | undefined {
+    const place = differenceOf(priority, this.#min);
+    return this.#pages[Math.floor(place / pageCount)]?.[place % pageCount];
+  }
+
   each(visit: (fifo: TaskList) => boolean): void {
     for (let place = this.#next(-1); place >= 0; place = this.#next(place))
       if (!visit(this.#fifoAt(place))) return;

@@ -66,7 +66,7 @@ function nextDeadTasks(
   queue: QueueState,
   { after, upTo }: { after: number; upTo: number },
 ): number[] {
-  const numbers = [...queue.setsOf(dead), tables.deadLetters.get(queue.number)].flatMap((set) => {
+  const numbers = [queue.numbersIn(dead), tables.deadLetters.get(queue.number)].flatMap((set) => {
     const first: number[] = [];
     set?.each(after, (number) => {
       if (number <= upTo && isRevivable(tables, queue, number)) first.push(number);

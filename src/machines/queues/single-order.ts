@@ -17,6 +17,10 @@ export class SingleOrder implements Order {
     return this.numbers.first;
   }
 
+  listOf(): TaskList {
+    return this.numbers;
+  }
+
   each(visit: (fifo: TaskList) => boolean): void {
     if (this.numbers.size > 0) visit(this.numbers);
   }

@@ -3,6 +3,7 @@ import { limits } from "../../base/limits.ts";
 import type { Moment } from "../machine.ts";
 import type { OperationReader } from "../operation.ts";
 import type { CountOutcome, ErrorOutcome } from "../outcome.ts";
+import { openBundle } from "./bundling.ts";
 import { dead, delayed } from "./delivery-row.ts";
 import { isMissingDefault, nameText, noQueue, readName } from "./queue-admin.ts";
 import type { QueueTables } from "./queue-tables.ts";
@@ -33,7 +34,7 @@ export function purgeTasks(
   };
   if (!ofDead) queue.walkWaiting(0, upTo, collect);
   queue.walk(ofDead ? dead : delayed, 0, collect);
-  for (const number of numbers) endTask(tables, moment, number, cancelled);
+  for (const number of numbers) dropTask(tables, moment, number);
   return { kind: "count", count: numbers.length };
 }
 
@@ -57,7 +58,13 @@ export function dropTasksOfDeletedQueues(
   for (; rows < maxRows; rows++) {
     const number = tables.firstTaskOfDeletedQueue();
     if (number === undefined) break;
-    endTask(tables, moment, number, cancelled);
+    dropTask(tables, moment, number);
   }
   return rows;
+}
+
+/** A sweep reaches the head of a bundle before the tasks in it. */
+function dropTask(tables: QueueTables, moment: Moment, number: number): void {
+  openBundle(tables, number);
+  endTask(tables, moment, number, cancelled);
 }

@@ -19,6 +19,7 @@ import type { Table } from "../../state/table.ts";
 import {
   type ReferringTable,
   type Value,
+  atEndIf,
   isReference,
   referenceBefore,
   storedBytesOf,
@@ -43,8 +44,9 @@ const originBytes = 20;
 
 export const taskReferences: ReferringTable = {
   id: tableId,
-  hasReference: (buffer, bodyStart) =>
-    ((buffer[bodyStart + flagsAt] as number) & flagReference) !== 0,
+  eachReference: atEndIf(
+    (buffer, bodyStart) => ((buffer[bodyStart + flagsAt] as number) & flagReference) !== 0,
+  ),
   itemOf: ({ key }) => `task ${key.readDoubleLE()}`,
 };
 

@@ -6,7 +6,7 @@ import { limits } from "../../base/limits.ts";
 import { withoutFrames } from "../../protocol/stack.ts";
 import type { RequestOf } from "../../protocol/requests.ts";
 import type { Value } from "../../values/reference.ts";
-import type { NumberSet } from "../number-set.ts";
+import type { SortedNumbers } from "../number-set.ts";
 import { taskStates } from "./delivery-row.ts";
 import type { QueueTables } from "./queue-tables.ts";
 import type { QueueState } from "./queue.ts";
@@ -31,7 +31,7 @@ export function searchTasks(
 ): FoundTasks {
   const { match, newest = false, count, state = match === undefined ? "waiting" : "any" } = search;
   const sets = setsOf(tables, queue, state);
-  const filter = match === undefined ? undefined : new TaskFilter(tables, match);
+  const filter = match === undefined ? undefined : new TaskFilter(tables, queue, match);
   const numbers: number[] = [];
   const undecided = new Map<number, readonly Buffer[]>();
   let last = search.after || (newest ? Infinity : 0);
@@ -43,7 +43,7 @@ export function searchTasks(
     if (isSpent || numbers.length - undecided.size === count)
       return { numbers, next: last, undecided };
     last = number;
-    cost += costs.task;
+    cost += costs.task * (1 + queue.bundles.size);
     if (filter?.matches(number) === false) {
       if (filter.unread.length === 0) continue;
       undecided.set(
@@ -63,13 +63,15 @@ class TaskFilter {
   /** The last task's values that are not in memory, and so were not searched. */
   unread: Value[] = [];
   readonly #tables: QueueTables;
+  readonly #queue: QueueState;
   readonly #text: string;
   readonly #bytes: Buffer;
   /** The text as it appears inside the JSON of a task's notes. */
   readonly #escaped: Buffer;
 
-  constructor(tables: QueueTables, text: string) {
+  constructor(tables: QueueTables, queue: QueueState, text: string) {
     this.#tables = tables;
+    this.#queue = queue;
     this.#text = text;
     this.#bytes = Buffer.from(text);
     this.#escaped = Buffer.from(JSON.stringify(text).slice(1, -1));
@@ -79,6 +81,8 @@ class TaskFilter {
     const { tasks, done, events } = this.#tables;
     if (this.unread.length > 0) this.unread = [];
     const live = tasks.find(number);
+    const bundled = live === 0 ? this.#queue.bundledTask(number) : undefined;
+    if (bundled !== undefined) return this.#has(bundled.payload);
     const rows = live === 0 ? done.rows : tasks;
     const task = live || rows.find(number);
     return (
@@ -115,20 +119,20 @@ class TaskFilter {
   }
 }
 
-function setsOf(tables: QueueTables, queue: QueueState, wanted: Search["state"]): NumberSet[] {
+function setsOf(tables: QueueTables, queue: QueueState, wanted: Search["state"]): SortedNumbers[] {
   const isWanted = (state: Search["state"]): boolean => wanted === state || wanted === "any";
-  const sets: (NumberSet | undefined)[] = taskStates.flatMap((name, state) =>
+  const sets: (SortedNumbers | undefined)[] = taskStates.flatMap((name, state) =>
     isWanted(name) ? queue.setsOf(state) : [],
   );
   if (isWanted("dead")) sets.push(tables.deadLetters.get(queue.number));
   if (isWanted("done")) sets.push(tables.done.byQueue.get(queue.number));
-  return sets.filter((set): set is NumberSet => set !== undefined && set.size > 0);
+  return sets.filter((set): set is SortedNumbers => set !== undefined && set.size > 0);
 }
 
-function nextIn(sets: readonly NumberSet[], after: number): number {
+function nextIn(sets: readonly SortedNumbers[], after: number): number {
   return sets.reduce((least, set) => Math.min(least, set.nextAbove(after)), Infinity);
 }
 
-function previousIn(sets: readonly NumberSet[], before: number): number {
+function previousIn(sets: readonly SortedNumbers[], before: number): number {
   return sets.reduce((most, set) => Math.max(most, set.previousBelow(before)), 0);
 }

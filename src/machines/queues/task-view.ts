@@ -2,12 +2,13 @@
 import { assert, must } from "../../base/assert.ts";
 import { present, without } from "../../base/present.ts";
 import type { PeekedTask, QueueEvent, ResponseOf } from "../../protocol/requests.ts";
+import type { Value } from "../../values/reference.ts";
+import type { BundledTask } from "./bundle-row.ts";
 import { dead, delayed, leased, taskStates } from "./delivery-row.ts";
 import type { StoredEvent } from "./event-rows.ts";
 import type { TaskNotes } from "./note-rows.ts";
 import type { QueueTables } from "./queue-tables.ts";
 import type { QueueState } from "./queue.ts";
-import type { TaskRows } from "./task-row.ts";
 
 /** Returns `undefined` unless the task is in the queue, is its dead letter, or is done and kept. */
 export function taskView(
@@ -18,6 +19,8 @@ export function taskView(
 ): PeekedTask | undefined {
   const { tasks, deliveries, keys } = tables;
   const task = tables.taskOf(queue, number);
+  const bundled = task === 0 ? queue.bundledTask(number) : undefined;
+  if (bundled !== undefined) return bundledView(tables, bundled, previewBytes);
   if (task === 0) return doneView(tables, queue, number, previewBytes);
   const delivery = deliveries.find(number);
   // Viewed from its original queue, a dead letter is dead, with its former priority and count.
@@ -31,7 +34,7 @@ export function taskView(
     pushedAtMs: tasks.pushedAtMs(task),
     dueAtMs: state === delayed || state === leased ? deliveries.dueAt(delivery) : 0,
     expiresAtMs: tasks.expiresAtMs(task),
-    ...payloadFields(tables, tasks, task, previewBytes),
+    ...payloadFields(tables, number, tasks.payload(task), previewBytes),
     ...tasks.labelsOf(task),
     ...noteFields(tables.notes.of(number), previewBytes),
     ...(deliveries.isBlocked(delivery) && {
@@ -69,7 +72,25 @@ export function eventView(
   const task = event.type === "done" ? done.rows.find(event.task) : 0;
   if (task === 0) return view;
   const started = present({ startedAtMs: notes.of(event.task)?.startedAtMs });
-  return { ...view, ...payloadFields(tables, done.rows, task, previewBytes), ...started };
+  const payload = payloadFields(tables, event.task, done.rows.payload(task), previewBytes);
+  return { ...view, ...payload, ...started };
+}
+
+function bundledView(
+  tables: QueueTables,
+  { number, priority, pushedAtMs, payload }: BundledTask,
+  previewBytes: number | undefined,
+): PeekedTask {
+  return {
+    task: number,
+    state: "waiting",
+    priority,
+    deliveries: 0,
+    pushedAtMs,
+    dueAtMs: 0,
+    expiresAtMs: 0,
+    ...payloadFields(tables, number, payload, previewBytes),
+  };
 }
 
 function doneView(
@@ -91,7 +112,7 @@ function doneView(
     pushedAtMs: rows.pushedAtMs(task),
     dueAtMs: 0,
     expiresAtMs: 0,
-    ...payloadFields(tables, rows, task, previewBytes),
+    ...payloadFields(tables, number, rows.payload(task), previewBytes),
     ...rows.labelsOf(task),
     ...noteFields(notes.of(number), previewBytes),
     endedAtMs: end.atMs,
@@ -101,12 +122,11 @@ function doneView(
 
 function payloadFields(
   { context }: QueueTables,
-  rows: TaskRows,
-  task: number,
+  number: number,
+  whole: Value,
   previewBytes: number | undefined,
 ) {
-  const whole = rows.payload(task);
-  const payload = context.answers.copy(whole, "task", rows.numberOf(task), previewBytes);
+  const payload = context.answers.copy(whole, "task", number, previewBytes);
   return previewBytes === undefined ? { payload } : { payload, payloadBytes: whole.length };
 }
 

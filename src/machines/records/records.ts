@@ -22,6 +22,7 @@ import {
   type Reference,
   type ReferringTable,
   type Value,
+  atEndIf,
   isReference,
   referenceBefore,
   referenceBytes,
@@ -55,7 +56,7 @@ const counterMaxBytes = 20;
 
 export const recordReferences: ReferringTable = {
   id: tableId,
-  hasReference: (buffer, bodyStart) => (buffer[bodyStart + 7] as number) >= 0x80,
+  eachReference: atEndIf((buffer, bodyStart) => (buffer[bodyStart + 7] as number) >= 0x80),
   itemOf({ key, body }) {
     const start = bodyHeaderBytes + 2;
     const whole = isHashedKey(key, 0, key.length)

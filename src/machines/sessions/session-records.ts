@@ -12,6 +12,7 @@ import type { State } from "../../state/state.ts";
 import {
   type ReferringTable,
   type Value,
+  atEndIf,
   isReference,
   referenceBefore,
   referenceBytes,
@@ -28,7 +29,7 @@ const noSummary: Buffer = Buffer.alloc(0);
 
 export const sessionReferences: ReferringTable = {
   id: 44,
-  hasReference: () => true,
+  eachReference: atEndIf(() => true),
   itemOf: ({ key }) => `session or run ${sessionIdText(key.readDoubleLE(), "…")}`,
 };
 
