@@ -196,7 +196,7 @@ export class SimulatedConnection implements Connection {
       const taken = first.subarray(0, this.#windowBytes);
       if (taken.length === first.length) this.#out.shift();
       else this.#out[0] = first.subarray(taken.length);
-      this.#kernel.push(taken);
+      this.#kernel.push(Buffer.from(taken));
       this.#windowBytes -= taken.length;
       this.#outBytes -= taken.length;
     }

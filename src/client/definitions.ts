@@ -17,7 +17,7 @@ import {
 import { type Duration, optionalMs } from "./duration.ts";
 import { nameGiven, type NamesOf, optionsOf } from "./options.ts";
 import { policiesOf, policyOptionNames, type Rate } from "./queues/queue-policies.ts";
-import { rawValues, SchemaValues, type ValueCodec } from "./values.ts";
+import { rawValues, SchemaValues, type ValueCodec, acceptAll } from "./values.ts";
 
 /** The input type of a definition without a schema: bytes, text, or a value stored as JSON. */
 export type RawIn = Uint8Array | string | number | boolean | null | object;
@@ -36,8 +36,7 @@ export type OutOf<S extends SchemaOrNone> = "~standard" extends keyof S
  * @example const emailQueue = queue("emails", { schema: json<{ to: string }>() });
  */
 export function json<T = unknown>(): StandardSchemaV1<T, T> {
-  const validate = (value: unknown) => ({ value: value as T });
-  return { "~standard": { version: 1, vendor: "truba", validate } };
+  return { "~standard": { version: 1, vendor: "truba", validate: acceptAll } };
 }
 
 /** Settings of a queue, for {@link queue}. */

@@ -82,6 +82,11 @@ export function readable<Facts extends object>(
   return facts as Facts & ReadableValue;
 }
 
+/** The check of `json()`. It needs no parsed copy of a value that is being written. */
+export function acceptAll<T>(value: unknown): StandardSchemaV1.Result<T> {
+  return { value: value as T };
+}
+
 /** JSON checked by a schema (https://standardschema.dev); `name` appears in error messages. */
 export class SchemaValues<In, Out> implements ValueCodec<In, Out> {
   readonly #schema: StandardSchemaV1<In, Out>;
@@ -94,6 +99,7 @@ export class SchemaValues<In, Out> implements ValueCodec<In, Out> {
 
   encode(value: In, toBytes = ownBytes, isResult = false): Uint8Array | Promise<Uint8Array> {
     const text = jsonText(value, `the value of ${this.#name}`, isResult);
+    if (this.#schema["~standard"].validate === acceptAll) return toBytes(text);
     const checked = this.check(JSON.parse(text));
     if (checked instanceof Promise) return checked.then(() => toBytes(text));
     return toBytes(text);

@@ -149,7 +149,11 @@ export class TurnLoop {
     try {
       const holds = this.#holdsBatches;
       if (!holds && !(this.#store ?? this.#logs).busy) {
-        for (const partition of partitions) if (partition.gathered) partition.seal();
+        for (const partition of partitions) {
+          if (!partition.gathered) continue;
+          partition.waiters.popBeforeSeal();
+          partition.seal();
+        }
         this.#mayHold = this.#isTicking;
       }
       if (!this.#logs.busy && guest?.gathered === true) guest.seal();

@@ -249,6 +249,15 @@ export class Waiters implements OutcomeSink {
     this.#setDue();
   }
 
+  /**
+   * Adds the pops for new credit to the open batch, so that a worker's acknowledgements and its
+   * next pop share an entry. They come last, so they find the tasks that the batch gives back.
+   */
+  popBeforeSeal(): void {
+    for (const waitQueue of this.#pending)
+      if ("queue" in waitQueue.source) this.#serve(waitQueue, this.#partition.time.now());
+  }
+
   /** Records that another node's pop received `count` tasks. */
   poppedElsewhere(queue: string, count: number): void {
     this.#share.poppedElsewhere(queue, { count, ready: this.#local.work.readyCount(queue) });

@@ -38,6 +38,7 @@ export class RespReplyDecoder {
   workBytes = 0;
 
   #buffer: Buffer = emptyBuffer;
+  #reused: Buffer | undefined;
   /** False while the buffer is a pushed chunk. */
   #isInternal = false;
   /** The number of valid bytes in the buffer. */
@@ -118,6 +119,10 @@ export class RespReplyDecoder {
     const start = this.#at + 1;
     this.#at = newline + 1;
     if (number >= 0 && type === ":") return this.#emit(number);
+    if (number >= 0 && type === "*") return this.#openAggregate("array", number);
+    if (number >= 0 && type === "%") return this.#openAggregate("map", number);
+    if (newline === start + 2)
+      return this.#readLine(type, String.fromCharCode(this.#buffer[start] ?? 0));
     return this.#readLine(type, this.#buffer.toString("utf8", start, newline - 1));
   }
 
@@ -157,7 +162,7 @@ export class RespReplyDecoder {
     return this.#emit(text.slice(4));
   }
 
-  /** Avoids a copy if the value nearly fills an internal buffer, which is never overwritten. */
+  /** Avoids a copy if the value nearly fills a large internal buffer, which is never reused. */
   #bytesOf(start: number, end: number): Buffer {
     const buffer = this.#buffer;
     const isShared =
@@ -221,9 +226,10 @@ export class RespReplyDecoder {
     return this.#fail(`${shown(line)} is not a valid double`);
   }
 
-  #openAggregate(kind: RespAggregate["kind"], line: string): ReplyProgress {
-    const count = parseCount(line);
-    if (count < 0) return this.#fail(`${shown(line)} is not a valid element count`);
+  #openAggregate(kind: RespAggregate["kind"], line: string | number): ReplyProgress {
+    const count = typeof line === "number" ? line : parseCount(line);
+    if (count < 0 || count >= 1e10)
+      return this.#fail(`${shown(line)} is not a valid element count`);
     if (this.#open.length === limits.respReplyMaxDepth) {
       return this.#fail(`the reply is nested deeper than ${limits.respReplyMaxDepth} levels`);
     }
@@ -247,7 +253,7 @@ export class RespReplyDecoder {
   #append(chunk: Uint8Array): void {
     if (this.#limit + chunk.length > this.#buffer.length) {
       const rest = this.#limit - this.#at;
-      const larger = Buffer.allocUnsafeSlow((rest + chunk.length) * 2 + this.#awaitedBytes);
+      const larger = this.#bufferFor(rest + chunk.length);
       this.#buffer.copy(larger, 0, this.#at, this.#limit);
       this.workBytes += rest;
       this.#buffer = larger;
@@ -259,6 +265,13 @@ export class RespReplyDecoder {
     this.#buffer.set(chunk, this.#limit);
     this.workBytes += chunk.length;
     this.#limit += chunk.length;
+  }
+
+  /** Most chunks end inside a small value, and are joined in one buffer that no value shares. */
+  #bufferFor(bytes: number): Buffer {
+    if (bytes + this.#awaitedBytes > sharedMinBytes)
+      return Buffer.allocUnsafeSlow(2 * bytes + this.#awaitedBytes);
+    return (this.#reused ??= Buffer.allocUnsafeSlow(sharedMinBytes));
   }
 
   #fail(text: string): ReplyProgress {

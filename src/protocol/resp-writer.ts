@@ -10,6 +10,9 @@ import { assert } from "../base/assert.ts";
 import { limits } from "../base/limits.ts";
 import type { Connection } from "../base/network/network.ts";
 
+/** A smaller value is cheap as text, and would keep a chunk of Node's buffer pool alive. */
+const partMinBytes = 4_096;
+
 export class RespWriter {
   /** Whether the client asked for RESP3 (HELLO 3). */
   resp3 = false;
@@ -73,6 +76,7 @@ export class RespWriter {
 
   /** Like {@link bulk}, without a copy. The bytes must not change any more. */
   ownedBulk(bytes: Buffer): void {
+    if (bytes.length < partMinBytes) return this.bulk(bytes, 0, bytes.length);
     this.#text += `$${bytes.length}\r\n`;
     this.#endText();
     this.#parts.push(bytes);

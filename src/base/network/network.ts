@@ -57,7 +57,10 @@ export interface Connection {
   bind(events: ConnectionEvents): void;
   /** Sends latin1 text, which is cheapest for short replies. Ignored after `end` and `destroy`. */
   writeText(text: string): void;
-  /** Sends bytes and takes ownership of them. Ignored after `end` and `destroy`. */
+  /**
+   * Sends bytes, which must not change until {@link bufferedBytes} is 0. Ignored after `end` and
+   * `destroy`.
+   */
   writeBytes(bytes: Uint8Array): void;
   /** Buffers writes until `uncork`, so that they are sent in one system call. */
   cork(): void;

@@ -1,5 +1,6 @@
 /** A task that a client holds: its state, lease and abort signal. */
 import { TrubaError } from "../../base/errors.ts";
+import type { Placed } from "../../base/placed-set.ts";
 import type { DeliveredTask, Int64 } from "../../protocol/requests.ts";
 import type { Loss } from "../channel.ts";
 
@@ -18,7 +19,7 @@ export interface TaskHolder {
   mayStart(): void;
 }
 
-export class HeldTask {
+export class HeldTask implements Placed {
   readonly task: number;
   readonly lease: number;
   readonly priority: Int64;
@@ -35,6 +36,7 @@ export class HeldTask {
   /** The duration of the lease or its last extension, and when it was first checked (monotonic). */
   grantedMs: number;
   seenMs: number | undefined;
+  place = 0;
   fate: TaskFate = "held";
   /** True while the task is prefetched. It is given back if half of its lease passes first. */
   buffered: boolean;

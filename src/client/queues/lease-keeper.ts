@@ -7,6 +7,7 @@
 import type { Timer } from "../../base/time/clock.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
+import { PlacedSet } from "../../base/placed-set.ts";
 import { reasonOf } from "../../protocol/reason.ts";
 import type { DeliveredTask, Lease, RequestOf } from "../../protocol/requests.ts";
 import { type Caller, isNodeFull, isUnstorable } from "../caller.ts";
@@ -44,7 +45,7 @@ export class LeaseKeeper {
   readonly queue: string;
   readonly ends: TaskEnds;
   readonly caller: Caller;
-  readonly #held = new Set<HeldTask>();
+  readonly #held = new PlacedSet<HeldTask>();
   readonly #reclaims: Reclaims<HeldTask>;
   /** The last loss of the connection that holds all tasks. */
   #lastLoss: Loss | undefined;

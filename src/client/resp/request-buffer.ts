@@ -2,8 +2,11 @@
  * Buffers RESP requests (arrays of bulk strings), so that one event loop turn causes one write.
  * Only the TCP channel uses it, so it may depend on Node.
  */
+import { assert } from "../../base/assert.ts";
 
 const slabBytes = 65_536;
+/** A larger slab is used up and released, so that one burst does not hold memory forever. */
+const reusedMaxBytes = 1_048_576;
 const dollar = 0x24;
 const star = 0x2a;
 const carriageReturn = 0x0d;
@@ -77,11 +80,17 @@ export class RequestBuffer {
     this.#at = this.#start + bytes;
   }
 
-  /** The bytes written since the last call. The caller owns them. */
+  /** The bytes written since the last call. They stay unchanged until {@link reuse}. */
   take(): Buffer {
     const taken = this.#slab.subarray(this.#start, this.#at);
     this.#start = this.#at;
     return taken;
+  }
+
+  /** Call it after {@link take}, once nothing needs any of the taken bytes. */
+  reuse(): void {
+    assert(this.bytes === 0, "a request has not been taken");
+    if (this.#slab.length <= reusedMaxBytes) this.#start = this.#at = 0;
   }
 
   #header(length: number): void {

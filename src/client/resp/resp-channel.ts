@@ -231,7 +231,8 @@ export class RespChannel implements Channel {
     const lease = leaseMs === undefined ? [] : ["LEASE", secondsText(leaseMs)];
     const tooLate = (tasks: readonly DeliveredTask[]): void => giveBackTasks(this, queue, tasks);
     const words = ["QUEUE.SUBSCRIBE", queue, ...lease];
-    return this.#subscribe({ words, queue, name, credit, ahead, sink, tooLate });
+    const newerWords = ["COMPACT", ...(name ? ["NAME", name] : [])];
+    return this.#subscribe({ words, newerWords, queue, credit, ahead, sink, tooLate });
   }
 
   sessions(demand: SessionDemand, sink: SubscriptionSink<DeliveredSession>): RespSubscription {

@@ -323,7 +323,9 @@ export class RespLink {
   /** Sends the buffered requests now, instead of at the end of the turn. */
   flush(): void {
     this.#sendingSoon = false;
-    if (this.#open && this.out.bytes > 0) this.#connection.writeBytes(this.out.take());
+    if (!this.#open || this.out.bytes === 0) return;
+    this.#connection.writeBytes(this.out.take());
+    if (this.#connection.bufferedBytes === 0) this.out.reuse();
   }
 
   #onData(chunk: Uint8Array): void {

@@ -40,7 +40,16 @@ export function documentResponseIn(reply: RespReply): object {
 /** The items that a subscription pushed. Throws TrubaError BADANSWER. */
 export function itemsIn(reply: RespReply | undefined): object[] {
   if (!Array.isArray(reply)) throw badAnswer("an array", reply);
-  return reply.map(responseIn);
+  return reply.map((item) => (Array.isArray(item) ? compactTaskIn(item) : responseIn(item)));
+}
+
+/** See COMPACT of QUEUE.SUBSCRIBE. */
+function compactTaskIn(fields: readonly RespReply[]): object {
+  const [task, lease, priority, deliveries, pushedAtMs, leaseEndsAtMs, payload, leaseMs, more] =
+    fields;
+  if (!isBytes(payload)) throw badAnswer("a payload", payload);
+  const plain = { task, lease, priority, deliveries, pushedAtMs, leaseEndsAtMs, payload, leaseMs };
+  return more === undefined ? plain : Object.assign(plain, responseIn(more));
 }
 
 /** Decodes a bulk string or a simple string. */

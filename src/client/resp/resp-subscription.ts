@@ -20,8 +20,8 @@ export interface RespSubscriptionParts {
   readonly words: readonly string[];
   /** The queue, for a subscription to tasks or events. */
   readonly queue?: string;
-  /** See `TaskDemand.name`. */
-  readonly name?: string | undefined;
+  /** Options of the command that are left out below feature level 3. */
+  readonly newerWords?: readonly string[];
   /** Absent for a document, which needs none. */
   readonly credit?: number;
   readonly ahead?: number | undefined;
@@ -67,11 +67,11 @@ export class RespSubscription implements Subscription, Unsent {
   /** Subscribes over a connection. The channel reports the loss of that connection. */
   send(link: RespLink): void {
     if (this.#state !== "open") return;
-    const { words, credit, name } = this.#parts;
-    const named = name && (link.heartbeat?.level ?? 1) >= 3 ? ["NAME", name] : [];
+    const { words, credit, newerWords = [] } = this.#parts;
+    const options = (link.heartbeat?.level ?? 1) >= 3 ? newerWords : [];
     this.#link = link;
     link.write(
-      credit === undefined ? words : [...words, ...named, "CREDIT", ...this.#takeCredit()],
+      credit === undefined ? words : [...words, ...options, "CREDIT", ...this.#takeCredit()],
     );
     link.expect({ reply: (value) => this.#opened(link, value) });
   }

@@ -78,7 +78,11 @@ function subscribe(parts: SubscribeParts): Command {
     return [parsed, credit];
   };
   const open = (client: RespClient, parsed: ParsedRequest, credit: number): number =>
-    client.subscriptions.open(pushes, (sink) => parts.begin(parsed, credit, client, sink));
+    client.subscriptions.open(
+      pushes,
+      (sink) => parts.begin(parsed, credit, client, sink),
+      parsed["compact"] === true,
+    );
   return {
     ...facts,
     kind: "plain",
@@ -212,6 +216,12 @@ export const subscriptionCommands: readonly Command[] = [
         type: "text",
         word: "NAME",
         help: "a name for the list of the queue's workers",
+      },
+      {
+        name: "compact",
+        type: "flag",
+        word: "COMPACT",
+        help: "push each task as an array: task, lease, priority, deliveries, pushedAtMs, leaseEndsAtMs, payload, leaseMs, and a map of further fields if it has any",
       },
     ],
     help: "Subscribe to a queue. Leased tasks are pushed as `>3 truba.tasks id tasks`; the last push is `>4 truba.ended id code text`. RESP3 only.",

@@ -3,6 +3,7 @@ import { assert } from "../../base/assert.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { isBytes } from "../../base/realm.ts";
 import { documentJsonFields, documentListFields } from "../../protocol/document-fields.ts";
+import type { DeliveredTask } from "../../protocol/requests.ts";
 import type { RespWriter } from "../../protocol/resp-writer.ts";
 
 export function writeResponse(value: unknown, reply: RespWriter): void {
@@ -42,6 +43,25 @@ function writeMap(value: Readonly<Record<string, unknown>>, reply: RespWriter): 
     if (field === undefined) continue;
     reply.bulkText(name);
     writeResponse(field, reply);
+  }
+}
+
+/** Writes each task as an array, without field names; see COMPACT of QUEUE.SUBSCRIBE. */
+export function writeCompactTasks(tasks: readonly DeliveredTask[], reply: RespWriter): void {
+  reply.array(tasks.length);
+  for (const task of tasks) {
+    const { group, traceparent, key } = task;
+    const hasLabels = (group ?? traceparent ?? key) !== undefined;
+    reply.array(hasLabels ? 9 : 8);
+    reply.integer(task.task);
+    reply.integer(task.lease);
+    reply.integer(task.priority);
+    reply.integer(task.deliveries);
+    reply.integer(task.pushedAtMs);
+    writeResponse(task.leaseEndsAtMs, reply);
+    reply.ownedBulk(asBuffer(task.payload));
+    writeResponse(task.leaseMs, reply);
+    if (hasLabels) writeMap({ group, traceparent, key }, reply);
   }
 }
 

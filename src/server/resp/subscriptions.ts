@@ -20,9 +20,10 @@ import { limits } from "../../base/limits.ts";
 import type { DocumentListener, DocumentWatch } from "../../documents/vocabulary.ts";
 import type { ItemsSink, TakeSubscription } from "../../node/work-dispatcher.ts";
 import type { Notice } from "../../protocol/notice.ts";
+import type { DeliveredTask } from "../../protocol/requests.ts";
 import type { RespWriter } from "../../protocol/resp-writer.ts";
 import type { ClientConnection } from "../client-connection.ts";
-import { writeDocumentAnswer, writeResponse } from "./response-writer.ts";
+import { writeCompactTasks, writeDocumentAnswer, writeResponse } from "./response-writer.ts";
 
 export type PushKind = `truba.${"tasks" | "sessions" | "events" | "result" | "output"}`;
 
@@ -49,7 +50,11 @@ export class Subscriptions {
   }
 
   /** `kind` names the pushes. Returns the id before anything is pushed. Throws TrubaError. */
-  open(kind: PushKind, begin: (sink: ItemsSink<object>) => TakeSubscription): number {
+  open(
+    kind: PushKind,
+    begin: (sink: ItemsSink<object>) => TakeSubscription,
+    isCompact = false,
+  ): number {
     const isResult = kind === "truba.result";
     const isOfRun = isResult || kind === "truba.output";
     this.#mustHaveRoom(isOfRun);
@@ -57,8 +62,9 @@ export class Subscriptions {
     const subscription = begin({
       items: (items) => {
         this.#push(3, kind, id);
+        if (isCompact) writeCompactTasks(items as readonly DeliveredTask[], this.#reply);
         // Thousands of large results at once would exceed the limit that closes the connection.
-        writeResponse(isResult && this.#client.full ? [] : items, this.#reply);
+        else writeResponse(isResult && this.#client.full ? [] : items, this.#reply);
         this.#client.mark();
         if (isResult) this.#forget(id);
         if (isOfRun || kind === "truba.events") this.#client.flushSoon();

@@ -1,0 +1,51 @@
+/** What a worker's tasks cost in log entries, and that reused buffers do not change them. */
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { notThroughGateway } from "../../tested-node.ts";
+import { upTo, valueOf } from "../../values/value-world.ts";
+import { simulatedPair } from "../simulated-pair.ts";
+
+/** Works on the payloads one at a time. Returns those seen, and the number of entries written. */
+async function work(payloads: readonly Buffer[], givesBack: (count: number) => boolean) {
+  await using pair = await simulatedPair(1);
+  const jobs = await pair.jobs();
+  const pushes = [];
+  // Each push is written while the socket may still hold the one before it.
+  for (const payload of payloads) {
+    pushes.push(jobs.push(payload));
+    await pair.clock.settle();
+  }
+  await pair.clock.drive(Promise.all(pushes));
+  const entries = () => pair.server.node.partitions.reduce((sum, each) => sum + each.position, 0);
+  const before = entries();
+  const seen: Uint8Array[] = [];
+  jobs.work({ prefetch: 1 }, (task) => void (givesBack(seen.push(task.value)) && task.nack()));
+  await pair.clock.advanceSettled(5_000);
+  return { seen, entries: entries() - before };
+}
+
+suite("a worker without prefetching", () => {
+  const small = upTo(20).map((number) => valueOf(number, 10));
+
+  test(
+    "needs one entry for an acknowledgement and the next pop",
+    notThroughGateway("it has no log"),
+    async () => {
+      const { seen, entries } = await work(small, () => false);
+      assert.deepEqual(seen, small);
+      // The network sometimes splits the two requests.
+      assert.ok(entries < 1.25 * small.length, `${entries} entries`);
+    },
+  );
+
+  test("gets a task that it has given back before the next one", async () => {
+    assert.deepEqual((await work(small, (count) => count === 1)).seen, [small[0], ...small]);
+  });
+
+  test("keeps the bytes of all its tasks, whatever their sizes", async () => {
+    const sizes = [400_000, 4_095, 4_096, 70_000, 131_000, 131_072, 60_000, 300_000, 100];
+    const payloads = sizes.map((bytes) => valueOf(bytes, bytes));
+    const { seen } = await work(payloads, () => false);
+    assert.ok(Buffer.concat(seen).equals(Buffer.concat(payloads)));
+  });
+});
