@@ -13,10 +13,12 @@ import { times } from "./large-values.ts";
 
 const { values } = parseArgs({ options: { count: { type: "string", default: "100000" } } });
 const count = Number(values.count);
+const queuesCount = Math.ceil(count / 4_000);
 const value = "v".repeat(1_000);
 
 const items: Readonly<Record<string, (db: Truba, index: number) => Promise<unknown>>> = {
-  "waiting task": (db) => db.queue("q").push(value),
+  "task of a long queue": (db) => db.queue("q").push(value),
+  "task of a short queue": (db, index) => db.queue(`q${index % queuesCount}`).push(value),
   "delayed task": (db) => db.queue("q").push(value, { delay: "1h" }),
   "task with a dedup id": (db, index) => db.queue("q").push(value, { dedup: `id${index}` }),
   "task with a group": (db, index) => db.queue("q").push(value, { group: `id${index}` }),
@@ -30,6 +32,7 @@ for (const [name, add] of Object.entries(items)) {
   await using node = await ServerProcess.start({ http: anyPort });
   await using db = await connect(node.address, { timeout: "1m" });
   await db.queue("q").create();
+  await times(queuesCount, (index) => db.queue(`q${index}`).create());
   await db.sessions("kind").create();
   const dataBytes = async (): Promise<number> => {
     // The node counts its data once a second.

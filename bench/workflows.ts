@@ -1,10 +1,10 @@
 /**
- * Workflows of three steps on both engines, beside DBOS 5; the memory of sleeping runs; and
- * streamed output. All take turns in one run, on one disk. The PostgreSQL is the benchmark's own,
- * with its default settings. `--pool` is the size of DBOS's pool of connections. `--against` names
- * another built checkout, which then takes turns too.
+ * Workflows of three steps on both engines, beside DBOS 5 and Temporal; the memory of sleeping runs;
+ * and streamed output. All take turns in one run, on one disk. The PostgreSQL is the benchmark's
+ * own, with its default settings. `--pool` is the size of DBOS's pool of connections. `--against`
+ * names another built checkout, which then takes turns too. Temporal's program must be on the PATH.
  *
- *     npm run build && npm install --prefix ../peers @dbos-inc/dbos-sdk@5
+ *     npm run build && npm install --prefix ../peers @dbos-inc/dbos-sdk@5 @temporalio/worker@1
  *     node --import tsx bench/workflows.ts --peers ../peers [--only speed,sleeping,streams]
  *         [--rounds 5] [--seconds 3] [--in-flight 64,1] [--pool 32] [--runs 100000] [--against DIR]
  *         [--streams 1000]

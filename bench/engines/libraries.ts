@@ -61,3 +61,8 @@ export async function openBuilt(
 export function value(number: number): string {
   return String(number).padStart(128, "x");
 }
+
+export async function connectBuilt(address: string): Promise<library.Truba> {
+  const built = new URL("../../dist/index.js", import.meta.url);
+  return ((await import(built.href)) as typeof library).connect(address);
+}

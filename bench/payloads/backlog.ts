@@ -22,9 +22,9 @@ export const backlogPart: Part = {
       figure: "written",
       unit: " × payload",
       isRatio: true,
-      target: { atMost: 2.3 },
+      target: { atMost: 1.15 },
     },
-    { name: "its restart", figure: "restartSeconds", unit: " s", target: { atMost: 1 } },
+    { name: "its restart", figure: "restartSeconds", unit: " s", target: { atMost: 0.4 } },
     { name: "its peak memory", figure: "peakMegabytes", unit: " MB" },
   ],
   async open(arena, side, scale) {

@@ -4,7 +4,7 @@ import { command, RespClient } from "../resp-client.ts";
 import type { RunningServer } from "../servers.ts";
 import type { Part, Turn } from "./part.ts";
 import { startStore, untilIdle } from "./stores.ts";
-import { Timeline } from "./timeline.ts";
+import { Timeline, slowestSecond } from "./timeline.ts";
 
 const keysBytes = 200e6;
 const turnBytes = 900e6;
@@ -17,8 +17,15 @@ export function setsPart(kilobytes: number): Part {
     name,
     peer: "redis",
     rows: [
-      { name, figure: "perSecond", unit: "/s", target: { atLeast: 0.8 } },
+      { name, figure: "perSecond", unit: "/s", target: { atLeast: 1 } },
       { name: "its p99", figure: "p99Ms", unit: " ms", target: { atMost: 1.5 } },
+      {
+        name: "its slowest second",
+        figure: "slowest",
+        unit: " × median",
+        isRatio: true,
+        target: { atLeast: 0.5 },
+      },
       { name: "its longest wait", figure: "maxMs", unit: " ms" },
     ],
     async open(arena, side, scale) {
@@ -66,5 +73,5 @@ async function turn(
     ...point,
     perSecond: (point.perSecond * requests) / probed.count,
   }));
-  return { figures: { perSecond, p99Ms, maxMs }, timeline: points };
+  return { figures: { perSecond, p99Ms, maxMs, slowest: slowestSecond(points) }, timeline: points };
 }

@@ -1,5 +1,5 @@
 /** Throughput and p99 in consecutive windows of time. */
-import { percentile } from "../measure.ts";
+import { percentile, spread } from "../measure.ts";
 
 export interface Point {
   /** The window's end, from the start of the turn. */
@@ -38,4 +38,19 @@ export class Timeline {
     this.#sinceMs = nowMs;
     this.#latencies = [];
   }
+}
+
+/** The rate of the slowest second, as a share of the median second's. */
+export function slowestSecond(points: readonly Point[]): number {
+  const rates: number[] = [];
+  let [since, last, done] = [0, 0, 0];
+  for (const { seconds, perSecond } of points) {
+    done += perSecond * (seconds - last);
+    last = seconds;
+    if (seconds - since < 1) continue;
+    rates.push(done / (seconds - since));
+    [since, done] = [seconds, 0];
+  }
+  const { min, median } = spread(rates.length === 0 ? [1] : rates);
+  return min / median;
 }

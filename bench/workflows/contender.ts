@@ -6,11 +6,13 @@ import assert from "node:assert/strict";
 import { createRequire } from "node:module";
 import { resolve } from "node:path";
 import { openBuilt } from "../engines/libraries.ts";
+import { openTemporal } from "./temporal.ts";
 
 /** The argument of the process, as JSON. */
 export type Library =
   | { readonly folder: string; readonly log: string; readonly checkout?: string }
-  | { readonly peers: string; readonly url: string; readonly pool: number };
+  | { readonly peers: string; readonly url: string; readonly pool: number }
+  | { readonly peers: string; readonly folder: string };
 
 /** A message to the process. Its answer is the number of runs a second. */
 export interface Load {
@@ -36,10 +38,22 @@ type Step = (name: string, work: () => Promise<number>) => Promise<number>;
 
 let steps = 0;
 
+const activities = {
+  charge: async (input: number) => (steps++, input + 1),
+  reserve: async (charged: number) => (steps++, charged * 2),
+  ship: async (reserved: number) => (steps++, reserved + 3),
+};
+
 async function threeSteps(step: Step, input: number): Promise<number> {
-  const charged = await step("charge", async () => (steps++, input + 1));
-  const reserved = await step("reserve", async () => (steps++, charged * 2));
-  return step("ship", async () => (steps++, reserved + 3));
+  const charged = await step("charge", () => activities.charge(input));
+  const reserved = await step("reserve", () => activities.reserve(charged));
+  return step("ship", () => activities.ship(reserved));
+}
+
+function open(library: Library): Promise<Runner> {
+  if ("log" in library) return openTruba(library.folder, library.log, library.checkout);
+  if ("url" in library) return openDbos(library.peers, library.url, library.pool);
+  return openTemporal(library, activities);
 }
 
 async function openTruba(folder: string, log: string, checkout?: string): Promise<Runner> {
@@ -91,10 +105,7 @@ async function rate(runner: Runner, { inFlight, seconds }: Load): Promise<number
   return (runs * 1_000) / (performance.now() - start);
 }
 
-const library = JSON.parse(process.argv[2] ?? "") as Library;
-const runner = await ("peers" in library
-  ? openDbos(library.peers, library.url, library.pool)
-  : openTruba(library.folder, library.log, library.checkout));
+const runner = await open(JSON.parse(process.argv[2] ?? "") as Library);
 process.on("message", (load: Load) => void rate(runner, load).then((each) => process.send?.(each)));
 process.on("disconnect", () => void runner.close().then(() => process.exit()));
 process.send?.(0);

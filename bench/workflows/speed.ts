@@ -1,4 +1,4 @@
-/** Runs of three steps, from start to result: Truba on a folder, Truba on PostgreSQL, and DBOS. */
+/** Runs of three steps, from start to result: Truba on both engines, DBOS and Temporal. */
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
@@ -7,6 +7,7 @@ import type { PostgresServer } from "../../test/postgres/postgres-server.ts";
 import { spread } from "../measure.ts";
 import { grouped, markdownTable, ranged } from "../table.ts";
 import type { Library, Load } from "./contender.ts";
+import { hasTemporal } from "./temporal.ts";
 
 interface Setup {
   readonly server: PostgresServer;
@@ -21,7 +22,7 @@ interface Setup {
 
 /** The least ratios to DBOS. */
 const targets: Readonly<Record<string, number>> = {
-  "Truba on a folder, 64 in flight": 10,
+  "Truba on a folder, 64 in flight": 12,
   "Truba on PostgreSQL, 64 in flight": 5,
   "Truba on a folder, 1 in flight": 3,
 };
@@ -67,6 +68,9 @@ export async function speed(setup: Setup): Promise<void> {
     new Contender("Truba on PostgreSQL", { folder: join(server.folder, "cache"), log: server.url }),
     ...(peers === undefined ? [] : [new Contender("DBOS", { peers, url: server.url, pool })]),
   ];
+  if (peers !== undefined && hasTemporal(peers))
+    all.push(new Contender("Temporal", { peers, folder: join(server.folder, "temporal") }));
+  else console.log("Temporal is left out: it needs its packages in --peers, and its program");
   const { length } = all;
   if (against !== undefined) {
     await server.sql("CREATE DATABASE other");
@@ -123,7 +127,7 @@ async function inTurns(
     for (const { contender, rates } of round % 2 === 0 ? columns : columns.toReversed()) {
       // A pool closes its idle connections during the turns of the others.
       await contender.rate({ inFlight, seconds: seconds / 6 });
-      const rate = await contender.rate({ inFlight, seconds });
+      const rate = await contender.rate({ inFlight, seconds: round === 0 ? 5 * seconds : seconds });
       if (round > 0) rates.push(rate);
     }
   }

@@ -4,7 +4,7 @@ import { suite, test } from "node:test";
 import { payloadsChart } from "../../bench/payloads/chart.ts";
 import type { PartResult, Row } from "../../bench/payloads/part.ts";
 import { payloadsReport } from "../../bench/payloads/report.ts";
-import { Timeline } from "../../bench/payloads/timeline.ts";
+import { Timeline, slowestSecond } from "../../bench/payloads/timeline.ts";
 
 const turnsOf = (...rates: number[]) =>
   rates.map((perSecond) => ({
@@ -62,4 +62,13 @@ suite("the payload benchmark", () => {
       { seconds: 5, perSecond: 1, p99Ms: 4_000 },
     ]);
   });
+});
+
+test("the slowest second joins windows of half a second, and leaves out an unfinished one", () => {
+  const points = [100, 100, 20, 60, 300, 100, 1].map((perSecond, at) => ({
+    seconds: (at + 1) / 2,
+    perSecond,
+    p99Ms: 0,
+  }));
+  assert.equal(slowestSecond(points), 0.4);
 });
