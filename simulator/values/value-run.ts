@@ -12,6 +12,7 @@ import { must } from "../../src/base/assert.ts";
 import { asError, errorText } from "../../src/base/errors.ts";
 import { limits } from "../../src/base/limits.ts";
 import { chance, randomBelow } from "../../src/base/random.ts";
+import { limits } from "../../src/base/limits.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { delay } from "../../src/base/time/clock.ts";
 import { withLimits } from "../cluster/small-limits.ts";
@@ -60,7 +61,11 @@ export async function valueRun(seed: number): Promise<ValueRun> {
     valueCachedQueueBytes: 2_048,
   };
   const backlog = { bundleAfterTasks: 0, bundleMaxTasks: 2 + (seed % 5), walSparseBatchBytes: 1 };
-  const drawn = { ...(seed % 3 === 0 && small), ...(seed % 2 === 0 && backlog) };
+  const drawn = {
+    ...(seed % 7 > 0 && { valueSlackSegments: 2 }),
+    ...(seed % 3 === 0 && small),
+    ...(seed % 2 === 0 && backlog),
+  };
   try {
     return await withLimits(drawn, () => new Run(seed).play());
   } catch (cause) {
@@ -200,7 +205,8 @@ class Run {
 
   #checkBound({ node }: ValueHost): void {
     const bytes = valueFileBytes(this.#files);
-    const maxBytes = 2 * node.values.status.liveBytes + 2 * node.wal.segmentBytes;
+    const slackBytes = limits.valueSlackSegments * node.wal.segmentBytes;
+    const maxBytes = 2 * node.values.status.liveBytes + slackBytes;
     if (bytes > maxBytes)
       throw new SimulationError(`P8: the value files have ${bytes} bytes, not at most ${maxBytes}`);
   }

@@ -62,14 +62,14 @@ suite("large writes", () => {
     simulation.verify();
   });
 
-  test("new rows trigger one checkpoint round each time the log reaches three segments", async () => {
+  test("new rows trigger one checkpoint round each time the log reaches two segments", async () => {
     await using simulation = await startNode({ partitions: 4, segmentBytes, syncMs: 3 });
     for (let at = 0; at < 11; at++) {
       const mostSegments = await write(simulation, 20, (key) => 20 * at + key);
       assert.ok(mostSegments <= limits.checkpointSegmentsCount + 1);
     }
-    // Each round frees two of the eleven segments.
-    assert.equal(simulation.node.checkpoints.completed, 5);
+    // Each round frees one of the eleven segments.
+    assert.equal(simulation.node.checkpoints.completed, 10);
   });
 
   test("overwritten rows are checkpointed later, and written once without a merge", async () => {

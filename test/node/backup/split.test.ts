@@ -1,6 +1,7 @@
 /** A restore into more partitions, compared with a plain restore of the same backup. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { withLimits } from "../../../simulator/cluster/small-limits.ts";
 import { auditValues } from "../../../simulator/values/value-audit.ts";
 import { must } from "../../../src/base/assert.ts";
 import { MemoryFileSystem } from "../../../src/base/files/memory-file-system.ts";
@@ -102,6 +103,10 @@ class Sample {
       }));
     }
     await this.#write("queue.move", { queue, task, to: other });
+    const payloads = [1, 2, 3].map((byte) => Buffer.alloc(600, byte));
+    await withLimits({ bundleAfterTasks: 0, bundleMaxTasks: 3 }, () =>
+      this.#write("queue.pushmany", { queue, payloads }),
+    );
     const { tasks } = await this.#world.call("queue.pop", { queue, count: 4 });
     const leases = (at: number) => [{ task: must(tasks[at]).task, lease: must(tasks[at]).lease }];
     await this.#write("queue.nack", { queue, leases: leases(0), dead: true, reason: "poison" });
