@@ -12,7 +12,6 @@ import { must } from "../../src/base/assert.ts";
 import { asError, errorText } from "../../src/base/errors.ts";
 import { limits } from "../../src/base/limits.ts";
 import { chance, randomBelow } from "../../src/base/random.ts";
-import { limits } from "../../src/base/limits.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { delay } from "../../src/base/time/clock.ts";
 import { withLimits } from "../cluster/small-limits.ts";
