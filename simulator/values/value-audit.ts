@@ -32,7 +32,6 @@ export function drawValueLimits(seed: number): DrawnLimits {
     bundleAfterTasks: pick(random, [0, 0, 3, limits.bundleAfterTasks]),
     bundleMaxTasks: pick(random, [2, 3, 8]),
     walSparseBatchBytes: pick(random, [1, limits.walSparseBatchBytes]),
-    valueSlackSegments: pick(random, [2, 2, limits.valueSlackSegments]),
   };
 }
 

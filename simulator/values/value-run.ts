@@ -61,7 +61,6 @@ export async function valueRun(seed: number): Promise<ValueRun> {
   };
   const backlog = { bundleAfterTasks: 0, bundleMaxTasks: 2 + (seed % 5), walSparseBatchBytes: 1 };
   const drawn = {
-    ...(seed % 7 > 0 && { valueSlackSegments: 2 }),
     ...(seed % 3 === 0 && small),
     ...(seed % 2 === 0 && backlog),
   };
@@ -204,8 +203,7 @@ class Run {
 
   #checkBound({ node }: ValueHost): void {
     const bytes = valueFileBytes(this.#files);
-    const slackBytes = limits.valueSlackSegments * node.wal.segmentBytes;
-    const maxBytes = 2 * node.values.status.liveBytes + slackBytes;
+    const maxBytes = 2 * node.values.status.liveBytes + 2 * node.wal.segmentBytes;
     if (bytes > maxBytes)
       throw new SimulationError(`P8: the value files have ${bytes} bytes, not at most ${maxBytes}`);
   }

@@ -544,8 +544,6 @@ export const limits = {
   valueReadAheadBytes: 262_144,
   /** Waiters get no more work while this much is waiting to be read. */
   valuePendingMaxBytes: 33_554_432,
-  /** Dead bytes, in segments, that start no pass. More lets values die before they are copied. */
-  valueSlackSegments: 4,
   /** Packs that one pass writes. It holds their references in memory. */
   valuePassMaxPacks: 8,
   /** After a read error, a pass leaves the file alone for this long. A failed scrub waits too. */

@@ -15,10 +15,13 @@ export interface FileUse {
   readonly mustCopy?: boolean;
 }
 
-/** A pass begins when dead bytes exceed this share of the live bytes, plus some slack. */
+/**
+ * A pass begins when dead bytes exceed this share of the live bytes, plus {@link slackSegments}.
+ */
 const beginRatio = 3 / 4;
 /** It frees enough to get down to this share, because each pass reads all rows. */
 const endRatio = 5 / 8;
+const slackSegments = 2;
 /** A file with less than this share of a pack joins its neighbours, which bounds their number. */
 const smallRatio = 1 / 4;
 
@@ -35,8 +38,7 @@ export function planPacks<File extends FileUse>(
   if (repairs.length > 0 && !isDiskShort)
     return repairs.slice(0, limits.valuePassMaxPacks).map((file) => [file]);
   const { liveBytes, deadBytes } = sumOf(files);
-  const slackBytes = limits.valueSlackSegments * segmentBytes;
-  if (!isDiskShort && deadBytes <= beginRatio * liveBytes + slackBytes) return [];
+  if (!isDiskShort && deadBytes <= beginRatio * liveBytes + slackSegments * segmentBytes) return [];
   let excessBytes = isDiskShort ? deadBytes : deadBytes - endRatio * liveBytes;
   const chosen = new Set<File>();
   for (const file of files.toSorted((a, b) => a.liveBytes / a.bytes - b.liveBytes / b.bytes)) {

@@ -37,8 +37,7 @@ suite("the plan of a pass", () => {
   });
 
   test("takes the emptiest files, and no more than it needs", () => {
-    const lives = [45, 40, 100, 20, 44, 15, 43, 46, 47, 48, 14, 16, 13];
-    assert.deepEqual(plan(lives).flat(), [15, 20, 40, 43, 14, 16, 13]);
+    assert.deepEqual(plan([45, 40, 100, 20, 44, 15, 43, 46, 47, 48]).flat(), [15, 20, 40, 43]);
   });
 
   test("never takes a file that is half live, or that cannot be copied", () => {

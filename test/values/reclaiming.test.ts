@@ -1,7 +1,6 @@
 /** Value files follow the live values, also on a full disk and across power cuts. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { withLimits } from "../../simulator/cluster/small-limits.ts";
 import { keepAll, loseAll } from "../../simulator/crash-chooser.ts";
 import { PowerLossError } from "../../simulator/disk-error.ts";
 import type { SimulatedFileSystem } from "../../simulator/simulated-file-system.ts";
@@ -31,11 +30,6 @@ async function drain(world: ValueWorld, numbers: readonly number[]): Promise<voi
   }
 }
 
-/** With less slack, a hundred values are enough to start a pass. */
-function passTest(title: string, body: () => Promise<void>): void {
-  void test(title, () => withLimits({ valueSlackSegments: 2 }, body));
-}
-
 suite("P8: reclaiming the space of values", () => {
   test("a drained queue gives its files back without further writes, and the node then rests", async () => {
     const world = await ValueWorld.open();
@@ -49,7 +43,7 @@ suite("P8: reclaiming the space of values", () => {
     assert.equal(world.files.operations, operations);
   });
 
-  passTest("a few old values keep neither their segments nor a file each", async () => {
+  test("a few old values keep neither their segments nor a file each", async () => {
     const world = await ValueWorld.open();
     for (const round of upTo(40)) {
       await world.set([round]);
@@ -122,7 +116,7 @@ suite("P8: reclaiming the space of values", () => {
     assert.deepEqual([await world.damagedOf([1, 2]), world.status.liveBytes], [[], 1_000]);
   });
 
-  passTest("a pass that meets a damaged checkpoint has it rewritten, and goes on", async () => {
+  test("a pass that meets a damaged checkpoint has it rewritten, and goes on", async () => {
     const world = await ValueWorld.open();
     await world.set(upTo(100));
     await world.turnOver();
@@ -136,65 +130,59 @@ suite("P8: reclaiming the space of values", () => {
 });
 
 suite("P1: power cuts with values on disk", () => {
-  passTest(
-    "a cut at each step of keeping, copying and deleting loses no value and leaves no file",
-    async () => {
-      const world = await ValueWorld.open({ partitions: 2 });
-      const cuts: { disk: SimulatedFileSystem; stored: number[]; step: string }[] = [];
-      const stored: number[] = [];
-      let hasFailed = false;
-      let previous = "";
-      world.files.onOperation = ({ kind, path }) => {
-        if (
-          /\/wal$|catalog|\.(val|pack|idx)$|spare-\d+$/.test(path) &&
-          !/spare/.test(kind === "rename" ? "" : path)
-        )
-          cuts.push({ disk: world.files.clone(), stored: [...stored], step: `${kind} ${path}` });
-        // Once, the catalog that lists a pack is renamed, but its sync fails.
-        if (
-          kind === "rename" &&
-          path.endsWith("catalog") &&
-          previous.endsWith(".pack") &&
-          !hasFailed
-        ) {
-          hasFailed = true;
-          world.files.fail({ on: "syncDirectory", path: /wal$/, code: "EIO" });
-        }
-        if (path.endsWith(".pack")) previous = path;
-      };
-      for (const number of upTo(100)) {
-        await world.set([number]);
-        if (number % 5 === 0) stored.push(number);
+  test("a cut at each step of keeping, copying and deleting loses no value and leaves no file", async () => {
+    const world = await ValueWorld.open({ partitions: 2 });
+    const cuts: { disk: SimulatedFileSystem; stored: number[]; step: string }[] = [];
+    const stored: number[] = [];
+    let hasFailed = false;
+    let previous = "";
+    world.files.onOperation = ({ kind, path }) => {
+      if (
+        /\/wal$|catalog|\.(val|pack|idx)$|spare-\d+$/.test(path) &&
+        !/spare/.test(kind === "rename" ? "" : path)
+      )
+        cuts.push({ disk: world.files.clone(), stored: [...stored], step: `${kind} ${path}` });
+      // Once, the catalog that lists a pack is renamed, but its sync fails.
+      if (
+        kind === "rename" &&
+        path.endsWith("catalog") &&
+        previous.endsWith(".pack") &&
+        !hasFailed
+      ) {
+        hasFailed = true;
+        world.files.fail({ on: "syncDirectory", path: /wal$/, code: "EIO" });
       }
-      await world.turnOver();
-      await world.delete(others);
-      await world.rest();
-      assert.ok(
-        hasFailed && world.status.copiedBytes > 0 && cuts.length > 60,
-        `${cuts.length} cuts`,
-      );
-      world.host.kill();
-      for (const [at, cut] of cuts.entries()) {
-        const choosers = [
-          loseAll,
-          keepAll,
-          { keep: () => false, keepName: () => true },
-          new SeededRandom(at),
-        ];
-        for (const chooser of choosers) {
-          world.files = cut.disk.clone();
-          world.files.crash(chooser);
-          world.files.restart();
-          await world.start();
-          assert.deepEqual(await world.damagedOf(cut.stored), [], cut.step);
-          await world.rest();
-          assert.deepEqual(await world.damagedOf(cut.stored), [], cut.step);
-          assert.equal(world.paths(/\.(val|pack|idx)$/).length, 2 * world.status.files, cut.step);
-          world.host.kill();
-        }
+      if (path.endsWith(".pack")) previous = path;
+    };
+    for (const number of upTo(100)) {
+      await world.set([number]);
+      if (number % 5 === 0) stored.push(number);
+    }
+    await world.turnOver();
+    await world.delete(others);
+    await world.rest();
+    assert.ok(hasFailed && world.status.copiedBytes > 0 && cuts.length > 60, `${cuts.length} cuts`);
+    world.host.kill();
+    for (const [at, cut] of cuts.entries()) {
+      const choosers = [
+        loseAll,
+        keepAll,
+        { keep: () => false, keepName: () => true },
+        new SeededRandom(at),
+      ];
+      for (const chooser of choosers) {
+        world.files = cut.disk.clone();
+        world.files.crash(chooser);
+        world.files.restart();
+        await world.start();
+        assert.deepEqual(await world.damagedOf(cut.stored), [], cut.step);
+        await world.rest();
+        assert.deepEqual(await world.damagedOf(cut.stored), [], cut.step);
+        assert.equal(world.paths(/\.(val|pack|idx)$/).length, 2 * world.status.files, cut.step);
+        world.host.kill();
       }
-    },
-  );
+    }
+  });
 
   test("random loads keep every value across random cuts, and a seed repeats its run", async () => {
     const runs = [];
