@@ -14,6 +14,7 @@
  * A reference has its value's checksum, so a wrong extent cannot produce a wrong value. A damaged
  * index is therefore still used, and loses only the values of its damaged extents.
  */
+import { viewOf } from "../base/bytes.ts";
 import { checksum } from "../base/checksum.ts";
 import type { NodeReference } from "./reference.ts";
 
@@ -29,15 +30,12 @@ export class FileIndex {
   /** The contents of the index file. */
   readonly bytes: Buffer;
   readonly isDamaged: boolean;
-  /** The last search has ended after `#count` extents, between `#found` and `#next`. */
-  #count = 0;
-  #found: Extent | undefined;
-  #next: Extent | undefined;
+  readonly #view: DataView;
 
   private constructor(bytes: Buffer, isDamaged: boolean) {
     this.bytes = bytes;
     this.isDamaged = isDamaged;
-    this.#moveTo(0);
+    this.#view = viewOf(bytes);
   }
 
   /** Sorts `extents` in place. */
@@ -49,32 +47,18 @@ export class FileIndex {
   static decode(bytes: Buffer): FileIndex {
     if (bytes.subarray(0, headerBytes).equals(headerOf(bytes))) return new FileIndex(bytes, false);
     // Sorted again, since one misplaced extent would mislead the searches for all others.
-    const extents = Array.from({ length: countOf(bytes) }, (_, index) => extentAt(bytes, index));
+    const view = viewOf(bytes);
+    const extents = Array.from({ length: countOf(bytes) }, (_, index) => extentAt(view, index));
     return new FileIndex(encode(extents), true);
   }
 
   /** The offset of a value in the file, unless the index lacks its entry. */
   find(reference: NodeReference): number | undefined {
-    // Values are mostly read in the order of the log, so the last answer or the next is tried
-    // first.
-    if (!this.#hasFound(reference)) this.#moveTo(this.#count + 1);
-    if (!this.#hasFound(reference)) this.#moveTo(this.#countUpTo(reference));
-    const found = this.#found;
+    const count = this.#countUpTo(reference);
+    const found = count > 0 ? extentAt(this.#view, count - 1) : undefined;
     if (found?.partition !== reference.partition || found.position !== reference.position)
       return undefined;
     return found.fileOffset + reference.offset - found.offset;
-  }
-
-  #hasFound(reference: NodeReference): boolean {
-    const [found, next] = [this.#found, this.#next];
-    return (!found || compare(found, reference) <= 0) && (!next || compare(next, reference) > 0);
-  }
-
-  #moveTo(count: number): void {
-    const total = countOf(this.bytes);
-    this.#count = Math.min(count, total);
-    this.#found = this.#count > 0 ? extentAt(this.bytes, this.#count - 1) : undefined;
-    this.#next = this.#count < total ? extentAt(this.bytes, this.#count) : undefined;
   }
 
   /** The number of extents that begin at or before the value. */
@@ -82,7 +66,7 @@ export class FileIndex {
     let from = 0;
     for (let to = countOf(this.bytes); from < to;) {
       const middle = (from + to) >>> 1;
-      if (compare(extentAt(this.bytes, middle), reference) > 0) to = middle;
+      if (compare(extentAt(this.#view, middle), reference) > 0) to = middle;
       else from = middle + 1;
     }
     return from;
@@ -112,13 +96,13 @@ function countOf({ length }: Buffer): number {
   return Math.max(0, Math.floor((length - headerBytes) / extentBytes));
 }
 
-function extentAt(bytes: Buffer, index: number): Extent {
+function extentAt(view: DataView, index: number): Extent {
   const at = headerBytes + index * extentBytes;
   return {
-    partition: bytes.readUInt16LE(at),
-    position: bytes.readUIntLE(at + 2, 6),
-    offset: bytes.readUInt32LE(at + 8),
-    fileOffset: bytes.readUInt32LE(at + 12),
+    partition: view.getUint16(at, true),
+    position: view.getUint32(at + 2, true) + 2 ** 32 * view.getUint16(at + 6, true),
+    offset: view.getUint32(at + 8, true),
+    fileOffset: view.getUint32(at + 12, true),
   };
 }
 

@@ -79,6 +79,15 @@ suite("the formats of values", () => {
     );
   });
 
+  test("an index distinguishes positions that differ only above 32 bits", () => {
+    const places = [7, 2 ** 32 + 7, 2 ** 47 + 7].map((position) => at(position));
+    const index = FileIndex.of(places.map((place, fileOffset) => ({ ...place, fileOffset })));
+    assert.deepEqual(
+      places.map((place) => index.find(place)),
+      [0, 1, 2],
+    );
+  });
+
   test("any flipped bit of an index is noticed, and misplaces at most two entries", () => {
     const { bytes } = FileIndex.of(
       upTo(9).map((number) => ({ ...at(number), fileOffset: number })),
