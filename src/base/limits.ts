@@ -546,6 +546,8 @@ export const limits = {
   valuePendingMaxBytes: 33_554_432,
   /** Packs that one pass writes. It holds their references in memory. */
   valuePassMaxPacks: 8,
+  /** A pass's pause, relative to its work, until the log has begun two more segments. */
+  valuePassPauseRatio: 1.5,
   /** After a read error, a pass leaves the file alone for this long. A failed scrub waits too. */
   valueCopyRetryMs: 3_600_000,
   /** How often the scrub reads each live value. */
@@ -586,6 +588,12 @@ export const limits = {
   // State (internal)
   /** Time that a checkpoint or merge runs before yielding to the event loop. */
   backgroundSliceMs: 2,
+  /** It then yields for as long, but for at most this many turns. A write needs several. */
+  backgroundYieldMaxTurns: 8,
+  /** While the node is writing, a backup or a pass pauses after working this long. */
+  pacedSliceMs: 10,
+  /** Maximum length of one such pause. */
+  pacedPauseMaxMs: 250,
   /** Size of one block in a checkpoint file (run), including row headers. */
   runBlockBytes: 65_536,
   /** Size of one write to a checkpoint file. */
@@ -640,12 +648,8 @@ export const limits = {
   backupInboxPageMaxCount: 2_000,
   /** Maximum size of a backup record of inbox rows. It fits the largest row, fully escaped. */
   backupInboxPageMaxBytes: 67_108_864,
-  /** While the node is applying writes, a backup pauses after working this long. */
-  backupSliceMs: 10,
-  /** The pause, relative to that work. It leaves writes half their rate, even on two cores. */
+  /** A backup's pause, relative to its work. Writes keep half their rate, even on two cores. */
   backupPauseRatio: 3,
-  /** Maximum length of one such pause. */
-  backupPauseMaxMs: 250,
 
   // Cluster
   /** Maximum partitions per cluster. Only a restore can change a cluster's partition count. */

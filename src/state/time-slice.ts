@@ -21,8 +21,14 @@ export class TimeSlice {
 
   /** Resolves in a later turn of the event loop, at the start of a new slice. */
   async yieldToEventLoop(): Promise<void> {
-    await nextTurn(this.#clock);
-    this.restart();
+    const resumeAtMs = this.#endMs + limits.backgroundSliceMs;
+    let turnsCount = 0;
+    let nowMs: number;
+    do {
+      await nextTurn(this.#clock);
+      nowMs = this.#clock.monotonicMs();
+    } while (nowMs < resumeAtMs && ++turnsCount < limits.backgroundYieldMaxTurns);
+    this.#endMs = nowMs + limits.backgroundSliceMs;
   }
 
   /** Starts a new slice. Call it after an await that already yielded to the event loop. */

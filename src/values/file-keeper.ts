@@ -14,6 +14,7 @@ import { assert, must } from "../base/assert.ts";
 import { TrubaError, asError, errorText, systemErrorCode } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { nextTurn } from "../base/time/clock.ts";
+import { paced } from "../base/time/paced.ts";
 import { writeSyncedFile } from "../state/replaced-file.ts";
 import { pathOf, sizeOf } from "../wal/segment.ts";
 import type { Wal } from "../wal/wal.ts";
@@ -54,6 +55,8 @@ export class FileKeeper {
   readonly #unlisted = new Set<ValueFile>();
   /** The packs that the running pass has yet to write. */
   #pass: Sources[] = [];
+  /** The log's active segment when that pass began. */
+  #passSegment = 0;
   /** The steps that have failed since the last tick. */
   readonly #failed = new Set<string>();
   #isFailing = false;
@@ -221,6 +224,7 @@ export class FileKeeper {
     if (this.#pass.length === 0) {
       const plan = this.#plan("durableBytes");
       if (plan.length === 0) return;
+      this.#passSegment = this.#parts.wal.activeSegment;
       const found = await referencesInto(plan.flat(), this.#parts);
       this.#pass = plan.map((sources) => sources.map((file) => [file, must(found.get(file))]));
     }
@@ -256,12 +260,23 @@ export class FileKeeper {
     }
   }
 
+  /** A pass that went on pausing could fall behind the writes, and break the bound on files. */
+  get #isPassUrgent(): boolean {
+    return this.isDiskShort || this.#parts.wal.activeSegment > this.#passSegment + 1;
+  }
+
   async #replaceByPack(sources: Sources): Promise<void> {
-    const { writer } = this.#parts;
+    const { writer, wal, clock } = this.#parts;
     const replaced = sources.map(([file]) => file);
     const pack = writer.newPack(must(replaced[0]).segment);
     this.#unlisted.add(pack);
-    await this.#writePack(pack, sources);
+    const steps = paced(this.#writePack(pack, sources), {
+      clock,
+      pauseRatio: () => (this.#isPassUrgent ? 0 : limits.valuePassPauseRatio),
+      writesCount: () => wal.flushes,
+    });
+    for await (const _ of steps)
+      if (!this.#isRunning) throw new TrubaError("STOPPED", "the node has stopped");
     await writer.replace(replaced, pack);
     this.#unlisted.delete(pack);
     this.delete(replaced);
@@ -271,7 +286,7 @@ export class FileKeeper {
         if (!pack.damaged.has(key)) this.repairedCount++;
   }
 
-  async #writePack(pack: ValueFile, sources: Sources): Promise<void> {
+  async *#writePack(pack: ValueFile, sources: Sources): AsyncIterable<void> {
     const { reader, clock } = this.#parts;
     const writer = new PackWriter(this.#parts, pack);
     try {
@@ -286,10 +301,7 @@ export class FileKeeper {
           }
           writer.add({ reference, bytes, isDamaged: damage !== undefined });
         });
-        for await (const _ of steps) {
-          if (!this.#isRunning) throw new TrubaError("STOPPED", "the node has stopped");
-          await writer.writeSome();
-        }
+        for await (const _ of steps) yield await writer.writeSome();
       }
       await writer.finish();
     } finally {

@@ -57,6 +57,27 @@ suite("P8: reclaiming the space of values", () => {
     assert.deepEqual(await world.damagedOf(upTo(40)), []);
   });
 
+  for (const [load, fillerBytes, isPaused] of [
+    ["an idle node", 0, false],
+    ["light writes", 1, true],
+    ["writes that fill segments", 8_000, false],
+  ] as const)
+    test(`a pass ${isPaused ? "pauses" : "does not pause"} for ${load}`, async () => {
+      const world = await ValueWorld.open();
+      await world.set(upTo(200));
+      await world.turnOver();
+      world.readMs = 100;
+      world.reads.length = 0;
+      await world.delete(upTo(200).filter((number) => number % 5 !== 0));
+      await world.clock.drive(world.node.checkpoint());
+      for (const _ of upTo(70)) {
+        if (fillerBytes > 0)
+          await world.call("record.set", { key: "filler", value: valueOf(0, fillerBytes) });
+        await world.clock.advanceSettled(5);
+      }
+      assert.equal(world.reads.length, isPaused ? 2 : 4);
+    });
+
   for (const segments of [4, 1, 0.5])
     test(`a full disk with a reserve of ${segments} × a segment can be drained, although every file has a value that stays`, async () => {
       const world = await ValueWorld.open({ diskReserveBytes: segments * segmentBytes });

@@ -5,7 +5,8 @@
  * (cut-collector.ts). The files stay pinned until they are sent. On PostgreSQL, the backup also
  * contains the committed pushes that are still in the inbox (inbox-cut.ts).
  */
-import { afterSilence, delay } from "../../base/time/clock.ts";
+import { afterSilence } from "../../base/time/clock.ts";
+import { paced } from "../../base/time/paced.ts";
 import type { Environment } from "../../base/environment.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
@@ -120,27 +121,13 @@ export class Backups {
     yield* exportDocuments(this.#node.documents, this.#environment.files);
   }
 
-  /**
-   * Pauses between slices of backup work while the node is applying or forwarding writes. A block
-   * of small values makes a long slice, so the pause grows with it. Waiting for the reader does not
-   * count as work.
-   */
-  async *#paced(chunks: BackupStream): BackupStream {
-    const { clock } = this.#environment;
-    let workedMs = 0;
-    let applied = this.#applied;
-    let resumedMs = clock.monotonicMs();
-    for await (const chunk of chunks) {
-      workedMs += clock.monotonicMs() - resumedMs;
-      yield chunk;
-      if (workedMs >= limits.backupSliceMs) {
-        const pauseMs = Math.min(workedMs * limits.backupPauseRatio, limits.backupPauseMaxMs);
-        if (this.#applied > applied) await delay(clock, pauseMs);
-        workedMs = 0;
-        applied = this.#applied;
-      }
-      resumedMs = clock.monotonicMs();
-    }
+  /** Pauses while the node is applying or forwarding writes. */
+  #paced(chunks: BackupStream): BackupStream {
+    return paced(chunks, {
+      clock: this.#environment.clock,
+      pauseRatio: () => limits.backupPauseRatio,
+      writesCount: () => this.#applied,
+    });
   }
 
   get #applied(): number {
