@@ -350,7 +350,7 @@ async function checkRandomHistory(draws: Draws): Promise<void> {
 
 suite("random session operations on replicas of one log (P4, P5)", () => {
   test("S21: a randomly restarting replica, a steady replica and the session model always agree", async () => {
-    await forSeedsAsync(1, byRound({ short: 6, long: 40 }), checkRandomHistory);
+    await forSeedsAsync(1, byRound({ short: 24, long: 40 }), checkRandomHistory);
   });
 
   test("the random session histories reached every status and every error", () => {
@@ -358,7 +358,7 @@ suite("random session operations on replicas of one log (P4, P5)", () => {
     const errors = "NOSESSION FENCED REPEATLIMIT NOTDEAD NOKIND KINDCLOSED SESSIONTOOLONG";
     const others = ["sessions", "nothing due", "group", "count", "done"];
     const all = [...statuses.split(" "), ...errors.split(" "), ...others];
-    assert.ok(met.has("SIGNALLED"));
+    assert.ok(met.has("SIGNALLED"), "SIGNALLED");
     for (const each of all)
       assert.ok(
         (met.get(each) ?? 0) >= byRound({ short: 1, long: 10 }),
