@@ -588,7 +588,7 @@ export const limits = {
   // State (internal)
   /** Time that a checkpoint or merge runs before yielding to the event loop. */
   backgroundSliceMs: 2,
-  /** It then yields for as long, but for at most this many turns. A write needs several. */
+  /** Maximum turns of the event loop between two slices. A write needs several turns. */
   backgroundYieldMaxTurns: 8,
   /** While the node is writing, a backup or a pass pauses after working this long. */
   pacedSliceMs: 10,

@@ -1,4 +1,4 @@
-/** Makes long background work leave the thread and the disk to writes for a part of the time. */
+/** Throttles background work, so that writes get their share of the thread and the disk. */
 import { limits } from "../limits.ts";
 import { type Clock, delay } from "./clock.ts";
 
