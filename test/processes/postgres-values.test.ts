@@ -44,20 +44,42 @@ describe("values in PostgreSQL", { skip: noPostgres }, () => {
 
   const bytesIn = async ({ schema }: Log, table: string, column = "piece") =>
     Number(await server.sql(`SELECT coalesce(sum(length(${column})), 0) FROM ${schema}.${table}`));
-  const untilEntriesAreGone = (log: Log) =>
-    eventually(async () => (await bytesIn(log, "entries", "batch")) < 4 * storeCheckpointBytes);
+  const untilEntriesAreGone = ({ schema }: Log, last: number) =>
+    eventually(async () => {
+      const first = `SELECT min(position) FROM ${schema}.entries WHERE position > 0`;
+      return Number(await server.sql(first)) > last;
+    });
 
-  /** The first instance has written all records, and has stored a checkpoint of them. */
-  const withRecords = (title: string, body: (first: Instance, log: Log) => Promise<void>) =>
+  /**
+   * Moves the trim position past all entries so far, and resolves with the last of them. That takes
+   * two stored checkpoints, because the log keeps every entry from the previous checkpoint on.
+   */
+  async function trimLog({ db, node }: Instance, { schema }: Log): Promise<number> {
+    const partition = must(node.partitions[0]);
+    const last = partition.position;
+    for (const step of ["previous", "newest"]) {
+      await db.records().set("checkpoint", step);
+      const isStored = `SELECT position >= ${partition.position} FROM ${schema}.checkpoints`;
+      await eventually(async () => {
+        // A call may join a checkpoint that began before the write.
+        await node.checkpoint();
+        return (await server.sql(isStored)) === "true";
+      });
+    }
+    return last;
+  }
+
+  /** The first instance has written all records, in entries up to `last`, and has trimmed them. */
+  const withRecords = (
+    title: string,
+    body: (first: Instance, log: Log, last: number) => Promise<void>,
+  ) =>
     test(title, () =>
       withLimits({ storeCheckpointBytes, storeReclaimCount: 4 }, async () => {
         const log = freshLog(server);
         await using first = await instance(log);
         await set(first, all);
-        await first.node.checkpoint();
-        const { position } = must(first.node.partitions[0]).checkpointer;
-        await server.until(`SELECT position >= ${position} FROM ${log.schema}.checkpoints`, "true");
-        await body(first, log);
+        await body(first, log, await trimLog(first, log));
       }),
     );
 
@@ -73,13 +95,13 @@ describe("values in PostgreSQL", { skip: noPostgres }, () => {
 
   withRecords(
     "P8: deletions alone free the entries, and survivors become pieces",
-    async (first, log) => {
+    async (first, log, last) => {
       const kept = all.filter((number) => number % 10 === 5);
       await remove(
         first,
         all.filter((number) => !kept.includes(number)),
       );
-      await untilEntriesAreGone(log);
+      await untilEntriesAreGone(log, last);
       assert.ok((await bytesIn(log, "pieces")) > (kept.length * valueBytes) / 2);
       await using second = await instance(log);
       await assertValues(second, kept);
@@ -90,7 +112,7 @@ describe("values in PostgreSQL", { skip: noPostgres }, () => {
 
   withRecords(
     "a slow backup at another instance keeps the values that die meanwhile",
-    async (first, log) => {
+    async (first, log, last) => {
       await using second = await instance(log);
       const stream = second.node.backups.stream();
       const start = must((await stream.next()).value ?? undefined);
@@ -106,7 +128,7 @@ describe("values in PostgreSQL", { skip: noPostgres }, () => {
           (await copy.call("record.get", { key: `k${n}` })).value,
           valueOf(n, valueBytes),
         );
-      await untilEntriesAreGone(log);
+      await untilEntriesAreGone(log, last);
     },
   );
 
@@ -125,8 +147,9 @@ describe("values in PostgreSQL", { skip: noPostgres }, () => {
       const payloads = upTo(12).map((number) => valueOf(number));
       for (const payload of payloads)
         await Promise.all([first.db.queue("default").push(payload), set(first, upTo(10))]);
+      const last = await trimLog(first, log);
       await remove(first, all);
-      await untilEntriesAreGone(log);
+      await untilEntriesAreGone(log, last);
       await using second = await instance(log);
       assert.equal(second.node.values.status.liveBytes, 12_000);
       for (const payload of payloads)
