@@ -81,16 +81,19 @@ suite("standard command-line tools", { skip: notBuilt }, () => {
             () => wanted.test(typed.stdout),
             () => `no ${wanted} in ${typed.stdout}`,
           );
-        await shows(/127\.0\.0\.1:\d+> /);
+        // redis-cli discards keys that are typed before it shows its next prompt.
+        const promptsAfter = (reply: RegExp) =>
+          shows(new RegExp(`${reply.source}.*127\\.0\\.0\\.1:\\d+> `, "s"));
+        await promptsAfter(/^/);
         child.stdin.write(`SET ${key} `);
         // The hint comes from COMMAND DOCS.
         await shows(/value \[NX\|XX\|IFVERSION/);
         child.stdin.write("typed\r");
-        await shows(/\bOK\b/);
+        await promptsAfter(/\bOK\b/);
         child.stdin.write(`GET ${key}\r`);
-        await shows(/"typed"/);
+        await promptsAfter(/"typed"/);
         child.stdin.write("HELP SET\r");
-        await shows(/summary:\S* Set a record/);
+        await promptsAfter(/summary:\S* Set a record/);
         child.stdin.write("QUIT\r");
         assert.equal((await typed.killAfter(60_000)).code, 0, typed.stdout);
       },
