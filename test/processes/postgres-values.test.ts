@@ -45,10 +45,11 @@ describe("values in PostgreSQL", { skip: noPostgres }, () => {
   const bytesIn = async ({ schema }: Log, table: string, column = "piece") =>
     Number(await server.sql(`SELECT coalesce(sum(length(${column})), 0) FROM ${schema}.${table}`));
   const untilEntriesAreGone = ({ schema }: Log, last: number) =>
-    eventually(async () => {
-      const first = `SELECT min(position) FROM ${schema}.entries WHERE position > 0`;
-      return Number(await server.sql(first)) > last;
-    });
+    server.until(
+      `SELECT min(position) > ${last} AND sum(length(batch)) < ${4 * storeCheckpointBytes}
+        FROM ${schema}.entries WHERE position > 0`,
+      "true",
+    );
 
   /**
    * Moves the trim position past all entries so far, and resolves with the last of them. That takes
@@ -121,6 +122,7 @@ describe("values in PostgreSQL", { skip: noPostgres }, () => {
         first,
         upTo(30).map(() => 1_000),
       );
+      await trimLog(first, log);
       await sleep(3_000);
       await using copy = await restored(Buffer.concat([start, await bytesOf(stream)]));
       for (const n of all)
