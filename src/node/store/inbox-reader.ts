@@ -26,7 +26,7 @@ import type {
 import type { Partition } from "../../partition/partition.ts";
 import { InboxBarriers } from "./inbox-barriers.ts";
 import { InboxCursor } from "./inbox-cursor.ts";
-import { announce, claimsOf, settlementOf } from "./inbox-entries.ts";
+import { announce, awaitsLevel, claimsOf, settlementOf } from "./inbox-entries.ts";
 import { InboxRetries } from "./inbox-retries.ts";
 
 interface InboxReaderParts {
@@ -128,7 +128,8 @@ export class InboxReader {
     // Rows stay in the database while memory is full or this node lags in applying entries.
     const admits =
       this.#claimed.length <= partitions.length &&
-      partitions.every((partition) => partition.admit() === undefined);
+      partitions.every((partition) => partition.admit() === undefined) &&
+      !awaitsLevel(rows, partitions);
     const claims = claimsOf(admits ? rows : [], { partitions, random });
     this.#barriers.asked();
     return { settlements, ...claims, read: this.#read(admits) };

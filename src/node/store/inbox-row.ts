@@ -81,10 +81,14 @@ export function operationOfPush(push: InboxPush): Operation {
   }
 }
 
+export function neededLevel({ verb }: InboxPush): number {
+  return level3Features.has(verb) ? 3 : 2;
+}
+
 /** Throws TrubaError NOTSUPPORTED if the push may not enter a log at this feature level. */
-export function checkPushLevel({ verb }: InboxPush, level: number): void {
-  const feature = level3Features.get(verb) ?? "tx";
-  const needed = level3Features.has(verb) ? 3 : 2;
+export function checkPushLevel(push: InboxPush, level: number): void {
+  const feature = level3Features.get(push.verb) ?? "tx";
+  const needed = neededLevel(push);
   if (level >= needed) return;
   const text = `${feature} needs feature level ${needed}, but the cluster is at level ${level}; upgrade all instances, then run "truba upgrade finish"`;
   throw new TrubaError("NOTSUPPORTED", text);

@@ -9,6 +9,7 @@ import { silentLogger } from "../../../src/base/logger.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { InboxReader } from "../../../src/node/store/inbox-reader.ts";
 import type { Partition } from "../../../src/partition/partition.ts";
+import { pluck } from "../../checks.ts";
 import { BaseReplica } from "../../machines/base-replica.ts";
 
 /** An exchange takes 1 ms. The partition accepts every push. */
@@ -266,6 +267,38 @@ suite("the inbox reader", () => {
     it.table.locked.clear();
     await it.pass(300);
     assert.equal(it.rowsCount(), 0);
+  });
+
+  const keyed = {
+    id: "keyed",
+    verb: "queue.pushkey",
+    target: "jobs",
+    options: '{"key":"k"}',
+    payload: Buffer.of(1),
+  };
+
+  test("a row keeps its position while the node has yet to apply the feature level it needs", async () => {
+    const it = await started();
+    // The log holds the entry that finishes the upgrade.
+    Object.assign(it.world, { end: 1, applies: false });
+    it.table.insert([keyed])();
+    it.insert()();
+    await it.pass(100);
+    assert.deepEqual(pluck(it.table.content.rows, "error"), [undefined, undefined]);
+    assert.equal(it.world.end, 1, "the later row has not overtaken it");
+    Object.assign(it.partition, { position: 1, level: 3 });
+    it.world.applies = true;
+    await it.pass(2 * limits.inboxStalledMs);
+    assert.deepEqual([it.world.end, it.rowsCount()], [2, 0]);
+  });
+
+  test("a row above the cluster's feature level is refused, and does not delay later rows", async () => {
+    const it = await started();
+    it.table.insert([keyed])();
+    it.insert()();
+    await it.pass(100);
+    assert.equal(it.rowsCount(), 1);
+    assert.match(it.table.content.rows[0]?.error ?? "", /^NOTSUPPORTED key needs feature level 3/);
   });
 
   test("inbox summaries back off when they are slow, but not after a single slow one", async () => {
