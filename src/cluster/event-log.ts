@@ -68,12 +68,14 @@ export class EventLog {
     }
   }
 
-  #logHealth({ members }: Roster): void {
-    for (const { node, name } of members) {
+  #logHealth(roster: Roster): void {
+    for (const member of roster.members) {
+      const { node } = member;
       const problem = this.#parts.health.memberProblem(node);
       const health = problem?.kind ?? "healthy";
       if (health === (this.#healths.get(node) ?? "healthy")) continue;
       this.#healths.set(node, health);
+      const name = labelOf(roster, member);
       if (problem === undefined) this.#logger.info({}, `${name} is healthy again`);
       else if (health === "down") this.#logger.warn({}, `${name} is down`);
       else this.#logger.warn({}, `${name} ${problem.text}; ${problem.remedy}`);
@@ -101,7 +103,8 @@ export class EventLog {
       else if (previous.node !== leader.node)
         elected.add(
           id,
-          (which) => `${leader.name} was elected leader of ${which}, after ${previous.name}`,
+          (which) =>
+            `${leader.name} was elected leader of ${which}, after ${labelOf(roster, previous)}`,
         );
     }
     for (const text of lost.texts) this.#logger.warn({}, text);

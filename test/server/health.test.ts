@@ -271,6 +271,10 @@ suite("what a cluster waits for", () => {
     const advice = /returned without data; .*"truba recover"/;
     assert.match(must(waits?.[0]), advice);
     assert.match(must(nodes.find(({ removal }) => removal)?.removal), advice);
+    const own = must(wiped[0]);
+    assert.deepEqual(world.logged(own, new RegExp(`${own} is down`)), [
+      `the former ${own} is down`,
+    ]);
   });
 });
 
