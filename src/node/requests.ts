@@ -322,7 +322,7 @@ export class Requests {
     const operation = this.operation(verb, request, context.owner, context);
     const requestId = requestIdOf(context);
     if (asked.verb === "workflow.delete") {
-      const deleted = deleteWorkflow(asked.request, operation, this.#node.routes);
+      const deleted = deleteWorkflow(asked.request, { operation, requestId }, this.#node.routes);
       void deleted.then((outcome) => sink.settle(tag, outcome));
       return undefined;
     }

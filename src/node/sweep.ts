@@ -39,7 +39,7 @@ export class Sweep implements OutcomeSink {
    */
   #upTo = 0;
   #after = 0;
-  #requestId: string | undefined;
+  #requestId: Buffer | undefined;
   #operations = 0;
 
   constructor(parts: SweepParts) {
@@ -47,7 +47,7 @@ export class Sweep implements OutcomeSink {
   }
 
   begin(operation: Operation, requestId: Buffer | undefined): void {
-    if (requestId !== undefined) this.#requestId = canonicalRequestId(requestId.toString("latin1"));
+    this.#requestId = requestId;
     this.#submit(operation, requestId);
   }
 
@@ -106,9 +106,7 @@ export class Sweep implements OutcomeSink {
   }
 
   #nextId(): Buffer | undefined {
-    if (this.#requestId === undefined) return undefined;
-    const text = `${this.#requestId} ${++this.#operations}`;
-    return Buffer.from(createHash("sha256").update(text).digest("base64url"), "latin1");
+    return derivedRequestId(this.#requestId, ++this.#operations);
   }
 
   /** Seals the entry after the operation, so that many sweeps are not applied in one long step. */
@@ -116,4 +114,11 @@ export class Sweep implements OutcomeSink {
     this.#parts.route.submit(operation, this, 0, requestId);
     this.#parts.route.seal();
   }
+}
+
+/** The id of a request's operation, where the request needs several. The first has number 0. */
+export function derivedRequestId(id: Buffer | undefined, number: number): Buffer | undefined {
+  if (id === undefined || number === 0) return id;
+  const text = `${canonicalRequestId(id.toString("latin1"))} ${number}`;
+  return Buffer.from(createHash("sha256").update(text).digest("base64url"), "latin1");
 }

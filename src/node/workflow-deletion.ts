@@ -8,17 +8,26 @@ import { errorOutcome, type Outcome, outcomeOf } from "../machines/outcome.ts";
 import type { RequestOf, ResponseOf } from "../protocol/requests.ts";
 import { queryRequest } from "./request-read.ts";
 import type { PartitionRoute } from "./routing/route.ts";
+import { derivedRequestId } from "./sweep.ts";
 
-/** Resolves with an error, or with the count 1 if the workflow existed. It may be repeated. */
+interface Deletion {
+  readonly operation: Operation;
+  readonly requestId: Buffer | undefined;
+}
+
+/**
+ * Resolves with an error, or with the count 1 if the workflow existed. A repeat with the same
+ * request id finishes the work, and leaves a later workflow of that name alone (P3).
+ */
 export async function deleteWorkflow(
   { workflow }: RequestOf<"workflow.delete">,
-  operation: Operation,
+  deletion: Deletion,
   routes: readonly PartitionRoute[],
 ): Promise<Outcome> {
   try {
     const refusal = await refusalIfUsed(workflow, routes);
     if (refusal !== undefined) return refusal;
-    const outcomes = await Promise.all(routes.map((route) => deleteInSlices(route, operation)));
+    const outcomes = await Promise.all(routes.map((route) => deleteInSlices(route, deletion)));
     const count = Number(outcomes.some((each) => each.kind === "count" && each.count > 0));
     return outcomes.find(({ kind }) => kind !== "count") ?? { kind: "count", count };
   } catch (error) {
@@ -44,10 +53,14 @@ async function refusalIfUsed(
   return errorOutcome("RUNSTATE", text);
 }
 
-async function deleteInSlices(route: PartitionRoute, operation: Operation): Promise<Outcome> {
-  for (;;) {
+async function deleteInSlices(
+  route: PartitionRoute,
+  { operation, requestId }: Deletion,
+): Promise<Outcome> {
+  for (let slice = 0; ; slice++) {
+    const id = derivedRequestId(requestId, slice);
     const outcome = await new Promise<Outcome>((resolve) => {
-      route.submit(operation, { settle: (_tag, settled) => resolve(settled) }, 0, undefined);
+      route.submit(operation, { settle: (_tag, settled) => resolve(settled) }, 0, id);
     });
     if (outcome.kind !== "count" || outcome.next === undefined) return outcome;
   }
