@@ -4,14 +4,11 @@
  */
 import "./node-version.mjs";
 
-const { buildWithin, compile, exitWith, prepare } = await import("./prepare.mjs");
+const { buildWithin, exitWith, rebuild } = await import("./prepare.mjs");
 
 try {
   if (process.argv.includes("--within")) await buildWithin();
-  else {
-    await prepare({ build: false });
-    await compile();
-  }
+  else await rebuild();
 } catch (error) {
   exitWith(error);
 }

@@ -59,8 +59,19 @@ export async function buildWithin() {
   else console.error("Truba is not built: that needs its development dependencies.");
 }
 
-/** Empties dist/ and builds the whole package into it. Throws {@link PrepareError}. */
-export async function compile() {
+/** Builds even if no source has changed. Throws {@link PrepareError}. */
+export async function rebuild() {
+  await withLock(async () => {
+    if (!installed()) install();
+    await compile();
+  });
+}
+
+/**
+ * Empties dist/ and builds the whole package into it. The caller must hold the lock: builds that
+ * overlap leave declarations that refer to deleted files. Throws {@link PrepareError}.
+ */
+async function compile() {
   fs.rmSync(dist, { recursive: true, force: true });
   const started = Date.now();
   const made = await Promise.allSettled([declare(), bundle(root)]);
