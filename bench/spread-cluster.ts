@@ -84,12 +84,13 @@ export class SpreadCluster {
     return roles.reduce((sum: number, role) => sum + Number(listIn(role)[1]), 0) / FACTOR;
   }
 
-  /** Bytes of the rows in each node's replicas. */
+  /** Bytes of the rows and large values in each node's replicas. */
   heldBytes(): Promise<number[]> {
     return Promise.all(
       this.servers.map(async (server) => {
         const info = String(await ask(server, "INFO"));
-        return Number(must(/^truba_state_live_bytes:(\d+)/m.exec(info))[1]);
+        const rows = must(/^truba_state_live_bytes:(\d+)/m.exec(info))[1];
+        return Number(rows) + Number(/^truba_values_live_bytes:(\d+)/m.exec(info)?.[1] ?? 0);
       }),
     );
   }
