@@ -34,6 +34,7 @@ import { type ServerProcess, TemporaryDirectory, run } from "../test/processes/f
 import type { Library } from "../test/stored-runs.ts";
 import { inboxDrained, kindOf, shapes } from "../test/stored-samples.ts";
 import { writeInbox } from "./sample/inbox.ts";
+import { writeLevel3 } from "./sample/level-3.ts";
 import { readRuns, writeRuns } from "./sample/runs.ts";
 import { Writer, kinds, readBack } from "./sample/writer.ts";
 
@@ -105,20 +106,24 @@ const first = cluster.node(0);
 const { level } = await statusOf(first);
 const writer = new Writer(await first.connect(), first.url);
 const db = await library.connect(first.address, { discover: false });
+const release = { db, library, level };
 const keys = await spareKeys(db, partitions);
+const writePart = async (part: string): Promise<void> => {
+  await writer.everything(part);
+  if (level >= 3) await writeLevel3(writer, part);
+  await writeRuns(release, part);
+};
 // The first half is read from a checkpoint, and the second from the log.
-await writer.everything("first");
-await writeRuns(db, library, "first");
+await writePart("first");
 await writer.checkpoint(keys, async () =>
   database === undefined
     ? cluster.nodes.every(({ data }) => !existsSync(join(data, "wal", "0000000000000001.wal")))
     : (await database.sql("SELECT position > 0 FROM stored.checkpoints")) === "true",
 );
-await writer.everything("second");
-await writeRuns(db, library, "second");
+await writePart("second");
 for (const key of keys) await writer.digests(key, 2);
 const kill = () => Promise.all(cluster.nodes.map((node) => node.kill()));
-await (database ? writeInbox({ db, library, database }, kill) : kill());
+await (database ? writeInbox(release, database, kill) : kill());
 const atMs = Date.now();
 await db.close();
 
@@ -137,8 +142,8 @@ await Promise.all(cluster.nodes.map((node) => node.start()));
 await whole();
 await database?.until(inboxDrained, "true");
 await using reader = await library.connect(first.address, { discover: false });
-const runs = await readRuns(reader, library, ["first", "second"]);
-const reads = await readBack(await first.connect(), writer.repeats);
+const runs = await readRuns({ ...release, db: reader }, ["first", "second"]);
+const reads = await readBack(await first.connect(), writer);
 pack(sample, target);
 const { repeats } = writer;
 const said = { atMs, level, ...(database && { hasInbox: true }), repeats, reads, runs };

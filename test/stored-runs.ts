@@ -6,6 +6,7 @@
 import { must } from "../src/base/assert.ts";
 import type * as current from "../src/index.ts";
 import type { RunState, SeenRun, StepContext, WorkflowContext, Workflows } from "../src/index.ts";
+import { eventually } from "./processes/fixtures/eventually.ts";
 
 export type Library = Pick<typeof current, "connect" | "workflow" | "FatalError">;
 
@@ -30,9 +31,13 @@ interface Tools {
   readonly input: unknown;
 }
 
-type Action = (runs: Workflows, id: string) => Promise<unknown>;
+type Action = (runs: Workflows, id: string, db: current.Truba) => Promise<unknown>;
 
 export interface Situation {
+  /** The feature level that it needs, if that is above 2. */
+  readonly level?: number;
+  /** How the release starts the run, if not by a plain `start`. */
+  readonly start?: Action;
   /** The code between the steps `before` and `after`. */
   readonly middle?: (ctx: WorkflowContext, tools: Tools) => Promise<unknown>;
   /** What the release does once the run waits, while its worker runs. */
@@ -51,12 +56,20 @@ export interface Situation {
   readonly value?: unknown;
   /** Default `done`. */
   readonly end?: RunState;
+  /** The run's events at its end: a value, or else the type. Default none. */
+  readonly events?: readonly string[];
 }
 
 const signal: Action = (runs, id) => runs.signal(id, "go", "ann");
 const cancel: Action = (runs, id) => runs.cancel(id);
 const sleep = (ctx: WorkflowContext) => ctx.sleep(runDelayMs);
 const wait = (ctx: WorkflowContext) => ctx.waitFor("go");
+
+/** It is large enough to stay on disk. */
+const largeResult = "large é ".repeat(100);
+const answersOf = (id: string): string => `${id}-answers`;
+/** The id of the run that is before the stored one in its group. It is not read back. */
+export const aheadOf = (id: string): string => `{${id}}ahead`;
 
 /** Two steps whose undos run in reverse order. The release finishes only the first undo. */
 async function undoable(ctx: WorkflowContext, { work, held }: Tools): Promise<void> {
@@ -167,7 +180,119 @@ export const situations: Readonly<Record<string, Situation>> = {
   },
   done: { state: "done", left: [] },
   cancelled: { middle: wait, withWorker: cancel, state: "cancelled", left: [], end: "cancelled" },
+  "large-result": {
+    level: 3,
+    middle: (ctx) => ctx.step("large", () => largeResult).then((it) => sleep(ctx).then(() => it)),
+    state: "waiting",
+    left: ["after"],
+    value: largeResult,
+  },
+  "in-scope": {
+    level: 3,
+    middle: (run, tools) =>
+      run
+        .scope("booking", { timeout: runDelayMs }, (ctx) =>
+          undoable(ctx, tools).then(() => wait(ctx)),
+        )
+        .catch(({ name }: Error) => name),
+    state: "waiting",
+    left: ["refund", "unbook", "after"],
+    value: "TimeoutError",
+  },
+  "undoing-scope": {
+    level: 3,
+    middle: (run, tools) =>
+      run
+        .scope("booking", (ctx) => undoable(ctx, tools).then(() => Promise.reject(new Error("no"))))
+        .catch(String),
+    worker: "killed",
+    state: "running",
+    left: ["unbook", "after"],
+    value: "Error: no",
+  },
+  "awaiting-task": {
+    level: 3,
+    async start(runs, id, db) {
+      await db.queue(answersOf(id)).create();
+      await runs.start(undefined, { id });
+    },
+    async middle(ctx) {
+      const answers = [];
+      for (const question of ["answered", "open"])
+        answers.push(Buffer.from(await ctx.task(question, answersOf(ctx.id), question)).toString());
+      return answers;
+    },
+    async withWorker(_runs, id, db) {
+      await answer(db, id, "release");
+      await eventually(async () => (await db.queue(answersOf(id)).count()).waiting === 1);
+    },
+    state: "waiting",
+    resume: (_runs, id, db) => answer(db, id, "today"),
+    left: ["after"],
+    value: ["answered by release", "open by today"],
+  },
+  emitting: {
+    level: 3,
+    async middle(ctx, { held }) {
+      await ctx.step("greet", ({ emit }) => emit("hello é"));
+      await ctx.step("held", async (step) => {
+        await step.emit("bye");
+        await held("held")(step);
+      });
+    },
+    worker: "killed",
+    state: "running",
+    left: ["held", "after"],
+    events: ["hello é", "commit", "bye", "discard", "bye", "commit"],
+  },
+  delayed: {
+    level: 3,
+    start: (runs, id) => runs.start(undefined, { id, delay: runDelayMs }),
+    state: "waiting",
+    left: ["before", "after"],
+  },
+  "with-timeout": {
+    level: 3,
+    start: (runs, id) => runs.start(undefined, { id, timeout: runDelayMs }),
+    middle: (ctx, tools) => undoable(ctx, tools).then(() => wait(ctx)),
+    state: "waiting",
+    left: ["refund", "unbook"],
+    end: "cancelled",
+  },
+  "awaiting-group": {
+    level: 3,
+    async start(runs, id) {
+      for (const each of [aheadOf(id), id]) await runs.start(undefined, { id: each, group: id });
+    },
+    worker: "absent",
+    state: "waiting",
+    left: ["before", "after"],
+  },
+  "started-by-signal": {
+    level: 3,
+    start: (runs, id) => runs.signal(id, "go", "ann", { start: null }),
+    middle: wait,
+    worker: "absent",
+    state: "running",
+    left: ["before", "after"],
+    value: "ann",
+  },
+  "gone-back": {
+    level: 3,
+    middle: (ctx, { work }) =>
+      ctx.step("quote", work("quote")).then((it) => wait(ctx).then(() => it)),
+    withoutWorker: (runs, id) => runs.retry(id, { from: "quote" }),
+    state: "running",
+    resume: signal,
+    left: ["quote", "after"],
+    value: "quote by today",
+  },
 };
+
+async function answer(db: current.Truba, id: string, by: Executor["name"]): Promise<void> {
+  const task = must(await db.queue(answersOf(id)).pop({ wait: "30s" }));
+  await task.ack({ result: `${task.text()} by ${by}` });
+}
 
 /** A workflow is named `ID.SITUATION`, so that the workers of one id leave other runs alone. */
 export function situationOf(workflow: string): Situation {

@@ -4,7 +4,7 @@ import { suite, test } from "node:test";
 import { must } from "../src/base/assert.ts";
 import { maxLevel } from "../src/base/feature-level.ts";
 import { limits } from "../src/base/limits.ts";
-import { FatalError, type Truba, connect, workflow } from "../src/index.ts";
+import { FatalError, type Truba, type Workflows, connect, workflow } from "../src/index.ts";
 import { finishUpgrade } from "../src/node/upgrade.ts";
 import { runStates } from "../src/protocol/workflow-verbs.ts";
 import { pluck } from "./checks.ts";
@@ -26,8 +26,14 @@ import {
 const library = { connect, workflow, FatalError };
 const clientOf = ({ address }: TestNode) => connect(address, { discover: false });
 
-/** A taken session's epoch is an operation number, which depends on the reader's own operations. */
-const withoutEpoch = (text: string): string => text.replaceAll(/ epoch \d+ kind/g, " kind");
+/**
+ * Removes what depends on the reader: a taken session's epoch, which is an operation number, and
+ * the time at which its start ended the leases of the writer's connections.
+ */
+const comparable = (text: string): string =>
+  text
+    .replaceAll(/ epoch \d+ kind/g, " kind")
+    .replaceAll(/ atMs \d+(?= reason the holder's connection ended)/g, "");
 
 /** The RESP port appends this remedy to the stored error, so its wording is not stored data. */
 const asToday = (answer: string): string =>
@@ -41,7 +47,7 @@ async function expectSaid(node: TestNode, said: readonly Said[]): Promise<void> 
   for (const { send, answer } of said) {
     const replies = await Promise.all(client.pipeline(send));
     const actual = textOf(replies.at(-1) ?? null);
-    assert.equal(withoutEpoch(actual), withoutEpoch(asToday(answer)), JSON.stringify(send));
+    assert.equal(comparable(actual), comparable(asToday(answer)), JSON.stringify(send));
   }
 }
 
@@ -85,6 +91,13 @@ async function continueInbox(db: Truba, { database }: Opened): Promise<void> {
   assert.deepEqual(await drain(db, "inbox-missing"), ["refused"]);
 }
 
+async function eventsOf(runs: Workflows, id: string): Promise<unknown[]> {
+  const events = [];
+  for await (const event of runs.events(id))
+    events.push(event.type === "value" ? event.value : event.type);
+  return events;
+}
+
 async function continueRuns(db: Truba, { runs: stored, hasInbox }: Sample): Promise<void> {
   const executed: Parameters<Executor["onWork"]>[0][] = [];
   const today: Executor = { name: "today", library, onWork: (work) => executed.push(work) };
@@ -96,9 +109,9 @@ async function continueRuns(db: Truba, { runs: stored, hasInbox }: Sample): Prom
   ];
   for (const run of all) {
     const { workflow: name, id } = run;
-    const { resume, left, value = null, end = "done" } = situationOf(name);
+    const { resume, left, value = null, end = "done", events = [] } = situationOf(name);
     const runs = runsOf(db, library, name);
-    await resume?.(runs, id);
+    await resume?.(runs, id, db);
     await eventually(
       async () => (await runs.get(id)).state === end,
       () => `run ${id} of ${name} is not ${end}`,
@@ -107,6 +120,7 @@ async function continueRuns(db: Truba, { runs: stored, hasInbox }: Sample): Prom
     assert.deepEqual(pluck(own, "name"), left, `the work of run ${id} of ${name}`);
     const by = (step: string) => `${step} by ${left.includes(step) ? "today" : "release"}`;
     if (end === "done") assert.deepEqual(await runs.result(id), [by("before"), value, by("after")]);
+    if (events.length > 0) assert.deepEqual(await eventsOf(runs, id), events);
     if (left.length === 0) assert.deepEqual(await shownRun(runs, id), run);
   }
 }
@@ -155,7 +169,7 @@ for (const sample of samples()) {
       }));
 
     // A standalone node raises its level at the start, so it never works at the stored one.
-    if (!isStandalone)
+    if (!isStandalone && level < maxLevel)
       test("continues its work at the stored feature level", () =>
         withStored(sample, { laterMs }, async (opened) => {
           await continueWork(sample, opened);

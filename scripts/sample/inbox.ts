@@ -1,14 +1,15 @@
 /** Leaves rows in each state in the inbox of the schema `stored`, by the library of a release. */
 import { Client } from "pg";
-import type { Truba } from "../../src/index.ts";
 import type { PostgresServer } from "../../test/postgres/postgres-server.ts";
-import { type Library, runsOf } from "../../test/stored-runs.ts";
+import { runsOf } from "../../test/stored-runs.ts";
+import type { Release } from "./runs.ts";
 
 const rowsWith = (column: string) => `SELECT count(${column}) FROM stored.inbox`;
 
 /** Writes a refused, a claimed and three waiting rows, and calls `kill` to end the node. */
 export async function writeInbox(
-  { db, library, database }: { db: Truba; library: Library; database: PostgresServer },
+  { db, library, level }: Release,
+  database: PostgresServer,
   kill: () => Promise<unknown>,
 ): Promise<void> {
   const jobs = db.queue("inbox-jobs");
@@ -25,8 +26,10 @@ export async function writeInbox(
     await jobs.push("claimed", { tx });
     await database.until(`${rowsWith("position")} WHERE target = 'inbox-jobs'`, "1");
     await tx.query("BEGIN");
-    for (const payload of ["waiting 1", "waiting 2"]) await jobs.push(payload, { tx });
-    await runsOf(db, library, "second.unstarted").start(undefined, { id: "from-inbox", tx });
+    await jobs.push("waiting 1", { tx });
+    await jobs.push("waiting 2", { tx, ...(level >= 3 && { key: "k" }) });
+    const start = { id: "from-inbox", tx, ...(level >= 3 && { timeout: "3650d" as const }) };
+    await runsOf(db, library, "second.unstarted").start(undefined, start);
     await kill();
     await tx.query("COMMIT");
     await tx.query("DROP FUNCTION public.skip CASCADE");

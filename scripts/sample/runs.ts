@@ -4,6 +4,7 @@ import type { SeenRun, Truba, WorkflowWorker } from "../../src/index.ts";
 import { eventually } from "../../test/processes/fixtures/eventually.ts";
 import {
   type Library,
+  aheadOf,
   codeOf,
   runDelayMs,
   runsOf,
@@ -13,9 +14,19 @@ import {
 
 const options = { backoff: { first: runDelayMs, max: runDelayMs }, onError: () => {} };
 
+/** A release, with a client of its node. */
+export interface Release {
+  readonly db: Truba;
+  readonly library: Library;
+  readonly level: number;
+}
+
+const situationsAt = (level: number) =>
+  Object.entries(situations).filter(([, each]) => (each.level ?? 2) <= level);
+
 /** Starts the runs with this id. Those in a step stay there until `db` is closed. */
-export async function writeRuns(db: Truba, library: Library, id: string): Promise<void> {
-  const all = Object.entries(situations).map(([name, situation]) => ({
+export async function writeRuns({ db, library, level }: Release, id: string): Promise<void> {
+  const all = situationsAt(level).map(([name, situation]) => ({
     ...situation,
     name: `${id}.${name}`,
     runs: runsOf(db, library, `${id}.${name}`),
@@ -31,15 +42,15 @@ export async function writeRuns(db: Truba, library: Library, id: string): Promis
     if (worker === "absent") await started.stop();
     else if (worker !== "killed") stoppable.push(started);
   }
-  for (const { name, runs, worker, state, withWorker, withoutWorker } of all) {
+  for (const { name, runs, worker, state, start, withWorker, withoutWorker } of all) {
     const reaches = (wanted: string) =>
       eventually(
         async () => (await runs.get(id)).state === wanted,
         () => `the run of ${name} is not ${wanted}`,
       );
-    await runs.start({ sku: "pear é" }, { id });
+    await (start?.(runs, id, db) ?? runs.start({ sku: "pear é" }, { id }));
     if (withWorker ?? withoutWorker) await reaches("waiting");
-    await withWorker?.(runs, id);
+    await withWorker?.(runs, id, db);
     if (withoutWorker === undefined) await reaches(state);
     if (worker === "killed") await eventually(() => holding.has(name));
   }
@@ -47,7 +58,7 @@ export async function writeRuns(db: Truba, library: Library, id: string): Promis
   await eventually(async () => (await children.list({ state: "running" })).length === 0);
   for (const worker of stoppable) await worker.stop();
   for (const { name, runs, worker, state, withoutWorker } of all) {
-    await withoutWorker?.(runs, id);
+    await withoutWorker?.(runs, id, db);
     if (worker === "changed") {
       const changed = runs.work(options, (ctx) => ctx.step("renamed", () => {}));
       await eventually(async () => (await runs.get(id)).state === "blocked");
@@ -57,17 +68,17 @@ export async function writeRuns(db: Truba, library: Library, id: string): Promis
   }
 }
 
-/** Reads the runs with these ids, and their children, but not the run that the inbox starts. */
+/** Reads the runs with these ids, and their children, but no runs that only accompany them. */
 export async function readRuns(
-  db: Truba,
-  library: Library,
+  { db, library, level }: Release,
   ids: readonly string[],
 ): Promise<readonly SeenRun[]> {
   const shown: SeenRun[] = [];
-  for (const name of ids.flatMap((id) => Object.keys(situations).map((each) => `${id}.${each}`))) {
+  const others = ["from-inbox", ...ids.map(aheadOf)];
+  for (const name of ids.flatMap((id) => situationsAt(level).map(([each]) => `${id}.${each}`))) {
     const runs = runsOf(db, library, name);
     for (const { id } of await runs.list())
-      if (id !== "from-inbox") shown.push(await shownRun(runs, id));
+      if (!others.includes(id)) shown.push(await shownRun(runs, id));
   }
   return shown;
 }

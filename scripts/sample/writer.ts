@@ -16,7 +16,7 @@ import type { Said } from "../../test/stored-samples.ts";
 const traceparent = `00-${"1".repeat(32)}-${"2".repeat(16)}-01`;
 /** Sessions share a partition, so that one request takes them all in a fixed order. */
 const oneTag = ["TAG", "first"];
-const years = "315360000";
+export const years = "315360000";
 /** The session kinds that the writer needs, for truba.yaml. */
 export const kinds = `sessions:
   payment:
@@ -29,6 +29,8 @@ export const kinds = `sessions:
 
 export class Writer {
   readonly repeats: Said[] = [];
+  /** Further commands for {@link readBack}. */
+  readonly reads: string[][] = [];
   readonly #client: Client;
   readonly #http: string;
   readonly #random = new SystemRandom();
@@ -43,6 +45,10 @@ export class Writer {
     const reply = await this.#client.call(...words);
     assert.doesNotMatch(textOf(reply), /^-/, words.join(" "));
     return Array.isArray(reply) ? fieldsOf(reply) : new Map();
+  }
+
+  async pop(queue: string, ...options: string[]): Promise<{ task: string; lease: string }> {
+    return taskOf(await this.#client.call("QUEUE.POP", queue, ...options));
   }
 
   /**
@@ -84,9 +90,9 @@ export class Writer {
     await this.call("QUEUE.CREATE", queue, ...policies);
     await this.once(() => [["QUEUE.PUSHMANY", queue, "2", "one", "two", "GROUP", "ann"]]);
     await this.call("QUEUE.PUSH", queue, "far", "AT", "2099-01-01");
-    const first = taskOf(await this.#client.call("QUEUE.POP", queue));
+    const first = await this.pop(queue);
     await this.call("QUEUE.ACK", queue, first.task, first.lease, "RESULT", "fine");
-    const { task, lease } = taskOf(await this.#client.call("QUEUE.POP", queue));
+    const { task, lease } = await this.pop(queue);
     await this.call("QUEUE.PROGRESS", queue, task, lease, "50");
     await this.call("QUEUE.NACK", queue, task, lease, "REASON", "broken", "DEAD");
     const traced = await this.call("QUEUE.PUSH", queue, "moved", "TRACEPARENT", traceparent);
@@ -121,7 +127,7 @@ export class Writer {
     await this.call("QUEUE.PUSH", jobs, "delayed", "DELAY", years);
     // One task is dead, one has a half-day lease with no owner, and one is leased by a connection
     // that closes.
-    const { task, lease } = taskOf(await this.#client.call("QUEUE.POP", jobs));
+    const { task, lease } = await this.pop(jobs);
     await this.call("QUEUE.NACK", jobs, task, lease);
     await this.post("/v1/queue.pop", "POST", "application/json", {
       queue: jobs,
@@ -170,7 +176,7 @@ export class Writer {
   }
 }
 
-function textAt(fields: ReadonlyMap<string, unknown>, name: string): string {
+export function textAt(fields: ReadonlyMap<string, unknown>, name: string): string {
   return textOf((fields.get(name) ?? null) as string | null);
 }
 
@@ -182,7 +188,8 @@ function taskOf(reply: unknown): { task: string; lease: string } {
 }
 
 /** The version's own reads after a restart; none depends on the time. */
-export async function readBack(client: Client, repeats: readonly Said[]): Promise<readonly Said[]> {
+export async function readBack(client: Client, writer: Writer): Promise<readonly Said[]> {
+  const { repeats } = writer;
   const grouped = repeats.flatMap(({ send }) => send.filter(([name]) => name === "GET"));
   const keys = [
     ...[...repeats.keys(), 900].map((n) => keyOf(n)),
@@ -203,6 +210,7 @@ export async function readBack(client: Client, repeats: readonly Said[]): Promis
   for (const words of [
     ...keys,
     ...queues,
+    ...writer.reads,
     ["GET", "any key: first"],
     ["GET", "any key: second"],
     ["QUEUE.LIST"],
