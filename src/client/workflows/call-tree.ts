@@ -26,6 +26,8 @@ export type Call<Asked = unknown> = Ask &
     isDeferred?: boolean;
     /** It has finished while being stopped. The code will get `Cancelled` instead of its result. */
     hasFinished?: boolean;
+    /** What the history cannot hold. It never starts again, but stays open as it does in a replay. */
+    unrecordable?: "attempt" | "result";
     /** For a child: the code has awaited its promise, or added a handler to it. */
     isAwaited?: boolean;
   };

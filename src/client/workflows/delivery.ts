@@ -123,6 +123,7 @@ export class RunDelivery {
       steps: this.#steps,
       waits: this.#waits,
       due,
+      report,
     });
     const blockedCount = delivered.failures ?? 0;
     this.#end = new DeliveryEnd({ host, held, id, blockedCount, replay, turns, history, keys });
@@ -202,7 +203,7 @@ export class RunDelivery {
     if (unrecordable !== undefined) this.#replay.fail(unrecordable);
     // A step whose outcome cannot be recorded must not start again, even after the code has ended.
     if (unrecordable !== undefined || !(await this.#history.add(call, happened, commit))) {
-      this.#replay.calls.open.delete(call.key);
+      call.unrecordable = happened.event === "done" ? "result" : "attempt";
       if (succeeds) output?.discard();
     }
   }
@@ -229,7 +230,7 @@ export class RunDelivery {
     if (end?.isAbrupt) return [];
     const isCancelling = this.#turns.cancelRequest !== undefined;
     return [...calls.open.values()].filter((call) => {
-      if (!isWork(call) || this.#steps.running.has(call)) return false;
+      if (!isWork(call) || call.unrecordable || this.#steps.running.has(call)) return false;
       const hasFailed = end?.next === "failed";
       // A failed run undoes nothing, but a scope that has begun to stop completes that.
       if (call.type === "undo")
@@ -296,7 +297,7 @@ export class RunDelivery {
       if ((call.type !== "step" && call.type !== "undo") || this.#mustAnnounce(call)) continue;
       // Reserve history space for the outcome, or the step would run without being recorded.
       if (this.#history.reserve(call, this.#steps.running.size + 1, 0)) this.#steps.start(call);
-      else this.#replay.calls.open.delete(call.key);
+      else call.unrecordable = "attempt";
     }
     const atomic = starting.find(isAtomic);
     if (atomic !== undefined && this.#replay.end?.next !== "failed")

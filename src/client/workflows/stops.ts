@@ -10,8 +10,8 @@ import { present } from "../../base/present.ts";
 import type { RequestOf } from "../../protocol/requests.ts";
 import { isOpenRun, type RunSignal, type RunState } from "../../protocol/workflow-verbs.ts";
 import type { Caller } from "../caller.ts";
-import { type Call, type Scope, type Stop, stopperOf } from "./call-tree.ts";
-import type { ChildAsk } from "./calls.ts";
+import { type Call, hasUndo, type Scope, type Stop, stopperOf } from "./call-tree.ts";
+import { callText, type ChildAsk } from "./calls.ts";
 import { Cancelled } from "./errors.ts";
 import type { HistoryWriter } from "./history-writer.ts";
 import { recordedError } from "./recorded-error.ts";
@@ -33,6 +33,7 @@ interface StopsParts {
   readonly waits: Waits;
   /** The work that could start now. */
   due(): readonly Call[];
+  report(error: unknown, call: Call): void;
 }
 
 /** `changed` means that the code has run, or that signals have arrived. */
@@ -58,8 +59,10 @@ export class Stops {
     const graceMs = request.data === undefined ? undefined : Number(request.data);
     const calls = replay.scopes.endedBy(replay.calls.root, true);
     const progress = await this.#stopCalls(calls, () => new Cancelled(), graceMs);
-    if (progress === "ended") await history.addOfRun({ event: "cancel" }, request);
-    return progress !== "waiting";
+    if (progress !== "ended") return progress === "changed";
+    this.#reportLostUndos(calls);
+    await history.addOfRun({ event: "cancel" }, request);
+    return true;
   }
 
   /** Works on the scopes that end, and on rollbacks. Returns whether anything has changed. */
@@ -94,6 +97,7 @@ export class Stops {
       .map((call) => this.#answers.get(call))
       .find((answer) => answer?.state === "failed");
     const error = failed?.end && childError(failed.end);
+    this.#reportLostUndos(calls);
     await history.addOfRun({
       event: "stop",
       dropped,
@@ -112,6 +116,16 @@ export class Stops {
         : ({ event: "done" } as const);
     if (!(await history.add(call, happened))) replay.calls.open.delete(call.key);
     return true;
+  }
+
+  /** An undo needs the result of its call, unless it is also meant for unfinished steps. */
+  #reportLostUndos(calls: readonly Call[]): void {
+    for (const call of calls) {
+      if (call.unrecordable !== "result" || !hasUndo(call)) continue;
+      if (call.type === "step" && call.undoesUnfinished) continue;
+      const text = `${callText(call)} is not undone, because its result cannot be recorded; its effect may remain`;
+      this.#parts.report(new Error(text), call);
+    }
   }
 
   /** Whether a rollback still waits for steps that it does not stop. */
@@ -148,7 +162,7 @@ export class Stops {
 
   /** Awaits the replies: a task may have finished before its cancel, and must then be undone. */
   async #cancelTasks(calls: readonly Call[]): Promise<Progress> {
-    const { caller, turns, keys, waits } = this.#parts;
+    const { caller, turns, keys } = this.#parts;
     const pushed = calls.flatMap((call) =>
       call.begun?.task === undefined || call.hasFinished === true
         ? []
@@ -168,9 +182,7 @@ export class Stops {
     }
     for (const { call, task } of pushed) {
       const signal = turns.ends.get(task.call);
-      if (signal === undefined) continue;
-      if (!(await waits.end({ call, signal, atMs: signal.atMs }))) call.hasFinished = true;
-      return "changed";
+      if (signal !== undefined) return this.#recordEnd(call, signal);
     }
     return pushed.length === 0 ? "ended" : "waiting";
   }
@@ -179,17 +191,18 @@ export class Stops {
     children: readonly Call<ChildAsk>[],
     graceMs: number | undefined,
   ): Promise<Progress> {
-    const { caller, replay, turns, keys, waits } = this.#parts;
+    const { caller, replay, turns, keys } = this.#parts;
     if (children.length === 0) return "ended";
     const unasked: Call<ChildAsk>[] = [];
     let isWaiting = false;
     for (const call of children) {
       const end = turns.ends.get(keys.ofChild(call));
       const answer = this.#answers.get(call);
-      if (end?.type === "done" && replay.calls.open.has(call.key)) {
-        if (!(await waits.end({ call, signal: end, atMs: end.atMs }))) call.hasFinished = true;
-        return "changed";
-      }
+      if (end?.type === "done" && replay.calls.open.has(call.key))
+        return this.#recordEnd(call, end);
+      // An oversized end may also be a failure. Only the answer to the cancel shows which it is.
+      const isDone = answer !== undefined && (answer.state ?? "done") === "done";
+      if (end?.type === "oversized" && isDone && hasUndo(call)) return this.#recordEnd(call, end);
       if (end?.type === "cancelled") this.#answers.delete(call);
       else if (answer === undefined || answer.end !== end) unasked.push(call);
       else isWaiting ||= answer.state !== undefined && isOpenRun(answer.state);
@@ -209,6 +222,14 @@ export class Stops {
     // A child may have finished before its cancel. Its result must be known, for its undo.
     do await turns.flush();
     while (turns.hasUnfetched);
+    return "changed";
+  }
+
+  async #recordEnd(call: Call, signal: RunSignal): Promise<Progress> {
+    if (!(await this.#parts.waits.end({ call, signal, atMs: signal.atMs }))) {
+      call.hasFinished = true;
+      call.unrecordable = "result";
+    }
     return "changed";
   }
 }

@@ -150,6 +150,7 @@ export class Waits {
     const outcome = await outcomeOfReply(call, reply);
     if (outcome.event === "done" || (cancelRequest ?? stopperOf(call)) === undefined)
       return outcome;
+    if (outcome.error.code !== "TASKFAILED") call.unrecordable = "result";
     return { ...outcome, event: "attempt", startedAtMs: must(call.begun).atMs, untilMs: nowMs };
   }
 }
