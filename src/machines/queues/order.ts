@@ -12,8 +12,11 @@ export interface Order {
   first(): number;
   /** For a priority without tasks, returns an empty list or `undefined`. */
   listOf(priority: Int64): TaskList | undefined;
-  /** Visits the non-empty lists in order until `visit` returns false. It must not modify them. */
-  each(visit: (fifo: TaskList) => boolean): void;
+  /**
+   * Visits the non-empty lists in order until `visit` returns false. It must not modify them.
+   * `from` is the priority to begin with, which must have tasks.
+   */
+  each(visit: (fifo: TaskList) => boolean, from?: Int64): void;
 }
 
 /** The waiting tasks of one priority that have rows, sorted by number. */

@@ -42,8 +42,13 @@ export class PriorityOrder implements Order {
     return this.#fifoAt(this.#priorities.first(0), this.#priorities.first(1)).first;
   }
 
-  each(visit: (fifo: TaskList) => boolean): void {
-    this.#priorities.each(-Infinity, (high, low) => visit(this.#fifoAt(high, low)));
+  each(visit: (fifo: TaskList) => boolean, from?: Int64): void {
+    const fromHigh = from === undefined ? -Infinity : this.#sign * highWordOf(from);
+    const fromLow = this.#sign * lowWordOf(from ?? 0);
+    this.#priorities.each(
+      fromHigh - 1,
+      (high, low) => (high === fromHigh && low < fromLow) || visit(this.#fifoAt(high, low)),
+    );
   }
 
   listOf(priority: Int64): TaskList | undefined {

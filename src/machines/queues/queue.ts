@@ -15,7 +15,9 @@ import type { TaskGroups } from "./task-groups.ts";
 /** The numbers that a walk of waiting tasks visits. */
 interface Walk {
   readonly groupedAfter: number;
-  /** The lower bound for the priority that has this place in the delivery order. */
+  /** The priority to begin with. Default: the first. */
+  readonly from?: Int64 | undefined;
+  /** The lower bound for the priority that has this place in the walk. */
   readonly afterIn: (place: number) => number;
   readonly upTo: number;
 }
@@ -143,6 +145,8 @@ export class QueueState {
     { number, priority }: { number: number; priority?: Int64 },
     visit: (number: number) => boolean,
   ): void {
+    // Earlier priorities matter only for the grouped tasks that were merged into them.
+    const from = this.groups?.waiting.size ? undefined : priority;
     let groupedAfter = number;
     let passedCount = 0;
     this.order.each((list) => {
@@ -152,15 +156,18 @@ export class QueueState {
       groupedAfter = Math.max(groupedAfter, highest);
       passedCount++;
       return true;
-    });
+    }, from);
     const afterIn = (place: number): number => {
       if (place === passedCount) return number;
       return place < passedCount ? Infinity : 0;
     };
-    this.#walkWaiting({ groupedAfter, afterIn, upTo: Infinity }, visit);
+    this.#walkWaiting({ groupedAfter, from, afterIn, upTo: Infinity }, visit);
   }
 
-  #walkWaiting({ groupedAfter, afterIn, upTo }: Walk, visit: (number: number) => boolean): void {
+  #walkWaiting(
+    { groupedAfter, from, afterIn, upTo }: Walk,
+    visit: (number: number) => boolean,
+  ): void {
     let last = groupedAfter;
     let proceed = true;
     const visitGrouped = (until: number): boolean => {
@@ -178,7 +185,7 @@ export class QueueState {
       this.order.each((list) => {
         this.#walkPriority(list, afterIn(place++), visitUngrouped);
         return proceed;
-      });
+      }, from);
     if (proceed) visitGrouped(upTo);
   }
 

@@ -52,8 +52,9 @@ export class RangeOrder implements Order {
     return this.#pages[Math.floor(place / pageCount)]?.[place % pageCount];
   }
 
-  each(visit: (fifo: TaskList) => boolean): void {
-    for (let place = this.#next(-1); place >= 0; place = this.#next(place))
+  each(visit: (fifo: TaskList) => boolean, from?: Int64): void {
+    const first = from === undefined ? this.#next(-1) : differenceOf(from, this.#min);
+    for (let place = first; place >= 0; place = this.#next(place))
       if (!visit(this.#fifoAt(place))) return;
   }
 

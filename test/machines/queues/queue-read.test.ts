@@ -4,8 +4,14 @@
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import type { Order } from "../../../src/machines/queues/order.ts";
+import { PriorityOrder } from "../../../src/machines/queues/priority-order.ts";
 import { queueResponse } from "../../../src/machines/queues/queue-response.ts";
+import { RangeOrder } from "../../../src/machines/queues/range-order.ts";
+import { pluck } from "../../checks.ts";
 import { QueueWorld, changed, codeOf, counted, newWorld, start } from "./queue-world.ts";
+
+type EachArguments = Parameters<Order["each"]>;
 
 suite("queue reads", () => {
   test("peek lists delayed, leased and dead tasks by number, starting after a given task", () => {
@@ -35,6 +41,27 @@ suite("queue reads", () => {
     world.pop("jobs", 1);
     assert.deepEqual(peek(b), [d, c]);
   });
+
+  for (const [type, { prototype }] of [
+    [{ implementation: "priority" }, PriorityOrder],
+    [{ implementation: "range", priorityMin: -100, priorityMax: 100 }, RangeOrder],
+  ] as const)
+    for (const order of ["lowest", "highest"] as const)
+      test(`P8: a page of a ${type.implementation} queue visits only its own priorities, ${order} first`, (t) => {
+        const world = newWorld({ ...type, order });
+        for (let at = 0; at < 402; at++) world.push({ queue: "jobs", priority: (at % 201) - 100 });
+        const all = pluck(world.peek("jobs", { count: 1_000 }), "task");
+        const { each }: Order = prototype;
+        let visits = 0;
+        t.mock.method(prototype, "each", function (this: Order, ...[visit, from]: EachArguments) {
+          each.call(this, (list) => (visits++, visit(list)), from);
+        });
+        for (const [at, after] of all.entries()) {
+          const page = world.peek("jobs", { after, count: 2 });
+          assert.deepEqual(pluck(page, "task"), all.slice(at + 1, at + 3));
+        }
+        assert.ok(visits <= 3 * all.length, `${visits} visits`);
+      });
 
   test("P8: peek returns at most 4 MiB of payloads, but always at least one task", () => {
     const world = newWorld();
