@@ -4,6 +4,7 @@ import { suite, test } from "node:test";
 import * as z from "zod";
 import { withLimits } from "../../../simulator/cluster/small-limits.ts";
 import { type StepContext, workflow } from "../../../src/index.ts";
+import { PartitionRoute } from "../../../src/node/routing/route.ts";
 import { sampleWorld } from "./stored-workflow.ts";
 import { failing, hanging, workshop } from "./workshop.ts";
 
@@ -248,6 +249,36 @@ suite("the output of steps", () => {
       ["0 missed 1", "1 s/1/1", "2 s/1/1 commit", "end"],
     );
     assert.deepEqual(dropped, ["2 missed 2", "end"]);
+  });
+
+  test("a live reader gets missed for the events that keepBytes drops at the run's end", async () => {
+    await using w = await workshop(workflow("w", { keepBytes: 0 }));
+    await w.deploy((ctx) =>
+      ctx.step("s", async ({ emit }) => {
+        for (const value of ["a", "b"]) await w.pause(100).then(() => emit(value));
+      }),
+    );
+    await w.start();
+    const lines = w.follow();
+    await w.after(200);
+    assert.deepEqual(lines, ["1 s/1/1 a", "3 missed 2", "end"]);
+  });
+
+  test("readers that connect together pass their read barriers at different times", async (t) => {
+    await using opened = await sampleWorld();
+    const { clock } = opened.world;
+    const runs = opened.db.workflows("w");
+    for (const id of ["a", "b", "c"]) await runs.start(null, { id });
+    for (const id of ["a", "b", "c"]) void runs.events(id).next();
+    await clock.advance(0);
+    // In a cluster, each query passes a barrier.
+    const { mock } = t.mock.method(PartitionRoute.prototype, "query");
+    const counts = new Set<number>();
+    for (let ms = 0; ms < 10_000; ms += 100) {
+      await clock.advance(100);
+      counts.add(mock.callCount());
+    }
+    assert.deepEqual([...counts], [0, 1, 2, 3]);
   });
 
   test("reading ends quietly by its signal or a close, and with NORUN after a removal", async () => {
