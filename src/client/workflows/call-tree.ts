@@ -26,7 +26,7 @@ export type Call<Asked = unknown> = Ask &
     isDeferred?: boolean;
     /** It has finished while being stopped. The code will get `Cancelled` instead of its result. */
     hasFinished?: boolean;
-    /** What the history cannot hold. It never starts again, but stays open as it does in a replay. */
+    /** What the history cannot hold. The call starts no more, but stays open as in a replay. */
     unrecordable?: "attempt" | "result";
     /** For a child: the code has awaited its promise, or added a handler to it. */
     isAwaited?: boolean;

@@ -16,6 +16,7 @@ const undo = () => assert.fail("there is no result to undo");
 const notUndone = /^\w+ "a" is not undone, because its result cannot be recorded/;
 
 const child: Ask = (ctx) => ctx.child("a", "kid", null, { undo });
+const plainChild: Ask = (ctx) => ctx.child("a", "kid");
 const task: Ask = (ctx) => ctx.task("a", jobs, "job", { undo });
 
 /** Starts the run. Its child or task then finishes while the run has no worker. */
@@ -47,10 +48,9 @@ suite("a result that cannot be recorded", () => {
     });
 
   test("a scope that cannot undo its child fails the run, and ends as usual without an undo", async () => {
-    const plain: Ask = (ctx) => ctx.child("a", "kid");
     for (const [ask, expected] of [
       [child, "SESSIONTOOLONG"],
-      [plain, "TimeoutError"],
+      [plainChild, "TimeoutError"],
     ] as const) {
       await using w = await workshop(small);
       const scoped: Ask = (run) =>
@@ -71,10 +71,11 @@ suite("a result that cannot be recorded", () => {
           await ctx.step("first", () => {}, {
             undo: (_, { attempt }) => attempt > 1 || failing("busy")(),
           });
-          await ctx.step("a", () => w.pause(100).then(() => result), {
-            undo: (given: unknown) => w.ran.push(given),
-            ...(undoUnfinished && { undoUnfinished }),
-          });
+          await ctx.scope("s", { undoUnfinished }, (inner) =>
+            inner.step("a", () => w.pause(100).then(() => result), {
+              undo: (given) => w.ran.push(given),
+            }),
+          );
         });
         await w.start();
         await w.runs.cancel("r");

@@ -51,7 +51,7 @@ suite("queue reads", () => {
         const world = newWorld({ ...type, order });
         for (let at = 0; at < 402; at++) world.push({ queue: "jobs", priority: (at % 201) - 100 });
         const all = pluck(world.peek("jobs", { count: 1_000 }), "task");
-        const { each }: Order = prototype;
+        const { each }: { each: Order["each"] } = prototype;
         let visits = 0;
         t.mock.method(prototype, "each", function (this: Order, ...[visit, from]: EachArguments) {
           each.call(this, (list) => (visits++, visit(list)), from);
