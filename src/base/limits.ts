@@ -520,8 +520,12 @@ export const limits = {
   bundleMaxTasks: 128,
   /** A block of values for a peer or a backup ends with the value that reaches this size. */
   valueBlockBytes: 1_048_576,
-  /** References that a transfer or backup sorts at once, at about 50 bytes of memory each. */
+  /** The most references that a transfer or backup sorts at once, at 24 bytes of memory each. */
   valueWindowCount: 1_000_000,
+  /** Below that, it sorts this share of a partition's references at once. */
+  valueWindowRatio: 0.25,
+  /** But it sorts at least this many, because each window costs a scan of the rows. */
+  valueWindowMinCount: 200_000,
   /** The cache of values has at least this size, or a sixteenth of a smaller memory limit. */
   valueCacheMinBytes: 16_777_216,
   /** Its size without a memory limit. */

@@ -5,6 +5,7 @@
 import { TrubaError } from "../base/errors.ts";
 import type { RunRow } from "../state/run-merge.ts";
 import type { FileMap } from "./file-map.ts";
+import { ReferenceLists } from "./reference-lists.ts";
 import { type NodeReference, type ReferringTable, inPartition } from "./reference.ts";
 import type { ValueFile } from "./value-file.ts";
 
@@ -42,8 +43,9 @@ export function eachReference(
 export async function referencesInto(
   files: readonly ValueFile[],
   { rows, map }: { readonly rows: DurableRows; readonly map: FileMap },
-): Promise<Map<ValueFile, NodeReference[]>> {
-  const found = new Map(files.map((file): [ValueFile, NodeReference[]] => [file, []]));
+): Promise<ReferenceLists<ValueFile>> {
+  const wanted = new Set(files);
+  const found = new ReferenceLists<ValueFile>();
   const partitions = files.flatMap(({ shares }) =>
     [...shares].flatMap(([partition, { durableBytes }]) => (durableBytes > 0 ? partition : [])),
   );
@@ -51,7 +53,7 @@ export async function referencesInto(
     await eachReference(rows, partition, (reference) => {
       // A newer checkpoint may have freed the file meanwhile.
       const file = map.shareOf(partition, reference.position)?.file;
-      if (file !== undefined) found.get(file)?.push(reference);
+      if (file !== undefined && wanted.has(file)) found.add(file, reference);
     });
   return found;
 }

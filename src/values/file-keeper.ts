@@ -25,7 +25,7 @@ import type { FileMap } from "./file-map.ts";
 import type { FileReader, ValueDisk } from "./file-reader.ts";
 import { PackWriter } from "./pack-writer.ts";
 import { planPacks } from "./reclaim-plan.ts";
-import type { NodeReference } from "./reference.ts";
+import type { ReferenceLists } from "./reference-lists.ts";
 import type { Count, ValueFile } from "./value-file.ts";
 
 export interface KeeperParts extends ValueDisk {
@@ -39,8 +39,11 @@ export interface KeeperParts extends ValueDisk {
   readonly onFailure: (error: Error) => void;
 }
 
-/** The sources of one pack, with the values to copy from each. */
-type Sources = (readonly [ValueFile, readonly NodeReference[]])[];
+interface PlannedPack {
+  readonly sources: readonly ValueFile[];
+  /** The values to copy from each source. All packs of a pass share these lists. */
+  readonly found: ReferenceLists<ValueFile>;
+}
 
 export class FileKeeper {
   isDiskShort = false;
@@ -54,7 +57,7 @@ export class FileKeeper {
   /** The files that wait for their deletion. */
   readonly #unlisted = new Set<ValueFile>();
   /** The packs that the running pass has yet to write. */
-  #pass: Sources[] = [];
+  #pass: PlannedPack[] = [];
   /** The log's active segment when that pass began. */
   #passSegment = 0;
   /** The steps that have failed since the last tick. */
@@ -226,11 +229,12 @@ export class FileKeeper {
       if (plan.length === 0) return;
       this.#passSegment = this.#parts.wal.activeSegment;
       const found = await referencesInto(plan.flat(), this.#parts);
-      this.#pass = plan.map((sources) => sources.map((file) => [file, must(found.get(file))]));
+      this.#pass = plan.map((sources) => ({ sources, found }));
     }
     this.#isWoken = true;
-    const sources = must(this.#pass.shift()).filter(([file]) => file.isListed);
-    if (sources.some(([file]) => !isDead(file))) await this.#replaceByPack(sources);
+    const planned = must(this.#pass.shift());
+    const sources = planned.sources.filter(({ isListed }) => isListed);
+    if (!sources.every(isDead)) await this.#replaceByPack({ ...planned, sources });
   }
 
   #plan(count: Count): ValueFile[][] {
@@ -265,12 +269,12 @@ export class FileKeeper {
     return this.isDiskShort || this.#parts.wal.activeSegment > this.#passSegment + 1;
   }
 
-  async #replaceByPack(sources: Sources): Promise<void> {
+  async #replaceByPack(planned: PlannedPack): Promise<void> {
     const { writer, wal, clock } = this.#parts;
-    const replaced = sources.map(([file]) => file);
+    const replaced = planned.sources;
     const pack = writer.newPack(must(replaced[0]).segment);
     this.#unlisted.add(pack);
-    const steps = paced(this.#writePack(pack, sources), {
+    const steps = paced(this.#writePack(pack, planned), {
       clock,
       pauseRatio: () => (this.#isPassUrgent ? 0 : limits.valuePassPauseRatio),
       writesCount: () => wal.flushes,
@@ -286,11 +290,12 @@ export class FileKeeper {
         if (!pack.damaged.has(key)) this.repairedCount++;
   }
 
-  async *#writePack(pack: ValueFile, sources: Sources): AsyncIterable<void> {
+  async *#writePack(pack: ValueFile, { sources, found }: PlannedPack): AsyncIterable<void> {
     const { reader, clock } = this.#parts;
     const writer = new PackWriter(this.#parts, pack);
     try {
-      for (const [file, references] of sources) {
+      for (const file of sources) {
+        const references = found.take(file);
         const foundBytes = references.reduce((sum, { length }) => sum + length, 0);
         assert(foundBytes >= file.total("liveBytes"), "a pass must find every live reference");
         const steps = reader.scan(file, references, (reference, bytes, damage) => {

@@ -75,10 +75,11 @@ export class Scrub {
     // The log of a quiet node has values that no checkpoint knows.
     if (files.some((file) => file.total("liveBytes") !== file.total("durableBytes")))
       await checkpoint();
-    for (const [file, found] of await referencesInto(files, this.#parts)) {
+    const found = await referencesInto(files, this.#parts);
+    for (const file of files) {
       if (!map.all.includes(file)) continue;
       // A replica may have been replaced or removed meanwhile.
-      const references = map.byFile(found).get(file) ?? [];
+      const references = map.byFile(found.take(file)).get(file) ?? [];
       reader.forget(file);
       file.pins++;
       try {

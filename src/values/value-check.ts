@@ -57,18 +57,18 @@ export async function checkValues(options: ValueCheckOptions): Promise<ValueRepo
     checkedBytes += reference.length;
     if (fault !== undefined) faults.set(referenceKey(reference, reference.partition), fault.damage);
   };
-  for (const unchecked = map.all; unchecked.length > 0;)
-    for (const [file, references] of await referencesInto(unchecked.splice(0, windowFiles), {
-      rows,
-      map,
-    })) {
+  for (const unchecked = map.all; unchecked.length > 0;) {
+    const window = unchecked.splice(0, windowFiles);
+    const found = await referencesInto(window, { rows, map });
+    for (const file of window) {
       if (file.isListed && (await reader.indexOf(file)).isDamaged)
         notes.push(
           `${pathOf(directory, file.indexName)}: the index is damaged; the values that it has lost, if any, are listed`,
         );
-      for await (const _ of reader.scan(file, references, visit))
+      for await (const _ of reader.scan(file, found.take(file), visit))
         onProgress?.(checkedBytes, totals.bytes);
     }
+  }
 
   const damage: ValueReport["damage"] = [];
   for (const partition of faults.size > 0 ? partitions : [])

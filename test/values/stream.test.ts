@@ -6,6 +6,7 @@ import { checksum, checksumNext } from "../../src/base/checksum.ts";
 import { randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { hasCapacity } from "../../src/cluster/planner.ts";
+import { ReferenceLists } from "../../src/values/reference-lists.ts";
 import { referenceBefore, writeReference } from "../../src/values/reference.ts";
 import { sortedReferences } from "../../src/values/sorted-references.ts";
 import {
@@ -35,6 +36,43 @@ test("references in any order are sorted in bounded windows, without repeats", a
     sorted.filter((each) => each.position > after),
   );
   assert.ok(windows.length < 20 && windows.every(({ length }) => length <= 300));
+});
+
+test("a window holds a quarter of the references, and at least the minimum", async () => {
+  const windowsOf = (count: number): Promise<number[]> =>
+    withLimits({ valueWindowMinCount: 1_000 }, async () => {
+      const rows = upTo(count).map((number) => {
+        const position = 1 + ((number * 7_919) % count);
+        return { partition: 0, position, offset: 0, length: 1, checksum: 0 };
+      });
+      const counts: number[] = [];
+      for await (const window of sortedReferences((visit) => rows.forEach(visit)))
+        counts.push([...window].length);
+      return counts;
+    });
+  assert.deepEqual(await windowsOf(900), [900]);
+  const counts = await windowsOf(20_000);
+  assert.ok(counts.length <= 6 && Math.max(...counts) <= 5_000, counts.join());
+});
+
+test("lists of references keep all bits and the order, also in reused slots", () => {
+  const lists = new ReferenceLists<number>();
+  const references = upTo(3_000).map((number) => ({
+    partition: 1_023 - (number % 2),
+    position: 2 ** 48 - 1 - number,
+    offset: 2 ** 24 - 2,
+    length: 2 ** 24 - 3,
+    checksum: 2 ** 32 - 4,
+  }));
+  const of = (key: number) => references.filter(({ partition }) => partition === key);
+  for (const reference of references) lists.add(reference.partition, reference);
+  assert.deepEqual(lists.take(1_022), of(1_022));
+  for (const reference of references) lists.add(0, reference);
+  assert.deepEqual([lists.count, lists.listsCount], [4_500, 2]);
+  assert.deepEqual(
+    [1_022, 1_023, 0].map((key) => lists.take(key)),
+    [[], of(1_023), references],
+  );
 });
 
 test("a block has a fixed layout, and marks a value that could not be read", async () => {
