@@ -39,6 +39,8 @@ export class NodeFileSystem implements FileSystem {
   #warned = false;
   /** Caches the fundamental block size for each transfer size. */
   readonly #blockBytes = new Map<number, number>();
+  /** The open files, so that their errors have the new name after a rename. */
+  readonly #handles = new Set<NodeFileHandle>();
 
   /** `platform` selects the locking method, for tests. `logger` is warned of missing features. */
   constructor(
@@ -52,18 +54,22 @@ export class NodeFileSystem implements FileSystem {
   }
 
   openSync(path: string, mode: OpenMode): FileHandle {
-    const cached = new NodeFileHandle(fs.openSync(path, openFlags[mode], privateModes.file), path);
+    const cached = this.#open(path, openFlags[mode]);
     if (mode !== "append" || this.#platform !== "linux") return cached;
     let direct: FileHandle | undefined;
     try {
       const { O_WRONLY, O_DIRECT } = fs.constants;
-      direct = new NodeFileHandle(fs.openSync(path, O_WRONLY | O_DIRECT), path);
+      direct = this.#open(path, O_WRONLY | O_DIRECT);
       return new DirectAppender({ cached, direct });
     } catch {
       // No O_DIRECT on this file system, or no spare descriptor: fall back to the page cache.
       direct?.closeSync();
       return cached;
     }
+  }
+
+  #open(path: string, flags: fs.OpenMode): NodeFileHandle {
+    return new NodeFileHandle(fs.openSync(path, flags, privateModes.file), path, this.#handles);
   }
 
   listSync(directory: string): string[] {
@@ -90,10 +96,16 @@ export class NodeFileSystem implements FileSystem {
 
   renameSync(from: string, to: string): void {
     retryWhileBusySync(() => fs.renameSync(from, to), this.#platform);
+    this.#renamed(from, to);
   }
 
-  rename(from: string, to: string): Promise<void> {
-    return retryWhileBusy(() => fs.promises.rename(from, to), this.#platform);
+  async rename(from: string, to: string): Promise<void> {
+    await retryWhileBusy(() => fs.promises.rename(from, to), this.#platform);
+    this.#renamed(from, to);
+  }
+
+  #renamed(from: string, to: string): void {
+    for (const handle of this.#handles) if (handle.path === from) handle.path = to;
   }
 
   unlinkSync(path: string): void {
@@ -173,13 +185,16 @@ export class NodeFileSystem implements FileSystem {
 }
 
 class NodeFileHandle implements FileHandle {
+  path: string;
   readonly #descriptor: number;
-  readonly #path: string;
+  readonly #handles: Set<NodeFileHandle>;
   #open = true;
 
-  constructor(descriptor: number, path: string) {
+  /** It is one of `handles` until it is closed. */
+  constructor(descriptor: number, path: string, handles: Set<NodeFileHandle>) {
+    this.path = path;
     this.#descriptor = descriptor;
-    this.#path = path;
+    this.#handles = handles.add(this);
   }
 
   sizeSync(): number {
@@ -190,16 +205,15 @@ class NodeFileHandle implements FileHandle {
   readSync(target: Uint8Array, position: number): number {
     this.#mustBeOpen();
     let done = 0;
-    while (done < target.length) {
-      const count = fs.readSync(
-        this.#descriptor,
-        target,
-        done,
-        target.length - done,
-        position + done,
-      );
-      if (count === 0) break;
-      done += count;
+    try {
+      while (done < target.length) {
+        const length = target.length - done;
+        const count = fs.readSync(this.#descriptor, target, done, length, position + done);
+        if (count === 0) break;
+        done += count;
+      }
+    } catch (error) {
+      throw withPath(error, this.path);
     }
     return done;
   }
@@ -207,10 +221,14 @@ class NodeFileHandle implements FileHandle {
   async read(target: Uint8Array, position: number): Promise<number> {
     this.#mustBeOpen();
     let done = 0;
-    while (done < target.length) {
-      const count = await readSome(this.#descriptor, target, done, position + done);
-      if (count === 0) break;
-      done += count;
+    try {
+      while (done < target.length) {
+        const count = await readSome(this.#descriptor, target, done, position + done);
+        if (count === 0) break;
+        done += count;
+      }
+    } catch (error) {
+      throw withPath(error, this.path);
     }
     return done;
   }
@@ -221,7 +239,7 @@ class NodeFileHandle implements FileHandle {
       for (let done = 0; done < bytes.length;)
         done += fs.writeSync(this.#descriptor, bytes, done, bytes.length - done, position + done);
     } catch (error) {
-      throw withPath(error, this.#path);
+      throw withPath(error, this.path);
     }
   }
 
@@ -231,7 +249,7 @@ class NodeFileHandle implements FileHandle {
       for (let done = 0; done < bytes.length;)
         done += await writeSome(this.#descriptor, bytes, done, position + done);
     } catch (error) {
-      throw withPath(error, this.#path);
+      throw withPath(error, this.path);
     }
   }
 
@@ -240,7 +258,7 @@ class NodeFileHandle implements FileHandle {
     try {
       fs.fdatasyncSync(this.#descriptor);
     } catch (error) {
-      throw withPath(error, this.#path);
+      throw withPath(error, this.path);
     }
   }
 
@@ -248,7 +266,7 @@ class NodeFileHandle implements FileHandle {
     this.#mustBeOpen();
     return new Promise((resolve, reject) => {
       fs.fdatasync(this.#descriptor, (error) =>
-        error === null ? resolve() : reject(withPath(error, this.#path)),
+        error === null ? resolve() : reject(withPath(error, this.path)),
       );
     });
   }
@@ -257,12 +275,13 @@ class NodeFileHandle implements FileHandle {
   closeSync(): void {
     if (!this.#open) return;
     this.#open = false;
+    this.#handles.delete(this);
     fs.closeSync(this.#descriptor);
   }
 
   /** Descriptors are reused, so a late write would land in another file. */
   #mustBeOpen(): void {
-    if (!this.#open) throw new AssertionError(`file "${this.#path}" is used after it was closed`);
+    if (!this.#open) throw new AssertionError(`file "${this.path}" is used after it was closed`);
   }
 }
 

@@ -108,6 +108,37 @@ suite("NodeFileSystem", () => {
     assert.throws(() => handle.syncDataSync(), { code: "EIO", message });
     handle.closeSync();
   });
+
+  test("an error of a read includes the file's path", async (t) => {
+    using folder = new TemporaryDirectory();
+    const handle = new NodeFileSystem().openSync(folder.path, "read");
+    t.after(() => handle.closeSync());
+    const message = `EISDIR: illegal operation on a directory, read '${folder.path}'`;
+    assert.throws(() => handle.readSync(Buffer.alloc(1), 0), { message });
+    await assert.rejects(handle.read(Buffer.alloc(1), 0), { message });
+  });
+
+  test("an error on a file that was renamed while open has its new path", async (t) => {
+    using folder = new TemporaryDirectory();
+    const root = folder.path;
+    const files = new NodeFileSystem();
+    fs.writeFileSync(`${root}/spare`, Buffer.alloc(4_096));
+    const handle = files.openSync(`${root}/spare`, "append");
+    t.after(() => handle.closeSync());
+    const fail = (): never => {
+      throw Object.assign(new Error("EIO"), { code: "EIO" });
+    };
+    const assertNames = (name: string): void => {
+      using _ = replaced({ writeSync: fail, fdatasyncSync: fail });
+      const message = `EIO '${root}/${name}'`;
+      assert.throws(() => handle.writeSync(Buffer.alloc(1), 0), { message });
+      assert.throws(() => handle.syncDataSync(), { message });
+    };
+    files.renameSync(`${root}/spare`, `${root}/first`);
+    assertNames("first");
+    await files.rename(`${root}/first`, `${root}/second`);
+    assertNames("second");
+  });
 });
 
 /** Replaces functions of `node:fs` until the end of the block. */
