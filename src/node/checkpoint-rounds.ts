@@ -43,8 +43,6 @@ export class CheckpointRounds {
   #trimFlush = 0;
   /** The active segment when the last round began. */
   #startSegment: number;
-  /** The count of events when the last round began. */
-  #startEventsCount = 0;
   #stopped = false;
 
   constructor(parts: {
@@ -87,17 +85,12 @@ export class CheckpointRounds {
 
   /** Called every second. */
   tick(): void {
-    // A replica that has been replaced counts from zero.
-    const count = Math.abs(this.#eventsCount - this.#startEventsCount);
-    if (count * limits.checkpointEventBytes >= this.#wal.segmentBytes) void this.run();
-  }
-
-  /** Counts only the partitions that use this log. */
-  get #eventsCount(): number {
     const { partitions, groups } = this.#replicas;
-    return partitions
-      .filter(({ id, isAbsent }) => !isAbsent && groups[id] !== undefined)
-      .reduce((sum, { stack }) => sum + stack.workflows.addedEventsCount, 0);
+    // Only the partitions that use this log count.
+    const bytes = partitions
+      .filter(({ id }) => groups[id] !== undefined)
+      .reduce((sum, { checkpointer }) => sum + checkpointer.eventBytes, 0);
+    if (bytes >= this.#wal.segmentBytes) void this.run();
   }
 
   get #isDue(): boolean {
@@ -165,7 +158,6 @@ export class CheckpointRounds {
     const started = this.#clock.monotonicMs();
     this.segmentsCount = this.#dueSegmentsCount;
     this.#startSegment = this.#wal.activeSegment;
-    this.#startEventsCount = this.#eventsCount;
     let durable = true;
     // Iterate by index, because a partition object may be replaced during the round.
     for (let id = 0; id < this.#replicas.partitions.length; id++) {

@@ -4,6 +4,7 @@
 import { assert } from "../base/assert.ts";
 import type { Clock } from "../base/time/clock.ts";
 import { TrubaError, errorText } from "../base/errors.ts";
+import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
 import { decodeToken } from "../log/log-token.ts";
 import type { SharedLog } from "../log/shared-log.ts";
@@ -44,6 +45,8 @@ export interface CheckpointerParts {
 export class Checkpointer {
   readonly #parts: CheckpointerParts;
   #position = 0;
+  /** The number of events that runs had added when the last durable checkpoint took its rows. */
+  #eventsCount = 0;
   #running: Promise<boolean> | undefined;
   /** Set while the store may have a newer checkpoint than the values know of. Never rejects. */
   #adding: Promise<unknown> | undefined;
@@ -69,6 +72,12 @@ export class Checkpointer {
   /** The disk space used by the partition's runs. */
   get runBytes(): number {
     return this.#parts.store.runBytes;
+  }
+
+  /** What the events of runs since the last checkpoint count towards the next, as bytes of log. */
+  get eventBytes(): number {
+    const count = this.#parts.stack.workflows.addedEventsCount - this.#eventsCount;
+    return count * limits.checkpointEventBytes;
   }
 
   /** Loads the newest checkpoint, if any; returns its log token. Throws TrubaError DATADAMAGED. */
@@ -223,6 +232,7 @@ export class Checkpointer {
       if (this.#stopped) return false;
       await waiting;
     }
+    const { addedEventsCount } = this.#parts.stack.workflows;
     const manifest = this.manifestState();
     const frozen = state.freeze();
     values?.frozen();
@@ -248,6 +258,7 @@ export class Checkpointer {
     if (!durable) return false;
     if (repairs) this.#isDamaged = false;
     this.#position = manifest.position;
+    this.#eventsCount = addedEventsCount;
     this.#hasToken = true;
     log.trim(manifest.position);
     logger.debug(

@@ -75,8 +75,6 @@ export class StoreCheckpoints {
   #offered: number[] = [];
   /** The position of the second newest local checkpoint. */
   #previous = 0;
-  /** The count of the events of runs at the last checkpoint that was due. */
-  #savedEventsCount = 0;
   #job: Promise<void> | undefined;
   #notBeforeMs = 0;
   /** When this node started delaying an upload for a node that is catching up. */
@@ -141,14 +139,9 @@ export class StoreCheckpoints {
     return must(this.#parts.replicas().partitions[this.#parts.log.id]).checkpointer;
   }
 
-  get #eventsCount(): number {
-    return must(this.#parts.replicas().partitions[this.#parts.log.id]).stack.workflows
-      .addedEventsCount;
-  }
-
   get #hasGrown(): boolean {
-    const ofEvents = (this.#eventsCount - this.#savedEventsCount) * limits.checkpointEventBytes;
-    return Math.max(this.#parts.log.grownBytes, ofEvents) >= limits.storeCheckpointBytes;
+    const bytes = Math.max(this.#parts.log.grownBytes, this.#checkpointer.eventBytes);
+    return bytes >= limits.storeCheckpointBytes;
   }
 
   /** Whether an upload is due and there is no evidence that a later node will perform it. */
@@ -175,11 +168,7 @@ export class StoreCheckpoints {
     const checkpointer = this.#checkpointer;
     const previous = checkpointer.position;
     const { needsCheckpoint } = this.#reclaimer;
-    if (this.#hasGrown || needsCheckpoint) {
-      const eventsCount = this.#eventsCount;
-      if (!(await checkpointer.run())) return this.#backOff();
-      this.#savedEventsCount = eventsCount;
-    }
+    if ((this.#hasGrown || needsCheckpoint) && !(await checkpointer.run())) return this.#backOff();
     const { position } = checkpointer;
     if (position > previous) this.#previous = previous;
     const stored = await store.checkpoints.checkpoint(log.id);
@@ -241,7 +230,6 @@ export class StoreCheckpoints {
       this.#offered = [position];
       this.#previous = 0;
       this.#reclaimer.clear();
-      this.#savedEventsCount = 0;
       this.#sawStored(position);
       // A failure is fatal, because the state may be only partly replaced.
       await this.#parts
