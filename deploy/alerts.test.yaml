@@ -127,6 +127,19 @@ tests:
               runbook: docs/operations/runbook.md#the-log-keeps-growing
   - interval: 1m
     input_series:
+      - series: truba_values_damaged{job="truba",instance="a"}
+        values: 0x9 1x16
+    alert_rule_test:
+      - { alertname: TrubaValuesDamaged, eval_time: 24m }
+      - alertname: TrubaValuesDamaged
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: { job: truba, instance: a, severity: warning }
+            exp_annotations:
+              summary: a has damaged values
+              runbook: docs/operations/runbook.md#a-value-is-damaged
+  - interval: 1m
+    input_series:
       - series: truba_memory_fill_ratio{job="truba",instance="a"}
         values: 0.79x9 0.81x6
     alert_rule_test:

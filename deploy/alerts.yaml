@@ -95,6 +95,13 @@ groups:
         annotations:
           summary: The log of {{ $labels.instance }} is not being freed, because of {{ $labels.group }}
           runbook: docs/operations/runbook.md#the-log-keeps-growing
+      - alert: TrubaValuesDamaged
+        expr: truba_values_damaged > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has damaged values"
+          runbook: docs/operations/runbook.md#a-value-is-damaged
       - alert: TrubaMemoryHigh
         expr: truba_memory_fill_ratio > 0.8
         for: 5m
