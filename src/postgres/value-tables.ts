@@ -1,10 +1,11 @@
 /** Reads and reclaims the values that stay in PostgreSQL. See value-schema.ts. */
+import { must } from "../base/assert.ts";
 import type { FoundValues, LiveRange, LogPoint, StoredValues } from "../log/stored-values.ts";
 import type { Reference } from "../values/reference.ts";
 import type { Lane } from "./lane.ts";
 import { incompleteTablesSql, refuseIncomplete } from "./schema-completeness.ts";
 import { quoted } from "./schema.ts";
-import { type PostgresSession, type Row, jsonOf } from "./session.ts";
+import type { PostgresSession, Row } from "./session.ts";
 import { vacuum } from "./vacuum.ts";
 import { valueInEntrySql, valuesUsableSql } from "./value-schema.ts";
 
@@ -62,25 +63,23 @@ export class ValueTables implements StoredValues {
     const s = this.#schema;
     // A database restore locks pieces before entries, so this query names it first.
     // The entry at which a backup was restored is empty.
-    const [[incomplete, hasPoint, checkpoint, lengths, text] = []] = await this.#query(
-      `WITH locked AS (SELECT FROM ${s}.pieces), found AS MATERIALIZED (
-         SELECT place, coalesce(
+    // Each value is a row: sorting and joining them would double the work at both ends.
+    const rows = await this.#query(
+      `WITH locked AS (SELECT FROM ${s}.pieces)
+       SELECT place, encode(coalesce(
            (SELECT nullif(${valueInEntrySql}, '') FROM ${s}.entries e WHERE (log, position) = ($1, at)),
-           (SELECT piece FROM ${s}.pieces p WHERE (log, position, p.start) = ($1, at, w.start))) bytes
-         FROM unnest($4::bigint[], $5::int[], $6::int[]) WITH ORDINALITY w(at, start, bytes, place))
-       SELECT ${incompleteSql},
+           (SELECT piece FROM ${s}.pieces p WHERE (log, position, p.start) = ($1, at, w.start))), 'base64'),
+         (SELECT ${incompleteSql}),
          EXISTS (SELECT FROM ${s}.entries WHERE (log, position, mark) = ($1, $2, $3)),
-         (SELECT position FROM ${s}.checkpoints WHERE log = $1),
-         json_agg(length(bytes) ORDER BY place), encode(string_agg(bytes, '' ORDER BY place), 'base64')
-       FROM found`,
+         (SELECT position FROM ${s}.checkpoints WHERE log = $1)
+       FROM unnest($4::bigint[], $5::int[], $6::int[]) WITH ORDINALITY w(at, start, bytes, place)`,
       [log, position, mark, ...referenceArrays(references)],
     );
+    const [, , incomplete, hasPoint, checkpoint] = must(rows[0]);
     refuseIncomplete(this.#name, incomplete);
-    const bytes = Buffer.from(text ?? "", "base64");
-    let end = 0;
-    const values = (jsonOf(lengths) as (number | null)[]).map((length) =>
-      length === null ? undefined : bytes.subarray(end, (end += length)),
-    );
+    const values = references.map((): Buffer | undefined => undefined);
+    for (const [place, text] of rows)
+      if (typeof text === "string") values[Number(place) - 1] = Buffer.from(text, "base64");
     return { hasPoint: hasPoint === "t", checkpoint: Number(checkpoint), values };
   }
 
