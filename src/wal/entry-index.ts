@@ -6,8 +6,6 @@ import { assert } from "../base/assert.ts";
  * later record overwrites them. A trimmed entry stays until its segment is released, because rows
  * may refer to its values.
  */
-export type EntryPlaces = Pick<EntryIndex, "oldest" | "last" | "segmentOf" | "offsetOf" | "lastIn">;
-
 export class EntryIndex {
   #oldest = 1;
   /** The lowest index that is not trimmed, or `last + 1` if there is none. */
@@ -107,3 +105,5 @@ export class EntryIndex {
     this.#offsets = offsets;
   }
 }
+
+export type EntryPlaces = Pick<EntryIndex, "oldest" | "last" | "segmentOf" | "offsetOf" | "lastIn">;
