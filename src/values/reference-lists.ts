@@ -31,8 +31,8 @@ export class ReferenceLists<Key> {
 
   add(key: Key, { partition, position, offset, length, checksum }: NodeReference): void {
     const slot = this.#free === noSlot ? ++this.#slotsCount : this.#free;
-    const words = (this.#chunks[Math.floor(slot / chunkSlots)] ??= newChunk());
-    const at = (slot % chunkSlots) * slotWords;
+    const words = this.#chunkOf(slot);
+    const at = startOf(slot);
     this.#free = words[at] as number;
     words[at] = this.#lists.get(key) ?? noSlot;
     words[at + 1] = partition * 2 ** 16 + Math.floor(position / 2 ** 32);
@@ -46,33 +46,45 @@ export class ReferenceLists<Key> {
 
   /** Removes a list, and returns its references in the order in which they were added. */
   take(key: Key): NodeReference[] {
-    const references: NodeReference[] = [];
+    return this.remove(key).map((slot) => this.at(slot));
+  }
+
+  /** Like {@link take}, but returns their slots, which stay readable until the next `add`. */
+  remove(key: Key): number[] {
+    const slots: number[] = [];
     for (let slot = this.#lists.get(key) ?? noSlot; slot !== noSlot;) {
-      const words = this.#chunks[Math.floor(slot / chunkSlots)] as Uint32Array;
-      const at = (slot % chunkSlots) * slotWords;
+      const words = this.#chunkOf(slot);
+      const at = startOf(slot);
+      slots.push(slot);
       const previous = words[at] as number;
-      references.push(referenceAt(words, at));
       words[at] = this.#free;
       this.#free = slot;
       slot = previous;
     }
     this.#lists.delete(key);
-    this.count -= references.length;
-    return references.reverse();
+    this.count -= slots.length;
+    return slots.reverse();
+  }
+
+  at(slot: number): NodeReference {
+    const words = this.#chunkOf(slot);
+    const at = startOf(slot);
+    const high = words[at + 1] as number;
+    return {
+      partition: high >>> 16,
+      position: (high & 0xffff) * 2 ** 32 + (words[at + 2] as number),
+      offset: words[at + 3] as number,
+      length: words[at + 4] as number,
+      checksum: words[at + 5] as number,
+    };
+  }
+
+  #chunkOf(slot: number): Uint32Array {
+    const index = Math.floor(slot / chunkSlots);
+    return (this.#chunks[index] ??= new Uint32Array(chunkSlots * slotWords));
   }
 }
 
-function newChunk(): Uint32Array {
-  return new Uint32Array(chunkSlots * slotWords);
-}
-
-function referenceAt(words: Uint32Array, at: number): NodeReference {
-  const high = words[at + 1] as number;
-  return {
-    partition: high >>> 16,
-    position: (high & 0xffff) * 2 ** 32 + (words[at + 2] as number),
-    offset: words[at + 3] as number,
-    length: words[at + 4] as number,
-    checksum: words[at + 5] as number,
-  };
+function startOf(slot: number): number {
+  return (slot % chunkSlots) * slotWords;
 }

@@ -50,7 +50,7 @@ class Window {
   }
 
   *drain(): Generator<NodeReference> {
-    for (const id of this.#ids) yield* inOrder(this.#buckets.take(id));
+    for (const id of this.#ids) yield* inOrder(this.#buckets, id);
   }
 
   get #ids(): Float64Array {
@@ -69,30 +69,30 @@ class Window {
   #shrink(): void {
     for (const id of this.#ids.subarray(1).toReversed()) {
       if (this.#weight <= (7 / 8) * this.#maxWeight) return;
-      this.#buckets.take(id);
+      this.#buckets.remove(id);
       this.end = id * bucketEntries;
     }
   }
 }
 
-/** Sorts one number for each reference, which is several times as fast as comparing objects. */
-function inOrder(bucket: readonly NodeReference[]): NodeReference[] {
-  const count = bucket.length;
-  const keys = new Float64Array(count);
-  for (const [index, { position, offset }] of bucket.entries())
-    keys[index] = ((position % bucketEntries) * 2 ** 24 + offset) * count + index;
-  const references: NodeReference[] = [];
+/**
+ * Removes a bucket. It sorts one number for each reference, and makes each object only when it is
+ * needed: a bucket of full entries would otherwise fill the heap's old generation.
+ */
+function* inOrder(buckets: ReferenceLists<number>, id: number): Generator<NodeReference> {
+  const slots = buckets.remove(id);
+  const count = slots.length;
+  const keys = new Float64Array(count).map((_, index) => {
+    const { position, offset } = buckets.at(must(slots[index]));
+    return ((position % bucketEntries) * 2 ** 24 + offset) * count + index;
+  });
+  // In a split, several partitions may refer to one value, and each needs its own copy.
+  let same: NodeReference[] = [];
   for (const key of keys.sort()) {
-    const reference = must(bucket[key % count]);
-    if (!endsWith(references, reference)) references.push(reference);
+    const reference = buckets.at(must(slots[key % count]));
+    if (same[0] === undefined || !isSameReference(same[0], reference)) same = [reference];
+    else if (same.some(({ partition }) => partition === reference.partition)) continue;
+    else same.push(reference);
+    yield reference;
   }
-  return references;
-}
-
-/** In a split, several partitions may refer to one value, and each needs its own copy. */
-function endsWith(sorted: readonly NodeReference[], reference: NodeReference): boolean {
-  const last = sorted.findLast(
-    (each) => each.partition === reference.partition || !isSameReference(each, reference),
-  );
-  return last !== undefined && isSameReference(last, reference);
 }
