@@ -2,11 +2,19 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
+import { limits } from "../../src/base/limits.ts";
+import { SystemRandom } from "../../src/base/system-random.ts";
+import { SystemClock } from "../../src/base/time/system-clock.ts";
 import { connect as connectHttp } from "../../src/client/http/connect-http.ts";
 import { connect } from "../../src/embedded/connect.ts";
+import { HttpChannel } from "../../src/client/http/http-channel.ts";
 import { HttpFailover } from "../../src/client/http/http-failover.ts";
 import { KnownNodes } from "../../src/client/known-nodes.ts";
+import { headStartMs } from "../../src/client/node-search.ts";
+import { RespChannel } from "../../src/client/resp/resp-channel.ts";
+import { Truba } from "../../src/client/truba.ts";
 import { open } from "../../src/embedded/open.ts";
+import { until } from "../checks.ts";
 import { ScriptedCluster, ScriptedNode } from "../cli/repl/scripted-node.ts";
 import { TestNode } from "./test-node.ts";
 
@@ -16,6 +24,36 @@ function knowing(given: string, listed: readonly string[], discovers = true): Kn
   const known = new KnownNodes([given], discovers);
   known.learn({ clusterId: "13", listed, reached: [given] });
   return known;
+}
+
+/** Less than the timeout of one attempt. */
+const promptly = { maxMs: limits.clientConnectMaxMs - 1 };
+
+/** A client of the hosts a to d, which records the host of each request. */
+function httpClient(
+  clock: SimulatedClock,
+  stateOf: (host: string) => "silent" | "slow" | "up" | "dead",
+) {
+  const asked: string[] = [];
+  const status = { timeMs: 0, ready: true, clusterId: "13", nodes: [{}, {}] };
+  const channel = new HttpChannel({
+    clock,
+    url: "http://a",
+    others: ["http://b", "http://c", "http://d"],
+    fetch: (address, { signal }) =>
+      new Promise((resolve, reject) => {
+        const { host } = new URL(address);
+        const state = stateOf(host);
+        asked.push(host);
+        signal?.addEventListener("abort", () => reject(new Error("aborted")));
+        if (state === "dead") reject(new TypeError("fetch failed"));
+        else if (state !== "silent")
+          clock.after(state === "slow" ? 1.5 * headStartMs : 0, () =>
+            resolve(Response.json(status)),
+          );
+      }),
+  });
+  return { channel, asked };
 }
 
 suite("KnownNodes", () => {
@@ -63,6 +101,36 @@ suite("failover over RESP", () => {
     assert.equal(own.cluster.records.get(key), "v");
   });
 
+  test("a new client, a failover and a move do not wait for a silent node's timeout", async () => {
+    const cluster = new ScriptedCluster();
+    await using silent = await ScriptedNode.start(cluster);
+    await using first = await ScriptedNode.start(cluster);
+    await using second = await ScriptedNode.start(cluster);
+    await using third = await ScriptedNode.start(cluster);
+    await using fourth = await ScriptedNode.start(cluster);
+    await using fifth = await ScriptedNode.start(cluster);
+    for (const node of [silent, second, third, fourth, fifth]) node.frozen = true;
+    const channel = new RespChannel({
+      network: cluster.network,
+      clock: new SystemClock({ keepsAlive: true }),
+      random: new SystemRandom(),
+      addresses: [silent, first, second, third, fourth, fifth].map(({ address }) => address),
+      patience: { connectMs: 3_600_000, beatMs: 3_600_000, silentBeats: 1 },
+    });
+    await using db = new Truba(channel, { clock: new SystemClock(), random: new SystemRandom() });
+    await db.records().set(key, "v");
+    third.frozen = false;
+    await first.die();
+    await db.records().set(key, "v");
+    fifth.frozen = false;
+    third.isCutOff = true;
+    await db.records().set(key, "v");
+    const asked = cluster.requests.filter(([, command]) => command === "RECORD.SET");
+    const used = [first, third, fifth].map(({ text }) => text);
+    assert.deepEqual([...new Set(asked.map(([node]) => node))], used);
+    await until(() => silent.connectionsCount === 0, "the silent node's connection is closed");
+  });
+
   test("a client moves from an isolated node to one that is ready", async () => {
     const cluster = new ScriptedCluster();
     await using first = await ScriptedNode.start(cluster);
@@ -97,6 +165,29 @@ suite("failover over HTTP", () => {
     failover.failed("https://a");
     await failover.moving;
     assert.equal(failover.url, "https://b");
+  });
+
+  test("a new client and a failover do not wait for a silent node's timeout", async () => {
+    const clock = new SimulatedClock();
+    const states: Record<string, "silent" | "up" | "dead"> = { a: "silent", b: "up" };
+    const { channel, asked } = httpClient(clock, (host) => states[host] ?? "silent");
+    await clock.drive(assert.rejects(channel.reach(), /switched to another node/), promptly);
+    await clock.drive(channel.reach(), promptly);
+    assert.deepEqual(asked.splice(0), ["a", "b", "b"]);
+    Object.assign(states, { b: "dead", d: "up" });
+    await clock.drive(channel.askTime(), promptly);
+    await clock.drive(channel.where(key), promptly);
+    assert.deepEqual(asked, ["b", "c", "d", "d"]);
+    await channel.close();
+  });
+
+  test("a new client keeps a slow node, and stops waiting for the silent ones", async () => {
+    const clock = new SimulatedClock();
+    const { channel, asked } = httpClient(clock, (host) => (host === "a" ? "slow" : "silent"));
+    await clock.drive(channel.reach(), promptly);
+    await clock.drive(channel.where(key), promptly);
+    assert.deepEqual(asked, ["a", "b", "a"]);
+    await channel.close();
   });
 
   test("P3: a patch that a lost node may hold is not sent to another node", async (t) => {

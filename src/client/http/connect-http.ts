@@ -52,7 +52,7 @@ export async function connect(
     token: options.token,
   });
   const db = new Truba(channel, { clock, random }, options);
-  return Truba.reached(db, (untilMs) => channel.ready(untilMs));
+  return Truba.reached(db, (untilMs) => channel.reach(untilMs));
 }
 
 /** Returns `https://host:port` with an optional path, without a trailing slash. */

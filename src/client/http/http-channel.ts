@@ -45,6 +45,7 @@ import {
 } from "./http-wire.ts";
 import { nodeLocalErrors } from "../known-nodes.ts";
 import { type ClockReading, LogTime } from "../log-time.ts";
+import { headStartMs } from "../node-search.ts";
 import { SharedStreams } from "./shared-streams.ts";
 
 export interface HttpChannelOptions {
@@ -80,6 +81,8 @@ export class HttpChannel implements Channel {
   readonly #failover: HttpFailover;
   /** The streams of the current node. */
   #shared: SharedStreams;
+  /** Aborted when the client leaves the current node, whose status is then of no use. */
+  #stay = new AbortController();
   readonly #inFlight = new Set<AbortController>();
   #closed = false;
   readonly #time: LogTime;
@@ -97,12 +100,18 @@ export class HttpChannel implements Channel {
       urls: [options.url, ...(options.others ?? [])],
       discover: options.discover,
       clock: options.clock,
-      status: (url) => this.#status(url, options.clock.monotonicMs() + limits.clientConnectMaxMs),
+      status: (url, signal) =>
+        this.#status(url, {
+          signal,
+          untilMs: options.clock.monotonicMs() + limits.clientConnectMaxMs,
+        }),
       moved: (from) => {
         this.moves++;
         this.#shared = this.#sharedStreams(this.#failover.url);
         const left = new TrubaError("NOCONNECTION", "the client switched to another node");
         for (const stream of Array.from(this.#streams)) stream.leave(from, left);
+        this.#stay.abort(left);
+        this.#stay = new AbortController();
       },
     });
     this.#time = new LogTime(options.clock);
@@ -182,12 +191,19 @@ export class HttpChannel implements Channel {
     this.#time.onJump(listener);
   }
 
+  /** Like {@link ready}, for a new client: if the node is slow, it asks the others too. */
+  reach(untilMs?: number): Promise<void> {
+    const { url } = this.#failover;
+    const timer = afterSilence(this.#options.clock, headStartMs, () => this.#failover.failed(url));
+    return this.ready(untilMs).finally(() => timer.cancel());
+  }
+
   /** Resolves when the node has reported its time. Rejects with TrubaError. */
   async ready(untilMs?: number): Promise<void> {
     const asked = this.#time.moment();
     this.#asked = asked;
     const { url } = this.#failover;
-    const status = await this.#status(url, untilMs);
+    const status = await this.#status(url, { untilMs, signal: this.#stay.signal });
     await this.#failover.check(url, status);
     this.#time.stamped(status.timeMs, asked);
     this.level = status.level ?? 1;
@@ -204,8 +220,8 @@ export class HttpChannel implements Channel {
     for (const controller of this.#inFlight) controller.abort(channelClosed());
   }
 
-  async #status(url: string, untilMs: number | undefined): Promise<NodeStatus> {
-    const sent = { method: "GET", url, path: "/v1/status", untilMs } as const;
+  async #status(url: string, options: CallOptions): Promise<NodeStatus> {
+    const sent = { ...options, method: "GET", url, path: "/v1/status" } as const;
     const status = (await this.#send(sent)) as NodeStatus | undefined;
     if (typeof status?.timeMs !== "number") throw badAnswer("a status without its time");
     return status;
@@ -290,7 +306,7 @@ export class HttpChannel implements Channel {
       if (!response.ok) throw await errorInResponse(response, sent.changes);
       return await read(response);
     } catch (error) {
-      if (sent.signal?.aborted === true) throw error;
+      sent.signal?.throwIfAborted();
       const isCut = controller.signal.aborted && !(error instanceof TrubaError);
       const cause: unknown = isCut ? controller.signal.reason : error;
       const failure = failureOf(

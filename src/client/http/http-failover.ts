@@ -9,6 +9,7 @@ import type { Clock } from "../../base/time/clock.ts";
 import type { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { KnownNodes } from "../known-nodes.ts";
+import { tryInOrder } from "../node-search.ts";
 
 /** The fields of `/v1/status` that a client reads. Version 0.3.0 has no id and no nodes. */
 export interface NodeStatus {
@@ -24,7 +25,7 @@ export interface HttpFailoverParts {
   readonly urls: readonly [string, ...string[]];
   readonly discover: boolean | undefined;
   readonly clock: Clock;
-  status(url: string): Promise<NodeStatus>;
+  status(url: string, signal: AbortSignal | undefined): Promise<NodeStatus>;
   /** Called when {@link HttpFailover.url} has changed. */
   moved(from: string): void;
 }
@@ -36,6 +37,8 @@ export class HttpFailover {
   readonly #known: KnownNodes;
   #url: string;
   #moving: Promise<void> | undefined;
+  /** Ends the search for another node, once the node in use is ready. */
+  #search: AbortController | undefined;
   /** When the node in use last answered as a member of the cluster, by the monotonic clock. */
   #trustedMs = -Infinity;
 
@@ -86,14 +89,19 @@ export class HttpFailover {
       this.#moving = this.#move(others).finally(() => (this.#moving = undefined));
   }
 
-  async #refusal(url: string, status: NodeStatus): Promise<TrubaError | undefined> {
-    const idAt = async (other: string) => (await this.#parts.status(other)).clusterId;
+  async #refusal(
+    url: string,
+    status: NodeStatus,
+    signal?: AbortSignal,
+  ): Promise<TrubaError | undefined> {
+    const idAt = async (other: string) => (await this.#parts.status(other, signal)).clusterId;
     return this.#known.refusal(url, status.clusterId) ?? this.#known.checkFirst(url, status, idAt);
   }
 
   /** Learned nodes get the scheme of `url`, so TLS stays TLS. */
-  #learn(url: string, { clusterId, nodes = [] }: NodeStatus): void {
+  #learn(url: string, { clusterId, ready, nodes = [] }: NodeStatus): void {
     if (url !== this.#url) return;
+    if (ready) this.#search?.abort();
     this.foreign = undefined;
     this.#trustedMs = this.#parts.clock.monotonicMs();
     const { protocol } = new URL(url);
@@ -105,19 +113,19 @@ export class HttpFailover {
   }
 
   async #move(others: readonly string[]): Promise<void> {
-    for (const url of others) {
-      const status = await this.#parts.status(url).catch(() => undefined);
-      const refusal = status && (await this.#refusal(url, status));
-      this.foreign = refusal ?? this.foreign;
-      if (status?.ready === true && refusal === undefined) {
-        const from = this.#url;
-        this.#url = url;
-        this.#learn(url, status);
-        this.#parts.moved(from);
-        return;
-      }
-      this.#known.failed([url]);
-    }
+    this.#search = new AbortController();
+    const { signal } = this.#search;
+    await tryInOrder(others, { clock: this.#parts.clock, signal }, async (url) => {
+      const status = await this.#parts.status(url, signal).catch(() => undefined);
+      const refusal = status && (await this.#refusal(url, status, signal));
+      if (!signal.aborted) this.foreign = refusal ?? this.foreign;
+      if (status?.ready !== true || refusal !== undefined || signal.aborted)
+        return this.#known.failed([url]);
+      const from = this.#url;
+      this.#url = url;
+      this.#learn(url, status);
+      this.#parts.moved(from);
+    });
   }
 }
 

@@ -1,6 +1,6 @@
 /**
  * Keeps one connection to a cluster, for the library and the REPL. When it is lost, the known nodes
- * are tried in turn, repeatedly, with back-off. The client leaves a running node only for one
+ * are tried in order, repeatedly, with back-off. The client leaves a running node only for one
  * that can serve more.
  */
 import { assert, must } from "../../base/assert.ts";
@@ -15,13 +15,14 @@ import { Backoff } from "../backoff.ts";
 import { connectionLost } from "../channel.ts";
 import { KnownNodes, nodeLocalErrors } from "../known-nodes.ts";
 import { LogTime } from "../log-time.ts";
+import { tryInOrder } from "../node-search.ts";
 import { type LinkOptions, type LinkOwner, type LinkTimeouts, RespLink } from "./resp-link.ts";
 
 export interface FailoverOptions {
   readonly network: Pick<Network, "connect">;
   readonly clock: Clock;
   readonly random: Random;
-  /** One or more; tried in turn. */
+  /** One or more; tried in order. */
   readonly addresses: readonly Address[];
   /** Whether to learn further nodes from heartbeats. Default true. */
   readonly discover?: boolean | undefined;
@@ -69,6 +70,8 @@ export class Failover {
   readonly #backoff: Backoff;
   #link: RespLink | undefined;
   #nextRound: Timer | undefined;
+  /** Ends the attempts to connect that are still running. */
+  #search = new AbortController();
   /** The monotonic time before which the client does not look for a better node. */
   #staysUntilMs = -Infinity;
   #closed = false;
@@ -119,38 +122,49 @@ export class Failover {
   async close(): Promise<void> {
     this.#closed = true;
     this.#nextRound?.cancel();
+    this.#search.abort();
     const link = this.#link;
     this.#link = undefined;
     await link?.close();
   }
 
   async #connect(round: number): Promise<void> {
-    let failure: TrubaError | undefined;
+    if (this.#closed) return;
     /** Set if a node of another cluster responded; more informative than a refused connection. */
     let foreign: TrubaError | undefined;
-    for (const address of this.#known.candidates()) {
-      const link = await this.#open(address).catch((error: unknown) => {
+    /** Set if a node responded without a heartbeat. */
+    let unidentified: TrubaError | undefined;
+    const search = this.#newSearch();
+    const { signal } = search;
+    const failures = await tryInOrder(this.#known.candidates(), search, async (address) => {
+      let failure: TrubaError | undefined;
+      const link = await this.#open(address, signal).catch((error: unknown) => {
         if (this.#known.isGiven(address)) failure = error as TrubaError;
       });
       if (link !== undefined) {
-        const refusal = this.#refusal(link) ?? (await this.#checkFirst(address, link));
-        if (refusal === undefined && link.isOpen && !this.#closed) {
-          this.#adopt(link);
-          return;
-        }
+        const refusal = this.#refusal(link) ?? (await this.#checkFirst(address, link, signal));
+        if (refusal === undefined && link.isOpen && !signal.aborted) return void this.#adopt(link);
         if (refusal === undefined) failure = connectionLost("it was closed immediately");
-        else if (link.heartbeat === undefined) failure ??= refusal;
+        else if (link.heartbeat === undefined) unidentified ??= refusal;
         else foreign ??= refusal;
         void link.close();
       }
-      if (this.#closed) return;
       this.#known.failed([address]);
-    }
+      return failure;
+    });
+    if (signal.aborted) return;
+    const failure = failures.findLast((each) => each !== undefined) ?? unidentified;
     const again = (): void => void this.#connect(round + 1);
     const maxMs = this.#events.isReclaiming?.() === true ? limits.reclaimRetryMs : Infinity;
     const delayMs = Math.min(maxMs, this.#backoff.delayMs(round));
     this.#nextRound = this.#options.clock.after(delayMs, again);
     this.#events.unreachable(must(foreign ?? failure), foreign !== undefined);
+  }
+
+  #newSearch(): { clock: Clock; signal: AbortSignal } {
+    this.#search.abort();
+    this.#search = new AbortController();
+    return { clock: this.#options.clock, signal: this.#search.signal };
   }
 
   #checked(link: RespLink): RespLink {
@@ -165,9 +179,13 @@ export class Failover {
     return refusal && heartbeat === undefined ? (heartbeatError ?? refusal) : refusal;
   }
 
-  #checkFirst(address: string, { heartbeat }: RespLink): Promise<TrubaError | undefined> {
+  #checkFirst(
+    address: string,
+    { heartbeat }: RespLink,
+    signal: AbortSignal,
+  ): Promise<TrubaError | undefined> {
     const idAt = async (other: string): Promise<string | undefined> => {
-      const link = await this.#open(other);
+      const link = await this.#open(other, signal);
       void link.close();
       return link.heartbeat?.clusterId;
     };
@@ -184,10 +202,10 @@ export class Failover {
     const from = this.#link;
     if (from === undefined || clock.monotonicMs() < this.#staysUntilMs) return;
     this.#staysUntilMs = Infinity;
-    for (const address of this.#known.candidates()) {
-      if (this.#link !== from) break;
-      if (from.spellings.includes(address)) continue;
-      const link = await this.#open(address).catch(() => undefined);
+    const others = this.#known.candidates().filter((other) => !from.spellings.includes(other));
+    const search = this.#newSearch();
+    await tryInOrder(others, search, async (address) => {
+      const link = await this.#open(address, search.signal).catch(() => undefined);
       if (link !== undefined && servesMore(link, from)) await this.#awaitAnswers(from);
       const isBetter = link?.isOpen === true && servesMore(link, from);
       if (isBetter && this.#refusal(link) === undefined && this.#link === from) {
@@ -196,7 +214,7 @@ export class Failover {
         from.leave(reason);
         this.#adopt(link);
       } else void link?.close();
-    }
+    });
     this.#staysUntilMs = clock.monotonicMs() + limits.clientRetryMaxMs;
   }
 
@@ -207,7 +225,7 @@ export class Failover {
     while (link.inFlight > 0 && clock.monotonicMs() < endMs) await delay(clock, 1);
   }
 
-  async #open(address: string): Promise<RespLink> {
+  async #open(address: string, signal: AbortSignal): Promise<RespLink> {
     let link: RespLink | undefined;
     const owner: LinkOwner = {
       push: (items) => link && this.#events.push?.(link, items),
@@ -225,7 +243,7 @@ export class Failover {
       },
     };
     const given = this.#options.addresses.find((each) => addressText(each) === address);
-    link = await this.#dial(given ?? parseAddress(address), { owner });
+    link = await this.#dial(given ?? parseAddress(address), { owner, signal });
     return link;
   }
 
@@ -236,6 +254,7 @@ export class Failover {
   }
 
   #adopt(link: RespLink): void {
+    this.#search.abort();
     this.#link = link;
     this.#learn(link);
     this.#events.connected(link);
