@@ -49,6 +49,8 @@ export interface CommandFacts {
   readonly answer?: string;
   /** Describes the arguments. */
   readonly arguments?: readonly ArgumentFacts[];
+  /** Whether an argument is a value, where an option could begin. Default: it is not. */
+  isValueAt?(call: Call, index: number): boolean;
   /** Subcommands, selected by argument 1. */
   readonly subcommands?: readonly Subcommand[];
 }
@@ -194,14 +196,20 @@ export function wrongArity(name: string): TrubaError {
 }
 
 /**
- * A copy of the id in a trailing `REQUEST id`. In a list of keys the keyword must be in upper case,
- * because "request" is a likely key.
+ * A copy of the id in a write's trailing `REQUEST id`. In a list of keys the keyword must be in
+ * upper case, because "request" is a likely key.
  */
 export function requestIdOf(command: Command, call: Call): Buffer | undefined {
   const bare = call.count - 2;
   if (bare < Math.abs(command.arity) || !isWord(call, bare, "REQUEST")) return undefined;
+  if (!takesRequestId(command) || command.isValueAt?.(call, bare) === true) return undefined;
   if (command.keys[1] < 0 && textOf(call, bare) !== "REQUEST") return undefined;
   return Buffer.from(bytesOf(call, bare + 1));
+}
+
+function takesRequestId(command: Command): boolean {
+  const { kind } = command;
+  return kind === "log" ? command.takesRequestId : kind === "write" || kind === "many";
 }
 
 /** The role that a call requires. Unknown commands require `read`. */

@@ -6,7 +6,7 @@ import { assert } from "../base/assert.ts";
 import { type ErrorCode, TrubaError } from "../base/errors.ts";
 import { timeMsOf } from "../protocol/moment.ts";
 import type { VerbField } from "../protocol/verb-facts.ts";
-import { type Call, bytesOf, isWord, quoted, textOf } from "./call.ts";
+import { type Call, bytesOf, integerOf, isWord, quoted, textOf } from "./call.ts";
 import {
   RepeatedText,
   beginsWithDigit,
@@ -59,6 +59,22 @@ export class VerbParser {
     }
     while (at < call.count) at = this.#option(call, at, request);
     return request;
+  }
+
+  /** Whether {@link parse} would read argument `index` as a value. It checks no value. */
+  isValueAt(call: Call, index: number): boolean {
+    let at = 1;
+    for (const plan of this.#positionals) {
+      if (at > index) return true;
+      if (plan.field.optional !== true || this.#optionAt(call, at) === undefined)
+        at = endOfValue(plan, call, at);
+    }
+    while (at < index) {
+      const plan = this.#optionAt(call, at);
+      if (plan === undefined) return false;
+      at = endOfValue(plan, call, at + 1);
+    }
+    return at > index;
   }
 
   /** Reads an option and its value; returns the next index. */
@@ -142,6 +158,16 @@ export function textIn(parsed: ParsedRequest, name: string): string {
 function planOf(field: VerbField): Plan {
   const { name, word, choices = [], code = "BADVALUE" } = field;
   return { field, label: word ?? name, least: 0, choices, code, repeated: new RepeatedText() };
+}
+
+/** The index after the field's value, which begins at `first`. */
+function endOfValue({ field: { type } }: Plan, call: Call, first: number): number {
+  if (type === "flag") return first;
+  if (type === "payloads") return first + 1 + Math.max(0, integerOf(call, first) ?? 0);
+  if (type !== "leases") return first + 1;
+  let at = first + 2;
+  while (at < call.count && beginsWithDigit(call, at)) at += 2;
+  return at;
 }
 
 function valueOf(plan: Plan, call: Call, index: number): unknown {

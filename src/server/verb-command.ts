@@ -32,8 +32,8 @@ const answerMaxBytes = limits.takeMaxBytes + limits.valueMaxBytes;
 
 export function verbCommand(verb: TableVerb): Command {
   const facts: VerbFacts & { kind: Exclude<VerbFacts["kind"], "change"> } = verbs[verb];
-  const base = commandFacts(verb, facts);
-  const parser = new VerbParser(base.name, facts.fields);
+  const parser = new VerbParser(verb.toUpperCase(), facts.fields);
+  const base = { ...commandFacts(verb, facts), isValueAt: parser.isValueAt.bind(parser) };
   if (facts.kind === "read" && facts.traits.waits) return waitingReadCommand(verb, base, parser);
   if (facts.kind === "read") return readCommand(verb, base, parser);
   if (facts.kind !== "write") return logCommand(verb, base, parser, facts.kind);

@@ -47,6 +47,19 @@ suite("common Redis usage patterns", () => {
       assert.equal(await follower.ask("INCR n request id; INCR n request id"), ":1 :1");
     }));
 
+  test("request is text where it is a payload or the value of an option", () =>
+    withFollower(async ({ leader }) => {
+      const compared = "SET k request; SET k v IFEQ request GET; GET k";
+      assert.equal(await leader.ask(compared), "+OK request v");
+      const once = "SET k w IFEQ IFEQ REQUEST id";
+      assert.equal(await leader.ask(`SET k IFEQ; ${once}; ${once}`), "+OK +OK +OK");
+      const create = "QUEUE.CREATE request; QUEUE.CREATE {request}q DEADLETTER request IFABSENT";
+      assert.match(await leader.ask(create), /created :1 .*created :1$/);
+      const push = "QUEUE.PUSHMANY request 2 REQUEST x";
+      const pushes = `${push}; ${push} REQUEST a; ${push} REQUEST a; QUEUE.COUNT request`;
+      assert.match(await leader.ask(pushes), /waiting :4/);
+    }));
+
   test("P3: an increment with a request id is applied once and returns the same result again", () =>
     withFollower(async ({ follower, leader }) => {
       const once = "INCRBY n 9007199254740993 REQUEST a";

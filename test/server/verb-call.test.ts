@@ -2,19 +2,26 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import fc from "fast-check";
+import { must } from "../../src/base/assert.ts";
 import { TrubaError } from "../../src/base/errors.ts";
 import { RespDecoder } from "../../src/protocol/resp-decoder.ts";
 import { type TableVerb, tableVerbs, verbs } from "../../src/protocol/verbs.ts";
+import type { Call } from "../../src/server/call.ts";
+import { requestIdOf } from "../../src/server/command.ts";
 import { commandTable } from "../../src/server/command-table.ts";
 import { type ParsedRequest, VerbParser } from "../../src/server/verb-call.ts";
 import { request } from "./test-server.ts";
 import { byRound } from "../round.ts";
 
-function parse(verb: TableVerb, ...words: readonly string[]): ParsedRequest {
+function callOf(verb: TableVerb, words: readonly string[]): Call {
   const decoder = new RespDecoder();
   decoder.push(Buffer.from(request(verb, ...words), "latin1"));
   assert.equal(decoder.next(), "command");
-  return new VerbParser(verb.toUpperCase(), verbs[verb].fields).parse(decoder);
+  return decoder;
+}
+
+function parse(verb: TableVerb, ...words: readonly string[]): ParsedRequest {
+  return new VerbParser(verb.toUpperCase(), verbs[verb].fields).parse(callOf(verb, words));
 }
 
 function priority(text: string): unknown {
@@ -175,6 +182,27 @@ suite("RESP commands for verbs", () => {
       const hasKey = first?.type === "queue" || first?.type === "session";
       assert.deepEqual(command.keys, hasKey ? [1, 1, 1] : [0, 0, 0], verb);
     }
+  });
+
+  test("REQUEST begins a request id only where an option of a write can begin", () => {
+    const cases: readonly (readonly [TableVerb, string])[] = [
+      ["queue.nack", "q 1 1 2 2 REASON request DEAD"],
+      ["queue.nack", "q 1 1 DEAD REASON REASON"],
+      ["queue.cancel", "q KEY request"],
+      ["queue.cancel", "q 7"],
+      ["queue.pushmany", "q 3 GROUP REQUEST x"],
+      ["session.turn", "s 1 RECORDS 2 request x"],
+      ["session.turn", "s 1 RECORDS 1 request REPLACE"],
+      ["workflow.start", "w ID request CREATE"],
+      ["workflow.retry", "w 1 FROM request FORCE"],
+    ];
+    const idIn = (verb: TableVerb, line: string): string | undefined =>
+      requestIdOf(must(table.get(verb.toUpperCase())), callOf(verb, line.split(" ")))?.toString();
+    for (const [verb, line] of cases) {
+      assert.equal(idIn(verb, line), undefined, line);
+      assert.equal(idIn(verb, `${line} request id`), "id", line);
+    }
+    assert.equal(idIn("queue.peek", "q REQUEST id"), undefined);
   });
 
   test("every write command requires the write or admin role", () => {

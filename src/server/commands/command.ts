@@ -184,12 +184,7 @@ function keysOf(command: Command, call: Call): readonly Buffer[] {
   const from = hasNone ? 0 : (subcommand?.key ?? first);
   if (from === 0 || from >= call.count)
     throw new TrubaError("ERR", "The command has no key arguments");
-  const isWrite =
-    command.kind === "write" ||
-    command.kind === "many" ||
-    (command.kind === "log" && command.takesRequestId);
-  const hasId = isWrite && requestIdOf(command, call) !== undefined;
-  const end = hasId ? call.count - 2 : call.count;
+  const end = requestIdOf(command, call) === undefined ? call.count : call.count - 2;
   const to = subcommand?.key ?? (last < 0 ? end + last : last);
   const keys: Buffer[] = [];
   for (let i = from; i <= to; i += Math.max(1, step)) keys.push(bytesOf(call, i));

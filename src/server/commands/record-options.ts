@@ -65,6 +65,13 @@ export function setOptionsOf(call: Call): SetFields {
   return options;
 }
 
+/** Whether an argument of SET is the value of IFEQ, its only option that takes any text. */
+export function isComparedValue(call: Call, index: number): boolean {
+  let at = 3;
+  while (at < index) at += isWord(call, at, "IFEQ") ? 2 : 1;
+  return at > index;
+}
+
 /** The version in `COMMAND key IFVERSION version`. */
 export function ifVersionOf(call: Call): number {
   checkSyntax(call.count === 4 && isWord(call, 2, "IFVERSION"));

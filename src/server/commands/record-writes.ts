@@ -22,6 +22,7 @@ import {
   expiryMsAt,
   expiryUnitAt,
   ifVersionOf,
+  isComparedValue,
   setOptionsOf,
 } from "./record-options.ts";
 
@@ -78,6 +79,7 @@ export const setCommand: WriteCommand = {
   usage:
     "key value [NX | XX | IFVERSION version | IFEQ old-value] [GET] [EX seconds | PX milliseconds | EXAT seconds-since-1970 | PXAT milliseconds-since-1970 | KEEPTTL] [REQUEST id]",
   help: "Set a record. Returns nil if the condition fails. With GET, returns the previous value or nil.",
+  isValueAt: isComparedValue,
   parse(call, { context: { operation } }) {
     operation.at(call.buffer, call.start(1), call.end(1));
     operation.set(call.buffer, call.start(2), call.end(2));

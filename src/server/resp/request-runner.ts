@@ -140,7 +140,7 @@ export class RequestRunner {
   }
 
   #logRequest(command: LogCommand, call: Call): void {
-    const requestId = command.takesRequestId ? requestIdOf(command, call) : undefined;
+    const requestId = requestIdOf(command, call);
     const prepared = command.prepare(
       new CopiedCall(withoutRequestId(requestId, call)),
       this.#client,
