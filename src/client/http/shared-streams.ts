@@ -5,6 +5,7 @@
  */
 import { offAbort, onAbort } from "../../base/abort.ts";
 import type { Clock } from "../../base/time/clock.ts";
+import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { EventStreamDecoder } from "./event-stream.ts";
 import { type HttpExchange, post } from "./http-wire.ts";
@@ -27,7 +28,7 @@ export class SharedStreams {
     this.#parts = parts;
   }
 
-  /** Opens the stream at `path`. Rejects if the connection is lost. */
+  /** Opens the stream at `path`. Rejects if the connection is lost, or with BADQUEUENAME. */
   async open(path: string, signal: AbortSignal): Promise<Response> {
     if (!this.#isUnsupported) {
       this.#connection ??= new Multiplex(this.#parts, (connection) => {
@@ -37,6 +38,13 @@ export class SharedStreams {
       if (answer !== undefined) return answer;
       this.#isUnsupported = true;
     }
+    // The URL would lose this segment, and lead to another route.
+    const [, name] = /^\/v1\/queues\/(\.\.?)\//.exec(path) ?? [];
+    if (name !== undefined)
+      throw new TrubaError(
+        "BADQUEUENAME",
+        `the queue "${name}" cannot be named in a URL, and /v1/streams is not available at this address; connect over RESP, or use another name`,
+      );
     return this.#parts.fetch({ method: "GET", path, headers, signal });
   }
 }

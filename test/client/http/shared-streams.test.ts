@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { SystemClock } from "../../../src/base/time/system-clock.ts";
+import { connect } from "../../../src/client/http/connect-http.ts";
 import { HttpChannel } from "../../../src/client/http/http-channel.ts";
 import { until } from "../../checks.ts";
 import { HttpWorld } from "../../server/http/http-world.ts";
@@ -55,4 +56,25 @@ suite("event streams of a browser page", () => {
         }
       },
     );
+
+  test("a queue named . or .. has a shared stream, and is refused a URL of its own", async () => {
+    await using world = await HttpWorld.start();
+    const { host, port } = await world.listen();
+    const url = `http://${host}:${port}`;
+    await using db = await connect(url);
+    await using unshared = await connect(url, {
+      fetch: (address, init) => fetch(address.replace("/v1/streams", "/v1/none"), init),
+    });
+    for (const name of [".", ".."]) {
+      await db.queue(name).create();
+      await db.queue(name).push(name);
+      for await (const task of db.queue(name).consume()) {
+        assert.equal(task.text(), name);
+        await task.ack();
+        break;
+      }
+      const worker = unshared.queue(name).work({ onError() {} }, () => {});
+      await assert.rejects(worker.finished(), { code: "BADQUEUENAME" });
+    }
+  });
 });

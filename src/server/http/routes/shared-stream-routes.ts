@@ -93,7 +93,9 @@ export function sharedStreamRoutes(
 /** Runs the route at the path `given`, if the caller has the required role. Throws TrubaError. */
 function answerAt(routes: readonly Route[], given: string, call: HttpCall) {
   const url = URL.canParse(given, "http://node") ? new URL(given, "http://node") : undefined;
-  const [route] = url?.host === "node" ? routesAt(routes, url.pathname) : [];
+  // A URL loses the segments "." and "..", which may be the name of a queue or a run.
+  const asked = /^\/v1\/[^?#]*/.exec(given)?.[0] ?? url?.pathname ?? "";
+  const [route] = url?.host === "node" ? routesAt(routes, asked) : [];
   if (url === undefined || route === undefined) {
     const known = routes.map((each) => each.path).join(", ");
     throw new TrubaError(
@@ -107,7 +109,7 @@ function answerAt(routes: readonly Route[], given: string, call: HttpCall) {
       `the token has the role ${call.grant.role}; ${route.path} requires ${route.role}`,
     );
   return route.handle({
-    parameters: parametersIn(route.path, url.pathname),
+    parameters: parametersIn(route.path, asked),
     query: fromQuery(route, Object.fromEntries(url.searchParams)),
     headers: { "user-agent": call.headers["user-agent"] },
     remoteHost: call.remoteHost,
