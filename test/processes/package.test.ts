@@ -1,6 +1,6 @@
 /** The packed package installs, has types for every resolution, and runs in a browser. */
 import assert from "node:assert/strict";
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { dirname, join, normalize } from "node:path";
@@ -290,6 +290,15 @@ suite("the package", { skip: notBuilt }, () => {
       "croner",
       "sorted-btree",
     ]);
+  });
+
+  test("truba serve loads Fastify only on demand", () => {
+    const chunks = join(packageRoot, "dist", "chunks");
+    const loadsFastify = (start: string): boolean[] =>
+      readdirSync(chunks)
+        .filter((name) => name.startsWith(start) && name.endsWith(".js"))
+        .map((name) => graphOf(join(chunks, name)).packages.has("#fastify"));
+    assert.deepEqual([loadsFastify("serve-"), loadsFastify("http-port-")], [[false], [true]]);
   });
 
   test("the browser builds import no file, package or Node.js module", () => {

@@ -28,7 +28,7 @@ import { ClientPort } from "../../server/client-port.ts";
 import { CommandIndex } from "../../server/command-index.ts";
 import { commandTable } from "../../server/command-table.ts";
 import { NodeConsole } from "../../server/console/node-console.ts";
-import { HttpPort } from "../../server/http/http-port.ts";
+import type { HttpPort } from "../../server/http/http-port.ts";
 import { warnIfSingleVoter } from "../../server/members.ts";
 import { connectionBounds, openFilesMax } from "../../server/open-files.ts";
 import { processFacts } from "../../server/process-facts.ts";
@@ -95,6 +95,8 @@ export async function runServe({ flags, unplaced, version }: ServeArguments): Pr
   warnOfOwnLog(logger, loaded);
   try {
     const credentials = new NodeCredentials(loaded);
+    const httpModule =
+      values.http === "off" ? undefined : await import("../../server/http/http-port.ts");
     const notice = new WaitingNotice({
       http: values.http,
       tls: loaded.tls,
@@ -138,7 +140,7 @@ export async function runServe({ flags, unplaced, version }: ServeArguments): Pr
     });
     const load: ReloadParts["load"] = (files) =>
       loadConfiguration({ flags, unplaced, environment: process.env, files });
-    const parts = { node, environment, credentials, load, version, signals };
+    const parts = { node, environment, credentials, load, version, signals, httpModule };
     await serve({ ...parts, values: { ...values, http: notice.http } });
   } catch (error) {
     const code = error instanceof TrubaError ? `${error.code}: ` : "";
@@ -155,11 +157,13 @@ interface ServeParts extends Pick<ReloadParts, "credentials" | "load"> {
   readonly values: OptionValues;
   readonly version: string;
   readonly signals: StopSignals;
+  /** Not loaded if HTTP is disabled, because Fastify costs start time and memory. */
+  readonly httpModule: { readonly HttpPort: typeof HttpPort } | undefined;
 }
 
 /** Creates the ports, document links and deliveries, without starting any of them. */
 function createSurfaces(parts: ServeParts, advertised: Address) {
-  const { node, environment, values, credentials, version } = parts;
+  const { node, environment, values, credentials, version, httpModule } = parts;
   const { clock, logger } = environment;
   const { access, loaded } = credentials;
   const deliveries = new NodeDeliveries(node, environment, loaded.sections.handlers);
@@ -188,17 +192,16 @@ function createSurfaces(parts: ServeParts, advertised: Address) {
   const links = documentLinks(node, environment, linked, credentials.dialers);
   const upgrades = new Upgrades({ routes: documentUpgrades(links), clock, logger });
   const http: HttpPort | undefined =
-    values.http === "off"
-      ? undefined
-      : new HttpPort({
-          context,
-          access,
-          tls: loaded.tls,
-          origins,
-          upgrades,
-          freeBytes,
-          bounds: { connectionsMaxCount: bounds.http },
-        });
+    httpModule &&
+    new httpModule.HttpPort({
+      context,
+      access,
+      tls: loaded.tls,
+      origins,
+      upgrades,
+      freeBytes,
+      bounds: { connectionsMaxCount: bounds.http },
+    });
   context.mounts = new NodeConsole(context, http?.activity);
   return { context, port, http, links, deliveries };
 }
