@@ -129,6 +129,11 @@ export function cellText(value: string | number | bigint): string {
   });
 }
 
+/** `1 task`, `2 tasks`. */
+export function counted(count: number, noun: string, plural = `${noun}s`): string {
+  return `${cellText(count)} ${count === 1 ? noun : plural}`;
+}
+
 /** Formats a timestamp as `2026-11-21 06:35:49.123Z`, or `-` for 0. */
 export function momentText(ms: number): string {
   if (ms === 0) return "-";

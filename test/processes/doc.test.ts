@@ -146,7 +146,7 @@ suite("truba doc", { skip: notBuilt }, () => {
       told().map(({ kind }) => kind),
       ["snapshot", "change"],
     );
-    assert.match(linesOf(people)[1] ?? "", /^change  1 transactions, .* n1:1 ok, .*"add"/);
+    assert.match(linesOf(people)[1] ?? "", /^change  1 transaction, .* n1:1 ok, .*"add"/);
     await server.end("SIGKILL");
     await server.start();
     await good("patch", "seen", '[{"op":"add","path":"/after","value":true}]');

@@ -247,10 +247,10 @@ suite("truba log", { skip: notBuilt }, () => {
     assert.match(stdout, /\n {2}batch 3 at \d+: \d+ bytes, 2 records\n {4}entry: .* 0 bytes at/);
     assert.match(
       stdout,
-      /\n {2}batch \d+ at \d+: \d+ bytes, 1 records\n {4}entry: .*\n {6}writer .* 1 operations\n {8}recordSet /,
+      /\n {2}batch \d+ at \d+: \d+ bytes, 1 record\n {4}entry: .*\n {6}writer .* 1 operation\n {8}recordSet /,
     );
     assert.match(stdout, /\n {4}hard state: group 1, index \d+, term 1, 8 bytes at \d+\n/);
-    assert.match(stdout, /writer \d+, sequence 2, 20\d\d-\S+Z, seed \d+, 1 operations\n/);
+    assert.match(stdout, /writer \d+, sequence 2, 20\d\d-\S+Z, seed \d+, 1 operation\n/);
     for (let number = 0; number < 20; number++)
       assert.ok(stdout.includes(`recordSet ${keyOf(number)} (request request-${number})\n`));
     assert.ok(stdout.includes(`recordDelete ${keyOf(3)}\n`));
@@ -288,7 +288,7 @@ suite("truba log", { skip: notBuilt }, () => {
     const unchanged = fingerprint(data);
     const { code, stdout } = await run(["log", "verify", "--data", data]);
     assert.equal(code, 0, stdout);
-    assert.match(stdout, /Log +1 segments, \d+ batches, \d+ records/);
+    assert.match(stdout, /Log +1 segment, \d+ batches, \d+ records/);
     assert.match(stdout, /No damage found\.\n$/);
     assert.equal(fingerprint(data), unchanged);
   });

@@ -6,7 +6,7 @@ import { TrubaError, errorText, systemErrorCode } from "../../base/errors.ts";
 import { sizeText } from "../../base/size.ts";
 import type { BackupSummary } from "../../node/backup/backup-reader.ts";
 import { CommandFailure, badUsageExitCode } from "../command-failure.ts";
-import { ProgressLine, cellText } from "../output.ts";
+import { ProgressLine, cellText, counted } from "../output.ts";
 
 /** Runs `work` with a progress line on a terminal. Expected errors become CommandFailure. */
 export async function withProgress<T>(
@@ -51,8 +51,4 @@ export function summaryText(summary: BackupSummary): string {
 
 export function printWarnings(warnings: readonly string[]): void {
   for (const warning of warnings) process.stderr.write(`truba: warning: ${warning}\n`);
-}
-
-export function counted(count: number, noun: string): string {
-  return `${cellText(count)} ${noun}${count === 1 ? "" : "s"}`;
 }

@@ -11,7 +11,7 @@ import type {
   Stamp,
   Verdict,
 } from "../../protocol/documents.ts";
-import { cellText, pairsText, tableText } from "../output.ts";
+import { cellText, counted, pairsText, tableText } from "../output.ts";
 
 /** JSON in a table cell is truncated to this length. */
 const cellMaxLength = 100;
@@ -101,7 +101,7 @@ export function documentStatusText(status: DocumentStatus): string {
 /** Formats an update as one line with its counts, new verdicts and operations. */
 export function updateText(update: DocumentUpdate<Json>): string {
   const { kind, transactions, final, rejected, operations, verdicts, value } = update;
-  const counts = `${transactions} transactions, ${final} final, ${rejected} rejected`;
+  const counts = `${counted(transactions, "transaction")}, ${cellText(final)} final, ${cellText(rejected)} rejected`;
   if (kind === "snapshot") return `snapshot  ${counts}  ${cellText(canonicalText(value))}\n`;
   const verdictTexts = verdicts.map(
     (one) =>

@@ -14,7 +14,7 @@ import {
   operationText,
 } from "./log-entry.ts";
 import { processConfiguration } from "../config/configuration.ts";
-import { cellText, jsonLine, pairsText, print } from "../output.ts";
+import { cellText, counted, jsonLine, pairsText, print } from "../output.ts";
 import { type Verification, verifyData } from "./verify.ts";
 
 interface LogOptions {
@@ -107,7 +107,7 @@ function eventTexts(event: ScanEvent): string[] {
   if (event.type === "finding") return [`${event.row.decision}  ${cellText(event.text)}\n`];
   const { offset, bytes, sequence, records } = event;
   return [
-    `  batch ${sequence} at ${offset}: ${bytes} bytes, ${records.length} records\n`,
+    `  batch ${sequence} at ${offset}: ${bytes} bytes, ${counted(records.length, "record")}\n`,
     ...records.flatMap(recordTexts),
   ];
 }
@@ -126,7 +126,7 @@ function recordTexts(record: ScannedRecord): string[] {
   const time = new Date(timestamp).toISOString();
   return [
     line,
-    `      writer ${writer}, sequence ${sequence}, ${time}, seed ${seed}, ${operations.length} operations\n`,
+    `      writer ${writer}, sequence ${sequence}, ${time}, seed ${seed}, ${counted(operations.length, "operation")}\n`,
     ...operations.map((operation) => `        ${cellText(operationText(operation))}\n`),
   ];
 }
@@ -152,18 +152,21 @@ function verificationText(verification: Verification): string {
   const texts = [
     pairsText([
       ["Data", data],
-      ["Log", `${log.segments} segments, ${log.batches} batches, ${log.records} records`],
+      [
+        "Log",
+        `${counted(log.segments, "segment")}, ${counted(log.batches, "batch", "batches")}, ${counted(log.records, "record")}`,
+      ],
       [
         "Checkpoints",
-        `${checkpoints.partitions} partitions, ${checkpoints.runs} runs, ${checkpoints.rows} rows, ${checkpoints.bytes} bytes`,
+        `${counted(checkpoints.partitions, "partition")}, ${counted(checkpoints.runs, "run")}, ${counted(checkpoints.rows, "row")}, ${checkpoints.bytes} bytes`,
       ],
       [
         "Values",
-        `${values.count} on disk, ${values.bytes} bytes, ${values.files} files beside the log`,
+        `${values.count} on disk, ${values.bytes} bytes, ${counted(values.files, "file")} beside the log`,
       ],
       [
         "Documents",
-        `${documents.count}, ${documents.history} transactions in history files, ${documents.bytes} bytes`,
+        `${documents.count}, ${counted(documents.history, "transaction")} in history files, ${documents.bytes} bytes`,
       ],
     ]),
     ...notes.map((note) => `note: ${cellText(note)}\n`),

@@ -5,9 +5,8 @@ import { readWholeNumber } from "../../base/size.ts";
 import { addressText } from "../../client/addresses.ts";
 import type { RestoreOptions, Restored } from "../../node/backup/restore.ts";
 import { type NewMembers, checkMembers } from "../../node/backup/restored-members.ts";
-import { counted } from "./backup-progress.ts";
 import { badUsage } from "../command-failure.ts";
-import { cellText } from "../output.ts";
+import { cellText, counted } from "../output.ts";
 import {
   type ValueKind,
   address,

@@ -18,16 +18,10 @@ import {
 } from "../../node/identity.ts";
 import { PostgresImport, notEmpty, storedClusterId } from "../../postgres/postgres-import.ts";
 import type { PostgresOptions } from "../../postgres/primary.ts";
-import {
-  counted,
-  printWarnings,
-  summaryText,
-  temporaryDirectory,
-  withProgress,
-} from "./backup-progress.ts";
+import { printWarnings, summaryText, temporaryDirectory, withProgress } from "./backup-progress.ts";
 import { CommandFailure, badUsage } from "../command-failure.ts";
 import { processConfiguration } from "../config/configuration.ts";
-import { cellText, jsonLine } from "../output.ts";
+import { cellText, counted, jsonLine } from "../output.ts";
 import { pathArgument } from "../path-argument.ts";
 import { type ShapeFlags, listenText, shapeOf, shareText } from "./restore-shape.ts";
 import { systemEnvironment } from "../system-environment.ts";

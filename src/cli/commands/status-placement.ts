@@ -1,7 +1,7 @@
 /** The parts of `truba status` that show a spread cluster. */
 import { sizeText } from "../../base/size.ts";
 import type { PlacedPartition, PlacementStatus } from "../../protocol/cluster-status.ts";
-import { numberColumns } from "../output.ts";
+import { counted, numberColumns } from "../output.ts";
 
 /** Further moves are shown only with `--json`. */
 const movesShownMaxCount = 10;
@@ -17,13 +17,14 @@ export function shareCells({ nodes }: PlacementStatus, id: number | undefined): 
 
 export function placementText({ mode, partitions }: PlacementStatus): string {
   const healthyCount = partitions.filter(({ state }) => state === "healthy").length;
-  return `${mode}, ${healthyCount} of ${partitions.length} partitions healthy`;
+  return `${mode}, ${healthyCount} of ${counted(partitions.length, "partition")} healthy`;
 }
 
 export function movePairs({ partitions }: PlacementStatus): [string, string][] {
   const moving = partitions.filter(({ replicas }) => replicas.some(({ move }) => move));
   const texts = moving.slice(0, movesShownMaxCount).map(moveText);
-  if (moving.length > texts.length) texts.push(`${moving.length - texts.length} more partitions`);
+  if (moving.length > texts.length)
+    texts.push(counted(moving.length - texts.length, "more partition"));
   return texts.map((text) => ["Moving", text]);
 }
 

@@ -11,7 +11,7 @@ import type {
 import type { ClusterMemberStatus, Heartbeat } from "../../protocol/heartbeat.ts";
 import type { HandlerStatus, InboxStatus } from "../../protocol/node-status.ts";
 import { downVotersWarning } from "../../server/voter-warnings.ts";
-import { cellText, numberColumns, pairsText, tableText } from "../output.ts";
+import { cellText, counted, numberColumns, pairsText, tableText } from "../output.ts";
 import type { Local } from "./status-info.ts";
 import { movePairs, placementText, shareCells, shareColumns } from "./status-placement.ts";
 
@@ -128,7 +128,7 @@ function runsText(runs: WorkflowStatus): string | undefined {
 function handlerRows({ source, name, up, requests, failures, reason }: HandlerStatus): Row[] {
   const state = up ? "up" : "down";
   return [
-    ["Handler", `${source} ${name}: ${state}, ${requests} requests, ${failures} failed`],
+    ["Handler", `${source} ${name}: ${state}, ${counted(requests, "request")}, ${failures} failed`],
     ["Down because", reason && escaped(reason)],
   ];
 }
@@ -159,8 +159,8 @@ function oldestText(ageMs: number): string {
 
 function roleText(led: number, all: number): string {
   if (all === 0) return "gateway: has no replicas and forwards all requests";
-  if (led === 0) return `follower of ${all} partitions`;
-  return `leader of ${led} partitions${led === all ? "" : `, follower of ${all - led}`}`;
+  if (led === 0) return `follower of ${counted(all, "partition")}`;
+  return `leader of ${counted(led, "partition")}${led === all ? "" : `, follower of ${all - led}`}`;
 }
 
 function nodesText(nodes: readonly ClusterMemberStatus[], placement?: PlacementStatus): string {

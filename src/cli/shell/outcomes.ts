@@ -6,7 +6,7 @@ import { shown } from "../../base/shown-value.ts";
 import type { RecordStatusResponse, ResponseOf, Verb } from "../../protocol/requests.ts";
 import { runText } from "../../protocol/workflow-names.ts";
 import { isOpenRun } from "../../protocol/workflow-verbs.ts";
-import { cellText, momentText } from "../output.ts";
+import { cellText, counted, momentText } from "../output.ts";
 import { errorText } from "../repl/run-text.ts";
 import type { Values } from "./values.ts";
 
@@ -25,7 +25,7 @@ const session = (given: Values) => `session ${shown(given["session"])}`;
 const kind = (given: Values) => `kind ${shown(given["kind"])}`;
 const schedule = (given: Values) => `schedule ${shown(given["schedule"])}`;
 const run = ({ workflow, id }: Values) => runText({ workflow: String(workflow), id: String(id) });
-const tasks = (count: number) => `${cellText(count)} ${count === 1 ? "task" : "tasks"}`;
+const tasks = (count: number) => counted(count, "task");
 
 /** A confirmation if the verb succeeded, otherwise a "not found" failure. */
 function found(isDone: boolean, verb: string, thing: string): Outcome {

@@ -3,7 +3,7 @@ import { must } from "../../base/assert.ts";
 import { responseIn } from "../../client/resp/resp-responses.ts";
 import type { ResponseOf } from "../../protocol/requests.ts";
 import { CommandFailure, noConnectionExitCode } from "../command-failure.ts";
-import { jsonLine, print } from "../output.ts";
+import { counted, jsonLine, print } from "../output.ts";
 import type { CommandSender } from "../repl/command-sender.ts";
 import { VerbRequests } from "./requests.ts";
 import { type ShellVerb, shellVerbs } from "./shell-verbs.ts";
@@ -35,7 +35,7 @@ export async function retryAll(
         },
       );
   } finally {
-    const summary = `Retried ${retried.length} of ${runs.length} ${String(values["state"])} runs.\n`;
+    const summary = `Retried ${retried.length} of ${counted(runs.length, `${String(values["state"])} run`)}.\n`;
     await print(isJson ? jsonLine({ retried, refused }) : summary);
   }
 }

@@ -35,7 +35,7 @@ export function checkMembers({ list, name }: NewMembers): void {
   const names = list.map((member) => member.name);
   const addresses = list.map(({ address }) => addressText(address));
   if (list.length < 2 || list.length > limits.membersMaxCount)
-    refuse(`members has ${list.length} entries; it must have 2 to ${limits.membersMaxCount}`);
+    refuse(`members must have 2 to ${limits.membersMaxCount} entries, but has ${list.length}`);
   for (const texts of [names, addresses]) {
     const repeated = texts.find((text, at) => texts.indexOf(text) < at);
     if (repeated !== undefined) refuse(`members lists ${shown(repeated)} twice`);

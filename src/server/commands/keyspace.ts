@@ -91,7 +91,8 @@ async function deleteAll({ node, clock }: ServerContext): Promise<void> {
     }
   } catch (error) {
     if (deleted === 0 || !(error instanceof TrubaError)) throw error;
-    const text = `${deleted} records were deleted, then ${error.code} ${error.message}`;
+    const subject = deleted === 1 ? "1 record was" : `${deleted} records were`;
+    const text = `${subject} deleted, then ${error.code} ${error.message}`;
     throw new TrubaError("UNKNOWNOUTCOME", text);
   }
 }

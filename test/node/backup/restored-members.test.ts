@@ -122,7 +122,7 @@ suite("a restore onto members", () => {
     const { list, ...rest } = membersOf("ab", "a");
     const third = (name: string, host: string) => [...list, { name, address: { host, port: 1 } }];
     for (const [members, message] of [
-      [membersOf("a", "a"), /members has 1 entries; it must have 2 to \d+/],
+      [membersOf("a", "a"), /members must have 2 to \d+ entries, but has 1/],
       [membersOf("ab", "c"), /name is "c"; it must be one of the members: a, b/],
       [{ ...rest, list: third("b", "c") }, /members lists "b" twice/],
       [{ ...rest, list: third("c", "b") }, /members lists "b:1" twice/],
