@@ -11,20 +11,32 @@ import { pointerText } from "../../src/patch/pointer.ts";
 import { Tree } from "../../src/patch/tree.ts";
 import { differenceOf } from "../../web/documents/difference.ts";
 import { briefJson } from "../../web/documents/document-text.ts";
-import { type Operation, guarded, maybeApply, valueAt } from "../../web/documents/operations.ts";
+import {
+  type Operation,
+  guarded,
+  keepsShape,
+  maybeApply,
+  valueAt,
+} from "../../web/documents/operations.ts";
 import { checkPatch, elementRanges } from "../../web/documents/patch-check.ts";
 import {
   childrenStep,
+  type Expansion,
+  Rows,
   find,
   firstExpansion,
   fullExpansion,
   revealed,
-  rowsOf,
+  rootOnly,
   toggled,
 } from "../../web/documents/tree-rows.ts";
 
 const strict = { upsert: false, maxWeight: 1e9 };
 const names = ["a", "b", "__proto__", "constructor", "x/y", "~", "", "0", "ü"];
+
+function rowsOf(value: Json, expansion: Expansion) {
+  return new Rows(value, expansion).slice(0, Infinity);
+}
 
 function randomValue(random: SeededRandom, depth = 0): Json {
   const kind = randomBelow(random, depth > 3 ? 4 : 6);
@@ -210,6 +222,55 @@ suite("the document page, without a browser", () => {
     const value = { list: Array.from({ length: 20_000 }, (_, i) => ({ i })) };
     const expansion = revealed(firstExpansion(value), value, "/list/12345/i");
     assert.ok(rowsOf(value, expansion).some(({ pointer }) => pointer === "/list/12345/i"));
+  });
+
+  test("each row of a partly open tree is found by its pointer, and no other pointer is", () => {
+    const random = new SeededRandom(1);
+    for (let round = 0; round < 200; round++) {
+      const value = randomValue(random);
+      const all = rowsOf(value, fullExpansion(value).expansion).map(({ pointer }) => pointer);
+      const open = all.filter(() => randomBelow(random, 4) > 0);
+      const rows = new Rows(value, new Map(open.map((pointer) => [pointer, childrenStep])));
+      const closed = all.filter((pointer) => !open.includes(pointer));
+      const shown = all.filter((pointer) => !closed.some((each) => pointer.startsWith(`${each}/`)));
+      assert.deepEqual(
+        rows.slice(0, Infinity).map(({ pointer }) => pointer),
+        shown,
+      );
+      for (const pointer of all) assert.equal(rows.indexOf(pointer), shown.indexOf(pointer));
+    }
+  });
+
+  test("a layout shows the new values after any change that keeps the shape", () => {
+    const random = new SeededRandom(2);
+    let keptCount = 0;
+    for (let round = 0; round < 300; round++) {
+      const tree = new Tree(randomValue(random));
+      const { expansion } = fullExpansion(tree.value);
+      const rows = new Rows(tree.value, expansion);
+      const path = rows.at(randomBelow(random, rows.length)).pointer;
+      const op = round % 3 === 0 ? "add" : "replace";
+      const patch: Operation[] = [{ op, path, value: randomValue(random) }];
+      if (!keepsShape(tree.value, patch)) continue;
+      keptCount++;
+      assert.ok(maybeApply(tree, patch));
+      assert.deepEqual(rows.slice(0, Infinity), rowsOf(tree.value, expansion));
+    }
+    assert.ok(keptCount > 10, `${keptCount} changes kept the shape`);
+  });
+
+  test("laying out an open container reads only the values of the rows that are asked for", () => {
+    const read = new Set<unknown>();
+    const members = Array.from({ length: 5_000 }, (_, i) => [`n${10_000 + i}`, i] as const);
+    const big = new Proxy(Object.fromEntries(members), {
+      get(target, key): unknown {
+        read.add(key);
+        return Reflect.get(target, key);
+      },
+    });
+    const rows = new Rows({ big }, new Map([...rootOnly, ["/big", childrenStep]]));
+    assert.equal(rows.at(rows.indexOf("/big/n14000")).value, 4_000);
+    assert.deepEqual([rows.length, ...read], [5_002, "n14000"]);
   });
 
   test("the preview of a large value is truncated without serializing all of it", () => {

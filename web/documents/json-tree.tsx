@@ -7,7 +7,7 @@ import { must } from "../../src/base/assert.ts";
 import { isContainer } from "../../src/patch/container.ts";
 import { countText } from "../text.ts";
 import { briefJson, shortened } from "./document-text.ts";
-import { type Row, sizeOf } from "./tree-rows.ts";
+import { type Row, type Rows, parentOf, sizeOf } from "./tree-rows.ts";
 
 /** Must match the row height in documents.css, which shows at most 28 rows. */
 const rowPx = 22;
@@ -17,7 +17,7 @@ const scrollStepCount = 12;
 const heightMaxPx = 22_000_000;
 
 interface TreeProps {
-  readonly rows: readonly Row[];
+  readonly rows: Rows;
   /** The selected row. It is scrolled into view whenever `selection` is a new object. */
   readonly index: number;
   readonly selection: object;
@@ -40,9 +40,9 @@ export function JsonTree({ rows, index, selection, highlights, select, toggle }:
     followScroll();
   }, [selection]);
   const press = (event: KeyboardEvent): void => {
-    const row = must(rows[index]);
+    const row = rows.at(index);
     const page = Math.max(1, Math.floor(must(box.current).clientHeight / rowPx) - 1);
-    const parent = rows.findLastIndex(({ depth }, at) => at < index && depth < row.depth);
+    const parent = rows.indexOf(row.kind === "more" ? row.pointer : parentOf(row.pointer));
     const targets: Readonly<Record<string, number | "toggle">> = {
       ArrowDown: index + 1,
       ArrowUp: index - 1,

@@ -11,7 +11,7 @@ import type { DocumentEvent } from "../../src/protocol/documents.ts";
 import { NoResponseError, type Problem, ResponseError, send } from "../http.ts";
 import { useStatus } from "../node-context.ts";
 import { type Polled, useLoading } from "../polling.ts";
-import { maybeApply, operationsOf } from "./operations.ts";
+import { keepsShape, maybeApply, operationsOf } from "./operations.ts";
 import { documentUrl } from "./requests.ts";
 
 /** The node sends a keep-alive every 15 s, so a connection that is silent this long is dead. */
@@ -25,6 +25,8 @@ const highlightMaxCount = 500;
 export interface LiveDocument {
   readonly name: string;
   readonly value: Json;
+  /** Stays the same object while only scalars change, so that the tree keeps its layout. */
+  readonly shape: object;
   readonly transactions: number;
   readonly final: number;
   readonly sources: readonly string[];
@@ -67,9 +69,11 @@ export function useLiveDocument(name: string): Polled<LiveDocument> {
 async function follow(name: string, signal: AbortSignal, show: (document: LiveDocument) => void) {
   const highlights = new Map<string, number>();
   let tree = new Tree({});
+  let shape = {};
   for await (const event of eventsOf(name, signal)) {
     const nowMs = Date.now();
     for (const [pointer, untilMs] of highlights) if (untilMs < nowMs) highlights.delete(pointer);
+    if (event.kind === "snapshot" || !keepsShape(tree.value, operationsOf(event))) shape = {};
     if (event.kind === "snapshot") tree = new Tree(JSON.parse(event.text) as Json);
     else {
       if (!maybeApply(tree, operationsOf(event))) throw new Error("The page has missed a change.");
@@ -78,7 +82,7 @@ async function follow(name: string, signal: AbortSignal, show: (document: LiveDo
     }
     const { transactions, final } = event;
     const sources = Object.keys(event.vclock).sort();
-    show({ name, value: tree.value, transactions, final, sources, highlights });
+    show({ name, value: tree.value, shape, transactions, final, sources, highlights });
   }
 }
 

@@ -1,6 +1,6 @@
 /** JSON Patch operations (RFC 6902) in their JSON form, applied with the node's patch engine. */
 import type { Json } from "../../src/base/json.ts";
-import { childOf, copyOf } from "../../src/patch/container.ts";
+import { childOf, copyOf, isContainer } from "../../src/patch/container.ts";
 import type { OperationName } from "../../src/patch/patch.ts";
 import { parsePointer, pointerText } from "../../src/patch/pointer.ts";
 import { Tree } from "../../src/patch/tree.ts";
@@ -26,6 +26,15 @@ export function childPointer(pointer: string, key: string | number): string {
 
 export function valueAt(document: Json, pointer: string): Json | undefined {
   return parsePointer(pointer).reduce<Json | undefined>(childOf, document);
+}
+
+/** Whether the operations, not applied yet, leave every container with the members that it has. */
+export function keepsShape(document: Json, operations: readonly Operation[]): boolean {
+  return operations.every(({ op, path, value }) => {
+    const old = valueAt(document, path);
+    const overwrites = op === "replace" && path !== "" && old !== undefined;
+    return overwrites && !isContainer(old) && !isContainer(value);
+  });
 }
 
 /** Applies all operations in place, or none. Returns whether it did. */

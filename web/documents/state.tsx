@@ -1,6 +1,5 @@
 /** Shows the current or a past state as a tree, with a search and details of the selected row. */
 import { useLayoutEffect, useMemo, useState } from "preact/hooks";
-import { must } from "../../src/base/assert.ts";
 import { errorText } from "../http.ts";
 import { CopyButton } from "../parts/copy-button.tsx";
 import { Card } from "../parts/layout.tsx";
@@ -14,12 +13,12 @@ import { searchHistory, writesAt } from "./requests.ts";
 import { PastNotice, type TimeMachine, TimeSlider } from "./time-machine.tsx";
 import {
   type Row,
+  Rows,
   find,
   firstExpansion,
   fullExpansion,
   revealed,
   rootOnly,
-  rowsOf,
   toggled,
 } from "./tree-rows.ts";
 
@@ -35,19 +34,18 @@ interface StateProps {
 }
 
 export function State({ live, time, wanted, propose }: StateProps) {
-  const shown = time.past ?? live;
-  const { value } = shown;
+  const { value } = time.past ?? live;
   const [expansion, setExpansion] = useState(() => firstExpansion(value));
   // The selection follows its pointer. If that row disappears, it keeps its place in the list.
   const [selection, setSelection] = useState<{ pointer?: string; index: number }>({ index: 0 });
   const [text, setText] = useState("");
   const [note, setNote] = useState("");
-  const rows = useMemo(() => rowsOf(value, expansion), [shown, expansion]);
-  const found = rows.findIndex(({ pointer }) => pointer === selection.pointer);
+  const rows = useMemo(() => new Rows(value, expansion), [time.past ?? live.shape, expansion]);
+  const found = selection.pointer === undefined ? -1 : rows.indexOf(selection.pointer);
   const index = found >= 0 ? found : Math.min(selection.index, rows.length - 1);
-  const selected = must(rows[index]);
+  const selected = rows.at(index);
   const select = (at: number): void => {
-    const { kind, pointer } = must(rows[at]);
+    const { kind, pointer } = rows.at(at);
     setSelection(kind === "more" ? { index: at } : { pointer, index: at });
   };
   const reveal = (pointer: string): void => {

@@ -1,4 +1,5 @@
 /** Flattens a JSON value into tree rows, tracks which containers are open, and finds rows. */
+import { must } from "../../src/base/assert.ts";
 import type { Json } from "../../src/base/json.ts";
 import { isArray } from "../../src/patch/canonical.ts";
 import { childOf, isContainer } from "../../src/patch/container.ts";
@@ -31,23 +32,104 @@ const openAtFirstMaxRows = 60;
 
 export const rootOnly: Expansion = new Map([["", childrenStep]]);
 
-export function rowsOf(document: Json, expansion: Expansion): Row[] {
-  const rows: Row[] = [];
-  const add = (place: Place, depth: number, position: number, siblings: number): void => {
-    const { pointer, value } = place;
-    const shown = expansion.get(pointer);
-    const kind = !isContainer(value) ? "leaf" : shown === undefined ? "closed" : "open";
-    rows.push({ kind, depth, position, siblings, ...place });
-    if (kind !== "open" || shown === undefined) return;
-    const keys = keysOf(value);
-    childrenOf(place, keys.slice(0, shown)).forEach((child, at) =>
-      add(child, depth + 1, at + 1, keys.length),
-    );
-    const more = { pointer, value, depth: depth + 1, position: shown + 1, siblings: keys.length };
-    if (shown < keys.length) rows.push({ kind: "more", ...more });
-  };
-  add({ pointer: "", value: document }, 0, 1, 1);
-  return rows;
+/** Consecutive rows of one open container, from its child number `from` on. */
+interface Stretch {
+  readonly firstRow: number;
+  readonly from: number;
+  readonly parent: Place;
+  readonly keys: readonly (string | number)[];
+  readonly shown: number;
+  readonly depth: number;
+}
+
+/** The layout of a tree. A row is built, and its value read, only when it is asked for. */
+export class Rows {
+  length = 1;
+  readonly #root: Place;
+  readonly #expansion: Expansion;
+  readonly #stretches: Stretch[] = [];
+
+  constructor(document: Json, expansion: Expansion) {
+    this.#root = { pointer: "", value: document };
+    this.#expansion = expansion;
+    const openIn = new Map<string, Set<string>>();
+    for (const pointer of expansion.keys()) {
+      const parent = parentOf(pointer);
+      if (pointer !== "")
+        openIn.set(parent, (openIn.get(parent) ?? new Set()).add(nameOf(pointer)));
+    }
+    this.#layOut(this.#root, 1, openIn);
+  }
+
+  at(index: number): Row {
+    if (index === 0) return this.#rowOf(this.#root, { depth: 0, position: 1, siblings: 1 });
+    const { firstRow, from, parent, keys, shown, depth } = this.#stretchOf(index);
+    const at = from + index - firstRow;
+    const rank = { depth, position: at + 1, siblings: keys.length };
+    if (at === shown)
+      return { kind: "more", pointer: parent.pointer, value: parent.value, ...rank };
+    return this.#rowOf(placeOf(parent, must(keys[at])), rank);
+  }
+
+  slice(start: number, end: number): Row[] {
+    const length = Math.min(end, this.length) - start;
+    return Array.from({ length }, (_, offset) => this.at(start + offset));
+  }
+
+  /** -1 if the pointer has no row. */
+  indexOf(pointer: string): number {
+    if (pointer === "") return 0;
+    const [above, name] = [parentOf(pointer), nameOf(pointer)];
+    const own = this.#stretches.filter(({ parent }) => parent.pointer === above);
+    const at = own[0]?.keys.findIndex((key) => String(key) === name) ?? -1;
+    const stretch = own.findLast(({ from, shown }) => from <= at && at < shown);
+    return stretch === undefined ? -1 : stretch.firstRow + at - stretch.from;
+  }
+
+  #stretchOf(index: number): Stretch {
+    let [low, high] = [0, this.#stretches.length - 1];
+    while (low < high) {
+      const middle = Math.ceil((low + high) / 2);
+      if (must(this.#stretches[middle]).firstRow <= index) low = middle;
+      else high = middle - 1;
+    }
+    return must(this.#stretches[low]);
+  }
+
+  #layOut(parent: Place, depth: number, openIn: ReadonlyMap<string, ReadonlySet<string>>): void {
+    const keys = keysOf(parent.value);
+    const shown = Math.min(keys.length, this.#expansion.get(parent.pointer) ?? 0);
+    if (shown === 0) return;
+    let from = 0;
+    const addUpTo = (end: number): void => {
+      if (end > from)
+        this.#stretches.push({ firstRow: this.length, from, parent, keys, shown, depth });
+      this.length += end - from;
+      from = end;
+    };
+    const open = openIn.get(parent.pointer);
+    for (let at = 0; open !== undefined && at < shown; at++) {
+      if (!open.has(String(keys[at]))) continue;
+      addUpTo(at + 1);
+      this.#layOut(placeOf(parent, must(keys[at])), depth + 1, openIn);
+    }
+    addUpTo(shown < keys.length ? shown + 1 : shown);
+  }
+
+  #rowOf(place: Place, rank: Pick<Row, "depth" | "position" | "siblings">): Row {
+    const isOpen = this.#expansion.has(place.pointer);
+    const kind = !isContainer(place.value) ? "leaf" : isOpen ? "open" : "closed";
+    return { kind, ...rank, ...place };
+  }
+}
+
+/** The root is its own parent. */
+export function parentOf(pointer: string): string {
+  return pointer.slice(0, pointer.lastIndexOf("/"));
+}
+
+function nameOf(pointer: string): string {
+  return must(parsePointer(pointer.slice(pointer.lastIndexOf("/")))[0]);
 }
 
 /** Opens a closed row, closes an open one, or shows more children. */
@@ -134,12 +216,12 @@ function keysOf(value: Json): readonly (string | number)[] {
   return isArray(value) ? value.map((_, at) => at) : Object.keys(value).sort();
 }
 
-function childrenOf({ pointer, value }: Place, keys: readonly (string | number)[]): Place[] {
-  return keys.map((key) => ({
-    pointer: childPointer(pointer, key),
-    key,
-    value: childOf(value, String(key)) ?? null,
-  }));
+function childrenOf(parent: Place, keys: readonly (string | number)[]): Place[] {
+  return keys.map((key) => placeOf(parent, key));
+}
+
+function placeOf({ pointer, value }: Place, key: string | number): Place {
+  return { pointer: childPointer(pointer, key), key, value: childOf(value, String(key)) ?? null };
 }
 
 /** Yields the containers level by level, visiting the first `childrenStep` children of each. */
