@@ -4,17 +4,34 @@
  */
 import assert from "node:assert/strict";
 import type { ServerResponse } from "node:http";
-import { suite, test } from "node:test";
+import { suite, test, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Webhook } from "standardwebhooks";
 import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
 import { queue } from "../../src/client/definitions.ts";
+import { LocalChannel } from "../../src/node/local-channel.ts";
 import { Certificates, noOpenssl } from "../certificates.ts";
 import { until } from "../checks.ts";
+import { enough, none } from "../node/disk-space.ts";
 import { deliveryWorld } from "./delivery-world.ts";
 
 const secretOf = (fill: string): string => `whsec_${Buffer.alloc(32, fill).toString("base64")}`;
+
+/** Lets the handler respond while the disk is full, and frees it after a write was repeated. */
+async function whileFull(
+  t: TestContext,
+  { host }: Awaited<ReturnType<typeof deliveryWorld>>,
+  respond: () => void,
+): Promise<void> {
+  const calls = t.mock.method(LocalChannel.prototype, "call");
+  host.setDiskSpace(none);
+  respond();
+  const writes = () =>
+    calls.mock.calls.filter((call) => /\.(ack|append|turn)$/.test(call.arguments[0]));
+  await until(() => writes().length >= 2, "the write is repeated");
+  host.setDiskSpace(enough);
+}
 
 suite("handlers over HTTP: sessions", () => {
   test("a session stays active past its silence timeout while the handler works", async () => {
@@ -226,6 +243,15 @@ suite("handlers over HTTP: sessions", () => {
     assert.deepEqual([await active(), here.deliveries.status()[0]?.up], [5, true]);
   });
 
+  test("a full node keeps a step that the handler has done, and does not post it again", async (t) => {
+    await using here = await deliveryWorld();
+    await here.jobs.start("a");
+    const first = await here.next();
+    await whileFull(t, here, () => first.answer({ append: "b" }));
+    const { data } = await here.next();
+    assert.deepEqual(data, { ...first.data, records: [{ text: "a" }, { text: "b" }] });
+  });
+
   test("a stop finishes the running delivery and starts no other", async () => {
     await using here = await deliveryWorld();
     await here.jobs.start();
@@ -284,6 +310,18 @@ suite("handlers over HTTP: tasks", () => {
     await sleep(1_500);
     const [task] = await mails.peek({ state: "leased" });
     assert.deepEqual([task?.deliveries, response.destroyed, here.inbox.length], [1, false, 0]);
+  });
+
+  test("a full node keeps a task that the handler has done, and does not post it again", async (t) => {
+    await using here = await deliveryWorld();
+    const mails = here.db.queue(queue("mails", { maxDeliveries: 1 }));
+    await mails.create();
+    await mails.push("hello");
+    const { response } = await here.next();
+    await whileFull(t, here, () => response.end());
+    await until(async () => (await mails.count()).leased === 0);
+    const { waiting, delayed, dead } = await mails.count();
+    assert.deepEqual([waiting, delayed, dead, here.inbox.length], [0, 0, 0, 0]);
   });
 
   test("delivery waits for a missing queue, then posts a task under one id until it gets a 2xx", async () => {

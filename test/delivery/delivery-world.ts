@@ -77,6 +77,7 @@ export async function deliveryWorld({ kind, queue, files = {}, tls, gateway }: W
   const db = new Truba(channel, world);
   const jobs = db.sessions("job");
   return {
+    host: tested.host,
     db,
     channel,
     jobs,
