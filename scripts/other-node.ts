@@ -1,10 +1,11 @@
 /**
  * Runs the package, socket and direct-write suites on another version of Node:
- * `node --import tsx scripts/other-node.ts 24`. The binary comes from the npm package `node`. The
- * package must have been built.
+ * `node --import tsx scripts/other-node.ts 24`. The binary comes from micromamba. The package must
+ * have been built.
  */
-import { execFileSync, spawnSync } from "node:child_process";
-import { delimiter, join } from "node:path";
+import { execFileSync, execSync, spawnSync } from "node:child_process";
+import { delimiter, dirname, join } from "node:path";
+import { node as nodeRuntime } from "../test/applications/tools.ts";
 import { TemporaryDirectory } from "../test/processes/fixtures/program.ts";
 
 const [version = ""] = process.argv.slice(2);
@@ -13,10 +14,10 @@ if (!/^\d+(?:\.\d+){0,2}$/.test(version)) {
   process.exit(2);
 }
 using folder = new TemporaryDirectory();
-const install = ["install", "--no-audit", "--no-fund", "--prefix", ".", `node@${version}`];
-execFileSync("npm", install, { cwd: folder.path, stdio: "inherit" });
-const bin = join(folder.path, "node_modules", "node", "bin");
-const node = join(bin, "node");
+const [install, program] = nodeRuntime(version);
+execSync(install, { cwd: folder.path, stdio: "inherit" });
+const node = join(folder.path, program);
+const bin = dirname(node);
 console.log(`Node ${execFileSync(node, ["--version"], { encoding: "utf8" }).trim()}`);
 const suites = [
   "processes/package",
