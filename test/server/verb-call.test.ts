@@ -34,6 +34,11 @@ function delay(text: string): unknown {
 
 const table = new Map(commandTable().map((command) => [command.name, command]));
 
+function idIn(verb: TableVerb, line: string): string | undefined {
+  const command = must(table.get(verb.toUpperCase()));
+  return requestIdOf(command, callOf(verb, line.split(" ")))?.toString();
+}
+
 suite("parsing RESP arguments", () => {
   test("positional fields come first, and options follow in any order and any case", () => {
     const payload = Buffer.from("hello");
@@ -196,8 +201,6 @@ suite("RESP commands for verbs", () => {
       ["workflow.start", "w ID request CREATE"],
       ["workflow.retry", "w 1 FROM request FORCE"],
     ];
-    const idIn = (verb: TableVerb, line: string): string | undefined =>
-      requestIdOf(must(table.get(verb.toUpperCase())), callOf(verb, line.split(" ")))?.toString();
     for (const [verb, line] of cases) {
       assert.equal(idIn(verb, line), undefined, line);
       assert.equal(idIn(verb, `${line} request id`), "id", line);

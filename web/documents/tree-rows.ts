@@ -108,8 +108,8 @@ export class Rows {
       from = end;
     };
     const open = openIn.get(parent.pointer);
-    for (let at = 0; open !== undefined && at < shown; at++) {
-      if (!open.has(String(keys[at]))) continue;
+    for (let at = 0; at < shown; at++) {
+      if (open?.has(String(keys[at])) !== true) continue;
       addUpTo(at + 1);
       this.#layOut(placeOf(parent, must(keys[at])), depth + 1, openIn);
     }

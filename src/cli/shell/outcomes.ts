@@ -6,7 +6,7 @@ import { shown } from "../../base/shown-value.ts";
 import type { RecordStatusResponse, ResponseOf, Verb } from "../../protocol/requests.ts";
 import { runText } from "../../protocol/workflow-names.ts";
 import { isOpenRun } from "../../protocol/workflow-verbs.ts";
-import { cellText, counted, momentText } from "../output.ts";
+import { counted, momentText } from "../output.ts";
 import { errorText } from "../repl/run-text.ts";
 import type { Values } from "./values.ts";
 

@@ -143,7 +143,10 @@ export class Failover {
       });
       if (link !== undefined) {
         const refusal = this.#refusal(link) ?? (await this.#checkFirst(address, link, signal));
-        if (refusal === undefined && link.isOpen && !signal.aborted) return void this.#adopt(link);
+        if (refusal === undefined && link.isOpen && !signal.aborted) {
+          this.#adopt(link);
+          return undefined;
+        }
         if (refusal === undefined) failure = connectionLost("it was closed immediately");
         else if (link.heartbeat === undefined) unidentified ??= refusal;
         else foreign ??= refusal;
