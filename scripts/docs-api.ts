@@ -56,7 +56,7 @@ function methodsTable(title: string, members: readonly Member[]): string {
     }
   }
   const cells = rows.map(({ calls, results, meaning }) => [
-    calls.join(", "),
+    [...new Set(calls)].join(", "),
     [...results].join(", "),
     meaning,
   ]);

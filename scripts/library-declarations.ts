@@ -160,6 +160,7 @@ function parametersOf(source: Source, node: ParamPattern): Parameter[] {
     return parametersOf(source, node.left).map((each) => ({ ...each, isOptional: true }));
   const type = textOf(source, node.typeAnnotation?.typeAnnotation);
   const name = /\w+/.exec(textOf(source, node))?.[0] ?? "";
+  if (name === "this") return [];
   const parameter = { name, type, isOptional: node.optional === true };
   // `...input: ValueArguments<Value, Options>` stands for two parameters.
   const options = /^ValueArguments<[^,]*, (.*?) ?>$/.exec(type)?.[1];

@@ -240,7 +240,7 @@ export const errorKinds = {
   NOSCHEDULE: {
     status: 404,
     retryable: false,
-    meaning: "The queue or session kind has no schedule with this name.",
+    meaning: "The queue, session kind or workflow has no schedule with this name.",
   },
   // Documents
   BADDOCUMENTNAME: {

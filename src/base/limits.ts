@@ -4,7 +4,7 @@
  */
 export const limits = {
   // Requests
-  /** Maximum size of a record's value. */
+  /** Maximum size of a record's value, and of a task's payload or result. */
   valueMaxBytes: 1_048_576,
   /** Maximum length of a record's key. */
   recordKeyMaxBytes: 512,
@@ -100,7 +100,7 @@ export const limits = {
   taskSearchMaxBytes: 262_144,
 
   // Sessions
-  /** Maximum session kinds in a configuration. */
+  /** Maximum open session kinds and workflows together. */
   kindsMaxCount: 256,
   /** Maximum length of a session kind's name. */
   kindNameMaxBytes: 64,
@@ -496,7 +496,7 @@ export const limits = {
   requestIdRetryAfterMs: 1_000,
 
   // Log
-  /** Default size of a log segment. */
+  /** Default size of a server's log segment. `open` uses the minimum. */
   walSegmentBytes: 67_108_864,
   /** Lowest configurable size of a log segment. */
   walSegmentMinBytes: 16_777_216,

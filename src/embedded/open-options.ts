@@ -41,7 +41,7 @@ export interface OpenOptions extends TrubaOptions {
   readonly logDurableStorage?: boolean;
   /**
    * With a PostgreSQL log: an instance that is silent this long counts as dead, and its leases and
-   * sessions are released. 1 s to 1 day. Default 10 s.
+   * sessions are reserved or released. 1 s to 1 day. Default 10 s.
    */
   readonly deadAfter?: Duration;
   /** Enables documents with a PostgreSQL log. They are stored in this instance's directory. */

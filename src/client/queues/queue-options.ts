@@ -128,7 +128,7 @@ export const reviveNames: NamesOf<ReviveOptions> = {
 
 /** Options of `peek`. */
 export interface PeekOptions<State = TaskState> extends CallLimits {
-  /** The maximum number of tasks, 1 to 1,000. */
+  /** The maximum number of tasks, 1 to 1,000. Default 10. */
   readonly count?: number;
   /**
    * Only tasks in this state, which may also be `"done"` (with `keepValues`) or `"any"`. Default:
