@@ -237,12 +237,20 @@ suite("the document page", { skip: notBuilt || noChromium }, () => {
     await page.getByRole("tree").focus();
     await page.keyboard.press("End");
     assert.ok((await page.getByRole("treeitem").count()) < 120);
+    await transactions(page).nth(4).waitFor();
+    const readFrom: number[] = [];
+    page.on("request", (request) => {
+      const from = /\/history\?from=(\d+)/.exec(request.url())?.[1];
+      if (from !== undefined) readFrom.push(Number(from));
+    });
     const busyMs = await processorTimeOf(page);
     for (let i = 0; i < 10; i++)
       await a.patch([{ op: "replace", path: "/part4/user-14999/i", value: -i }], "big");
     await shows(page, "Final transactions", "-9");
     const usedMs = await busyMs();
     assert.ok(usedMs < 1_000, `ten changes have kept the page busy for ${usedMs} ms`);
+    assert.equal(Math.min(...readFrom), 5, "of the large patches, only the last is read again");
+    assert.equal(await transactions(page).count(), 15);
     await shoot(page, "documents-big");
     await closePage(page);
   });

@@ -1,5 +1,5 @@
 /** The transactions, newest first, tentative ones above final ones. The newest page is live. */
-import { useState } from "preact/hooks";
+import { useMemo, useState } from "preact/hooks";
 import type { DocumentStatus, PlacedTransaction } from "../../src/protocol/documents.ts";
 import { useNowMs } from "../node-context.ts";
 import { CopyButton } from "../parts/copy-button.tsx";
@@ -12,7 +12,7 @@ import type { LiveDocument } from "./live.ts";
 import { operationsOf } from "./operations.ts";
 import { Mismatch } from "./patch-outcome.tsx";
 import { useRefreshed } from "./refreshing.ts";
-import { searchHistory } from "./requests.ts";
+import { updatedHistory } from "./requests.ts";
 
 /** A member whose last reported clock is older than this is shown as delaying finality. */
 const lateMs = 4_000;
@@ -31,9 +31,11 @@ export function History({ live, status, ...commands }: HistoryProps) {
   });
   const { end, ...filter } = query;
   const total = live.transactions;
+  const loaded = useMemo(() => ({ transactions: [] as readonly PlacedTransaction[] }), [query]);
   const load = async (signal: AbortSignal) => {
     const search = { end: total, ...query, count: innerWidth < 640 ? 12 : 25, signal };
-    const found = await searchHistory(live.name, search);
+    const found = await updatedHistory(live.name, search, loaded.transactions);
+    if (filter.source === "" && filter.verdict === "") loaded.transactions = found.transactions;
     return { ...found, searched: search.end - found.from + 1 };
   };
   const polled = useRefreshed(load, { keys: [query], changes: [end ?? live] });
@@ -147,7 +149,10 @@ function Transactions(
 function Summary({ transaction }: { transaction: PlacedTransaction }) {
   const { position, source, stamp, verdict, kind } = transaction;
   const [first, ...others] = operationsOf(transaction);
-  let content = first === undefined ? "not a patch" : operationText(first);
+  let content = useMemo(
+    () => (first === undefined ? "not a patch" : operationText(first)),
+    [first],
+  );
   if (others.length > 0) content += ` and ${countText(others.length)} more`;
   return (
     <summary>

@@ -76,6 +76,28 @@ export async function searchHistory(name: string, search: Search) {
 }
 
 /**
+ * Like {@link searchHistory}, but keeps the final transactions of an `earlier`, unfiltered result,
+ * which may be large. An unknown writer can still shift them, so the newest is read again.
+ */
+export async function updatedHistory(
+  name: string,
+  search: Search,
+  earlier: readonly PlacedTransaction[],
+) {
+  const [newest, ...older] = earlier.filter(({ final }) => final);
+  const count = search.end - (newest?.position ?? -Infinity) + 1;
+  if (newest !== undefined && count > 0 && count < search.count) {
+    const { transactions: read } = await searchHistory(name, { ...search, count });
+    const { source, id, position } = read.at(-1) ?? {};
+    if (source === newest.source && id === newest.id && position === newest.position) {
+      const transactions = [...read, ...older].slice(0, search.count);
+      return { transactions, from: search.end - transactions.length + 1 };
+    }
+  }
+  return searchHistory(name, search);
+}
+
+/**
  * Returns a filter for transactions that wrote at, above or below the pointer. It identifies an
  * appended element by counting from the end of its array, but does not track other insertions and
  * removals.
