@@ -63,7 +63,7 @@ export class ReferenceLists<Key> {
     }
     this.#lists.delete(key);
     this.count -= slots.length;
-    return slots.reverse();
+    return slots.toReversed();
   }
 
   at(slot: number): NodeReference {

@@ -38,18 +38,21 @@ test("references in any order are sorted in bounded windows, without repeats", a
   assert.ok(windows.length < 20 && windows.every(({ length }) => length <= 300));
 });
 
+/** The sizes of the windows for this many shuffled references, with a minimum of 1,000. */
+function windowsOf(count: number): Promise<number[]> {
+  const rows = upTo(count).map((number) => {
+    const position = 1 + ((number * 7_919) % count);
+    return { partition: 0, position, offset: 0, length: 1, checksum: 0 };
+  });
+  return withLimits({ valueWindowMinCount: 1_000 }, async () => {
+    const counts: number[] = [];
+    for await (const window of sortedReferences((visit) => rows.forEach(visit)))
+      counts.push([...window].length);
+    return counts;
+  });
+}
+
 test("a window holds a quarter of the references, and at least the minimum", async () => {
-  const windowsOf = (count: number): Promise<number[]> =>
-    withLimits({ valueWindowMinCount: 1_000 }, async () => {
-      const rows = upTo(count).map((number) => {
-        const position = 1 + ((number * 7_919) % count);
-        return { partition: 0, position, offset: 0, length: 1, checksum: 0 };
-      });
-      const counts: number[] = [];
-      for await (const window of sortedReferences((visit) => rows.forEach(visit)))
-        counts.push([...window].length);
-      return counts;
-    });
   assert.deepEqual(await windowsOf(900), [900]);
   const counts = await windowsOf(20_000);
   assert.ok(counts.length <= 6 && Math.max(...counts) <= 5_000, counts.join());

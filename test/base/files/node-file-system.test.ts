@@ -125,11 +125,8 @@ suite("NodeFileSystem", () => {
     fs.writeFileSync(`${root}/spare`, Buffer.alloc(4_096));
     const handle = files.openSync(`${root}/spare`, "append");
     t.after(() => handle.closeSync());
-    const fail = (): never => {
-      throw Object.assign(new Error("EIO"), { code: "EIO" });
-    };
     const assertNames = (name: string): void => {
-      using _ = replaced({ writeSync: fail, fdatasyncSync: fail });
+      using _ = replaced({ writeSync: failWithEio, fdatasyncSync: failWithEio });
       const message = `EIO '${root}/${name}'`;
       assert.throws(() => handle.writeSync(Buffer.alloc(1), 0), { message });
       assert.throws(() => handle.syncDataSync(), { message });
@@ -140,6 +137,10 @@ suite("NodeFileSystem", () => {
     assertNames("second");
   });
 });
+
+function failWithEio(): never {
+  throw Object.assign(new Error("EIO"), { code: "EIO" });
+}
 
 /** Replaces functions of `node:fs` until the end of the block. */
 function replaced(functions: object): Disposable {
