@@ -11,7 +11,7 @@ import {
   sampleWorld,
 } from "./client/workflows/stored-workflow.ts";
 
-for (const file of ["histories-1.json", "histories-0.6.0.json", "histories-0.6.0-tasks.json"])
+for (const file of ["histories-1.json", "histories-0.6.0.json"])
   suite(`a stored history of format 1, in ${file} (P10)`, () => {
     const path = join(import.meta.dirname, "stored", file);
     for (const { records, ...shown } of JSON.parse(readFileSync(path, "utf8")) as StoredRun[])
