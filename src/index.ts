@@ -13,7 +13,7 @@ export {
   type ListenToken,
 } from "./embedded/embedded-truba.ts";
 export { connect, type ConnectOptions } from "./embedded/connect.ts";
-export type { TlsTrust } from "./base/network/node-tls-network.ts";
+export type { TlsTrust } from "./base/network/network.ts";
 export type { Clock, Timer } from "./base/time/clock.ts";
 export { VirtualClock } from "./base/time/virtual-clock.ts";
 export * from "./client/public-names.ts";

@@ -3,8 +3,11 @@
  */
 import { execFileSync, spawnSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import type { TestContext } from "node:test";
+import tls from "node:tls";
 
 /** The reason to skip tests that need certificates, or false. */
 export const noOpenssl: string | false =
@@ -94,6 +97,17 @@ export class Certificates implements Disposable {
     const certificate = readFileSync(certificateFile, "latin1");
     return { certificateFile, keyFile, certificate, key: readFileSync(keyFile, "latin1") };
   }
+}
+
+/** Counts the TLS contexts that are built during a test, including those of `tls.connect`. */
+export function countTlsContexts(t: TestContext): () => number {
+  const { mock } = t.mock.method(tls, "createSecureContext");
+  syncBuiltinESMExports();
+  t.after(() => {
+    mock.restore();
+    syncBuiltinESMExports();
+  });
+  return () => mock.callCount();
 }
 
 function openssl(...args: readonly (readonly string[])[]): void {

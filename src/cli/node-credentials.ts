@@ -1,7 +1,7 @@
 /** Holds a server's tokens, secrets and certificates, and the objects that use them. */
-import type { Network } from "../base/network/network.ts";
+import type { Network, TlsTrust } from "../base/network/network.ts";
 import { NodeNetwork } from "../base/network/node-network.ts";
-import { NodeTlsNetwork, type TlsTrust } from "../base/network/node-tls-network.ts";
+import { NodeTlsNetwork, TlsContextCache } from "../base/network/node-tls-network.ts";
 import { NodeTls, type TlsFiles } from "../base/network/node-tls.ts";
 import { Access, type TokenSettings, hashOf } from "../server/access.ts";
 import { type DialerParts, WebSocketDialer } from "../server/websocket/web-socket-dialer.ts";
@@ -27,10 +27,12 @@ export class NodeCredentials {
     this.access = new Access(clientTokens(loaded));
     this.#peerAccess = new Access(allTokens(loaded));
     this.encryption = tls && new NodeTls(tls);
-    this.network = tls === undefined ? new NodeNetwork() : new NodeTlsNetwork(members.trust);
+    const contexts = new TlsContextCache();
+    this.network =
+      tls === undefined ? new NodeNetwork() : new NodeTlsNetwork(members.trust, contexts);
     this.dialers = {
-      peers: new WebSocketDialer(peers),
-      members: new WebSocketDialer(members),
+      peers: new WebSocketDialer(peers, contexts),
+      members: new WebSocketDialer(members, contexts),
       usesTls: tls !== undefined,
     };
   }

@@ -1,6 +1,7 @@
 /** `connect` for Node.js: the client over TCP. */
+import type { TlsTrust } from "../base/network/network.ts";
 import { NodeNetwork } from "../base/network/node-network.ts";
-import { NodeTlsNetwork, type TlsTrust } from "../base/network/node-tls-network.ts";
+import { NodeTlsNetwork } from "../base/network/node-tls-network.ts";
 import { SystemClock } from "../base/time/system-clock.ts";
 import { SystemRandom } from "../base/system-random.ts";
 import { addressList, parseAddress } from "../client/addresses.ts";

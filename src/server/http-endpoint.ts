@@ -6,7 +6,7 @@ import * as https from "node:https";
 import { createSecureContext } from "node:tls";
 import { urlToHttpOptions } from "node:url";
 import { limits } from "../base/limits.ts";
-import type { TlsTrust } from "../base/network/node-tls-network.ts";
+import type { TlsTrust } from "../base/network/network.ts";
 import type { Endpoint, Post, Reply, SendAttempt } from "../delivery/endpoint.ts";
 
 export interface EndpointSettings {

@@ -11,7 +11,8 @@ import { clusterOptions } from "../../src/cli/config/cluster-options.ts";
 import { type LoadedConfiguration, loadConfiguration } from "../../src/cli/config/configuration.ts";
 import { NodeCredentials } from "../../src/cli/node-credentials.ts";
 import { reloadNode } from "../../src/cli/node-reload.ts";
-import { Certificates, noOpenssl } from "../certificates.ts";
+import { Certificates, countTlsContexts, noOpenssl } from "../certificates.ts";
+import { closedPort } from "../resources.ts";
 import { tokenOf } from "../server/ports.ts";
 import { load } from "./config/configuration-fixture.ts";
 
@@ -195,6 +196,30 @@ suite("reloading certificates", { skip: noOpenssl }, () => {
     socket.destroy();
     peer.close();
     assert.equal(subject.CN, "strange-client");
+  });
+
+  test("all dials of a node share one TLS context, until a reload changes a file", async (t) => {
+    const { reload, credentials } = nodeWith(mutual, files);
+    const { network, dialers } = credentials;
+    const peer = {
+      host: "127.0.0.1",
+      port: await closedPort(),
+      tls: true,
+      document: "a",
+      text: "",
+    };
+    const contexts = countTlsContexts(t);
+    const builtByDials = async (): Promise<number> => {
+      const before = contexts();
+      const refused = { code: "ECONNREFUSED" };
+      await assert.rejects(network.connect(peer), refused);
+      for (const dialer of [dialers.members, dialers.peers])
+        await assert.rejects(dialer.dial(peer, new Map(), new AbortController().signal), refused);
+      return contexts() - before;
+    };
+    assert.deepEqual([await builtByDials(), await builtByDials()], [1, 0]);
+    reload({}, { ca: stranger.certificate });
+    assert.deepEqual([await builtByDials(), await builtByDials()], [1, 0]);
   });
 
   test("a reload rejects a truncated file, a mismatched key, and turning TLS off", () => {

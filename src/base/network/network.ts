@@ -78,3 +78,14 @@ export interface Connection {
 export function isFromThisMachine(host: string): boolean {
   return host === "::1" || /^(::ffff:)?127\.\d+\.\d+\.\d+$/i.test(host);
 }
+
+/** The CA certificates that a client trusts, and its own certificate, in PEM. */
+export interface TlsTrust {
+  /** CA certificates that verify the server. Default: those bundled with Node.js. */
+  readonly authorities?: string | undefined;
+  /** The client certificate and its key, for a server that requires one. */
+  readonly certificate?: string | undefined;
+  readonly key?: string | undefined;
+  /** The name to expect in the server's certificate, if it differs from the host in the address. */
+  readonly serverName?: string | undefined;
+}

@@ -1,27 +1,36 @@
 /** Outgoing TLS connections, over `node:tls`. The server's side is `node-tls.ts`. */
 import { isIP } from "node:net";
-import { connect, type ConnectionOptions } from "node:tls";
-import type { Address, Connection, Listener, Network } from "./network.ts";
+import { connect, createSecureContext } from "node:tls";
+import type { ConnectionOptions, SecureContext, SecureContextOptions } from "node:tls";
+import { isDeepStrictEqual } from "node:util";
+import type { Address, Connection, Listener, Network, TlsTrust } from "./network.ts";
 import { NodeConnection } from "./node-connection.ts";
 
-/** The CA certificates that a client trusts, and its own certificate, in PEM. */
-export interface TlsTrust {
-  /** CA certificates that verify the server. Default: those bundled with Node.js. */
-  readonly authorities?: string | undefined;
-  /** The client certificate and its key, for a server that requires one. */
-  readonly certificate?: string | undefined;
-  readonly key?: string | undefined;
-  /** The name to expect in the server's certificate, if it differs from the host in the address. */
-  readonly serverName?: string | undefined;
+/**
+ * Reuses a TLS context while its options stay the same. Without one, `tls.connect` parses every CA
+ * certificate for each attempt, and a large bundle blocks the event loop.
+ */
+export class TlsContextCache {
+  #last: { readonly options: SecureContextOptions; readonly context: SecureContext } | undefined;
+
+  /** Returns options for `tls.connect`. Throws OpenSSL's error for an invalid key. */
+  optionsOf({ authorities: ca, certificate: cert, key }: TlsTrust): ConnectionOptions {
+    const options: SecureContextOptions = { ca, cert, key, minVersion: "TLSv1.2" };
+    if (this.#last === undefined || !isDeepStrictEqual(options, this.#last.options))
+      this.#last = { options, context: createSecureContext(options) };
+    return { ...options, secureContext: this.#last.context };
+  }
 }
 
 /** Connects over TLS, and verifies the server's certificate and name. Cannot listen. */
 export class NodeTlsNetwork implements Network {
   /** Read for each new connection, so it can be replaced at runtime. */
   trust: TlsTrust;
+  readonly #contexts: TlsContextCache;
 
-  constructor(trust: TlsTrust = {}) {
+  constructor(trust: TlsTrust = {}, contexts = new TlsContextCache()) {
     this.trust = trust;
+    this.#contexts = contexts;
   }
 
   listen(): Promise<Listener> {
@@ -30,21 +39,16 @@ export class NodeTlsNetwork implements Network {
 
   /** Resolves after the handshake. Rejects with a system error or an OpenSSL certificate error. */
   connect({ host, port }: Address, signal?: AbortSignal): Promise<Connection> {
-    const { authorities, certificate, key } = this.trust;
     // SNI allows only names (RFC 6066 §3). An IP address is still checked against the certificate.
     const serverName = this.trust.serverName ?? (isIP(host) === 0 ? host : undefined);
     const options: ConnectionOptions & { allowHalfOpen: boolean } = {
       host,
       port,
       allowHalfOpen: true,
-      minVersion: "TLSv1.2",
       ...(serverName === undefined ? {} : { servername: serverName }),
-      ...(authorities === undefined ? {} : { ca: authorities }),
-      ...(certificate === undefined ? {} : { cert: certificate }),
-      ...(key === undefined ? {} : { key }),
     };
     return new Promise((resolve, reject) => {
-      const socket = connect(options);
+      const socket = connect({ ...options, ...this.#contexts.optionsOf(this.trust) });
       socket.setNoDelay(true);
       const abort = (): void => void socket.destroy(signal?.reason as Error);
       signal?.addEventListener("abort", abort);

@@ -7,7 +7,8 @@ import type { IncomingMessage } from "node:http";
 import { isIP } from "node:net";
 import { type ClientOptions, WebSocket } from "ws";
 import { limits } from "../../base/limits.ts";
-import type { TlsTrust } from "../../base/network/node-tls-network.ts";
+import type { TlsTrust } from "../../base/network/network.ts";
+import { TlsContextCache } from "../../base/network/node-tls-network.ts";
 import type { Dialed, LinkDialer, PeerAddress } from "../../documents/links/message-link.ts";
 import { defaultDocument } from "../../documents/document-name.ts";
 import { WebSocketLink, compression, socketBounds } from "./web-socket-link.ts";
@@ -26,15 +27,17 @@ export const versionHeader = "truba-documents";
 const refusalMaxBytes = 4_096;
 
 export class WebSocketDialer implements LinkDialer {
-  #options: ClientOptions;
+  readonly #contexts: TlsContextCache;
+  #parts: DialerParts;
 
-  constructor(parts: DialerParts = {}) {
-    this.#options = optionsOf(parts);
+  constructor(parts: DialerParts = {}, contexts = new TlsContextCache()) {
+    this.#parts = parts;
+    this.#contexts = contexts;
   }
 
   /** Replaces the token and TLS settings for future links. */
   replace(parts: DialerParts): void {
-    this.#options = optionsOf(parts);
+    this.#parts = parts;
   }
 
   dial(
@@ -43,7 +46,9 @@ export class WebSocketDialer implements LinkDialer {
     signal: AbortSignal,
   ): Promise<Dialed> {
     return new Promise((resolve, reject) => {
-      const socket = new WebSocket(urlOf(peer, query), [], this.#options);
+      const { token, trust = {} } = this.#parts;
+      const tls: object = peer.tls ? this.#contexts.optionsOf(trust) : {};
+      const socket = new WebSocket(urlOf(peer, query), [], { ...optionsOf(token), ...tls });
       const abort = (): void => socket.terminate();
       onAbort(signal, abort);
       let answer: IncomingMessage | undefined;
@@ -72,16 +77,12 @@ export class WebSocketDialer implements LinkDialer {
   }
 }
 
-function optionsOf({ token, trust }: DialerParts): ClientOptions {
+function optionsOf(token: string | undefined): ClientOptions {
   return {
     ...socketBounds,
-    ca: trust?.authorities,
-    cert: trust?.certificate,
-    key: trust?.key,
     handshakeTimeout: limits.tlsHandshakeMaxMs,
     maxPayload: limits.documentMessageMaxBytes,
     perMessageDeflate: compression,
-    minVersion: "TLSv1.2",
     headers: token === undefined ? {} : { authorization: `Bearer ${token}` },
   };
 }

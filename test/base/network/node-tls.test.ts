@@ -8,15 +8,20 @@ import { setTimeout as wait } from "node:timers/promises";
 import { connect as connectTls } from "node:tls";
 import type { ConnectionOptions } from "node:tls";
 import { must } from "../../../src/base/assert.ts";
-import type { Address, Connection, Listener, Network } from "../../../src/base/network/network.ts";
+import type {
+  Address,
+  Connection,
+  Listener,
+  Network,
+  TlsTrust,
+} from "../../../src/base/network/network.ts";
 import { NodeNetwork } from "../../../src/base/network/node-network.ts";
 import { NodeTlsNetwork } from "../../../src/base/network/node-tls-network.ts";
-import type { TlsTrust } from "../../../src/base/network/node-tls-network.ts";
 import { NodeTls } from "../../../src/base/network/node-tls.ts";
-import { Certificates, noOpenssl } from "../../certificates.ts";
+import { Certificates, countTlsContexts, noOpenssl } from "../../certificates.ts";
 import type { Issued } from "../../certificates.ts";
 import { networkContract, RecordingEnd } from "../../contract/network.ts";
-import { listenLocally } from "../../resources.ts";
+import { closedPort, listenLocally } from "../../resources.ts";
 
 /** Accepts plain connections and starts TLS on the first bytes, as the client port does. */
 class EncryptedNetwork implements Network {
@@ -180,6 +185,18 @@ suite("TLS", { skip: noOpenssl }, () => {
   });
 
   suite("an outgoing TLS connection", () => {
+    test("reuses its TLS context until the caller changes the trust", async (t) => {
+      const own = { ...trust, certificate: client.certificate, key: client.key };
+      const network = new NodeTlsNetwork(own);
+      const address = { host: "127.0.0.1", port: await closedPort() };
+      const contexts = countTlsContexts(t);
+      for (let attempt = 0; attempt < 3; attempt++)
+        await assert.rejects(network.connect(address), { code: "ECONNREFUSED" });
+      assert.equal(contexts(), 1);
+      own.key = server.key;
+      await assert.rejects(network.connect(address), /key values mismatch/);
+    });
+
     test("rejects a server certificate that is untrusted or issued for another host", async () => {
       const listening = new EncryptedNetwork({ server, trust });
       const listener = await listening.listen({ host: "127.0.0.1", port: 0 }, record);
