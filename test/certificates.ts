@@ -39,6 +39,11 @@ export class Certificates implements Disposable {
     return this.#signed("expired", this.authority, -1);
   }
 
+  /** A server's certificate with these alternative names, such as `DNS:a.example,IP:10.0.0.5`. */
+  naming(names: string): Issued {
+    return this.#signed(names.replaceAll(/\W/g, "-"), this.authority, 2, names);
+  }
+
   /** Writes a file with this text into the certificates' directory. */
   file(name: string, text: string): string {
     const path = join(this.directory, name);
@@ -59,12 +64,12 @@ export class Certificates implements Disposable {
     return this.#issued(name);
   }
 
-  #signed(name: string, authority: Issued, days = 2): Issued {
+  #signed(name: string, authority: Issued, days = 2, names = "DNS:localhost,IP:127.0.0.1"): Issued {
     const { certificateFile, keyFile } = this.#paths(name);
     const request = join(this.directory, `${name}.csr`);
     const extensions = this.file(
       `${name}.ext`,
-      "subjectAltName=DNS:localhost,IP:127.0.0.1\nbasicConstraints=CA:FALSE\n",
+      `subjectAltName=${names}\nbasicConstraints=CA:FALSE\n`,
     );
     openssl(
       ["req", "-new", ...curve, "-subj", `/CN=${name}`],

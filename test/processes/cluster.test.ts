@@ -10,6 +10,7 @@ import { connect } from "../../src/embedded/connect.ts";
 import type { Truba } from "../../src/client/truba.ts";
 import type { Heartbeat } from "../../src/protocol/heartbeat.ts";
 import { Certificates, noOpenssl } from "../certificates.ts";
+import { freePort } from "../resources.ts";
 import { Client, keyOf, textOf } from "./fixtures/client.ts";
 import { openLines } from "./fixtures/cluster-load.ts";
 import { runClusterRounds, sameDigests } from "./fixtures/cluster-rounds.ts";
@@ -187,6 +188,36 @@ suite("a cluster", { skip: notBuilt }, () => {
     await db.records().set("new", "v");
     for (const node of cluster.running) assert.deepEqual(await readAll(node), held);
   });
+
+  test(
+    "nodes whose certificate names no IP address exchange documents",
+    { skip: noOpenssl },
+    async () => {
+      using certificates = new Certificates();
+      const { authority } = certificates;
+      const {
+        certificateFile,
+        keyFile,
+        certificate,
+        key: ownKey,
+      } = certificates.naming("DNS:localhost");
+      await using cluster = new ProcessCluster({
+        flags: [
+          `--tls-cert=${certificateFile}`,
+          `--tls-key=${keyFile}`,
+          `--tls-client-ca=${authority.certificateFile}`,
+        ],
+      });
+      const [first, second] = [`localhost:${await freePort()}`, `localhost:${await freePort()}`];
+      await cluster.add({ listen: first, http: "localhost:0" });
+      await cluster.add({ listen: second, http: "localhost:0", join: [first] });
+      const tls = { authorities: authority.certificate, certificate, key: ownKey };
+      await using one = await connect(first, { tls });
+      await using other = await connect(second, { tls });
+      await other.document("notes").put({ a: 1 });
+      await documentArrives(one, '{"a":1}');
+    },
+  );
 
   test(
     "nodes with tokens and TLS exchange documents using the cluster's secret",

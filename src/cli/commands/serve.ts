@@ -233,7 +233,9 @@ async function serve(parts: ServeParts): Promise<void> {
     if (advertised.port === 0) advertised.port = address.port;
     if (values.http !== "off")
       httpAddress = await http?.listen(values.http).catch(withAddressHint(httpAddressHint));
-    const reached = advertisedHttp({ address: advertised, http: httpAddress }, logger);
+    const own = { address: advertised, client: address, http: httpAddress };
+    const configured = { configuredHttp: values.http, certificate: tls?.certificate };
+    const reached = advertisedHttp({ ...own, ...configured }, logger);
     await contactPeers(node, { address: advertised, http: reached });
   } catch (error) {
     links.stop();

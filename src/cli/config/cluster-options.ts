@@ -1,4 +1,6 @@
 /** Derives the cluster options from the configuration: how to reach and authenticate peers. */
+import { X509Certificate } from "node:crypto";
+import { checkServerIdentity } from "node:tls";
 import type { Logger } from "../../base/logger.ts";
 import type { Address } from "../../base/network/network.ts";
 import { addressText } from "../../client/addresses.ts";
@@ -30,17 +32,40 @@ export function clusterOptions(
   };
 }
 
+interface OwnAddresses {
+  /** The advertised address of the client port. */
+  readonly address: Address;
+  /** The addresses to which the two ports are bound. */
+  readonly client: Address;
+  readonly http: Address | undefined;
+  readonly configuredHttp: Address | "off";
+  /** The node's certificate, if it uses TLS. */
+  readonly certificate: string | undefined;
+}
+
 /** The HTTP address to advertise to other nodes; `undefined` if they cannot reach it. */
-export function advertisedHttp(
-  { address, http }: { readonly address: Address; readonly http: Address | undefined },
-  logger: Logger,
-): Address | undefined {
+export function advertisedHttp(own: OwnAddresses, logger: Logger): Address | undefined {
+  const { address, http } = own;
   if (http === undefined) return undefined;
   if (isWildcard(http)) return { host: address.host, port: http.port };
-  if (!isLoopback(http.host) || isLoopback(address.host) || isWildcard(address)) return http;
+  if (!isLoopback(http.host) || isLoopback(address.host) || isWildcard(address))
+    return { host: certifiedHost(own, http) ?? http.host, port: http.port };
   const text = "other machines cannot reach this HTTP port, which is used to exchange documents";
   logger.info({ http: addressText(http) }, text);
   return undefined;
+}
+
+/**
+ * The first of the HTTP port's hosts that the certificate names, as other nodes will check. The
+ * bound IP address comes first, because a name may lead elsewhere on their machines.
+ */
+function certifiedHost(own: OwnAddresses, http: Address): string | undefined {
+  const { address, client, configuredHttp, certificate } = own;
+  if (certificate === undefined || configuredHttp === "off") return undefined;
+  const hosts = [http.host, configuredHttp.host];
+  if (isWildcard(client) || client.host === http.host) hosts.push(address.host);
+  const presented = new X509Certificate(certificate).toLegacyObject();
+  return hosts.find((host) => checkServerIdentity(host, presented) === undefined);
 }
 
 /** Warns if the token would be sent to a document peer without TLS. */
