@@ -1,7 +1,12 @@
 /** Holds a server's tokens, secrets and certificates, and the objects that use them. */
-import type { Network, TlsTrust } from "../base/network/network.ts";
+import { errorText, systemErrorCode } from "../base/errors.ts";
+import type { Address, Connection, Network, TlsTrust } from "../base/network/network.ts";
 import { NodeNetwork } from "../base/network/node-network.ts";
-import { NodeTlsNetwork, TlsContextCache } from "../base/network/node-tls-network.ts";
+import {
+  NodeTlsNetwork,
+  TlsContextCache,
+  untrustedCode,
+} from "../base/network/node-tls-network.ts";
 import { NodeTls, type TlsFiles } from "../base/network/node-tls.ts";
 import { Access, type TokenSettings, hashOf } from "../server/access.ts";
 import { type DialerParts, WebSocketDialer } from "../server/websocket/web-socket-dialer.ts";
@@ -29,7 +34,7 @@ export class NodeCredentials {
     this.encryption = tls && new NodeTls(tls);
     const contexts = new TlsContextCache();
     this.network =
-      tls === undefined ? new NodeNetwork() : new NodeTlsNetwork(members.trust, contexts);
+      tls === undefined ? new NodeNetwork() : new MemberNetwork(members.trust, contexts);
     this.dialers = {
       peers: new WebSocketDialer(peers, contexts),
       members: new WebSocketDialer(members, contexts),
@@ -58,6 +63,18 @@ export class NodeCredentials {
     this.access.replace(clientTokens(loaded));
     this.#peerAccess.replace(allTokens(loaded));
     this.#loaded = loaded;
+  }
+}
+
+/** Names the remedy for an untrusted member, which a node would otherwise redial without end. */
+class MemberNetwork extends NodeTlsNetwork {
+  override connect(address: Address, signal?: AbortSignal): Promise<Connection> {
+    return super.connect(address, signal).catch((cause: unknown) => {
+      if (!untrustedCode.test(systemErrorCode(cause) ?? "")) throw cause;
+      const remedy =
+        "add that node's CA certificate, or its self-signed one, to this node's tls-client-ca or NODE_EXTRA_CA_CERTS";
+      throw new Error(`${errorText(cause)}; ${remedy}`, { cause });
+    });
   }
 }
 

@@ -1,5 +1,6 @@
 /** Suggests which parameter to change when a connection fails because of TLS. */
 import { errorText, systemErrorCode } from "../base/errors.ts";
+import { untrustedCode } from "../base/network/node-tls-network.ts";
 import type { DriverOptions } from "./driver.ts";
 
 const unchecked = "sslmode=no-verify encrypts without verifying the server";
@@ -7,7 +8,7 @@ const unchecked = "sslmode=no-verify encrypts without verifying the server";
 /** Each pattern is matched against the error's code and message. */
 const remedies: readonly (readonly [RegExp, string])[] = [
   [
-    /^(\w*SELF_SIGNED_CERT\w*|UNABLE_TO_(VERIFY|GET_ISSUER)\w+|CERT_(UNTRUSTED|SIGNATURE_FAILURE)) /,
+    untrustedCode,
     `add sslmode=verify-full&sslrootcert=FILE to the address, where FILE is the database's CA certificate; ${unchecked}`,
   ],
   [/^ERR_TLS_CERT_ALTNAME_INVALID /, `use a host name that the certificate lists; ${unchecked}`],

@@ -12,7 +12,7 @@ import { type LoadedConfiguration, loadConfiguration } from "../../src/cli/confi
 import { NodeCredentials } from "../../src/cli/node-credentials.ts";
 import { reloadNode } from "../../src/cli/node-reload.ts";
 import { Certificates, countTlsContexts, noOpenssl } from "../certificates.ts";
-import { closedPort } from "../resources.ts";
+import { closedPort, listenLocally } from "../resources.ts";
 import { tokenOf } from "../server/ports.ts";
 import { load } from "./config/configuration-fixture.ts";
 
@@ -196,6 +196,17 @@ suite("reloading certificates", { skip: noOpenssl }, () => {
     socket.destroy();
     peer.close();
     assert.equal(subject.CN, "strange-client");
+  });
+
+  test("a dial to a member whose certificate is not trusted names the remedy", async () => {
+    const { network } = nodeWith(tls, files).credentials;
+    for (const { certificate: cert, key } of [stranger, server]) {
+      const peer = createServer({ cert, key }).unref();
+      const address = { host: "127.0.0.1", port: await listenLocally(peer) };
+      const message = /certificate; add .* tls-client-ca or NODE_EXTRA_CA_CERTS$/;
+      await assert.rejects(network.connect(address), { message });
+      peer.close();
+    }
   });
 
   test("all dials of a node share one TLS context, until a reload changes a file", async (t) => {

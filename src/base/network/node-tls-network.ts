@@ -6,6 +6,10 @@ import { isDeepStrictEqual } from "node:util";
 import type { Address, Connection, Listener, Network, TlsTrust } from "./network.ts";
 import { NodeConnection } from "./node-connection.ts";
 
+/** Matches OpenSSL's codes for a certificate that no trusted authority has signed. */
+export const untrustedCode =
+  /^(\w*SELF_SIGNED_CERT\w*|UNABLE_TO_(VERIFY|GET_ISSUER)\w+|CERT_(UNTRUSTED|SIGNATURE_FAILURE))\b/;
+
 /**
  * Reuses a TLS context while its options stay the same. Without one, `tls.connect` parses every CA
  * certificate for each attempt, and a large bundle blocks the event loop.
