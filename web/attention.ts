@@ -107,6 +107,7 @@ export function clusterFindings(status: NodeStatus): Finding[] {
     status.warning,
     status.logWarning,
     status.valueWarning,
+    status.documentWarning,
     ...(status.placement?.warnings ?? []),
     ...nodes.map(({ problem }) => problem),
   ]);

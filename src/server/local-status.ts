@@ -5,6 +5,9 @@ import type { LocalStatus, Usage } from "../protocol/node-status.ts";
 import { databaseStatus } from "./database-status.ts";
 import type { ServerContext } from "./server-context.ts";
 
+const divergenceWarning =
+  'a document has diverged since this node started, and its log names it; see "A document has diverged" in docs/operations/runbook.md';
+
 export function localStatus({ node, version, deliveries }: ServerContext): LocalStatus {
   const { identity, memory } = node;
   const values = node.hasReferences ? node.values.status : undefined;
@@ -30,6 +33,7 @@ export function localStatus({ node, version, deliveries }: ServerContext): Local
       valueWarning: values?.damaged
         ? `damaged values on disk: ${values.damaged}; ${remedyOf(node)}`
         : undefined,
+      documentWarning: node.documents.counters.divergences > 0 ? divergenceWarning : undefined,
     }),
   };
 }

@@ -139,6 +139,7 @@ function noticeRows({ local, heartbeat, nodes, cluster }: Status): Row[] {
     heartbeat.warning ?? (placement ? undefined : downVotersWarning(nodes)),
     local.logWarning,
     local.valueWarning,
+    local.documentWarning,
     ...(placement?.warnings ?? []),
     ...nodes.map(({ problem }) => problem),
     ...(local.database?.inboxWarnings ?? []),

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { pluck } from "../../checks.ts";
+import { add } from "../../documents/documents-world.ts";
 import { keyOf } from "../test-server.ts";
 import { notThroughGateway } from "../../tested-node.ts";
 import { del, get, post, put, suiteNode } from "./exchanges.ts";
@@ -39,6 +40,17 @@ suite("HTTP: health, status and metrics", () => {
     tick.mock.restore();
     logWatch.tick();
     assert.equal((await metrics()).has(name), false);
+  });
+
+  test("a diverged document appears in the status", async () => {
+    await using own = await HttpWorld.start();
+    const status = async () => (await own.good(get("/v1/status"))).bytes.toString();
+    const { documents } = own.node;
+    await documents.patch("notes", add("/a", 1));
+    assert.doesNotMatch(await status(), /diverged/);
+    const { vclock } = await documents.read("notes");
+    documents.memberSaid("notes", "b", { vclock, hash: "00".repeat(32), alike: [] });
+    assert.match(await status(), /"documentWarning":"a document has diverged/);
   });
 
   test("metrics have numeric values that reflect the requests served", ownReplicas, async () => {
