@@ -159,6 +159,14 @@ export async function openDirectory(
   }
 }
 
+/** Adds the remedy to a DATADAMAGED that prevents a start, unless it has one of its own. */
+export function withDamageRemedy(error: unknown): unknown {
+  if (!(error instanceof TrubaError) || error.code !== "DATADAMAGED") return error;
+  if (/; (run "truba|restore it)/.test(error.message)) return error;
+  const text = `${error.message}; see "A replica is damaged" in docs/operations/runbook.md`;
+  return new TrubaError(error.code, text, { cause: error.cause });
+}
+
 /** Node.js reports ENOENT for `mkdir` on a read-only file system. */
 function isUnwritable(error: Error): boolean {
   const code = systemErrorCode(error) ?? "";

@@ -46,7 +46,13 @@ import { LogWatch } from "./log-watch.ts";
 import { MemoryLimit } from "./memory-limit.ts";
 import { MessageSender } from "./message-sender.ts";
 import { openDocuments } from "./node-documents.ts";
-import { type NodeOptions, type OpenedDirectory, openDirectory, ownBuild } from "./node-start.ts";
+import {
+  type NodeOptions,
+  type OpenedDirectory,
+  openDirectory,
+  ownBuild,
+  withDamageRemedy,
+} from "./node-start.ts";
 import { type ReplicaPlan, type RetiredReplica, memberReplica } from "./replication.ts";
 import { Requests } from "./requests.ts";
 import type { RoutedNode } from "./routing/route-parts.ts";
@@ -220,7 +226,7 @@ export class Node {
       } catch (error) {
         if (!(error instanceof ReplicaDamage)) {
           options.log?.store.close();
-          throw error;
+          throw options.log === undefined ? withDamageRemedy(error) : error;
         }
         // Retry without the damaged replica.
         assert(!damage.has(error.partition), "a replica must be retired at most once");

@@ -391,7 +391,7 @@ class Scan {
     const row = decide(found, given.evidence);
     const file = segmentFile(segment);
     const detail = given.detail === undefined ? "" : `: ${given.detail}`;
-    const text = `${pathOf(this.#directory, file)} at offset ${offset}: ${row.words}${detail} (row ${row.row})`;
+    const text = `${pathOf(this.#directory, file)} at offset ${offset}: ${row.words}${detail} (docs/inside/wal-format.md, row ${row.row})`;
     const place = { file, segment, offset, remainsEnd: given.remainsEnd ?? 0 };
     return { type: "finding", row, text, ...place, goesOn: false, newSegment: undefined };
   }

@@ -231,6 +231,8 @@ async function mustRefuse(data: string, words: RegExp): Promise<void> {
   assert.equal(ended.code, 1, ended.stderr);
   assert.match(ended.stderr, words);
   assert.match(ended.stderr, /truba: DATA(DAMAGED|VERSION): /);
+  if (ended.stderr.includes("DATADAMAGED"))
+    assert.match(ended.stderr, /; see "A replica is damaged" in docs\/operations\/runbook\.md\n/);
   if (words.source.includes("row")) assert.match(ended.stderr, /\.wal at offset \d+: /);
   assert.equal(fingerprint(data), unchanged, "a refused start changes nothing");
 

@@ -255,7 +255,10 @@ suite("truba log", { skip: notBuilt }, () => {
       assert.ok(stdout.includes(`recordSet ${keyOf(number)} (request request-${number})\n`));
     assert.ok(stdout.includes(`recordDelete ${keyOf(3)}\n`));
     assert.ok(stdout.includes(`group [recordSet {t}${keyOf(1)}, recordGet {t}${keyOf(2)}]\n`));
-    assert.match(stdout, /\nend {2}.*end of the log: after batch \d+ \(row 2\)\n$/);
+    assert.match(
+      stdout,
+      /\nend {2}.*end of the log: after batch \d+ \(docs\/inside\/wal-format\.md, row 2\)\n$/,
+    );
     assert.equal(fingerprint(data), unchanged);
   });
 

@@ -197,7 +197,7 @@ function verifyContinuity(
 ): void {
   if (log.segments === 0) {
     // node.json is put in place only after the log is created, so a segment must exist.
-    const text = `${wal} contains no segments, although the directory was in use (row 13)`;
+    const text = `${wal} contains no segments, although the directory was in use (docs/inside/wal-format.md, row 13)`;
     damage.push({ code: "DATADAMAGED", text, lost: "everything after the checkpoints" });
     return;
   }
