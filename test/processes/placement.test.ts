@@ -26,7 +26,7 @@ suite("a spread cluster", { skip: notBuilt }, () => {
     const { stdout: status } = await run(["status", "--address", added.address]);
     assert.match(status, /^Placement +spread, \d of 4 partitions healthy$/m);
     assert.match(status, /^Records +20$/m);
-    assert.match(status, /version +replicas +leaders +data\n(n\d .* 3 +\d +[\d.]+ \w+\n){4}$/);
+    assert.match(status, /version +replicas +leaders +memory\n(n\d .* 3 +\d +[\d.]+ \w+\n){4}$/);
     const { stdout: where } = await run(["where", "key-1", "--address", added.address]);
     assert.match(where, /^Slot \d+ of partition \d is on:\n(.* \(n\d, \w+\)\n){3}$/);
 

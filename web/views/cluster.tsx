@@ -142,7 +142,7 @@ function PartitionMap({
       <Facts
         facts={nodes.map(({ name, replicas, leaders, bytes }) => [
           name,
-          `${counted(replicas, "replica")}, leads ${leaders}, ${sizeText(bytes)}`,
+          `${counted(replicas, "replica")}, leads ${leaders}, ${sizeText(bytes)} of memory`,
         ])}
       />
       {moves.length === 0 ? (

@@ -6,7 +6,7 @@ import { counted, numberColumns } from "../output.ts";
 /** Further moves are shown only with `--json`. */
 const movesShownMaxCount = 10;
 
-export const shareColumns = numberColumns("replicas", "leaders", "data");
+export const shareColumns = numberColumns("replicas", "leaders", "memory");
 
 /** The cells of {@link shareColumns} for the member with this id. */
 export function shareCells({ nodes }: PlacementStatus, id: number | undefined): string[] {
