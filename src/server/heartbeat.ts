@@ -6,7 +6,7 @@ import { listedNode } from "../node/key-place.ts";
 import { readinessError } from "../node/readiness.ts";
 import { type Heartbeat, sizeWarning } from "../protocol/heartbeat.ts";
 import { databaseWarning } from "./database-status.ts";
-import { isStaying } from "./members.ts";
+import { factorOnceJoined, isStaying } from "./members.ts";
 import { partitionWarnings } from "./placement-status.ts";
 import type { ServerContext } from "./server-context.ts";
 import { factorWarning, votersWarning } from "./voter-warnings.ts";
@@ -19,7 +19,7 @@ export function heartbeatOf({ node, advertised }: ServerContext, own = advertise
     databaseWarning(node.cluster) ??
     node.memory.warning ??
     sizeWarning(up.length, replicationFactor) ??
-    replicasWarning(node.cluster, members);
+    replicasWarning(node.cluster, members, factorOnceJoined(node));
   return {
     cluster: node.identity.clusterName,
     nodes: up.filter(isStaying).map((known) => listedNode(known, own)),
@@ -34,8 +34,12 @@ export function heartbeatOf({ node, advertised }: ServerContext, own = advertise
   };
 }
 
-function replicasWarning(cluster: ClusterView, members: readonly KnownNode[]): string | undefined {
-  const { replicationFactor: factor, placement } = cluster;
+function replicasWarning(
+  cluster: ClusterView,
+  members: readonly KnownNode[],
+  factor: number,
+): string | undefined {
+  const { placement } = cluster;
   if (placement === "full" || members.length <= (factor | 1)) return votersWarning(members, factor);
   // Do not warn clients about an election, or while at least `factor` voters are up.
   const places = members.every(({ isUp }) => isUp) ? [] : cluster.places();

@@ -1,4 +1,5 @@
 /** Lists and removes cluster members for the RESP and HTTP interfaces. */
+import { limits } from "../base/limits.ts";
 import { present } from "../base/present.ts";
 import type { ClusterView, KnownNode, Removal } from "../cluster/cluster-view.ts";
 import { listedNode } from "../node/key-place.ts";
@@ -51,9 +52,19 @@ export async function beginRemoval(
 }
 
 /** Logs a warning if the replication factor leaves one voter among several members. */
-export function warnIfSingleVoter({ node: { cluster }, logger }: ServerContext): void {
+export function warnIfSingleVoter({ node, logger }: Pick<ServerContext, "node" | "logger">): void {
+  const { cluster } = node;
   const membersCount =
     cluster.database === undefined ? cluster.nodes().filter(isStaying).length : 0;
-  const warning = factorWarning(cluster.replicationFactor, membersCount, cluster.placement);
+  const warning = factorWarning(factorOnceJoined(node), membersCount, cluster.placement);
   if (warning !== undefined) logger.warn({}, warning);
+}
+
+/**
+ * The factor that warnings assume. The default follows the number of members, and a joining node
+ * counts itself as a member before the roster does.
+ */
+export function factorOnceJoined({ cluster, identity }: ServerContext["node"]): number {
+  if (identity.membership?.roster.factor !== 0) return cluster.replicationFactor;
+  return Math.min(cluster.nodes().filter(isStaying).length, limits.replicationFactorUnnamedMax);
 }

@@ -7,11 +7,11 @@ import { heartbeatOf } from "../../src/server/heartbeat.ts";
 import { registryOf } from "../../src/server/http/metrics-registry.ts";
 import { databaseMetrics } from "../../src/server/http/node-metrics.ts";
 import { statusOf } from "../../src/server/http/node-status.ts";
-import { membersOf } from "../../src/server/members.ts";
+import { membersOf, warnIfSingleVoter } from "../../src/server/members.ts";
 import { del, get } from "./http/exchanges.ts";
 import { HttpWorld } from "./http/http-world.ts";
 import { MemberWorld } from "./member-world.ts";
-import { tokenOf } from "./ports.ts";
+import { serverContext, tokenOf } from "./ports.ts";
 import { TestServer } from "./test-server.ts";
 
 const warningAt = (world: MemberWorld) => heartbeatOf(world.context("a")).warning ?? "none";
@@ -114,6 +114,18 @@ suite("warnings about voters", () => {
     assert.match(warningAt(world), /only one of 3 members votes.*replication-factor 3/);
     await set("3");
     await world.within(5_000, () => warningAt(world) === "none");
+  });
+
+  test("a joining node does not warn of a replication factor that nobody has set", async () => {
+    const world = await MemberWorld.of("a");
+    const machine = world.machine("b");
+    void machine.launch({ cluster: { join: [{ host: "a", port: 1 }] } });
+    for (let ms = 0; ms < 10_000 && !machine.isUp; ms++) await world.pass(1);
+    const context = serverContext(machine.node, machine.clock);
+    assert.equal(context.node.cluster.replicationFactor, 1, "the roster does not list b yet");
+    const logger = { ...context.logger, warn: (_facts: object, text: string) => assert.fail(text) };
+    warnIfSingleVoter({ node: context.node, logger });
+    assert.doesNotMatch(heartbeatOf(context).warning ?? "", /replication factor/);
   });
 });
 
