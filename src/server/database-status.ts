@@ -27,7 +27,9 @@ export function databaseStatus(node: Node): DatabaseStatus | undefined {
 export function databaseWarning({ database }: ClusterView): string | undefined {
   if (database?.trouble !== undefined) return `the database is unavailable: ${database.trouble}`;
   if (database === undefined || database.losses === 0) return undefined;
-  return `the database has lost acknowledged writes since this node started, at least ${database.lostOperations} of them made through this node`;
+  const text = "the database has lost acknowledged writes since this node started";
+  if (database.lostOperations === 0) return text;
+  return `${text}, at least ${database.lostOperations} of them made through this node`;
 }
 
 /** `undefined` without a usable inbox, and until it has been read. */

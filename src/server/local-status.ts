@@ -39,7 +39,10 @@ export function localStatus({ node, version, deliveries }: ServerContext): Local
 }
 
 function remedyOf({ store, peers }: ServerContext["node"]): string {
-  const source = store === undefined ? '"truba verify" names' : "the errors of reads name";
+  const source =
+    store === undefined
+      ? 'with the node stopped, "truba verify" names'
+      : "the errors of reads name";
   const condition = peers.repairs.exist ? " if no other replica can repair them" : "";
   return `${source} their items, which must be deleted or written again${condition}`;
 }

@@ -64,6 +64,7 @@ suite("PostgreSQL failovers", { skip: noPostgres, concurrency: true }, () => {
       /has lost acknowledged writes .* at least 5 made through this node/,
     );
     assert.equal(b.node.cluster.database?.lostOperations, 0);
+    assert.match(b.said.join("\n"), /has lost acknowledged writes in a failover or restore; /);
     await a.db.queue("default").push("new");
     const tasks = await b.db.queue("default").popMany(10);
     assert.deepEqual(

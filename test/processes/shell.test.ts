@@ -100,6 +100,7 @@ describe("the shell", { skip: notBuilt, concurrency: 2 }, () => {
     assert.match(await succeeds("queue revive receipts --match 'tax id'"), /^Revived 1 task /);
     await fails("queue cancel receipts --key user-7", 2, /give a task's key with --task-key/);
     await fails("queue cancel receipts", 2, /either TASK or --task-key/);
+    await fails("schedule delete nightly", 2, /target with one of --queue.*"truba schedule list"/);
     assert.match(
       await succeeds("queue cancel receipts --task-key user-7"),
       /^Cancelled task with key "user-7"/,

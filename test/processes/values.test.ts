@@ -57,7 +57,7 @@ suite("values on disk", { skip: notBuilt }, () => {
     const status = await run(["status", "--address", server.address]);
     assert.match(
       status.stdout,
-      /Values +38\S* MiB live and .* dead[^]*misses: 1\n[^]*damaged values on disk: 1/,
+      /Values +38\S* MiB live and .* dead[^]*misses: 1\n[^]*damaged values on disk: 1; with the node stopped/,
     );
     const metrics = await (await fetch(`${server.url}/metrics`)).text();
     for (const line of ["live_bytes 40001000", "cache_misses_total 1", "damaged 1"])

@@ -83,6 +83,15 @@ export function checkRetried({ name }: ShellVerb, { id, state, from }: Values): 
   if (state === "waiting" && from === undefined) throw badUsage("--state waiting needs --from");
 }
 
+/** Throws CommandFailure unless a command on one schedule names exactly one target. */
+export function checkScheduleTarget({ name }: ShellVerb, values: Values): void {
+  if (!name.startsWith("schedule.") || name === "schedule.list") return;
+  const { queue, kind, workflow } = values;
+  if ([queue, kind, workflow].filter((target) => target !== undefined).length === 1) return;
+  const hint = name === "schedule.create" ? "" : '; "truba schedule list" shows it';
+  throw badUsage(`name the schedule's target with one of --queue, --kind and --workflow${hint}`);
+}
+
 /** Reads the data field from `file`, or from standard input for `-`. Throws CommandFailure. */
 export async function withData(verb: ShellVerb, values: Values, file?: string): Promise<Values> {
   const field = dataField(verb);

@@ -15,7 +15,14 @@ import {
   shellVerbs,
   withFlagNames,
 } from "./shell-verbs.ts";
-import { checkedWord, type Values, withData, checkRetried, checkTaskName } from "./values.ts";
+import {
+  checkedWord,
+  type Values,
+  withData,
+  checkRetried,
+  checkScheduleTarget,
+  checkTaskName,
+} from "./values.ts";
 
 const exitCodes =
   "\nExit codes: 0 success, 1 rejected or not found, 2 usage error, 3 no connection to a node";
@@ -72,6 +79,7 @@ function defineVerb(command: Command, verb: ShellVerb): void {
     ]);
     checkTaskName(verb, given, complete.opts());
     checkRetried(verb, given);
+    checkScheduleTarget(verb, given);
     const values = await withData(
       verb,
       given,

@@ -57,9 +57,10 @@ export class LostWrites {
     this.#missing = undefined;
     this.losses++;
     this.operations += operations;
+    const own = operations > 0 ? `, including at least ${operations} made through this node` : "";
     this.#logger.error(
       { partition: this.#log.id, operations },
-      `the database has lost acknowledged writes in a failover or restore, including at least ${operations} made through this node; the node has reloaded its state from the database`,
+      `the database has lost acknowledged writes in a failover or restore${own}; the node has reloaded its state from the database`,
     );
   }
 }
