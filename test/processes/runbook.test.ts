@@ -34,7 +34,7 @@ async function follow(deployment: Deployment, node: DeployedNode, title: string)
       ? node.run(must(node.plan.reload))
       : node.run(["sh", "-ec", aimed(line, node)], { TRUBA_TOKEN: deployment.token("admin") }));
     // A check that finds damage exits with 1.
-    assert.equal(code, line.startsWith("truba log verify") ? 1 : 0, `${line}: ${stdout}${stderr}`);
+    assert.equal(code, line.startsWith("truba verify") ? 1 : 0, `${line}: ${stdout}${stderr}`);
     output += stdout + stderr;
   }
   return output;
