@@ -29,6 +29,7 @@ import type { CallOptions, Channel, GroupRefusal } from "./channel.ts";
 import type { ConsoleHandler, ConsoleOptions } from "./console-options.ts";
 import { type Change, changeAttempts } from "./documents/retried-change.ts";
 import { givenPair, givenRequest } from "./given-request.ts";
+import { withLibraryAdvice } from "./library-advice.ts";
 import { withUpgradeAdvice } from "./older-server.ts";
 import type { NamesOf } from "./options.ts";
 import { checkRequestId, repeatMaxMs, RequestIds } from "./request-ids.ts";
@@ -434,6 +435,8 @@ export class Caller {
     let maybeDone = false;
     for (let attempts = 1; ; attempts++) {
       maybeDone ||= last instanceof TrubaError && last.code === "UNKNOWNOUTCOME";
+      // The errors of a node in this process have passed no decoder.
+      if (last instanceof TrubaError) last.message = withLibraryAdvice(last.code, last.message);
       if (!mayTry(last))
         throw withCallerStack(
           maybeDone && leavesOutcomeUnknown(last) ? unknownOutcome(last) : last,

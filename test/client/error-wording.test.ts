@@ -40,6 +40,18 @@ suite("the wording of stored errors", () => {
       );
     });
 
+  for (const way of ways)
+    test(`the error for a missing queue or kind names create() ${way}`, async () => {
+      await using node = await TestNode.start({ partitions: 1 });
+      await using db = await clientOf(node, way);
+      await assert.rejects(db.queue("x").push("a"), {
+        message: `there is no queue "x"; create it with the queue's create()`,
+      });
+      await assert.rejects(db.sessions("k").new("a"), {
+        message: "there is no session kind named k; create it with the kind's create()",
+      });
+    });
+
   test("the errors that no transcript shows are reworded too", () => {
     for (const [stored, shown] of Object.entries({
       'queue "q" has 0 tasks and no room for 3 more; its greatest size is 2':

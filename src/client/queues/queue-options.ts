@@ -221,6 +221,7 @@ export function pushOptionsOf<Options extends object>(
   names: NamesOf<Options>,
   of: string,
 ): Partial<Options> {
-  const hint = "; a task has no name, so pass its data as the first argument: push({ name, data })";
+  const hint =
+    "; a task has no name, so if this object is its data, pass it first: push({ name, data })";
   return optionsOf(given, names, of, "BADVALUE", typeof value === "string" ? hint : "");
 }

@@ -9,7 +9,7 @@ import type { Rejection } from "../../protocol/documents.ts";
 import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
 import { responseNames } from "../../protocol/verbs.ts";
 import type { GroupRefusal } from "../channel.ts";
-import { withLibraryAdvice } from "../missing-queue.ts";
+import { withLibraryAdvice } from "../library-advice.ts";
 
 /** Fields of responses that are bytes, or arrays of them. */
 const bytesFields = responseNames("bytes");

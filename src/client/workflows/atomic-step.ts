@@ -10,6 +10,7 @@ import type { AnyRequest } from "../../protocol/requests.ts";
 import type { CallEvent } from "../../protocol/workflow-history.ts";
 import { isNodeFull, isTriedAgain } from "../caller.ts";
 import { Group, refusalOf } from "../group.ts";
+import { withLibraryAdvice } from "../library-advice.ts";
 import { isSessionLoss, type SessionKeeper } from "../sessions/held-session.ts";
 import { Unstored } from "../sessions/next-operation.ts";
 import { placeOfGroup } from "../resp/request-place.ts";
@@ -163,7 +164,7 @@ function classifyError(thrown: unknown, { type }: AtomicCall): unknown {
   if (refusal === undefined) return new GroupFailure("", { cause: error });
   const text =
     type === "task"
-      ? refusal.text
+      ? withLibraryAdvice(refusal.code, refusal.text)
       : `operation ${refusal.index - 1} was refused, nothing was applied: ${refusal.text}`;
   return new GroupFailure("", { cause: new TrubaError(refusal.code as TrubaError["code"], text) });
 }

@@ -63,13 +63,21 @@ export function problemOf(error: TrubaError): Problem {
     type: `/docs/errors.md#${code.toLowerCase()}`,
     title: titleOf(meaning),
     status: (error instanceof Refusal ? error.status : undefined) ?? status,
-    detail:
-      code === "NOQUEUE" ? `${error.message}; create it with PUT /v1/queues/NAME` : error.message,
+    detail: detailOf(error),
     code,
     ...(retryAfterMs === undefined ? {} : { retryAfterMs }),
     ...groupMembers(error),
     ...patchMembers(error),
   };
+}
+
+/** The message with the remedy in HTTP's terms. The state machines name that of RESP. */
+function detailOf({ code, message }: TrubaError): string {
+  if (code === "NOQUEUE") return `${message}; create it with PUT /v1/queues/NAME`;
+  if (code !== "NOWORKFLOW") return message;
+  return message
+    .replace(/add CREATE$/, 'add "create": true')
+    .replace(/send WORKFLOW\.DEFINE$/, "send POST /v1/workflow.define");
 }
 
 /** The headers that belong to the problem. Retry-After has whole seconds (RFC 9110 §10.2.3). */

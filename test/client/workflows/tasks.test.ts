@@ -116,14 +116,19 @@ suite("the tasks of a run", () => {
     await w.tasks.push("other");
     await w.deploy(async (ctx) => [
       await ctx.task("ask", calls, "q"),
-      await ctx.task("ask", "none", "q").catch(({ code }: { code: string }) => code),
+      await ctx
+        .task("ask", "none", "q")
+        .catch(({ code, message }: { code: string; message: string }) => `${code} ${message}`),
     ]);
     assert.match(
       String((await w.start()).steps?.[0]?.errors[0]?.message),
       /^queue .* the limit is 1/,
     );
     w.tasks.work(({ value }) => value);
-    assert.deepEqual((await w.after("1s")).result, ["q", "NOQUEUE"]);
+    assert.deepEqual((await w.after("1s")).result, [
+      "q",
+      `NOQUEUE there is no queue "none"; create it with the queue's create()`,
+    ]);
   });
 
   test("results are bytes without a schema, and a bad result fails only its own call", async () => {

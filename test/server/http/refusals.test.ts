@@ -128,7 +128,11 @@ const refusals: Readonly<Record<string, readonly Exchange[]>> = {
     [post(`${queue}/ack`, { leases: Array.from({ length: 1_025 }, () => lease) }), bad],
   ],
   workflows: [
-    [post("/v1/workflows/none/runs"), "404 NOWORKFLOW", /start its worker first/],
+    [
+      post("/v1/workflows/none/runs"),
+      "404 NOWORKFLOW",
+      /start its worker first, or add "create": true$/,
+    ],
     [post("/v1/workflows/a%20b/runs"), bad, /^workflow is "a b"/],
     [post(runs, { id: "x".repeat(65) }), bad, /without a \{tag\} .* at most 64 bytes/],
     [post(runs, { sku: "pear" }), bad, /its fields are id, input, /],
