@@ -28,4 +28,15 @@ suite("HTTP: schedules as resources", () => {
       for (const method of ["GET", "DELETE"])
         assert.equal((await world.ask({ method, path })).status, 404);
     });
+
+  test("a workflow's schedule accepts a group", async () => {
+    await using world = await HttpWorld.start();
+    const path = "/v1/workflows/order/schedules/nightly";
+    const put = { method: "PUT", path, json: { cron: "@daily", group: "nightly" } };
+    assert.match((await world.ask(put)).bytes.toString(), /or send POST \/v1\/workflow\.define"/);
+    await world.good({ method: "POST", path: "/v1/workflow.define", json: { workflow: "order" } });
+    await world.good(put, 201);
+    const { json } = await world.good({ method: "GET", path });
+    assert.equal((json as Record<string, unknown>)["group"], "nightly");
+  });
 });

@@ -7,7 +7,7 @@ import { routeMaker } from "../verb-routes.ts";
 const targets = [
   { base: "/v1/queues/{queue}/schedules", without: ["kind", "workflow"] },
   { base: "/v1/sessions/kinds/{kind}/schedules", without: ["queue", "workflow", "priority"] },
-  { base: "/v1/workflows/{workflow}/schedules", without: ["queue", "kind", "priority", "group"] },
+  { base: "/v1/workflows/{workflow}/schedules", without: ["queue", "kind", "priority"] },
 ] as const;
 
 export function scheduleRoutes(requests: Requests): readonly Route[] {
