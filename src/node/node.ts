@@ -171,6 +171,11 @@ export class Node {
         run: this.run,
         kinds: options.kinds,
         targetLevel: () => this.cluster.level,
+        nameOf: (id) => {
+          // The cluster's view needs open replicas, but the log is already applied at the start.
+          const known = this.store?.nodes.nodes() ?? this.identity.membership?.roster.members;
+          return known?.find(({ node }) => node === id)?.name ?? String(id);
+        },
         referenceMinBytes: (current) => options.values?.minBytes ?? this.#defaultMinBytes(current),
         watch: this.store?.nodes ?? this.peers,
         idRoom,

@@ -101,7 +101,8 @@ export class Sweep implements OutcomeSink {
   /** Reports UNKNOWNOUTCOME, because an ordinary error would imply that nothing was applied. */
   #interrupted(outcome: Outcome): Outcome {
     if (outcome.kind !== "error") return outcome;
-    const text = `interrupted after ${this.#count} tasks: ${outcome.code} ${outcome.text}`;
+    const tasks = this.#count === 1 ? "1 task" : `${this.#count} tasks`;
+    const text = `interrupted after ${tasks}: ${outcome.code} ${outcome.text}`;
     return errorOutcome("UNKNOWNOUTCOME", text, outcome.retryAfterMs);
   }
 

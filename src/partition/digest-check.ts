@@ -32,10 +32,16 @@ export class DigestCheck {
   noted: NotedDigest = { number: 0, digest: 0 };
   readonly #node: number;
   readonly #onDispute: (own: NotedDigest, text: string) => void;
+  readonly #nameOf: (node: number) => string;
   #compared: Compared | undefined;
 
   /** `onDispute` is called once per disputed operation, so that this replica reports its digest. */
-  constructor(node: number, onDispute: (own: NotedDigest, text: string) => void) {
+  constructor(
+    node: number,
+    onDispute: (own: NotedDigest, text: string) => void,
+    nameOf: (node: number) => string = String,
+  ) {
+    this.#nameOf = nameOf;
     this.#node = node;
     this.#onDispute = onDispute;
   }
@@ -78,7 +84,7 @@ export class DigestCheck {
     const state = `the state after operation ${number} has digest ${own.digest}`;
     if (digest !== own.digest && node === this.#node)
       throw new TrubaError("DATADAMAGED", `${state}; this node logged ${digest} earlier`);
-    const text = `${state}; node ${node} found ${digest}`;
+    const text = `${state}; node ${this.#nameOf(node)} found ${digest}`;
     if (!own.isDisputed) {
       own.isDisputed = true;
       this.#onDispute({ number, digest: own.digest }, text);

@@ -47,7 +47,7 @@ import { BatchApplier, type OwnBatches } from "./apply.ts";
 import { Barriers } from "./barriers.ts";
 import type { BatchHeader } from "./batch.ts";
 import { Checkpointer } from "./checkpointer.ts";
-import { DigestCheck } from "./digest-check.ts";
+import { DigestCheck, type NotedDigest } from "./digest-check.ts";
 import { BatchBuilder, type PipelineLoad } from "./batch-builder.ts";
 import { HeldAnswers } from "./held-answers.ts";
 import { Leadership } from "./leadership.ts";
@@ -81,6 +81,8 @@ export interface PartitionParts {
   readonly logger: Logger;
   readonly load: PipelineLoad;
   readonly node: number;
+  /** A node's name, for messages. */
+  readonly nameOf?: (node: number) => string;
   /** Identifies this process of the node. It is unique across all nodes and restarts. */
   readonly run: number;
   /** See `MachineStack`. */
@@ -222,10 +224,11 @@ export class Partition implements ProposalTarget {
     }
     this.waiters = before?.waiters ?? parts.waiters ?? new Waiters(clock, this, this.#stack);
     this.waiters.attachTo(this, this.#stack);
-    this.#digest = new DigestCheck(parts.node, (own, text) => {
+    const onDispute = (own: NotedDigest, text: string): void => {
       parts.logger.error({ partition: parts.id }, `replicas have diverged: ${text}`);
       this.propose(digestReport(own));
-    });
+    };
+    this.#digest = new DigestCheck(parts.node, onDispute, parts.nameOf);
     const shared = {
       node: parts.node,
       state: this.state,

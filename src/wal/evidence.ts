@@ -74,7 +74,7 @@ export function damageText(
 ): string {
   if (rest.own !== undefined) {
     const damaged = firstDamaged(source, rest.own.records);
-    const all = `the batch holds ${rest.own.records.length} records`;
+    const all = `the batch holds ${recordsText(rest.own.records.length)}`;
     if (damaged !== undefined) return `${describe(damaged)}, at offset ${damaged.offset}; ${all}`;
     return `at offset ${walked.offset} ${walked.detail}; ${all}`;
   }
@@ -82,8 +82,12 @@ export function damageText(
   const readable =
     last === undefined
       ? "no record before it is readable"
-      : `${walked.records.length} records before it are readable, the last is ${describe(last)}`;
+      : `${recordsText(walked.records.length)} before it can be read, the last is ${describe(last)}`;
   return `at offset ${walked.offset} ${walked.detail}; ${readable}`;
+}
+
+function recordsText(count: number): string {
+  return count === 1 ? "1 record" : `${count} records`;
 }
 
 /** Explains why the batch must have been acknowledged, and what truncating the log would lose. */
@@ -94,8 +98,10 @@ export function followsText(
 ): string {
   const batches = rest.laterBatches + following.batches;
   const records = rest.laterRecords + following.records;
-  if (batches > 0)
-    return `The batch was acknowledged: ${batches} intact batches with ${records} records are known to follow and would be lost with it`;
+  if (batches > 0) {
+    const [noun, verb] = batches === 1 ? ["batch", "is"] : ["batches", "are"];
+    return `The batch was acknowledged: ${batches} intact ${noun} with ${recordsText(records)} ${verb} known to follow and would be lost with it`;
+  }
   if (following.proof !== undefined) return `The batch was acknowledged: ${following.proof}`;
   if (predecessorGone)
     return "The batch was acknowledged: the previous segment was already recycled";

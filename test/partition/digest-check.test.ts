@@ -16,7 +16,9 @@ class Replicas {
 
   constructor(digests: number[]) {
     this.#digests = digests;
-    this.#checks = digests.map((_, index) => new DigestCheck(index + 1, this.#onDispute(index)));
+    this.#checks = digests.map(
+      (_, index) => new DigestCheck(index + 1, this.#onDispute(index), (node) => `n${node}`),
+    );
   }
 
   compare(): void {
@@ -82,6 +84,12 @@ suite("replicas whose states differ (P5)", () => {
       );
       assert.equal(replicas.disputes > 0, new Set(digests).size > 1);
     });
+
+  test("the error names the other node", () => {
+    const replicas = new Replicas([5, 5, 6]);
+    replicas.compare();
+    assert.match(replicas.gone.get(3) ?? "", /has digest 6; node n2 found 5/);
+  });
 
   test("a replica that contradicts its own earlier digest stops immediately, even when alone", () => {
     const replicas = new Replicas([5]);

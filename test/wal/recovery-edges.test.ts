@@ -54,7 +54,7 @@ suite("P7: recovery", () => {
       const disk = copyOf(run.disk);
       const at = offset + bytes + 1_048_576 + distance;
       forge(disk, { segment: 1, offset: at, sequence: 7 }, []);
-      assert.match(await mustRefuse(disk, 3), /: 1 intact batches with 0 records are known/);
+      assert.match(await mustRefuse(disk, 3), /: 1 intact batch with 0 records is known/);
     }
   });
 

@@ -58,7 +58,7 @@ suite("P7: the rows of the recovery table", () => {
     zero(disk, 1, offset, offset + bytes);
     const text = await mustRefuse(disk, 3);
     assert.match(text, new RegExp(`0000000000000001.wal at offset ${offset}: `));
-    assert.match(text, /1 intact batches with 1 records are known to follow/);
+    assert.match(text, /1 intact batch with 1 record is known to follow/);
   });
 
   test("row 4: discards trailing records without a commit record as an unfinished write", async () => {
@@ -101,7 +101,7 @@ suite("P7: the rows of the recovery table", () => {
       const disk = copyOf(whole);
       flip(disk, 1, damaged);
       const text = await mustRefuse(disk, 6);
-      assert.match(text, /3 records before it are readable, the last is entry of group 4, index 4/);
+      assert.match(text, /3 records before it can be read, the last is entry of group 4, index 4/);
     }
   });
 

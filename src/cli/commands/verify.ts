@@ -13,7 +13,7 @@ import type { ValueReport } from "../../values/value-check.ts";
 import { Replay } from "../../wal/replay.ts";
 import { type Finding, scanWal } from "../../wal/scan.ts";
 import type { DataDirectory } from "./data-directory.ts";
-import { ProgressLine, type TextSink } from "../output.ts";
+import { ProgressLine, type TextSink, counted } from "../output.ts";
 import { type DocumentsReport, DocumentsVerification } from "./verify-documents.ts";
 import { verifyValues } from "./verify-values.ts";
 
@@ -116,8 +116,8 @@ function verifyLog(
   if (last === undefined) return true;
   if (last.row.decision !== "damaged" && last.row.decision !== "refuse") return true;
   const lost =
-    `the rest of the log; the preceding ${log.batches} batches with ${log.records} records, ` +
-    `up to batch ${log.sequence}, are intact`;
+    `the rest of the log; it is intact up to batch ${log.sequence}: ` +
+    `${counted(log.batches, "batch", "batches")} with ${counted(log.records, "record")}`;
   result.damage.push({ code, text: last.text, lost });
   return false;
 }

@@ -96,7 +96,10 @@ export class CutCollector {
     const cutHere = (ids: readonly number[]): Promise<Cuts> => {
       const { partitions } = this.#node;
       if (ids.some((id) => partitions[id] === undefined) || new Set(ids).size < ids.length)
-        throw new TrubaError("BADVALUE", `the cluster has ${partitions.length} partitions`);
+        throw new TrubaError(
+          "BADVALUE",
+          `the cluster's number of partitions is ${partitions.length}`,
+        );
       return cutReplicas(this.#node, ids, () => this.mustRun());
     };
     const serving = serveCuts(this.#track(link), cutHere)
