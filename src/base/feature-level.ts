@@ -8,8 +8,8 @@
 export const firstLevel = 1;
 
 /**
- * The highest level that this version supports. The lower ones are released and never change. A
- * feature compares with the number of the level that added it, never with this constant.
+ * The highest level that this version supports. A released level never changes. A feature
+ * compares with the number of the level that added it, never with this constant.
  */
 export const maxLevel = 3;
 

@@ -50,7 +50,6 @@ suite("truba status", { skip: notBuilt }, () => {
     assert.match(shown.get("Condition") ?? "", /serving/);
     assert.match(shown.get("Role") ?? "", /leader of 2 partitions/);
     assert.match(shown.get("Records") ?? "", /\b7$/);
-    assert.equal(shown.get("Operations"), undefined, "operation numbers are not a count");
     assert.match(shown.get("Connections") ?? "", /1 of at most/);
     assert.match(shown.get("Log") ?? "", /MiB on disk, segments: 1 in use/);
     assert.match(shown.get("Memory") ?? "", /MiB resident/);

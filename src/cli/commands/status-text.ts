@@ -42,6 +42,7 @@ export function statusText(status: Status): string {
     ["Role", roleText(local.leaders, replicasCount)],
     ["Placement", placement && placementText(placement)],
     ["Records", cellText(totals.records) + incomplete],
+    ["Operations", cellText(totals.operations) + incomplete],
     ["Connections", `${local.connections} of at most ${local.connectionsMaxCount}`],
     ...logRows(local),
     ["Checkpoints", `${sizeText(local.checkpointBytes)} on disk`],
