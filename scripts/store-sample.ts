@@ -82,6 +82,8 @@ if (target === "" || builtMain === undefined || existsSync(target)) {
   console.error(`usage: BUILT_MAIN=…/dist/cli/main.js node --import tsx ${script}`);
   process.exit(2);
 }
+// Stack frames would store the paths of this checkout.
+Error.stackTraceLimit = 0;
 const library = (await import(new URL("../index.js", pathToFileURL(builtMain)).href)) as Library;
 const kind = kindOf(target);
 const { nodes, partitions } = shapes[kind];
