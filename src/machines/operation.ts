@@ -411,4 +411,9 @@ export class OperationReader {
     this.at += bytes;
     return start;
   }
+
+  /** Returns the next `count` bytes without copying them. */
+  bytes(count: number): Buffer {
+    return this.buffer.subarray(this.skip(count), this.at);
+  }
 }

@@ -8,7 +8,7 @@ import { takeOut } from "./bundling.ts";
 import { dead, delayed, leased } from "./delivery-row.ts";
 import { readInt64 } from "./int64.ts";
 import { takenKeyError, taskOfKey } from "./key-rules.ts";
-import { pushAt, pushDelay, pushPriority, pushError, priorityError, readBytes } from "./push.ts";
+import { pushAt, pushDelay, pushPriority, pushError, priorityError } from "./push.ts";
 import { queueFor, readName } from "./queue-admin.ts";
 import { fittedPriority } from "./queue-rules.ts";
 import type { QueueTables } from "./queue-tables.ts";
@@ -102,6 +102,6 @@ function readTarget(
 ): { number: number; key?: Buffer } {
   const number = operation.f64();
   if (number !== 0) return { number };
-  const key = readBytes(operation, operation.u8());
+  const key = operation.bytes(operation.u8());
   return { number: taskOfKey(tables, queue, key), key };
 }

@@ -53,13 +53,13 @@ export function pushTask(
     delayMs: (flags & pushDelay) === 0 ? 0 : operation.f64(),
     expiryMs: (flags & pushExpiry) === 0 ? 0 : operation.f64(),
     atMs: (flags & pushAt) === 0 ? 0 : operation.f64(),
-    group: (flags & pushGroup) === 0 ? undefined : readBytes(operation, operation.u8()),
+    group: (flags & pushGroup) === 0 ? undefined : operation.bytes(operation.u8()),
   };
   const idBytes = (flags & pushDedup) === 0 ? 0 : operation.u8();
   const idStart = operation.skip(idBytes);
   const hasKey = (flags & pushKey) !== 0;
   const replaces = hasKey && operation.u8() === 1;
-  const key = hasKey ? readBytes(operation, operation.u8()) : undefined;
+  const key = hasKey ? operation.bytes(operation.u8()) : undefined;
   const { buffer, at, end } = operation;
   const queue = queueFor(tables, moment, name);
   if ("kind" in queue) return queue;
@@ -89,7 +89,7 @@ export function pushTask(
     if (push.atMs > 0) tables.deliveries.putUntil(task, 0, push.atMs);
     else if (push.delayMs > 0) tables.deliveries.putDelayed(task, 0, timestamp + push.delayMs);
     if (running !== 0) tables.deliveries.block(task);
-    const payload = readBytes(operation, isBulk ? operation.u32() : end - at);
+    const payload = operation.bytes(isBulk ? operation.u32() : end - at);
     const row = {
       number: task,
       queue: queue.number,
@@ -114,11 +114,6 @@ export function pushTask(
   tables.context.work.tasks.added += count;
   tables.activity.count(queue, "added", count);
   return { kind: "pushed", task: number, duplicate: false };
-}
-
-/** Returns the operation's next `bytes` bytes without copying them. */
-export function readBytes(operation: OperationReader, bytes: number): Buffer {
-  return operation.buffer.subarray(operation.skip(bytes), operation.at);
 }
 
 /** Returns an error if the queue cannot accept `count` more tasks, otherwise `undefined`. */

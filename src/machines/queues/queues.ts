@@ -22,7 +22,7 @@ import type { ActivityRing } from "./activity-ring.ts";
 import { giveBack, holderDisconnected, leaseEnded, notHandled } from "./give-back.ts";
 import { mayPrefetch, popTasks } from "./pop.ts";
 import { cancelTask, moveTask } from "./move.ts";
-import { pushTask, readBytes } from "./push.ts";
+import { pushTask } from "./push.ts";
 import { alterQueue, createQueue, deleteQueue, pauseQueue } from "./queue-admin.ts";
 import { QueueDashboard } from "./queue-dashboard.ts";
 import { QueueReader, type QueueReadVerb } from "./queue-read.ts";
@@ -151,7 +151,7 @@ export class QueueMachine implements TimedMachine, Holder {
       case operationCodes.queueProgress:
         return settleTasks(tables, operation, moment);
       case operationCodes.queuePushTraced:
-        return pushTask(tables, operation, moment, readBytes(operation, operation.u8()));
+        return pushTask(tables, operation, moment, operation.bytes(operation.u8()));
       case operationCodes.queuePushForRun:
         return pushForRun(tables, operation, moment);
       case operationCodes.queueCheckForRun:

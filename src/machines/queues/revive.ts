@@ -10,7 +10,6 @@ import type { OperationReader } from "../operation.ts";
 import type { CountOutcome, ErrorOutcome } from "../outcome.ts";
 import { dead, leased } from "./delivery-row.ts";
 import { takenKeyError } from "./key-rules.ts";
-import { readBytes } from "./push.ts";
 import type { QueueTables } from "./queue-tables.ts";
 import type { QueueState } from "./queue.ts";
 import { sweptQueue } from "./sweep.ts";
@@ -32,7 +31,7 @@ export function reviveTasks(
   const upTo = operation.f64() || moment.number;
   const after = operation.at < operation.end ? operation.f64() : 0;
   if (operation.at < operation.end) {
-    const key = readBytes(operation, operation.u8());
+    const key = operation.bytes(operation.u8());
     return reviveOne(tables, moment, queue, tables.keys.dead(queue.number, key));
   }
   const numbers = nextDeadTasks(tables, queue, { after, upTo });

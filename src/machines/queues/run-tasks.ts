@@ -3,7 +3,7 @@ import type { Moment } from "../machine.ts";
 import { type OperationReader, operationCodes } from "../operation.ts";
 import type { CountOutcome, ErrorOutcome, PushedOutcome } from "../outcome.ts";
 import { readReplyAddress } from "../reply-address.ts";
-import { pushTask, readBytes } from "./push.ts";
+import { pushTask } from "./push.ts";
 import type { QueueTables } from "./queue-tables.ts";
 import { cancelled, endTask } from "./task-end.ts";
 
@@ -13,7 +13,7 @@ export function pushForRun(
   operation: OperationReader,
   moment: Moment,
 ): PushedOutcome | ErrorOutcome {
-  const traceparent = readBytes(operation, operation.u8());
+  const traceparent = operation.bytes(operation.u8());
   const address = readReplyAddress(operation);
   const outcome = pushTask(
     tables,

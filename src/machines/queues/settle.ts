@@ -11,7 +11,6 @@ import {
 import { readOwner } from "../owner.ts";
 import { leased } from "./delivery-row.ts";
 import { type GiveBackOptions, giveBack } from "./give-back.ts";
-import { readBytes } from "./push.ts";
 import { isMissingDefault, nameText, noQueue, readName } from "./queue-admin.ts";
 import type { QueueTables } from "./queue-tables.ts";
 import { announce, done, endTask } from "./task-end.ts";
@@ -42,7 +41,7 @@ export function settleTasks(
   if (queue === undefined && !isMissingDefault(tables, name)) return noQueue(nameText(name));
   const options = code === operationCodes.queueNack ? readNack(operation) : undefined;
   const hasDetail = code === operationCodes.queueResult || code === operationCodes.queueProgress;
-  const detail = hasDetail ? readBytes(operation, operation.u32()) : undefined;
+  const detail = hasDetail ? operation.bytes(operation.u32()) : undefined;
   const leaseMs = code === operationCodes.queueExtend ? operation.f64() : 0;
   const leaseEndsAtMs =
     code === operationCodes.queueExtend && queue !== undefined
@@ -98,7 +97,7 @@ export function failDamagedTask(
 function readNack(operation: OperationReader): GiveBackOptions {
   const flags = operation.u8();
   const text = (flag: number): string | undefined =>
-    (flags & flag) === 0 ? undefined : readBytes(operation, operation.u32()).toString("utf8");
+    (flags & flag) === 0 ? undefined : operation.bytes(operation.u32()).toString("utf8");
   return {
     uncounted: (flags & nackUncounted) !== 0,
     dead: (flags & nackDead) !== 0,

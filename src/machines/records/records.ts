@@ -439,7 +439,7 @@ function finalValue({ buffer, at, end }: OperationReader, isHashed: boolean): Bu
 
 /** Reads the value of a SET's IFEQ. */
 function requiredValue(operation: OperationReader): Buffer {
-  return operation.buffer.subarray(operation.skip(operation.u32()), operation.at);
+  return operation.bytes(operation.u32());
 }
 
 /** Computes the expiry as log time; 0 = never. A time not after the batch expires immediately. */

@@ -55,15 +55,13 @@ export function writeTurn(writer: OperationWriter, turn: Turn): void {
 
 /** The records share the operation's buffer. */
 export function readTurn(operation: OperationReader): Turn {
-  const bytes = (count: number): Buffer =>
-    operation.buffer.subarray(operation.skip(count), operation.at);
   return {
     next: must(turnEnds[operation.u8()]),
     replaces: operation.u8() === 1,
     afterMs: operation.f64(),
     seen: operation.f64(),
-    reason: bytes(operation.u16()).toString(),
-    records: Array.from({ length: operation.u16() }, () => bytes(operation.u32())),
+    reason: operation.bytes(operation.u16()).toString(),
+    records: Array.from({ length: operation.u16() }, () => operation.bytes(operation.u32())),
     stack: operation.buffer.toString("utf8", operation.at, operation.end),
   };
 }

@@ -218,7 +218,7 @@ export function writeStartingSignal(
 export function readStartingSignal(operation: OperationReader, moment: Moment): StartingSignal {
   const name = readRunName(operation);
   const creates = operation.u8() === 1;
-  const start = decodeStart(bytes(operation, operation.buffer.readUInt32LE(operation.at)));
+  const start = decodeStart(operation.bytes(operation.buffer.readUInt32LE(operation.at)));
   return { name, creates, signal: { ...readSignal(operation, moment), start } };
 }
 
@@ -229,7 +229,7 @@ export function writeLateFailure(writer: OperationWriter, failure: LateFailure):
 }
 
 export function readLateFailure(operation: OperationReader): LateFailure {
-  const tag = bytes(operation, operation.u8());
+  const tag = operation.bytes(operation.u8());
   return { tag, number: operation.f64(), error: must(json(operation)) };
 }
 
@@ -267,7 +267,7 @@ export function writeRunTurn(writer: OperationWriter, held: HeldTurn): void {
 
 /** The tag and the records share the operation's buffer. */
 export function readRunTurn(operation: OperationReader): HeldTurn {
-  const tag = bytes(operation, operation.u8());
+  const tag = operation.bytes(operation.u8());
   const number = operation.f64();
   const epoch = operation.f64();
   const seen = operation.f64();
@@ -284,8 +284,8 @@ export function readRunTurn(operation: OperationReader): HeldTurn {
       version: operation.u32(),
       untilMs: operation.f64(),
       used: readList(operation, () => operation.f64()),
-      records: readList(operation, () => bytes(operation, operation.u32())),
-      running: (flags & turnRunning) === 0 ? "" : bytes(operation, operation.u16()).toString(),
+      records: readList(operation, () => operation.bytes(operation.u32())),
+      running: (flags & turnRunning) === 0 ? "" : operation.bytes(operation.u16()).toString(),
       handled: (flags & turnHandled) === 0 ? [] : readList(operation, () => readRunName(operation)),
       output: (flags & turnOutput) === 0 ? undefined : readOutput(operation),
       data: json(operation),
@@ -302,7 +302,7 @@ export function writeReceipt(writer: OperationWriter, receipt: Receipt): void {
 
 export function readReceipt(operation: OperationReader): Receipt {
   return {
-    key: bytes(operation, operation.u8()),
+    key: operation.bytes(operation.u8()),
     slot: operation.u16(),
     action: receiptActions[operation.u8()] ?? "create",
     untilMs: operation.f64(),
@@ -317,10 +317,6 @@ function readList<Item>(operation: OperationReader, read: () => Item): Item[] {
   const items: Item[] = [];
   for (let left = operation.u16(); left > 0; left--) items.push(read());
   return items;
-}
-
-function bytes(operation: OperationReader, count: number): Buffer {
-  return operation.buffer.subarray(operation.skip(count), operation.at);
 }
 
 function text(operation: OperationReader): string {
