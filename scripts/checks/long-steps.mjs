@@ -18,6 +18,11 @@ export const rounds = {
     isAlone: true,
   },
   postgres: { command: "scripts/postgres-rounds.ts --rounds #", size: [2, 20], isAlone: true },
+  deploys: {
+    command: "scripts/deploy-rounds.ts --count 200 --seconds #",
+    size: [1, 20],
+    isAlone: true,
+  },
   soak: {
     command: "scripts/soak.ts --scenarios once --segment-bytes 16MiB --minutes # --seed @",
     size: [3, 10],
@@ -36,7 +41,6 @@ export const rounds = {
   },
   handlers: { command: "scripts/handler-rounds.ts --rounds #", size: [1, 10] },
   attempts: { command: "scripts/attempt-rounds.ts --tasks #", size: [1_000, 10_000] },
-  deploys: { command: "scripts/deploy-rounds.ts --count 200 --seconds #", size: [1, 20] },
   takeovers: { command: "scripts/takeover-rounds.ts --rounds #", size: [30, 100] },
   examples: { command: "scripts/applications.ts --only example" },
   tools: { command: "scripts/applications.ts --only tool" },
