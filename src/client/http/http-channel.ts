@@ -84,7 +84,8 @@ export class HttpChannel implements Channel {
   /** Aborted when the client leaves the current node, whose status is then of no use. */
   #stay = new AbortController();
   readonly #inFlight = new Set<AbortController>();
-  #closed = false;
+  /** While it is closing, streams may still send requests, but no new stream begins. */
+  #state: "open" | "closing" | "closed" = "open";
   readonly #time: LogTime;
   /** When the node was last asked for its time. */
   #asked: ClockReading;
@@ -214,9 +215,10 @@ export class HttpChannel implements Channel {
   }
 
   async close(): Promise<void> {
-    if (this.#closed) return;
+    if (this.#state === "closed") return;
+    this.#state = "closing";
     await Promise.all([...this.#streams].map((stream) => stream.finish()));
-    this.#closed = true;
+    this.#state = "closed";
     for (const controller of this.#inFlight) controller.abort(channelClosed());
   }
 
@@ -244,7 +246,7 @@ export class HttpChannel implements Channel {
   }
 
   #stream<Item>(path: string, sink: SubscriptionSink<Item>, holds = true): HttpStream {
-    if (this.#closed) throw channelClosed();
+    if (this.#state !== "open") throw channelClosed();
     const stream = new HttpStream({
       clock: this.#options.clock,
       open: async (signal) => {
@@ -283,7 +285,7 @@ export class HttpChannel implements Channel {
   }
 
   async #send(sent: HttpExchange, read = jsonOf): Promise<unknown> {
-    if (this.#closed) throw channelClosed();
+    if (this.#state === "closed") throw channelClosed();
     sent.signal?.throwIfAborted();
     const controller = new AbortController();
     const abort = (): void => controller.abort(sent.signal?.reason);

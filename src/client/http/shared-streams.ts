@@ -56,8 +56,8 @@ class Multiplex {
   readonly #over: (connection: Multiplex) => void;
   readonly #abort = new AbortController();
   readonly #streams = new Map<number, Controller>();
-  /** The number of streams requested but not open yet. */
-  #waiting = 0;
+  /** The signals of the streams that are requested, and neither open nor aborted yet. */
+  readonly #waiting = new Set<AbortSignal>();
   #last = 0;
   #isOver = false;
   #beatMs: number;
@@ -80,15 +80,20 @@ class Multiplex {
 
   /** Resolves with `undefined` if streams cannot share a connection to this node. */
   async open(path: string, signal: AbortSignal): Promise<Response | undefined> {
-    this.#waiting++;
+    const stopWaiting = (): void => {
+      offAbort(signal, stopWaiting);
+      this.#waiting.delete(signal);
+      this.#endIfUnused();
+    };
+    this.#waiting.add(signal);
+    onAbort(signal, stopWaiting);
     try {
       const id = await this.#id;
       if (typeof id !== "string") return id.status === 404 ? undefined : id.clone();
       signal.throwIfAborted();
       return await this.#begin(id, path, signal);
     } finally {
-      this.#waiting--;
-      this.#endIfUnused();
+      stopWaiting();
     }
   }
 
@@ -111,7 +116,7 @@ class Multiplex {
       close();
     };
     onAbort(signal, abort);
-    const answer = await this.#parts.fetch(post(`streams/${id}`, { stream: number, path }));
+    const answer = await this.#request(post(`streams/${id}`, { stream: number, path }));
     if (answer.ok) {
       // It was aborted while opening, so its items must go back.
       if (!this.#streams.has(number)) this.#remove(id, number);
@@ -133,7 +138,21 @@ class Multiplex {
    * Closes one stream. If the request is lost, the connection and its streams have ended anyway.
    */
   #remove(id: string, number: number): void {
-    this.#parts.fetch({ method: "DELETE", path: `/v1/streams/${id}/${number}` }).catch(() => {});
+    this.#request({ method: "DELETE", path: `/v1/streams/${id}/${number}` }).catch(() => {});
+  }
+
+  /** Sends a request about the connection, and stops waiting for its response when that closes. */
+  async #request(sent: HttpExchange): Promise<Response> {
+    const { signal } = this.#abort;
+    const controller = new AbortController();
+    const abort = (): void => controller.abort();
+    signal.throwIfAborted();
+    onAbort(signal, abort);
+    try {
+      return await this.#parts.fetch({ ...sent, signal: controller.signal });
+    } finally {
+      offAbort(signal, abort);
+    }
   }
 
   async #run(opened: (id: string | Response) => void): Promise<void> {
@@ -174,7 +193,7 @@ class Multiplex {
   }
 
   #endIfUnused(): boolean {
-    if (this.#streams.size > 0 || this.#waiting > 0) return false;
+    if (this.#streams.size > 0 || this.#waiting.size > 0) return false;
     this.#over(this);
     this.#abort.abort();
     return true;
@@ -185,6 +204,7 @@ class Multiplex {
     this.#over(this);
     for (const controller of this.#streams.values()) controller.error(error);
     this.#streams.clear();
+    this.#endIfUnused();
     return error;
   }
 }

@@ -145,7 +145,7 @@ export class RunDelivery {
       });
       this.#steps.abortAll(error);
       while (this.#steps.running.size > 0)
-        if (this.#steps.takeEnded() === undefined) await this.#waitForChange(Infinity);
+        if (this.#steps.takeEnded() === undefined) await this.#notified();
     }
   }
 
@@ -371,10 +371,14 @@ export class RunDelivery {
     const checkMs = this.#hasUnnamedSteps ? limits.stepReportMs : limits.runCheckMs;
     const delayMs = Math.min(Math.max(1, deadlineMs - this.#turns.nowMs), checkMs);
     const timer = this.#host.keeper.caller.clock.after(delayMs, this.#askNode);
-    await new Promise<void>((resolve) => {
+    await this.#notified();
+    timer.cancel();
+  }
+
+  #notified(): Promise<void> {
+    return new Promise((resolve) => {
       this.#wake = resolve;
     });
-    timer.cancel();
   }
 
   readonly #notify = (): void => {
