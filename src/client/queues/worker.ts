@@ -151,6 +151,8 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
       this.#reportFailure(error, task);
     } finally {
       attempt.end();
+      // If the handler's atomic group fails later, nobody settles the task. Its lease must expire.
+      held.kept = false;
       this.#activeCount--;
       this.#fill();
       this.#feed.handlersChanged();

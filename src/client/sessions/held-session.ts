@@ -53,6 +53,8 @@ export class HeldSession implements SessionHandle {
   after: Loss | undefined;
   /** True if the session reached its repeat limit or was marked dead. */
   isDead = false;
+  /** True once its handler has ended. See {@link SessionKeeper.abandon}. */
+  isAbandoned = false;
   /** The signals known to have arrived during this delivery. */
   readonly signals: WaitingSignal[] = [];
   onSignal: ((signal: WaitingSignal) => void) | undefined;
@@ -269,9 +271,17 @@ export class SessionKeeper {
     }
   }
 
+  /**
+   * The session's handler has ended, but its last write may be in flight, as after a timeout. If
+   * that fails, nobody repeats it. So the heartbeats stop, and the silence timeout expires.
+   */
+  abandon(held: HeldSession): void {
+    held.isAbandoned = true;
+    this.#untrack(held);
+  }
+
   lose(held: HeldSession, error: Error): void {
-    this.#held.delete(held);
-    this.#touched.delete(held);
+    this.#untrack(held);
     if (held.fate !== "lost") held.lose(error);
   }
 
@@ -294,8 +304,7 @@ export class SessionKeeper {
   /** The session is deleted or stored, by this keeper or by an atomic group. */
   end(held: HeldSession, fate: "deleted" | "stored"): void {
     held.fate = fate;
-    this.#held.delete(held);
-    this.#touched.delete(held);
+    this.#untrack(held);
   }
 
   /** Repeats a handler's write while the node is full. The session keeps its heartbeats. */
@@ -315,7 +324,13 @@ export class SessionKeeper {
     return this.caller.whileFull(attempt, onFull, options);
   }
 
+  #untrack(held: HeldSession): void {
+    this.#held.delete(held);
+    this.#touched.delete(held);
+  }
+
   #track(held: HeldSession): void {
+    if (held.isAbandoned) return;
     this.#held.add(held);
     if (held.touchEveryMs !== undefined) this.#touched.add(held);
     this.#scheduleHeartbeats();

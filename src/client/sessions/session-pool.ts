@@ -109,6 +109,7 @@ export abstract class SessionPool<Subject> extends HandlerPool<Subject> {
     const subscriptions = [from];
     this.#held.set(held, subscriptions);
     void this.inContext(() => this.handle(held, delivered)).finally(() => {
+      this.#parts.keeper.abandon(held);
       this.#held.delete(held);
       for (const subscription of subscriptions) subscription.giveBack(1);
       this.maybeFinish();
