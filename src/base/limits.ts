@@ -380,6 +380,8 @@ export const limits = {
   clientTimeoutMs: 30_000,
   /** Timeout of one attempt to connect to a node. */
   clientConnectMaxMs: 5_000,
+  /** How long a client tries one address alone. Enough for a TLS handshake with another region. */
+  clientHeadStartMs: 500,
   /** A client pings a node that is silent this long, and disconnects after twice as long. */
   clientSilenceMs: 5_000,
 

@@ -2,10 +2,8 @@
  * Tries the addresses of a cluster in their order of preference. A machine that is off drops
  * packets instead of refusing them, so no attempt holds back the next one for its whole timeout.
  */
+import { limits } from "../base/limits.ts";
 import { afterSilence, type Clock } from "../base/time/clock.ts";
-
-/** How long an address is tried alone. Enough for a TLS handshake with another region. */
-export const headStartMs = 500;
 
 /**
  * Begins each attempt when the one before has ended, or has had its head start. Aborting `signal`
@@ -22,7 +20,7 @@ export async function tryInOrder<Result>(
     const tried = attempt(address);
     attempts.push(tried);
     await new Promise<void>((next) => {
-      const timer = afterSilence(clock, headStartMs, next);
+      const timer = afterSilence(clock, limits.clientHeadStartMs, next);
       void tried.then(() => {
         timer.cancel();
         next();

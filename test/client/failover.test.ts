@@ -10,7 +10,6 @@ import { connect } from "../../src/embedded/connect.ts";
 import { HttpChannel } from "../../src/client/http/http-channel.ts";
 import { HttpFailover } from "../../src/client/http/http-failover.ts";
 import { KnownNodes } from "../../src/client/known-nodes.ts";
-import { headStartMs } from "../../src/client/node-search.ts";
 import { RespChannel } from "../../src/client/resp/resp-channel.ts";
 import { Truba } from "../../src/client/truba.ts";
 import { open } from "../../src/embedded/open.ts";
@@ -48,7 +47,7 @@ function httpClient(
         signal?.addEventListener("abort", () => reject(new Error("aborted")));
         if (state === "dead") reject(new TypeError("fetch failed"));
         else if (state !== "silent")
-          clock.after(state === "slow" ? 1.5 * headStartMs : 0, () =>
+          clock.after(state === "slow" ? 1.5 * limits.clientHeadStartMs : 0, () =>
             resolve(Response.json(status)),
           );
       }),

@@ -45,7 +45,6 @@ import {
 } from "./http-wire.ts";
 import { nodeLocalErrors } from "../known-nodes.ts";
 import { type ClockReading, LogTime } from "../log-time.ts";
-import { headStartMs } from "../node-search.ts";
 import { SharedStreams } from "./shared-streams.ts";
 
 export interface HttpChannelOptions {
@@ -195,7 +194,9 @@ export class HttpChannel implements Channel {
   /** Like {@link ready}, for a new client: if the node is slow, it asks the others too. */
   reach(untilMs?: number): Promise<void> {
     const { url } = this.#failover;
-    const timer = afterSilence(this.#options.clock, headStartMs, () => this.#failover.failed(url));
+    const timer = afterSilence(this.#options.clock, limits.clientHeadStartMs, () =>
+      this.#failover.failed(url),
+    );
     return this.ready(untilMs).finally(() => timer.cancel());
   }
 
