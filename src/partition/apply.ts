@@ -154,9 +154,13 @@ export class BatchApplier {
 
   #end(reader: OperationReader): Outcome {
     this.#moment.number++;
-    const node = reader.f64();
-    const hasEnded = this.#writers.end({ node, number: reader.f64(), sequence: reader.f64() });
-    const isDead = hasEnded && reader.code === operationCodes.ended;
+    const [node, number, sequence] = [reader.f64(), reader.f64(), reader.f64()];
+    const untilMs = reader.at < reader.end ? reader.f64() : Infinity;
+    // A leader that was cut off resends its declaration whenever it returns. A writer's sequence
+    // shows whether the node has come back since, but a gateway has no writer.
+    const isStale = this.#writers.nodeOf(number) === undefined && this.#moment.timestamp > untilMs;
+    const hasEnded = this.#writers.end({ node, number, sequence });
+    const isDead = hasEnded && !isStale && reader.code === operationCodes.ended;
     return isDead ? this.#stack.releaseNode(node, this.#moment) : { kind: "count", count: 0 };
   }
 }

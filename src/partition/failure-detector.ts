@@ -40,6 +40,11 @@ export class FailureDetector {
     this.#own = own;
   }
 
+  /** How long a result of {@link tick} stays valid: half the timeout. */
+  get validMs(): number {
+    return (this.#watch.deadAfterTicks * 1_000) / 2;
+  }
+
   /**
    * Called every second. Returns the writers that timed out. A writer that stays silent is returned
    * again after each further timeout.

@@ -71,12 +71,21 @@ export class Leadership implements OutcomeSink {
 
   /** Called every second. Returns the operations for dead nodes and overdue reservations. */
   tick(living: readonly WriterProgress[]): OwnOperation[] {
-    const { silence, stack, partition } = this.#parts;
+    const { stack, partition } = this.#parts;
     this.#wall.tick();
-    const dead = silence?.tick(living, stack.holdingNodes()) ?? [];
     // Nobody can reclaim while the log accepts no writes, so that time does not count.
     const overdue = partition.mayPropose ? this.#reservations.tick(stack.reservations()) : [];
-    return [...dead.map(ended), ...overdue];
+    return [...this.#declareDead(living), ...overdue];
+  }
+
+  #declareDead(living: readonly WriterProgress[]): OwnOperation[] {
+    const { silence, stack, logClock } = this.#parts;
+    if (silence === undefined) return [];
+    return silence
+      .tick(living, stack.holdingNodes())
+      .map((writer) =>
+        ended(writer, stack.level.current >= 3 ? logClock.now() + silence.validMs : undefined),
+      );
   }
 
   /** Stops proposing, because this term of leadership is over. */

@@ -123,9 +123,10 @@ export function restarted(node: number, run: number): OwnOperation {
 
 /**
  * Declares a node dead, and releases its clients' tasks and sessions. Body: f64 node, f64 number of
- * its writer, f64 sequence of its last seen batch.
+ * its writer, f64 sequence of its last seen batch. From feature level 3 an f64 may follow: the log
+ * time at which the declaration expires, unless that writer still exists.
  */
-export function ended({ node, number, sequence }: WriterProgress): OwnOperation {
+export function ended({ node, number, sequence }: WriterProgress, untilMs?: number): OwnOperation {
   return {
     code: operationCodes.ended,
     rows: () => limits.sweepMaxRows,
@@ -133,6 +134,7 @@ export function ended({ node, number, sequence }: WriterProgress): OwnOperation 
       writer.f64(node);
       writer.f64(number);
       writer.f64(sequence);
+      if (untilMs !== undefined) writer.f64(untilMs);
     },
   };
 }

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
+import { levelOperation } from "../../src/machines/members/level.ts";
 import type { Outcome } from "../../src/machines/outcome.ts";
 import { detached } from "../../src/machines/owner.ts";
 import { queueOperation } from "../../src/machines/queues/queue-operation.ts";
@@ -12,13 +13,15 @@ import { PartitionWorld } from "./partition-world.ts";
 
 const queue = "default";
 const deadAfterTicks = 10;
+/** A node without a replica. Node 1 writes for it. */
+const gateway = 9;
 
 class Nodes {
   readonly clock = new SimulatedClock();
   readonly worlds: PartitionWorld<CommonLog>[] = [];
   readonly #silent = new Set<number>();
 
-  static async open(count: number): Promise<Nodes> {
+  static async open(count: number, level = 1): Promise<Nodes> {
     const nodes = new Nodes();
     const store = new CommonStore(nodes.clock, new SeededRandom(1));
     const watch = { heard: (node: number) => !nodes.#silent.has(node), deadAfterTicks };
@@ -26,16 +29,17 @@ class Nodes {
       const log = new CommonLog(store);
       nodes.worlds.push(await PartitionWorld.over(log, nodes.clock, node * 100, node, watch));
     }
+    if (level > 1) nodes.world(1).partition.propose(levelOperation(level));
     await nodes.clock.advanceSettled(2_000);
     return nodes;
   }
 
   world(node: number): PartitionWorld<CommonLog> {
-    return must(this.worlds[node - 1]);
+    return must(this.worlds[node === gateway ? 0 : node - 1]);
   }
 
   cut(node: number, isCut = true): void {
-    this.world(node).log.isCut = isCut;
+    if (node !== gateway) this.world(node).log.isCut = isCut;
     if (isCut) this.#silent.add(node);
     else this.#silent.delete(node);
   }
@@ -110,4 +114,24 @@ suite("silent nodes (P4)", () => {
     const states = nodes.worlds.map(({ partition }) => `${partition.position} ${partition.digest}`);
     assert.equal(new Set(states).size, 1, states.join());
   });
+
+  for (const [level, effect] of [
+    [2, "releases"],
+    [3, "spares"],
+  ] as const)
+    test(`at level ${level}, a late declaration of a gateway's death ${effect} its new leases`, async () => {
+      const nodes = await Nodes.open(2, level);
+      await nodes.push(1);
+      await nodes.pop(gateway);
+      nodes.cut(gateway);
+      nodes.cut(2);
+      await nodes.clock.advanceSettled((deadAfterTicks + 1) * 1_000);
+      nodes.cut(gateway, false);
+      assert.equal((await nodes.pop(gateway)).length, 1);
+      await nodes.clock.advanceSettled(deadAfterTicks * 1_000);
+      nodes.cut(2, false);
+      await nodes.clock.advanceSettled(3_000);
+      await nodes.push(2);
+      assert.equal((await nodes.pop(1)).length + (await nodes.pop(1)).length, level === 3 ? 1 : 2);
+    });
 });
