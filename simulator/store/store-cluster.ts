@@ -44,6 +44,8 @@ export class StoreCluster implements ClusterPort, StoreWorld {
   /** The ends of the logs in each dump that will be restored. A read may miss later entries. */
   readonly #dumps = new Set<readonly number[]>();
   #violation: SimulationError | undefined;
+  /** The pauses and cuts that have not ended. They may outlast {@link heal}. */
+  activeFaultsCount = 0;
   #isHealed = false;
 
   constructor(parts: Pick<StoreWorld, "time" | "random" | "trace" | "swarm">) {
@@ -199,12 +201,19 @@ export class StoreCluster implements ClusterPort, StoreWorld {
     const forMs = pick(random, [200, 2_000, 6_000]);
     const offBy = (maxMs: number): number => randomBelow(random, 2 * maxMs) - maxMs;
     this.trace.say("fault", -1, `${fault}, h${host.number}, ${forMs} ms`);
+    const endLater = (end: () => void): void => {
+      this.activeFaultsCount++;
+      time.after(forMs, () => {
+        this.activeFaultsCount--;
+        end();
+      });
+    };
     if (fault === "pause") {
       clock.pause();
-      time.after(forMs, () => clock.resume());
+      endLater(() => clock.resume());
     } else if (fault === "cut") {
       store.isCut = true;
-      time.after(forMs, () => (store.isCut = false));
+      endLater(() => (store.isCut = false));
     } else if (fault === "failover") database.failOver();
     else if (fault === "restore") this.#restoreAfter(forMs);
     else if (fault === "redeploy") host.redeploy();

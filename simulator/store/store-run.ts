@@ -78,6 +78,7 @@ async function play(
   await cluster.pass(cluster.swarm.safetyMs);
   cluster.heal();
   inbox.drain();
+  await until(cluster, "the last pause or cut has ended", () => cluster.activeFaultsCount === 0);
   await until(cluster, "all nodes serve the database's log", () => allServe(cluster));
   const nodes = () => cluster.machines.flatMap(({ node }) => node ?? []);
   const world = { nodes, pass: (ms: number) => cluster.pass(ms) };

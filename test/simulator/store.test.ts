@@ -66,6 +66,10 @@ suite("nodes on a simulated database", () => {
     assert.ok(pushes > 0);
   });
 
+  test("the final checks wait for the end of a cut that its node has not yet noticed", async () => {
+    assert.equal((await runStoreSeed(1_798_757_234)).violation, undefined);
+  });
+
   test("a task that dies again in the dead-letter queue is not counted in two queues", async () => {
     assert.equal((await runStoreSeed(127)).violation, undefined);
   });
