@@ -8,8 +8,9 @@
  *   npm run test:long -- --only crash --full       the full counts of rounds and seeds, no budget
  *   npm run test:long -- --seed 1766102400         the seeds of an earlier run
  *
- * Rounds and planted bugs have a fixed size. Suites start until 73 % of the budget is spent, and
- * the simulations share the rest. A step that still runs at 108 % is stopped, and has failed.
+ * Rounds and planted bugs have a fixed size. Suites start until 73 % of the budget is spent, but
+ * get at least a third of the time that the rounds have left. The simulations share the rest. A
+ * step that still runs at 108 % is stopped, and has failed.
  */
 import "./node-version.mjs";
 
@@ -53,6 +54,8 @@ const report = new Report({
   rewrite: (detail) => bundles.withSourcePositions(detail),
 });
 let lateCount = 0;
+/** @type {number | undefined} Set when the first suite is due. */
+let suitesEndMinutes;
 const alone = roundJobs({ isAlone: true });
 const others = [...roundJobs({ isAlone: false }), ...(await testJobs()), ...(await seedJobs())];
 await onLanes(alone, 1);
@@ -82,15 +85,16 @@ async function testJobs() {
   const chosen = chosenOf(suites);
   if (chosen.length === 0) return [];
   const run = { ...(await bundleSuites(bundles)), ...limits };
-  return chosen.flatMap(([name, { files, variables, size }]) => {
+  const jobsOfSteps = chosen.map(([name, { files, variables, size }]) => {
     const variant = { name, variables: filledIn(variables, size) };
     /** @param {readonly string[]} some */
     const jobsOf = (some) => rotated(suiteJobs(report, run, some, variant));
     return interleaved([
       jobsOf(files.filter(isProcessSuite)),
       jobsOf(files.filter((file) => !isProcessSuite(file))),
-    ]).map(unlessLate);
+    ]);
   });
+  return interleaved(jobsOfSteps).map(unlessLate);
 }
 
 /**
@@ -99,7 +103,9 @@ async function testJobs() {
  */
 function unlessLate(job) {
   return async (lane) => {
-    if (isFull || spentMinutes() < minutes * suitesEnd) await job(lane);
+    const spent = spentMinutes();
+    suitesEndMinutes ??= Math.max(minutes * suitesEnd, spent + (minutes - spent) / 3);
+    if (isFull || spent < suitesEndMinutes) await job(lane);
     else lateCount++;
   };
 }
