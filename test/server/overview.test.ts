@@ -33,6 +33,7 @@ async function openWorld() {
   return {
     clock,
     context,
+    host: tested.host,
     call,
     search,
     pass: (ms: number) => clock.drive(delay(clock, ms)),
@@ -202,7 +203,7 @@ suite("the recorded activity", () => {
     await world.pass(intervalMs);
     recorder.stop();
     assert.deepEqual(recorder.since(0).tasks.backlog, [4]);
-    assert.match(await metricsText(world.context.node), /^truba_dead_letters 2$/m);
+    assert.match(await metricsText(world.host), /^truba_dead_letters 2$/m);
   });
 
   test("activity recording starts when the HTTP port opens and keeps one hour", async () => {
