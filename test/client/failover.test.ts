@@ -197,6 +197,9 @@ suite("failover over HTTP", () => {
     await using db = await connectHttp(urls.join(), {
       timeout: "2s",
       async fetch(address, init) {
+        // The node stays lost. Otherwise a retry that times out would lead the client back to it.
+        if (patched[0]?.startsWith(`${new URL(address).origin}/`))
+          throw new TypeError("Failed to fetch");
         const response = await fetch(address, init);
         const isPatch = init.method === "PATCH" && !address.includes("dry-run");
         if (isPatch && patched.push(address) === 1) throw new TypeError("Failed to fetch");
