@@ -17,7 +17,7 @@ import { assert, must } from "../base/assert.ts";
 const slotsMinBits = 4;
 /** A full part of this size (log2) is split, which bounds the rows that one insertion moves. */
 const partDefaultBits = 12;
-/** The largest part size (log2), reached only if the directory is at its limit. */
+/** The largest part size (log2), reached only if no split can separate the part's rows. */
 const slotsMaxBits = 16;
 const directoryMaxBits = 16;
 /** Two minimum-size parts are joined if together they hold at most this many rows. */
@@ -40,6 +40,19 @@ class Part {
     this.depth = depth;
     this.bits = bits;
     this.slots = new Uint32Array(2 ** bits * 2);
+  }
+
+  get isFull(): boolean {
+    return (this.count + 1) * 10 > 7 << this.bits;
+  }
+
+  /** Whether some row differs from `hash` in the bits that the directory can use. */
+  isSeparableFrom(hash: number): boolean {
+    const { slots } = this;
+    for (let at = 0; at < slots.length; at += 2)
+      if (slots[at + 1] !== 0 && Math.clz32((slots[at] as number) ^ hash) < directoryMaxBits)
+        return true;
+    return false;
   }
 
   home(hash: number): number {
@@ -136,7 +149,7 @@ export class RowIndex {
   insert(hash: number, address: number): void {
     let part = this.#parts[this.#indexOf(hash)] as Part;
     // A split may leave all rows in one half, for example if they arrive in the order of a scan.
-    while (this.#isFull(part)) {
+    while (part.isFull) {
       this.#grow(part, hash);
       part = this.#parts[this.#indexOf(hash)] as Part;
     }
@@ -202,16 +215,11 @@ export class RowIndex {
     return (hash >>> 1) >>> (31 - this.#depth);
   }
 
-  #isFull({ count, bits, depth }: Part): boolean {
-    const usableBits = depth < directoryMaxBits ? Math.min(bits, this.#partBits) : bits;
-    return (count + 1) * 10 > 7 << usableBits;
-  }
-
   #grow(part: Part, hash: number): void {
     if (part.bits < this.#partBits) this.#resize(part, part.bits + 1);
-    else if (part.depth < directoryMaxBits) this.#split(part, hash);
+    else if (part.isSeparableFrom(hash)) this.#split(part, hash);
     else {
-      if (part.count * 2 ** part.depth > skewMaxFactor * this.#count) this.isFlooded = true;
+      if (part.count * 2 ** directoryMaxBits > skewMaxFactor * this.#count) this.isFlooded = true;
       this.#resize(part, part.bits + 1);
     }
   }
@@ -233,9 +241,9 @@ export class RowIndex {
     const shift = 31 - part.depth;
     let ones = 0;
     part.each((each) => (ones += (each >>> shift) & 1));
-    // Leave space in both halves for the row that is about to be inserted.
-    const low = new Part(part.depth + 1, bitsFor(part.count - ones + 1));
-    const high = new Part(part.depth + 1, bitsFor(ones + 1));
+    // Leave space for the row that is about to be inserted. A half with all the rows stays full.
+    const low = new Part(part.depth + 1, Math.min(part.bits, bitsFor(part.count - ones + 1)));
+    const high = new Part(part.depth + 1, Math.min(part.bits, bitsFor(ones + 1)));
     part.each((each, address) => (((each >>> shift) & 1) === 0 ? low : high).place(each, address));
     this.#memoryBytes += low.slots.byteLength + high.slots.byteLength - part.slots.byteLength;
     const half = 2 ** (this.#depth - low.depth);

@@ -54,7 +54,7 @@ class Pair {
     return draws.pick([...this.model.keys()]);
   }
 
-  check(clustersCount = 1): void {
+  check(): void {
     const { index, model } = this;
     assert.equal(index.count, model.size);
     for (const [address, hash] of model)
@@ -65,13 +65,10 @@ class Pair {
       met.sort((a, b) => a - b),
       [...model.keys()].sort((a, b) => a - b),
     );
-    // The index is 1/8 to 7/10 full, plus one minimal part per bit that each cluster shares.
+    // The index is 1/8 to 7/10 full, plus one minimal part per bit that clustered hashes share.
     const slots = index.memoryBytes / 8;
     assert.ok(model.size <= slots * 0.7, `${model.size} rows in ${slots} slots`);
-    assert.ok(
-      slots <= 8 * model.size + clustersCount * 17 * 16,
-      `${model.size} rows in ${slots} slots`,
-    );
+    assert.ok(slots <= 8 * model.size + 17 * 16, `${model.size} rows in ${slots} slots`);
   }
 }
 
@@ -83,8 +80,6 @@ const crowds: readonly ((draws: Draws) => number)[] = [
   (draws) => (draws.below(16) << 28) >>> 0,
   (draws) => (draws.oneIn(2) ? 0xf000_0000 : 0) + draws.below(2 ** 28),
 ];
-/** For each of {@link crowds}: the most clusters of hashes that no split can separate. */
-const clustersCounts = [1, 2, 1, 16, 1];
 
 function drawHash(draws: Draws, crowd: number): number {
   return must(crowds[crowd])(draws);
@@ -137,6 +132,13 @@ suite("row index", () => {
     pair.check();
   });
 
+  test("equal hashes enlarge their part, and leave no empty parts behind", () => {
+    const pair = new Pair(4);
+    for (let row = 0; row < 20; row++) for (const hash of [0, 0xffff_ffff]) pair.insert(hash);
+    pair.check();
+    assert.equal(pair.index.memoryBytes, 2 * 32 * 8);
+  });
+
   test("an insertion or removal resizes at most one part, however large the index", () => {
     const index = new RowIndex();
     const rows = 200_000;
@@ -167,9 +169,9 @@ suite("row index", () => {
         if (insert || pair.model.size === 0) pair.insert(drawHash(draws, crowd));
         else if (draws.oneIn(5)) pair.replace(pair.anyAddress(draws));
         else pair.remove(pair.anyAddress(draws));
-        if (step % 10 === 0) pair.check(clustersCounts[crowd]);
+        if (step % 10 === 0) pair.check();
       }
-      pair.check(clustersCounts[crowd]);
+      pair.check();
     });
   });
 
