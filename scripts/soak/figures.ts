@@ -9,8 +9,6 @@ export interface Figure {
    * 10 %. A figure without a unit rises by design, and is only drawn.
    */
   readonly unit?: number | "segment";
-  /** A peak counts only if two samples in a row reach it. */
-  readonly mustLast?: true;
 }
 
 const mebibyte = 2 ** 20;
@@ -28,8 +26,7 @@ const table = {
   external: { title: "buffers after GC", isBytes: true, unit: "segment" },
   live: { title: "live rows", isBytes: true, unit: 4 * mebibyte },
   rows: { title: "rows", unit: 64 },
-  // A merge opens all its checkpoint files for a moment, which a sample hits only by chance.
-  descriptors: { title: "descriptors", unit: 8, mustLast: true },
+  descriptors: { title: "descriptors", unit: 8 },
   timers: { title: "timers", unit: 32 },
   lines: { title: "other lines logged", unit: 2 },
   // One stall of a busy machine moves all four leaders away, and often back.

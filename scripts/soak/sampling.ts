@@ -1,6 +1,8 @@
 /** Reads the figures of a running process from /proc, its directory, its metrics and its probe. */
-import { existsSync, readFileSync, readdirSync, statSync } from "node:fs";
+import { existsSync, readFileSync, readdirSync, readlinkSync, statSync } from "node:fs";
 import { basename, join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { runIdOf } from "../../src/state/run-format.ts";
 import { eventually } from "../../test/processes/fixtures/eventually.ts";
 import type { Values } from "./figures.ts";
 
@@ -24,7 +26,7 @@ const rowMetrics = [
 export async function sampleOf({ process: child, node }: Subject): Promise<Values> {
   const own = {
     resident: 1_024 * fieldOf(child.pid, "status", "VmRSS"),
-    descriptors: readdirSync(`/proc/${child.pid}/fd`).length,
+    descriptors: await descriptorsOf(child.pid),
   };
   if (node === undefined) return own;
   const metrics = await node.metrics();
@@ -37,6 +39,18 @@ export async function sampleOf({ process: child, node }: Subject): Promise<Value
     rounds: sumOf(metrics, ["truba_checkpoint_rounds_total"]),
     written: sumOf(metrics, ["truba_log_written_bytes_total"]),
   };
+}
+
+/**
+ * Counts all descriptors at a moment when no checkpoint file is open. A merge opens many at once,
+ * which a sample would hit only by chance. Files that are still open after `waitMaxMs` do count.
+ */
+export async function descriptorsOf(pid: number, waitMaxMs = 3_000): Promise<number> {
+  for (const endMs = performance.now() + waitMaxMs; ; await sleep(20)) {
+    const names = openFileNames(pid);
+    const isBetweenMerges = names.every((name) => runIdOf(name) === undefined);
+    if (isBetweenMerges || performance.now() >= endMs) return names.length;
+  }
 }
 
 /** Costs the process a full garbage collection. */
@@ -81,6 +95,18 @@ export function cpuMsOf(pid: number): number {
 
 export function diskWritesOf(pid: number): number {
   return fieldOf(pid, "io", "write_bytes");
+}
+
+function openFileNames(pid: number): string[] {
+  return readdirSync(`/proc/${pid}/fd`).flatMap((descriptor) => {
+    try {
+      return basename(readlinkSync(`/proc/${pid}/fd/${descriptor}`));
+    } catch (error) {
+      // The descriptor was closed after the listing.
+      if ((error as NodeJS.ErrnoException).code === "ENOENT") return [];
+      throw error;
+    }
+  });
 }
 
 function fieldOf(pid: number, file: string, field: string): number {

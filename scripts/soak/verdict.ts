@@ -60,16 +60,13 @@ export function judgeGrowth(
 ): Fault[] {
   return figureNames.flatMap((figure): Fault[] => {
     if (samples.every(({ values }) => values[figure] === undefined)) return [];
-    const { title, unit, mustLast } = figures[figure];
+    const { title, unit } = figures[figure];
     const fault = (text: string): Fault[] => [{ figure, text: `${name}: ${title}: ${text}` }];
     const [middle, last] = [1, 2].map((third) => {
       const within = samples
         .filter(({ ms }) => Math.floor((3 * ms) / loadMs) === third)
         .flatMap(({ values }) => values[figure] ?? []);
-      const counted = mustLast
-        ? within.slice(1).map((_, at) => Math.min(...within.slice(at, at + 2)))
-        : within;
-      return counted.length === 0 ? undefined : Math.max(...counted);
+      return within.length === 0 ? undefined : Math.max(...within);
     });
     if (middle === undefined || last === undefined) return fault("a third has no sample");
     const text = (value: number): string => figureText(figure, value);

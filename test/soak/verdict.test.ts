@@ -35,13 +35,6 @@ describe("the soak's verdict", () => {
     assert.equal(faultsOf("descriptors", [900, 900, 30, 30, 50, 50]).length, 1);
   });
 
-  it("lets the descriptors of a merge neither look like a leak nor hide one", () => {
-    assert.deepEqual(faultsOf("descriptors", [44, 44, 44, 44, 58, 44]), []);
-    assert.deepEqual(faultsOf("descriptors", [44, 44, 58, 44, 57, 58]), [
-      "n1: descriptors: the peak grew from 44 to 57; 56 allowed",
-    ]);
-  });
-
   it("accepts a sawtooth, and rejects a log that is never freed", () => {
     assert.deepEqual(faultsOf("segments", [1, 3, 1, 2, 3, 1]), []);
     assert.equal(faultsOf("segments", [1, 2, 3, 4, 5, 6]).length, 1);
