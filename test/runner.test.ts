@@ -64,7 +64,7 @@ suite("the runner", () => {
     assert.match(text, /first cause[^]*SyntaxError[^]*second cause[^]*seed 7/);
     assert.match(
       text,
-      /FAILED a\n {2}✖ one\n {2}run a\n[^]*run b\n[^]*run d\n\n3 of 4 checks failed/,
+      /FAILED a\n {2}✖ one\n {6}Error: first cause\n {2}run a\n[^]*run b\n[^]*run d\n\n3 of 4 checks failed/,
     );
   });
 

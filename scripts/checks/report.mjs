@@ -92,7 +92,7 @@ export class Report {
     this.#print(`\n${skips.text}`);
     for (const { title, failures, again } of failed) {
       this.#print(`\nFAILED ${title}`);
-      for (const { what } of failures) this.#print(`  ✖ ${what}`);
+      for (const { what, detail } of failures) this.#print(`  ✖ ${what}${beginningOf(detail)}`);
       this.#print(`  ${again}`);
     }
     const verdict = failed.length === 0 ? "All" : `${failed.length} of`;
@@ -106,4 +106,21 @@ export class Report {
     const seconds = Math.round((performance.now() - this.#startedMs) / 1_000);
     return `${Math.floor(seconds / 60)}:${String(seconds % 60).padStart(2, "0")}`.padStart(5);
   }
+}
+
+/**
+ * The summary repeats the beginning of a failure, since a CI log may keep only its last lines.
+ * @param {string} detail
+ */
+function beginningOf(detail) {
+  const lines = detail.split("\n").filter((line) => !/^[+-]?\s*(at |$)/.test(line));
+  // The process's own output comes before the error.
+  const first = Math.max(
+    0,
+    lines.findIndex((line) => /^\w*Error\b/.test(line)),
+  );
+  return lines
+    .slice(first, first + 6)
+    .map((line) => `\n      ${line.slice(0, 200)}`)
+    .join("");
 }
