@@ -4,9 +4,11 @@ import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { levelOperation } from "../../src/machines/members/level.ts";
+import { OperationWriter } from "../../src/machines/operation.ts";
 import type { Outcome } from "../../src/machines/outcome.ts";
 import { detached } from "../../src/machines/owner.ts";
 import { queueOperation } from "../../src/machines/queues/queue-operation.ts";
+import { ended } from "../../src/partition/own-operations.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { CommonLog, CommonStore } from "./common-log.ts";
 import { PartitionWorld } from "./partition-world.ts";
@@ -134,4 +136,15 @@ suite("silent nodes (P4)", () => {
       await nodes.push(2);
       assert.equal((await nodes.pop(1)).length + (await nodes.pop(1)).length, level === 3 ? 1 : 2);
     });
+
+  test("a declaration with an expiry keeps the bytes of feature level 3", () => {
+    const writer = new OperationWriter();
+    ended({ node: 9, number: 2, sequence: 5 }, 1_800_000_000_000).encode(writer);
+    assert.deepEqual(writer.take().toString("hex").match(/.{16}/g), [
+      "0000000000002240",
+      "0000000000000040",
+      "0000000000001440",
+      "000000c585317a42",
+    ]);
+  });
 });
