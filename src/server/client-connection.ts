@@ -104,6 +104,9 @@ export abstract class ClientConnection implements Reader, ListedClient {
   /** Called after a flush that leaves the connection open, even if some output is unread. */
   protected flushed(): void {}
 
+  /** May write the last output of a drained node. Every request that was executed has its reply. */
+  protected announceClose(): void {}
+
   /** Bytes held by incomplete requests. */
   get heldBytes(): number {
     return this.decoder.heldBytes;
@@ -327,9 +330,6 @@ export abstract class ClientConnection implements Reader, ListedClient {
     this.#answered(this);
   }
 
-  /** Called before a drained node closes the connection; no further request will be executed. */
-  announceClose(): void {}
-
   /** Sends the buffered replies. */
   flush(): void {
     this.#marked = false;
@@ -387,6 +387,10 @@ export abstract class ClientConnection implements Reader, ListedClient {
   #end(): void {
     if (this.#ended) return;
     this.#ended = true;
+    if (this.context.isStopping && this.context.node.condition === "draining") {
+      this.announceClose();
+      this.reply.flushTo(this.#connection);
+    }
     this.#connection.end();
     this.arrivingSinceMs = this.context.clock.monotonicMs();
   }

@@ -2,7 +2,7 @@
  * The client port: accepts connections, detects their protocol from the first bytes, and flushes
  * replies at the end of each turn.
  */
-import { type Clock, type Timer, delay, processStallMs } from "../base/time/clock.ts";
+import { type Clock, type Timer, delayInTicks, processStallMs } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
 import {
   type Address,
@@ -44,7 +44,7 @@ interface AcceptedSocket {
 
 const sweepEveryMs = 5_000;
 
-/** How long clients have at shutdown to read their last replies and close. */
+/** How long a shutdown waits for the last replies, and then for clients to read them and close. */
 const lastAnswersMs = 1_000;
 
 /**
@@ -111,16 +111,26 @@ export class ClientPort {
   async stop(): Promise<void> {
     this.#context.isStopping = true;
     this.#flush();
-    for (const { client, connection } of this.#sockets) {
-      if (this.#context.node.condition === "draining") client?.announceClose();
-      connection.end();
-    }
-    const { clock } = this.#context;
-    const deadline = clock.monotonicMs() + lastAnswersMs;
-    while (this.#sockets.size > 0 && clock.monotonicMs() < deadline) await delay(clock, 5);
+    if (this.#context.node.condition === "draining") await this.#closeClients();
+    for (const { connection } of this.#sockets) connection.end();
+    await delayInTicks(this.#context.clock, lastAnswersMs, () => this.#sockets.size > 0);
     for (const { connection } of [...this.#sockets, ...this.#surplus]) connection.destroy();
     for (const connection of this.#refused) connection.destroy();
     this.#unsubscribeFromTurns();
+  }
+
+  /**
+   * A drained node still accepts reads. A pending one would withhold the replies after it, and
+   * needs the leader. So the clients' connections end before those of the peers.
+   */
+  async #closeClients(): Promise<void> {
+    const clients = [...this.#sockets].flatMap(({ client }) => client ?? []);
+    for (const client of clients) client.closeAfterAnswers();
+    this.#flush();
+    const isPending = (): boolean =>
+      clients.some(({ closed, queue }) => !closed && queue.length > 0);
+    await delayInTicks(this.#context.clock, lastAnswersMs, isPending);
+    this.#flush();
   }
 
   #accept(connection: Connection): void {

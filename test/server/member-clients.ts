@@ -9,6 +9,7 @@ import { Wire, WireNetwork, request } from "./test-server.ts";
 export interface MemberClient {
   readonly host: Machine;
   readonly context: ServerContext;
+  readonly port: ClientPort;
   readonly wire: Wire;
   /**
    * Pipelines the commands, separated by `; `. Returns the replies that arrive in `ms` as one line.
@@ -40,7 +41,7 @@ export class MemberClients implements AsyncDisposable {
       await cluster.pass(ms);
       return oneLine(wire.take());
     };
-    return { host, context, wire, ask };
+    return { host, context, port, wire, ask };
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -71,3 +71,20 @@ export function delay(clock: Clock, delayMs: number): Promise<void> {
     clock.after(delayMs, resolve, true);
   });
 }
+
+/**
+ * Like {@link delay}, for a wait in which input must be read. A stall of this process uses up a
+ * quarter of it at most, so it still ends on a machine that stalls all the time. It ends early once
+ * `isWaiting` returns false.
+ */
+export async function delayInTicks(
+  clock: Clock,
+  delayMs: number,
+  isWaiting = (): boolean => true,
+): Promise<void> {
+  for (let leftMs = delayMs; leftMs > 0 && isWaiting();) {
+    const startMs = clock.monotonicMs();
+    await delay(clock, 1);
+    leftMs -= Math.min(clock.monotonicMs() - startMs, delayMs / 4);
+  }
+}

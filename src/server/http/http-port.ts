@@ -7,7 +7,7 @@ import type { Server, ServerResponse } from "node:http";
 import type { AddressInfo, Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { Server as TlsServer } from "node:tls";
-import { delay } from "../../base/time/clock.ts";
+import { delayInTicks } from "../../base/time/clock.ts";
 import { TrubaError, systemErrorCode } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { Address } from "../../base/network/network.ts";
@@ -116,8 +116,7 @@ export class HttpPort {
     this.#sharedStreams.end();
     for (const call of this.#running) call.end(reason);
     await this.#upgrades.close();
-    const deadline = clock.monotonicMs() + lastAnswersMs;
-    while (this.#running.size > 0 && clock.monotonicMs() < deadline) await delay(clock, 5);
+    await delayInTicks(clock, lastAnswersMs, () => this.#running.size > 0);
     server.closeAllConnections();
     await closed;
   }

@@ -179,13 +179,10 @@ export class RespConnection extends ClientConnection implements RespClient {
   }
 
   /** Tells the library that it may send its unanswered requests to another node. */
-  override announceClose(): void {
-    // A settled error reply may still be waiting to be flushed.
-    this.flush();
-    if (!this.getsNotices || !this.reply.resp3 || this.queue.length > 0) return;
+  protected override announceClose(): void {
+    if (!this.getsNotices || !this.reply.resp3) return;
     this.reply.push(1);
     this.reply.bulkText("truba.closing");
-    this.flush();
   }
 
   dispatch(call: Call): void {
