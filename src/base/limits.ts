@@ -700,8 +700,12 @@ export const limits = {
   leadershipTransferMaxMs: 1_000,
   /** How long a stopping node waits for another member to receive its document changes. */
   documentHandOverMaxMs: 2_000,
-  /** A stopping member rejects requests this long before closing, so that its clients fail over. */
-  stopLingerMs: 300,
+  /**
+   * A stopping member rejects requests this long before closing, so that its clients fail over. It
+   * exceeds `clientClusterCheckAfterMs`, so an HTTP client that misses this time asks for the
+   * status first, instead of sending a write on a closed connection.
+   */
+  stopLingerMs: 600,
   /** Maximum delay between attempts to reconnect to a peer. */
   peerRedialMaxMs: 5_000,
   /** Longest pause between attempts to reclaim. A back-off would use up the grace period. */

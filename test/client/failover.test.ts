@@ -31,7 +31,7 @@ const promptly = { maxMs: limits.clientConnectMaxMs - 1 };
 /** A client of the hosts a to d, which records the host of each request. */
 function httpClient(
   clock: SimulatedClock,
-  stateOf: (host: string) => "silent" | "slow" | "up" | "dead",
+  stateOf: (host: string) => "silent" | "slow" | "up" | "stopping" | "dead",
 ) {
   const asked: string[] = [];
   const status = { timeMs: 0, ready: true, clusterId: "13", nodes: [{}, {}] };
@@ -48,7 +48,7 @@ function httpClient(
         if (state === "dead") reject(new TypeError("fetch failed"));
         else if (state !== "silent")
           clock.after(state === "slow" ? 1.5 * limits.clientHeadStartMs : 0, () =>
-            resolve(Response.json(status)),
+            resolve(Response.json({ ...status, ready: state !== "stopping" })),
           );
       }),
   });
@@ -188,6 +188,22 @@ suite("failover over HTTP", () => {
     assert.deepEqual(asked, ["a", "b", "a"]);
     await channel.close();
   });
+
+  for (const [title, others, expected] of [
+    ["an idle client finds its node stopping, and sends the request to another", "up", "b"],
+    ["a node that is not ready gets the request if the others are silent", "silent", "a"],
+  ] as const)
+    test(title, async () => {
+      const clock = new SimulatedClock();
+      let own: "up" | "stopping" = "up";
+      const { channel, asked } = httpClient(clock, (host) => (host === "a" ? own : others));
+      await clock.drive(channel.ready());
+      own = "stopping";
+      clock.advance(limits.stopLingerMs);
+      await clock.drive(channel.where(key), promptly);
+      assert.equal(asked.at(-1), expected);
+      await channel.close();
+    });
 
   test("P3: a patch that a lost node may hold is not sent to another node", async (t) => {
     const nodes = [await TestNode.start(), await TestNode.start()];

@@ -6,7 +6,6 @@
  *     2   the configuration was rejected by this node or by its cluster
  *     70  emergency stop: writes can no longer be made durable, or a bug was found
  */
-import { setTimeout as sleep } from "node:timers/promises";
 import type { Environment } from "../../base/environment.ts";
 import { TrubaError, errorText } from "../../base/errors.ts";
 import { intendedPath } from "../../base/files/user-path.ts";
@@ -15,6 +14,7 @@ import type { Logger } from "../../base/logger.ts";
 import { machineBytes } from "../../base/machine-memory.ts";
 import type { Address } from "../../base/network/network.ts";
 import { isError } from "../../base/realm.ts";
+import { type Clock, delayInTicks } from "../../base/time/clock.ts";
 import { addressText } from "../../client/addresses.ts";
 import { isWildcard } from "../../cluster/join.ts";
 import type { Deliveries } from "../../delivery/deliveries.ts";
@@ -66,6 +66,7 @@ interface ServeArguments {
 
 interface ServingNode {
   readonly node: Node;
+  readonly clock: Clock;
   readonly port: ClientPort;
   /** `undefined` if HTTP is disabled. */
   readonly http: HttpPort | undefined;
@@ -208,7 +209,7 @@ function createSurfaces(parts: ServeParts, advertised: Address) {
 
 async function serve(parts: ServeParts): Promise<void> {
   const { node, environment, values, credentials, version, signals } = parts;
-  const { logger, network } = environment;
+  const { clock, logger, network } = environment;
   const { access, loaded } = credentials;
   const { tls } = loaded;
   const advertised = { ...(values.advertise ?? values.listen) };
@@ -219,7 +220,16 @@ async function serve(parts: ServeParts): Promise<void> {
   let address: Address;
   let httpAddress: Address | undefined;
   const graceMs = (values.shutdownSeconds * 1_000) / 2;
-  const running: ServingNode = { node, port, http, links, deliveries, graceMs, failed: false };
+  const running: ServingNode = {
+    node,
+    clock,
+    port,
+    http,
+    links,
+    deliveries,
+    graceMs,
+    failed: false,
+  };
   signals.setStopProcedure((waitFor) => stopGracefully(running, logger, waitFor));
   node.peers.own.departure = {
     finishWork: () => finishWork(running),
@@ -370,7 +380,7 @@ async function stopGracefully(
   logger: Logger,
   waitFor: (text: string) => void,
 ): Promise<number> {
-  const { node, port, http, links } = running;
+  const { node, clock, port, http, links, graceMs } = running;
   try {
     waitFor("leadership transfer");
     await node.peers.transferLeadership();
@@ -384,7 +394,8 @@ async function stopGracefully(
       node.cluster.nodes().some(({ isSelf, isUp }) => isUp && !isSelf)
     ) {
       waitFor("clients to move to another node");
-      await sleep(limits.stopLingerMs);
+      // With a short --shutdown-seconds, the last steps must still have time.
+      await delayInTicks(clock, Math.min(limits.stopLingerMs, graceMs / 2));
     }
     links.stop();
     await port.close();

@@ -6,7 +6,7 @@
 import { offAbort, onAbort } from "../../base/abort.ts";
 import type { Fetch } from "../../base/network/browser-fetch.ts";
 import { isError } from "../../base/realm.ts";
-import { afterSilence, type Clock } from "../../base/time/clock.ts";
+import { afterSilence, type Clock, delayInTicks } from "../../base/time/clock.ts";
 import { errorText, systemErrorCode, TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
@@ -236,9 +236,15 @@ export class HttpChannel implements Channel {
   #nodeChosen(): Promise<void> | undefined {
     const check = (): Promise<void> | undefined => {
       if (!this.#failover.isInDoubt) return undefined;
-      return (this.#checking ??= this.ready().finally(() => (this.#checking = undefined)));
+      return (this.#checking ??= this.#check().finally(() => (this.#checking = undefined)));
     };
     return this.#failover.moving?.then(check) ?? check();
+  }
+
+  /** A node that is not ready may be about to close, so the search for another has a head start. */
+  async #check(): Promise<void> {
+    await this.ready();
+    await delayInTicks(this.#options.clock, limits.clientHeadStartMs, () => this.isMoving);
   }
 
   #sharedStreams(url: string): SharedStreams {

@@ -4,7 +4,7 @@
  * that can serve more.
  */
 import { assert, must } from "../../base/assert.ts";
-import { type Clock, type Timer, delay } from "../../base/time/clock.ts";
+import { type Clock, type Timer, delayInTicks } from "../../base/time/clock.ts";
 import type { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { Address, Network } from "../../base/network/network.ts";
@@ -222,10 +222,8 @@ export class Failover {
   }
 
   /** Waits for requests in flight: a document change cut off by the switch cannot be retried. */
-  async #awaitAnswers(link: RespLink): Promise<void> {
-    const { clock } = this.#options;
-    const endMs = clock.monotonicMs() + limits.stopLingerMs;
-    while (link.inFlight > 0 && clock.monotonicMs() < endMs) await delay(clock, 1);
+  #awaitAnswers(link: RespLink): Promise<void> {
+    return delayInTicks(this.#options.clock, limits.stopLingerMs, () => link.inFlight > 0);
   }
 
   async #open(address: string, signal: AbortSignal): Promise<RespLink> {
