@@ -8,9 +8,12 @@ import { sql } from "./postgres-server.ts";
 /** Each task of the small queue is moved here in the group that acknowledges it. */
 export const movedQueue = "{small}moved";
 
-/** Matches the errors of a transaction whose process or database was killed. */
+/**
+ * Matches the errors of a transaction whose process or database was killed. PgBouncer says "server
+ * conn crashed" if its read from the database fails, and "server connection closed" for a write.
+ */
 const interrupted =
-  /application was killed|Connection terminated|not queryable|ECONNRESET|EPIPE|server conn crashed|postmaster exit/;
+  /application was killed|Connection terminated|not queryable|ECONNRESET|EPIPE|server conn crashed|server connection closed|postmaster exit/;
 
 export interface Counts {
   readonly committed: number;
