@@ -6,9 +6,11 @@ export interface Figure {
   readonly isBytes?: true;
   /**
    * The step in which the figure moves under a steady load. Its peak may rise by this much, beyond
-   * 10 %. A figure without a unit rises by design, and is only drawn.
+   * 10 %. A figure without a unit or a bound rises by design, and is only drawn.
    */
   readonly unit?: number | "segment";
+  /** The bound of a sawtooth that takes longer than a third of the load. It replaces the unit. */
+  readonly max?: number;
 }
 
 const mebibyte = 2 ** 20;
@@ -17,8 +19,9 @@ const table = {
   disk: { title: "disk, less history", isBytes: true, unit: "segment" },
   // With the checkpoints, this decides how long a restart takes.
   segments: { title: "log segments to replay", unit: 1 },
-  // A partition collects this many checkpoint files before it merges them.
-  files: { title: "files, less history", unit: limits.deltasMaxCount },
+  // The base, the deltas, the delta that starts a merge, its output, and a delta written meanwhile.
+  runs: { title: "most checkpoint files in a partition", max: limits.deltasMaxCount + 4 },
+  files: { title: "other files, less history", unit: 8 },
   tables: { title: "PostgreSQL tables", isBytes: true, unit: limits.storeCheckpointBytes },
   history: { title: "history of documents", isBytes: true },
   resident: { title: "resident memory", isBytes: true, unit: "segment" },

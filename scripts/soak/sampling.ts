@@ -1,6 +1,6 @@
 /** Reads the figures of a running process from /proc, its directory, its metrics and its probe. */
 import { existsSync, readFileSync, readdirSync, readlinkSync, statSync } from "node:fs";
-import { basename, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { runIdOf } from "../../src/state/run-format.ts";
 import { eventually } from "../../test/processes/fixtures/eventually.ts";
@@ -117,14 +117,16 @@ function fieldOf(pid: number, file: string, field: string): number {
 /** Documents keep their history for a day at least, so it counts as live data, not as cost. */
 function directoryFigures(directory: string): Values {
   const found = { disk: 0, files: 0, history: 0 };
+  const runs = new Map<string, number>();
   for (const path of readdirSync(directory, { recursive: true, encoding: "utf8" })) {
     const stat = statSync(join(directory, path), { throwIfNoEntry: false });
     if (stat?.isFile() !== true) continue;
     if (/^(history|order)-\d+$/.test(basename(path))) found.history += stat.size;
     else {
       found.disk += stat.size;
-      found.files++;
+      if (runIdOf(basename(path)) === undefined) found.files++;
+      else runs.set(dirname(path), (runs.get(dirname(path)) ?? 0) + 1);
     }
   }
-  return found;
+  return { ...found, runs: Math.max(0, ...runs.values()) };
 }

@@ -60,7 +60,7 @@ export function judgeGrowth(
 ): Fault[] {
   return figureNames.flatMap((figure): Fault[] => {
     if (samples.every(({ values }) => values[figure] === undefined)) return [];
-    const { title, unit } = figures[figure];
+    const { title, unit, max = Infinity } = figures[figure];
     const fault = (text: string): Fault[] => [{ figure, text: `${name}: ${title}: ${text}` }];
     const [middle, last] = [1, 2].map((third) => {
       const within = samples
@@ -75,6 +75,8 @@ export function judgeGrowth(
       const cause = `only ${text(last - middle)} in the last third; a verdict needs ${text(needed)}`;
       return fault(`${cause}. On a busy machine, raise --minutes or lower --cores`);
     }
+    const peak = Math.max(middle, last);
+    if (peak > max) return fault(`the peak is ${text(peak)}; ${text(max)} allowed`);
     if (unit === undefined) return [];
     const isBySegment = unit === "segment" || (figure === "heap" && changesDocuments);
     const allowed = Math.floor(middle * tolerance + (isBySegment ? segmentBytes : unit));

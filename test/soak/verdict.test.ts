@@ -35,6 +35,13 @@ describe("the soak's verdict", () => {
     assert.equal(faultsOf("descriptors", [900, 900, 30, 30, 50, 50]).length, 1);
   });
 
+  it("lets checkpoint files rise until their merge is due, and no further", () => {
+    assert.deepEqual(faultsOf("runs", [1, 5, 8, 10, 14, 20]), []);
+    assert.deepEqual(faultsOf("runs", [1, 5, 19, 21, 2, 5]), [
+      "n1: most checkpoint files in a partition: the peak is 21; 20 allowed",
+    ]);
+  });
+
   it("accepts a sawtooth, and rejects a log that is never freed", () => {
     assert.deepEqual(faultsOf("segments", [1, 3, 1, 2, 3, 1]), []);
     assert.equal(faultsOf("segments", [1, 2, 3, 4, 5, 6]).length, 1);
