@@ -2,6 +2,7 @@
 import { createContext } from "preact";
 import { useContext } from "preact/hooks";
 import { must } from "../src/base/assert.ts";
+import { type Feature, supports } from "../src/base/feature-level.ts";
 import type { NodeStatus } from "../src/protocol/node-status.ts";
 
 export interface KnownNode {
@@ -33,7 +34,6 @@ export function useRole(needed: "write" | "admin"): boolean {
   return role === "admin" || role === needed;
 }
 
-/** Whether the cluster has keys and `keepValues`, and all its nodes can search tasks. */
-export function useLevel3(): boolean {
-  return useStatus().level >= 3;
+export function useFeature(feature: Feature): boolean {
+  return supports(useStatus().level, feature);
 }

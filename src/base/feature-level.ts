@@ -7,11 +7,98 @@
 /** The level of version 0.4.0, and the default for data and messages that state no level. */
 export const firstLevel = 1;
 
-/**
- * The highest level that this version supports. A released level never changes. A feature
- * compares with the number of the level that added it, never with this constant.
- */
+/** The highest level that this version supports. */
 export const maxLevel = 3;
+
+export type Level = 1 | 2 | typeof maxLevel;
+
+/**
+ * The level that added each feature. A released level never changes. A whole verb or operation
+ * states its level in its own row, and appears here only if other code depends on it.
+ */
+export const featureLevels = {
+  /** A dead task or session always has a last error. */
+  causeOfDeath: 2,
+  /** Clients create kinds of sessions. */
+  createdKinds: 2,
+  inbox: 2,
+  /** Removing a member, or replacing it under its name. */
+  memberRemoval: 2,
+  /** Work that an orderly close or stop gives back costs no attempt. */
+  orderlyRelease: 2,
+  /** A pop distinguishes the tasks that start at once from those that are fetched ahead. */
+  prefetch: 2,
+  scheduleGroups: 2,
+  /** `session.turn`, which also releases a session, retries it or makes it dead. */
+  sessionTurns: 2,
+  signalKindCheck: 2,
+  signalTimes: 2,
+  spreadPlacement: 2,
+  workflows: 2,
+
+  /** Depends on the versions at both ends of a link, not on the cluster's level. */
+  abbreviatedHeartbeats: 3,
+  /** A finished run keeps the count of the signals that it did not read. */
+  droppedSignals: 3,
+  /** Only an unseen cancel keeps a run from ending, not any unseen signal. */
+  endDespiteSignals: 3,
+  errorStacks: 3,
+  /** A host hints no sessions that it cannot hand out. */
+  exactHints: 3,
+  /** The declaration of a node's death has no effect if it is committed late. */
+  expiringDeaths: 3,
+  goingBack: 3,
+  /** A failed child expires if its parent has handled the error. */
+  handledChildren: 3,
+  keepValues: 3,
+  /** A workflow's row has the number of the operation with which a worker last started. */
+  lastWorkerStart: 3,
+  /** `workflow.fail`: a worker fails a run that it no longer holds. */
+  lateFailure: 3,
+  /** A cancel ends a run that no worker has taken, and wakes one that is being blocked. */
+  promptCancel: 3,
+  reclaim: 3,
+  /** Depends on the version of the relaying node, not on the callee's or the cluster's level. */
+  relay: 3,
+  /** A retry that cannot help is refused, unless it is forced. */
+  retryCheck: 3,
+  reviveCursor: 3,
+  runEvents: 3,
+  runGroups: 3,
+  /** Runs are delivered by version, and resumed runs before new ones. */
+  runLanes: 3,
+  runningSteps: 3,
+  runTasks: 3,
+  scopes: 3,
+  signalWithStart: 3,
+  taskKeys: 3,
+  taskSearch: 3,
+  /** The delay and the timeout of a run. */
+  timedRuns: 3,
+  /** `queue.alter` reports whether it has changed anything. */
+  unchangedAlter: 3,
+  valuesOnDisk: 3,
+  /** A signal does not reset a run's count of failed deliveries. */
+  wakeKeepsRepeats: 3,
+  /** Workers have names. A node reports its workers whatever the cluster's level is. */
+  workerLists: 3,
+  workflowDeletion: 3,
+} as const satisfies Record<string, Level>;
+
+export type Feature = keyof typeof featureLevels;
+
+/** Whether a level includes the feature. Version 0.4.0 states no level. */
+export function supports(level: number | undefined, feature: Feature): boolean {
+  return (level ?? firstLevel) >= featureLevels[feature];
+}
+
+/** The lowest level that has all the features in use, or `undefined` if none is in use. */
+export function levelOfFeatures(...features: readonly (Feature | false)[]): number | undefined {
+  let level: number | undefined;
+  for (const feature of features)
+    if (feature !== false && !supports(level, feature)) level = featureLevels[feature];
+  return level;
+}
 
 /** The software that a node runs. */
 export interface Build {

@@ -4,6 +4,7 @@
  * if the last attempt failed with another error (P7).
  */
 import { offAbort, onAbort } from "../base/abort.ts";
+import { type Feature, supports } from "../base/feature-level.ts";
 import { present } from "../base/present.ts";
 import type { Clock } from "../base/time/clock.ts";
 import { consoleLogger } from "../base/console-logger.ts";
@@ -138,19 +139,14 @@ export class Caller {
     this.#backoff = new Backoff(parts.random, limits.clientRetryMinMs, limits.clientRetryMaxMs);
   }
 
-  /** Whether the cluster has feature level 2. Below it, the library behaves like version 0.4.0. */
-  get hasLevel2(): boolean {
-    return (this.channel.level ?? 1) >= 2;
-  }
-
-  /** Below feature level 3, the library leaves out the fields that version 0.5.0 does not know. */
-  get hasLevel3(): boolean {
-    return (this.channel.level ?? 1) >= 3;
+  /** Where the cluster lacks a feature, the library behaves like the release before it. */
+  supports(feature: Feature): boolean {
+    return supports(this.channel.level, feature);
   }
 
   /** The fields of a request that describe a thrown value. */
   failureOf(thrown: unknown): { readonly reason: string; readonly stack?: string } {
-    const stack = this.hasLevel3 ? stackOf(thrown) : undefined;
+    const stack = this.supports("errorStacks") ? stackOf(thrown) : undefined;
     return { reason: reasonOf(thrown), ...present({ stack }) };
   }
 

@@ -2,6 +2,7 @@
  * Gives back tasks and sessions that arrive after their caller has stopped waiting. If the node is
  * unreachable, it reclaims them when the lease or the session's silence timeout expires.
  */
+import { supports } from "../base/feature-level.ts";
 import {
   type AnyRequest,
   type DeliveredSession,
@@ -29,10 +30,9 @@ export function giveBackTasks(
 
 export function giveBackSessions(channel: Channel, sessions: readonly DeliveredSession[]): void {
   for (const { session, epoch } of sessions) {
-    const sent =
-      (channel.level ?? 1) < 2
-        ? channel.call("session.store", { session, epoch, afterMs: 0 })
-        : channel.call("session.turn", { session, epoch, next: "release" });
+    const sent = supports(channel.level, "sessionTurns")
+      ? channel.call("session.turn", { session, epoch, next: "release" })
+      : channel.call("session.store", { session, epoch, afterMs: 0 });
     sent.catch(() => {});
   }
 }

@@ -1,14 +1,16 @@
 /** An older server rejects newer requests as malformed. Replaces that error with upgrade advice. */
 import { TrubaError } from "../base/errors.ts";
-import { maxLevel } from "../base/feature-level.ts";
+import { type Feature, featureLevels, maxLevel, supports } from "../base/feature-level.ts";
 import { type AnyRequest, isSearch } from "../protocol/requests.ts";
 import { verbs } from "../protocol/verbs.ts";
 import type { Channel } from "./channel.ts";
 
 const advice = 'upgrade all nodes, then run "truba upgrade finish"';
 
-export function needsLevel3(feature: string): TrubaError {
-  return new TrubaError("NOTSUPPORTED", `${feature} needs feature level 3; ${advice}`);
+/** `subject` names what the program has used, such as `ctx.scope`. */
+export function notSupported(feature: Feature, subject: string): TrubaError {
+  const text = `${subject} needs feature level ${featureLevels[feature]}; ${advice}`;
+  return new TrubaError("NOTSUPPORTED", text);
 }
 
 /** Wraps the response to one request, or to an atomic group. */
@@ -17,7 +19,7 @@ export function withUpgradeAdvice<T>(
   channel: Channel,
   requests: readonly AnyRequest[],
 ): Promise<T> {
-  const lacking = () => requests.map((asked) => lackOf(asked, channel.level ?? 1)).find(Boolean);
+  const lacking = () => requests.map((asked) => lackOf(asked, channel.level)).find(Boolean);
   if (channel.level === maxLevel || lacking() === undefined) return answer;
   return answer.catch((cause: unknown) => {
     const isMalformed = cause instanceof TrubaError && /^(ERR|NOROUTE|BADVALUE)$/.test(cause.code);
@@ -28,16 +30,23 @@ export function withUpgradeAdvice<T>(
   });
 }
 
-function lackOf({ verb, request }: AnyRequest, level: number): string | undefined {
-  if (level < 2 && "workflow" in request) return "workflows need feature level 2";
-  if (level < 3 && verb === "queue.peek" && isSearch(request))
-    return "a search of tasks needs feature level 3";
-  if (level < 3 && verb === "workflow.delete") return "deleting a workflow needs feature level 3";
-  if (level < 3 && verb === "workflow.events") return "the events of a run need feature level 3";
-  if (level < 3 && "workflow" in request && "group" in request)
-    return "a group of runs needs feature level 3";
-  const field = verbs[verb].fields.find(
-    ({ name, sinceLevel = 1 }) => sinceLevel > level && name in request,
-  );
-  return field && `${field.name} needs feature level ${field.sinceLevel}`;
+function lackOf(asked: AnyRequest, level: number | undefined): string | undefined {
+  for (const [feature, need] of featuresOf(asked))
+    if (!supports(level, feature)) return `${need} feature level ${featureLevels[feature]}`;
+  return undefined;
+}
+
+/** The features that a request uses, each with the beginning of its error message. */
+function featuresOf({ verb, request }: AnyRequest): [Feature, string][] {
+  const used: [Feature, string][] = [];
+  if ("workflow" in request) used.push(["workflows", "workflows need"]);
+  if (verb === "queue.peek" && isSearch(request))
+    used.push(["taskSearch", "a search of tasks needs"]);
+  if (verb === "workflow.delete") used.push(["workflowDeletion", "deleting a workflow needs"]);
+  if (verb === "workflow.events") used.push(["runEvents", "the events of a run need"]);
+  if ("workflow" in request && "group" in request)
+    used.push(["runGroups", "a group of runs needs"]);
+  for (const { name, feature } of verbs[verb].fields)
+    if (feature !== undefined && name in request) used.push([feature, `${name} needs`]);
+  return used;
 }

@@ -10,7 +10,7 @@ import { must } from "../base/assert.ts";
 import { type Timer, delay } from "../base/time/clock.ts";
 import type { Environment } from "../base/environment.ts";
 import { TrubaError } from "../base/errors.ts";
-import { buildOf } from "../base/feature-level.ts";
+import { buildOf, supports } from "../base/feature-level.ts";
 import { limits } from "../base/limits.ts";
 import type { Address, Connection, ConnectionEvents } from "../base/network/network.ts";
 import { addressText } from "../client/addresses.ts";
@@ -52,8 +52,6 @@ import { Surveyor } from "./surveyor.ts";
 import { ValueRepairs } from "./value-repairs.ts";
 
 const tickEveryMs = 100;
-/** See `Link.abbreviates`. */
-const abbreviationLevel = 3;
 /** Shorter than `peerSilenceMaxMs`, after which the joining node would close its link. */
 const confirmMaxMs = 2_000;
 
@@ -428,7 +426,7 @@ export class Cluster implements PeerSender, NodeWatch {
     if (link === undefined) return;
     // A link ends with its processes, so it need not wait for the cluster's feature level.
     const sharedLevel = Math.min(buildOf(status.facts).maxLevel, this.#node.build.maxLevel);
-    link.abbreviates = sharedLevel >= abbreviationLevel;
+    link.abbreviates = supports(sharedLevel, "abbreviatedHeartbeats");
     if (status.roster < roster.version) link.send(sectionKinds.roster, JSON.stringify(roster));
   }
 

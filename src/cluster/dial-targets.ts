@@ -1,10 +1,9 @@
 /** Computes the addresses at which a node dials the other members. Pure. */
-import { buildOf } from "../base/feature-level.ts";
+import { buildOf, supports } from "../base/feature-level.ts";
 import type { Address } from "../base/network/network.ts";
 import { addressText } from "../client/addresses.ts";
 import type { Status } from "./messages.ts";
 import type { Target } from "./peers.ts";
-import { relayLevel } from "./relay.ts";
 import { type NodeFacts, type Roster, memberOf } from "./roster.ts";
 
 /**
@@ -18,7 +17,7 @@ export function dialTargets(
 ): Target[] {
   const own = addressText(facts.address);
   const reported = statuses.flatMap(({ linked = [], facts: peer }) => {
-    const relay = peer && buildOf(peer).maxLevel >= relayLevel ? peer.node : undefined;
+    const relay = peer && supports(buildOf(peer).maxLevel, "relay") ? peer.node : undefined;
     return linked.map(({ node, address }) => ({ node, address, relay }));
   });
   const members = [...roster.members, ...reported.filter(({ node }) => memberOf(roster, node))];

@@ -5,7 +5,7 @@
  */
 import { must } from "../base/assert.ts";
 import { type TrubaError, errorText, systemErrorCode } from "../base/errors.ts";
-import { firstLevel } from "../base/feature-level.ts";
+import { supports } from "../base/feature-level.ts";
 import type { Logger } from "../base/logger.ts";
 import type { RaftGroup } from "../log/raft-group.ts";
 import { growthRanks } from "../machines/growth.ts";
@@ -76,7 +76,8 @@ export class LocalReplicas {
     const ownLevel = this.#node.keepsLevel === true ? first.level : this.#node.build.maxLevel;
     const level = logged.version > 0 ? levelOf(readRoster(logged.text)) : ownLevel;
     const { expected, wasRestored } = this.#node.identity;
-    const isSpread = this.#node.identity.placement === "spread" && level > firstLevel;
+    const isSpread =
+      this.#node.identity.placement === "spread" && supports(level, "spreadPlacement");
     const inputs = [this.facts, factor, level, isSpread];
     if (this.#lone?.inputs.every((input, at) => input === inputs[at]) !== true) {
       const lone = standaloneRoster(this.facts, { partitions, factor, level });

@@ -12,9 +12,6 @@ import type { Address } from "../base/network/network.ts";
 import { type Link, dial } from "./link.ts";
 import { type PeerHello, PeerRefusal } from "./messages.ts";
 
-/** A node relays if it supports this level. The callee and the cluster may be at any level. */
-export const relayLevel = 3;
-
 export interface RelayedHello extends PeerHello {
   /** The id of the member in between. Absent on a direct connection. */
   readonly relay?: number | undefined;

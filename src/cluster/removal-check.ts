@@ -3,7 +3,7 @@
  * could keep it from finishing safely is checked before it starts.
  */
 import { TrubaError } from "../base/errors.ts";
-import { firstLevel } from "../base/feature-level.ts";
+import { supports } from "../base/feature-level.ts";
 import { shown } from "../base/shown-value.ts";
 import { sizeText } from "../base/size.ts";
 import type { KnownNode, PartitionPlace, Removal } from "./cluster-view.ts";
@@ -37,7 +37,7 @@ export function checkRemoval(
   }
   if (isLeaving(roster, member.node)) return member.node;
   // At level 1 the leader may run a version that ignores `leaving` and adds the member back.
-  if (levelOf(roster) === firstLevel) {
+  if (!supports(levelOf(roster), "memberRemoval")) {
     const text = `removing a member needs feature level 2; upgrade all nodes, then run "truba upgrade finish"`;
     throw new TrubaError("NOTSUPPORTED", text);
   }

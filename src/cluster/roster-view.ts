@@ -1,7 +1,7 @@
 /** The {@link ClusterView} of a Raft cluster. A standalone node appears as its only member. */
 import { must } from "../base/assert.ts";
 import { TrubaError, systemErrorCode } from "../base/errors.ts";
-import { buildOf, firstLevel } from "../base/feature-level.ts";
+import { buildOf, supports } from "../base/feature-level.ts";
 import type { Address } from "../base/network/network.ts";
 import type {
   ClusterHealth,
@@ -187,7 +187,7 @@ export class RosterView implements ClusterView {
     const { node, local } = this.#parts;
     const changeOf = (roster: Roster): Partial<Roster> | undefined => {
       if ((roster.placement ?? "full") === placement) return undefined;
-      if (levelOf(roster) > firstLevel) return { placement };
+      if (supports(levelOf(roster), "spreadPlacement")) return { placement };
       const text = `spread placement needs feature level 2; upgrade all nodes, then run "truba upgrade finish"`;
       throw new TrubaError("NOTSUPPORTED", text);
     };

@@ -7,7 +7,7 @@
  * from `node.json`. roster-invariants.ts states what must hold.
  */
 import { must } from "../base/assert.ts";
-import { type Build, buildOf, firstLevel } from "../base/feature-level.ts";
+import { type Build, buildOf, firstLevel, supports } from "../base/feature-level.ts";
 import { limits } from "../base/limits.ts";
 import type { Address } from "../base/network/network.ts";
 import { addressText } from "../client/addresses.ts";
@@ -195,7 +195,7 @@ export function nameConflict(
   const text = `the cluster has a member named ${name} at ${known}`;
   if (address === undefined || addressText(address) !== known)
     return `${text}; to replace it, advertise that address; otherwise choose another --name`;
-  if (levelOf(roster) > firstLevel) return undefined;
+  if (supports(levelOf(roster), "memberRemoval")) return undefined;
   return `${text}, and replacing it needs feature level 2; run "truba upgrade finish", or choose another --name`;
 }
 

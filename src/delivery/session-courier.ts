@@ -59,7 +59,7 @@ export class SessionCourier implements Courier<DeliveredSession> {
         this.#runSteps(held, delivered).catch((error: unknown) =>
           this.#retryLater(held, delivered, error).catch(lose),
         ),
-      release: keeper.caller.hasLevel2 ? release : undefined,
+      release: keeper.caller.supports("sessionTurns") ? release : undefined,
     };
   }
 
@@ -73,7 +73,7 @@ export class SessionCourier implements Courier<DeliveredSession> {
     const records = delivered.records.map(jsonBytes);
     for (let step = 0; held.fate === "held"; step++) {
       // Another request has opened the breaker, so release the session until the handler recovers.
-      if (step > 0 && this.#handler.breaker.isOpen && keeper.caller.hasLevel2)
+      if (step > 0 && this.#handler.breaker.isOpen && keeper.caller.supports("sessionTurns"))
         return void (await keeper.release(held));
       const data = {
         session,
@@ -111,7 +111,7 @@ export class SessionCourier implements Courier<DeliveredSession> {
     const facts = { id: held.session, attempt: keeper.failureNumber(delivered) };
     const afterMs = this.#handler.failed(error, facts);
     if (error instanceof Unstored) await keeper.failToStore(held, afterMs, error.cause);
-    else if (error instanceof HandlerDown && keeper.caller.hasLevel2)
+    else if (error instanceof HandlerDown && keeper.caller.supports("sessionTurns"))
       await keeper.release(held, error.afterMs ?? afterMs);
     // The stack would show only this node's code.
     else await keeper.fail(held, afterMs, reasonOf(error), isFatalReply(error));

@@ -63,7 +63,7 @@ function difference(name: string, mine: unknown, theirs: unknown): string {
 export async function createKinds(caller: Caller, wanted: readonly SessionKind[]): Promise<void> {
   if (wanted.length === 0) return;
   // At level 1 the database must still open, so that its upgrade can be finished.
-  for (const { kind, settings } of caller.hasLevel2 ? wanted : [])
+  for (const { kind, settings } of caller.supports("createdKinds") ? wanted : [])
     await caller.call("session.createkind", { kind, ...settings, alter: true });
   const { kinds } = await caller.call("session.kinds", {});
   for (const { kind, settings } of wanted) {

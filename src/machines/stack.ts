@@ -4,6 +4,7 @@
  */
 import { assert, must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
+import { supports } from "../base/feature-level.ts";
 import { limits } from "../base/limits.ts";
 import { mapEntryBytes } from "../state/ordered-map.ts";
 import type { State } from "../state/state.ts";
@@ -332,7 +333,7 @@ export class MachineStack {
     moment: Moment,
     isOrderly: boolean,
   ): Outcome {
-    const release = { moment, isOrderly, mayReserve: this.level.current >= 3 };
+    const release = { moment, isOrderly, mayReserve: supports(this.level.current, "reclaim") };
     return this.#giveBack(release, (holder, how) => holder.releaseOtherRuns(node, run, how));
   }
 

@@ -1,5 +1,6 @@
 /** Tracks this node's connections as owners of leases and sessions, and where they hold them. */
 import { assert, must } from "../base/assert.ts";
+import { supports } from "../base/feature-level.ts";
 import { limits } from "../base/limits.ts";
 import { type Owner, isDetached, isReclaiming, noRun } from "../machines/owner.ts";
 import type { OutcomeSink } from "../partition/answer.ts";
@@ -142,7 +143,12 @@ export class Owners {
       if (!route.idle) continue;
       if (local ? !local.serves || local.stack.heldOn(node) === 0 : !this.#everHeld.delete(id))
         continue;
-      route.open().write(route.level >= 2 ? stopped(node) : restarted(node, noRun), undefined);
+      route
+        .open()
+        .write(
+          supports(route.level, "orderlyRelease") ? stopped(node) : restarted(node, noRun),
+          undefined,
+        );
       route.enqueue(this.#releaseSink, id);
     }
   }
@@ -171,7 +177,7 @@ export class Owners {
    */
   #isSpared(owner: Owner, partition: number): boolean {
     const { lacksLeader, level } = must(this.#routes[partition]);
-    if (!lacksLeader || (isReclaiming(owner) && level >= 3)) return false;
+    if (!lacksLeader || (isReclaiming(owner) && supports(level, "reclaim"))) return false;
     if (this.#listeners.get(owner.connection)?.isInProcess === true) return false;
     const used = [...must(this.#held.get(owner.connection))];
     return used.some((id) => !must(this.#routes[id]).lacksLeader);
@@ -179,9 +185,10 @@ export class Owners {
 
   #release(owner: Owner, partition: number, isOrderly: boolean): void {
     const route = must(this.#routes[partition]);
-    if (this.#reconnecting.has(owner.connection) && route.level >= 3)
+    if (this.#reconnecting.has(owner.connection) && supports(route.level, "reclaim"))
       route.propose(reserved(owner));
-    else if ((isOrderly || this.isStopping) && route.level >= 2) route.propose(closed(owner));
+    else if ((isOrderly || this.isStopping) && supports(route.level, "orderlyRelease"))
+      route.propose(closed(owner));
     else route.propose(disconnected(owner));
   }
 }

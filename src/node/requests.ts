@@ -8,6 +8,7 @@
  */
 import { offAbort, onAbort } from "../base/abort.ts";
 import { must } from "../base/assert.ts";
+import { supports } from "../base/feature-level.ts";
 import type { Clock } from "../base/time/clock.ts";
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
@@ -172,7 +173,12 @@ export class Requests {
     const asked = { verb, request } as AnyRequest;
     const { routes, store } = this.#node;
     // An SQL transaction that has just committed may have pushed a task with this key.
-    if (store !== undefined && verb === "queue.task" && "key" in request && this.level >= 3)
+    if (
+      store !== undefined &&
+      verb === "queue.task" &&
+      "key" in request &&
+      supports(this.level, "taskKeys")
+    )
       await store.inboxBarrier();
     if (isLocal)
       try {

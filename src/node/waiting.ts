@@ -5,6 +5,7 @@
  *
  * Items that arrive after their waiter has left are released immediately.
  */
+import { supports } from "../base/feature-level.ts";
 import type { Clock, Timer } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
 import type { Operation } from "../machines/operation.ts";
@@ -70,7 +71,10 @@ function outageOf({ routes }: WaitingParts): ErrorOutcome | undefined {
  */
 function isPartialFailure({ routes }: WaitingParts, { code }: ErrorOutcome): boolean {
   if (code !== "NOQUORUM" && code !== "UNKNOWNOUTCOME" && code !== "DISKFULL") return false;
-  return routes.length > 1 && routes.every(({ mayForward, level }) => mayForward && level >= 3);
+  return (
+    routes.length > 1 &&
+    routes.every(({ mayForward, level }) => mayForward && supports(level, "exactHints"))
+  );
 }
 
 /**

@@ -1,4 +1,5 @@
 /** Pops tasks and takes sessions from a node's partitions, as single requests or subscriptions. */
+import { supports } from "../base/feature-level.ts";
 import type { Clock } from "../base/time/clock.ts";
 import { must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
@@ -157,8 +158,10 @@ export class WorkDispatcher {
       routes: [route],
       source: { queue },
       taker: { owner, name: request.name },
-      operation: (count, startable) => operation(count, route.level < 2 ? count : startable),
-      mayPrefetch: () => route.level < 2 || route.waiters.work.mayPrefetchNext(queue),
+      operation: (count, startable) =>
+        operation(count, supports(route.level, "prefetch") ? startable : count),
+      mayPrefetch: () =>
+        !supports(route.level, "prefetch") || route.waiters.work.mayPrefetchNext(queue),
       giveBack: this.giveBack,
     };
     return this.#subscribe(parts, request, {

@@ -3,6 +3,7 @@
  * expiring request ids, and declaring nodes dead. A new object is created for each term as leader,
  * and its pending work ends with that term.
  */
+import { supports } from "../base/feature-level.ts";
 import { limits } from "../base/limits.ts";
 import type { Moment } from "../machines/machine.ts";
 import { operationCodes } from "../machines/operation.ts";
@@ -84,7 +85,12 @@ export class Leadership implements OutcomeSink {
     return silence
       .tick(living, stack.holdingNodes())
       .map((writer) =>
-        ended(writer, stack.level.current >= 3 ? logClock.now() + silence.validMs : undefined),
+        ended(
+          writer,
+          supports(stack.level.current, "expiringDeaths")
+            ? logClock.now() + silence.validMs
+            : undefined,
+        ),
       );
   }
 

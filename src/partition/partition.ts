@@ -12,7 +12,7 @@
  */
 import { must } from "../base/assert.ts";
 import type { Clock } from "../base/time/clock.ts";
-import { firstLevel, maxLevel } from "../base/feature-level.ts";
+import { firstLevel, maxLevel, supports } from "../base/feature-level.ts";
 import { Histogram } from "../base/histogram.ts";
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
@@ -596,7 +596,10 @@ export class Partition implements ProposalTarget {
     for (const operation of this.#levelChanges()) this.propose(operation);
     // Writers form the quorum in a digest dispute, so a former replica must not remain one.
     for (const writer of writers)
-      if (this.level >= 2 && watch?.hasReplica?.(writer.node, this.id) === false)
+      if (
+        supports(this.level, "spreadPlacement") &&
+        watch?.hasReplica?.(writer.node, this.id) === false
+      )
         this.propose(writerLeft(writer));
   }
 
@@ -785,9 +788,9 @@ export class Partition implements ProposalTarget {
   /** The threshold that the partition should have. */
   get #referenceMinBytes(): number {
     const { minBytes } = this.#stack.values;
-    return this.#targetLevel < 3
-      ? minBytes
-      : (this.#parts.referenceMinBytes?.(minBytes) ?? minBytes);
+    return supports(this.#targetLevel, "valuesOnDisk")
+      ? (this.#parts.referenceMinBytes?.(minBytes) ?? minBytes)
+      : minBytes;
   }
 
   get #targetLevel(): number {

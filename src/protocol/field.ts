@@ -1,5 +1,6 @@
 /** Describes request and response fields as data. The verb table is built from these. */
 import type { ErrorCode } from "../base/errors.ts";
+import type { Feature } from "../base/feature-level.ts";
 import type { Json } from "../base/json.ts";
 import { limits } from "../base/limits.ts";
 
@@ -65,8 +66,8 @@ export interface FieldFacts extends Details {
   /** The upper-case keyword that precedes the value. A field without one is positional. */
   readonly word?: string;
   readonly optional?: boolean;
-  /** The feature level of the release that added this option, if its verb is older. */
-  readonly sinceLevel?: 3;
+  /** The feature that added this option, if its verb is older. */
+  readonly feature?: Feature;
   /** As a command argument, `NONE` stands for `null`. */
   readonly nullable?: boolean;
   readonly choices?: readonly string[];
@@ -90,9 +91,9 @@ export class Field<Value = unknown> {
     return this.with({ word, help }).optional();
   }
 
-  /** Like {@link option}, for one that servers before version 0.6.0 do not know. */
-  level3Option(word: string, help?: string): Field<Value | undefined> {
-    return this.option(word, help).with({ sinceLevel: 3 });
+  /** Like {@link option}, for one that servers without the feature do not know. */
+  featureOption(feature: Feature, word: string, help?: string): Field<Value | undefined> {
+    return this.option(word, help).with({ feature });
   }
 
   optional(): Field<Value | undefined> {

@@ -51,7 +51,8 @@ export const traceparent = text("W3C trace context, returned with each delivery"
 });
 export const reason = text("reason why the delivery failed");
 export const stack = text("name, message and stack frames of the error, and of its causes");
-export const stackOption = stack.level3Option(
+export const stackOption = stack.featureOption(
+  "errorStacks",
   "STACK",
   `stack of the error, to store with the reason; truncated to ${limits.stackMaxBytes} bytes`,
 );
@@ -146,7 +147,7 @@ export const policies = {
   rate: rate.orNull().option("RATE"),
   ratePeriodMs: ratePeriodMs.option("PER"),
   keepMs: keepMs.orNull().option("KEEP"),
-  keepValues: keepValues.level3Option("KEEPVALUES"),
+  keepValues: keepValues.featureOption("keepValues", "KEEPVALUES"),
 };
 
 export const settings = {

@@ -58,16 +58,17 @@ const duplicate = flag("true if the push was ignored because of its deduplicatio
 /** A task is named by one of these two fields. */
 const target = {
   task: task.with({ help: "task number, unless KEY is given" }).optional(),
-  key: key.level3Option("KEY", "key of the task, instead of its number"),
+  key: key.featureOption("taskKeys", "KEY", "key of the task, instead of its number"),
 };
-const match = text("", { format: unicodeUpTo(limits.taskMatchMaxBytes) }).level3Option(
+const match = text("", { format: unicodeUpTo(limits.taskMatchMaxBytes) }).featureOption(
+  "taskSearch",
   "MATCH",
   "only tasks with this text in their payload, key, group, result or errors; case-sensitive",
 );
 const previewBytes = count(
   "return only this many bytes of each payload and result, and only a task's last reason",
   { max: limits.valueMaxBytes },
-).level3Option("PREVIEW");
+).featureOption("taskSearch", "PREVIEW");
 export const pushOptions = {
   priority: priority.option(
     "PRIORITY",
@@ -133,14 +134,15 @@ export const queueVerbs = defineVerbs(group, {
       queue,
       payload,
       ...pushOptions,
-      key: key.level3Option(
+      key: key.featureOption(
+        "taskKeys",
         "KEY",
         "your name for the task; unique in the queue until the task ends or dies",
       ),
       ifExists: choice(
         ["keep", "replace"],
         "if a task has this key: keep it and add nothing (default), or replace it; a leased task ends first",
-      ).level3Option("IFEXISTS"),
+      ).featureOption("taskKeys", "IFEXISTS"),
     },
     response: { task, duplicate },
     errors: pushErrors,
@@ -311,7 +313,7 @@ export const queueVerbs = defineVerbs(group, {
         "task to start after; if it is no longer listed, tasks with higher numbers are returned",
       ).option("AFTER"),
       match,
-      newest: flag("list the highest task numbers first").level3Option("NEWEST"),
+      newest: flag("list the highest task numbers first").featureOption("taskSearch", "NEWEST"),
       previewBytes,
     },
     response: {
@@ -382,7 +384,7 @@ export const queueVerbs = defineVerbs(group, {
     request: {
       queue,
       task: task.option("TASK", "revive only this task"),
-      key: key.level3Option("KEY", "revive only the newest dead task with this key"),
+      key: key.featureOption("taskKeys", "KEY", "revive only the newest dead task with this key"),
       match,
     },
     response: { count: count("number of tasks revived") },

@@ -6,6 +6,7 @@
  */
 import { assert } from "../base/assert.ts";
 import type { ErrorCode } from "../base/errors.ts";
+import type { Level } from "../base/feature-level.ts";
 import { Field, type FieldFacts, type Fields, type ValuesOf } from "./field.ts";
 
 export interface VerbField extends FieldFacts {
@@ -48,7 +49,7 @@ export interface Traits {
   /** Whether a call of the library gets an OpenTelemetry span. */
   readonly traced: boolean;
   /** The feature level that the verb needs. */
-  readonly level: 1 | 2 | 3;
+  readonly level: Level;
 }
 
 interface VerbRow {

@@ -270,16 +270,17 @@ export const workflowVerbs = defineVerbs(group, {
         code: "BADSESSION",
       }).option("PARENT"),
       traceparent: traceparent.option("TRACEPARENT", "W3C trace context for the run's spans"),
-      delayMs: duration("delay before the run begins", { max: limits.delayMaxMs }).level3Option(
+      delayMs: duration("delay before the run begins", { max: limits.delayMaxMs }).featureOption(
+        "timedRuns",
         "DELAY",
       ),
       timeoutMs: duration("cancel the run if it is still open this long after its delay", {
         min: 1,
         max: limits.delayMaxMs,
-      }).level3Option("TIMEOUT"),
+      }).featureOption("timedRuns", "TIMEOUT"),
       group: text("runs of one group execute one at a time, in order; it must be the id's {tag}", {
         format: checkTag,
-      }).level3Option("GROUP"),
+      }).featureOption("runGroups", "GROUP"),
     },
     response: { id, created: flag("false if the run already existed") },
     errors: ["NOWORKFLOW", "EXISTS", "TOOMANY", "BADJSON", "TOOLARGE", "SESSIONTOOLONG"],
@@ -295,14 +296,19 @@ export const workflowVerbs = defineVerbs(group, {
         example: "approved",
       }),
       data: json("value of the signal, as JSON", { example: '{"by":"ann"}' }).option("DATA"),
-      start: input.level3Option(
+      start: input.featureOption(
+        "signalWithStart",
         "START",
         "start the run with this JSON input if it is missing, or ends without consuming the signal",
       ),
-      version: version.level3Option("VERSION", "code version for a run that the signal starts"),
+      version: version.featureOption(
+        "signalWithStart",
+        "VERSION",
+        "code version for a run that the signal starts",
+      ),
       create: flag(
         "when starting a run, create the workflow if no worker has defined it yet",
-      ).level3Option("CREATE"),
+      ).featureOption("signalWithStart", "CREATE"),
     },
     response: {
       state,
@@ -391,7 +397,7 @@ export const workflowVerbs = defineVerbs(group, {
       ...named,
       graceMs: duration(
         "for workers: how long to wait for a step that ignores its signal (default: no limit)",
-      ).level3Option("GRACE"),
+      ).featureOption("scopes", "GRACE"),
     },
     response: {
       cancelled: flag("false if the run has finished, or cancellation was already requested"),
@@ -405,7 +411,8 @@ export const workflowVerbs = defineVerbs(group, {
     help: "Resume a failed run at its failed step, or retry a blocked run immediately. With FROM, a failed, blocked or waiting run goes back to that step.",
     request: {
       ...named,
-      force: flag("retry even if the run would fail again with unchanged code").level3Option(
+      force: flag("retry even if the run would fail again with unchanged code").featureOption(
+        "retryCheck",
         "FORCE",
       ),
       from: text(
@@ -413,7 +420,7 @@ export const workflowVerbs = defineVerbs(group, {
         {
           format: (field, label) => checkedLabel(field, label, 2 * limits.callNameMaxBytes),
         },
-      ).level3Option("FROM"),
+      ).featureOption("goingBack", "FROM"),
     },
     response: { state },
     errors: ["NORUN", "RUNSTATE", "TOOMANY", "SESSIONTOOLONG", "DATAVERSION"],
@@ -446,7 +453,7 @@ export const workflowVerbs = defineVerbs(group, {
       alter: flag(
         "update the workflow if it exists; omitted settings are reset to their defaults",
       ).option("ALTER"),
-      eventsBytes: settings.eventsBytes.level3Option("EVENTSBYTES"),
+      eventsBytes: settings.eventsBytes.featureOption("runEvents", "EVENTSBYTES"),
     },
     response: { created: flag("false if the workflow already existed") },
     errors: ["EXISTS", "TOOMANY"],
@@ -489,15 +496,15 @@ export const workflowVerbs = defineVerbs(group, {
       data: json("the run's result or error, or the input for a restart, as JSON").option("DATA"),
       version: version.option("VERSION", "new code version, when restarting"),
       final: flag("mark a failed run as not retryable").option("FINAL"),
-      running: json("the steps that run after this turn, as the JSON of runningSteps").level3Option(
-        "RUNNING",
-      ),
+      running: json(
+        "the steps that run after this turn, as the JSON of runningSteps",
+      ).featureOption("runningSteps", "RUNNING"),
       handled: json(
         "the failed children whose errors the code has received, as JSON objects with workflow and id",
-      ).level3Option("HANDLED"),
+      ).featureOption("handledChildren", "HANDLED"),
       output: json(
         "events to add, as JSON: [number of those before them in this delivery, [type, call, attempt, value], …]",
-      ).level3Option("OUTPUT"),
+      ).featureOption("runEvents", "OUTPUT"),
     },
     response: { ...inbox, signals: inbox.signals.with({ help: "new signals" }).optional() },
     errors: ["NOSESSION", "FENCED", "SIGNALLED", "SESSIONTOOLONG"],

@@ -1,4 +1,5 @@
 /** The status of a log in PostgreSQL: its connection, its inbox (log/inbox.ts), and warnings. */
+import { supports } from "../base/feature-level.ts";
 import { limits } from "../base/limits.ts";
 import { present } from "../base/present.ts";
 import { escaped, shown } from "../base/shown-value.ts";
@@ -63,7 +64,8 @@ function delayWarning(node: Node): string | undefined {
   const { database, level } = node.cluster;
   const { waiting = 0, oldestWaitingMs = 0 } = database?.inbox ?? {};
   // At feature level 1 no rows are moved to the log, so warn regardless of their age.
-  if (waiting === 0 || (level >= 2 && oldestWaitingMs < limits.inboxLateMs)) return undefined;
+  if (waiting === 0 || (supports(level, "inbox") && oldestWaitingMs < limits.inboxLateMs))
+    return undefined;
   const text = `the inbox has ${pushes(waiting, "waiting")}, the oldest for ${Math.floor(oldestWaitingMs / 1_000)} s`;
   const reason = delayReason(node);
   return reason === undefined ? text : `${text}, because ${reason}`;
@@ -71,7 +73,7 @@ function delayWarning(node: Node): string | undefined {
 
 function delayReason(node: Node): string | undefined {
   if (node.cluster.database?.trouble !== undefined) return "the database is unavailable";
-  if (node.cluster.level < 2) return upgradeNotice(node);
+  if (!supports(node.cluster.level, "inbox")) return upgradeNotice(node);
   if (node.memory.refuses) return "memory is full; remove data, or raise max-memory";
   return node.condition === "diskfull" ? "the disk of this node is full" : undefined;
 }

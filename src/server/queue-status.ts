@@ -1,4 +1,5 @@
 /** One queue's activity and workers, from any node and without a majority. */
+import { supports } from "../base/feature-level.ts";
 import { limits } from "../base/limits.ts";
 import { present } from "../base/present.ts";
 import { delay } from "../base/time/clock.ts";
@@ -13,8 +14,6 @@ import { askPartitions } from "./cluster-status.ts";
 import type { ServerContext } from "./server-context.ts";
 
 const checkEveryMs = 100;
-/** A node reports workers if its version supports this level, whatever the cluster's level is. */
-const reportsLevel = 3;
 
 const noActivity: QueueActivity = {
   timesMs: [],
@@ -64,7 +63,10 @@ export async function workersOfQueue(
 
 async function waitForReports({ node, clock }: ServerContext, queue: string): Promise<void> {
   const isAwaited = (known: KnownNode): boolean =>
-    !known.isSelf && known.isUp && known.maxLevel >= reportsLevel && !reportedBy(known, queue);
+    !known.isSelf &&
+    known.isUp &&
+    supports(known.maxLevel, "workerLists") &&
+    !reportedBy(known, queue);
   const endMs = clock.monotonicMs() + limits.workerReportsWaitMaxMs;
   while (node.cluster.nodes().some(isAwaited) && clock.monotonicMs() < endMs)
     await delay(clock, checkEveryMs);

@@ -2,7 +2,7 @@
 import type { TaskState } from "../../src/protocol/requests.ts";
 import { href } from "../address.ts";
 import { deadCount } from "../attention.ts";
-import { useLevel3 } from "../node-context.ts";
+import { useFeature } from "../node-context.ts";
 import { Action } from "../parts/action.tsx";
 import {
   choiceField,
@@ -19,12 +19,12 @@ import { ReviveAll } from "./revive-actions.tsx";
 type Stats = Answer<"queue.stats">;
 
 export function QueueActions({ stats: { queue, paused } }: { stats: Stats }) {
-  const hasLevel3 = useLevel3();
+  const hasKeys = useFeature("taskKeys");
   const fields = {
     text: textField("Payload", { multiline: true, hint: "Text or JSON, stored as you type it." }),
     priority: priorityField("Priority", { hint: "Only queues with priorities use it." }),
     delayMs: durationField("Delay", { hint: "For example 30s or 2h." }),
-    ...(hasLevel3 && {
+    ...(hasKeys && {
       key: wordField("Key", { hint: "Your name for the task, unique until it ends." }),
       ifExists: choiceField("If the key exists", ["keep", "replace"], {
         hint: "What happens to the task that has it.",

@@ -1,6 +1,6 @@
 /** The settings of a queue, and the form that alters its policies. */
 import { sizeText } from "../../src/base/size.ts";
-import { useLevel3 } from "../node-context.ts";
+import { useFeature } from "../node-context.ts";
 import { Action } from "../parts/action.tsx";
 import {
   type Fields,
@@ -20,7 +20,7 @@ type Stats = Answer<"queue.stats">;
 
 export function QueueSettings({ stats }: { stats: Stats }) {
   const { queue, implementation, order, priorityMin, priorityMax } = stats;
-  const fields = fieldsOf(stats, useLevel3());
+  const fields = fieldsOf(stats, useFeature("keepValues"));
   const range = priorityMin === null ? undefined : `${priorityMin} to ${priorityMax}`;
   return (
     <div class="stack">
@@ -66,7 +66,7 @@ const detailsOf = (value: number | string | null | undefined, hint: string, requ
   required,
 });
 
-function fieldsOf(stats: Stats, hasLevel3: boolean): Fields {
+function fieldsOf(stats: Stats, canKeepValues: boolean): Fields {
   const { leaseMs, dedupMs, ratePeriodMs = 1_000, keepMs } = stats;
   return {
     leaseMs: durationField(
@@ -82,7 +82,7 @@ function fieldsOf(stats: Stats, hasLevel3: boolean): Fields {
       "Keep history",
       detailsOf(initialDuration(keepMs), "How long to keep results and events, such as 1h."),
     ),
-    ...(hasLevel3 && {
+    ...(canKeepValues && {
       keepValues: switchField(
         "Keep done tasks",
         stats.keepValues === true,

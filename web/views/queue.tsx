@@ -1,7 +1,7 @@
 /** One queue: its tasks by state, its events, charts and workers, and its settings. */
 import { type Address, href, oneOf, wholeNumberOf } from "../address.ts";
 import { deadCount } from "../attention.ts";
-import { useLevel3 } from "../node-context.ts";
+import { useFeature } from "../node-context.ts";
 import { Badge, Card, Empty, Loaded, Missing, Tabs, Title } from "../parts/layout.tsx";
 import { Pager } from "../parts/table.tsx";
 import { Find } from "../parts/search.tsx";
@@ -44,8 +44,8 @@ const emptyTexts: Readonly<Record<State, string>> = {
 
 export function Queue({ queue, query }: { queue: string; query: Address["query"] }) {
   const polled = usePolled((signal) => call("queue.stats", { queue }, signal), [queue]);
-  const hasLevel3 = useLevel3();
-  const tabs = allTabs.filter((each) => each !== "done" || hasLevel3);
+  const canKeepValues = useFeature("keepValues");
+  const tabs = allTabs.filter((each) => each !== "done" || canKeepValues);
   const tab = oneOf(tabs, query["state"]) ?? "waiting";
   const searchesAll = Boolean(query["match"]) && tab !== "dead";
   const stats = polled.value;
@@ -133,7 +133,7 @@ function TaskList({
   after: number | undefined;
 }) {
   const { queue } = stats;
-  const isNewest = useLevel3() && (state === "dead" || state === "done");
+  const isNewest = useFeature("taskSearch") && (state === "dead" || state === "done");
   const load = isNewest ? loadNewest : loadInOrder;
   const polled = usePolled(
     (signal) => load({ queue, state, after }, signal),

@@ -5,7 +5,7 @@
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { href } from "../address.ts";
 import { errorText } from "../http.ts";
-import { useClock, useLevel3 } from "../node-context.ts";
+import { useClock, useFeature } from "../node-context.ts";
 import { Empty, Notice } from "../parts/layout.tsx";
 import { Pager } from "../parts/table.tsx";
 import { State, Time } from "../parts/value.tsx";
@@ -40,7 +40,7 @@ interface SearchProps {
 export function TaskSearch({ stats, query }: SearchProps) {
   const { queue, state, match, after } = query;
   const [{ phase, tasks, next, named, progress, startedAtMs, error }, stop] = useSearch(query);
-  const hasLevel3 = useLevel3();
+  const canReviveMatches = useFeature("taskSearch");
   const isDead = state === "dead";
   const found = counted(tasks.length, isDead ? "dead task" : "task");
   const deadFirst = tasks.toSorted(
@@ -84,7 +84,7 @@ export function TaskSearch({ stats, query }: SearchProps) {
       ))}
       {tasks.length > 0 && (
         <TaskTable stats={stats} state={state} tasks={deadFirst}>
-          {hasLevel3 && <ReviveMatching queue={queue} match={match} />}
+          {canReviveMatches && <ReviveMatching queue={queue} match={match} />}
         </TaskTable>
       )}
       {phase === "ended" && tasks.length + named.length === 0 && (
@@ -112,7 +112,7 @@ function useSearch(query: TaskQuery): [search: Search, stop: () => void] {
     progress: 0,
   });
   const running = useRef<AbortController | undefined>(undefined);
-  const hasKeys = useLevel3();
+  const hasKeys = useFeature("taskKeys");
   const nowMs = useClock();
   const change = (changes: Partial<Search>) => setSearch((before) => ({ ...before, ...changes }));
   const run = async (): Promise<void> => {

@@ -8,9 +8,9 @@
  */
 import { must } from "../../../src/base/assert.ts";
 import { TrubaError, errorText } from "../../../src/base/errors.ts";
+import { supports } from "../../../src/base/feature-level.ts";
 import { type Random, chance } from "../../../src/base/random.ts";
 import type { Clock } from "../../../src/base/time/clock.ts";
-import { relayLevel } from "../../../src/cluster/relay.ts";
 import { detached } from "../../../src/machines/owner.ts";
 import type { Node } from "../../../src/node/node.ts";
 import type { RequestOf, ResponseOf, Verb } from "../../../src/protocol/requests.ts";
@@ -121,7 +121,7 @@ export class PartialFailure {
     if (way !== "to") this.#world.block(other.number, leader.number);
     // Some runs end in the middle of an upgrade, and older versions do not relay.
     const rest = others.filter((member) => member !== other);
-    const hasRelay = rest.some(({ node }) => must(node).build.maxLevel >= relayLevel);
+    const hasRelay = rest.some(({ node }) => supports(must(node).build.maxLevel, "relay"));
     return (member) => hasRelay || rest.includes(member);
   }
 

@@ -1,5 +1,6 @@
 /** Load on queues whose tasks have keys. Few keys are used, so most pushes meet an earlier task. */
 import { must } from "../../../src/base/assert.ts";
+import { supports } from "../../../src/base/feature-level.ts";
 import { limits } from "../../../src/base/limits.ts";
 import { type Random, chance, randomBelow } from "../../../src/base/random.ts";
 import type { Node } from "../../../src/node/node.ts";
@@ -114,9 +115,10 @@ export class KeyWorkload implements MachineWorkload {
 function acceptKeys(nodes: readonly Node[]): boolean {
   const isAnyUnaware = nodes.some(
     ({ cluster, partitions }) =>
-      cluster.level < 3 && partitions.some(({ serves, level }) => serves && level < 3),
+      !supports(cluster.level, "taskKeys") &&
+      partitions.some(({ serves, level }) => serves && !supports(level, "taskKeys")),
   );
-  return !isAnyUnaware && nodes.some(({ requests }) => requests.level >= 3);
+  return !isAnyUnaware && nodes.some(({ requests }) => supports(requests.level, "taskKeys"));
 }
 
 function stepOf({ queue, held, isCreated }: KeyedQueue, random: Random): AnyRequest {

@@ -4,6 +4,7 @@
  * lease or silence timeout expires. Work delivered by a stream is released when the stream ends.
  */
 import { offAbort, onAbort } from "../../base/abort.ts";
+import { supports } from "../../base/feature-level.ts";
 import type { Fetch } from "../../base/network/browser-fetch.ts";
 import { isError } from "../../base/realm.ts";
 import { afterSilence, type Clock, delayInTicks } from "../../base/time/clock.ts";
@@ -124,7 +125,7 @@ export class HttpChannel implements Channel {
 
   /** The query parameter, which a node below feature level 3 may reject. */
   get #reclaims(): "true" | undefined {
-    return this.level >= 3 ? "true" : undefined;
+    return supports(this.level, "reclaim") ? "true" : undefined;
   }
 
   async call<V extends Verb>(
@@ -150,7 +151,7 @@ export class HttpChannel implements Channel {
 
   tasks(demand: TaskDemand, sink: SubscriptionSink<DeliveredTask>): HttpStream {
     const { queue, leaseMs, credit, ahead } = demand;
-    const name = this.level >= 3 ? demand.name : undefined;
+    const name = supports(this.level, "workerLists") ? demand.name : undefined;
     const query = queryText({ credit, leaseMs, ahead, name, reclaims: this.#reclaims });
     return this.#stream(`/v1/queues/${encodeURIComponent(queue)}/tasks${query}`, sink);
   }

@@ -113,7 +113,7 @@ export class Queue<In, Out, Result = unknown> {
     const { created } = await this.#caller.call("queue.create", request, given);
     if (created || !alter) return created;
     const { implementation: _, order: __, priorityMin: ___, priorityMax: ____, ...own } = settings;
-    const defaults = this.#caller.hasLevel3
+    const defaults = this.#caller.supports("keepValues")
       ? policyDefaults
       : without(policyDefaults, "keepValues");
     const policies = { queue: this.name, ...defaults, ...own };

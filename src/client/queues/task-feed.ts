@@ -49,7 +49,7 @@ export class TaskFeed implements TaskHolder {
       credit: prefetch,
       subscribe: (credit, sink, ahead) => caller.channel.tasks({ ...request, credit, ahead }, sink),
       ahead: () => {
-        if (!caller.hasLevel2) return undefined;
+        if (!caller.supports("prefetch")) return undefined;
         return Math.max(0, prefetch - this.#started - options.freeHandlers(this.#started));
       },
       items: (tasks) => {

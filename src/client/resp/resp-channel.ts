@@ -5,6 +5,7 @@
  * connections to the leaders of partitions.
  */
 import { offAbort, onAbort } from "../../base/abort.ts";
+import { supports } from "../../base/feature-level.ts";
 import { isBytes } from "../../base/realm.ts";
 import { afterSilence, type Timer } from "../../base/time/clock.ts";
 import { TrubaError } from "../../base/errors.ts";
@@ -421,7 +422,7 @@ export class RespChannel implements Channel {
   #lose(link: RespLink, reason: string, isFirst: boolean): void {
     const router = this.#router;
     router.changed();
-    const loss = { reclaim: this.level >= 3 ? this.#reclaim : undefined };
+    const loss = { reclaim: supports(this.level, "reclaim") ? this.#reclaim : undefined };
     // Report the loss of held work before any unknown outcome.
     for (const { listener, leases } of this.#lossListeners)
       if (leases && router.isActive ? router.holderOf(leases.queue) === link : isFirst)

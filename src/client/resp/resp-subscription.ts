@@ -1,5 +1,6 @@
 /** One subscription of a RESP channel: opened by a command, fed by pushes, closed by a command. */
 import { offAbort, onAbort } from "../../base/abort.ts";
+import { supports } from "../../base/feature-level.ts";
 import type { Clock } from "../../base/time/clock.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
@@ -68,7 +69,7 @@ export class RespSubscription implements Subscription, Unsent {
   send(link: RespLink): void {
     if (this.#state !== "open") return;
     const { words, credit, newerWords = [] } = this.#parts;
-    const options = (link.heartbeat?.level ?? 1) >= 3 ? newerWords : [];
+    const options = supports(link.heartbeat?.level, "workerLists") ? newerWords : [];
     this.#link = link;
     link.write(
       credit === undefined ? words : [...words, ...options, "CREDIT", ...this.#takeCredit()],

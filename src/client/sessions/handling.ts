@@ -112,7 +112,7 @@ export class Handling<In, Out> extends SessionPool<Session<never, unknown>> {
       try {
         session = await this.#sessionOf(held, delivered);
         do await this.#step(session, held);
-        while (!session.settled && (this.isTaking || !keeper.caller.hasLevel2));
+        while (!session.settled && (this.isTaking || !keeper.caller.supports("sessionTurns")));
         // This handler is stopping, so let another handler continue with the next step.
         if (!session.settled) await keeper.release(held);
       } catch (error) {

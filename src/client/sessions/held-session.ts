@@ -235,7 +235,7 @@ export class SessionKeeper {
 
   /** The number of consecutive failures if this delivery fails too, for the back-off. */
   failureNumber({ repeats, failures = 0 }: DeliveredSession): number {
-    return this.caller.hasLevel2 ? failures + 1 : repeats;
+    return this.caller.supports("sessionTurns") ? failures + 1 : repeats;
   }
 
   /** Stores the session, with the error as its last one. A FatalError makes it dead. */
@@ -246,13 +246,14 @@ export class SessionKeeper {
     isFatal = error instanceof FatalError,
   ): Promise<unknown> {
     const failure = this.caller.failureOf(error);
-    if (isFatal && this.caller.hasLevel2) return this.#leave(held, { next: "dead", ...failure });
+    if (isFatal && this.caller.supports("sessionTurns"))
+      return this.#leave(held, { next: "dead", ...failure });
     return this.#leaveOrStore(held, "retry", { afterMs, ...failure });
   }
 
   /** Marks the session dead when a finished step cannot be recorded, so it is not repeated. */
   failToStore(held: HeldSession, afterMs: number, error: unknown): Promise<unknown> {
-    if (!this.caller.hasLevel2) return this.fail(held, afterMs, error);
+    if (!this.caller.supports("sessionTurns")) return this.fail(held, afterMs, error);
     const reason = `its result cannot be stored: ${reasonOf(error)}`;
     return this.#leave(held, { next: "dead", reason });
   }
@@ -381,7 +382,7 @@ export class SessionKeeper {
     next: "retry" | "release",
     fields: Pick<Turn, "afterMs" | "reason" | "stack">,
   ): Promise<unknown> {
-    if (this.caller.hasLevel2) return this.#leave(held, { next, ...fields });
+    if (this.caller.supports("sessionTurns")) return this.#leave(held, { next, ...fields });
     this.end(held, "stored");
     return this.#write(held, "session.store", fields);
   }

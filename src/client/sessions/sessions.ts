@@ -71,11 +71,12 @@ export function startRequest(kind: string, { tag, after }: StartOptions): Reques
 
 /** The request of `signal`, without its record. Version 0.4.0 cannot check the kind. */
 export function signalRequest(
-  { hasLevel2 }: Caller,
+  caller: Caller,
   kind: string,
   id: string,
 ): RequestOf<"session.signal"> {
-  return { session: nameGiven(id, "the id of a session"), ...(hasLevel2 ? { kind } : {}) };
+  const session = nameGiven(id, "the id of a session");
+  return caller.supports("signalKindCheck") ? { session, kind } : { session };
 }
 
 /** Options of `create`. */

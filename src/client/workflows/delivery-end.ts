@@ -121,7 +121,7 @@ export class DeliveryEnd {
     // Any other error may come from the worker's surroundings, so it gets one retry.
     const isDeliberate = !isAbrupt && (replay.failures.hasAny || error instanceof FatalError);
     const isFutile = skips?.length === 0 && (isDeliberate || isFruitlessRetry);
-    const needsNewCode = (isFutile && host.keeper.caller.hasLevel3) || undefined;
+    const needsNewCode = (isFutile && host.keeper.caller.supports("retryCheck")) || undefined;
     const child = replay.failures.of(error)?.call?.begun?.child;
     const data = errorJson(error, present({ needsNewCode, child }));
     const end: TurnEnd = { next: "failed", data, final: skips === undefined, ...this.#handled() };
@@ -139,7 +139,7 @@ export class DeliveryEnd {
     const error = awaitOutsideStep();
     replay.onStrayCall = replay.onStrayEnd = undefined;
     host.report(error, id);
-    if (!caller.hasLevel3) return;
+    if (!caller.supports("lateFailure")) return;
     await caller
       .call("workflow.fail", { session: held.session, data: errorJson(error) })
       .catch((cause: unknown) => host.report(cause, id));
@@ -191,7 +191,7 @@ export class DeliveryEnd {
     const children = [...replay.calls.failedChildren].flatMap(
       ({ isAwaited, begun }) => (isAwaited && begun?.child) || [],
     );
-    return children.length > 0 && host.keeper.caller.hasLevel3
+    return children.length > 0 && host.keeper.caller.supports("handledChildren")
       ? { handled: JSON.stringify(children) }
       : undefined;
   }

@@ -13,7 +13,7 @@ import type { DeliveredSession } from "../../protocol/requests.ts";
 import type { CallName } from "../../protocol/workflow-history.ts";
 import { runText } from "../../protocol/workflow-names.ts";
 import type { DeliveredRun } from "../../protocol/workflow-verbs.ts";
-import { needsLevel3 } from "../older-server.ts";
+import { notSupported } from "../older-server.ts";
 import type { HeldSession } from "../sessions/held-session.ts";
 import { inStepSpan } from "../traced-caller.ts";
 import { type AtomicCall, AtomicSteps, GroupFailure, isAtomic } from "./atomic-step.ts";
@@ -283,7 +283,7 @@ export class RunDelivery {
       await turns.flush();
     }
     if (writes || due.length > 0)
-      this.#hasUnnamedSteps = !writes && this.#host.keeper.caller.hasLevel3;
+      this.#hasUnnamedSteps = !writes && this.#host.keeper.caller.supports("runningSteps");
     // After a stall, another worker may own the run and may have recorded these steps.
     if (due.length > 0 && turns.nowMs - turns.heldAtMs >= this.#host.settings.silenceMs) {
       turns.isStale = true;
@@ -306,8 +306,8 @@ export class RunDelivery {
   }
 
   async #applyAtomic(call: AtomicCall): Promise<void> {
-    if (call.type === "task" && !this.#host.keeper.caller.hasLevel3)
-      return this.#replay.overrule(needsLevel3("ctx.task"));
+    if (call.type === "task" && !this.#host.keeper.caller.supports("runTasks"))
+      return this.#replay.overrule(notSupported("runTasks", "ctx.task"));
     const { id } = this.#run;
     const startedAtMs = this.#turns.nowMs;
     const facts = { operation: call.type, destination: call.name, id, attempt: call.attempts + 1 };

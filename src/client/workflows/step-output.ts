@@ -5,7 +5,7 @@ import { parseJson } from "../../patch/json-text.ts";
 import type { SessionHandle } from "../../protocol/requests.ts";
 import type { Caller } from "../caller.ts";
 import { jsonText } from "../json-value.ts";
-import { needsLevel3 } from "../older-server.ts";
+import { notSupported } from "../older-server.ts";
 import type { Call } from "./call-tree.ts";
 import { callText } from "./calls.ts";
 import type { WorkflowValue } from "./definition.ts";
@@ -132,7 +132,8 @@ export class AttemptOutput {
   emit(value: unknown): Promise<void> {
     const { caller, schema } = this.#writer.parts;
     try {
-      if (!this.#hasValues && !caller.hasLevel3) throw needsLevel3("emit");
+      if (!this.#hasValues && !caller.supports("runEvents"))
+        throw notSupported("runEvents", "emit");
       const text = jsonText(value, this.#of);
       checkValueSize(text, this.#of);
       // The node must not refuse the write, in which the value is nested four levels deep.

@@ -214,7 +214,8 @@ export class Stops {
       // A failed child of a failed parent exists, although the replay has skipped its start.
       const id = keys.ofChild(call);
       const end = turns.ends.get(id);
-      const grace = caller.hasLevel3 && present({ graceMs: call.scope.rules.graceMs ?? graceMs });
+      const grace =
+        caller.supports("scopes") && present({ graceMs: call.scope.rules.graceMs ?? graceMs });
       const state = await cancelRun(caller, { workflow: call.definition.name, id, ...grace });
       this.#answers.set(call, { state, end });
     };

@@ -177,7 +177,8 @@ export class Turns {
     const { session, epoch } = this.#held;
     const used = entries.flatMap((entry) => entry.used?.index ?? []);
     const records = entries.flatMap((entry) => entry.record ?? []);
-    const namesSteps = this.running.length > 0 && end.next === undefined && this.#caller.hasLevel3;
+    const namesSteps =
+      this.running.length > 0 && end.next === undefined && this.#caller.supports("runningSteps");
     const request = {
       session,
       epoch,

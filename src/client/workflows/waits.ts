@@ -8,7 +8,7 @@ import { present, without } from "../../base/present.ts";
 import type { CallName, RecordedError, RunError } from "../../protocol/workflow-history.ts";
 import type { RunSignal } from "../../protocol/workflow-verbs.ts";
 import type { Caller } from "../caller.ts";
-import { needsLevel3 } from "../older-server.ts";
+import { notSupported } from "../older-server.ts";
 import { type Call, isWork, stopperOf } from "./call-tree.ts";
 import { callText, type ChildAsk, type TaskAsk } from "./calls.ts";
 import { parsed, startRequest, type WorkflowDefinition, type WorkflowValue } from "./definition.ts";
@@ -90,8 +90,8 @@ export class Waits {
 
   async #begin(call: Call): Promise<void> {
     const { caller, replay, turns, history } = this.#parts;
-    if (call.type === "scope" && !caller.hasLevel3)
-      return replay.overrule(needsLevel3("ctx.scope"));
+    if (call.type === "scope" && !caller.supports("scopes"))
+      return replay.overrule(notSupported("scopes", "ctx.scope"));
     // A child that the code has not awaited still starts; other waits are dropped at its end.
     if (call.type === "child" && replay.end?.next !== "failed") await this.#beginChild(call);
     if (!("deadline" in call) || replay.end !== undefined) return;

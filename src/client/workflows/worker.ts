@@ -114,7 +114,7 @@ export class WorkflowWorker extends SessionPool<Failing> {
 
   protected override takenKind(): string {
     const { keeper, definition, settings } = this.#host;
-    return keeper.caller.hasLevel3
+    return keeper.caller.supports("runLanes")
       ? takenKind(definition.name, settings.version)
       : super.takenKind();
   }

@@ -1,5 +1,6 @@
 /** Ends an unacknowledged delivery. The task is requeued or replaced, or it expires or dies. */
 import { assert } from "../../base/assert.ts";
+import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import { present, without } from "../../base/present.ts";
 import type { TaskFailure } from "../../protocol/requests.ts";
@@ -60,7 +61,9 @@ export function giveBack(
   const notes = tables.notes.of(number);
   const dies = options.dead === true || (maxDeliveries > 0 && deliveries >= maxDeliveries);
   const recordsCause =
-    notes !== undefined || queue.rules.keepMs !== null || (dies && tables.context.level() >= 2);
+    notes !== undefined ||
+    queue.rules.keepMs !== null ||
+    (dies && supports(tables.context.level(), "causeOfDeath"));
   const reason = options.reason ?? (recordsCause ? options.cause : undefined);
   if (reason !== undefined) {
     const failure = { delivery: counted, atMs: moment.timestamp, reason };

@@ -1,5 +1,6 @@
 /** Encodes a push of one or several tasks. `push.ts` documents the layout. */
 import { TrubaError } from "../../base/errors.ts";
+import { featureLevels } from "../../base/feature-level.ts";
 import { slotOfAscii } from "../../placement/slots.ts";
 import { canonicalInt64 } from "../../protocol/int64.ts";
 import { type RequestOf, checkBulkPush } from "../../protocol/requests.ts";
@@ -53,7 +54,12 @@ export function pushOperation(
   };
   const { queuePush, queuePushTraced } = operationCodes;
   const code = traceparent === undefined ? queuePush : queuePushTraced;
-  return { code, slot: slotOfAscii(queue), encode, level: key === undefined ? undefined : 3 };
+  return {
+    code,
+    slot: slotOfAscii(queue),
+    encode,
+    level: key === undefined ? undefined : featureLevels.taskKeys,
+  };
 }
 
 /** Returns the absolute due time of a push or move, or 0 if it has none. Throws BADVALUE. */

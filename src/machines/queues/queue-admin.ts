@@ -1,5 +1,6 @@
 /** Operations that create, alter, delete, pause and resume queues. */
 import { must } from "../../base/assert.ts";
+import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import type { Moment } from "../machine.ts";
 import type { OperationReader } from "../operation.ts";
@@ -109,7 +110,10 @@ export function alterQueue(
   const changes = decodeRules(operation.buffer, operation.at);
   const rules = alteredRules(queue.rules, changes, mask);
   // Below level 3 the outcome is always "changed", and request ids store it.
-  if (tables.context.level() >= 3 && encodeRules(rules).equals(encodeRules(queue.rules)))
+  if (
+    supports(tables.context.level(), "unchangedAlter") &&
+    encodeRules(rules).equals(encodeRules(queue.rules))
+  )
     return unchanged;
   tables.queues.put({ ...queue.row, rules });
   return changed;

@@ -1,6 +1,7 @@
 /** Converts queue requests to log operations. Checks that need the state run at apply time. */
 import { asBuffer } from "../../base/bytes.ts";
 import { TrubaError } from "../../base/errors.ts";
+import { type Feature, featureLevels } from "../../base/feature-level.ts";
 import { slotOfAscii } from "../../placement/slots.ts";
 import { canonicalInt64 } from "../../protocol/int64.ts";
 import { truncateReason } from "../../protocol/reason.ts";
@@ -106,7 +107,7 @@ export function reviveOperation(
     if (hasTail) writer.f64(after);
     writeLabel(writer, key);
   });
-  return atLevel3If(hasTail, operation);
+  return needingIf(hasTail, "reviveCursor", operation);
 }
 
 /** `next` is the cursor of the search that found the tasks, unless it has ended. */
@@ -125,8 +126,8 @@ export function reviveFoundOperation(
   return { code: operationCodes.queueReviveFound, slot: slotOfAscii(queue), encode };
 }
 
-function atLevel3If(hasNewField: boolean, operation: Operation): Operation {
-  return hasNewField ? { ...operation, level: 3 } : operation;
+function needingIf(hasNewField: boolean, feature: Feature, operation: Operation): Operation {
+  return hasNewField ? { ...operation, level: featureLevels[feature] } : operation;
 }
 
 /** Builds an operation from the queue's name and the bytes that `body` writes. */
@@ -165,7 +166,7 @@ function createOperation(request: RequestOf<"queue.create">): Operation {
     writer.u8(request.ifAbsent === true ? 1 : 0);
     writer.bytesOf(rules);
   });
-  return atLevel3If(request.keepValues === true, operation);
+  return needingIf(request.keepValues === true, "keepValues", operation);
 }
 
 function alterOperation(request: RequestOf<"queue.alter">): Operation {
@@ -179,7 +180,7 @@ function alterOperation(request: RequestOf<"queue.alter">): Operation {
     if (mask >= 0x80) writer.u8(mask >> 7);
     writer.bytesOf(rules);
   });
-  return atLevel3If(request.keepValues === true, operation);
+  return needingIf(request.keepValues === true, "keepValues", operation);
 }
 
 function cancelOperation(request: RequestOf<"queue.cancel">): Operation {
@@ -187,7 +188,7 @@ function cancelOperation(request: RequestOf<"queue.cancel">): Operation {
   const operation = named(request.queue, operationCodes.queueCancel, (writer) =>
     writeTarget(writer, target),
   );
-  return atLevel3If(typeof target === "string", operation);
+  return needingIf(typeof target === "string", "taskKeys", operation);
 }
 
 function writeTarget(writer: OperationWriter, target: number | string): void {
@@ -217,7 +218,7 @@ function moveOperation(request: RequestOf<"queue.move">): Operation {
     writeInt64(writer, priority);
     writer.f64(timeMs);
   });
-  return atLevel3If(typeof target === "string", operation);
+  return needingIf(typeof target === "string", "taskKeys", operation);
 }
 
 function ackOperation(request: RequestOf<"queue.ack">): Operation {
@@ -254,5 +255,5 @@ function nackOperation(request: RequestOf<"queue.nack">): Operation {
     if (reason !== undefined) writeDetail(writer, reason);
     if (stack !== "") writeDetail(writer, Buffer.from(stack));
   });
-  return atLevel3If(stack !== "", operation);
+  return needingIf(stack !== "", "errorStacks", operation);
 }

@@ -3,6 +3,7 @@
  * wants all the tasks back. `node/sweep.ts` repeats the operations until all tasks are done.
  */
 import { must } from "../../base/assert.ts";
+import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import { ownedValue } from "../../values/reference.ts";
 import type { Moment } from "../machine.ts";
@@ -74,7 +75,7 @@ function nextDeadTasks(
     return first;
   });
   // A cursor needs one order. Below level 3, the dead letters come last.
-  if (tables.context.level() >= 3) numbers.sort((a, b) => a - b);
+  if (supports(tables.context.level(), "reviveCursor")) numbers.sort((a, b) => a - b);
   return numbers.slice(0, limits.sweepMaxRows);
 }
 

@@ -13,6 +13,7 @@
 import { isUtf8 } from "node:buffer";
 import { asBuffer } from "../../base/bytes.ts";
 import { TrubaError } from "../../base/errors.ts";
+import { featureLevels } from "../../base/feature-level.ts";
 import { present } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
 import { parseJson } from "../../patch/json-text.ts";
@@ -54,11 +55,14 @@ export function scheduleOperation(asked: Extract<AnyRequest, { verb: ScheduleVer
   return {
     code: codes[verb],
     slot: scheduleSlot(name),
-    ...((hasGroup || name.workflow !== undefined) && {
-      level: hasGroup && name.workflow !== undefined ? 3 : 2,
-    }),
+    level: levelOf(name, hasGroup),
     encode: (writer) => writer.bytesOf(body, 0, body.length),
   };
+}
+
+function levelOf({ workflow }: ScheduleName, hasGroup: boolean): number | undefined {
+  if (workflow === undefined) return hasGroup ? featureLevels.scheduleGroups : undefined;
+  return hasGroup ? featureLevels.runGroups : featureLevels.workflows;
 }
 
 /** Builds a step, which takes effect only if the schedule still has the version it was made for. */

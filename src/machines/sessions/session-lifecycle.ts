@@ -1,4 +1,5 @@
 /** The state transitions of a session. `sessions.ts` decodes operations and checks the epoch. */
+import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import type { DeliveredSession, RequestOf } from "../../protocol/requests.ts";
 import type { Value } from "../../values/reference.ts";
@@ -207,7 +208,7 @@ export class SessionLifecycle {
       const { number, owner, epoch } = session;
       const atMs = moment.timestamp;
       const index = notes.waiting(number).recordsCount;
-      notes.addSignal(number, record, context.level() >= 2 ? atMs : undefined);
+      notes.addSignal(number, record, supports(context.level(), "signalTimes") ? atMs : undefined);
       if (record !== undefined) {
         const signal = { index, record: Buffer.from(record), atMs };
         context.notices.add(owner, { type: "signalled", session: idOf(session), epoch, ...signal });
@@ -265,7 +266,7 @@ export class SessionLifecycle {
   /** From feature level 2 on, a dead session always has a last error. */
   #die(session: SessionRow, cause?: string): SessionOutcome {
     const { notes, context } = this.#tables;
-    if (context.level() >= 2) {
+    if (supports(context.level(), "causeOfDeath")) {
       const defaultReason = `it was given up after ${session.repeats} deliveries`;
       if (cause !== undefined || notes.text(session.number, "reason") === undefined)
         notes.setLastError(session.number, cause ?? defaultReason);

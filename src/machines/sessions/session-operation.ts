@@ -26,6 +26,7 @@
 import { assert } from "../../base/assert.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { TrubaError } from "../../base/errors.ts";
+import { featureLevels } from "../../base/feature-level.ts";
 import { slotOf } from "../../placement/slots.ts";
 import { truncateReason } from "../../protocol/reason.ts";
 import type { RequestOf, SessionHandle, VerbOf } from "../../protocol/requests.ts";
@@ -196,7 +197,7 @@ function turnOperation(request: RequestOf<"session.turn">): Operation {
   return {
     ...operation,
     growth: turn.records.length === 0 ? 0 : undefined,
-    level: turn.stack ? 3 : undefined,
+    level: turn.stack ? featureLevels.errorStacks : undefined,
   };
 }
 

@@ -12,6 +12,7 @@
  * `session-operation.ts` for the operations.
  */
 import { must } from "../../base/assert.ts";
+import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import type { DeliveredSession, RequestOf, ResponseOf } from "../../protocol/requests.ts";
 import { parseTakenKind } from "../../protocol/workflow-names.ts";
@@ -400,7 +401,9 @@ export class SessionMachine implements TimedMachine, Holder {
   /** The lanes from which a take of this name delivers; `undefined` if there is no such kind. */
   #lanesOf(name: string): Lane[] | undefined {
     const { kind, version } = parseTakenKind(name);
-    const numbers = this.#kinds.numbersOf(this.#tables.context.level() >= 3 ? kind : name);
+    const numbers = this.#kinds.numbersOf(
+      supports(this.#tables.context.level(), "runLanes") ? kind : name,
+    );
     if (numbers.length === 0) return undefined;
     const lanes: Lane[] = [];
     for (const number of numbers)

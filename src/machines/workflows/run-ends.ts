@@ -10,7 +10,7 @@ import type { SessionLifecycle } from "../sessions/session-lifecycle.ts";
 import type { RunName } from "./run-errors.ts";
 import type { RunRewinds } from "./run-rewinds.ts";
 import { type RunRow, extended } from "./run-row.ts";
-import { type RunTables, findRun, hasLevel3, nameOf, sessionOf } from "./run-tables.ts";
+import { type RunTables, findRun, hasFeature, nameOf, sessionOf } from "./run-tables.ts";
 import type { RunWakes } from "./run-wakes.ts";
 
 /** Expiries are whole seconds, so that one operation removes many runs. */
@@ -132,7 +132,7 @@ export class RunEnds {
     this.#sessionLife.delete(session, { keepsRecords: true });
     return {
       ...notes.clearSignals(run),
-      signalsCount: hasLevel3(this.#tables) ? run.signalsCount : 0,
+      signalsCount: hasFeature(this.#tables, "droppedSignals") ? run.signalsCount : 0,
       expiresAtMs: this.#expiryOf(run, moment),
       recordsCount: session.recordsCount,
       bytes: session.bytes + (output.countsOf(run)?.bytes ?? 0),

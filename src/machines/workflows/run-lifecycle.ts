@@ -32,7 +32,7 @@ import {
 import { type NewSignal, dataBytes } from "./run-notes.ts";
 import { RunRewinds } from "./run-rewinds.ts";
 import { type RunRow, extended, noExtension, slotOfRun } from "./run-row.ts";
-import { type RunTables, findRun, hasLevel3, nameOf, sessionOf } from "./run-tables.ts";
+import { type RunTables, findRun, hasFeature, nameOf, sessionOf } from "./run-tables.ts";
 import { RunTurns } from "./run-turns.ts";
 import { RunWakes, isUndelivered } from "./run-wakes.ts";
 import type { Start, StartingSignal } from "./workflow-bodies.ts";
@@ -129,7 +129,11 @@ export class RunLifecycle {
     const cancelled = { ...kept, cancelRequested: true, deadlineAtMs: 0 };
     // A deadline must hold even if the workflow has no worker. Such a run has nothing to undo.
     const isUrgent = run.parent !== 0 || run.hasTimedOut || run.extension.groupPlace === "new";
-    if (isUrgent && hasLevel3(this.#tables) && isUndelivered(sessionOf(this.#tables, run)))
+    if (
+      isUrgent &&
+      hasFeature(this.#tables, "promptCancel") &&
+      isUndelivered(sessionOf(this.#tables, run))
+    )
       return outcomeOf(this.ends.end(cancelled, "cancelled", undefined, moment), true);
     const grace = present({ data: graceMs?.toString() });
     const request = { type: "cancel", name: "", atMs: moment.timestamp, ...grace } as const;
@@ -149,7 +153,7 @@ export class RunLifecycle {
     const name = nameOf(this.#tables, run);
     if (run.state === "blocked") return outcomeOf(this.#wakes.wake(run, moment), true);
     if (run.state !== "failed") return notFailed(name, run.state);
-    if (hasLevel3(this.#tables)) {
+    if (hasFeature(this.#tables, "retryCheck")) {
       const refusal = isForced && !run.isFinal ? undefined : this.#refusalOfRetry(run);
       if (refusal !== undefined) return refusal;
     } else if (run.isFinal) return notRetryable(name);
@@ -205,7 +209,7 @@ export class RunLifecycle {
       data: Buffer.from(firstRecord(start.input)),
       afterMs: 0,
       traceparent: start.traceparent,
-      lane: hasLevel3(this.#tables) ? laneNumber({ version, isResumed: false }) : 0,
+      lane: hasFeature(this.#tables, "runLanes") ? laneNumber({ version, isResumed: false }) : 0,
     };
     const opened = this.#sessionLife.open(opening, moment);
     if (opened.kind === "error") return opened;

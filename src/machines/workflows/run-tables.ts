@@ -1,5 +1,6 @@
 /** The tables of workflows and runs, and the lookups that span them. */
 import { must } from "../../base/assert.ts";
+import { type Feature, supports } from "../../base/feature-level.ts";
 import type { SessionTables } from "../sessions/session-read.ts";
 import type { SessionRow } from "../sessions/session-row.ts";
 import type { RunName } from "./run-errors.ts";
@@ -36,6 +37,6 @@ export function sessionOf({ sessions: { rows } }: RunTables, { number }: RunRow)
   return rows.read(must(rows.find(number) || undefined, "an open run has no session"));
 }
 
-export function hasLevel3({ sessions }: RunTables): boolean {
-  return sessions.context.level() >= 3;
+export function hasFeature({ sessions }: RunTables, feature: Feature): boolean {
+  return supports(sessions.context.level(), feature);
 }

@@ -12,7 +12,7 @@ import type { SessionLifecycle, Turn } from "../sessions/session-lifecycle.ts";
 import type { SessionRow } from "../sessions/session-row.ts";
 import type { RunEnds } from "./run-ends.ts";
 import { type RunRow, obstacleOf } from "./run-row.ts";
-import { type RunTables, hasLevel3 } from "./run-tables.ts";
+import { type RunTables, hasFeature } from "./run-tables.ts";
 import type { RunTurn } from "./workflow-bodies.ts";
 
 /** The session state for each way a run's turn can end. A finished run's session is deleted. */
@@ -51,7 +51,7 @@ export class RunTurns {
     const wakes =
       next === "restart" ||
       (next === "waiting" && before.sent > seen) ||
-      (next === "blocked" && missesCancel && hasLevel3(this.#tables));
+      (next === "blocked" && missesCancel && hasFeature(this.#tables, "promptCancel"));
     const written = this.#write({ ...session, lane: this.#laneAfter(before, turn) }, turn, {
       wakes,
       moment,
@@ -120,7 +120,7 @@ export class RunTurns {
 
   /** Below feature level 3 any unseen signal counts, so a stream of them can keep a run open. */
   #mayMissCancel(run: RunRow, seen: number): boolean {
-    if (!hasLevel3(this.#tables)) return run.sent > seen;
+    if (!hasFeature(this.#tables, "endDespiteSignals")) return run.sent > seen;
     return this.#tables.notes.signals(run, seen).some(({ type }) => type === "cancel");
   }
 
@@ -152,7 +152,7 @@ export class RunTurns {
 
   /** A run that restarts without signals queues like a new one, so a loop cannot keep a worker. */
   #laneAfter(run: RunRow, { next, version, used }: RunTurn): number {
-    if (!hasLevel3(this.#tables)) return 0;
+    if (!hasFeature(this.#tables, "runLanes")) return 0;
     if (next !== "restart") return laneNumber({ version: run.version, isResumed: true });
     return laneNumber({
       version: version || run.version,

@@ -8,7 +8,7 @@ import type { SessionLifecycle } from "../sessions/session-lifecycle.ts";
 import type { SessionRow } from "../sessions/session-row.ts";
 import { type NewSignal, dataBytes } from "./run-notes.ts";
 import { type RunRow, extended, obstacleOf } from "./run-row.ts";
-import { type RunTables, hasLevel3, sessionOf } from "./run-tables.ts";
+import { type RunTables, hasFeature, sessionOf } from "./run-tables.ts";
 
 export class RunWakes {
   readonly #tables: RunTables;
@@ -44,7 +44,7 @@ export class RunWakes {
     if (session.state === "active") {
       const handle = { session: sessionIdText(run.number, session.tag), epoch: session.epoch };
       context.notices.add(session.owner, { type: "nudged", ...handle });
-    } else if (session.state === "stored" && hasLevel3(this.#tables)) {
+    } else if (session.state === "stored" && hasFeature(this.#tables, "wakeKeepsRepeats")) {
       // The repeats stay, or signals would keep alive a run that crashes every worker.
       const dueAtMs = Math.min(session.dueAtMs, moment.timestamp);
       rows.put({

@@ -3,6 +3,7 @@ import { must } from "../../base/assert.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { checksum } from "../../base/checksum.ts";
 import { TrubaError } from "../../base/errors.ts";
+import { levelOfFeatures } from "../../base/feature-level.ts";
 import { present } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
 import { canonicalText } from "../../patch/canonical.ts";
@@ -52,7 +53,7 @@ export function workflowOperation(
       const { workflow, version, delayMs } = start;
       const dueRun =
         delayMs > 0 || start.isGrouped ? undefined : { kind: kindOfWorkflow(workflow), version };
-      const level = isTimed(start) || start.isGrouped ? 3 : undefined;
+      const level = levelOfFeatures(isTimed(start) && "timedRuns", start.isGrouped && "runGroups");
       return { code: operationCodes.workflowStart, slot, level, dueRun, encode };
     }
     case "workflow.signal":
@@ -69,7 +70,7 @@ export function workflowOperation(
         if (isForced) writer.u8(1);
         if (graceMs !== undefined) writer.f64(graceMs);
       };
-      const level = isForced || graceMs !== undefined ? 3 : undefined;
+      const level = levelOfFeatures(isForced && "retryCheck", graceMs !== undefined && "scopes");
       return { code: namedCodes[asked.verb], slot: slotOfRun(name.id), level, encode };
     }
     case "workflow.fail":
@@ -241,6 +242,6 @@ function defineOperation(request: RequestOf<"workflow.define">): Operation {
     settings: { ...workflowDefaults, ...present(given) },
   };
   const encode = (writer: OperationWriter): void => writeDefinition(writer, definition);
-  const level = given.eventsBytes === undefined ? undefined : 3;
+  const level = levelOfFeatures(given.eventsBytes !== undefined && "runEvents");
   return { code: operationCodes.workflowDefine, slot: 0, level, encode };
 }

@@ -7,6 +7,7 @@
  *
  * The parts in brackets need feature level 3.
  */
+import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import { kindOfWorkflow, workflowOfKind } from "../../protocol/workflow-names.ts";
 import type { WorkflowSettings } from "../../protocol/workflow-verbs.ts";
@@ -102,7 +103,7 @@ export class WorkflowRows {
     const { version, keepMs, keepBytes, eventsBytes } = settings;
     const values = [version, keepMs, keepBytes];
     if (eventsBytes !== undefined) values.push(alteredBy ?? 0, eventsBytes);
-    else if (alters && context.level() >= 3) values.push(alteredBy);
+    else if (alters && supports(context.level(), "lastWorkerStart")) values.push(alteredBy);
     const address = this.#table.prepare(this.#keyOf(kind.number), 0, keyBytes, 8 * values.length);
     const buffer = this.#table.slab.buffer(address);
     const body = this.#table.bodyStart(address);

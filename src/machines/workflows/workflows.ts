@@ -30,7 +30,7 @@ import { RunOutput } from "./run-output.ts";
 import { RunReads } from "./run-reads.ts";
 import { type RunName, noRun } from "./run-errors.ts";
 import { type OutputOwner, RunRows } from "./run-row.ts";
-import { type RunTables, findRun, hasLevel3 } from "./run-tables.ts";
+import { type RunTables, findRun, hasFeature } from "./run-tables.ts";
 import {
   type Start,
   readDefinition,
@@ -95,7 +95,7 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
   /** For a restore: ensures that no run waits for a task that the backup lacks. */
   restored(): void {
     const { runs } = this.#tables;
-    if (hasLevel3(this.#tables))
+    if (hasFeature(this.#tables, "runTasks"))
       runs.each((address) => checkTasks(this.#tables, runs.read(address)));
   }
 

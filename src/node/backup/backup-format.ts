@@ -18,6 +18,7 @@
 import { createHash } from "node:crypto";
 import { checksum, checksumNext } from "../../base/checksum.ts";
 import { TrubaError } from "../../base/errors.ts";
+import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import type { InboxPush } from "../../log/inbox.ts";
 import type { ExportedPartition } from "../../partition/exported-partition.ts";
@@ -112,7 +113,10 @@ export async function* encodeBackup(
 ): AsyncGenerator<Buffer, void, void> {
   const start = Buffer.alloc(startBytes);
   backupMagic.copy(start);
-  start.writeUInt32LE(header.level < 3 ? 1 : backupFormat, backupMagic.length);
+  start.writeUInt32LE(
+    supports(header.level, "valuesOnDisk") ? backupFormat : 1,
+    backupMagic.length,
+  );
   const hash = new BackupHash(start);
   const hashed = (record: BackupRecord): Buffer[] => {
     hash.add(record);

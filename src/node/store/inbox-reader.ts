@@ -9,6 +9,7 @@
  * rows, and the claims of dead nodes.
  */
 import { must } from "../../base/assert.ts";
+import { supports } from "../../base/feature-level.ts";
 import type { Clock, Timer } from "../../base/time/clock.ts";
 import { limits } from "../../base/limits.ts";
 import type { Logger } from "../../base/logger.ts";
@@ -120,7 +121,7 @@ export class InboxReader {
     const rows = this.#rows;
     this.#rows = [];
     // A state that is being replaced may not match the cursor that the store will check.
-    if (!partitions.every(({ mayPropose, level }) => mayPropose && level >= 2)) {
+    if (!partitions.every(({ mayPropose, level }) => mayPropose && supports(level, "inbox"))) {
       this.#claimed = [];
       return undefined;
     }

@@ -15,6 +15,7 @@
  */
 import { asBuffer } from "../../base/bytes.ts";
 import { TrubaError, errorText } from "../../base/errors.ts";
+import { featureLevels } from "../../base/feature-level.ts";
 import { shown } from "../../base/shown-value.ts";
 import type { InboxPush } from "../../log/inbox.ts";
 import type { Operation } from "../../machines/operation.ts";
@@ -25,9 +26,10 @@ import { operationOf } from "../request-operation.ts";
 
 const keyedVerb = "queue.pushkey";
 const timedVerb = "workflow.timed";
-const level3Features = new Map([
-  [keyedVerb, "key"],
-  [timedVerb, "a run's delay, timeout or group"],
+/** The options that need a newer verb. */
+const newerOptions = new Map([
+  [keyedVerb, { name: "key", level: featureLevels.taskKeys }],
+  [timedVerb, { name: "a run's delay, timeout or group", level: featureLevels.timedRuns }],
 ]);
 const lengthBytes = 4;
 /** Retries are grouped by target, so prefixes keep kinds and workflows distinct from queues. */
@@ -82,12 +84,12 @@ export function operationOfPush(push: InboxPush): Operation {
 }
 
 export function neededLevel({ verb }: InboxPush): number {
-  return level3Features.has(verb) ? 3 : 2;
+  return newerOptions.get(verb)?.level ?? featureLevels.inbox;
 }
 
 /** Throws TrubaError NOTSUPPORTED if the push may not enter a log at this feature level. */
 export function checkPushLevel(push: InboxPush, level: number): void {
-  const feature = level3Features.get(push.verb) ?? "tx";
+  const feature = newerOptions.get(push.verb)?.name ?? "tx";
   const needed = neededLevel(push);
   if (level >= needed) return;
   const text = `${feature} needs feature level ${needed}, but the cluster is at level ${level}; upgrade all instances, then run "truba upgrade finish"`;
