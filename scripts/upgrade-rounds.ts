@@ -4,7 +4,9 @@
  * upgrade is finished. After each step the digests must be equal, and every node must return the
  * large values of all steps. At the end no write is lost or doubled.
  *
- *     npm run build && node --import tsx scripts/upgrade-rounds.ts [--release BUILT_CLONE]
+ *     npm run build && node --import tsx scripts/upgrade-rounds.ts
+ *
+ * `--commit` names an earlier release, from 0.5.0 on, and `--release` a clone that is built already.
  */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -14,6 +16,7 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { parseArgs } from "node:util";
 import { must } from "../src/base/assert.ts";
+import { supports } from "../src/base/feature-level.ts";
 import type * as browser from "../src/browser.ts";
 import type * as current from "../src/index.ts";
 import { PostgresServer, noPostgres } from "../test/postgres/postgres-server.ts";
@@ -30,26 +33,29 @@ import {
   run,
 } from "../test/processes/fixtures/program.ts";
 
-const releaseCommit = "bfbd6d4";
+const releaseCommit = "171acd35";
 /** A lost connection ends its leases and sessions, and a change of a document is never resent. */
 const lostConnection = new Set(["LEASELOST", "FENCED", "REPEATLIMIT", "UNKNOWNOUTCOME"]);
 /** A client stays with its node, so its calls must outlast a restart on a busy machine. */
 const patient = { discover: false, timeout: "2m" } as const;
 const largeBytes = 50_000;
 
-const { values } = parseArgs({ options: { release: { type: "string" } } });
+const { values } = parseArgs({
+  options: { release: { type: "string" }, commit: { type: "string", default: releaseCommit } },
+});
 using scratch = new TemporaryDirectory();
 const release = values.release ?? buildRelease(join(scratch.path, "release"));
 const oldMain = join(release, "dist", "cli", "main.js");
 const load = (file: string) => import(pathToFileURL(join(release, "dist", file)).href);
 const released = (await load("index.js")) as typeof current;
 const { connect: connectHttp } = (await load("browser.js")) as typeof browser;
+const { maxLevel: oldLevel } = (await load("../src/base/feature-level.ts")) as { maxLevel: number };
 
 function buildRelease(directory: string): string {
   const repository = join(import.meta.dirname, "..");
   const options = { cwd: directory, stdio: "inherit" } as const;
   execFileSync("git", ["clone", "--quiet", "--no-checkout", repository, directory]);
-  execFileSync("git", ["checkout", "--quiet", releaseCommit], options);
+  execFileSync("git", ["checkout", "--quiet", values.commit], options);
   execFileSync("npm", ["ci", "--no-audit", "--no-fund"], options);
   execFileSync("npm", ["run", "build"], options);
   return directory;
@@ -156,7 +162,7 @@ async function upgrade(engine: string, logFlags: readonly string[]): Promise<voi
     console.log(`${engine}: ${await playMixedWorkers(released, cluster.node(0).address, name)}`);
   await step("three old nodes", mixWorkers("before"));
   await step("n1 upgraded", restart(0, main));
-  await step("workers of both versions at level 2", mixWorkers("during"));
+  await step("workers of both versions at the old level", mixWorkers("during"));
   await step("n2 upgraded", restart(1, main));
   await step("n3 upgraded", restart(2, main));
   await step("n1 rolled back", restart(0, oldMain));
@@ -165,7 +171,8 @@ async function upgrade(engine: string, logFlags: readonly string[]): Promise<voi
   assert.equal((await command("backup", backup)).code, 0);
   await step("n1 upgraded again", restart(0, main));
   const valuesOnDisk = /"truba_values_live_bytes":[1-9]/;
-  assert.doesNotMatch((await command("status", "--json")).stdout, valuesOnDisk);
+  const { stdout: unfinished } = await command("status", "--json");
+  assert.equal(valuesOnDisk.test(unfinished), supports(oldLevel, "valuesOnDisk"), unfinished);
   await step("upgrade finished", async () => {
     const { code, stderr } = await command("upgrade", "finish");
     assert.equal(code, 0, stderr);
@@ -173,8 +180,10 @@ async function upgrade(engine: string, logFlags: readonly string[]): Promise<voi
   await step("n3 restarted", restart(2, main));
   // A leader switches references on at its next tick after the finish.
   assert.match((await command("status", "--json")).stdout, valuesOnDisk);
-  await step("workers of both versions at level 3", mixWorkers("after"));
-  await step("a run that goes back", () => playMixedRewind(released, cluster.node(0).address));
+  await step("workers of both versions at the new level", mixWorkers("after"));
+  await step("a run that goes back", () =>
+    playMixedRewind(released, cluster.node(0).address, oldLevel),
+  );
   for (const player of players) await player[Symbol.asyncDispose]();
   const { operations, tasks } = await writes.check();
   const tags = players.flatMap(({ finished }) => finished);

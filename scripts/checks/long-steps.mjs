@@ -77,6 +77,7 @@ export const rounds = {
   "replace-kill": { command: "scripts/replace-rounds.ts --rounds # --kill", size: [1, 10] },
   scale: { command: "scripts/scale-rounds.ts --rounds #", size: [1, 5] },
   raft: { command: "test/raft-scenarios/main.ts" },
+  "upgrade-0.5.0": { command: "scripts/upgrade-rounds.ts --commit bfbd6d4", isOptional: true },
   node20: { command: "scripts/other-node.ts 20", isOptional: true },
   node22: { command: "scripts/other-node.ts 22", isOptional: true },
   node24: { command: "scripts/other-node.ts 24", isOptional: true },

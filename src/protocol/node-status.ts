@@ -68,9 +68,9 @@ export type ValueStatus = ValuesOf<typeof values>;
 const localStatus = {
   cluster: heartbeat.cluster,
   node: member.name,
-  version: text("version of Truba", { example: "0.6.0" }),
+  version: text("version of Truba", { example: "0.7.0" }),
   condition: choice(["serving", "diskfull", "draining", "stopped"], "the node's operating state"),
-  level: count("the cluster's feature level", { example: 3 }),
+  level: count("the cluster's feature level", { example: 4 }),
   upgrade: text("the next step of an unfinished upgrade").optional(),
   database: object(database).optional(),
   memoryLimit: object({

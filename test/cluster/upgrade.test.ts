@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
+import { featureLevels } from "../../src/base/feature-level.ts";
 import { helloVersion } from "../../src/cluster/messages.ts";
 import { checkUpgrade } from "../../src/cluster/upgrade-check.ts";
 import { levelOperation } from "../../src/machines/members/level.ts";
@@ -31,10 +32,13 @@ async function oldCluster(version = old) {
 const levels = (...machines: Machine[]) =>
   machines.flatMap(({ node }) => node.partitions.map(({ level }) => level)).join("");
 
+const releasedCounts = (needed: number[]) =>
+  [1, 2, 3].map((level) => needed.filter((each) => each === level).length);
+
 suite("feature levels", () => {
   test("a new cluster starts at the highest feature level", async () => {
     const { a, b, c } = await threeNodes();
-    assert.equal(levels(a, b, c), "333333");
+    assert.equal(levels(a, b, c), "444444");
     assert.equal(upgradeNotice(c.node), undefined);
   });
 
@@ -44,11 +48,11 @@ suite("feature levels", () => {
     assert.equal(levels(a), "11");
     a.kill();
     await a.start();
-    assert.equal(levels(a), "33");
+    assert.equal(levels(a), "44");
     await world.time.drive(must(a.node.partitions[0]).execute(levelOperation(1)));
     await world.time.drive(a.node.checkpoint());
     a.kill();
-    assert.equal(levels(await a.start(old)), "33");
+    assert.equal(levels(await a.start(old)), "44");
   });
 
   test("a cluster can be rolled back until the upgrade is finished", async () => {
@@ -61,18 +65,18 @@ suite("feature levels", () => {
     assert.match(must(upgradeNotice(b.node)), /upgrade c, then run/);
     await assert.rejects(finish(), { code: "BADCHANGE", message: /c runs version 0.9/ });
     await restart(c);
-    assert.deepEqual([await finish(), await finish()], [3, 3]);
-    await world.within(1_000, () => levels(a, b, c) === "333333");
+    assert.deepEqual([await finish(), await finish()], [4, 4]);
+    await world.within(1_000, () => levels(a, b, c) === "444444");
     assert.equal(await b.get("key"), "rolled back");
     await world.pass(200);
-    await assert.rejects(restart(c, old), { code: "BADCONFIG", message: /feature level 3/ });
+    await assert.rejects(restart(c, old), { code: "BADCONFIG", message: /feature level 4/ });
   });
 
   test("a cluster at level 2 keeps its features, and rejects those of level 3 until it is raised", async () => {
     const released = { ...old, maxLevel: 2 };
     const { world, a, b, c, restart, finish } = await oldCluster(released);
     for (const machine of [a, b]) await restart(machine);
-    await assert.rejects(finish(), { code: "BADCHANGE", message: /level 3; c runs version 0.9/ });
+    await assert.rejects(finish(), { code: "BADCHANGE", message: /level 4; c runs version 0.9/ });
     await restart(c);
     const start = { workflow: "w", id: "1", create: true };
     await world.time.drive(a.node.requests.call("workflow.start", start, { owner: detached }));
@@ -83,10 +87,10 @@ suite("feature levels", () => {
       message: /needs feature level 3, and the cluster is at level 2/,
     });
     assert.equal(levels(a, b, c), "222222");
-    assert.equal(await finish(), 3);
-    await world.within(1_000, () => levels(a, b, c) === "333333");
+    assert.equal(await finish(), 4);
+    await world.within(1_000, () => levels(a, b, c) === "444444");
     await world.pass(200);
-    await assert.rejects(restart(c, released), { code: "BADCONFIG", message: /feature level 3/ });
+    await assert.rejects(restart(c, released), { code: "BADCONFIG", message: /feature level 4/ });
   });
 
   test("a replica that has not applied a finished upgrade asks its clients to retry", async () => {
@@ -94,19 +98,34 @@ suite("feature levels", () => {
     for (const machine of [a, b, c]) await restart(machine);
     const options = { owner: detached };
     await world.time.drive(a.node.requests.call("queue.create", { queue: "q" }, options));
-    await world.time.drive(a.node.cluster.agreeOnLevel({ level: 3, without: [] }));
+    await world.time.drive(a.node.cluster.agreeOnLevel({ level: 4, without: [] }));
     assert.equal(levels(a), "22");
     const request = { queue: "q", payload: Buffer.of(1), key: "k" };
     const push = () => world.time.drive(a.node.requests.call("queue.push", request, options));
     await assert.rejects(push(), { code: "LOADING", retryable: true });
-    await world.within(2_000, () => levels(a) === "33");
+    await world.within(2_000, () => levels(a) === "44");
     assert.equal((await push()).duplicate, false);
   });
 
-  test("the released feature levels get no new operations", () => {
-    const needed = Object.values(operationCodes).map(levelOfCode);
-    const countAt = (level: number) => needed.filter((each) => each === level).length;
-    assert.deepEqual([countAt(1), countAt(2)], [53, 18]);
+  test("a cluster at level 3 keeps its features, and can be rolled back until it is raised", async () => {
+    const released = { ...old, maxLevel: 3 };
+    const { world, a, b, c, restart, finish } = await oldCluster(released);
+    for (const machine of [a, b, c]) await restart(machine);
+    await restart(c, released);
+    await assert.rejects(finish(), { code: "BADCHANGE", message: /level 4; c runs version 0.9/ });
+    const push = { queue: "default", payload: Buffer.of(1), key: "k" };
+    await world.time.drive(a.node.requests.call("queue.push", push, { owner: detached }));
+    assert.equal(levels(a, b, c), "333333");
+    await restart(c);
+    assert.equal(await finish(), 4);
+    await world.within(1_000, () => levels(a, b, c) === "444444");
+    await world.pass(200);
+    await assert.rejects(restart(c, released), { code: "BADCONFIG", message: /feature level 4/ });
+  });
+
+  test("the released feature levels get no new operations or features", () => {
+    assert.deepEqual(releasedCounts(Object.values(operationCodes).map(levelOfCode)), [53, 18, 17]);
+    assert.deepEqual(releasedCounts(Object.values(featureLevels)), [0, 12, 31]);
   });
 
   test("a dead member blocks the upgrade unless it is skipped", async () => {
@@ -130,7 +149,7 @@ suite("feature levels", () => {
     );
     c.kill();
     world.network.healAll();
-    await assert.rejects(c.start(old), /feature level 3/);
+    await assert.rejects(c.start(old), /feature level 4/);
   });
 
   test("skipping a name does not skip a running instance of that name", () => {
@@ -144,9 +163,9 @@ suite("feature levels", () => {
   test("the leaders complete an interrupted upgrade", async () => {
     const { world, a, b, c, restart } = await oldCluster();
     for (const machine of [a, b, c]) await restart(machine);
-    await world.time.drive(a.node.cluster.agreeOnLevel({ level: 3, without: [] }));
+    await world.time.drive(a.node.cluster.agreeOnLevel({ level: 4, without: [] }));
     a.kill();
-    await world.within(5_000, () => levels(b, c) === "3333");
+    await world.within(5_000, () => levels(b, c) === "4444");
   });
 
   test("rejects operations and fields of a higher feature level before they enter the log", async () => {
@@ -182,9 +201,9 @@ suite("feature levels", () => {
   test("a node stops at a feature level that it does not support", async () => {
     const world = new Machines();
     const a = await world.machine("a").start();
-    await assert.rejects(world.time.drive(must(a.node.partitions[0]).execute(levelOperation(4))));
+    await assert.rejects(world.time.drive(must(a.node.partitions[0]).execute(levelOperation(5))));
     a.kill();
-    await assert.rejects(a.start(), { code: "DATAVERSION", message: /feature level 4/ });
+    await assert.rejects(a.start(), { code: "DATAVERSION", message: /feature level 5/ });
   });
 
   test("the handshake announces version 0.4.0 only at feature level 1", () => {
