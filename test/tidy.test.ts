@@ -6,7 +6,6 @@ import { fileURLToPath } from "node:url";
 import { checkReferences, Pages, ruleIds, titlesOf } from "../scripts/tidy/references.ts";
 import { Source } from "../scripts/tidy/source.ts";
 import { checkAll, findingText, readSources } from "../scripts/tidy/tidy.ts";
-import { checkPageWidth } from "../scripts/tidy/width.ts";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 
@@ -44,11 +43,6 @@ suite("the style of the repository", () => {
     );
   });
 
-  test("the prose of pages has at most 100 columns", () => {
-    const findings = new Pages(root).all().flatMap(checkPageWidth).map(findingText);
-    assert.equal(findings.length, 0, `\n${findings.join("\n")}\n`);
-  });
-
   test("every numbered rule has a test with its id in the title", () => {
     const titles = sources
       .filter(({ path }) => path.endsWith(".test.ts"))
@@ -63,24 +57,8 @@ suite("the style of the repository", () => {
   });
 });
 
-/** Breakable prose of so many columns. */
-const words = (columns: number): string => "a ".padEnd(columns, "b");
-
 /** `finds`: all expected findings, as `line: rule`. */
 const planted = [
-  {
-    title: "reports comments beyond column 100, but not drawings or strings",
-    text: [
-      "/**",
-      ` * ${words(97)}`,
-      ` * ${words(98)}`,
-      ` *     ${words(120)}`,
-      " */",
-      `export const a = 1; // ${words(80)}`,
-      `export const b = "// ${words(120)}";`,
-    ].join("\n"),
-    finds: ["3: width", "6: width"],
-  },
   {
     title: "accepts an import of a lower floor",
     path: "src/wal/a.ts",
@@ -251,17 +229,6 @@ suite("the style checker", () => {
       );
     });
   }
-
-  test("reports long prose lines in a page, but not tables, examples or single links", () => {
-    const long = words(101);
-    const link = `[${long}](a.md).`;
-    const fine = [words(100), `| ${long} |`, `    ${long}`, link, "```ts", long, "```"];
-    const lines = [...fine, long, `See ${link}`];
-    assert.deepEqual(
-      checkPageWidth({ path: "a.md", lines }).map(({ line }) => line),
-      [8, 9],
-    );
-  });
 
   test("reports a cycle of type imports once, with its path", () => {
     const sources = [

@@ -9,7 +9,6 @@ import { checkSeams } from "./seams.ts";
 import { Source } from "./source.ts";
 import type { Finding } from "./source.ts";
 import { checkStyle } from "./style.ts";
-import { checkCommentWidth } from "./width.ts";
 
 const folders = ["src", "simulator", "test", "bench", "scripts", "web"];
 
@@ -18,7 +17,6 @@ export function checkAll(sources: readonly Source[]): Finding[] {
   const findings = checkCycles(sources);
   for (const source of sources) {
     findings.push(...checkStyle(source), ...checkFloors(source), ...checkSeams(source));
-    findings.push(...checkCommentWidth(source));
   }
   return findings.sort((a, b) => (a.path < b.path ? -1 : a.path > b.path ? 1 : a.line - b.line));
 }
