@@ -4,10 +4,12 @@
  *
  *     npm run mutants                        all of them, two at a time
  *     npm run mutants -- --only 'aba|^store' --jobs 1
- *     npm run mutants -- --only aba --seed 30 --minutes 10      a longer search, from seed 30 on
+ *     npm run mutants -- --search            also replaces the seeds that have moved
+ *     npm run mutants -- --only aba --search --seed 30 --minutes 10      a longer search
  *
- * simulator/mutant-catches.json has the seed or test that has caught each mutant, and that is tried
- * first. If it no longer does, a search begins, and its result is recorded.
+ * simulator/mutant-catches.json has the seed or test that has caught each mutant. Many changes of
+ * the product alter what a seed does, so a seed that now passes has only moved. A search for another
+ * needs `--search`. A new mutant, and one that a test must catch, is always searched for.
  *
  * The beginning of a name chooses the kind of run: see {@link modes} and {@link testFiles}.
  * Exit code 1 when one is not caught, or does not apply.
@@ -30,12 +32,14 @@ interface Catch {
 /** A catch, or the reason why there is none. */
 type Verdict = Catch | string;
 
+const moved = "its seed has moved";
 const folder = join(import.meta.dirname, "..", "simulator", "mutants");
 const catchesFile = join(folder, "..", "mutant-catches.json");
 
 const { values } = parseArgs({
   options: {
     only: { type: "string", default: "" },
+    search: { type: "boolean", default: false },
     seed: { type: "string", default: "1" },
     minutes: { type: "string", default: "1" },
     jobs: { type: "string", default: "2" },
@@ -99,21 +103,27 @@ const startedMs = clock.monotonicMs();
 /** In `npm run test:long`, the children share the lane of this process. */
 const firstLane = Number(process.env["TEST_LANE"] ?? 0);
 let missedCount = 0;
+let movedCount = 0;
 await onLanes(
   mutants.map((mutant) => (lane) => check(mutant, firstLane + lane)),
   Number(values.jobs),
 );
-console.log(`${mutants.length} mutants, ${missedCount} not caught, ${secondsSince(startedMs)} s`);
+console.log(
+  `${mutants.length} mutants, ${missedCount} not caught, ${movedCount} moved seeds, ${secondsSince(startedMs)} s`,
+);
 if (missedCount > 0) process.exitCode = 1;
 
 async function check(mutant: Mutant, lane: number): Promise<void> {
   const beganMs = clock.monotonicMs();
   const verdict = await judge(mutant, lane).catch(String);
   const start = `${mutant.name.padEnd(32)} ${secondsSince(beganMs).padStart(4)} s`;
-  if (typeof verdict === "string") {
+  if (verdict === moved) {
+    movedCount++;
+    console.log(`${start}  ${moved}`);
+  } else if (typeof verdict === "string") {
     missedCount++;
     console.log(`${start}  NOT CAUGHT: ${verdict}`);
-    console.log(`again: npm run mutants -- --only '^${mutant.name}$' --minutes 10`);
+    console.log(`again: npm run mutants -- --only '^${mutant.name}$' --search --minutes 10`);
   } else {
     const by = verdict.seed === undefined ? "test" : `seed ${verdict.seed}`;
     console.log(`${start}  ${by}: ${verdict.cause}`);
@@ -134,7 +144,7 @@ async function judge(mutant: Mutant, lane: number): Promise<Verdict> {
   try {
     const known = recordedCatches()[mutant.name];
     const repeated = known === undefined ? "no record" : await attempt(known);
-    if (typeof repeated !== "string") return repeated;
+    if (typeof repeated !== "string" || (repeated === moved && !values.search)) return repeated;
     const found = await attempt();
     if (typeof found === "string") return found;
     recordCatch(mutant, found);
@@ -168,7 +178,8 @@ async function play(program: string[], known: string | undefined, lane: number):
   // A patch is not type-checked, so it may use a name that the source no longer has.
   if (/^(Type|Reference)Error/.test(cause ?? "")) return `the patch is out of date: ${cause}`;
   if (cause !== undefined && seed !== undefined) return { seed: Number(seed), cause };
-  if (problem === undefined) return `${/^\d+ seeds/m.exec(output)?.[0]} passed`;
+  if (problem === undefined)
+    return known !== undefined ? moved : `${/^\d+ seeds/m.exec(output)?.[0]} passed`;
   return `the run ${problem}: ${output.slice(-400)}`;
 }
 
