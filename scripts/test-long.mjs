@@ -1,6 +1,6 @@
 /**
  * `npm run test:long`: rounds with real processes, planted bugs, the long round of the suites, and
- * simulations with fresh seeds, on two lanes and within a time budget. It goes on after a failure.
+ * simulations with fresh seeds, within a time budget. It goes on after a failure.
  *
  *   npm run test:long                              all usual steps, with a budget of 55 minutes
  *   npm run test:long -- --only simulate,mutants   some steps; --list names them
@@ -8,9 +8,9 @@
  *   npm run test:long -- --only crash --full       the full counts of rounds and seeds, no budget
  *   npm run test:long -- --seed 1766102400         the seeds of an earlier run
  *
- * Rounds and planted bugs have a fixed size. Suites start until 73 % of the budget is spent, but
- * get at least a third of the time that the rounds have left. The simulations share the rest. A
- * step that still runs at 108 % is stopped, and has failed.
+ * The simulations run last, and always get their share of the budget: 20 of the 55 minutes. Rounds
+ * and then suites start while the rest lasts, and the summary names those that did not fit. A slow
+ * step may finish. Only one that still runs after twice the budget is stopped, and has failed.
  */
 import "./node-version.mjs";
 
@@ -20,6 +20,7 @@ const { Bundles } = await import("./checks/bundles.mjs");
 const { programJob } = await import("./checks/jobs.mjs");
 const { noteworthy, rounds, simulations, suites } = await import("./checks/long-steps.mjs");
 const { readOptions, refuse } = await import("./checks/options.mjs");
+const { becomesIdle, mayGivePrecedence } = await import("./checks/precedence.mjs");
 const { Report } = await import("./checks/report.mjs");
 const { onLanes } = await import("./checks/runs.mjs");
 const { bundleSuites, interleaved, suiteJobs } = await import("./checks/suites.mjs");
@@ -27,8 +28,9 @@ const { isProcessSuite } = await import("./checks/test-files.mjs");
 
 /** @typedef {import("./checks/runs.mjs").Job} Job */
 
-const lanes = 2;
-const [suitesEnd, hardEnd] = [0.73, 1.08];
+/** Rounds and suites often wait, while a simulation fills its core. */
+const [fixedLanes, seedLanes] = [3, 2];
+const seedsShare = 20 / 55;
 
 const { values, words, only } = readOptions(Object.keys({ ...rounds, ...suites, ...simulations }), {
   seed: { type: "string" },
@@ -41,7 +43,7 @@ const seed = wholeNumber("seed", Math.floor(Date.now() / 1_000), 4_000_000_000);
 const minutes = wholeNumber("minutes", 55, 10_000);
 const isFull = values.full === true;
 const startedMs = performance.now();
-const signal = isFull ? undefined : AbortSignal.timeout(Math.round(minutes * hardEnd * 60_000));
+const signal = isFull ? undefined : AbortSignal.timeout(2 * minutes * 60_000);
 /** Some rounds and tests print nothing for minutes, and more so with the full counts. */
 const limits = { signal, silenceMaxSeconds: isFull ? 3_600 : 900 };
 
@@ -53,31 +55,35 @@ const report = new Report({
   detailsFile: path.join(root, "test-artifacts", "long-failures.log"),
   rewrite: (detail) => bundles.withSourcePositions(detail),
 });
-let lateCount = 0;
-/** @type {number | undefined} Set when the first suite is due. */
-let suitesEndMinutes;
+const fixedMinutes = minutes - minutesOf(sharesOf(chosenOf(simulations))) / seedLanes;
+/** @type {string[]} The step of each job that did not fit. */
+const late = [];
 const alone = roundJobs({ isAlone: true });
-const others = [...roundJobs({ isAlone: false }), ...(await testJobs()), ...(await seedJobs())];
+const others = [...roundJobs({ isAlone: false }), ...(await testJobs())];
+const seeded = await seedJobs();
 await onLanes(alone, 1);
-await onLanes(others, lanes);
+await onLanes(others, fixedLanes);
+await onLanes(seeded, seedLanes);
 
 console.log(`\nLong round with --seed ${seed}:`);
 for (const { title, notes = [] } of report.results)
   if (notes.length > 0) console.log([title, ...notes].join("\n  "));
-if (lateCount > 0)
-  console.log(
-    `${lateCount} groups of test files did not fit the budget. Another seed runs others.`,
-  );
 if (!report.finish({ isCi: false })) process.exitCode = 1;
+if (late.length > 0) {
+  console.log(`${late.length} rounds or groups of test files did not fit the budget. To run them:`);
+  console.log(`  npm run test:long -- --only ${[...new Set(late)].join()}`);
+}
 
 /** @param {{ isAlone: boolean }} which */
 function roundJobs({ isAlone }) {
+  const hasPrecedence = isAlone && mayGivePrecedence();
   return chosenOf(rounds)
     .filter(([, round]) => (round.isAlone ?? false) === isAlone)
     .map(([title, { command, size, progress }]) => {
       const line = `--import tsx ${filledIn(command, size)}`;
       const run = { ...limits, args: line.split(" "), notes: noteworthy, progress };
-      return programJob(report, { ...run, title, again: `node ${line}` });
+      const job = programJob(report, { ...run, hasPrecedence, title, again: `node ${line}` });
+      return unlessLate(title, isAlone && !hasPrecedence ? unlessBusy(title, job) : job);
     });
 }
 
@@ -89,24 +95,36 @@ async function testJobs() {
     const variant = { name, variables: filledIn(variables, size) };
     /** @param {readonly string[]} some */
     const jobsOf = (some) => rotated(suiteJobs(report, run, some, variant));
+    // Like the simulations, the suites with fresh seeds always run.
     return interleaved([
       jobsOf(files.filter(isProcessSuite)),
       jobsOf(files.filter((file) => !isProcessSuite(file))),
-    ]);
+    ]).map((job) => (variables.includes("@") ? job : unlessLate(name, job)));
   });
-  return interleaved(jobsOfSteps).map(unlessLate);
+  return interleaved(jobsOfSteps);
 }
 
 /**
+ * @param {string} step
  * @param {Job} job
  * @returns {Job}
  */
-function unlessLate(job) {
+function unlessLate(step, job) {
   return async (lane) => {
-    const spent = spentMinutes();
-    suitesEndMinutes ??= Math.max(minutes * suitesEnd, spent + (minutes - spent) / 3);
-    if (isFull || spent < suitesEndMinutes) await job(lane);
-    else lateCount++;
+    if (isFull || spentMinutes() < fixedMinutes) await job(lane);
+    else late.push(step);
+  };
+}
+
+/**
+ * @param {string} name
+ * @param {Job} job
+ * @returns {Job}
+ */
+function unlessBusy(name, job) {
+  return async (lane) => {
+    if (await becomesIdle()) await job(lane);
+    else report.skips.push({ name, reason: "needs an idle machine, or root to take precedence" });
   };
 }
 
@@ -125,26 +143,26 @@ async function seedJobs() {
   if (chosen.length === 0) return [];
   const cluster = await bundles.program("simulator/main.ts");
   const oneNode = await bundles.program("simulator/node-crash-main.ts");
-  const allShares = sharesOf(Object.entries(simulations));
-  return chosen.map(([title, { flags, share, fullSeeds, isOfOneNode }], at) =>
-    programJob(report, () => {
-      // A simulation gets its usual time, or less if the steps before it have overrun.
-      const usual = (minutes * (1 - suitesEnd) * lanes * share) / allShares;
-      const left = minutes - spentMinutes();
-      const fair = Math.min(left, (left * lanes * share) / sharesOf(chosen.slice(at)));
-      const budget = Math.max(0.1, Math.min(usual, fair)).toFixed(2);
-      const length = isFull ? `--seeds ${fullSeeds}` : `--minutes ${budget}`;
-      const line = `--seed ${seed} ${length} ${isOfOneNode ? "" : "--keep-going"} ${flags}`;
-      const args = line.trim().split(/ +/);
-      return {
-        ...limits,
-        title,
-        args: [isOfOneNode ? oneNode : cluster, ...args],
-        again: `npm run ${isOfOneNode ? "simulate:crash" : "simulate"} -- ${args.join(" ")}`,
-        notes: noteworthy,
-      };
-    }),
-  );
+  return chosen.map(([title, { flags, share, fullSeeds, isOfOneNode }]) => {
+    const length = isFull ? `--seeds ${fullSeeds}` : `--minutes ${minutesOf(share).toFixed(2)}`;
+    const line = `--seed ${seed} ${length} ${isOfOneNode ? "" : "--keep-going"} ${flags}`;
+    const args = line.trim().split(/ +/);
+    return programJob(report, {
+      ...limits,
+      title,
+      args: [isOfOneNode ? oneNode : cluster, ...args],
+      again: `npm run ${isOfOneNode ? "simulate:crash" : "simulate"} -- ${args.join(" ")}`,
+      notes: noteworthy,
+    });
+  });
+}
+
+/**
+ * The time on one lane for a share of the simulations.
+ * @param {number} share
+ */
+function minutesOf(share) {
+  return (minutes * seedsShare * seedLanes * share) / sharesOf(Object.entries(simulations));
 }
 
 /** @param {readonly (readonly [string, { share: number }])[]} entries */

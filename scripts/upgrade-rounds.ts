@@ -56,7 +56,11 @@ function buildRelease(directory: string): string {
   const options = { cwd: directory, stdio: "inherit" } as const;
   execFileSync("git", ["clone", "--quiet", "--no-checkout", repository, directory]);
   execFileSync("git", ["checkout", "--quiet", values.commit], options);
-  execFileSync("npm", ["ci", "--no-audit", "--no-fund"], options);
+  execFileSync(
+    "npm",
+    ["ci", "--ignore-scripts", "--prefer-offline", "--no-audit", "--no-fund"],
+    options,
+  );
   execFileSync("npm", ["run", "build"], options);
   return directory;
 }

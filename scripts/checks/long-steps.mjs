@@ -141,14 +141,17 @@ export const suites = {
  * @property {boolean} [isOfOneNode] Runs `simulate:crash` instead of `simulate`.
  */
 
-/** @type {Readonly<Record<string, Simulation>>} */
+/**
+ * In this order, the shares fill two lanes evenly.
+ * @type {Readonly<Record<string, Simulation>>}
+ */
 export const simulations = {
   simulate: { flags: "", share: 3, fullSeeds: 1_000 },
   placement: { flags: "--placement", share: 3, fullSeeds: 1_000 },
   members: { flags: "--members", share: 2, fullSeeds: 1_000 },
   store: { flags: "--store", share: 2, fullSeeds: 1_000 },
+  lifecycle: { flags: "--lifecycle", share: 2, fullSeeds: 300 },
   transfers: { flags: "--transfers", share: 1, fullSeeds: 1_000 },
-  lifecycle: { flags: "--lifecycle", share: 1, fullSeeds: 300 },
   "simulate-attempts": { flags: "--attempts", share: 1, fullSeeds: 300 },
   "simulate-handlers": { flags: "--handlers", share: 1, fullSeeds: 300 },
   power: { flags: "", share: 1, fullSeeds: 3_000, isOfOneNode: true },

@@ -3,6 +3,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { root } from "../prepare.mjs";
+import { givePrecedence } from "./precedence.mjs";
 
 /**
  * @typedef {object} Run
@@ -10,6 +11,7 @@ import { root } from "../prepare.mjs";
  * @property {Record<string, string>} [env]
  * @property {number} [silenceMaxSeconds] The run counts as hung after this long without output.
  * @property {AbortSignal | undefined} [signal] Stops the run.
+ * @property {boolean} [hasPrecedence] Over other work on the machine. It needs a privilege.
  */
 
 /**
@@ -49,6 +51,7 @@ export async function execute(run, lane, onLine) {
     stdio: ["ignore", "pipe", "pipe"],
     detached: true,
   });
+  if (run.hasPrecedence && child.pid !== undefined) givePrecedence(child.pid);
   /** @type {string | undefined} */
   let stopReason;
   /** @param {string} reason */
