@@ -74,7 +74,7 @@ export class StoreCluster implements ClusterPort, StoreWorld {
   start(): void {
     for (const host of this.machines) host.start();
     for (const [fault, meanMs] of this.swarm.faults)
-      this.#repeat(meanMs, () => this.#strike(fault));
+      this.#repeat(meanMs, () => this.#strikeAnyHost(fault));
     if (!this.weather.isSynchronous) this.#repeat(1_000, () => this.database.replicate());
   }
 
@@ -193,12 +193,16 @@ export class StoreCluster implements ClusterPort, StoreWorld {
     });
   }
 
-  #strike(fault: StoreFault): void {
+  #strikeAnyHost(fault: StoreFault): void {
+    const host = pick(this.random, this.machines);
+    if (host.process !== undefined)
+      this.strike(fault, host, pick(this.random, [200, 2_000, 6_000]));
+  }
+
+  /** The host must be running. `forMs` is the length of a pause or cut, or a restored dump's age. */
+  strike(fault: StoreFault, host: StoreHost, forMs: number): void {
     const { random, time, database } = this;
-    const host = pick(random, this.machines);
-    if (host.process === undefined) return;
     const { clock, store } = must(host.process);
-    const forMs = pick(random, [200, 2_000, 6_000]);
     const offBy = (maxMs: number): number => randomBelow(random, 2 * maxMs) - maxMs;
     this.trace.say("fault", -1, `${fault}, h${host.number}, ${forMs} ms`);
     const endLater = (end: () => void): void => {

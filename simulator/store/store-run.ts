@@ -78,8 +78,7 @@ async function play(
   await cluster.pass(cluster.swarm.safetyMs);
   cluster.heal();
   inbox.drain();
-  await until(cluster, "the last pause or cut has ended", () => cluster.activeFaultsCount === 0);
-  await until(cluster, "all nodes serve the database's log", () => allServe(cluster));
+  await untilRecovered(cluster);
   const nodes = () => cluster.machines.flatMap(({ node }) => node ?? []);
   const world = { nodes, pass: (ms: number) => cluster.pass(ms) };
   await checkInbox(cluster, inbox, () => cacheAllValues(world));
@@ -95,6 +94,12 @@ async function play(
   await requireValues(world);
   await until(cluster, "the database has reclaimed its dead values", () => isReclaimed(cluster));
   return undecided;
+}
+
+/** Waits until the final checks can trust every node of a healed cluster. Throws Violation. */
+export async function untilRecovered(cluster: StoreCluster): Promise<void> {
+  await until(cluster, "the last pause or cut has ended", () => cluster.activeFaultsCount === 0);
+  await until(cluster, "all nodes serve the database's log", () => allServe(cluster));
 }
 
 async function checkInbox(

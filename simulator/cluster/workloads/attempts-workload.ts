@@ -51,7 +51,7 @@ export function attemptsSwarm(swarm: Swarm): Swarm {
   return { ...swarm, ...calm, ...members, kinds, safetyMs: 40_000 };
 }
 
-interface DeadJob {
+export interface DeadJob {
   readonly text: string;
   readonly reason: string | undefined;
 }
@@ -222,7 +222,10 @@ export class AttemptsWorkload {
 }
 
 /** Adds a replica's dead tasks and sessions to `found`, once their values have been read. */
-function findDead({ stack: { queues, sessions }, answers }: Partition, found: DeadJob[]): void {
+export function findDead(
+  { stack: { queues, sessions }, answers }: Partition,
+  found: DeadJob[],
+): void {
   const page = { state: "dead", count: 1_000 } as const;
   const { answer, reads } = answers.collect(() => [
     ...names

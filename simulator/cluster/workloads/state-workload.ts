@@ -169,23 +169,9 @@ export class StateWorkload implements MachineWorkload {
   }
 
   #tasks(replica: Partition): FinalTask[] {
-    const found: FinalTask[] = [];
-    const { queues } = replica.stack;
-    for (const { name, partition } of this.queues.queues.values()) {
-      if (partition !== replica.id || !queues.has(name)) continue;
-      for (const state of ["waiting", "delayed", "leased", "dead"] satisfies TaskState[]) {
-        // A peek also lists this queue's dead letters, which are stored in the dead-letter queue.
-        if (state === "dead" && queues.read("queue.count", { queue: name }).dead === 0) continue;
-        const { tasks } = queues.read("queue.peek", {
-          queue: name,
-          state,
-          count: limits.listMaxCount,
-        });
-        for (const { task, deliveries, payload } of tasks)
-          found.push({ queue: name, task, state, deliveries, payload: must(payload) });
-      }
-    }
-    return found;
+    return [...this.queues.queues.values()]
+      .filter(({ name, partition }) => partition === replica.id && replica.stack.queues.has(name))
+      .flatMap(({ name }) => tasksOf(replica, name));
   }
 
   /** After the drain, only dead tasks and sessions may remain. */
@@ -202,6 +188,19 @@ export class StateWorkload implements MachineWorkload {
         `liveness: session ${session.session} is ${session.state} at the end, and is never delivered`,
       );
   }
+}
+
+/** The tasks that are stored in a queue. Their payloads must be cached. */
+export function tasksOf({ stack: { queues } }: Partition, queue: string): FinalTask[] {
+  const found: FinalTask[] = [];
+  for (const state of ["waiting", "delayed", "leased", "dead"] satisfies TaskState[]) {
+    // A peek also lists this queue's dead letters, which are stored in the dead-letter queue.
+    if (state === "dead" && queues.read("queue.count", { queue }).dead === 0) continue;
+    const { tasks } = queues.read("queue.peek", { queue, state, count: limits.listMaxCount });
+    for (const { task, deliveries, payload } of tasks)
+      found.push({ queue, task, state, deliveries, payload: must(payload) });
+  }
+  return found;
 }
 
 function sessionsOf({ stack }: Partition): FinalSession[] {
