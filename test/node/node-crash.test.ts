@@ -10,16 +10,13 @@ import { crashRun } from "../../simulator/node-crash.ts";
 import { SimulatedFileHandle } from "../../simulator/simulated-file-handle.ts";
 import { SimulatedFileSystem } from "../../simulator/simulated-file-system.ts";
 import { byRound } from "../round.ts";
+import { findFailure, playUntil } from "../seed-search.ts";
 
 const seeds = byRound({ short: 3, long: 50 });
-/** A planted bug that survives this many seeds counts as not caught. */
-const mutantSeeds = 25;
 
 suite("P1, P3, P5, P7: a node under random load, with a power loss at random moments", () => {
   test("Q13: a node under random load keeps every acknowledged write across random power losses", async () => {
-    let crashes = 0;
-    for (let seed = 1; seed <= seeds; seed++) crashes += (await crashRun(seed)).crashes;
-    assert.ok(crashes > seeds, `only ${crashes} crashes`);
+    await playUntil({ crashes: seeds + 1 }, seeds, crashRun);
   });
 
   test("the same seed reproduces the same run, down to the last disk operation", async () => {
@@ -31,10 +28,6 @@ suite("P1, P3, P5, P7: a node under random load, with a power loss at random mom
   });
 });
 
-async function play() {
-  for (let seed = 1; seed <= mutantSeeds; seed++) await crashRun(seed);
-}
-
 /** Plants a bug by replacing a method, and tests that some seed finds it. */
 function catches<T extends object, K extends keyof T>(
   name: string,
@@ -42,7 +35,7 @@ function catches<T extends object, K extends keyof T>(
 ) {
   test(name, async (t) => {
     t.after(mutate(...bug));
-    await assert.rejects(play, { message: /npm run simulate:crash -- --seed \d+/ });
+    await findFailure(/npm run simulate:crash -- --seed \d+/, crashRun);
   });
 }
 

@@ -15,8 +15,8 @@ import { ProcessClock } from "../../simulator/process-clock.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { SimulatedFileSystem } from "../../simulator/simulated-file-system.ts";
 import { openNode } from "../node-builder.ts";
-import { labelled } from "../labelled.ts";
 import { byRound } from "../round.ts";
+import { findFailure, playUntil } from "../seed-search.ts";
 
 const partitions = 2;
 const kinds = [
@@ -157,40 +157,31 @@ async function play(run: Run): Promise<CheckReport & { readonly lines: readonly 
 
 suite("the simulator's workload on a correct node", () => {
   test("workloads of all shapes find no violation on a node that crashes (P1, P2, P3)", async () => {
-    let calls = 0;
-    let unknown = 0;
-    for (let seed = 1; seed <= byRound({ short: 4, long: 16 }); seed++) {
-      const report = await labelled(`seed ${seed}`, play({ seed, crashes: 2 }));
-      assert.equal(report.undecided, 0, `seed ${seed}`);
-      calls += report.calls;
-      unknown += report.unknown;
-    }
-    assert.ok(calls > byRound({ short: 500, long: 2_000 }), `${calls} calls`);
-    assert.ok(
-      unknown > byRound({ short: 1, long: 5 }),
-      `${unknown} of them with an unknown outcome`,
-    );
+    const totals = byRound({
+      short: { calls: 500, unknown: 2 },
+      long: { calls: 2_000, unknown: 6 },
+    });
+    await playUntil(totals, byRound({ short: 4, long: 16 }), async (seed) => {
+      const report = await play({ seed, crashes: 2 });
+      assert.equal(report.undecided, 0);
+      return report;
+    });
   });
 
   test("queue and session workloads find no violation on a node that crashes (P1, P3, P4)", async () => {
-    let answered = 0;
-    for (let seed = 101; seed <= byRound({ short: 102, long: 108 }); seed++) {
-      const options = { shape: { states: 1 } };
-      const report = await labelled(`seed ${seed}`, play({ seed, crashes: 3, options }));
-      answered += report.answered;
-    }
-    assert.ok(answered > byRound({ short: 150, long: 1_000 }), `${answered} answers`);
+    const totals = { answered: byRound({ short: 150, long: 1_000 }) };
+    await playUntil(totals, byRound({ short: 2, long: 8 }), (seed) =>
+      play({ seed, crashes: 3, options: { shape: { states: 1 } } }),
+    );
   });
 
   test("two workload runs with the same seed produce identical traces", async () => {
-    const [first, second] = [
-      await play({ seed: 3, crashes: 1 }),
-      await play({ seed: 3, crashes: 1 }),
-    ];
-    assert.deepEqual(first.lines, second.lines);
-    assert.ok(first.lines.length > 50);
-    const other = await play({ seed: 4, crashes: 1 });
-    assert.notDeepEqual(first.lines, other.lines);
+    const runs = await playUntil({ longTraces: 1 }, 2, async (seed) => {
+      const { lines } = await play({ seed, crashes: 1 });
+      assert.deepEqual((await play({ seed, crashes: 1 })).lines, lines);
+      return { lines, longTraces: Number(lines.length > 50) };
+    });
+    assert.notDeepEqual(runs[0]?.lines, runs.at(-1)?.lines);
   });
 });
 
@@ -212,7 +203,8 @@ function broken(nodes: LoneNodes, member: keyof Partition, make: (real: Partitio
   return withNodes(nodes, (node) => withOther(node, "partitions", node.partitions.map(wrap)));
 }
 
-const finds = (fault: RegExp, run: Run) => assert.rejects(play(run), fault);
+const finds = (fault: RegExp, run: Omit<Run, "seed">, count?: number) =>
+  findFailure(fault, (seed) => play({ ...run, seed }), count);
 const fewKeys = { keys: 3, barrierReads: 0.3, expiries: 0, bursts: 0, conditions: 0.1 } as const;
 
 const forgetsIds = (nodes: LoneNodes): ClusterPort =>
@@ -264,28 +256,25 @@ const readsOld = (nodes: LoneNodes): ClusterPort => {
 suite("the simulator's workload on faulty nodes", () => {
   test("the record workload detects two leaders (P2)", async () => {
     const shape = { ...busy, loyalty: 0 };
-    await finds(/P2: |P1: phantom/, { seed: 1, hosts: 2, options: { shape, records: fewKeys } });
+    await finds(/P2: |P1: phantom/, { hosts: 2, options: { shape, records: fewKeys } });
   });
 
   test("the record workload detects a disk that loses synced writes (P1)", async () => {
-    for (const seed of byRound({ short: [2], long: [2, 3, 4] })) {
-      await assert.rejects(
-        play({ seed, losesMs: 300, options: { shape: { ...busy, loss: 0 }, records: fewKeys } }),
-        /P1: lost update|P2: |P3: double effect|P3: two answers/,
-        `seed ${seed}`,
-      );
-    }
+    await finds(
+      /P1: lost update|P2: |P3: double effect|P3: two answers/,
+      { losesMs: 300, options: { shape: { ...busy, loss: 0 }, records: fewKeys } },
+      byRound({ short: 1, long: 3 }),
+    );
   });
 
   test("the record workload detects a retry that is applied twice because its id was lost (P3)", async () => {
     const shape = { ...busy, loss: 0.1, timeoutMs: 300, patienceMs: 8_000 };
     const records = { ...fewKeys, groups: 0, ids: 1 };
-    await finds(/P3: /, { seed: 3, cluster: forgetsIds, options: { shape, records } });
+    await finds(/P3: /, { cluster: forgetsIds, options: { shape, records } });
   });
 
   test("the record workload detects stale reads after a read barrier (P2)", async () => {
     await finds(/P2: .* is not linearizable/, {
-      seed: 4,
       cluster: readsOld,
       options: { shape: busy, records: fewKeys },
     });
@@ -293,18 +282,17 @@ suite("the simulator's workload on faulty nodes", () => {
 
   test("the queue workload detects two leaders (P2)", async () => {
     const shape = { ...busyStates, loyalty: 0 };
-    await finds(/P[1-5]: /, { seed: 1, hosts: 2, options: { shape, sessionShare: 0 } });
+    await finds(/P[1-5]: /, { hosts: 2, options: { shape, sessionShare: 0 } });
   });
 
   test("the session workload detects two leaders (P2)", async () => {
     const shape = { ...busyStates, loyalty: 0 };
-    await finds(/P[1-5]: /, { seed: 1, hosts: 2, options: { shape, sessionShare: 1 } });
+    await finds(/P[1-5]: /, { hosts: 2, options: { shape, sessionShare: 1 } });
   });
 
   test("the queue and session workloads detect a disk that loses synced writes (P1, P4)", async () => {
     for (const sessionShare of [0, 1]) {
       await finds(/P[1-4]: |log time: /, {
-        seed: 2,
         losesMs: 300,
         options: { shape: { ...busyStates, loss: 0 }, sessionShare },
       });
@@ -315,6 +303,6 @@ suite("the simulator's workload on faulty nodes", () => {
     const shape = { ...busyStates, loss: 0.1, timeoutMs: 300, patienceMs: 8_000 };
     const queues = { ids: 1, pushes: 0.7, dedups: 0, expiries: 0, pauses: 0 };
     const options = { shape, queues, sessionShare: 0 };
-    await finds(/P3: /, { seed: 3, cluster: dropsIds, options });
+    await finds(/P3: /, { cluster: dropsIds, options });
   });
 });

@@ -9,6 +9,7 @@ import { valueRun } from "../../simulator/values/value-run.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { refusal } from "../checks.ts";
 import { byRound } from "../round.ts";
+import { playUntil } from "../seed-search.ts";
 import { ValueWorld, segmentBytes, upTo, valueOf } from "./value-world.ts";
 
 const fifths = upTo(100).filter((number) => number % 5 === 0);
@@ -206,9 +207,11 @@ suite("P1: power cuts with values on disk", () => {
   });
 
   test("random loads keep every value across random cuts, and a seed repeats its run", async () => {
-    const runs = [];
-    for (const seed of upTo(byRound({ short: 3, long: 60 }))) runs.push(await valueRun(seed + 1));
-    assert.ok(runs.some(({ packs, aimedCuts }) => packs > 0 && aimedCuts > 0));
-    assert.deepEqual(await valueRun(1), runs[0]);
+    const seeds = byRound({ short: 3, long: 60 });
+    const [first] = await playUntil({ cutsWithPacks: 1 }, seeds, async (seed) => {
+      const run = await valueRun(seed);
+      return { run, cutsWithPacks: run.packs > 0 ? run.aimedCuts : 0 };
+    });
+    assert.deepEqual(await valueRun(1), first?.run);
   });
 });
