@@ -1,6 +1,7 @@
 /** The cluster simulator: its parts, and runs that repeat exactly from their seed. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { must } from "../../src/base/assert.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { type Message, messageTypes } from "../../src/raft/vocabulary.ts";
 import { Cluster } from "../../simulator/cluster/cluster.ts";
@@ -12,6 +13,7 @@ import { Trace } from "../../simulator/cluster/trace.ts";
 import { UnreliableSender } from "../../simulator/cluster/network/unreliable-sender.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { messageOf } from "../raft/cores.ts";
+import { playUntil } from "../seed-search.ts";
 import { faultsFor } from "./run-length.ts";
 
 /** A sender from host 0 to host 1, with the indexes of the messages that it has delivered. */
@@ -91,14 +93,21 @@ function newClock() {
   return { time, clock, tasks: () => tasks };
 }
 
-/** The first host of a cluster, with a freshly started process. */
-function startedHost() {
+/** Three hosts with one partition, and no random faults. */
+function calmCluster(): Cluster {
   const time = new SimulatedClock();
   const random = new SeededRandom(1);
   const trace = new Trace(() => time.monotonicMs());
-  const swarm = drawSwarm(random, random);
-  const [host] = new Cluster({ time, random, trace, swarm }).machines;
-  assert(host !== undefined);
+  const shape = { hosts: 3, partitions: 1, replicationFactor: 3, segmentBytes: 262_144 };
+  const calm = { faultEveryMs: {}, changeEveryMs: 0, weather: fairWeather, turnMs: 0, diskMs: 0 };
+  const swarm = { ...drawSwarm(random, random), ...shape, ...calm };
+  return new Cluster({ time, random, trace, swarm });
+}
+
+/** The first host of a cluster, with a freshly started process. */
+function startedHost() {
+  const { time, machines } = calmCluster();
+  const host = must(machines[0]);
   host.start();
   return { time, host };
 }
@@ -203,8 +212,18 @@ suite("simulated cluster runs", () => {
   });
 
   test("a host that is damaged just before the faults end restarts before the drills", async () => {
-    const { violation } = await runSeed(1_798_550_143);
-    assert.equal(violation?.text, undefined);
+    const cluster = calmCluster();
+    const host = must(cluster.machines[2]);
+    cluster.start();
+    // Damage is refused until the other two hosts are intact voters.
+    while (!cluster.nemesis.rot(host)) {
+      assert.ok(cluster.time.monotonicMs() < 120_000, "the host cannot be damaged");
+      await cluster.pass(100);
+    }
+    cluster.heal();
+    await cluster.pass(5_000);
+    const { state, doubtful } = host;
+    assert.deepEqual({ state, doubtful }, { state: "up", doubtful: false });
   });
 
   test("the trace detects a livelock when messages repeat without time advancing", () => {
@@ -236,11 +255,10 @@ suite("simulated cluster runs", () => {
   });
 
   test("P1, P2, P3, P5: all checks pass on a few seeds with crashes, elections and snapshots", async () => {
-    const happened = { deaths: 0, elections: 0, snapshots: 0, configurations: 0, writes: 0 };
+    const totals = { deaths: 1, elections: 1, snapshots: 1, configurations: 1, writes: 1 };
     // The `simulate` step of `npm test` runs more seeds.
     const hashes = new Set<string>();
-    const isEnough = () => hashes.size > 1 && !Object.values(happened).includes(0);
-    for (let seed = 1; seed <= 10 && !isEnough(); seed++) {
+    await playUntil(totals, 2, async (seed) => {
       const report = await runSeed(seed);
       assert.equal(hashes.add(report.hash).size, seed, "different seeds give different runs");
       assert.equal(
@@ -248,9 +266,7 @@ suite("simulated cluster runs", () => {
         undefined,
         `npm run simulate -- --seed ${seed} --seeds 1`,
       );
-      for (const name of Object.keys(happened) as (keyof typeof happened)[])
-        happened[name] += report[name];
-    }
-    for (const [name, count] of Object.entries(happened)) assert.ok(count > 0, `no ${name}`);
+      return report;
+    });
   });
 });

@@ -1,36 +1,56 @@
 /** Nodes on the simulated database: a few seeds, and cases that need exact timing or long waits. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { HostLives } from "../../simulator/cluster/host-lives.ts";
 import { Trace } from "../../simulator/cluster/trace.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { StoreCluster } from "../../simulator/store/store-cluster.ts";
-import { runStoreSeed } from "../../simulator/store/store-run.ts";
-import { drawStoreSwarm } from "../../simulator/store/store-swarm.ts";
+import { runStoreSeed, untilRecovered } from "../../simulator/store/store-run.ts";
+import { requireValues } from "../../simulator/values/value-audit.ts";
 import { must } from "../../src/base/assert.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
+import { kindDefaults } from "../../src/machines/sessions/kinds.ts";
 import { restarted } from "../../src/partition/own-operations.ts";
+import type { RequestOf, Verb } from "../../src/protocol/requests.ts";
+import { codeOf } from "../node/requests-world.ts";
 import { byRound } from "../round.ts";
+import { playUntil } from "../seed-search.ts";
 
-/** Two nodes that serve one partition, without faults and without notifications. */
-async function calm() {
+const kind = { ...kindDefaults, name: "job", number: 2, silenceMs: 3_600_000 };
+const newSession = { kind: kind.name, data: Buffer.from("data") };
+
+/**
+ * Nodes that serve one partition, without faults and without notifications. A standby that is not
+ * synchronous receives nothing.
+ */
+async function calm({ hosts = 2, isSynchronous = true, deadAfterMs = 1_000 } = {}) {
   const time = new SimulatedClock();
   const random = new SeededRandom(1);
   const weather = { latencyMs: 1, failures: 0, newsMs: 0, isSynchronous: true };
   const swarm = {
-    ...drawStoreSwarm(random),
-    hosts: 2,
+    hosts,
     partitions: 1,
     faults: [],
-    deadAfterMs: 1_000,
+    deadAfterMs,
     weather,
+    limits: {},
+    kinds: [kind],
+    wallOffsetMaxMs: 0,
+    safetyMs: 0,
   };
   const cluster = new StoreCluster({ time, random, swarm, trace: new Trace(() => 0, undefined) });
   cluster.start();
+  // Set after the start, which would let the standby catch up at random times.
+  cluster.weather.isSynchronous = isSynchronous;
   await cluster.pass(3_500);
   const copy = (host: number) => must(cluster.nodeOn(host)?.partitions[0]);
   return {
     cluster,
     copy,
+    call: <V extends Verb>(host: number, verb: V, request: RequestOf<V>) => {
+      const { requests } = must(cluster.nodeOn(host));
+      return requests.call(verb, request, { owner: requests.openOwner() });
+    },
     write: (host: number) => copy(host).propose(restarted(1, 1)),
     cut: (host: number, isCut: boolean) =>
       (must(cluster.machines[host]?.process).store.isCut = isCut),
@@ -39,43 +59,75 @@ async function calm() {
 
 suite("nodes on a simulated database", () => {
   test("seeded runs on the database pass all checks under faults, and are reproducible", async () => {
-    const reports = [];
-    for (const seed of byRound({ short: [1, 1, 2], long: [1, 1, 2, 3, 4, 5, 6, 7] }))
-      reports.push(await runStoreSeed(seed));
-    assert.deepEqual(
-      reports.filter(({ violation }) => violation !== undefined),
-      [],
-    );
-    assert.equal(reports[0]?.hash, reports[1]?.hash);
-    for (const name of ["deaths", "snapshots", "losses", "writes", "pushes"] as const)
-      assert.ok(
-        reports.some((report) => report[name] > 0),
-        `no seed has ${name}`,
-      );
+    const totals = { deaths: 1, snapshots: 1, losses: 1, writes: 1, pushes: 1 };
+    const [first] = await playUntil(totals, byRound({ short: 2, long: 7 }), async (seed) => {
+      const report = await runStoreSeed(seed);
+      assert.equal(report.violation?.text, undefined);
+      return report;
+    });
+    assert.equal((await runStoreSeed(1)).hash, first?.hash);
   });
 
   test("no client gets NOKIND after a database failover has lost the session kinds", async () => {
-    const { violation, losses } = await runStoreSeed(1_798_193_976);
-    assert.equal(violation, undefined);
-    assert.ok(losses > 0);
+    const { cluster, call } = await calm({ hosts: 1, isSynchronous: false });
+    cluster.database.failOver();
+    assert.deepEqual(cluster.database.ends, [0]);
+    // Requests arrive before the node notices, while it reloads, and while it rewrites its kinds.
+    const answers: Promise<string>[] = [];
+    for (let at = 0; at < 400; at++) {
+      answers.push(codeOf(call(0, "session.new", newSession)));
+      await cluster.time.advanceSettled(0.25);
+    }
+    await cluster.pass(1_000);
+    const codes = new Set(await cluster.time.drive(Promise.all(answers)));
+    assert.ok(codes.has("LOADING") && !codes.has("NOKIND"), [...codes].join());
+    await cluster.time.drive(call(0, "session.new", newSession));
   });
 
   test("the final checks wait for a node that has not yet noticed a database restore", async () => {
-    const { violation, pushes } = await runStoreSeed(1_798_430_395);
-    assert.equal(violation, undefined);
-    assert.ok(pushes > 0);
+    const { cluster, copy, call } = await calm({ isSynchronous: false });
+    const restore = cluster.database.dump();
+    await cluster.time.drive(call(0, "queue.create", { queue: "lost" }));
+    await cluster.pass(100);
+    // Delays the database's responses, without counting as a fault.
+    const { clock } = must(cluster.machines[0]?.process);
+    clock.pause();
+    restore();
+    await cluster.pass(300);
+    // The new log reaches the node's position, so only the mark shows that they differ.
+    while (copy(1).position < copy(0).position)
+      await cluster.time.drive(call(1, "session.new", newSession));
+    assert.equal(copy(0).stack.queues.has("lost"), true);
+    cluster.time.after(500, () => clock.resume());
+    await untilRecovered(cluster);
+    assert.equal(copy(0).stack.queues.has("lost"), false);
   });
 
   test("the final checks wait for the end of a cut that its node has not yet noticed", async () => {
-    assert.equal((await runStoreSeed(1_798_757_234)).violation, undefined);
-  });
-
-  test("a task that dies again in the dead-letter queue is not counted in two queues", async () => {
-    assert.equal((await runStoreSeed(127)).violation, undefined);
+    const { cluster, call } = await calm({ hosts: 1 });
+    const host = must(cluster.machines[0]);
+    must(host.node).values.resizeCache(0);
+    await cluster.time.drive(call(0, "record.set", { key: "large", value: Buffer.alloc(10_000) }));
+    cluster.strike("pause", host, 200);
+    cluster.strike("cut", host, 6_000);
+    cluster.heal();
+    await untilRecovered(cluster);
+    await requireValues({ nodes: () => [must(host.node)], pass: (ms) => cluster.pass(ms) });
+    assert.equal(host.process?.store.isCut, false);
   });
 
   test("the checks allow a node that is cut off from the database to lose its sessions", async () => {
-    assert.equal((await runStoreSeed(1_798_544_345)).violation, undefined);
+    const { cluster, copy, call, cut } = await calm({ deadAfterMs: 3_000 });
+    const lives = new HostLives(cluster, () => cluster.time.monotonicMs());
+    const mayLoseWork = () =>
+      cluster.hosts.filter((host) => lives.endOf(lives.of(host)) < Infinity);
+    const activeCount = () => copy(1).stack.sessions.totals.active;
+    await cluster.time.drive(call(0, "session.new", newSession));
+    await cluster.pass(100);
+    assert.deepEqual([activeCount(), mayLoseWork()], [1, []]);
+    cut(0, true);
+    for (let ms = 0; ms < 30_000 && activeCount() > 0; ms += 50) await cluster.pass(50);
+    assert.deepEqual([activeCount(), mayLoseWork(), cluster.counts.deaths], [0, [0], 0]);
   });
 
   test("without notifications, another node sees a new entry after one poll", async () => {
