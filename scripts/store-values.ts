@@ -2,7 +2,8 @@
  * Writes a sample of value files: a reference in each table that has them, and values in a pack, a
  * kept segment and the log. It can also write their backup, or the dump of a database with pieces
  * and kept entries. test/values/stored.test.ts opens them. A name with "bundles" adds a queue with
- * bundled tasks.
+ * bundled tasks, one with "transfer" the pack of an unfinished transfer, and a backup's with "inbox"
+ * a row of each verb.
  *
  *     node --import tsx scripts/store-values.ts test/stored/values-FORMAT.(json|backup|sql).gz
  */
@@ -11,7 +12,13 @@ import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { withLimits } from "../simulator/cluster/small-limits.ts";
 import { must } from "../src/base/assert.ts";
-import { bytesOf } from "../test/node/backup/backup-world.ts";
+import { checksum } from "../src/base/checksum.ts";
+import { recordKinds } from "../src/node/backup/backup-format.ts";
+import { encodePage } from "../src/node/backup/inbox-pages.ts";
+import { inboxPushOf } from "../src/node/store/inbox-row.ts";
+import type { AnyRequest } from "../src/protocol/requests.ts";
+import { encodeBlock } from "../src/values/value-block.ts";
+import { bytesOf, forged } from "../test/node/backup/backup-world.ts";
 import { instance, restoreInto } from "../test/postgres/instances.ts";
 import { PostgresServer } from "../test/postgres/postgres-server.ts";
 import { ValueWorld, upTo, valueOf } from "../test/values/value-world.ts";
@@ -31,6 +38,38 @@ async function dumpOf(backup: Buffer): Promise<Buffer> {
   await db.close();
   await server.tool("pg_dump", `-d ${server.url} -n stored -O --inserts -f dump.sql`);
   return readFileSync(join(server.folder, "dump.sql"));
+}
+
+/** Adds the page that a backup of a database has after its header. */
+function withInbox(backup: Buffer): Buffer {
+  const keyed = { queue: "q", key: "k", ifExists: "replace" } as const;
+  const start = { workflow: "w", create: true, input: "7" };
+  const timed = { id: "{g}timed", group: "g", delayMs: 60_000, timeoutMs: 3_600_000 };
+  const requests: AnyRequest[] = [
+    { verb: "queue.push", request: { queue: "q", payload: valueOf(9), priority: 0, group: "g" } },
+    { verb: "queue.pushmany", request: { queue: "q", payloads: [valueOf(10), valueOf(11)] } },
+    { verb: "queue.push", request: { ...keyed, payload: valueOf(12) } },
+    { verb: "queue.push", request: { ...keyed, payload: valueOf(13) } },
+    { verb: "session.new", request: { kind: "job", tag: "inbox", data: valueOf(14) } },
+    { verb: "workflow.start", request: { ...start, id: "plain" } },
+    { verb: "workflow.start", request: { ...start, ...timed } },
+  ];
+  const rows = requests.map((asked, n) =>
+    inboxPushOf(asked, `0190a0a0-0000-7000-8000-00000000000${n}`),
+  );
+  return forged(backup, (all) =>
+    all.splice(1, 0, { kind: recordKinds.inbox, body: encodePage(rows) }),
+  );
+}
+
+/** Receives a value of entry 900, for a checkpoint at 1,000 that never arrives. */
+async function beginTransfer({ node }: ValueWorld): Promise<void> {
+  const bytes = valueOf(9);
+  const place = { partition: 0, position: 900, offset: 64 };
+  const reference = { ...place, length: bytes.length, checksum: checksum(bytes) };
+  const receiver = node.values.files.incoming.receive(0, 1_000);
+  await receiver.write(await encodeBlock([reference], async (put) => put(reference, bytes)));
+  await receiver.finish();
 }
 
 const target = must(process.argv[2], "name the file to write");
@@ -58,8 +97,10 @@ if (target.includes("bundles"))
       });
     await world.turnOver();
   });
+if (target.includes("transfer")) await world.clock.drive(beginTransfer(world));
 const isFolder = target.endsWith(".json.gz");
-const backup = isFolder ? undefined : await world.clock.drive(bytesOf(world.node.backups.stream()));
+let backup = isFolder ? undefined : await world.clock.drive(bytesOf(world.node.backups.stream()));
+if (target.includes("inbox")) backup = withInbox(must(backup));
 await world.clock.drive(world.host.stop());
 const files = world.files
   .paths()

@@ -16,13 +16,18 @@ function sample(name: string): Buffer {
   return gunzipSync(readFileSync(join(import.meta.dirname, "..", "stored", name)));
 }
 
-test("P10: a backup of format 2 restores whole", async () => {
+async function restoredFrom(name: string): Promise<ValueWorld> {
   const world = new ValueWorld();
   const { clock, files } = world;
-  const chunks = [sample("values-2.backup.gz")];
+  const chunks = [sample(name)];
   files.makeDirectorySync("/data");
   await clock.drive(restoreBackup(environmentOf({ clock, files }), { chunks, directory: "/data" }));
   await world.start();
+  return world;
+}
+
+test("P10: a backup of format 2 restores whole", async () => {
+  const world = await restoredFrom("values-2.backup.gz");
   const { tasks } = await world.call("queue.peek", { queue: "q", state: "any" });
   const [session] = (await world.call("session.list", { steps: true })).sessions;
   assert.deepEqual(
@@ -30,6 +35,24 @@ test("P10: a backup of format 2 restores whole", async () => {
     [1, 2, 3, 4, 5].map((number) => valueOf(number)),
   );
   assert.deepEqual([await world.damagedOf([6, 7, 8]), world.status.liveBytes], [[], 8_000]);
+});
+
+test("P10: a backup of format 2 restores its inbox rows of each verb", async () => {
+  const world = await restoredFrom("values-inbox-2.backup.gz");
+  const { tasks } = await world.call("queue.peek", { queue: "q", count: 9 });
+  const [session] = (await world.call("session.list", { tag: "inbox", steps: true })).sessions;
+  assert.deepEqual(
+    [...pluck(tasks, "payload"), ...(session?.records ?? [])],
+    [2, 9, 10, 11, 13, 14].map((number) => valueOf(number)),
+  );
+  assert.deepEqual([tasks[1]?.group, tasks[4]?.key], ["g", "k"]);
+  const plain = await world.call("workflow.get", { workflow: "w", id: "plain" });
+  const timed = await world.call("workflow.get", { workflow: "w", id: "{g}timed" });
+  assert.deepEqual([plain.input, timed.input, timed.group], ["7", "7", "g"]);
+  assert.deepEqual(
+    [timed.dueAtMs, timed.deadlineAtMs],
+    [60_000, 3_660_000].map((ms) => timed.createdAtMs + ms),
+  );
 });
 
 test("P10: a database with pieces and kept entries opens whole", { skip: noPostgres }, async () => {
@@ -85,5 +108,15 @@ test("P10: a directory with value files of format 1 opens whole", async () => {
     ],
     [1, 2, 3, 4, 5].map((number) => valueOf(number)),
   );
+  assert.deepEqual([await world.damagedOf([6, 7, 8]), world.status.liveBytes], [[], 8_000]);
+});
+
+test("P10: a directory keeps the pack of an unfinished transfer, which resumes after it", async () => {
+  const world = directoryOf("values-transfer-1.json.gz");
+  await world.start();
+  await world.rest();
+  const { incoming } = world.node.values.files;
+  assert.deepEqual([incoming.minPosition(0), incoming.receive(0, 1_000).after], [1_000, 900]);
+  assert.match(world.placeOf(9).path, /\.pack$/);
   assert.deepEqual([await world.damagedOf([6, 7, 8]), world.status.liveBytes], [[], 8_000]);
 });
