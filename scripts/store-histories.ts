@@ -9,6 +9,7 @@ import { FatalError } from "../src/index.ts";
 import {
   type StoredRun,
   questions,
+  rareSample,
   sample,
   sampleCode,
   sampleWorld,
@@ -26,7 +27,7 @@ using _ = keepAlive();
 await using opened = await sampleWorld();
 const { world, db } = opened;
 const runs = db.workflows(sample);
-runs.work(sampleCode([]));
+const worker = runs.work(sampleCode([]));
 db.workflows("part").work((_ctx, fails) =>
   fails ? Promise.reject(new FatalError("out of stock")) : Promise.resolve({ parts: 2 }),
 );
@@ -49,6 +50,20 @@ await runs.retry("retried");
 await runs.retry("rewound", { from: "quote" });
 await runs.signal("rewound", "dated", { at: 7 });
 await world.clock.advance("1m");
+
+// The signal arrives while there is no worker, so the code receives it late.
+await worker.stop();
+await world.call("workflow.define", { workflow: "sample", maxBytes: 8_000, alter: true });
+const rare = db.workflows(rareSample);
+const early = rare.work({ onError() {} }, sampleCode([]));
+await runs.start({ sku: "pear" }, { id: "rare" });
+await world.clock.advance("1s");
+await early.stop();
+await db.workflows("sample").signal("rare", "list", [1, "2"]);
+await world.clock.advance("1m");
+rare.work({ onError() {} }, sampleCode([]));
+await world.clock.advance("1h");
+ids.push("rare");
 
 const stored: StoredRun[] = [];
 for (const id of chosen.length > 0 ? chosen : ids) {

@@ -1,19 +1,22 @@
 /** P10: stored histories of workflows (scripts/store-histories.ts) are replayed and shown. */
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { must } from "../src/base/assert.ts";
 import {
   type StoredRun,
+  rareSample,
   sample,
   sampleCode,
   sampleWorld,
 } from "./client/workflows/stored-workflow.ts";
 
-for (const file of ["histories-1.json", "histories-0.6.0.json"])
+const folder = join(import.meta.dirname, "stored");
+
+for (const file of readdirSync(folder).filter((name) => name.startsWith("histories-")))
   suite(`a stored history of format 1, in ${file} (P10)`, () => {
-    const path = join(import.meta.dirname, "stored", file);
+    const path = join(folder, file);
     for (const { records, ...shown } of JSON.parse(readFileSync(path, "utf8")) as StoredRun[])
       test(`replays the run "${shown.id}" to the same result, and repeats no effect`, async () => {
         await using opened = await sampleWorld();
@@ -30,8 +33,9 @@ for (const file of ["histories-1.json", "histories-0.6.0.json"])
         await world.call("workflow.turn", turn);
 
         const ran: string[] = [];
-        assert.deepEqual(await runs.check(sampleCode(ran)), []);
-        runs.work(sampleCode(ran));
+        const replaying = id === "rare" ? db.workflows(rareSample) : runs;
+        assert.deepEqual(await replaying.check(sampleCode(ran)), []);
+        replaying.work(sampleCode(ran));
         await world.clock.advance(0);
         const { state, result, steps } = await runs.get(id);
         assert.deepEqual(JSON.parse(JSON.stringify({ id, state, result, steps })), shown);

@@ -15,6 +15,15 @@ export const sample = workflow("sample", {
   },
 });
 
+/** The run `rare` has this definition. Its schemas make the other kinds of stored changes. */
+export const rareSample = workflow("sample", {
+  input: z.object({ sku: z.string(), n: z.number().default(Math.random) }),
+  signals: {
+    list: z.tuple([z.number().transform(Math.random), z.string().transform(BigInt)]),
+  },
+  maxBytes: 8_000,
+});
+
 export const questions = queue("questions", { schema: z.string(), result: z.coerce.date() });
 
 export interface StoredRun {
@@ -64,7 +73,23 @@ export function sampleCode(ran: string[]): WorkflowFunction {
     ctx.uuid(),
     await ctx.waitFor("dated"),
   ];
+  const refuse = (): never => {
+    ran.push("refuse");
+    throw Object.assign(new Error("refused"), { code: 402 });
+  };
+  const rare: WorkflowFunction = async (ctx, input) => {
+    const seen = [
+      input,
+      await ctx.step("refuse", refuse, { attempts: 1 }).catch(({ code }) => code),
+    ];
+    const [random, big] = (await ctx.waitFor("list")) as unknown[];
+    seen.push(random, typeof big, ctx.now(), ctx.isLong);
+    await ctx.step("fill", () => "x".repeat(4_000));
+    await ctx.step("book", work("book"), { attempts: 2, undo: refuse });
+    return [...seen, ctx.isLong, await ctx.rollback().catch(String)];
+  };
   return async (ctx, input) => {
+    if (ctx.id === "rare") return rare(ctx, input);
     if (ctx.id === "rewound") return queued(ctx, input);
     if (ctx.id === "scoped") return scoped(ctx, input);
     const seen: unknown[] = [input, await ctx.step("charge", work("charge", 1), { undo })];
