@@ -8,7 +8,7 @@ import { surface } from "./released/surface.ts";
 const folder = join(import.meta.dirname, "released");
 
 suite("P9: compatibility with released versions", () => {
-  test("every released export, method, flag, command, route, field and error code still exists", async () => {
+  test("every released export, option, flag, command, route, field, metric and error code still exists", async () => {
     const now = new Set(await surface());
     for (const version of readdirSync(folder).filter((name) => name.endsWith(".txt"))) {
       const names = readFileSync(join(folder, version), "utf8").trim().split("\n");

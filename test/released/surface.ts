@@ -1,17 +1,32 @@
 /**
- * The names that programs use: exports, methods of the library, flags, commands with their words,
- * routes with their fields, error codes. One line for each. `node --import tsx
- * test/released/surface.ts > test/released/VERSION.txt` stores those of a version that is released.
+ * The names that programs use, one line for each: the library's exports with their members, the
+ * command line, settings, commands, routes, their fields, metrics, SQL arguments and error codes.
+ * `node --import tsx test/released/surface.ts > test/released/VERSION.txt` stores those of a release.
  */
+import { execFileSync } from "node:child_process";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { Visitor, parseSync } from "oxc-parser";
 import { errorCodes } from "../../src/base/errors.ts";
-import { keyOf, optionNames } from "../../src/cli/config/options.ts";
+import { handlerParts } from "../../src/cli/config/handler-settings.ts";
+import {
+  documentKeyOf,
+  environmentNameOf,
+  keyOf,
+  optionNames,
+} from "../../src/cli/config/options.ts";
 import { open } from "../../src/index.ts";
+import { keyedPush } from "../../src/postgres/push-function.ts";
+import { Field, type FieldFacts, type Fields } from "../../src/protocol/field.ts";
+import { verbs } from "../../src/protocol/verbs.ts";
 import { commandTable } from "../../src/server/command-table.ts";
 import { jsonSchemaOf } from "../../src/server/http/json-schema.ts";
-import { exportsOf } from "../../scripts/library-declarations.ts";
+import { metricsTable } from "../../scripts/docs-http.ts";
+import { exportsOf, libraryDeclarations } from "../../scripts/library-declarations.ts";
 import { HttpWorld } from "../server/http/http-world.ts";
+
+const root = join(import.meta.dirname, "..", "..");
 
 export async function surface(): Promise<readonly string[]> {
   return [
@@ -26,12 +41,94 @@ export async function surface(): Promise<readonly string[]> {
     ]),
     ...(await routes()),
     ...errorCodes.map((code) => `error ${code}`),
+    ...entryPoints(),
+    ...members(),
+    ...commandLine(),
+    ...settings(),
+    ...Object.entries(verbs).flatMap(([verb, { request, response }]) => [
+      ...pathsOf(request).map((path) => `request ${verb} ${path}`),
+      ...pathsOf(response).map((path) => `response ${verb} ${path}`),
+    ]),
+    ...[...(await metricsTable()).matchAll(/`(truba_\w+)` \| (\w+)/g)].map(
+      ([, name, type]) => `metric ${name} ${type}`,
+    ),
+    ...keyedPush.options.map(
+      ([name, type], index) => `sql push option ${index + 1} ${name} ${type}`,
+    ),
+  ];
+}
+
+function entryPoints(): readonly string[] {
+  const { bin, exports } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as Record<
+    string,
+    object
+  >;
+  return Object.keys({ ...bin, ...exports }).map((name) => `entry ${name}`);
+}
+
+/** The options, fields and methods of the exported interfaces and classes. */
+function members(): readonly string[] {
+  return libraryDeclarations()
+    .filter(({ isFunction }) => !isFunction)
+    .flatMap((type) => type.members.map(({ name }) => `member ${type.name}.${name}`));
+}
+
+function commandLine(): readonly string[] {
+  const args = ["--import", "tsx", "test/released/command-line.ts"];
+  return execFileSync(process.execPath, args, { cwd: root, encoding: "utf8" }).trim().split("\n");
+}
+
+/** The variables, and the keys in the sections of truba.yaml. Its other keys are the flags. */
+function settings(): readonly string[] {
+  const sections = {
+    tokens: keysOf("tokenParts"),
+    sessions: [...keysOf("kindParts"), ...Object.keys(handlerParts)],
+    queues: [...keysOf("queueParts"), ...Object.keys(handlerParts)],
+    documents: optionNames.flatMap((name) => documentKeyOf(name) ?? []),
+  };
+  return [
+    ...optionNames.map((name) => `variable ${environmentNameOf(name)}`),
+    ...Object.entries(sections).flatMap(([name, keys]) =>
+      keys.map((key) => `setting ${name}.${key}`),
+    ),
+  ];
+}
+
+/** Reads a section's table from its source, since the module does not export it. */
+function keysOf(constant: string): string[] {
+  const file = join(root, "src/cli/config/configuration-sections.ts");
+  const keys: string[] = [];
+  new Visitor({
+    VariableDeclarator({ id, init }) {
+      const table = init?.type === "TSAsExpression" ? init.expression : init;
+      if (!("name" in id) || id.name !== constant || table?.type !== "ObjectExpression") return;
+      for (const each of table.properties)
+        if ("key" in each && each.key.type === "Identifier") keys.push(each.key.name);
+    },
+  }).visit(parseSync(file, readFileSync(file, "utf8")).program);
+  return keys;
+}
+
+/** The fields at every depth, and their choices: `tasks`, `tasks.state`, `tasks.state=dead`. */
+function pathsOf(fields: Fields | Field = {}): string[] {
+  if (fields instanceof Field)
+    return pathsBelow(fields.facts).map((path) => path.replace(/^\./, ""));
+  return Object.entries(fields).flatMap(([name, { facts }]) =>
+    ["", ...pathsBelow(facts)].map((path) => name + path),
+  );
+}
+
+function pathsBelow(facts: FieldFacts): string[] {
+  const { choices = [], item, variants = [] } = facts;
+  return [
+    ...choices.map((choice) => `=${choice}`),
+    ...pathsOf(facts.members).map((path) => `.${path}`),
+    ...(item === undefined ? variants : [item]).flatMap(pathsBelow),
   ];
 }
 
 /** The values and types that an entry point exports. */
 function exported(door: string): readonly string[] {
-  const root = join(import.meta.dirname, "..", "..");
   return exportsOf(root, `src/${door}.ts`).map(({ name }) => `export ${door}: ${name}`);
 }
 
@@ -65,14 +162,24 @@ async function methods(): Promise<readonly string[]> {
 }
 
 async function routes(): Promise<readonly string[]> {
+  // These are listed once, under their verbs.
+  const ofVerbs = new Set<unknown>(Object.values(verbs).map(({ response }) => response));
   const world = await HttpWorld.start();
   try {
-    return world.routes.flatMap(({ method, path, query, body }) => {
+    return world.routes.flatMap(({ method, path, query, body, headers = [], answers }) => {
       const fields = [query, body?.json].flatMap((schema) =>
         schema === undefined ? [] : Object.keys(jsonSchemaOf(schema).properties ?? {}),
       );
       const route = `route ${method} ${path}`;
-      return [route, ...fields.map((field) => `${route} ${field}`)];
+      const answered = Object.entries(answers).flatMap(([status, answer]) => [
+        status,
+        ...Object.keys(answer.headers ?? {}).map((name) => `${status} header ${name}`),
+        ...(ofVerbs.has(answer.json) ? [] : pathsOf(answer.json)).map(
+          (field) => `${status} ${field}`,
+        ),
+      ]);
+      const parts = [...fields, ...headers.map(({ name }) => `header ${name}`), ...answered];
+      return [route, ...parts.map((part) => `${route} ${part}`)];
     });
   } finally {
     await world.stop();
