@@ -138,6 +138,34 @@ describe("a scope", () => {
     await assert.rejects(w.runs.retry("r"), /a scope has undone its work/);
   });
 
+  for (const where of ["the run", "another scope"])
+    test(`a retry is refused after a scope in ${where} has thrown its own error and undone a step`, async () => {
+      await using w = await workshop();
+      const booking: WorkflowFunction = (outer) =>
+        outer.scope("s", (ctx) => undoable(ctx, w.ran, "a").then(failing("sold out")));
+      await w.deploy(
+        where === "the run" ? booking : (run) => run.scope("outer", (ctx) => booking(ctx, null)),
+      );
+      assert.equal((await w.start()).error?.message, "sold out");
+      for (const force of [false, true])
+        await assert.rejects(w.runs.retry("r", { force }), {
+          code: "RUNSTATE",
+          message: /a scope has undone its work/,
+        });
+      assert.deepEqual([(await w.after()).state, w.ran], ["failed", ["a", "undo a"]]);
+    });
+
+  test("a retry reopens a scope that has thrown its own error and undone nothing", async () => {
+    await using w = await workshop();
+    const deploy = (end: () => string) =>
+      w.deploy((run) => run.scope("s", (ctx) => ctx.step("a", () => w.ran.push("a")).then(end)));
+    await deploy(failing("bug"));
+    assert.equal((await w.start()).error?.message, "bug");
+    await deploy(() => "corrected");
+    await w.runs.retry("r");
+    assert.deepEqual([(await w.after()).result, w.ran], ["corrected", ["a"]]);
+  });
+
   test("a scope undoes a finished child by its undo, and a failed one by cancelling it", async () => {
     await using w = await workshop();
     w.db.workflows("kid").work({ onError() {} }, async (ctx, name: string) => {
