@@ -19,6 +19,8 @@ import { redisVersion } from "./measure.ts";
 import { RABBITMQ, RabbitMq } from "./rabbitmq.ts";
 import { redisArguments } from "./redis.ts";
 
+// @inputs dist bench/bare-server.ts
+
 const REPOSITORY = fileURLToPath(new URL("..", import.meta.url));
 const TRUBA = join(REPOSITORY, "dist/cli/main.js");
 const START_TIMEOUT_MS = 60_000;

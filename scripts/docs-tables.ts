@@ -15,6 +15,8 @@ import { commandsTable } from "./docs-commands.ts";
 import { metricsTable, routesTable } from "./docs-http.ts";
 import { libraryDeclarations } from "./library-declarations.ts";
 
+// @inputs src/
+
 /** The documents that hold a generated table, and the source it comes from. */
 const tables = [
   { path: "docs/reference/errors.md", source: "src/base/error-table.ts", table: errorsTable },

@@ -12,6 +12,8 @@ import type {
   TSInterfaceDeclaration,
 } from "oxc-parser";
 
+// @inputs src/
+
 /** An exported name, with the file that declares it. */
 export interface Exported {
   readonly name: string;

@@ -14,8 +14,27 @@ import { fileURLToPath } from "node:url";
 import { bundle } from "./bundle.mjs";
 import { finishDeclarations } from "./declarations.mjs";
 
+// @inputs none
+
 /** The repository root. */
 export const root = path.dirname(path.dirname(fileURLToPath(import.meta.url)));
+
+/** The folders and files that dist/ is built from. */
+export const buildInputs = [
+  "src/",
+  "web/",
+  "tsconfig.json",
+  "tsconfig.build.json",
+  "package.json",
+  "package-lock.json",
+  "docs/reference/errors.md",
+  "scripts/prepare.mjs",
+  "scripts/async-dispose.js",
+  "scripts/bundle.mjs",
+  "scripts/bundled-packages.mjs",
+  "scripts/declarations.mjs",
+  "scripts/fastify.mjs",
+];
 
 const dist = path.join(root, "dist");
 const stamp = path.join(dist, ".built");
@@ -157,7 +176,8 @@ function npm(...command) {
 function built() {
   const time = modified(stamp);
   if (time === undefined || fs.readFileSync(stamp, "utf8") !== ways()) return false;
-  return ["src", "web"].every((folder) => newest(path.join(root, folder)) <= time);
+  const folders = buildInputs.filter((each) => each.endsWith("/"));
+  return folders.every((folder) => newest(path.join(root, folder)) <= time);
 }
 
 /**
@@ -166,16 +186,7 @@ function built() {
  */
 function ways() {
   const hash = createHash("sha256");
-  for (const name of [
-    "tsconfig.json",
-    "tsconfig.build.json",
-    "package-lock.json",
-    "docs/reference/errors.md",
-    "scripts/prepare.mjs",
-    "scripts/bundle.mjs",
-    "scripts/bundled-packages.mjs",
-    "scripts/declarations.mjs",
-  ])
+  for (const name of buildInputs.filter((each) => !each.endsWith("/")))
     hash.update(fs.readFileSync(path.join(root, name)));
   return hash.digest("hex");
 }

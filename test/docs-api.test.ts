@@ -14,6 +14,8 @@ import { docstringExamples } from "./docs-docstrings.ts";
 import { ExampleFolder, examplesOf } from "./docs-examples.ts";
 import { TemporaryDirectory } from "./resources.ts";
 
+// @inputs docs/
+
 const root = join(import.meta.dirname, "..");
 const page = readFileSync(join(root, "docs", "reference", "api.md"), "utf8");
 const entryPoints = ["src/index.ts", "src/browser.ts"] as const;

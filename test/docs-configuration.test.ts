@@ -6,6 +6,8 @@ import { keyOf, optionNames, options } from "../src/cli/config/options.ts";
 import { kindDefaults } from "../src/machines/sessions/kinds.ts";
 import { load } from "./cli/config/configuration-fixture.ts";
 
+// @inputs docs/reference/configuration.md
+
 const page = readFileSync(new URL("../docs/reference/configuration.md", import.meta.url), "utf8");
 const file = /```yaml\n([^]*?)```/.exec(page)?.[1] ?? "";
 /** The files that the example names do not exist on this machine. */

@@ -4,6 +4,8 @@ import type { Declaration, Docstring } from "../scripts/library-declarations.ts"
 import type { Example } from "./docs-examples.ts";
 import { openScene } from "./docs-scene.ts";
 
+// @inputs test/docs-scene.ts
+
 /** Examples that match one of these are compiled, but not run. */
 const onlyCompiled = [
   // They need PostgreSQL, a fixed port or another node.

@@ -5,6 +5,9 @@
 import { spawn } from "node:child_process";
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { stretchMax } from "../scripts/checks/load.mjs";
+
+// @inputs src/
 
 const repository = join(import.meta.dirname, "..");
 const unusedName = /error TS(6133|6192|6198):/;
@@ -105,7 +108,7 @@ export class ExampleFolder {
       cwd: this.#path,
       env: { ...process.env, TSX_TSCONFIG_PATH: join(this.#path, "tsconfig.json") },
       stdio: ["ignore", "pipe", "pipe"],
-      timeout: 300_000,
+      timeout: 300_000 * stretchMax,
     });
     let output = "";
     for (const stream of [child.stdout, child.stderr])

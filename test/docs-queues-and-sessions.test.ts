@@ -18,6 +18,8 @@ import {
   restarted,
 } from "./machines/sessions/session-replica.ts";
 
+// @inputs docs/reference/queues-and-sessions.md
+
 const root = join(import.meta.dirname, "..");
 const page = readFileSync(join(root, "docs", "reference", "queues-and-sessions.md"), "utf8");
 

@@ -8,6 +8,8 @@ import { describedEntries, documents, withTable } from "../scripts/docs-tables.t
 import { errorCodes, errorTable } from "../src/base/errors.ts";
 import { limits } from "../src/base/limits.ts";
 
+// @inputs docs/ src/ deploy/alerts.yaml
+
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const read = (path: string): string => readFileSync(join(root, path), "utf8");
 

@@ -1,10 +1,8 @@
 /** Measures of duration that a busy machine does not inflate. */
-import { availableParallelism, loadavg } from "node:os";
+import { loadFactor } from "../scripts/checks/load.mjs";
 import { processStallMs } from "../src/base/time/clock.ts";
 
 const tickMs = 10;
-/** Load stretches a deadline at most this much, so 5 s stay below the default lease of 30 s. */
-const stretchMax = 5;
 
 /** The processor time of synchronous work, in milliseconds. For work without steps to count. */
 export function cpuMsOf(work: () => void): number {
@@ -38,10 +36,8 @@ export class Deadline implements Disposable {
   readonly #timer: NodeJS.Timeout;
 
   constructor(maxMs: number, onExpiry?: () => void) {
-    const cores = availableParallelism();
     this.#timer = setInterval(() => {
-      const [load = 0] = loadavg();
-      this.countedMs += tickMs / Math.min(Math.max(load / cores, 1), stretchMax);
+      this.countedMs += tickMs / loadFactor();
       if (this.countedMs < maxMs) return;
       clearInterval(this.#timer);
       this.#controller.abort(new Error(`waited in vain for ${maxMs} ms`));

@@ -5,6 +5,8 @@ import { join } from "node:path";
 import { suite, test } from "node:test";
 import { surface } from "./released/surface.ts";
 
+// @inputs test/released/
+
 const folder = join(import.meta.dirname, "released");
 
 suite("P9: compatibility with released versions", () => {

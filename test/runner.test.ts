@@ -2,11 +2,13 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
+import os from "node:os";
 import { dirname, join } from "node:path";
 import { suite, test } from "node:test";
 import { pathToFileURL } from "node:url";
 import { buildSync } from "esbuild";
 import { filesJob, programJob } from "../scripts/checks/jobs.mjs";
+import { mayGivePrecedence } from "../scripts/checks/precedence.mjs";
 import { Report } from "../scripts/checks/report.mjs";
 import { execute, onLanes } from "../scripts/checks/runs.mjs";
 import {
@@ -17,6 +19,8 @@ import {
   testFiles,
 } from "../scripts/checks/test-files.mjs";
 import { TemporaryDirectory } from "./resources.ts";
+
+// @inputs scripts/test.mjs
 
 const passes = `test("passes", () => {});`;
 
@@ -35,14 +39,18 @@ async function runFiles(bodies: Record<string, string>) {
   const stdin = { contents, resolveDir: import.meta.dirname };
   buildSync({ stdin, outfile: main, bundle: true, format: "esm", platform: "node" });
   const lines: string[] = [];
-  const report = new Report({ print: (line) => void lines.push(line) });
+  const results: Report["results"] = [];
+  const report = new Report({
+    print: (line) => void lines.push(line),
+    onResult: (result) => void results.push(result),
+  });
   const checks = Object.keys(bodies).map((file) => ({ file, title: file, again: `run ${file}` }));
   await filesJob(report, { args: [main] }, checks)(0);
   const hasPassed = report.finish({ isCi: true });
   const failures = Object.fromEntries(
     report.results.map((result) => [result.title, result.failures.map(({ what }) => what)]),
   );
-  return { failures, hasPassed, text: lines.join("\n") };
+  return { results, failures, hasPassed, text: lines.join("\n") };
 }
 
 suite("the runner", () => {
@@ -82,15 +90,21 @@ suite("the runner", () => {
 
   test("fails if an error is thrown after the last test", async () => {
     const late = `test("a", () => void process.once("exit", () => (process.exitCode = 1)));`;
-    const { failures, text } = await runFiles({ a: late, b: passes });
+    const { results, failures, text } = await runFiles({ a: late, b: passes });
     assert.match(String(failures["b"]), /exited with code 1 after the last test/);
     assert.match(text, /run b a\n/);
+    assert.deepEqual(results[1]?.suspects, ["a", "b"]);
   });
 
   test("fails with CI=true if a suite lacks its program", async () => {
-    const { hasPassed, text } = await runFiles({
+    const { results, hasPassed, text } = await runFiles({
       a: `suite("needs nc", { skip: "not installed: nc" }, () => { ${passes} });`,
+      b: passes,
     });
+    assert.deepEqual(
+      results.map(({ lacksProgram }) => lacksProgram),
+      [true, false],
+    );
     assert.equal(hasPassed, false);
     assert.match(text, /not installed: nc\n +needs nc/);
   });
@@ -107,6 +121,27 @@ suite("the runner", () => {
     ]);
   });
 
+  test("lets a program be silent for longer on a busy machine", async (t) => {
+    t.mock.method(os, "loadavg", () => [4 * os.availableParallelism()]);
+    t.mock.timers.enable({ apis: ["setInterval"] });
+    const afterSilence = (seconds: number) => {
+      const problem = execute({ args: ["--eval", ";"], silenceMaxSeconds: 10 }, 0, () => {});
+      for (let second = 0; second < seconds; second++) t.mock.timers.tick(1_000);
+      return problem;
+    };
+    assert.equal(await afterSilence(40), undefined);
+    assert.equal(await afterSilence(41), "killed after 10 s of silence");
+  });
+
+  test("gives a run precedence, also over other sessions", async (t) => {
+    if (!mayGivePrecedence()) return t.skip("raising a priority needs root");
+    const code = `const group = "/proc/self/autogroup";
+      const isRaised = () => !fs.existsSync(group) || fs.readFileSync(group).includes("nice -20");
+      const timer = setInterval(() => os.getPriority() === -20 && isRaised() && clearInterval(timer));`;
+    const run = { args: ["--eval", code], hasPrecedence: true, silenceMaxSeconds: 20 };
+    assert.equal(await execute(run, 0, () => {}), undefined);
+  });
+
   test("starts the next program after one has failed", async () => {
     const report = new Report({ print: () => {} });
     const jobs = ["process.exit(3)", ""].map((code) =>
@@ -121,6 +156,9 @@ suite("the runner", () => {
     for (const [args, message] of [
       [["--al"], /Unknown option '--al'. Use --all, /],
       [["--only", "units"], /--only names "units"; it accepts types,/],
+      [["--since", "HEAD"], /--since needs --changed/],
+      [["--changed", "--all"], /cannot be combined/],
+      [["--changed", "--since", "no-such-commit"], /--since no-such-commit must name a commit/],
       [["no-such-file"], /No test file has "no-such-file" in its path/],
     ] as const) {
       const script = join(import.meta.dirname, "..", "scripts", "test.mjs");

@@ -12,6 +12,8 @@ import {
   sampleWorld,
 } from "./client/workflows/stored-workflow.ts";
 
+// @inputs test/stored/
+
 const folder = join(import.meta.dirname, "stored");
 
 for (const file of readdirSync(folder).filter((name) => name.startsWith("histories-")))

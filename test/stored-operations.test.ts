@@ -11,6 +11,8 @@ import { pluck } from "./checks.ts";
 import { LogReplica, type StoredEntry, type StoredLog, outcomeAsJson } from "./stored-log.ts";
 import { samples } from "./stored-samples.ts";
 
+// @inputs test/stored/
+
 const folder = join(import.meta.dirname, "stored");
 const files = readdirSync(folder).filter((name) => name.startsWith("operations-"));
 const names = new Map<number, string>(

@@ -21,6 +21,8 @@ import { storeOf } from "./postgres/instances.ts";
 import { PostgresServer } from "./postgres/postgres-server.ts";
 import { eventually } from "./processes/fixtures/eventually.ts";
 
+// @inputs test/stored/
+
 /** Commands that were sent in one pipeline, and the reply to the last one. */
 export interface Said {
   readonly send: readonly (readonly string[])[];

@@ -7,6 +7,8 @@ import { checkReferences, Pages, ruleIds, titlesOf } from "../scripts/tidy/refer
 import { Source } from "../scripts/tidy/source.ts";
 import { checkAll, findingText, readSources } from "../scripts/tidy/tidy.ts";
 
+// @inputs all
+
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 
 suite("the style of the repository", () => {

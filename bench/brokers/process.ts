@@ -13,6 +13,8 @@ import type { BrokerName, RunningServer } from "../servers.ts";
 import type { Broker, Tasks } from "./broker.ts";
 import { type Flow, type FlowResult, runFlow } from "./flow.ts";
 
+// @inputs none
+
 /** A client's job, as {@link Broker} describes. */
 export type Job =
   | { readonly kind: "connect"; readonly server: RunningServer }

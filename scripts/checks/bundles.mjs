@@ -8,6 +8,8 @@ import path from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { isRunning, root } from "../prepare.mjs";
 
+// @inputs none
+
 /** The bundles of this process. They are inside the checkout, where they find its node_modules. */
 export class Bundles {
   #folder;

@@ -3,7 +3,9 @@ import path from "node:path";
 import { pathToFileURL } from "node:url";
 import { eventMark } from "./reporter.mjs";
 import { execute } from "./runs.mjs";
-import { skipIn } from "./skips.mjs";
+import { lacksProgram, skipIn } from "./skips.mjs";
+
+// @inputs none
 
 /**
  * @typedef {import("./report.mjs").Check} Check
@@ -24,13 +26,12 @@ const reporter = pathToFileURL(path.join(import.meta.dirname, "reporter.mjs")).h
 
 /**
  * @param {Report} report
- * @param {Program | (() => Program)} given A function is called when the job starts.
+ * @param {Program} program
  * @returns {Job}
  */
-export function programJob(report, given) {
+export function programJob(report, program) {
   report.expect(1);
   return async (lane) => {
-    const program = typeof given === "function" ? given() : given;
     const startedMs = performance.now();
     /** @type {string[]} */
     const output = [];
@@ -76,12 +77,18 @@ async function runFiles(report, run, checks) {
   let failures = [];
   /** @type {string[]} */
   let output = [];
+  /** @type {import("./skips.mjs").Skip[]} */
+  const skips = [];
+  /** @type {string[]} */
+  let suspects = [];
   let cost = "unfinished";
   let hasFailed = false;
   let startedMs = performance.now();
   const reportFile = () => {
     const check = remaining.shift();
-    if (check !== undefined) report.add(check, { failures, cost });
+    const result = { failures, cost, suspects, lacksProgram: skips.some(lacksProgram) };
+    if (check !== undefined) report.add(check, result);
+    report.skips.push(...skips.splice(0));
     hasFailed ||= failures.length > 0;
     [failures, cost, startedMs] = [[], "unfinished", performance.now()];
   };
@@ -90,11 +97,11 @@ async function runFiles(report, run, checks) {
     const [text = "", json] = line.split(eventMark);
     if (text !== "") output.push(text);
     const skip = skipIn(text);
-    if (skip !== undefined) report.skips.push(skip);
+    if (skip !== undefined) skips.push(skip);
     if (json === undefined) return;
     /** @type {import("./reporter.mjs").TestEvent} */
     const event = JSON.parse(json);
-    if (event.type === "skip") report.skips.push({ name: event.title, reason: event.reason });
+    if (event.type === "skip") skips.push({ name: event.title, reason: event.reason });
     if (event.type === "fail") {
       failures.push({ what: event.title, detail: tail([...output, event.error]) });
       output = [];
@@ -108,6 +115,7 @@ async function runFiles(report, run, checks) {
   });
   const isFinished = cost !== "unfinished";
   if (problem === undefined && !isFinished && output.some((line) => skipIn(line) !== undefined)) {
+    report.skips.push(...skips);
     report.expect(-remaining.length);
     return [];
   }
@@ -117,6 +125,7 @@ async function runFiles(report, run, checks) {
     const when = isFinished ? "after the last test of its files" : "before this file ended";
     failures.push({ what: `the process ${problem ?? "exited"} ${when}`, detail: tail(output) });
     // Any file of the process may have left a handle or a rejected promise behind.
+    suspects = checks.map(({ title }) => title);
     const [last] = remaining;
     const others = checks.slice(0, -1).map(({ file }) => file);
     if (isFinished && last !== undefined)

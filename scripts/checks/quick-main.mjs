@@ -11,6 +11,8 @@ import path from "node:path";
 import { pathToFileURL } from "node:url";
 import { root } from "../prepare.mjs";
 
+// @inputs none
+
 /** V8 accepts a cache only under the flags that it was made with, and a node sets this one. */
 const launcher = `const { existsSync, readFileSync, writeFileSync } = require("node:fs");
 require("node:v8").setFlagsFromString("--heap-growing-percent=100");

@@ -14,6 +14,8 @@ import { skipReport } from "./skips.mjs";
  * @property {readonly { what: string, detail: string }[]} failures
  * @property {string} cost
  * @property {readonly string[]} [notes] Lines for the progress and the summary.
+ * @property {boolean} [lacksProgram] Some tests were skipped, because a program is not installed.
+ * @property {readonly string[]} [suspects] The titles of other checks that may be the cause.
  */
 
 export class Report {
@@ -28,17 +30,20 @@ export class Report {
   #print;
   #detailsFile;
   #rewrite;
+  #onResult;
 
   /**
    * @param {object} options
    * @param {(text: string) => void} options.print
    * @param {string} [options.detailsFile] Gets the output of each failure at once.
    * @param {(detail: string) => string} [options.rewrite] Edits the output of a failure.
+   * @param {(result: Check & Result) => void} [options.onResult]
    */
-  constructor({ print, detailsFile, rewrite = (detail) => detail }) {
+  constructor({ print, detailsFile, rewrite = (detail) => detail, onResult }) {
     this.#print = print;
     this.#detailsFile = detailsFile;
     this.#rewrite = rewrite;
+    this.#onResult = onResult;
   }
 
   get failed() {
@@ -60,6 +65,7 @@ export class Report {
   add(check, result) {
     const { failures, cost, notes = [] } = result;
     const count = this.results.push({ ...check, ...result });
+    this.#onResult?.({ ...check, ...result });
     const progress = `${count}/${this.#expectedCount}`.padStart(7);
     const verdict = failures.length === 0 ? "ok    " : "FAILED";
     this.#print(`${this.#elapsed()} ${progress}  ${verdict} ${check.title} (${cost})`);

@@ -3,6 +3,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { root } from "../prepare.mjs";
+import { loadFactor } from "./load.mjs";
 import { givePrecedence } from "./precedence.mjs";
 
 /**
@@ -62,10 +63,12 @@ export async function execute(run, lane, onLine) {
     child.stdout.destroy();
     child.stderr.destroy();
   };
-  // Silence is counted in ticks, so that a suspended machine does not add to it.
+  // Silence is counted in ticks, so that a suspended machine does not add to it. On a busy
+  // machine a tick counts less, because one test takes longer.
   let silentSeconds = 0;
   const ticker = setInterval(() => {
-    if (++silentSeconds > silenceMaxSeconds) stop(`killed after ${silenceMaxSeconds} s of silence`);
+    silentSeconds += 1 / loadFactor();
+    if (silentSeconds > silenceMaxSeconds) stop(`killed after ${silenceMaxSeconds} s of silence`);
   }, 1_000);
   for (const input of [child.stdout, child.stderr])
     createInterface({ input }).on("line", (line) => {

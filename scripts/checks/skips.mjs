@@ -13,9 +13,14 @@ export function skipIn(line) {
   return parts === null ? undefined : { name: parts[1] ?? "a whole step", reason: parts[2] ?? "" };
 }
 
+/** @param {Skip} skip */
+export function lacksProgram({ reason }) {
+  return reason.startsWith("not installed:");
+}
+
 /**
  * The last lines of `npm test`. On a build machine a missing program fails the run, because its
- * suites would otherwise never run anywhere. Such a reason begins with `not installed:`.
+ * suites would otherwise never run anywhere.
  * @param {readonly Skip[]} skips
  * @param {{ isCi: boolean }} options
  */
@@ -25,7 +30,7 @@ export function skipReport(skips, { isCi }) {
     `  ${reason}`,
     ...skips.filter((skip) => skip.reason === reason).map(({ name }) => `    ${name}`),
   ]);
-  const fails = isCi && reasons.some((reason) => reason.startsWith("not installed:"));
+  const fails = isCi && skips.some(lacksProgram);
   const verdict = fails ? ["Failed: with CI=true every program must be installed."] : [];
   return {
     text: [`Skipped suites and tests: ${skips.length}`, ...lines, ...verdict].join("\n"),

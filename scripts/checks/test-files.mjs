@@ -2,6 +2,8 @@
 import { readFileSync, readdirSync } from "node:fs";
 import path from "node:path";
 
+// @inputs test/
+
 const folder = path.join(import.meta.dirname, "..", "..", "test");
 
 /**

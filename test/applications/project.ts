@@ -8,6 +8,8 @@ import { until } from "../checks.ts";
 import { Deadline } from "../durations.ts";
 import { TemporaryDirectory } from "../resources.ts";
 
+// @inputs dist
+
 export const repository = join(import.meta.dirname, "..", "..");
 const commandMaxMs = 300_000;
 

@@ -5,6 +5,8 @@ import { join } from "node:path";
 import { freePort } from "../resources.ts";
 import { type Project, repository, responds } from "./project.ts";
 
+// @inputs README.md
+
 export const readme = readFileSync(join(repository, "README.md"), "utf8");
 
 export function blocksOf(language: string): string[] {

@@ -7,6 +7,8 @@ import { Client, textOf } from "../processes/fixtures/client.ts";
 import { Project } from "./project.ts";
 import { runReadme } from "./readme.ts";
 
+// @inputs test/applications/tour.mjs
+
 const tour = readFileSync(join(import.meta.dirname, "tour.mjs"), "utf8");
 export const tourProgram = `${tour}\ntour({ listens: !process.argv[2] }).then(console.log);`;
 const asTest = `${tour}\ntest("tour", async () => console.log(await tour()), 200_000);`;

@@ -4,6 +4,8 @@ import { execFileSync } from "node:child_process";
 import { suite, test } from "node:test";
 import { Certificates, noOpenssl } from "../certificates.ts";
 
+// @inputs src/cli/known-authorities.ts
+
 suite("certificate authorities that Node.js trusts by default", { skip: noOpenssl }, () => {
   test("the default authorities are the bundled ones plus NODE_EXTRA_CA_CERTS", () => {
     using made = new Certificates();

@@ -16,6 +16,8 @@ import { closedPort, listenLocally } from "../resources.ts";
 import { tokenOf } from "../server/ports.ts";
 import { load } from "./config/configuration-fixture.ts";
 
+// @inputs none
+
 type Settings = Readonly<Record<string, unknown>>;
 type Files = Readonly<Record<string, string>>;
 

@@ -8,6 +8,8 @@ import { fileURLToPath } from "node:url";
 import { parseSync, Visitor } from "oxc-parser";
 import { replacedInBrowsers } from "../../scripts/bundle.mjs";
 
+// @inputs src/
+
 const root = fileURLToPath(new URL("../../", import.meta.url));
 
 /** Follows the imports that remain at run time. `outside` maps each package to its importer. */

@@ -11,6 +11,8 @@ import { Gate, pluck, refusal, until } from "../checks.ts";
 import { noTasks } from "../client/ways.ts";
 import { freePort, TemporaryDirectory } from "../resources.ts";
 
+// @inputs test/stored/
+
 class Folder extends TemporaryDirectory {
   readonly warnings: string[] = [];
 

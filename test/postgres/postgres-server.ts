@@ -23,7 +23,7 @@ import { promisify } from "node:util";
 import { Client } from "pg";
 import { must } from "../../src/base/assert.ts";
 import { eventually } from "../processes/fixtures/eventually.ts";
-import { freePort } from "../processes/fixtures/program.ts";
+import { freePort } from "../resources.ts";
 
 const debian = "/usr/lib/postgresql";
 const folders = [

@@ -8,6 +8,8 @@ import { eventually } from "../processes/fixtures/eventually.ts";
 import { RunningProcess, ServerProcess } from "../processes/fixtures/program.ts";
 import { Producer } from "./planned-transactions.ts";
 
+// @inputs test/processes/fixtures/producing-program.ts
+
 /** The timeout of every wait in a round. */
 export const waitMaxMs = 120_000;
 

@@ -7,6 +7,8 @@ import { Project, repository } from "../applications/project.ts";
 import { launch, noChromium, shoot } from "./fixtures/chromium.ts";
 import { freePort, notBuilt } from "./fixtures/program.ts";
 
+// @inputs examples/chat/
+
 test(
   "the chat shows each answer whole and once, after kills, a reload and a failing model",
   { skip: notBuilt || noChromium },

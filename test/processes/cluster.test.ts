@@ -20,6 +20,8 @@ import { notBuilt, run, missing, runTool, type ServerProcess } from "./fixtures/
 import { clients } from "./fixtures/redis-clients.ts";
 import { makeToken, tokensYaml } from "./fixtures/tokens.ts";
 
+// @inputs test/stored/
+
 const key = keyOf(1);
 
 suite("a follower in a cluster of three nodes", { skip: notBuilt }, () => {

@@ -28,6 +28,8 @@ import {
   runTool,
 } from "./fixtures/program.ts";
 
+// @inputs .dockerignore scripts/build.mjs
+
 /** The tool must succeed without a warning. Returns its output. */
 async function accepts(tool: string, ...words: string[]): Promise<string> {
   const { code, stdout, stderr } = await runTool(tool, words);

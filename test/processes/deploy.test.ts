@@ -10,6 +10,8 @@ import { composeNodes, deployText, repository } from "./fixtures/deploy-files.ts
 import { Deployment, assertLifecycle } from "./fixtures/deployment.ts";
 import { missing, notBuilt } from "./fixtures/program.ts";
 
+// @inputs docs/operations/runbook.md
+
 interface AlertRule {
   readonly alert: string;
   readonly expr: string;

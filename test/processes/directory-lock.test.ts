@@ -6,6 +6,8 @@ import { NodeFileSystem } from "../../src/base/files/node-file-system.ts";
 import { Program } from "./fixtures/library-program.ts";
 import { TemporaryDirectory } from "./fixtures/program.ts";
 
+// @inputs src/base/files/node-file-system.ts
+
 const modulePath = join(import.meta.dirname, "../../src/base/files/node-file-system.ts");
 
 const program = `

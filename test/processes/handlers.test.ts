@@ -20,6 +20,8 @@ import {
   ServerProcess,
 } from "./fixtures/program.ts";
 
+// @inputs docs/guides/handlers.md examples/handler.mjs
+
 const root = join(import.meta.dirname, "..", "..");
 
 suite("handlers over HTTP", { skip: notBuilt }, () => {

@@ -13,6 +13,8 @@ import {
   ServerProcess,
 } from "./fixtures/program.ts";
 
+// @inputs none
+
 const noCurl = missing("curl");
 const noPromtool = missing("promtool");
 

@@ -8,6 +8,8 @@ import { suite, test } from "node:test";
 import { promisify } from "node:util";
 import { TemporaryDirectory } from "../resources.ts";
 
+// @inputs examples/order.ts
+
 const example = join(import.meta.dirname, "..", "..", "examples", "order.ts");
 const command = ["--import", import.meta.resolve("tsx"), example];
 

@@ -13,6 +13,8 @@ import { open } from "../../src/embedded/open.ts";
 import { seedOfRound, byRound } from "../round.ts";
 import { TemporaryDirectory } from "./fixtures/program.ts";
 
+// @inputs examples/outbox.ts
+
 const ordersCount = 400;
 const killsMaxCount = 8;
 /** After this many kills, the test stops once a kill has left the orders partly done. */

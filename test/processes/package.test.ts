@@ -24,6 +24,8 @@ import {
 } from "./fixtures/packed.ts";
 import { notBuilt, TemporaryDirectory, anyPort, ServerProcess } from "./fixtures/program.ts";
 
+// @inputs dist docs/README.md
+
 const readBuilt = (path: string): string => readFileSync(join(packageRoot, path), "utf8");
 
 /** Strict TypeScript over one file, with nothing skipped. Returns the compiler's output. */

@@ -13,6 +13,8 @@ import { begun, committed, untilRows } from "../postgres/transactions.ts";
 import { eventually } from "./fixtures/eventually.ts";
 import { ServerProcess, TemporaryDirectory, notBuilt } from "./fixtures/program.ts";
 
+// @inputs docs/guides/transactions.md
+
 /** The payloads of a queue's tasks in this state, in order. */
 async function texts(db: Truba, name: string, state?: "delayed"): Promise<string[]> {
   const tasks = await db.queue(name).peek({ count: 1_000, ...(state && { state }) });

@@ -12,6 +12,8 @@ import { PostgresServer, noPostgres, sql, urlOf } from "../postgres/postgres-ser
 import { committed, untilRows } from "../postgres/transactions.ts";
 import { eventually } from "./fixtures/eventually.ts";
 
+// @inputs docs/guides/transactions.md test/postgres/
+
 const stored = (name: string): string =>
   readFileSync(new URL(`../postgres/${name}.sql`, import.meta.url), "utf8");
 

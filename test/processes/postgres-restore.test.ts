@@ -11,6 +11,8 @@ import { type Instance, type Log, freshLog, instance, storeOf } from "../postgre
 import { PostgresServer, noPostgres } from "../postgres/postgres-server.ts";
 import { eventually } from "./fixtures/eventually.ts";
 
+// @inputs docs/operations/engines.md
+
 /** If set, every restore pauses this many seconds after each statement. */
 const pauseSeconds = process.env["TRUBA_TEST_RESTORE_PAUSE"];
 

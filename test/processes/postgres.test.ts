@@ -18,6 +18,8 @@ import { type Instance, type Log, freshLog, instance, storeOf } from "../postgre
 import { PostgresServer, noPooler, noPostgres } from "../postgres/postgres-server.ts";
 import { eventually } from "./fixtures/eventually.ts";
 
+// @inputs test/postgres/format-1.sql
+
 let server: PostgresServer;
 
 const tasksOf = ({ db }: Instance) => db.queue("default");

@@ -6,6 +6,8 @@ import { suite, test } from "node:test";
 import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 
+// @inputs src/cli/process-memory.ts
+
 const mib = 1_048_576;
 
 /** Runs `code` with a ProcessMemory named `memory`, and returns the JSON that it prints. */

@@ -17,6 +17,8 @@ import {
   ServerProcess,
 } from "./fixtures/program.ts";
 
+// @inputs docs/operations/behind-a-proxy.md
+
 const page = readFileSync(
   new URL("../../docs/operations/behind-a-proxy.md", import.meta.url),
   "utf8",

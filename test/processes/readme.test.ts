@@ -9,6 +9,8 @@ import { byRound } from "../round.ts";
 import { pack } from "./fixtures/packed.ts";
 import { freePort } from "./fixtures/program.ts";
 
+// @inputs docs/README.md
+
 const unreachable = /ENOTFOUND|EAI_AGAIN|ECONNREFUSED|ECONNRESET|ETIMEDOUT|ENOTCACHED/;
 const commands = ["npm", "git"].filter(
   (name) =>

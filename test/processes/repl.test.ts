@@ -11,6 +11,8 @@ import { notBuilt, type ServerProcess } from "./fixtures/program.ts";
 import { noTerminal, PseudoTerminal } from "./fixtures/pseudo-terminal.ts";
 import { Place } from "./fixtures/repl-place.ts";
 
+// @inputs docs/reference/repl.md
+
 const key = "0d5d3807-5fbf-4228-a657-5a091c4e497f";
 const value = `'{"name": "Chapayev's Mustache comb"}'`;
 suite("truba repl at a terminal", { skip: notBuilt || noTerminal }, () => {

@@ -11,6 +11,8 @@ import { repository, systemdNodes } from "./fixtures/deploy-files.ts";
 import { type DeployedNode, Deployment, assertOrderKept } from "./fixtures/deployment.ts";
 import { missing, notBuilt } from "./fixtures/program.ts";
 
+// @inputs docs/operations/runbook.md
+
 const sections = fs
   .readFileSync(join(repository, "docs/operations/runbook.md"), "utf8")
   .split(/^## /m);

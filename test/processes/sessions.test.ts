@@ -14,6 +14,8 @@ import { seedOfRound, byRound } from "../round.ts";
 import { TemporaryDirectory } from "./fixtures/program.ts";
 import { effectKey, jobs } from "./fixtures/session-job.ts";
 
+// @inputs test/processes/fixtures/session-handlers.ts
+
 const sessionsCount = byRound({ short: 300, long: 10_000 });
 const dueMaxSeconds = byRound({ short: 2, long: 6 });
 /** This many processes are killed immediately, or a small run would finish before any kill. */

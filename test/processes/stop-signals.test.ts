@@ -9,6 +9,8 @@ import { withoutStall } from "../durations.ts";
 import { Program } from "./fixtures/library-program.ts";
 import { main, notBuilt, ServerProcess } from "./fixtures/program.ts";
 
+// @inputs src/cli/stop-signals.ts
+
 const repository = join(import.meta.dirname, "../..");
 
 /** Starts a program whose shutdown takes `ms` milliseconds. */

@@ -22,6 +22,8 @@ import { notBuilt } from "./fixtures/program.ts";
 import { documentNode } from "./fixtures/document-node.ts";
 import { tokenOf, tokensYaml } from "./fixtures/tokens.ts";
 
+// @inputs dist
+
 const transcript = [
   `[{"op":"add","path":"/0","value":[]}]`,
   `[{"op":"add","path":"/0/-","value":"Hello"}]`,

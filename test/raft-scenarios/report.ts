@@ -8,6 +8,8 @@ import { gradeScenario, type Difference } from "./grade.ts";
 import { publishedFiles } from "./published-files.ts";
 import { runFile as runQuorumTable } from "./quorum-tables.ts";
 
+// @inputs test/raft/scenarios/
+
 export interface FileReport {
   /** For example `interaction/campaign.txt`. */
   readonly name: string;

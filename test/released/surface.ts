@@ -26,6 +26,8 @@ import { metricsTable } from "../../scripts/docs-http.ts";
 import { exportsOf, libraryDeclarations } from "../../scripts/library-declarations.ts";
 import { HttpWorld } from "../server/http/http-world.ts";
 
+// @inputs src/ test/released/command-line.ts
+
 const root = join(import.meta.dirname, "..", "..");
 
 export async function surface(): Promise<readonly string[]> {

@@ -11,6 +11,8 @@ import { isGatewayRun, notThroughGateway } from "../tested-node.ts";
 import { TestServer } from "./test-server.ts";
 import { type Play, playTranscript } from "./transcript.ts";
 
+// @inputs test/server/transcripts/
+
 /** The session kinds that the transcripts use. */
 const kinds: readonly KindSettings[] = [
   {

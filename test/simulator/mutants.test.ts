@@ -8,6 +8,8 @@ import { join } from "node:path";
 import { suite, test } from "node:test";
 import { applyMutant, parseMutant } from "../../simulator/mutation.ts";
 
+// @inputs simulator/ src/
+
 const root = join(import.meta.dirname, "..", "..");
 const folder = join(root, "simulator", "mutants");
 

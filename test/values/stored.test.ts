@@ -12,6 +12,8 @@ import { instance } from "../postgres/instances.ts";
 import { PostgresServer, noPostgres } from "../postgres/postgres-server.ts";
 import { ValueWorld, valueOf } from "./value-world.ts";
 
+// @inputs test/stored/
+
 function sample(name: string): Buffer {
   return gunzipSync(readFileSync(join(import.meta.dirname, "..", "stored", name)));
 }

@@ -4,6 +4,8 @@ import { readFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { decide, recoveryTable } from "../../src/wal/recovery-table.ts";
 
+// @inputs docs/inside/wal-format.md test/wal/recovery.test.ts
+
 const page = readFileSync(new URL("../../docs/inside/wal-format.md", import.meta.url), "utf8");
 
 suite("the recovery table", () => {

@@ -5,6 +5,8 @@
 import { readFileSync } from "node:fs";
 import { TrubaError, systemErrorCode } from "../../base/errors.ts";
 
+// @inputs web/ web/main.tsx web/exercise/main.tsx scripts/bundle.mjs docs/reference/errors.md
+
 /** `path` is relative to the repository. */
 export function readServedFile(path: string): Buffer {
   try {

@@ -26,6 +26,8 @@ import {
 } from "./backup-world.ts";
 import { byRound } from "../../round.ts";
 
+// @inputs test/stored/
+
 const backupOf = (world: RequestsWorld) => bytesOf(world.node.backups.stream());
 
 function contentsOf(backup: Buffer) {

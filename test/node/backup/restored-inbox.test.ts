@@ -18,6 +18,8 @@ import { RequestsWorld, payloadsOf } from "../requests-world.ts";
 import { bytesOf, environmentOf, forged, restored } from "./backup-world.ts";
 import { keys, membersOf, restoredCluster } from "./spread-world.ts";
 
+// @inputs test/stored/
+
 const id = "0190a0a0-0000-7000-8000-000000000000";
 const hourMs = 3_600_000;
 
