@@ -1,5 +1,7 @@
 /**
  * Stands for `Symbol.asyncDispose` in the browser's files: some browsers have none yet, and a
- * polyfill that comes later makes this one.
+ * polyfill that comes later makes this one. The bundler would replace a plain property access here
+ * too.
  */
-export const asyncDispose = Symbol.asyncDispose ?? Symbol.for("Symbol.asyncDispose");
+export const asyncDispose =
+  Reflect.get(Symbol, "asyncDispose") ?? Symbol.for("Symbol.asyncDispose");

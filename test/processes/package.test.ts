@@ -212,6 +212,12 @@ suite("the package", { skip: notBuilt }, () => {
       assert.equal(output, "true true\nfalse false false\n");
     });
 
+    installed("the browser entry point uses the runtime's symbol for `await using`", () => {
+      const text = `import { Truba } from "truba/browser";
+        console.log(typeof Truba.prototype[Symbol.asyncDispose]);`;
+      assert.equal(runNode(folder, "--input-type=module", "--eval", text).output, "function\n");
+    });
+
     installed("errors, definitions and named workers work across `import` and `require`", () => {
       const text = `const other = require("truba");
         import("truba").then(async (own) => {
