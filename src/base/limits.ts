@@ -384,12 +384,16 @@ export const limits = {
   clientHeadStartMs: 500,
   /** A client pings a node that is silent this long, and disconnects after twice as long. */
   clientSilenceMs: 5_000,
+  /** How long `stop` and `close` together wait for an absent node. Docker kills after 10 s. */
+  clientStopMaxMs: 5_000,
 
   // The client (internal)
   /** Delay before a client's first retry. It doubles with each further retry. */
   clientRetryMinMs: 20,
   /** Maximum delay between a client's retries. */
   clientRetryMaxMs: 2_000,
+  /** Maximum delay between a client's retries while `stop` or `close` waits for the node. */
+  clientStopRetryMs: 200,
   /** An HTTP client verifies the node's cluster id again after this long without a response. */
   clientClusterCheckAfterMs: 500,
 

@@ -43,18 +43,27 @@ export class Backoff {
   }
 }
 
-/** Resolves after `delayMs`, or rejects earlier with the signal's reason. */
-export function pause(clock: Clock, delayMs: number, signal?: AbortSignal): Promise<void> {
+/**
+ * Resolves after `delayMs`, or rejects earlier with the signal's reason. Until then, `wakers` has a
+ * function that resolves it early.
+ */
+export function pause(
+  clock: Clock,
+  delayMs: number,
+  signal?: AbortSignal,
+  wakers?: Set<() => void>,
+): Promise<void> {
   return new Promise((resolve, reject) => {
     signal?.throwIfAborted();
-    const abort = (): void => {
+    const end = (): void => {
       timer.cancel();
-      reject(signal?.reason as Error);
+      offAbort(signal, end);
+      wakers?.delete(end);
+      if (signal?.aborted === true) reject(signal.reason as Error);
+      else resolve();
     };
-    const timer = clock.after(delayMs, () => {
-      offAbort(signal, abort);
-      resolve();
-    });
-    onAbort(signal, abort);
+    const timer = clock.after(delayMs, end);
+    onAbort(signal, end);
+    wakers?.add(end);
   });
 }

@@ -26,7 +26,7 @@ import type {
 import { stackOf } from "../protocol/stack.ts";
 import { verbs } from "../protocol/verbs.ts";
 import { Backoff, pause } from "./backoff.ts";
-import type { CallOptions, Channel, GroupRefusal } from "./channel.ts";
+import { type CallOptions, type Channel, channelClosed, type GroupRefusal } from "./channel.ts";
 import type { ConsoleHandler, ConsoleOptions } from "./console-options.ts";
 import { type Change, changeAttempts } from "./documents/retried-change.ts";
 import { givenPair, givenRequest } from "./given-request.ts";
@@ -38,6 +38,7 @@ import { PushLimits } from "./queues/push-limits.ts";
 import { type InboxReceipt, noInbox } from "./queues/transaction.ts";
 import type { SqlTransaction } from "./queues/transaction-libraries.ts";
 import { Stalls } from "./stalls.ts";
+import { StopWait } from "./stop-wait.ts";
 import { readError, repeatable, leavesOutcomeUnknown, unknownOutcome } from "./unknown-outcome.ts";
 
 /** Options that limit one call. */
@@ -114,6 +115,7 @@ export class Caller {
   /** Receives errors that belong to no call. */
   readonly logger: Logger;
   readonly stalls: Stalls;
+  readonly stopWait: StopWait;
   readonly #timeoutMs: number;
   readonly #pushLimits: PushLimits;
   /** The queues to which this client has pushed a key in an SQL transaction. */
@@ -125,6 +127,11 @@ export class Caller {
   readonly #waiting = new Fifo<WaitingWrite>();
   /** Keeps the process alive between attempts, when no connection does. */
   readonly #hold: ProcessHold | undefined;
+  /** The writes of {@link trackResult} that are in flight. */
+  readonly #resultWrites = new Set<Promise<unknown>>();
+  /** Each ends the pause of one call between two attempts. */
+  readonly #wakers = new Set<() => void>();
+  #isClosed = false;
 
   constructor(parts: ClientWorld & { channel: Channel; timeoutMs: number }) {
     this.channel = parts.channel;
@@ -132,6 +139,7 @@ export class Caller {
     this.random = parts.random;
     this.logger = unfailingLogger(parts.logger ?? consoleLogger);
     this.stalls = new Stalls(parts.clock);
+    this.stopWait = new StopWait(parts.clock, () => this.#retryNow());
     this.#timeoutMs = parts.timeoutMs;
     this.#hold = parts.hold;
     this.#pushLimits = new PushLimits(parts);
@@ -252,6 +260,19 @@ export class Caller {
     return this.call(verb, request, limited);
   }
 
+  /** Closes the channel. Calls that wait for their next attempt fail at once. */
+  close(): Promise<void> {
+    this.#isClosed = true;
+    this.stopWait.close();
+    for (const wake of this.#wakers) wake();
+    return this.channel.close();
+  }
+
+  #retryNow(): void {
+    this.channel.reconnectNow?.();
+    for (const wake of this.#wakers) wake();
+  }
+
   /**
    * Retries a write under one id. A write without an id is retried only if it had no effect. With
    * `relocate` any partition will do, so a write that one refuses starts over with a new id.
@@ -273,7 +294,7 @@ export class Caller {
     const sentMs = hasId ? this.clock.wallMs() : 0;
     const sentLogMs = hasId ? this.channel.serverNowMs() : 0;
     try {
-      return await attempt(options);
+      return this.#answered(await attempt(options));
     } catch (error) {
       // A node of version 0.3.0 expires ids by log time, which jumps if its clock is set forward.
       const isKnown = (): boolean =>
@@ -301,7 +322,7 @@ export class Caller {
         return attempt({ ...options, untilMs: endMs });
       };
       try {
-        return await this.#again(again, error, { signal, endMs, mayTry });
+        return this.#answered(await this.#again(again, error, { signal, endMs, mayTry }));
       } catch (last) {
         if (this.clock.monotonicMs() >= endMs) this.#refuseOverdue();
         throw requestId !== undefined && isKnown() ? repeatable(last) : last;
@@ -310,6 +331,11 @@ export class Caller {
       if (number > 0) this.#ids.settle(number);
       this.#leave();
     }
+  }
+
+  #answered<T>(response: T): T {
+    this.stopWait.answered();
+    return response;
   }
 
   /**
@@ -411,10 +437,23 @@ export class Caller {
         onFull(error, tries);
       }
       this.#hold?.acquire();
-      await pause(this.clock, limits.fullNodeRetryMs, limited?.signal).finally(() =>
+      await pause(this.clock, limits.fullNodeRetryMs, limited?.signal, this.#wakers).finally(() =>
         this.#hold?.release(),
       );
     }
+  }
+
+  /** Resolves when the writes of finished work that are now in flight have ended. */
+  resultsWritten(): Promise<unknown> {
+    return Promise.allSettled(this.#resultWrites);
+  }
+
+  /** Marks a write of finished work, for which closing the database waits. Returns `write`. */
+  trackResult<T>(write: Promise<T>): Promise<T> {
+    const forget = (): void => void this.#resultWrites.delete(write);
+    this.#resultWrites.add(write);
+    write.then(forget, forget);
+    return write;
   }
 
   /** The delay after `attempts` failures, the last of which was `error`. */
@@ -442,7 +481,8 @@ export class Caller {
         throw withCallerStack(maybeDone ? unknownOutcome(last) : last);
       this.#hold?.acquire();
       try {
-        await pause(this.clock, waitMs, signal);
+        if (!this.#isClosed) await pause(this.clock, waitMs, signal, this.#wakers);
+        if (this.#isClosed) throw channelClosed();
         // The machine may have slept meanwhile.
         if (mayTry(last)) return await attempt();
       } catch (error) {

@@ -105,8 +105,6 @@ export interface Channel {
   readonly ignoresDocumentIds?: boolean;
   /** The node has last reported that it is ready, so a NOQUORUM concerns only some partitions. */
   readonly isNodeReady?: boolean;
-  /** Whether this is an embedded instance that refuses requests because its database is away. */
-  readonly lacksDatabase?: boolean;
   /** How often the channel has switched to another node. */
   readonly moves?: number;
   /** The channel is looking for another node, which the next request would go to. */
@@ -157,6 +155,10 @@ export interface Channel {
   askTime?(): Promise<void>;
   /** Calls `listener` when log time has jumped ahead. */
   onTimeJump?(listener: () => void): void;
+  /** Ends the back-off before the next attempt to connect, if there is one. */
+  reconnectNow?(): void;
+  /** Called before `close` if the client has waited in vain, so that its own node does not too. */
+  giveUp?(): void;
   /** Releases held tasks and sessions without counting the delivery, unless they are detached. */
   close(): Promise<void>;
 }

@@ -1,4 +1,5 @@
 /** Reports background errors to `onError` or the log, so that no worker fails silently. */
+import { TrubaError } from "../base/errors.ts";
 import { reasonOf } from "../protocol/reason.ts";
 import type { Caller } from "./caller.ts";
 
@@ -40,6 +41,13 @@ export class ErrorReporter<Subject> {
     this.#suppressed = 0;
     this.#quietUntilMs = nowMs + quietMs;
     this.#warn(`the handler of ${this.#label} failed`, error, { ...facts, ...more });
+  }
+
+  /** Reports that a worker has stopped without the node's confirmation of finished work. */
+  unconfirmed(cause: unknown, subject: Subject | undefined): void {
+    const text = `the worker of ${this.#label} has stopped before the node confirmed its work, which may be delivered again: ${reasonOf(cause)}`;
+    if (this.#onError === undefined) return this.warnRarely("unconfirmed", text);
+    this.#callOnError(this.#onError, new TrubaError("UNKNOWNOUTCOME", text, { cause }), subject);
   }
 
   /** Warns that a handler is still running after its timeout. This bypasses `onError`. */

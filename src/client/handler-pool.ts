@@ -3,6 +3,7 @@ import { offAbort, onAbort } from "../base/abort.ts";
 import { captureContext, type InContext } from "../base/async-context.ts";
 import type { Clock } from "../base/time/clock.ts";
 import { TrubaError } from "../base/errors.ts";
+import { limits } from "../base/limits.ts";
 import { type Abortable, Attempt } from "./attempt.ts";
 import { Backoff, type BackoffOptions } from "./backoff.ts";
 import type { Caller } from "./caller.ts";
@@ -11,6 +12,7 @@ import { type Duration, optionalMs } from "./duration.ts";
 import type { Running } from "./feed-reader.ts";
 import { takeWorkerName } from "./named-workers.ts";
 import { atLeastOne, functionGiven, nameGiven } from "./options.ts";
+import type { StopWait } from "./stop-wait.ts";
 
 export interface PoolOptions<Subject> {
   readonly name?: string;
@@ -29,13 +31,17 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
   readonly #name: string | undefined;
   #freeName: (() => void) | undefined;
   readonly #clock: Clock;
+  readonly #stopWait: StopWait;
   readonly #running: Set<Running>;
   readonly #signal: AbortSignal | undefined;
   readonly #reporter: ErrorReporter<Subject>;
   readonly #timeoutMs: number | undefined;
   /** Aborted when the database is closed while handlers are running. */
   readonly #closed = new AbortController();
-  readonly #waiters: (() => void)[] = [];
+  /** The result of {@link finished}, once that was called. */
+  #finished: Promise<void> | undefined;
+  #onStop: (() => void) | undefined;
+  #onIdle: (() => void) | undefined;
   readonly #onOverdue = (): void => this.#reporter.overdue();
   #isTaking = true;
   #failure: Error | undefined;
@@ -43,6 +49,7 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
   /** `of` names the queue or kind in the log. */
   constructor(caller: Caller, running: Set<Running>, of: string, options: PoolOptions<Subject>) {
     this.#clock = caller.clock;
+    this.#stopWait = caller.stopWait;
     this.inContext = captureContext();
     this.#name = options.name === undefined ? undefined : nameGiven(options.name, "name");
     this.#running = running;
@@ -56,6 +63,8 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
 
   /**
    * Stops taking work and waits for running handlers. Rejects if an error stopped the worker.
+   *
+   * It then waits up to 5 s for an absent node, and reports unconfirmed results to `onError`.
    * @example process.once("SIGTERM", () => worker.stop());
    */
   stop(): Promise<void> {
@@ -67,13 +76,8 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
    * Resolves when the worker has stopped; rejects if an error stopped it.
    * @example worker.finished().catch((error) => console.error("the worker failed", error));
    */
-  async finished(): Promise<void> {
-    await new Promise<void>((resolve) => {
-      this.#waiters.push(resolve);
-      this.maybeFinish();
-    });
-    await this.givenBack?.();
-    if (this.#failure !== undefined) throw this.#failure;
+  finished(): Promise<void> {
+    return (this.#finished ??= this.#finish());
   }
 
   /**
@@ -91,6 +95,8 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
   }
 
   protected abstract isBusy(): boolean;
+  /** Whether a handler is running. A pool that is busy without one waits for the node. */
+  protected abstract isWorking(): boolean;
   protected abstract unsubscribe(): void;
   /** Resolves when prefetched work has been returned to the node. */
   protected givenBack?(): Promise<void>;
@@ -121,6 +127,11 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
     if (!this.isClosed) this.#reporter.failed(error, subject, facts);
   }
 
+  /** Reports that the outcome of a finished handler was not stored, even after `close`. */
+  protected reportUnconfirmed(error: unknown, subject: Subject | undefined): void {
+    this.#reporter.unconfirmed(error, subject);
+  }
+
   protected warnRarely(topic: string, text: string): void {
     this.#reporter.warnRarely(topic, text);
   }
@@ -140,7 +151,23 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
   protected maybeFinish(): void {
     if (this.#isTaking || this.isBusy()) return;
     this.#running.delete(this);
-    for (const resolve of this.#waiters.splice(0)) resolve();
+    this.#onIdle?.();
+  }
+
+  /** Writes that outlast the wait go on, because the program may keep its database open. */
+  async #finish(): Promise<void> {
+    if (this.#isTaking) await new Promise<void>((resolve) => (this.#onStop = resolve));
+    const idle = new Promise<void>((resolve) => (this.#onIdle = resolve));
+    this.maybeFinish();
+    const settled = idle.then(() => this.givenBack?.());
+    if (!(await this.#stopWait.until(settled, () => this.isWorking())) && this.isBusy()) {
+      const cause = new TrubaError(
+        "NOCONNECTION",
+        `no response within ${limits.clientStopMaxMs} ms`,
+      );
+      this.inContext(() => this.reportUnconfirmed(cause, undefined));
+    }
+    if (this.#failure !== undefined) throw this.#failure;
   }
 
   readonly #stopTaking = (): void => {
@@ -149,6 +176,7 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
     this.#freeName?.();
     offAbort(this.#signal, this.#stopTaking);
     this.unsubscribe();
+    this.#onStop?.();
     this.maybeFinish();
   };
 }

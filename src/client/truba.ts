@@ -1,6 +1,6 @@
 /** The public API of the database, over any channel: in process, TCP or HTTP. */
 import type { StandardSchemaV1 } from "@standard-schema/spec";
-import { type Timer, nextTurn } from "../base/time/clock.ts";
+import { nextTurn } from "../base/time/clock.ts";
 import { TrubaError } from "../base/errors.ts";
 import type { Json } from "../base/json.ts";
 import { limits } from "../base/limits.ts";
@@ -264,6 +264,8 @@ export class Truba implements AsyncDisposable {
    * Stops workers, consumers and handlers, sends pending acknowledgements, and releases held tasks
    * and sessions. It aborts the signals of running handlers; to let them finish, call their
    * `stop()` first. An embedded node stops too.
+   *
+   * It waits up to 5 s for an absent node. A worker's `onError` then gets each unconfirmed result.
    * @example await db.close();
    */
   close(): Promise<void> {
@@ -281,26 +283,21 @@ export class Truba implements AsyncDisposable {
     // Give handlers a turn to react to their abort signals.
     await nextTurn(this.#caller.clock);
     for (const keeper of this.#leaseKeepers.values()) keeper.beforeClose();
-    await this.#tasksSettled();
-    await this.#caller.channel.close();
+    if (!(await this.#caller.stopWait.until(this.#settled()))) this.#caller.channel.giveUp?.();
+    await this.#caller.close();
+    // Workers report their unconfirmed results now, because the program may exit next.
+    await nextTurn(this.#caller.clock);
     const error = new TrubaError("CLOSED", "the database was closed");
     for (const keeper of this.#leaseKeepers.values()) keeper.loseAll(error);
     this.#sessionKeeper.loseAll(error);
   }
 
-  /** Waits for the acknowledgements in flight, but not for the end of a database's outage. */
-  #tasksSettled(): Promise<unknown> {
-    const { channel, clock } = this.#caller;
-    const settled = Promise.all([...this.#leaseKeepers.values()].map((keeper) => keeper.settled()));
-    let timer: Timer | undefined;
-    const outage = new Promise<void>((resolve) => {
-      const check = (): void => {
-        if (channel.lacksDatabase === true) resolve();
-        else timer = clock.after(limits.storeRetryMaxMs, check);
-      };
-      check();
-    });
-    return Promise.race([settled, outage]).finally(() => timer?.cancel());
+  async #settled(): Promise<void> {
+    await this.#caller.resultsWritten();
+    // A run writes one turn at a time, so the result of a step may have waited for that write.
+    await nextTurn(this.#caller.clock);
+    await this.#caller.resultsWritten();
+    await Promise.all([...this.#leaseKeepers.values()].map((keeper) => keeper.settled()));
   }
 
   #leaseKeeper(queueName: string): LeaseKeeper {

@@ -68,6 +68,10 @@ export class SharedChannel extends RespChannel {
     }
   }
 
+  giveUp(): void {
+    this.#folder.abandonStore();
+  }
+
   override async close(): Promise<void> {
     this.#hold.acquire();
     await super.close();

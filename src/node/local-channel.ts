@@ -43,6 +43,7 @@ export interface LocalNode extends PlacingNode {
   readonly identity: { readonly clusterId: string };
   readonly requests: Requests;
   readonly documents: DocumentService;
+  abandonStore(): void;
 }
 
 export class LocalChannel implements Channel {
@@ -116,13 +117,6 @@ export class LocalChannel implements Channel {
       if (isLast) await nextTurn(this.#clock);
       this.#hold?.release();
     }
-  }
-
-  get lacksDatabase(): boolean {
-    const { cluster, requests } = this.#node;
-    return (
-      cluster.database?.trouble !== undefined && requests.routeOf(0).admit()?.code === "NOQUORUM"
-    );
   }
 
   insert(insertion: Insertion): Promise<void> {
@@ -247,6 +241,10 @@ export class LocalChannel implements Channel {
 
   onTimeJump(listener: () => void): void {
     this.#requests.onTimeJump(listener);
+  }
+
+  giveUp(): void {
+    this.#node.abandonStore();
   }
 
   async close(): Promise<void> {

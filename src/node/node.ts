@@ -343,6 +343,18 @@ export class Node {
     this.#turns.wake();
   }
 
+  /**
+   * Before a stop: disconnects from a store that does not respond, so that no stage of the stop
+   * waits for it. Does nothing if the node has its own log.
+   */
+  abandonStore(): void {
+    this.store?.fail(new Error("the node has stopped"));
+  }
+
+  get #canCommit(): boolean {
+    return this.#failure === undefined && this.store?.hasFailed !== true;
+  }
+
   /** Stops delivering work, and gives workers up to `graceMs` to settle the work that they hold. */
   async finishWork(graceMs: number): Promise<void> {
     const { clock } = this.#environment;
@@ -353,7 +365,7 @@ export class Node {
     const timer = clock.after(graceMs, () => over.abort());
     // Always wait at least once, for pops that are already in the log.
     do await delay(clock, limits.finishWorkCheckMs);
-    while (this.#failure === undefined && (await owners.holdsAnyWork(over.signal)));
+    while (this.#canCommit && (await owners.holdsAnyWork(over.signal)));
     timer.cancel();
   }
 
@@ -374,7 +386,7 @@ export class Node {
     // shutdown drains twice, and both calls share one deadline.
     const maxMs = this.#replicated ? limits.peerSilenceMaxMs : Infinity;
     const endMs = (this.#drainEndMs ??= clock.monotonicMs() + maxMs);
-    while (this.#failure === undefined && !isIdle() && clock.monotonicMs() < endMs) {
+    while (this.#canCommit && !isIdle() && clock.monotonicMs() < endMs) {
       // A write that is waiting for disk space may never finish, so leave it for `stop` to fail.
       if (this.wal.statistics.waits && this.#logs.busy) return;
       this.#turns.wake();

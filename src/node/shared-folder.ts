@@ -73,6 +73,11 @@ export class SharedFolder {
     }
   }
 
+  /** See {@link Node.abandonStore}. */
+  abandonStore(): void {
+    this.#ownership?.node.abandonStore();
+  }
+
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.#change?.catch(() => {});

@@ -68,7 +68,7 @@ suite("an instance in an application's database", { skip: noPostgres, concurrenc
       assert.equal((await b.db.queue("default").count()).waiting, 0);
     });
 
-  test("close does not wait for a stopped database to store an acknowledgement", async () => {
+  test("close gives up waiting for a stopped database to store an acknowledgement", async () => {
     await using server = await PostgresServer.create();
     const { db } = await instance(freshLog(server), { timeoutMs: hourMs });
     await db.queue("default").push("x");

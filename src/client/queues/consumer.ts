@@ -96,7 +96,7 @@ export class Consumer<Out> implements AsyncIterableIterator<Task<Out>>, AsyncDis
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.close();
-    await this.#parts.keeper.settled();
+    await this.#parts.caller.stopWait.until(this.#parts.keeper.settled());
   }
 
   async #wait(): Promise<boolean> {

@@ -259,9 +259,10 @@ export class LeaseKeeper {
     return this.#reclaims.isPending(held);
   }
 
-  /** Marks all held tasks as lost: the node has requeued them. */
+  /** The client is closed. Marks all held tasks as lost: the node has requeued them. */
   loseAll(error: Error): void {
     for (const held of this.#held) this.lose(held, error);
+    this.#watch?.cancel();
   }
 
   /** Resolves when every pending settlement has its response. */

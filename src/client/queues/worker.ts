@@ -103,6 +103,10 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
     return this.#activeCount > 0 || this.#settling > 0;
   }
 
+  protected isWorking(): boolean {
+    return this.#activeCount > 0;
+  }
+
   protected unsubscribe(): void {
     this.#feed.close();
   }
@@ -147,7 +151,7 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
       if (held.lostBy !== undefined) throw held.lostBy;
       if (!task.settled) this.#settle(task, keeper.ack(held, result));
     } catch (error) {
-      if (!task.settled) this.#settle(task, this.#retryLater(held, error));
+      if (!task.settled) this.#settle(task, this.#retryLater(held, error), this.isClosed);
       this.#reportFailure(error, task);
     } finally {
       attempt.end();
@@ -171,10 +175,13 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
   }
 
   /** `stop` and `finished` wait for the settlement; the next handler does not. */
-  #settle(task: Task<Out>, settlement: Promise<void>): void {
+  #settle(task: Task<Out>, settlement: Promise<void>, wasAborted = false): void {
     this.#settling++;
     settlement
-      .catch((error: unknown) => this.#reportFailure(error, task))
+      .catch((error: unknown) => {
+        if (!this.isClosed) this.#reportFailure(error, task);
+        else if (!wasAborted) this.reportUnconfirmed(error, task);
+      })
       .finally(() => {
         this.#settling--;
         this.maybeFinish();

@@ -118,6 +118,13 @@ export class Failover {
     return this.#checked(await this.#dial(parseAddress(address), { owner, time, signal }));
   }
 
+  /** Ends the back-off between two rounds. */
+  reconnectNow(): void {
+    if (this.#nextRound === undefined) return;
+    this.#nextRound.cancel();
+    void this.#connect(1);
+  }
+
   /** Resolves when the connection is closed. */
   async close(): Promise<void> {
     this.#closed = true;
@@ -129,6 +136,7 @@ export class Failover {
   }
 
   async #connect(round: number): Promise<void> {
+    this.#nextRound = undefined;
     if (this.#closed) return;
     /** Set if a node of another cluster responded; more informative than a refused connection. */
     let foreign: TrubaError | undefined;

@@ -284,6 +284,10 @@ export class RespChannel implements Channel {
     });
   }
 
+  reconnectNow(): void {
+    this.#failover.reconnectNow();
+  }
+
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;

@@ -64,6 +64,7 @@ export class Handling<In, Out> extends SessionPool<Session<never, unknown>> {
   readonly #handler: SessionHandler<In, Out>;
   readonly #stopped = new AbortController();
   #wasKindMissing = false;
+  #runningCount = 0;
 
   constructor(
     parts: HandlingParts<In, Out>,
@@ -79,6 +80,10 @@ export class Handling<In, Out> extends SessionPool<Session<never, unknown>> {
   protected override unsubscribe(): void {
     this.#stopped.abort();
     super.unsubscribe();
+  }
+
+  protected isWorking(): boolean {
+    return this.#runningCount > 0;
   }
 
   /** A partition may get a new kind only after the pool has subscribed. */
@@ -117,10 +122,12 @@ export class Handling<In, Out> extends SessionPool<Session<never, unknown>> {
         if (!session.settled) await keeper.release(held);
       } catch (error) {
         const failure = error instanceof Unstored ? error.cause : error;
+        const wasAborted = this.isClosed;
         await this.#retryLater(held, delivered, error).catch((last: unknown) => {
           // The node stores the session when its silence timeout expires.
           keeper.lose(held, last as Error);
-          this.report(last, session, { session: id });
+          if (!this.isClosed) this.report(last, session, { session: id });
+          else if (!wasAborted) this.reportUnconfirmed(failure, session);
         });
         throw failure;
       }
@@ -142,15 +149,21 @@ export class Handling<In, Out> extends SessionPool<Session<never, unknown>> {
   /** Calls the handler once and applies the operation that it returns. */
   async #step(session: Session<In, Out>, held: HeldSession): Promise<void> {
     const attempt = this.attempt([held]);
+    this.#runningCount++;
     try {
-      const next = await attempt.run(() => this.#handler(session, attempt));
+      const next = await attempt
+        .run(() => this.#handler(session, attempt))
+        .finally(() => this.#runningCount--);
       if (held.lostBy !== undefined) throw held.lostBy;
       if (session.settled) return;
       if (typeof next !== "object" || next === null) {
         const text = `the handler of session ${session.id} returned without deleting or storing it`;
         throw new TrubaError("BADVALUE", text);
       }
-      await this.#apply(session, held, answerOf(next));
+      await this.#apply(session, held, answerOf(next)).catch((error: unknown) => {
+        if (this.isClosed) this.reportUnconfirmed(error, session);
+        throw error;
+      });
     } finally {
       attempt.end();
     }

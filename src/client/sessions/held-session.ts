@@ -300,6 +300,7 @@ export class SessionKeeper {
   /** The client is closed. */
   loseAll(error: Error): void {
     for (const held of this.#held) this.lose(held, error);
+    this.#watch?.cancel();
   }
 
   /** The session is deleted or stored, by this keeper or by an atomic group. */
@@ -320,7 +321,7 @@ export class SessionKeeper {
     const attempt = (): Promise<T> => {
       if (isRetry) held.mustBeHeld();
       isRetry = true;
-      return write();
+      return this.caller.trackResult(write());
     };
     return this.caller.whileFull(attempt, onFull, options);
   }

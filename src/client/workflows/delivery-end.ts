@@ -42,6 +42,7 @@ export interface DeliveryHost {
   /** The delay of a run that is blocked for the n-th time in a row. */
   blockedDelayMs(times: number): number;
   report(error: unknown, id: string, call?: CallName): void;
+  reportUnconfirmed(error: unknown, id: string): void;
   warnRarely(topic: string, text: string): void;
 }
 

@@ -109,7 +109,10 @@ export class RunDelivery {
       attempt: host.attempt,
       keyOf,
       nowMs,
-      wake: this.#notify,
+      wake: () => {
+        if (this.#steps.hasResult) turns.resultWaits();
+        this.#notify();
+      },
       report,
     });
     this.#waits = new Waits({ caller, definition, replay, turns, history, keys, report });
@@ -139,6 +142,8 @@ export class RunDelivery {
       this.#output.close();
     } catch (error) {
       this.#output.close();
+      if (this.#host.isClosed() && (this.#turns.hasUnwritten || this.#steps.hasResult))
+        this.#host.reportUnconfirmed(error, this.#run.id);
       await this.#end.giveUp(error).catch((last: unknown) => {
         // The node stores the run when its silence timeout expires.
         this.#host.keeper.lose(this.#held, last as Error);
@@ -147,6 +152,10 @@ export class RunDelivery {
       while (this.#steps.running.size > 0)
         if (this.#steps.takeEnded() === undefined) await this.#notified();
     }
+  }
+
+  get isWorking(): boolean {
+    return this.#steps.isWorking;
   }
 
   get #mayStart(): boolean {

@@ -62,6 +62,16 @@ export class Steps {
     this.#parts = parts;
   }
 
+  /** Whether the code of a step is running, and has not been given up. */
+  get isWorking(): boolean {
+    return this.running.size > this.#ended.length;
+  }
+
+  /** Whether an attempt has succeeded that {@link takeEnded} has not returned yet. */
+  get hasResult(): boolean {
+    return this.#ended.some(({ happened }) => happened.event === "done");
+  }
+
   start(call: Call<StepAsk>): void {
     const controller = new AbortController();
     const running = {

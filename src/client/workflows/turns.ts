@@ -52,6 +52,7 @@ export class Turns {
   readonly #caller: Caller;
   readonly #held: HeldSession;
   readonly #onFull: (error: unknown, tries: number) => void;
+  #inFlight: Promise<unknown> | undefined;
 
   /** `onFull` is called each time a full node refuses a write, and may throw to give up. */
   constructor(
@@ -90,6 +91,11 @@ export class Turns {
   add(entry: Unwritten): void {
     this.unwritten.add(entry);
     this.#count(entry);
+  }
+
+  /** A result depends on the turn in flight, so closing the database must wait for that turn. */
+  resultWaits(): void {
+    if (this.#inFlight !== undefined) void this.#caller.trackResult(this.#inFlight);
   }
 
   /** Writes all records, and learns of new signals. */
@@ -199,8 +205,12 @@ export class Turns {
     try {
       const [answer, ...responses] = await this.persistently(async () => {
         this.#held.mustBeHeld();
-        if (requests.length > 1) return this.#caller.atomic(requests);
-        return [await this.#caller.call("workflow.turn", request)];
+        if (requests.length > 1) return this.#caller.trackResult(this.#caller.atomic(requests));
+        const turn = this.#caller.call("workflow.turn", request);
+        this.#inFlight = turn;
+        // The node releases the runs of a closed client by itself.
+        if (this.hasUnwritten || (end.next ?? "release") !== "release") this.resultWaits();
+        return [await turn];
       });
       this.#learn(answer as ResponseOf<"workflow.turn">);
       this.heldAtMs = sentAtMs;
@@ -208,6 +218,8 @@ export class Turns {
     } catch (error) {
       this.isStale ||= wasStale;
       throw error;
+    } finally {
+      this.#inFlight = undefined;
     }
   }
 

@@ -72,6 +72,7 @@ export class WorkflowWorker extends SessionPool<Failing> {
   readonly #host: DeliveryHost;
   readonly #isolation: Isolation;
   readonly #followIsolation = (): void => this.pause(this.#isolation.isPaused);
+  readonly #deliveries = new Set<RunDelivery>();
   #defineTimer: Timer | undefined;
 
   constructor(parts: WorkerParts, options: WorkflowWorkOptions) {
@@ -88,6 +89,7 @@ export class WorkflowWorker extends SessionPool<Failing> {
       attempt: (holders, timeoutMs) => this.attempt(holders, timeoutMs),
       blockedDelayMs: (times) => this.backoff.delayMs(times),
       warnRarely: (topic, text) => this.warnRarely(topic, text),
+      reportUnconfirmed: (error, id) => this.reportUnconfirmed(error, { id }),
       report: (error, id, call) => {
         const run = call === undefined ? { id } : { id, step: labelOfCall(call) };
         this.report(error, run, run);
@@ -110,6 +112,10 @@ export class WorkflowWorker extends SessionPool<Failing> {
     this.#defineTimer?.cancel();
     this.#isolation.listeners.delete(this.#followIsolation);
     super.unsubscribe();
+  }
+
+  protected isWorking(): boolean {
+    return [...this.#deliveries].some(({ isWorking }) => isWorking);
   }
 
   protected override takenKind(): string {
@@ -147,14 +153,12 @@ export class WorkflowWorker extends SessionPool<Failing> {
     const { keeper, definition } = this.#host;
     const { traceparent, run } = delivered;
     const work = { destination: definition.name, id: must(run).id, traceparent };
-    return processing(keeper.caller, work, () =>
-      this.#isolation.run(
-        new RunDelivery(this.#host, held, delivered),
-        held,
-        delivered.repeats,
-        () => this.isTaking,
-      ),
-    );
+    return processing(keeper.caller, work, async () => {
+      const delivery = new RunDelivery(this.#host, held, delivered);
+      this.#deliveries.add(delivery);
+      await this.#isolation.run(delivery, held, delivered.repeats, () => this.isTaking);
+      this.#deliveries.delete(delivery);
+    });
   }
 }
 

@@ -169,6 +169,10 @@ export class StoreEngine {
     end();
   }
 
+  get hasFailed(): boolean {
+    return this.#failure !== undefined;
+  }
+
   fail(error: Error): void {
     this.#failure ??= error;
     this.#logs.fail(error);
