@@ -47,6 +47,7 @@ export class PostgresStore implements LogStore {
   readonly #options: PostgresOptions;
   readonly #schema: string;
   readonly #clock: Clock;
+  readonly #closed = new AbortController();
   readonly #logger: Logger;
   readonly #main = new Lane(() => this.#connect(true));
   readonly #side = new Lane(() => this.#connect(false));
@@ -140,13 +141,14 @@ export class PostgresStore implements LogStore {
   }
 
   close(): void {
+    this.#closed.abort();
     this.#main.close();
     this.#side.close();
     this.#reads.close();
   }
 
   async #connect(listens: boolean): Promise<PostgresSession> {
-    const primary = await connectPrimary(this.#options, this.#clock);
+    const primary = await connectPrimary(this.#options, this.#clock, this.#closed.signal);
     const { session } = primary;
     try {
       if (this.#clusterId !== undefined) {

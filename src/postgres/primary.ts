@@ -1,4 +1,5 @@
 /** Finds the primary among the hosts of an address, and checks its settings. */
+import { offAbort, onAbort } from "../base/abort.ts";
 import type { Clock } from "../base/time/clock.ts";
 import { TrubaError, errorText, systemErrorCode } from "../base/errors.ts";
 import type { PostgresAddress } from "./address.ts";
@@ -49,14 +50,23 @@ const refusedLogin = /^(28...|3D000|42501|ERR_SOCKET_BAD_PORT|SASL: .*)$/;
  * problems. Rejects with NOQUORUM if a host that may be the primary is unreachable or still a
  * standby, or the password function fails.
  */
-export async function connectPrimary(options: PostgresOptions, clock: Clock): Promise<Primary> {
+export async function connectPrimary(
+  options: PostgresOptions,
+  clock: Clock,
+  signal?: AbortSignal,
+): Promise<Primary> {
   const reasons: string[] = [];
   let isUnreachable = false;
   for (const url of options.address.urls) {
     const client = await newClient(url, options, clock);
     const host = hostOf(client);
     let session: PostgresSession | undefined;
+    // An attempt to connect to a silent server would keep the process alive until its timeout.
+    const abort = (): void => void client.connection.stream.destroy();
+    onAbort(signal, abort);
     try {
+      if (signal?.aborted === true) abort();
+      signal?.throwIfAborted();
       session = await PostgresSession.open(client, clock);
       const primary = { session, facts: await readFacts(session, options.schema) };
       if (!primary.facts.isStandby)
@@ -76,6 +86,8 @@ export async function connectPrimary(options: PostgresOptions, clock: Clock): Pr
         "a password is required",
       );
       reasons.push(`${host}: ${text.trim() || code}${advice === undefined ? "" : `; ${advice}`}`);
+    } finally {
+      offAbort(signal, abort);
     }
   }
   throw new TrubaError(isUnreachable ? "NOQUORUM" : "BADCONFIG", reasons.join("; "));

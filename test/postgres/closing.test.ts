@@ -1,0 +1,62 @@
+/** Closing an instance whose database does not respond. */
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { type AddressInfo, createServer, type Socket } from "node:net";
+import { test } from "node:test";
+import { HostClock } from "../../simulator/cluster/host-clock.ts";
+import { withLimits } from "../../simulator/cluster/small-limits.ts";
+import { SimulatedClock } from "../../simulator/simulated-clock.ts";
+import { SimulatedDatabase } from "../../simulator/store/simulated-database.ts";
+import { SimulatedStore } from "../../simulator/store/simulated-store.ts";
+import { must } from "../../src/base/assert.ts";
+import { MemoryFileSystem } from "../../src/base/files/memory-file-system.ts";
+import { limits } from "../../src/base/limits.ts";
+import { SeededRandom } from "../../src/base/seeded-random.ts";
+import { delay } from "../../src/base/time/clock.ts";
+import { Truba } from "../../src/client/truba.ts";
+import { LocalChannel } from "../../src/node/local-channel.ts";
+import { openNode, stopNode } from "../node-builder.ts";
+import { eventually } from "../processes/fixtures/eventually.ts";
+import { storeOf } from "./instances.ts";
+
+test("the node does not wait for a database that its client has waited for in vain", async () => {
+  const time = new SimulatedClock();
+  const clock = new HostClock(time, { wallOffsetMs: 0, onTask() {} });
+  const random = new SeededRandom(1);
+  const weather = { latencyMs: 1, failures: 0, newsMs: 2, isSynchronous: true };
+  const database = new SimulatedDatabase(time);
+  const store = new SimulatedStore({ database, time, clock, random, weather });
+  const run = async (): Promise<void> => {
+    const files = new MemoryFileSystem();
+    const node = await openNode({ clock, files, random, partitions: 1, log: { store } });
+    const stop = () => node.finishWork(limits.closeGraceMs).then(() => stopNode(node));
+    const db = new Truba(new LocalChannel(node, clock, stop), { clock, random });
+    await db.queue("default").push("x");
+    const task = must(await db.queue("default").pop({ lease: "1h" }));
+    store.exchange = () => new Promise(() => {});
+    const refused = assert.rejects(task.ack(), { code: "UNKNOWNOUTCOME" });
+    const late = delay(time, limits.clientStopMaxMs + 1_000).then(() => "still closing");
+    assert.equal(await Promise.race([db.close(), late]), undefined);
+    await refused;
+  };
+  await time.drive(run(), { maxMs: 60_000 });
+});
+
+test("closing a store ends its attempt to connect", () =>
+  withLimits({ storeConnectMaxMs: 3_600_000 }, async () => {
+    const silent = createServer().listen(0, "127.0.0.1");
+    await once(silent, "listening");
+    const { port } = silent.address() as AddressInfo;
+    const store = storeOf({ url: `postgres://app@127.0.0.1:${port}/app`, schema: "s" });
+    const refused = assert.rejects(store.leave(1));
+    const [socket] = (await once(silent, "connection")) as [Socket];
+    try {
+      socket.on("error", () => {}).resume();
+      store.close();
+      await eventually(() => socket.destroyed);
+      await refused;
+    } finally {
+      socket.destroy();
+      silent.close();
+    }
+  }));
