@@ -1,6 +1,7 @@
 /** Stopping workers and closing the database while the node is away, in virtual time. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { withLimits } from "../../simulator/cluster/small-limits.ts";
 import { ProcessClock } from "../../simulator/process-clock.ts";
 import type { TrubaError } from "../../src/base/errors.ts";
 import { limits } from "../../src/base/limits.ts";
@@ -94,14 +95,14 @@ for (const [name, strike] of Object.entries(faults))
     scene("close gives up, reports each result, and leaves no timer", async (it) => {
       strike(it.world);
       await it.finishHandlers();
-      assert.ok(await it.ends(it.db.close()));
+      assert.equal(await it.ends(it.db.close()), true);
       assert.deepEqual(it.reporters(), allWorkers);
       assert.equal(it.clock.timers.size, 0);
     });
 
     scene("close does not report the handlers that it aborts", async (it) => {
       strike(it.world);
-      assert.ok(await it.ends(it.db.close()));
+      assert.equal(await it.ends(it.db.close()), true);
       assert.deepEqual(it.reporters(), []);
     });
 
@@ -109,7 +110,7 @@ for (const [name, strike] of Object.entries(faults))
       strike(it.world);
       await it.finishHandlers();
       const stopped = it.stopInTurn().then(() => assert.deepEqual(it.reporters(), allWorkers));
-      assert.ok(await it.ends(stopped.then(() => it.db.close())));
+      assert.equal(await it.ends(stopped.then(() => it.db.close())), true);
     });
 
     scene("a consumer gives up returning its prefetched tasks", async ({ db, world, ends }) => {
@@ -118,7 +119,7 @@ for (const [name, strike] of Object.entries(faults))
       await consumer.next();
       await world.pass(100);
       strike(world);
-      assert.ok(await ends(consumer.return()));
+      assert.equal(await ends(consumer.return()), true);
     });
   });
 
@@ -137,12 +138,30 @@ suite("a stop keeps finished work", () => {
   });
 
   scene("close waits for a step's result that follows another write", async (it) => {
-    it.world.kill("a");
-    await it.world.pass(limits.stepReportMs + 100);
     await it.finishHandlers();
-    await Promise.all([it.db.close(), it.world.resume("a")]);
-    assert.deepEqual(it.reporters(), []);
-    await assertStored(it.world);
+    const runs = it.db.workflows("alone");
+    runs.work((ctx) => ctx.step("slow", () => it.world.pass(limits.stepReportMs + 200)));
+    const { id } = await runs.start();
+    await it.world.pass(100);
+    it.world.kill("a");
+    await it.world.pass(limits.stepReportMs + 200);
+    await Promise.all([it.db.close(), it.world.pass(500).then(() => it.world.resume("a"))]);
+    const { db } = await it.world.connect("a");
+    const [run] = await db.workflows("alone").list();
+    assert.deepEqual([run?.id, run?.state], [id, "done"]);
+  });
+
+  scene("close cuts short the back-offs of the call and the connection", async (it) => {
+    await it.finishHandlers();
+    await it.db.queue("default").push("a");
+    const task = await it.db.queue("default").pop({ lease: "1h" });
+    it.world.kill("a");
+    await withLimits({ clientStopMaxMs: 3 * limits.clientStopRetryMs }, async () => {
+      const acknowledged = task?.ack();
+      await it.world.pass(12_000);
+      await it.world.resume("a");
+      await Promise.all([acknowledged, it.db.close()]);
+    });
   });
 
   scene(
@@ -170,7 +189,7 @@ suite("a stop keeps finished work", () => {
   scene("an open database stores the results after stop has given up", async (it) => {
     it.world.kill("a");
     await it.finishHandlers();
-    assert.ok(await it.ends(it.stopInTurn()));
+    assert.equal(await it.ends(it.stopInTurn()), true);
     await it.world.resume("a");
     await it.world.pass(2 * limits.clientRetryMaxMs);
     await assertStored(it.world);
@@ -183,7 +202,7 @@ suite("a stop keeps finished work", () => {
       const task = await jobs.pop({ lease: "1h" });
       faults.silent(world);
       task?.ack().catch(() => {});
-      assert.ok(await ends(jobs.consume().return()));
+      assert.equal(await ends(jobs.consume().return()), true);
       if (reason === "a long pause") await world.pass(briefMs);
       else {
         world.network.healAll();
