@@ -13,6 +13,7 @@ import { type Truba, TrubaError, connect, queue } from "../../src/index.ts";
 import { eventually } from "../processes/fixtures/eventually.ts";
 import { ServerProcess, TemporaryDirectory, freePort } from "../processes/fixtures/program.ts";
 import { PostgresServer, urlOf } from "./postgres-server.ts";
+import { waitingTexts } from "../processes/fixtures/waiting-texts.ts";
 
 export interface RoundsOptions {
   /** The number of rounds. Each kills one node and then the database. */
@@ -164,24 +165,19 @@ export async function playRounds({
 async function judge(db: Truba, load: Load, lanes: readonly Promise<void>[]): Promise<void> {
   load.pushes = false;
   await Promise.all(lanes.filter((_, index) => index % 2 === 0));
-  // Keyed by task, because a node that is presumed dead can deliver the same task again.
-  const done = new Map<string, number>();
+  const done: number[] = [];
   for (const tag of tags) {
     const isEmpty = async (): Promise<boolean> => {
       const { waiting, leased, delayed } = await db.queue(`{${tag}}todo`).count();
       return waiting + leased + delayed === 0;
     };
     await eventually(isEmpty, () => `tasks of ${tag} are left`, 60_000);
-    for (let count = 1; count > 0;) {
-      const tasks = await db.queue(`{${tag}}done`).popMany(1_000, { lease: "1h" });
-      for (const { task, value } of tasks) done.set(`${tag} ${task}`, Number(Buffer.from(value)));
-      count = tasks.length;
-    }
+    for (const text of await waitingTexts(db, `{${tag}}done`)) done.push(Number(text));
   }
   load.works = false;
   await Promise.all(lanes);
-  const distinct = new Set(done.values());
-  assert.equal(done.size - distinct.size, 0, "tasks were done twice");
+  const distinct = new Set(done);
+  assert.equal(done.length - distinct.size, 0, "tasks were done twice");
   assert.deepEqual(
     [...load.acknowledged].filter((number) => !distinct.has(number)),
     [],

@@ -130,11 +130,13 @@ for (const way of ways) {
     const skip = way === "in process" && "the lease outlasts the stall; see busy-handlers.test.ts";
     test("onError reports a lease lost during the handler, once for each delivery", { skip }, () =>
       withoutStall(async () => {
-        const jobs = await here.queue(queue("blocked", { lease: "200ms", maxDeliveries: 2 }));
+        const jobs = await here.queue(queue("blocked", { lease: "1h", maxDeliveries: 2 }));
         await jobs.push("x");
         const told: string[] = [];
         const onError = (error: unknown): void => void told.push((error as TrubaError).code);
-        await using worker = jobs.work({ onError }, async () => {
+        await using worker = jobs.work({ onError }, async (task) => {
+          // On a busy machine, a lease that is short from the start ends before the handler begins.
+          await task.extend("200ms");
           // Blocks the event loop, so that the lease cannot be extended.
           for (const endMs = performance.now() + 350; performance.now() < endMs;);
           await sleep(5);
