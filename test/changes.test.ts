@@ -16,14 +16,14 @@ import { TemporaryDirectory } from "./resources.ts";
 const sources = {
   ".gitignore": "test-artifacts/",
   "package-lock.json": "{}",
-  "docs/page.md": "text",
+  "pages/page.md": "text",
   "src/low.ts": "export const low = 1;",
   "src/high.ts": `export * from "./low.ts";`,
   "src/other.ts": "export const other = 1;",
   "test/child.ts": `import "../src/other.ts";`,
   "test/fixture.ts": "// @inputs test/child.ts",
   "test/imports.ts": `import "../src/high.ts";`,
-  "test/reads.ts": "// @inputs docs/",
+  "test/reads.ts": "// @inputs pages/",
   "test/starts.ts": `import "./fixture.ts";`,
   "test/built.ts": "// @inputs dist",
 };
@@ -64,8 +64,8 @@ suite("checks that follow the change", { skip: missing("git") }, () => {
   for (const [what, file, due] of [
     ["an indirect import", "src/low.ts", ["imports", "built"]],
     ["an import of a program that a fixture declares", "src/other.ts", ["starts", "built"]],
-    ["a file in a declared folder", "docs/page.md", ["reads"]],
-    ["a new file in a declared folder", "docs/new page.md", ["reads"]],
+    ["a file in a declared folder", "pages/page.md", ["reads"]],
+    ["a new file in a declared folder", "pages/new page.md", ["reads"]],
     ["the test itself", "test/starts.ts", ["starts"]],
     ["the dependencies", "package-lock.json", checks],
     ["a file that no test uses", "notes.txt", []],
@@ -81,11 +81,11 @@ suite("checks that follow the change", { skip: missing("git") }, () => {
     });
 
   test("a deleted input counts as a change, and its return does not", async () => {
-    using repository = new Repository({ "docs/second.md": "text" });
+    using repository = new Repository({ "pages/second.md": "text" });
     await repository.run();
-    rmSync(join(repository.path, "docs/page.md"));
+    rmSync(join(repository.path, "pages/page.md"));
     assert.deepEqual(await repository.run({ since: "HEAD" }), ["reads"]);
-    repository.write("docs/page.md", "text");
+    repository.write("pages/page.md", "text");
     assert.deepEqual(await repository.run(), []);
   });
 
@@ -101,7 +101,7 @@ suite("checks that follow the change", { skip: missing("git") }, () => {
   test("a pass does not count if a program was missing, or an input was edited meanwhile", async () => {
     using repository = new Repository();
     const { changes } = await repository.begin();
-    utimesSync(join(repository.path, "docs/page.md"), 1, 1);
+    utimesSync(join(repository.path, "pages/page.md"), 1, 1);
     for (const title of checks)
       changes.record({ ...passed, title, lacksProgram: title === "built" });
     assert.deepEqual(await repository.run(), ["reads", "built"]);
@@ -121,7 +121,11 @@ suite("checks that follow the change", { skip: missing("git") }, () => {
     assert.deepEqual(await repository.run(), checks);
   });
 
-  for (const text of ["console.log(import.meta.dirname);", "// @inputs gone.md", "// @inputs docs"])
+  for (const text of [
+    "console.log(import.meta.dirname);",
+    "// @inputs gone.md",
+    "// @inputs pages",
+  ])
     test(`a test with only "${text}" is reported, and depends on every file`, async () => {
       using repository = new Repository({ "test/reads.ts": text });
       await repository.run();
