@@ -31,6 +31,8 @@ const { isProcessSuite } = await import("./checks/test-files.mjs");
 /** Rounds and suites often wait, while a simulation fills its core. */
 const [fixedLanes, seedLanes] = [3, 2];
 const seedsShare = 20 / 55;
+/** Rounds may start this much later than suites. With the default budget, that still fits an hour. */
+const roundsOverrun = 1.1;
 
 const { values, words, only } = readOptions(Object.keys({ ...rounds, ...suites, ...simulations }), {
   seed: { type: "string" },
@@ -83,7 +85,8 @@ function roundJobs({ isAlone }) {
       const line = `--import tsx ${filledIn(command, size)}`;
       const run = { ...limits, args: line.split(" "), notes: noteworthy, progress };
       const job = programJob(report, { ...run, hasPrecedence, title, again: `node ${line}` });
-      return unlessLate(title, isAlone && !hasPrecedence ? unlessBusy(title, job) : job);
+      const guarded = isAlone && !hasPrecedence ? unlessBusy(title, job) : job;
+      return unlessLate(title, fixedMinutes * roundsOverrun, guarded);
     });
 }
 
@@ -99,19 +102,20 @@ async function testJobs() {
     return interleaved([
       jobsOf(files.filter(isProcessSuite)),
       jobsOf(files.filter((file) => !isProcessSuite(file))),
-    ]).map((job) => (variables.includes("@") ? job : unlessLate(name, job)));
+    ]).map((job) => (variables.includes("@") ? job : unlessLate(name, fixedMinutes, job)));
   });
   return interleaved(jobsOfSteps);
 }
 
 /**
  * @param {string} step
+ * @param {number} lastMinute
  * @param {Job} job
  * @returns {Job}
  */
-function unlessLate(step, job) {
+function unlessLate(step, lastMinute, job) {
   return async (lane) => {
-    if (isFull || spentMinutes() < fixedMinutes) await job(lane);
+    if (isFull || spentMinutes() < lastMinute) await job(lane);
     else late.push(step);
   };
 }

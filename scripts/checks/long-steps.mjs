@@ -10,7 +10,10 @@ import { hasLongRound, testFiles } from "./test-files.mjs";
  * @property {boolean} [isOptional] It runs only when `--only` names it.
  */
 
-/** @type {Readonly<Record<string, Round>>} */
+/**
+ * The long rounds start early, so that the lanes end together.
+ * @type {Readonly<Record<string, Round>>}
+ */
 export const rounds = {
   "cluster-kills": {
     command: "scripts/cluster-rounds.ts --faults kill --rounds # --seed @",
@@ -29,6 +32,14 @@ export const rounds = {
     isAlone: true,
   },
   mutants: { command: "scripts/mutants.ts --jobs 1", progress: /^\S+ +\d+ s {2}/ },
+  raft: { command: "test/raft-scenarios/main.ts" },
+  upgrade: { command: "scripts/upgrade-rounds.ts" },
+  scale: { command: "scripts/scale-rounds.ts --rounds #", size: [1, 5] },
+  examples: { command: "scripts/applications.ts --only example" },
+  runtimes: { command: "scripts/applications.ts --only runtime" },
+  takeovers: { command: "scripts/takeover-rounds.ts --rounds #", size: [30, 100] },
+  tools: { command: "scripts/applications.ts --only tool" },
+  orms: { command: "scripts/applications.ts --only orm" },
   crash: { command: "scripts/crash.ts --rounds # --seed @", size: [10, 200] },
   "crash-values": { command: "scripts/crash.ts --values --rounds # --seed @", size: [6, 50] },
   "cluster-stalls": {
@@ -41,11 +52,6 @@ export const rounds = {
   },
   handlers: { command: "scripts/handler-rounds.ts --rounds #", size: [1, 10] },
   attempts: { command: "scripts/attempt-rounds.ts --tasks #", size: [1_000, 10_000] },
-  takeovers: { command: "scripts/takeover-rounds.ts --rounds #", size: [30, 100] },
-  examples: { command: "scripts/applications.ts --only example" },
-  tools: { command: "scripts/applications.ts --only tool" },
-  orms: { command: "scripts/applications.ts --only orm" },
-  runtimes: { command: "scripts/applications.ts --only runtime" },
   workflows: { command: "scripts/workflow-rounds.ts --runs # --seed @", size: [500, 10_000] },
   "workflows-spread": {
     command: "scripts/workflow-rounds.ts --runs # --seed @ --spread",
@@ -72,11 +78,8 @@ export const rounds = {
     command: "scripts/transaction-rounds.ts --transactions #000 --rounds # --seed @ --pooler",
     size: [1, 10],
   },
-  upgrade: { command: "scripts/upgrade-rounds.ts" },
   replace: { command: "scripts/replace-rounds.ts --rounds #", size: [1, 10] },
   "replace-kill": { command: "scripts/replace-rounds.ts --rounds # --kill", size: [1, 10] },
-  scale: { command: "scripts/scale-rounds.ts --rounds #", size: [1, 5] },
-  raft: { command: "test/raft-scenarios/main.ts" },
   "upgrade-0.5.0": { command: "scripts/upgrade-rounds.ts --commit bfbd6d4", isOptional: true },
   node20: { command: "scripts/other-node.ts 20", isOptional: true },
   node22: { command: "scripts/other-node.ts 22", isOptional: true },
