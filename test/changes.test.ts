@@ -118,7 +118,7 @@ suite("checks that follow the change", { skip: missing("git") }, () => {
     using repository = new Repository();
     await repository.run();
     repository.write("src/low.ts", "export const = 1;");
-    assert.deepEqual(await repository.run(), checks);
+    assert.deepEqual(await repository.run({ since: "HEAD" }), checks);
   });
 
   for (const text of [
