@@ -168,8 +168,10 @@ suite("a stop keeps finished work", () => {
     "close stores all results through a failover",
     async (it) => {
       it.world.kill("a");
+      it.world.network.partition("client", "b");
+      it.world.network.partition("client", "c");
       await it.finishHandlers();
-      await it.db.close();
+      await Promise.all([it.db.close(), it.world.pass(500).then(() => it.world.network.healAll())]);
       assert.deepEqual(it.reporters(), []);
       await assertStored(it.world, "b");
     },
