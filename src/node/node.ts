@@ -367,6 +367,8 @@ export class Node {
     do await delay(clock, limits.finishWorkCheckMs);
     while (this.#canCommit && (await owners.holdsAnyWork(over.signal)));
     timer.cancel();
+    // The later stages of the stop would each wait for an absent store again.
+    if (over.signal.aborted && this.store?.nodes.isStoreSilent === true) this.abandonStore();
   }
 
   /** Rejects new operations, waits for those in flight, and releases the work that clients hold. */

@@ -19,28 +19,38 @@ import { openNode, stopNode } from "../node-builder.ts";
 import { eventually } from "../processes/fixtures/eventually.ts";
 import { storeOf } from "./instances.ts";
 
-test("the node does not wait for a database that its client has waited for in vain", async () => {
-  const time = new SimulatedClock();
-  const clock = new HostClock(time, { wallOffsetMs: 0, onTask() {} });
-  const random = new SeededRandom(1);
-  const weather = { latencyMs: 1, failures: 0, newsMs: 2, isSynchronous: true };
-  const database = new SimulatedDatabase(time);
-  const store = new SimulatedStore({ database, time, clock, random, weather });
-  const run = async (): Promise<void> => {
-    const files = new MemoryFileSystem();
-    const node = await openNode({ clock, files, random, partitions: 1, log: { store } });
-    const stop = () => node.finishWork(limits.closeGraceMs).then(() => stopNode(node));
-    const db = new Truba(new LocalChannel(node, clock, stop), { clock, random });
-    await db.queue("default").push("x");
-    const task = must(await db.queue("default").pop({ lease: "1h" }));
-    store.exchange = () => new Promise(() => {});
-    const refused = assert.rejects(task.ack(), { code: "UNKNOWNOUTCOME" });
-    const late = delay(time, limits.clientStopMaxMs + 1_000).then(() => "still closing");
-    assert.equal(await Promise.race([db.close(), late]), undefined);
-    await refused;
-  };
-  await time.drive(run(), { maxMs: 60_000 });
-});
+for (const waiter of ["its client", "its grace period"])
+  test(`the node does not wait for a database that ${waiter} has waited for in vain`, async () => {
+    const time = new SimulatedClock();
+    const clock = new HostClock(time, { wallOffsetMs: 0, onTask() {} });
+    const random = new SeededRandom(1);
+    const weather = { latencyMs: 1, failures: 0, newsMs: 2, isSynchronous: true };
+    const database = new SimulatedDatabase(time);
+    const store = new SimulatedStore({ database, time, clock, random, weather });
+    const run = async (): Promise<void> => {
+      const files = new MemoryFileSystem();
+      const node = await openNode({ clock, files, random, partitions: 1, log: { store } });
+      const stop = () => node.finishWork(limits.closeGraceMs).then(() => stopNode(node));
+      const db = new Truba(new LocalChannel(node, clock, stop), { clock, random });
+      await db.queue("default").push("x");
+      const task = must(await db.queue("default").pop({ lease: "1h" }));
+      await db.queue("default").push("held by another process");
+      await node.requests.call(
+        "queue.pop",
+        { queue: "default" },
+        { owner: node.requests.openOwner() },
+      );
+      store.exchange = store.beat = () => new Promise<never>(() => {});
+      const refused =
+        waiter === "its client"
+          ? assert.rejects(task.ack(), { code: "UNKNOWNOUTCOME" })
+          : undefined;
+      const late = delay(time, limits.clientStopMaxMs + 1_000).then(() => "still closing");
+      assert.equal(await Promise.race([db.close(), late]), undefined);
+      await refused;
+    };
+    await time.drive(run(), { maxMs: 60_000 });
+  });
 
 test("closing a store ends its attempt to connect", () =>
   withLimits({ storeConnectMaxMs: 3_600_000 }, async () => {

@@ -99,6 +99,11 @@ export class StoreNodes implements ClusterView, NodeWatch {
     return this.#others.some((other) => other.node === node && other.ageMs <= overdueMs);
   }
 
+  /** Whether no heartbeat has succeeded for as long as a stop waits. */
+  get isStoreSilent(): boolean {
+    return this.#sinceReadMs >= limits.clientStopMaxMs;
+  }
+
   /** Whether a node has left, or has been dead for so long that its row was deleted. */
   isUnlisted(node: number): boolean {
     return this.#sinceReadMs <= overdueMs && this.nodes().every((known) => known.node !== node);
