@@ -3,9 +3,11 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { HandlerChecks } from "../../simulator/cluster/checkers/handler-checks.ts";
 import { type DeadJob, findDead } from "../../simulator/cluster/workloads/attempts-workload.ts";
+import { isDrained } from "../../simulator/cluster/workloads/handler-workload.ts";
 import { tasksOf } from "../../simulator/cluster/workloads/state-workload.ts";
 import { must } from "../../src/base/assert.ts";
 import { kindDefaults } from "../../src/machines/sessions/kinds.ts";
+import { Machines } from "../cluster/machines.ts";
 import { ValueWorld } from "../values/value-world.ts";
 
 /** A queue and a session kind that the workload of attempts uses. */
@@ -41,6 +43,16 @@ suite("checkers that read a replica", () => {
       tasks.map(({ queue, state }) => `${state} in ${queue}`),
       ["dead in {jobs}.dead"],
     );
+  });
+
+  test("the checks of handlers wait for a node that lacks a replica", async () => {
+    const world = new Machines();
+    const founder = await world.machine("a").start({ placement: "spread", replicationFactor: 1 });
+    await world.pass(1_000);
+    assert.equal(isDrained(founder), true);
+    const joined = await world.join("b");
+    assert.ok(joined.node.partitions.some(({ isAbsent }) => isAbsent));
+    assert.equal(isDrained(joined), false);
   });
 
   test("the checks of handlers compare a posted session with records that are not cached", async () => {

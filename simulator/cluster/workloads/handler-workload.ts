@@ -166,9 +166,11 @@ class WatchedChannel extends LocalChannel {
   }
 }
 
-function isDrained({ node }: Host): boolean {
+export function isDrained({ node }: Pick<Host, "node">): boolean {
   return (
-    node?.partitions.every(({ serves, stack }) => {
+    node?.partitions.every((partition) => {
+      if (partition.isAbsent) return false;
+      const { serves, stack } = partition;
       const { active, stored } = stack.sessions.totals;
       const { waiting, delayed, leased } = stack.queues.totals;
       return serves && active + stored + waiting + delayed + leased === 0;
