@@ -5,10 +5,10 @@ import { withLimits } from "../../simulator/cluster/small-limits.ts";
 import { ProcessClock } from "../../simulator/process-clock.ts";
 import type { TrubaError } from "../../src/base/errors.ts";
 import { limits } from "../../src/base/limits.ts";
-import type { Timer } from "../../src/base/time/clock.ts";
 import { RespChannel } from "../../src/client/resp/resp-channel.ts";
 import { Truba } from "../../src/client/truba.ts";
 import { Gate } from "../checks.ts";
+import { withPendingTimers } from "./pending-timers.ts";
 import { RunningWork } from "./running-work.ts";
 import { SpreadWorld } from "./spread-world.ts";
 
@@ -16,28 +16,9 @@ import { SpreadWorld } from "./spread-world.ts";
 const briefMs = limits.clientStopMaxMs + 2_000;
 const allWorkers = ['queue "{a}jobs"', 'sessions of kind "orders"', 'workflow "imports"'];
 
-/** Knows its pending timers, each of which would keep a process alive. */
-class CountingClock extends ProcessClock {
-  readonly timers = new Set<Timer>();
-
-  override after(delayMs: number, task: () => void): Timer {
-    const timer = super.after(delayMs, () => {
-      this.timers.delete(timer);
-      task();
-    });
-    this.timers.add(timer);
-    return {
-      cancel: () => {
-        this.timers.delete(timer);
-        timer.cancel();
-      },
-    };
-  }
-}
-
 /** A client with a running task, session and step. */
 async function startScene(world: SpreadWorld) {
-  const clock = new CountingClock(world.clock);
+  const clock = withPendingTimers(new ProcessClock(world.clock));
   const channel = new RespChannel({ ...world.clientOptions("a"), clock, timeoutMs: 30_000 });
   const db = new Truba(channel, { clock, random: world.random });
   await channel.ready();

@@ -33,18 +33,12 @@ for (const waiter of ["its client", "its grace period"])
       const stop = () => node.finishWork(limits.closeGraceMs).then(() => stopNode(node));
       const db = new Truba(new LocalChannel(node, clock, stop), { clock, random });
       await db.queue("default").push("x");
-      const task = must(await db.queue("default").pop({ lease: "1h" }));
-      await db.queue("default").push("held by another process");
-      await node.requests.call(
-        "queue.pop",
-        { queue: "default" },
-        { owner: node.requests.openOwner() },
-      );
+      const task = waiter === "its client" ? must(await db.queue("default").pop()) : undefined;
+      // Otherwise another process holds the task.
+      const owner = node.requests.openOwner();
+      await node.requests.call("queue.pop", { queue: "default" }, { owner });
       store.exchange = store.beat = () => new Promise<never>(() => {});
-      const refused =
-        waiter === "its client"
-          ? assert.rejects(task.ack(), { code: "UNKNOWNOUTCOME" })
-          : undefined;
+      const refused = task && assert.rejects(task.ack(), { code: "UNKNOWNOUTCOME" });
       const late = delay(time, limits.clientStopMaxMs + 1_000).then(() => "still closing");
       assert.equal(await Promise.race([db.close(), late]), undefined);
       await refused;

@@ -4,28 +4,15 @@ import { suite, test } from "node:test";
 import { onAbort } from "../../../src/base/abort.ts";
 import { BrowserRandom } from "../../../src/base/browser-random.ts";
 import { SystemClock } from "../../../src/base/time/system-clock.ts";
-import type { Timer } from "../../../src/base/time/clock.ts";
 import { HttpChannel } from "../../../src/client/http/http-channel.ts";
 import { Truba } from "../../../src/client/truba.ts";
 import { Gate, until } from "../../checks.ts";
+import { withPendingTimers } from "../pending-timers.ts";
 import { TestNode } from "../test-node.ts";
-
-class CountingClock extends SystemClock {
-  readonly timers = new Set<Timer>();
-
-  override after(delayMs: number, task: () => void): Timer {
-    const timer = super.after(delayMs, () => {
-      this.timers.delete(timer);
-      task();
-    });
-    this.timers.add(timer);
-    return { cancel: () => (this.timers.delete(timer), timer.cancel()) };
-  }
-}
 
 /** The requests whose method and path match `silent` get no response. */
 async function clientOf(node: TestNode, silent?: RegExp) {
-  const clock = new CountingClock();
+  const clock = withPendingTimers(new SystemClock());
   const url = await node.httpUrl();
   const unanswered = new Set<object>();
   const channel = new HttpChannel({
