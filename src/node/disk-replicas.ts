@@ -170,6 +170,11 @@ export function partitionDirectory(directory: string, partition: number): string
   return `${directory}/partitions/${String(partition).padStart(4, "0")}`;
 }
 
+/** Returns the path of a retired replica's checkpoints, and of the catalog of its values. */
+export function retiredDirectory(directory: string, partition: number): string {
+  return `${partitionDirectory(directory, partition)}-retired`;
+}
+
 function stageRetired(wal: Wal, partition: number, replica: ReplicaId): void {
   const { hardState, removed } = wal.group(partition);
   const last = hardState ?? removed;

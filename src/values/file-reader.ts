@@ -213,6 +213,7 @@ export class FileReader {
   /** Reports the damage, and visits each value with another replica's copy if there is one. */
   async #repair({ file, visit, skipsFailures }: Reading, failures: Failure[]): Promise<void> {
     if (skipsFailures) return;
+    file.hasFailed = true;
     const remedy = this.#others.exist
       ? "reading it from another replica"
       : '"truba verify" lists all damaged values';

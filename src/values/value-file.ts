@@ -43,6 +43,8 @@ export class ValueFile {
   checkedAtMs: number;
   /** The keys of the references whose last read has failed. */
   readonly damaged = new Set<string>();
+  /** Whether any read has failed, even of a value that has died since. */
+  hasFailed = false;
   /** Whether another replica has supplied one of them, so that a copy would be better. */
   isRepairable = false;
   /** For a pack of an unfinished transfer: the position of the checkpoint that it came with. */

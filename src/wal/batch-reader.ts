@@ -201,7 +201,10 @@ function isHeaderIntact(source: SegmentSource, record: CommittedRecord): boolean
 }
 
 /** The record's body, if its checksum matches. Valid until the window moves. */
-function bodyOf(source: SegmentSource, record: CommittedRecord): Buffer | undefined {
+export function bodyOf(
+  source: SegmentSource,
+  record: Pick<CommittedRecord, "offset" | "bodyBytes" | "bodyChecksum">,
+): Buffer | undefined {
   const body = source.window.view(record.offset + recordHeaderBytes, record.bodyBytes);
   const isIntact = body.length === record.bodyBytes && checksum(body) === record.bodyChecksum;
   return isIntact ? body : undefined;
@@ -210,7 +213,7 @@ function bodyOf(source: SegmentSource, record: CommittedRecord): Buffer | undefi
 const surveyBytes = 1_048_576;
 
 /** Yields every valid record header of this segment at or after `start`, at any offset. */
-function* findHeaders(
+export function* findHeaders(
   source: SegmentSource,
   start: number,
 ): Generator<{ header: RecordHeader; offset: number }> {
@@ -234,7 +237,8 @@ function* findHeaders(
   }
 }
 
-function committedRecords(body: Buffer, start: number): CommittedRecord[] {
+/** Decodes the body of the commit record of the batch at `start`. */
+export function committedRecords(body: Buffer, start: number): CommittedRecord[] {
   const records: CommittedRecord[] = [];
   let offset = start;
   for (let at = 0; at + identityBytes <= body.length;) {
