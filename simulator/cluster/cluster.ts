@@ -200,7 +200,7 @@ export class Cluster implements ClusterPort, HostWorld {
     const node = must(host.node);
     this.joined.opened(host, node);
     this.#eachReplica(host, (copy) => {
-      const damage = node.retired.find(
+      const damage = [...node.damaged.values(), ...node.retired].find(
         ({ partition, replica }) => partition === copy.partition && replica === copy.replica,
       )?.reason;
       if (damage !== undefined && !host.doubtful)

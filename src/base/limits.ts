@@ -756,6 +756,8 @@ export const limits = {
   notLeaderRetryAfterMs: 100,
   /** How often a stopping node checks whether its clients have finished the work they hold. */
   finishWorkCheckMs: 10,
+  /** How long a stopping node waits for the checkpoint that replaces a damaged file. */
+  damageStopMaxMs: 10_000,
   /** How long `close` of an embedded database waits for the workers of other processes. */
   closeGraceMs: 5_000,
   /** The longest pause between attempts to lock a shared directory that nobody serves. */

@@ -60,7 +60,7 @@ export interface FormerCluster {
 /** The part of `node.json` that is written when a node first joins, or is joined by, another. */
 export interface ClusterMembership {
   readonly roster: Roster;
-  /** Whether the cluster can continue without this node's replicas, so damaged ones can retire. */
+  /** Whether the cluster can continue without this node's replicas, and replace damaged ones. */
   readonly isReplaceable: boolean;
 }
 
@@ -106,6 +106,8 @@ export interface ClusterNode {
   readonly wal: {
     readonly busy: boolean;
     readonly flushes: number;
+    readonly activeSegment: number;
+    readonly damagedSegment: number | undefined;
     readonly segmentBytes: number;
     readonly spareBytes: number;
     segmentsFrom(group: number, index: number): number;
@@ -114,10 +116,13 @@ export interface ClusterNode {
   readonly partitions: readonly Partition[];
   readonly groups: readonly (RaftGroup | undefined)[];
   readonly retired: readonly PartitionReplica[];
+  readonly damaged: ReadonlyMap<number, PartitionReplica>;
+  readonly retiredFiles: ReadonlySet<number>;
   exportCheckpoint(partition: number, minPosition: number): Promise<ExportedPartition>;
   receiveCheckpoint(partition: number): CheckpointReceiver;
   installCheckpoint(partition: number, it: ReceivedCheckpoint, message: Message): Promise<boolean>;
-  removeReplica(partition: number): Promise<void>;
+  removeReplica(partition: number, files: "delete" | "keep"): Promise<void>;
+  deleteRetiredFiles(partition: number): Promise<void>;
   drain(): Promise<void>;
   fail(error: Error): void;
 }

@@ -21,6 +21,7 @@ import { type Message, messageTypes } from "../raft/vocabulary.ts";
 import { AddressChecks } from "./address-checks.ts";
 import { Checkpoints } from "./checkpoints.ts";
 import type { ClusterNode, ClusterOptions, ClusterParts } from "./cluster-parts.ts";
+import { DamagedReplicas } from "./damaged-replicas.ts";
 import { dialTargets } from "./dial-targets.ts";
 import { Directory } from "./directory.ts";
 import { EventLog } from "./event-log.ts";
@@ -78,6 +79,7 @@ export class Cluster implements PeerSender, NodeWatch {
   readonly #reporter: StatusReporter;
   readonly #surveyor: Surveyor;
   readonly #addresses: AddressChecks;
+  readonly #damage: DamagedReplicas;
   readonly #events: EventLog;
   #state: "new" | "started" | "stopped" = "new";
   #timer: Timer | undefined;
@@ -118,6 +120,7 @@ export class Cluster implements PeerSender, NodeWatch {
       isRelayed: (other) => this.isRelayed(other),
     });
     const known = { node, local, statuses, directory, health: this.health };
+    this.#damage = new DamagedReplicas(known);
     const reports = new OwnReports({ ...known, checkpoints: this.checkpoints });
     this.#duties = new LeaderDuties(environment, { ...known, deadAfterMs });
     const changes = new MemberChanges({ ...known, duties: this.#duties });
@@ -301,6 +304,7 @@ export class Cluster implements PeerSender, NodeWatch {
     this.own.advance(tickEveryMs);
     if (this.own.isRemoved) return;
     this.health.advance(tickEveryMs);
+    this.#damage.advance();
     this.#events.advance(tickEveryMs);
     this.#disconnectOutdated();
     this.#peers.dialMissing(dialTargets(this.#local, this.#statuses.current, this.#join));

@@ -70,6 +70,7 @@ export class Health {
     if (report === undefined) return "down";
     if (report.isDiskFull) return "disk-full";
     if (report.isDiskStalled) return "disk-stalled";
+    if (report.damaged?.includes(partition) === true) return "damaged";
     if (this.isCut(node, this.#parts.directory.leaderOf(partition) ?? 0)) return "disconnected";
     return this.#isBehind(node, partition) ? "behind" : undefined;
   }
@@ -91,6 +92,7 @@ export class Health {
     if (report === undefined) return down;
     if (report.isDiskFull) return diskFull;
     if (report.isDiskStalled) return diskStalled;
+    if (report.damaged !== undefined) return damagedIn(report.damaged);
     const problem =
       this.#linkProblem(member) ?? this.#addressProblem(member) ?? this.#lagProblem(member);
     return problem ?? (report.isMemoryFull ? memoryFull : undefined);
@@ -175,6 +177,15 @@ const memoryFull: MemberProblem = {
   text: "is at its memory limit",
   remedy: "delete data, or raise its --max-memory",
 };
+
+function damagedIn(partitions: readonly number[]): MemberProblem {
+  return {
+    kind: "damaged",
+    text: `has damaged files of ${partitionsText(partitions)}`,
+    remedy:
+      'start any member that is down; if that gives no majority, put the files back and restart it, or run the "truba recover" command in its log',
+  };
+}
 
 /** What the status of a version before 0.6.0 reveals. Its full disk shows only as lag. */
 function impliedReport(

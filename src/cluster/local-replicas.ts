@@ -147,15 +147,14 @@ export class LocalReplicas {
     // files.
     if (self === undefined) return;
     for (const [partition, replica] of self.replicas.entries()) {
-      const currentId = this.#node.groups[partition]?.replica ?? 0;
+      const { groups, damaged } = this.#node;
+      const currentId = (groups[partition] ?? damaged.get(partition))?.replica ?? 0;
       if (currentId === replica || this.#changing.has(partition)) continue;
-      // Deleting is safe here: the roster drops an id only after the replica was drained or
+      // Removing is safe here: the roster drops an id only after the replica was drained or
       // reported as lost. A lost id is not created again; the node waits for a new one.
-      if (currentId !== 0) this.#change(partition, this.#node.removeReplica(partition));
-      else if (
-        !this.lost.some((target) => target.partition === partition && target.replica === replica)
-      )
-        this.#add(roster, partition);
+      const files = replica === 0 ? "delete" : "keep";
+      if (currentId !== 0) this.#change(partition, this.#node.removeReplica(partition, files));
+      else if (!this.#isLost({ partition, replica })) this.#add(roster, partition);
     }
   }
 
@@ -177,14 +176,23 @@ export class LocalReplicas {
   }
 
   /**
-   * Deletes a replica that has lost entries it acknowledged, as when a data directory is put back
+   * Removes a replica that has lost entries it acknowledged, as when a data directory is put back
    * from an old copy. The leader counts on those entries, so the replica must not continue under
    * this id. The next roster assigns a new one, which starts as a learner.
    */
   retire(target: PartitionReplica, why: TrubaError): void {
     this.#logger.error({ ...target, reason: why.message }, "retiring a replica that has lost data");
-    this.lost.push(target);
-    this.#change(target.partition, this.#node.removeReplica(target.partition));
+    this.reportLost(target);
+    this.#change(target.partition, this.#node.removeReplica(target.partition, "keep"));
+  }
+
+  /** Asks the cluster for a replacement with a new id. */
+  reportLost(target: PartitionReplica): void {
+    if (!this.#isLost(target)) this.lost.push(target);
+  }
+
+  #isLost({ partition, replica }: PartitionReplica): boolean {
+    return this.lost.some((each) => each.partition === partition && each.replica === replica);
   }
 
   get #index(): RosterIndex {
@@ -205,9 +213,9 @@ export class LocalReplicas {
   #store(roster: Roster): boolean {
     const { identity, groups } = this.#node;
     const before = identity.membership;
-    // Records whether a damaged replica may be discarded at the next start, before any peer can be
-    // asked. That requires the other voters to form a majority without it, in both halves of a
-    // joint configuration. A sole voter would discard the only copy of its data.
+    // Records whether the node may start with a damaged replica, and wait for its replacement. That
+    // requires the other voters to form a majority without it, in both halves of a joint
+    // configuration. A sole voter would wait for ever.
     const isReplaceable = groups.every((_, partition) => {
       const raft = this.group(partition)?.raft;
       if (raft?.isVoter !== true) return true;

@@ -4,7 +4,8 @@
  * An ordinary member may lag by as many segments as make a checkpoint round due. Beyond that, it
  * gets a checkpoint. It then needs every entry written since that checkpoint, or it would get the
  * next one, and so on forever. So no count of segments limits the log during a transfer, nor
- * afterwards while the member's lag keeps shrinking. Only free disk space does.
+ * afterwards while the member's lag keeps shrinking. Only free disk space does, and damage to a
+ * segment with those entries.
  */
 import { limits } from "../base/limits.ts";
 import type { ClusterNode } from "./cluster-parts.ts";
@@ -39,7 +40,9 @@ export class LogRetention {
     const { node, local } = this.#parts;
     const { wal, condition, checkpoints } = node;
     if (local.isAlone || condition === "diskfull") return false;
-    if (wal.segmentsFrom(partition, index) <= checkpoints.segmentsCount) return true;
+    const segments = wal.segmentsFrom(partition, index);
+    if (wal.activeSegment - segments < (wal.damagedSegment ?? 0)) return false;
+    if (segments <= checkpoints.segmentsCount) return true;
     return wal.spareBytes > wal.segmentBytes && this.awaitedMember(partition) !== undefined;
   }
 

@@ -114,6 +114,8 @@ export interface HealthReport {
   readonly isDiskFull: boolean;
   readonly isDiskStalled: boolean;
   readonly isMemoryFull: boolean;
+  /** The partitions whose replica is out of service. Absent before version 0.7.0. */
+  readonly damaged?: readonly number[] | undefined;
   /** The members to which it has no direct link. */
   readonly unlinked: readonly number[];
   /** The members to which it has a link, but cannot open a connection. */

@@ -51,6 +51,7 @@ export class OwnHealth {
       isDiskFull: own.condition === "diskfull",
       isDiskStalled: this.#sinceStallMs < diskStalledAfterMs,
       isMemoryFull: own.memory.report?.isFull === true,
+      damaged: own.damaged.size > 0 ? [...own.damaged.keys()] : undefined,
       unlinked: [...this.#unlinkedMs]
         .filter(([node, ms]) => ms >= unlinkedAfterMs && !this.#isLinked(node))
         .map(([node]) => node),

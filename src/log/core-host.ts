@@ -12,7 +12,7 @@
  * `raft-log.ts` calls the host, which calls back only when the replica is removed from its group.
  */
 import { assert, must } from "../base/assert.ts";
-import { TrubaError } from "../base/errors.ts";
+import { TrubaError, systemErrorCode } from "../base/errors.ts";
 import { Fifo } from "../base/fifo.ts";
 import { limits } from "../base/limits.ts";
 import { type Random, randomBelow } from "../base/random.ts";
@@ -99,6 +99,8 @@ export class CoreHost {
   #raft: Raft;
   #reader: CommittedReader;
   #points: ConfigurationPoints;
+  /** They end at the next tick, so that the core does not repeat them in a tight loop. */
+  readonly #failedFetches: EntryFetch[] = [];
   #outbox: Message[] = [];
   readonly #unsynced = new Fifo<Unsynced>();
   /** The number of the flush that writes the newest staged record. */
@@ -194,7 +196,15 @@ export class CoreHost {
 
   /** Reads the entries that the core requested from the WAL, and delivers them to the core. */
   fetch({ fetches }: Ready): void {
-    for (const wanted of fetches) this.#fetch(wanted);
+    for (const wanted of fetches)
+      try {
+        this.#fetch(wanted);
+      } catch (error) {
+        const isDisk = error instanceof TrubaError || systemErrorCode(error) !== undefined;
+        if (!isDisk || wanted.from > this.#reader.read) throw error;
+        // Only another replica needs these entries, and it can get the next checkpoint instead.
+        this.#failedFetches.push(wanted);
+      }
   }
 
   send(): void {
@@ -225,6 +235,7 @@ export class CoreHost {
 
   tick(): void {
     this.#trim();
+    for (const wanted of this.#failedFetches.splice(0)) this.#raft.entriesFetched(wanted, []);
     // Only entries known to be committed are protected from a sole voter that has lost them
     // (raft/divergence.ts). Its followers therefore persist the commit index, to know it after a
     // restart.

@@ -11,7 +11,8 @@
  * must either free the oldest segment, or follow as many new segments as make a round due.
  *
  * The events of runs are tiny, and slow to replay for their size. So their number starts a round
- * too, which keeps a restart short.
+ * too, which keeps a restart short. So does damage to a segment or a checkpoint, which would prevent
+ * the next start although the state in memory is whole.
  */
 import { must } from "../base/assert.ts";
 import { type Clock, nextTurn } from "../base/time/clock.ts";
@@ -78,7 +79,8 @@ export class CheckpointRounds {
 
   /** Starts a round if one is due and none is running. */
   maybeRun(): void {
-    if (this.#wal.liveSegments < limits.checkpointSegmentsCount && !this.isDiskFull) return;
+    const isUrgent = this.isDiskFull || this.#wal.damagedSegment !== undefined;
+    if (this.#wal.liveSegments < limits.checkpointSegmentsCount && !isUrgent) return;
     if (this.#running !== undefined || this.#stopped || this.#isTrimming) return;
     if (this.#clock.monotonicMs() >= this.#notBeforeMs && this.#isDue) void this.run();
   }
@@ -90,12 +92,17 @@ export class CheckpointRounds {
     const bytes = partitions
       .filter(({ id }) => groups[id] !== undefined)
       .reduce((sum, { checkpointer }) => sum + checkpointer.eventBytes, 0);
-    if (bytes >= this.#wal.segmentBytes) void this.run();
+    if (bytes >= this.#wal.segmentBytes || this.hasDamagedCheckpoint) void this.run();
+  }
+
+  get hasDamagedCheckpoint(): boolean {
+    return this.#replicas.partitions.some(({ checkpointer }) => checkpointer.isDamaged);
   }
 
   get #isDue(): boolean {
     if (this.isDiskFull) return this.#hasChanges || this.#freesOldestSegment;
-    const { liveSegments, activeSegment } = this.#wal;
+    const { liveSegments, activeSegment, damagedSegment } = this.#wal;
+    if (damagedSegment !== undefined && this.#freesOldestSegment) return true;
     const dueCount = this.#dueSegmentsCount;
     if (liveSegments < dueCount) return false;
     return activeSegment - this.#startSegment + 1 >= dueCount || this.#freesOldestSegment;

@@ -4,24 +4,30 @@
  *
  *     on disk             wanted          action
  *     nothing             a replica       create it
- *     a replica           the same        keep it, or retire it if it is damaged
+ *     a replica           the same        keep it; if it is damaged, untouched and out of service
  *     a replica           another, none   remove it; create the other, if any
  *     a retired replica   the same        leave it retired: it has lost its promises (P7)
  *     a retired replica   another, none   create the other, if any
  *
  * A replica is first removed from the log, which permanently keeps its last term and vote, followed
- * by a mark with its id. Then its checkpoints are deleted.
+ * by a mark with its id. Then its checkpoints are deleted, or kept for a while if this node gets a
+ * replacement (retired-files.ts).
  */
-import { assert, must } from "../base/assert.ts";
+import { must } from "../base/assert.ts";
 import type { Environment } from "../base/environment.ts";
-import { TrubaError, errorText, systemErrorCode } from "../base/errors.ts";
-import type { FileSystem } from "../base/files/file-system.ts";
+import { TrubaError, errorText } from "../base/errors.ts";
+import { MemoryFileSystem } from "../base/files/memory-file-system.ts";
+import type { Roster } from "../cluster/roster.ts";
 import { decodeToken, encodeToken } from "../log/log-token.ts";
 import type { ReplicaIdentity } from "../log/raft-group.ts";
 import { type Configuration, type ReplicaId, noReplicaId } from "../raft/vocabulary.ts";
 import { CheckpointStore } from "../state/checkpoint-store.ts";
+import type { Catalog } from "../values/catalog.ts";
 import type { Wal, WalGroup } from "../wal/wal.ts";
-import type { ReplicaPlan, RetiredReplica } from "./replication.ts";
+import { damagedReplicaText } from "./damage-remedy.ts";
+import { partitionDirectory, removeFiles } from "./partition-directory.ts";
+import type { ReplicaPlan, UnusableReplica } from "./replication.ts";
+import { RetiredFiles } from "./retired-files.ts";
 
 const noMembers: Configuration = {
   voters: [],
@@ -44,7 +50,10 @@ interface FoundReplica {
 }
 
 export class DiskReplicas {
-  readonly retired: RetiredReplica[] = [];
+  readonly retired: UnusableReplica[] = [];
+  /** By partition. The running node retires them: see cluster/damaged-replicas.ts. */
+  readonly damaged = new Map<number, UnusableReplica>();
+  readonly retiredFiles: RetiredFiles;
   readonly #environment: Environment;
   readonly #directory: string;
   readonly #stores: (CheckpointStore | undefined)[] = [];
@@ -55,6 +64,7 @@ export class DiskReplicas {
   constructor(environment: Environment, directory: string) {
     this.#environment = environment;
     this.#directory = directory;
+    this.retiredFiles = new RetiredFiles(environment.files, directory);
   }
 
   /**
@@ -66,6 +76,7 @@ export class DiskReplicas {
         this.#stores[partition] = await this.#openStore(partition);
       } catch (error) {
         if (!tolerateDamage || !isDamage(error)) throw error;
+        this.#stores[partition] = undefined;
         this.#damage.set(partition, errorText(error));
       }
     }
@@ -76,20 +87,36 @@ export class DiskReplicas {
   }
 
   /**
+   * A roster is stored before its replicas are created. An older one would remove a replica, and
+   * later create it again without its votes. Throws TrubaError DATADAMAGED.
+   */
+  mustBeKnown(wal: Wal, { nextReplica }: Roster): void {
+    for (const { id, reset } of wal.groups()) {
+      if (id >= this.#stores.length || reset === undefined) continue;
+      const { replica } = decodeToken(reset.token);
+      if (replica < nextReplica || replica === noneWanted) continue;
+      const text = `${this.#directory}/node.json is older than the log, which has replica ${replica} of partition ${id}`;
+      throw new TrubaError("DATADAMAGED", text);
+    }
+  }
+
+  /**
    * Applies the table above and returns the plans of the replicas that may be opened. `damage` maps
    * each partition with a known damaged replica to the reason. `flush` syncs the log's staged
    * records.
    */
   async reconcileWithPlans(parts: {
     wal: Wal;
+    catalog: Catalog;
     plans: readonly (ReplicaPlan | undefined)[];
     damage: ReadonlyMap<number, string>;
     flush: () => Promise<void>;
   }): Promise<(ReplicaPlan | undefined)[]> {
-    const { wal, plans, flush } = parts;
+    const { wal, catalog, plans, flush } = parts;
     const opened = [...plans];
     const dropped: number[] = [];
     for (const [partition, plan] of plans.entries()) {
+      this.retiredFiles.find(partition);
       const group = wal.group(partition);
       // Must follow `wal.group`: damage to an unknown group is reported only once it is requested.
       const lost = wal.damaged.get(partition);
@@ -103,18 +130,25 @@ export class DiskReplicas {
       const replica = known ?? plan?.bootstrap.replica ?? noneWanted;
       const isSame = plan?.bootstrap.replica === replica;
       if (isSame && found?.retired !== true && damage === undefined) continue;
-      if (found?.retired !== true || lost !== undefined) stageRetired(wal, partition, replica);
+      const isStored = found?.retired !== true || lost !== undefined;
+      if (isSame && isStored) {
+        await this.#takeOutOfService({ partition, replica, reason: must(damage) });
+        opened[partition] = undefined;
+        continue;
+      }
+      if (isStored) await this.retiredFiles.delete(partition);
+      if (isStored) stageRetired(wal, partition, replica);
       // The unknown replica may have been the wanted one.
       else if (known === undefined) stageMark(wal, partition, replica);
       dropped.push(partition);
       if (!isSame) continue;
-      const reason = damage ?? "it was retired during an earlier startup";
+      const reason = "it was retired before this start";
       this.retired.push({ partition, replica, reason });
       opened[partition] = undefined;
       this.#environment.logger.error({ partition, replica, reason }, "retired a replica");
     }
     await flush();
-    for (const partition of dropped) await this.drop(partition);
+    for (const partition of dropped) await this.drop(partition, plans[partition] && catalog);
     for (const partition of dropped) {
       const plan = opened[partition];
       if (plan !== undefined) stageNewReplica(wal, partition, plan.bootstrap);
@@ -146,15 +180,33 @@ export class DiskReplicas {
     for (const store of this.#stores) await store?.close();
   }
 
-  /** Durably empties a partition's checkpoint store, once the log has removed the replica. */
-  async drop(partition: number): Promise<void> {
+  /**
+   * Durably empties a partition's checkpoint store, once the log has removed the replica. With the
+   * `catalog` of its values, its files become {@link retiredFiles}.
+   */
+  async drop(partition: number, catalog?: Catalog): Promise<void> {
     await this.#stores[partition]?.close();
+    if (catalog !== undefined) await this.retiredFiles.keep(partition, catalog);
     await removeFiles(this.#environment.files, this.#path(partition));
     this.#stores[partition] = await this.#openStore(partition);
   }
 
-  async #openStore(partition: number): Promise<CheckpointStore> {
-    const { files, clock, logger } = this.#environment;
+  /** Its placeholder gets an empty store, which cannot mistake the real files for leftovers. */
+  async #takeOutOfService(replica: UnusableReplica): Promise<void> {
+    const { partition } = replica;
+    await this.#stores[partition]?.close();
+    this.#stores[partition] = await this.#openStore(partition, new MemoryFileSystem());
+    this.damaged.set(partition, replica);
+  }
+
+  /** Separate from opening, which is repeated for each replica that fails to load. */
+  logDamage(): void {
+    for (const replica of this.damaged.values())
+      this.#environment.logger.error({ ...replica }, damagedReplicaText(this.#directory));
+  }
+
+  async #openStore(partition: number, files = this.#environment.files): Promise<CheckpointStore> {
+    const { clock, logger } = this.#environment;
     const directory = this.#path(partition);
     const { store } = await CheckpointStore.open({ files, clock, logger, directory, partition });
     return store;
@@ -165,17 +217,8 @@ export class DiskReplicas {
   }
 }
 
-/** Returns the path of a partition's checkpoints within a data directory. */
-export function partitionDirectory(directory: string, partition: number): string {
-  return `${directory}/partitions/${String(partition).padStart(4, "0")}`;
-}
-
-/** Returns the path of a retired replica's checkpoints, and of the catalog of its values. */
-export function retiredDirectory(directory: string, partition: number): string {
-  return `${partitionDirectory(directory, partition)}-retired`;
-}
-
-function stageRetired(wal: Wal, partition: number, replica: ReplicaId): void {
+/** Stages the removal of a replica that is not running. */
+export function stageRetired(wal: Wal, partition: number, replica: ReplicaId): void {
   const { hardState, removed } = wal.group(partition);
   const last = hardState ?? removed;
   wal.stageRemoved(partition, last?.term ?? 0, last?.votedFor ?? noReplicaId);
@@ -209,21 +252,4 @@ function foundIn(group: WalGroup, damaged: boolean): FoundReplica | undefined {
   const { replica, configuration } = decodeToken(reset.token);
   const members = configuration.voters.length + configuration.learners.length;
   return { replica, retired: members === 0 };
-}
-
-/** Durably removes all files in a directory and its subdirectories. */
-export async function removeFiles(files: FileSystem, directory: string): Promise<void> {
-  assert(directory.includes("/partitions/"), "only partition directories may be emptied");
-  if (!files.existsSync(directory)) return;
-  for (const name of files.listSync(directory)) {
-    const path = `${directory}/${name}`;
-    try {
-      await files.unlink(path);
-    } catch (error) {
-      const code = systemErrorCode(error);
-      if (code !== "EISDIR" && code !== "EPERM") throw error;
-      await removeFiles(files, path);
-    }
-  }
-  await files.syncDirectory(directory);
 }

@@ -292,7 +292,7 @@ function readUnconfirmed(files: FileSystem, directory: string): StoredIdentity |
   return undefined;
 }
 
-function readIdentity(files: FileSystem, path: string): StoredIdentity {
+export function readIdentity(files: FileSystem, path: string): StoredIdentity {
   const file = files.openSync(path, "read");
   const bytes = Buffer.alloc(file.sizeSync());
   file.readSync(bytes, 0);

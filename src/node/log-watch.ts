@@ -12,6 +12,8 @@ import type { Wal } from "../wal/wal.ts";
 /** The parts of the node that the watch uses. */
 interface WatchedNode {
   readonly wal: Pick<Wal, "pinning" | "activeSegment" | "liveSegments" | "diskBytes">;
+  readonly damaged: ReadonlyMap<number, unknown>;
+  readonly retiredFiles: ReadonlySet<number>;
   readonly checkpoints: { readonly durable: boolean };
   readonly peers: { readonly retention: Pick<LogRetention, "awaitedMember"> };
 }
@@ -45,11 +47,19 @@ export class LogWatch {
     this.#oldestSegment = oldestSegment;
     this.#pinnedMs = stays ? this.#pinnedMs + 1_000 : 0;
     const before = this.pin;
-    const group = this.#pinnedMs >= limits.logPinnedMaxMs ? wal.pinning()?.group : undefined;
+    const group =
+      this.#pinnedMs >= limits.logPinnedMaxMs
+        ? (this.#unusable ?? wal.pinning()?.group)
+        : undefined;
     this.pin = group === undefined ? undefined : this.#describe(group);
     if (this.pin?.group === before?.group) return;
     if (this.pin === undefined) this.#logger.info({}, "the log is being freed again");
     else this.#logger.warn({ group: this.pin.group }, this.pin.warning);
+  }
+
+  /** A partition whose damaged or retired replica pins all segments. */
+  get #unusable(): number | undefined {
+    return [...this.#node.damaged.keys(), ...this.#node.retiredFiles][0];
   }
 
   #describe(id: number): LogPin {
@@ -63,6 +73,8 @@ export class LogWatch {
 
   #cause(group: number): string {
     const { peers, checkpoints } = this.#node;
+    if (group === this.#unusable)
+      return 'its damaged replica is kept until it is replaced; "truba status" shows what that waits for';
     const member = peers.retention.awaitedMember(group);
     if (member !== undefined)
       return `${member.name} needs them to catch up; check its disk and network if this persists`;

@@ -102,7 +102,7 @@ export interface OpenedDirectory {
   /** The replicas that may be opened, by partition. */
   readonly plans: readonly (ReplicaPlan | undefined)[];
   /**
-   * Whether other nodes can replace a damaged replica, so that startup may retire it and continue.
+   * Whether other nodes can replace a damaged replica, so that the node may start without it.
    */
   readonly mayRetire: boolean;
   /** `undefined` unless the log is in a database. */
@@ -159,14 +159,6 @@ export async function openDirectory(
   }
 }
 
-/** Adds the remedy to a DATADAMAGED that prevents a start, unless it has one of its own. */
-export function withDamageRemedy(error: unknown): unknown {
-  if (!(error instanceof TrubaError) || error.code !== "DATADAMAGED") return error;
-  if (/; (run "truba|restore it)/.test(error.message)) return error;
-  const text = `${error.message}; see "A replica is damaged" in docs/operations/runbook.md`;
-  return new TrubaError(error.code, text, { cause: error.cause });
-}
-
 /** Node.js reports ENOENT for `mkdir` on a read-only file system. */
 function isUnwritable(error: Error): boolean {
   const code = systemErrorCode(error) ?? "";
@@ -215,10 +207,12 @@ async function openWritable(
       { length: identity.partitions },
       (_, partition) => planOf(partition, stored),
     );
-    if (mayRetire || stored.membership !== undefined) {
+    if (stored.membership !== undefined) {
+      disk.mustBeKnown(wal, stored.membership.roster);
       const damaged = new Map([...wal.damaged, ...damage]);
       plans = await disk.reconcileWithPlans({
         wal,
+        catalog,
         plans,
         damage: damaged,
         flush: flusher(wal, environment, events),

@@ -40,20 +40,15 @@ import type { DiskSpace, Wal } from "../wal/wal.ts";
 import { Backups } from "./backup/online-backup.ts";
 import { CheckpointRounds } from "./checkpoint-rounds.ts";
 import { type Condition, NodeCondition } from "./condition.ts";
+import { withDamageRemedy } from "./damage-remedy.ts";
 import { Replicas, ReplicaDamage } from "./replicas.ts";
 import type { Identity } from "./identity.ts";
 import { LogWatch } from "./log-watch.ts";
 import { MemoryLimit } from "./memory-limit.ts";
 import { MessageSender } from "./message-sender.ts";
 import { openDocuments } from "./node-documents.ts";
-import {
-  type NodeOptions,
-  type OpenedDirectory,
-  openDirectory,
-  ownBuild,
-  withDamageRemedy,
-} from "./node-start.ts";
-import { type ReplicaPlan, type RetiredReplica, memberReplica } from "./replication.ts";
+import { type NodeOptions, type OpenedDirectory, openDirectory, ownBuild } from "./node-start.ts";
+import { type ReplicaPlan, type UnusableReplica, memberReplica } from "./replication.ts";
 import { Requests } from "./requests.ts";
 import type { RoutedNode } from "./routing/route-parts.ts";
 import type { PartitionRoute } from "./routing/route.ts";
@@ -80,7 +75,11 @@ export class Node {
   readonly load: PipelineLoad = { bytes: 0, operations: 0, committed: 0 };
   readonly runCounters = new RunCounters();
   /** Replicas that this node has permanently lost. New replicas with new ids must replace them. */
-  readonly retired: readonly RetiredReplica[];
+  readonly retired: readonly UnusableReplica[];
+  /** The replicas that are out of service until the cluster can do without them, by partition. */
+  readonly damaged: ReadonlyMap<number, UnusableReplica>;
+  /** The partitions of which this node keeps the files of a retired replica. */
+  readonly retiredFiles: ReadonlySet<number>;
   /** The nodes that share the log, as reported to clients. */
   readonly cluster: ClusterView;
   /** The links to the other nodes. The server that owns the client port starts them. */
@@ -124,6 +123,8 @@ export class Node {
     this.inbox = store?.store.inbox;
     this.backups = new Backups({ ...environment, clock }, this, directory.path);
     this.retired = disk.retired;
+    this.damaged = disk.damaged;
+    this.retiredFiles = disk.retiredFiles.partitions;
     this.startedMs = environment.clock.wallMs();
     this.run = randomSafeInteger(random);
     this.#condition = new NodeCondition(() => this.#conditionChanged());
@@ -221,7 +222,7 @@ export class Node {
   /**
    * Opens and recovers the data directory. A standalone node is serving when this resolves, and
    * modifies nothing if it refuses to start. Throws TrubaError DATALOCKED, DATADAMAGED, DATAVERSION
-   * or BADCONFIG. In a cluster, a damaged replica is retired instead: see {@link retired}.
+   * or BADCONFIG. A member that others can replace starts without its {@link damaged} replicas.
    */
   static async open(environment: Environment, options: NodeOptions): Promise<Node> {
     const damage = new Map<number, string>();
@@ -231,11 +232,15 @@ export class Node {
       } catch (error) {
         if (!(error instanceof ReplicaDamage)) {
           options.log?.store.close();
-          throw options.log === undefined ? withDamageRemedy(error) : error;
+          throw options.log === undefined
+            ? withDamageRemedy(error, environment.files, options.dataDirectory)
+            : error;
         }
         // Retry without the damaged replica.
-        assert(!damage.has(error.partition), "a replica must be retired at most once");
-        damage.set(error.partition, error.message);
+        for (const partition of error.partitions) {
+          assert(!damage.has(partition), "a damaged replica must not be loaded again");
+          damage.set(partition, error.message);
+        }
       }
     }
   }
@@ -399,6 +404,9 @@ export class Node {
 
   /** Makes everything durable and releases the directory. Pending operations get a response. */
   async stop(): Promise<void> {
+    const { clock } = this.#environment;
+    const endMs = clock.monotonicMs() + limits.damageStopMaxMs;
+    while (this.#isReplacingDamage && clock.monotonicMs() < endMs) await delay(clock, 10);
     this.peers.stop();
     this.routing.stop();
     this.#turns.end();
@@ -427,6 +435,11 @@ export class Node {
     } finally {
       this.#directory.lock.release();
     }
+  }
+
+  /** Whether a checkpoint is about to replace a damaged file, which would prevent the next start. */
+  get #isReplacingDamage(): boolean {
+    return !this.#ended && (this.values.files.isLeavingDamage || this.#rounds.hasDamagedCheckpoint);
   }
 
   /** Statistics of the checkpoint rounds. */
@@ -480,11 +493,16 @@ export class Node {
   }
 
   /**
-   * Permanently deletes a replica's log and state. Throws TrubaError BADCHANGE if there is none.
+   * Permanently ends a running or damaged replica. With `keep`, it becomes one of the
+   * {@link retiredFiles}. Throws TrubaError BADCHANGE if there is none.
    */
-  removeReplica(partition: number): Promise<void> {
+  removeReplica(partition: number, files: "delete" | "keep" = "delete"): Promise<void> {
     if (this.peers.directory.forwards) this.routes[partition]?.useHost();
-    return this.#awaitReplicaChange(this.#replicas.remove(partition));
+    return this.#awaitReplicaChange(this.#replicas.remove(partition, files));
+  }
+
+  deleteRetiredFiles(partition: number): Promise<void> {
+    return this.#awaitReplicaChange(this.#replicas.deleteRetiredFiles(partition));
   }
 
   /** Stops the node after a fatal error. Writes in flight have an unknown outcome. */
@@ -645,6 +663,7 @@ export class Node {
     const started = clock.monotonicMs();
     await this.#replicas.load();
     for (const partition of this.partitions) await this.#replay(partition);
+    this.#directory.disk.logDamage();
     this.values.files.start();
     this.#logs.start();
     if (!this.#replicated) await this.#lead();

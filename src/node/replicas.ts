@@ -23,19 +23,25 @@ import type { ReceivedCheckpoint } from "../state/checkpoint-transfer.ts";
 import type { KeyOrder } from "../state/key-order.ts";
 import type { ValueStore } from "../values/value-store.ts";
 import type { Wal } from "../wal/wal.ts";
-import { type DiskReplicas, isDamage, stageNewReplica, stageMark } from "./disk-replicas.ts";
+import {
+  type DiskReplicas,
+  isDamage,
+  stageNewReplica,
+  stageMark,
+  stageRetired,
+} from "./disk-replicas.ts";
 import { releasedOutcomesMaxBytes } from "../machines/once/released-outcomes.ts";
 import type { ReplicaPlan } from "./replication.ts";
 
-/** A partition's replica cannot be used because its data on disk is damaged. */
+/** The replicas of these partitions cannot be used, because their data on disk is damaged. */
 export class ReplicaDamage extends Error {
   override readonly name = "ReplicaDamage";
-  readonly partition: number;
+  readonly partitions: readonly number[];
   readonly damage: TrubaError;
 
-  constructor(partition: number, damage: TrubaError) {
+  constructor(partitions: readonly number[], damage: TrubaError) {
     super(damage.message, { cause: damage });
-    this.partition = partition;
+    this.partitions = partitions;
     this.damage = damage;
   }
 }
@@ -92,6 +98,7 @@ export class Replicas {
 
   /** Loads the states of all replicas from their checkpoints. Throws {@link ReplicaDamage}. */
   async load(): Promise<void> {
+    this.#pinSharedFiles();
     await Promise.all(this.partitions.map((partition) => this.#load(partition)));
     for (const partition of this.partitions) this.#checkLogMeetsCheckpoint(partition);
   }
@@ -146,11 +153,23 @@ export class Replicas {
     await this.#change(id, () => this.#add(id, plan, checkpoint));
   }
 
-  /** Permanently removes the partition's replica. Throws TrubaError BADCHANGE if there is none. */
-  async remove(id: number): Promise<void> {
-    if (this.#changing.has(id) || this.groups[id] === undefined)
+  /** See `Node.removeReplica`. */
+  async remove(id: number, files: "delete" | "keep"): Promise<void> {
+    if (
+      this.#changing.has(id) ||
+      (this.groups[id] ?? this.#parts.disk.damaged.get(id)) === undefined
+    )
       throw new TrubaError("BADCHANGE", `this node has no replica of partition ${id} to remove`);
-    await this.#change(id, () => this.#remove(id));
+    await this.#change(id, () => this.#remove(id, files));
+  }
+
+  /** Does nothing while the partition's replica is changing. Rejects with a system error. */
+  async deleteRetiredFiles(id: number): Promise<void> {
+    const { disk, shared } = this.#parts;
+    if (this.#changing.has(id)) return;
+    await this.#change(id, () => disk.retiredFiles.delete(id));
+    shared.logger.info({ partition: id }, "deleted the files of a retired replica");
+    this.#pinSharedFiles();
   }
 
   /**
@@ -231,23 +250,38 @@ export class Replicas {
     this.#put(partition);
   }
 
-  async #remove(id: number): Promise<void> {
-    const { plans, logs, wal, disk } = this.#parts;
+  async #remove(id: number, files: "delete" | "keep"): Promise<void> {
+    const { plans, logs, wal, disk, shared } = this.#parts;
     const before = must(this.partitions[id]);
-    const { replica } = must(this.groups[id]);
+    const damaged = disk.damaged.get(id);
+    const { replica } = must(damaged ?? this.groups[id]);
+    const values = this.#parts.values.files;
+    // After a crash, the files of an earlier replica would be taken for this one's.
+    if (disk.retiredFiles.partitions.has(id)) await disk.retiredFiles.delete(id);
+    if (files === "keep") disk.retiredFiles.partitions.add(id);
+    this.#pinSharedFiles();
     const { reset } = wal.group(id);
     plans[id] = undefined;
     this.groups[id] = undefined;
     this.#logs[id] = undefined;
     this.#retire(before, "the replica was removed from this node");
-    logs.remove(id);
-    stageMark(wal, id, replica);
+    if (damaged === undefined) {
+      logs.remove(id);
+      stageMark(wal, id, replica);
+    } else stageRetired(wal, id, replica);
     await this.#durable(() => wal.group(id).reset !== reset);
     await before.checkpointer.settled();
-    this.#parts.values.files.drop(id);
-    await disk.drop(id);
+    await disk.drop(id, files === "keep" ? values.catalog : undefined);
+    values.drop(id);
+    if (disk.damaged.delete(id)) shared.logger.warn({ ...damaged }, "retired a replica");
+    this.#pinSharedFiles();
     // Recreate the placeholder, so that it uses the new, empty checkpoint store.
     this.#put(this.#make(id));
+  }
+
+  #pinSharedFiles(): void {
+    const { disk, values } = this.#parts;
+    values.files.keepAll(disk.damaged.size > 0 || disk.retiredFiles.partitions.size > 0);
   }
 
   /** Retires the partition and replaces it with an empty placeholder. */
@@ -302,10 +336,12 @@ export class Replicas {
       values: log instanceof AbsentLog ? undefined : this.#parts.values.newState(id),
       kinds,
       waiters,
+      isDamaged: disk.damaged.has(id),
     };
   }
 
   async #load(partition: Partition): Promise<void> {
+    if (this.#parts.disk.damaged.has(partition.id)) return;
     if (partition.isAbsent) return this.#parts.values.files.drop(partition.id);
     try {
       await partition.load();
@@ -319,17 +355,19 @@ export class Replicas {
     const { first, last } = log.status();
     if (first > position + 1) {
       const text = `the log of partition ${id} begins at entry ${first}, but its checkpoint ends at ${position}: the entries in between are lost`;
-      throw new ReplicaDamage(id, new TrubaError("DATADAMAGED", text));
+      throw new ReplicaDamage([id], new TrubaError("DATADAMAGED", text));
     }
     if (last < position) {
       const text = `the log of partition ${id} ends at entry ${last}, but its checkpoint ends at ${position}: the entries in between are lost`;
-      throw new ReplicaDamage(id, new TrubaError("DATADAMAGED", text));
+      // The end of the shared log is lost, so the others may have lost votes and entries too.
+      const sharing = this.partitions.flatMap((each) => (this.groups[each.id] ? each.id : []));
+      throw new ReplicaDamage([...new Set([id, ...sharing])], new TrubaError("DATADAMAGED", text));
     }
   }
 }
 
 function damageOf({ id }: Partition, error: unknown): unknown {
-  return isDamage(error) ? new ReplicaDamage(id, error) : error;
+  return isDamage(error) ? new ReplicaDamage([id], error) : error;
 }
 
 /** Whether `token` has an older membership configuration than `than`. */

@@ -1,4 +1,4 @@
-/** Describes the replicas that a node should have, and those that it has retired. */
+/** Describes the replicas that a node should have, and those that it cannot use. */
 import type { ReplicaIdentity } from "../log/raft-group.ts";
 import type { ReplicaId } from "../raft/vocabulary.ts";
 
@@ -10,8 +10,8 @@ export interface ReplicaPlan {
   readonly priority: number;
 }
 
-/** A replica that this node has permanently lost (P7). One with a new id must replace it. */
-export interface RetiredReplica {
+/** A replica that is damaged or retired, and must not take part in Raft (P7). */
+export interface UnusableReplica {
   readonly partition: number;
   readonly replica: ReplicaId;
   readonly reason: string;

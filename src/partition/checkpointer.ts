@@ -69,6 +69,11 @@ export class Checkpointer {
     return this.#position;
   }
 
+  /** Whether the checkpoint on disk is known to be damaged. */
+  get isDamaged(): boolean {
+    return this.#isDamaged;
+  }
+
   /** The disk space used by the partition's runs. */
   get runBytes(): number {
     return this.#parts.store.runBytes;

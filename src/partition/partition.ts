@@ -71,6 +71,8 @@ import { Waiters } from "./waiters.ts";
 import { type WriterProgress, Writers } from "./writers.ts";
 
 export interface PartitionParts {
+  /** Whether this is the placeholder of a damaged replica. */
+  readonly isDamaged?: boolean;
   readonly id: number;
   readonly log: SharedLog;
   readonly store: CheckpointStore;
@@ -825,7 +827,9 @@ export class Partition implements ProposalTarget {
   }
 
   #noReplica(): ErrorOutcome {
-    const text = `this node has no replica of partition ${this.id}`;
+    const text = this.#parts.isDamaged
+      ? `this node's replica of partition ${this.id} is damaged; use another node, and run "truba status"`
+      : `this node has no replica of partition ${this.id}`;
     return errorOutcome("NOTLEADER", text, limits.notLeaderRetryAfterMs);
   }
 

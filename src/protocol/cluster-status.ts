@@ -12,6 +12,7 @@ export const replicaProblems = [
   "disk-stalled",
   "disconnected",
   "behind",
+  "damaged",
 ] as const;
 
 export type ReplicaProblem = (typeof replicaProblems)[number];

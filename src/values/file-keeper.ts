@@ -66,6 +66,7 @@ export class FileKeeper {
   #working: Promise<void> | undefined;
   #isWoken = false;
   #isRunning = false;
+  #keepsAll = false;
 
   constructor(parts: KeeperParts) {
     this.#parts = parts;
@@ -73,9 +74,24 @@ export class FileKeeper {
 
   /** Call it once all partitions are loaded. Until then every file appears to be dead. */
   start(): void {
-    const { files, directory, catalog, wal, map } = this.#parts;
+    const { files, directory, catalog } = this.#parts;
     for (const name of catalog.leftovers) files.unlinkSync(pathOf(directory, name));
     this.#isRunning = true;
+    this.keepAll(this.#keepsAll);
+  }
+
+  get keepsAll(): boolean {
+    return this.#keepsAll;
+  }
+
+  /**
+   * Suspends or resumes reclaiming. The references of a damaged or retired replica are not counted,
+   * so any segment or value file may hold the last copy of its data.
+   */
+  keepAll(keepsAll: boolean): void {
+    const { wal, map } = this.#parts;
+    this.#keepsAll = keepsAll;
+    if (keepsAll || !this.#isRunning) return wal.releaseTo(undefined);
     wal.releaseTo(({ id, length }) => {
       this.#arrived.push(map.release(id, length));
       this.#passOn();
@@ -110,6 +126,7 @@ export class FileKeeper {
 
   /** Whether a checkpoint would let space be reclaimed. Deletions hardly make the log grow. */
   get needsCheckpoint(): boolean {
+    if (this.#keepsAll) return false;
     const shrunk = this.#parts.map.released.filter(
       (file) => file.total("liveBytes") < file.total("durableBytes"),
     );
@@ -132,6 +149,7 @@ export class FileKeeper {
       // The steps that free space come first, and do not depend on those that need space.
       await this.#attempt("writing the catalog", () => this.#unlistDead());
       await this.#attempt("deleting a value file", () => this.#deleteUnlisted());
+      if (this.#keepsAll) continue;
       await this.#attempt("keeping a segment", () => this.#keepArrived());
       await this.#attempt("copying values", () => this.#continuePass());
     }
@@ -153,7 +171,7 @@ export class FileKeeper {
 
   async #unlistDead(): Promise<void> {
     const dead = this.#parts.map.released.filter((file) => !file.hasLogName && isDead(file));
-    if (dead.length === 0) return this.#parts.writer.flush();
+    if (dead.length === 0 || this.#keepsAll) return this.#parts.writer.flush();
     await this.#parts.writer.replace(dead);
     this.delete(dead);
   }
@@ -162,7 +180,8 @@ export class FileKeeper {
     const { wal, reader, writer, directory } = this.#parts;
     for (const file of this.#unlisted) {
       if (writer.isStale) return;
-      if (file.pins > 0) continue;
+      // Failed transfers must not pile up their packs meanwhile.
+      if (file.pins > 0 || (this.#keepsAll && file.segment > 0)) continue;
       await this.#unlink(file.indexName);
       if (this.#isReusable(file))
         wal.recycle({ path: pathOf(directory, file.name), length: file.bytes });

@@ -2,6 +2,7 @@
 import { assert } from "../base/assert.ts";
 import { damaged } from "../state/run-format.ts";
 import { CatalogWriter } from "./catalog-writer.ts";
+import type { Catalog } from "./catalog.ts";
 import { FileKeeper, type KeeperParts } from "./file-keeper.ts";
 import { FileMap } from "./file-map.ts";
 import { FileReader, type OtherReplicas } from "./file-reader.ts";
@@ -124,6 +125,24 @@ export class ValueFiles implements ValueStorage {
     if (this.#map.maybeDropFrom(partition, 0)) this.#keeper.rewriteCatalog();
   }
 
+  /** The files that rows may refer to, other than the segments of the log. */
+  get catalog(): Catalog {
+    const files = this.#map.released.filter(({ isListed }) => isListed);
+    return { files, nextPack: files.reduce((most, { pack }) => Math.max(most, pack), 0) + 1 };
+  }
+
+  /** See `FileKeeper.keepAll`. */
+  keepAll(keepsAll: boolean): void {
+    this.#keeper.keepAll(keepsAll);
+  }
+
+  /** Whether a damaged segment is on its way out of the log. */
+  get isLeavingDamage(): boolean {
+    const isKnown = this.#parts.wal.hasDamagedFile;
+    const isInLog = isKnown || this.#map.all.some((file) => file.hasFailed && file.hasLogName);
+    return isInLog && !this.#keeper.keepsAll;
+  }
+
   /** Reads values for another replica. Those that are absent or damaged here are skipped. */
   async readIntact(
     references: readonly NodeReference[],
@@ -149,6 +168,8 @@ export class ValueFiles implements ValueStorage {
 
   /** Called every second. */
   tick(): void {
+    for (const file of this.#map.all)
+      if (file.hasFailed && this.#map.isInLog(file)) this.#parts.wal.noteDamage(file.segment);
     this.#keeper.tick();
     this.#scrub.tick();
     this.#checkpointIfUseful();

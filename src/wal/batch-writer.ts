@@ -59,6 +59,8 @@ const syncBounds = [
 ];
 
 export class BatchWriter {
+  /** The writer leaves this segment early, as soon as a spare is ready. */
+  damagedSegment = 0;
   readonly #options: BatchWriterOptions;
   readonly #salt: number;
   /** The buffer for link batches and restated metadata. */
@@ -98,6 +100,11 @@ export class BatchWriter {
   /** The id of the active segment. */
   get segment(): number {
     return this.#segment;
+  }
+
+  /** Whether the next write begins a new segment because of damage. */
+  get isLeaving(): boolean {
+    return this.#segment <= this.damagedSegment && this.#options.pool.spares > 0;
   }
 
   /** The offset of the next batch, if it fits into the active segment. */
@@ -168,7 +175,7 @@ export class BatchWriter {
     try {
       while (this.#mode.current === "sync" && written < batches.length) {
         const batch = must(batches[written]);
-        if (!this.#fits(batch)) {
+        if (this.isLeaving || !this.#fits(batch)) {
           if (this.#options.pool.spares === 0) break;
           this.#rotation = this.#rotate();
           if (!this.#continueRotationSync()) break;
@@ -206,7 +213,7 @@ export class BatchWriter {
     try {
       for (let i = written; i < batches.length; i++) {
         const batch = must(batches[i]);
-        if (this.#rotation === undefined && !this.#fits(batch)) {
+        if (this.#rotation === undefined && (this.isLeaving || !this.#fits(batch))) {
           await this.#options.pool.ready();
           this.#rotation = this.#rotate();
         }

@@ -16,13 +16,18 @@ export interface WalEntry {
 /** The read-ahead size when several entries are requested. */
 const readAheadBytes = 65_536;
 
-export class EntryReader {
-  readonly #segmentOf: (id: number) => Segment;
-  readonly #salt: number;
+interface ReaderParts {
+  readonly segmentOf: (id: number) => Segment;
+  readonly salt: number;
+  /** Called before a read of this segment throws. */
+  readonly onFailure: (segment: number) => void;
+}
 
-  constructor(segmentOf: (id: number) => Segment, salt: number) {
-    this.#segmentOf = segmentOf;
-    this.#salt = salt;
+export class EntryReader {
+  readonly #parts: ReaderParts;
+
+  constructor(parts: ReaderParts) {
+    this.#parts = parts;
   }
 
   /**
@@ -35,10 +40,16 @@ export class EntryReader {
     const piece = new ReadBuffer();
     let bytes = 0;
     for (let index = fromIndex; index <= group.lastIndex; index++) {
-      const segment = this.#segmentOf(group.entries.segmentOf(index));
+      const segment = this.#parts.segmentOf(group.entries.segmentOf(index));
       const offset = group.entries.offsetOf(index);
       const ahead = Math.min(maxBytes - bytes + recordHeaderBytes, readAheadBytes);
-      const entry = this.#entry(piece, segment, offset, ahead, group.id, index);
+      let entry: WalEntry;
+      try {
+        entry = this.#entry(piece, segment, offset, ahead, group.id, index);
+      } catch (error) {
+        this.#parts.onFailure(segment.id);
+        throw error;
+      }
       bytes += entry.body.length;
       if (entries.length > 0 && bytes > maxBytes) break;
       entries.push(entry);
@@ -55,7 +66,7 @@ export class EntryReader {
     group: number,
     index: number,
   ): WalEntry {
-    const place = { segment: segment.id, salt: this.#salt };
+    const place = { segment: segment.id, salt: this.#parts.salt };
     const head = piece.view(segment, offset, recordHeaderBytes, ahead);
     const header = decodeRecordHeader(head, 0, place, offset);
     if (

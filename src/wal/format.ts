@@ -74,6 +74,16 @@ export function isKind(kind: number): kind is WalRecordKind {
 /** Flag of a record that repeats earlier metadata at the start of a segment. */
 export const restatedFlag = 1;
 
+/**
+ * Stands for the metadata of a damaged group at the start of a segment. No entry has term 0, so the
+ * group lacks an entry if the log ever begins there.
+ */
+export const damageMark = { kind: kinds.last, index: 1, term: 0 } as const;
+
+export function isDamageMark({ kind, index, term }: RecordHeader): boolean {
+  return kind === damageMark.kind && index === damageMark.index && term === damageMark.term;
+}
+
 /** The size of a record in a segment, including header and padding. */
 export function recordBytes(bodyBytes: number): number {
   return recordHeaderBytes + roundUp(bodyBytes, 8);

@@ -6,7 +6,7 @@ import { assert, must } from "../base/assert.ts";
 import { TermRuns } from "../raft/term-runs.ts";
 import type { BatchBuffer, RecordOwner } from "./batch-buffer.ts";
 import { EntryIndex } from "./entry-index.ts";
-import { decodeVote, encodeVote, kinds, restatedFlag } from "./format.ts";
+import { damageMark, decodeVote, encodeVote, kinds, restatedFlag } from "./format.ts";
 import type { WalRecordKind } from "./format.ts";
 
 /**
@@ -214,6 +214,8 @@ export class GroupLog implements WalGroup, RecordOwner {
   restate(batch: BatchBuffer): void {
     const stage = (kind: WalRecordKind, index: number, term: number, body?: Uint8Array) =>
       batch.stage(kind, this, index, term, body, restatedFlag);
+    // The known metadata would contradict the lost records, if their file is put back.
+    if (this.damage !== undefined) return stage(damageMark.kind, damageMark.index, damageMark.term);
     const { removed, reset, trimmedTo, hardState } = this;
     if (removed) stage(kinds.removed, 0, removed.term, encodeVote(removed.votedFor));
     if (reset) stage(kinds.reset, reset.index, reset.term, reset.token);

@@ -7,9 +7,11 @@ import { TrubaError } from "../base/errors.ts";
 import type { FileSystem } from "../base/files/file-system.ts";
 import { segmentHeaderBytes } from "./format.ts";
 import { Replay } from "./replay.ts";
+import type { LogFiles } from "./salvaged-log.ts";
 import { scanWal } from "./scan.ts";
 import type { Finding, ScannedBatch } from "./scan.ts";
 import { listLog, pathOf, segmentFile, spareNumber } from "./segment.ts";
+import { firstAfterStale } from "./stale-segments.ts";
 
 export interface RecoveredSegment {
   readonly id: number;
@@ -38,6 +40,10 @@ export interface RecoveredLog {
   readonly newSegment: number | undefined;
   /** Descriptions of the damage that the scan skipped. */
   readonly damages: readonly string[];
+  /** The newest segment that the log should leave because of that damage, or 0. */
+  readonly damagedSegment: number;
+  /** Old segments that are no longer part of the log; see stale-segments.ts. */
+  readonly stale: readonly number[];
   /** A description of the finding that ended the log. */
   readonly ending: string;
 }
@@ -54,26 +60,45 @@ export function readLog(
   nodeId: number,
   onDamage: "refuse" | "retire" = "refuse",
 ): RecoveredLog {
+  const log = { files, directory, nodeId };
+  const all = readFrom(log, onDamage, 0);
+  const isLost = all.refusal?.code === "DATADAMAGED" || all.replay.lost !== undefined;
+  const first = isLost ? firstAfterStale(log) : undefined;
+  if (first !== undefined) return readFrom(log, onDamage, first);
+  if (all.refusal !== undefined) throw all.refusal;
+  return all;
+}
+
+function readFrom(
+  { files, directory, nodeId }: LogFiles,
+  onDamage: "refuse" | "retire",
+  firstSegment: number,
+): RecoveredLog & { readonly refusal: TrubaError | undefined } {
+  let damagedSegment = 0;
   const replay = new Replay(onDamage);
   const segments: RecoveredSegment[] = [];
   const unused: number[] = [];
   const damages: string[] = [];
   let lastBatch: ScannedBatch | undefined;
   let ending: Finding | undefined;
-  for (const event of scanWal(files, directory, { replay, nodeId, onDamage })) {
+  for (const event of scanWal(files, directory, { replay, nodeId, onDamage, firstSegment })) {
     if (event.type === "segment") {
       segments.push({ id: event.header.id, length: event.header.length, canBegin: false });
     } else if (event.type === "batch") {
       lastBatch = event;
       if (event.offset !== segmentHeaderBytes) continue;
-      const canBegin = event.records.every(({ damaged }) => damaged !== true);
+      const canBegin =
+        !replay.withoutMetadata.has(event.segment) &&
+        event.records.every(({ damaged }) => damaged !== true);
+      if (!canBegin) damagedSegment = event.segment;
       segments.push({ ...must(segments.pop()), canBegin });
     } else if (event.row.decision === "unused") {
       unused.push(event.segment);
     } else if (event.goesOn) {
       damages.push(event.text);
+      // Missing entries are noticed at the end of the log, wherever they were.
+      if (event.row.found !== "entriesMissing") damagedSegment = event.segment;
     } else {
-      refuseDamaged(event);
       ending = event;
     }
   }
@@ -87,15 +112,19 @@ export function readLog(
     unused,
     newSegment: ending?.newSegment,
     damages,
+    damagedSegment,
+    stale: listLog(files, directory).segments.filter((id) => id < firstSegment),
+    refusal: ending && refusalOf(ending),
     ending: ending?.text ?? `${directory} holds no segment`,
   };
 }
 
-function refuseDamaged(finding: Finding): void {
+function refusalOf(finding: Finding): TrubaError | undefined {
   if (finding.row.decision === "damaged")
-    throw new TrubaError("DATADAMAGED", `the write-ahead log is damaged: ${finding.text}`);
+    return new TrubaError("DATADAMAGED", `the write-ahead log is damaged: ${finding.text}`);
   if (finding.row.decision === "refuse")
-    throw new TrubaError("DATAVERSION", `the write-ahead log cannot be read: ${finding.text}`);
+    return new TrubaError("DATAVERSION", `the write-ahead log cannot be read: ${finding.text}`);
+  return undefined;
 }
 
 /**

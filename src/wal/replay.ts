@@ -7,7 +7,7 @@
  */
 import { must } from "../base/assert.ts";
 import type { ScannedRecord } from "./batch-reader.ts";
-import { kindName, kinds } from "./format.ts";
+import { isDamageMark, kindName, kinds } from "./format.ts";
 import { GroupLog } from "./group.ts";
 import type { Found } from "./recovery-table.ts";
 
@@ -34,6 +34,8 @@ export class Replay {
   records = 0;
   /** If set, the reason why even a group without any known record may have lost records. */
   lost: string | undefined;
+  /** The segments that began while a group was damaged that is intact again. */
+  readonly withoutMetadata = new Set<number>();
   readonly #retires: boolean;
 
   /** `onDamage` says whether a problem ends the replay or only marks its group as damaged. */
@@ -109,6 +111,7 @@ export class Replay {
     const body = must(record.body);
     if (record.restated) {
       if (establish) group.establish(kind, index, term, body);
+      else if (isDamageMark(record)) this.withoutMetadata.add(segment);
       else if (!group.agrees(kind, index, term, body))
         return problem("contradiction", `${describe(record)}, contradicts earlier records`);
       return undefined;

@@ -4,7 +4,7 @@
  */
 import { must } from "../base/assert.ts";
 import type { FileHandle, FileSystem } from "../base/files/file-system.ts";
-import { recoverBatch, survey, walkBatch } from "./batch-reader.ts";
+import { findHeaders, recoverBatch, survey, walkBatch } from "./batch-reader.ts";
 import type { ScannedRecord, SegmentSource, BatchReadResult } from "./batch-reader.ts";
 import { damageText, followsText, headerOf, searchLaterSegments, readHeader } from "./evidence.ts";
 import { decodeSegmentHeader, formatVersion, kinds, saltOf, segmentHeaderBytes } from "./format.ts";
@@ -28,6 +28,8 @@ export interface ScanOptions {
   readonly onDamage?: "refuse" | "retire";
   /** The node that the log must belong to. By default, the node named in the first segment. */
   readonly nodeId?: number;
+  /** Older segments are ignored. */
+  readonly firstSegment?: number | undefined;
 }
 
 /**
@@ -82,7 +84,9 @@ class Scan {
     this.#replay = options.replay ?? new Replay(options.onDamage);
     this.#entryBodies = options.entryBodies ?? false;
     this.#nodeId = options.nodeId;
-    this.#ids = listLog(files, directory).segments;
+    this.#ids = listLog(files, directory).segments.filter(
+      (id) => id >= (options.firstSegment ?? 0),
+    );
   }
 
   close(): void {
@@ -159,7 +163,9 @@ class Scan {
     this.#salt = saltOf(other.nodeId);
     if (oldest && id > 1) this.#continuous = false;
     const length = handle.sizeSync();
-    this.#segment = { id, length, oldest, short: length < other.length };
+    // A file that was overwritten as a whole must not pass for a segment that was never used.
+    const isBlank = findHeaders(this.#source(id, length), segmentHeaderBytes).next().done === true;
+    this.#segment = { id, length, oldest, short: isBlank || length < other.length };
     return { found, detail, retire: "read" };
   }
 
@@ -252,6 +258,11 @@ class Scan {
     }
     const rest = survey(source, at, expected);
     const ids = this.#ids.filter((other) => other > id);
+    if (walked.state === "broken" && !rest.beyond && rest.laterBatches === 0 && this.#wasPutBack) {
+      yield this.#nonFatal("nothing", id, at, "the segment was put back, and lacks only its link");
+      this.#continuous = false;
+      return { at: segmentHeaderBytes, segment: ids[0] };
+    }
     const following = searchLaterSegments(this.#files, this.#directory, ids, this.#salt, expected);
     const whole = walked.state === "whole";
     // A segment is recycled only after the next one's first batch is durable, so that is evidence.
@@ -274,6 +285,19 @@ class Scan {
     }
     yield* this.#end(found, at, rest.end, following.ids);
     return undefined;
+  }
+
+  /**
+   * At the end of a whole segment: whether the next one began while this one was missing or short.
+   * Its header then names a batch that was already read, so no batch lies between them.
+   */
+  get #wasPutBack(): boolean {
+    const { id, short } = this.#segment;
+    const next = this.#after(id);
+    if (!this.#retires || !this.#continuous || short || next === undefined) return false;
+    const header = headerOf(this.#files, this.#directory, next);
+    if (header?.id !== next) return false;
+    return next === id + 1 ? header.sequence < this.#sequence : header.sequence <= this.#sequence;
   }
 
   /** Handles an acknowledged batch that is damaged or missing. */

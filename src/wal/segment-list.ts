@@ -16,6 +16,10 @@ export class SegmentList {
     return this.#segments.length;
   }
 
+  get oldest(): number {
+    return must(this.#segments[0]).id;
+  }
+
   get bytes(): number {
     return this.#segments.reduce((sum, { length }) => sum + length, 0);
   }

@@ -19,7 +19,7 @@ import { encodeVote, kinds, saltOf, sealPadBytes, segmentHeaderBytes } from "./f
 import type { WalRecordKind } from "./format.ts";
 import { GroupLog, type StoredHardState, type WalGroup } from "./group.ts";
 import { type RecoveredLog, repairLog, readLog } from "./recovery.ts";
-import { type Segment, pathOf, segmentFile } from "./segment.ts";
+import { type Segment, pathOf, segmentFile, sizeOf } from "./segment.ts";
 import { SegmentList } from "./segment-list.ts";
 import { type ReleasedSegment, SegmentPool } from "./segment-pool.ts";
 import { StagedBatches } from "./staged-batches.ts";
@@ -49,7 +49,9 @@ export class Wal {
   /** Called when a write has completed or failed. */
   #onIdle: (() => void) | undefined;
   /** Receives the released segments. */
-  #keeper: ((segment: Segment) => void) | undefined;
+  #keeper: ((segment: Pick<Segment, "id" | "path" | "length">) => void) | undefined;
+  /** See `RecoveredLog.stale`. They are released first. */
+  readonly #stale: number[];
 
   private constructor(options: WalOptions, log: RecoveredLog) {
     this.#options = options;
@@ -59,6 +61,7 @@ export class Wal {
     this.#unsealed = log.lastBatch?.records.some(({ kind }) => kind !== kinds.pad) ?? false;
     this.#staged = new StagedBatches(options.segmentBytes);
     this.#lost = log.replay.lost;
+    this.#stale = [...log.stale];
     if (options.awaitsKeeper !== true) this.#keeper = (segment) => this.recycle(segment);
     for (const group of this.#groups.values()) group.stageFromDurable();
     const onFailure = (error: Error) => this.#fail(error);
@@ -76,7 +79,12 @@ export class Wal {
       },
       onFailure,
     });
-    this.#reader = new EntryReader((id) => this.#segments.byId(id), saltOf(options.nodeId));
+    this.#writer.damagedSegment = log.damagedSegment;
+    this.#reader = new EntryReader({
+      segmentOf: (id) => this.#segments.byId(id),
+      salt: saltOf(options.nodeId),
+      onFailure: (id) => this.noteDamage(id),
+    });
   }
 
   /**
@@ -91,6 +99,8 @@ export class Wal {
     assert(segmentBytes <= 1_073_741_824, "the segment size must be at most 1 GiB");
     const log = readLog(files, directory, nodeId, options.onDamage);
     for (const damage of log.damages) logger.error({ directory, damage }, "the log is damaged");
+    for (const file of log.stale.map(segmentFile))
+      logger.warn({ directory, file }, "ignoring an old segment that the log does not need");
     const wal = new Wal(options, log);
     try {
       if (log.segments.length === 0) await wal.#begin();
@@ -132,6 +142,29 @@ export class Wal {
     for (const { id, damage } of this.#groups.values())
       if (damage !== undefined) damaged.set(id, damage);
     return damaged;
+  }
+
+  /** The newest segment in use that is known to be damaged. It could prevent the next start. */
+  get damagedSegment(): number | undefined {
+    const { damagedSegment } = this.#writer;
+    return damagedSegment >= this.#segments.oldest ? damagedSegment : undefined;
+  }
+
+  /** Like {@link damagedSegment}, but true until the released file has lost its name as well. */
+  get hasDamagedFile(): boolean {
+    const { files, directory } = this.#options;
+    const { damagedSegment } = this.#writer;
+    return damagedSegment > 0 && files.existsSync(pathOf(directory, segmentFile(damagedSegment)));
+  }
+
+  /** Reports a failed read. If the segment is the active one, the next write or seal leaves it. */
+  noteDamage(segment: number): void {
+    if (segment <= this.#writer.damagedSegment) return;
+    const { logger, directory } = this.#options;
+    const text =
+      "a read of the log has failed; writing a checkpoint, so that the next start does not need that segment";
+    logger.warn({ directory, file: segmentFile(segment) }, text);
+    this.#writer.damagedSegment = segment;
   }
 
   /**
@@ -243,7 +276,7 @@ export class Wal {
     this.#mustRun();
     assert(!this.busy, "a flush is already in progress");
     assert(this.stagedRecords === 0, "a log with staged records cannot be sealed");
-    if (!this.#unsealed) {
+    if (!this.#unsealed && !this.#writer.isLeaving) {
       done();
       return;
     }
@@ -285,9 +318,10 @@ export class Wal {
 
   /**
    * Hands each segment that no group needs to `keeper`, during whose call {@link placesOf} still
-   * has its entries. The keeper must pass the segments to {@link recycle} in the same order.
+   * has its entries. The keeper must pass the segments to {@link recycle} in the same order. Without
+   * a keeper, the log keeps all segments.
    */
-  releaseTo(keeper: (segment: Pick<Segment, "id" | "length">) => void): void {
+  releaseTo(keeper: ((segment: Pick<Segment, "id" | "length">) => void) | undefined): void {
     this.#keeper = keeper;
     this.#release();
   }
@@ -446,6 +480,10 @@ export class Wal {
   /** Releases the oldest segments that no group needs. */
   #release(): void {
     if (this.#keeper === undefined) return;
+    for (const id of this.#stale.splice(0)) {
+      const path = pathOf(this.#options.directory, segmentFile(id));
+      this.#keeper({ id, path, length: sizeOf(this.#options.files, path) });
+    }
     let needed = this.#writer.segment;
     for (const group of this.#groups.values()) needed = Math.min(needed, group.oldestSegment);
     for (const segment of this.#segments.release(needed)) {

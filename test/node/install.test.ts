@@ -209,7 +209,11 @@ suite("P1, P7: power loss during a checkpoint install", () => {
         await behind.losePower(operations);
         const installed = await installedOn(story);
         await behind.startAgain();
-        assert.deepEqual(behind.node.retired, [], `after ${operations} operations`);
+        assert.deepEqual(
+          [...behind.node.damaged, ...behind.node.retired],
+          [],
+          `after ${operations} operations`,
+        );
         const found = summaryOf(behind.partition());
         seen.add(`installed ${installed}`);
         const position = Number(found.split(" ")[0]);

@@ -38,6 +38,10 @@ function retiredOn(host: Machine) {
   return host.node.retired.map(({ partition, replica }) => [partition, replica]);
 }
 
+function damagedOn(host: Machine) {
+  return [...host.node.damaged.values()].map(({ partition, replica }) => [partition, replica]);
+}
+
 function replicaOn(host: Machine, id: number): number | undefined {
   return host.node.groups[id]?.replica;
 }
@@ -111,16 +115,14 @@ suite("P7: a damaged replica is retired", () => {
     test(`retires and replaces only the damaged replica when ${name}`, async () => {
       await using cluster = await clusterAtWork();
       const host = await damageFollower(cluster, damage);
-      const { retired } = host.node;
       assert.deepEqual(
-        retiredOn(host),
+        damagedOn(host),
         partitions.map((partition) => [partition, oldId]),
       );
-      for (const { reason } of retired) assert.ok(reason.length > 20, reason);
+      for (const { reason } of host.node.damaged.values()) assert.ok(reason.length > 20, reason);
       for (const id of partitions) {
         assert.equal(host.node.groups[id], undefined);
         assert.equal(host.partition(id).admit()?.code, "NOTLEADER");
-        assert.deepEqual(pathsOf(host, new RegExp(`000${id}/(manifest|.*run)$`)), []);
       }
       for (let id = 0; id < 2; id++) await cluster.ask(set(40), id);
       for (let id = 0; id < 2; id++) {
@@ -135,22 +137,22 @@ suite("P7: a damaged replica is retired", () => {
         await expectEqual(cluster, id, cluster.all);
       }
       await host.restart("stop");
-      assert.deepEqual(host.node.retired, []);
+      assert.deepEqual([...damagedOn(host), ...retiredOn(host)], []);
       for (let id = 0; id < 2; id++) await expectEqual(cluster, id, cluster.all);
     });
   }
 
-  test("a retired replica stays retired across restarts until the roster assigns a new one", async () => {
+  test("a damaged replica stays out of service across restarts until the roster assigns a new one", async () => {
     await using cluster = await clusterAtWork();
     const host = await damageFollower(cluster, flipInLog);
     for (let i = 0; i < 3; i++) {
       await host.restart("stop");
-      assert.deepEqual(retiredOn(host), [[0, oldId]]);
+      assert.deepEqual(damagedOn(host), [[0, oldId]]);
       assert.equal(host.node.groups[0], undefined);
     }
     await expectReplaced(cluster, host, 0);
     await host.restart("stop");
-    assert.deepEqual(host.node.retired, []);
+    assert.deepEqual([...damagedOn(host), ...retiredOn(host)], []);
     assert.equal(host.node.groups[0]?.replica, newId);
   });
 
@@ -174,10 +176,7 @@ suite("P7: a damaged replica is retired", () => {
     }
     assert.ok(flipped > 0, "the log holds the replica's id");
     await host.startAgain();
-    assert.ok(
-      host.node.retired.some(({ partition, replica }) => partition === 0 && replica === newId),
-      JSON.stringify(host.node.retired),
-    );
+    assert.equal(host.node.damaged.get(0)?.replica, newId);
     assert.equal(host.node.groups[0], undefined);
   });
 
@@ -189,12 +188,12 @@ suite("P7: a damaged replica is retired", () => {
     await host.startAgain();
     for (let i = 0; i < 2; i++) {
       await host.restart("stop");
-      assert.deepEqual(host.node.retired, []);
+      assert.deepEqual([...damagedOn(host), ...retiredOn(host)], []);
       assert.equal(host.node.groups[0]?.replica, newId);
     }
   });
 
-  test("the next start completes a retirement that a power loss interrupted at any point", async () => {
+  test("the next start finds the damage again after a power loss at any point of a start", async () => {
     const stride = byRound({ short: 5, long: 1 });
     let points = 0;
     for (let operations = 0; ; operations += stride) {
@@ -214,7 +213,7 @@ suite("P7: a damaged replica is retired", () => {
         await host.losePower(operations);
         await host.startAgain();
       }
-      assert.deepEqual(retiredOn(host), [[0, oldId]], `after ${operations} operations`);
+      assert.deepEqual(damagedOn(host), [[0, oldId]], `after ${operations} operations`);
       await expectReplaced(cluster, host, 0);
       await expectEqual(cluster, 1, cluster.all);
       await expectEqual(cluster, 0, cluster.all);
@@ -294,7 +293,7 @@ suite("a replica that is added with a peer's checkpoint", () => {
       if (came) assert.ok(host.partition(1).position >= position);
       else await host.losePower(operations);
       await host.restart("kill");
-      assert.deepEqual(host.node.retired, []);
+      assert.deepEqual([...damagedOn(host), ...retiredOn(host)], []);
       await expectReplaced(cluster, host, 1);
       await cluster.ask(set(60), 1);
       await expectEqual(cluster, 1, cluster.all);
@@ -331,7 +330,7 @@ suite("P7: a removed replica never returns under its old id", () => {
       await expectReplaced(cluster, host, 1);
       await host.restart("stop");
       assert.equal(replicaOn(host, 1), newId);
-      assert.deepEqual(host.node.retired, []);
+      assert.deepEqual([...damagedOn(host), ...retiredOn(host)], []);
     });
   }
 });

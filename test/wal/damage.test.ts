@@ -21,10 +21,12 @@ function outcome(disk: WalDisk): string {
       const path = pathOfSegment(id);
       return { id, path, length, canBegin: true, reader: disk.files.openSync(path, "read") };
     });
-    const reader = new EntryReader(
-      (id) => open.find((segment) => segment.id === id) ?? assert.fail(`no segment ${id}`),
-      saltOf(nodeId),
-    );
+    const reader = new EntryReader({
+      segmentOf: (id) =>
+        open.find((segment) => segment.id === id) ?? assert.fail(`no segment ${id}`),
+      salt: saltOf(nodeId),
+      onFailure() {},
+    });
     const groups = [...replay.groups.values()].map((group) => ({
       id: group.id,
       hardState: group.hardState,

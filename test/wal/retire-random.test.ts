@@ -107,7 +107,11 @@ function readAtRest(disk: WalDisk): { healthy: Map<number, string>; damaged: num
   const { replay } = readLog(disk.files, directory, nodeId, "retire");
   const reader = disk.files.openSync(pathOfSegment(1), "read");
   const segment = { id: 1, path: "", length: segmentBytes, canBegin: true, reader };
-  const entries = new EntryReader(() => segment, saltOf(nodeId));
+  const entries = new EntryReader({
+    segmentOf: () => segment,
+    salt: saltOf(nodeId),
+    onFailure() {},
+  });
   const healthy = new Map<number, string>();
   const damaged: number[] = [];
   for (const group of replay.groups.values()) {

@@ -3,7 +3,7 @@ import { errorText, TrubaError } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/files/file-system.ts";
 import { userOfFolder } from "../../base/files/folder-lock.ts";
 import { NodeFileSystem } from "../../base/files/node-file-system.ts";
-import { partitionDirectory } from "../../node/disk-replicas.ts";
+import { partitionDirectory } from "../../node/partition-directory.ts";
 import { readOrMakeIdentity, restoringName, type StoredIdentity } from "../../node/identity.ts";
 import { CommandFailure } from "../command-failure.ts";
 import { pathArgument } from "../path-argument.ts";

@@ -9,7 +9,7 @@ import { type Restored, restoreBackup } from "../../node/backup/restore.ts";
 import { refusedPushesName } from "../../node/backup/restored-inbox.ts";
 import { damageWarnings } from "../../node/backup/backup-reader.ts";
 import { unpackBackup } from "../../node/backup/unpacking.ts";
-import { partitionDirectory } from "../../node/disk-replicas.ts";
+import { partitionDirectory } from "../../node/partition-directory.ts";
 import {
   finishRestore,
   interruptedRestore,

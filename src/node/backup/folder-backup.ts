@@ -30,7 +30,7 @@ import { type OtherReplicas, noOtherReplicas } from "../../values/file-reader.ts
 import { ValueFiles } from "../../values/value-files.ts";
 import { ValueStore } from "../../values/value-store.ts";
 import type { Wal } from "../../wal/wal.ts";
-import { partitionDirectory } from "../disk-replicas.ts";
+import { partitionDirectory } from "../partition-directory.ts";
 import type { StoredIdentity } from "../identity.ts";
 import { mustHoldLog } from "../node-start.ts";
 import { ReplicationFactor } from "../replication-factor.ts";
