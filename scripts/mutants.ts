@@ -53,6 +53,7 @@ const modes: Readonly<Record<string, readonly string[]>> = {
   level: ["--lifecycle"],
   restore: ["--lifecycle", "--documents"],
   cluster: ["--network", "streams"],
+  damage: ["--damage"],
   document: ["--documents"],
   handler: ["--handlers"],
   members: ["--members"],

@@ -12,6 +12,7 @@
  *     npm run simulate -- --members --seeds 50      bootstraps, wipes, removals and recoveries
  *     npm run simulate -- --placement --seeds 50    spread clusters grow, lose nodes and shrink
  *     npm run simulate -- --transfers --seeds 50    values are sent, repaired and backed up
+ *     npm run simulate -- --damage --seeds 50       several members lose and damage files at once
  *     npm run simulate -- --network streams         every run has this network, or `datagrams`
  *     npm run simulate -- --store --seeds 50        nodes on one database, instead of Raft
  *
@@ -24,6 +25,7 @@ import { SystemClock } from "../src/base/time/system-clock.ts";
 import { runSeed } from "./cluster/run.ts";
 import type { SeedReport } from "./cluster/run.ts";
 import type { Topic, TraceLine } from "./cluster/trace.ts";
+import { type DamageReport, runDamageSeed } from "./damage/damage-run.ts";
 import { type MemberReport, runMemberSeed } from "./members/member-run.ts";
 import { type PlacementReport, runPlacementSeed } from "./placement/placement-run.ts";
 import { type StoreReport, runStoreSeed } from "./store/store-run.ts";
@@ -55,19 +57,37 @@ const { values } = parseArgs({
     members: { type: "boolean", default: false },
     placement: { type: "boolean", default: false },
     transfers: { type: "boolean", default: false },
+    damage: { type: "boolean", default: false },
     store: { type: "boolean", default: false },
     documents: { type: "boolean", default: false },
   },
 });
 const first = Number(values.seed ?? 1);
 const count = values.seeds === undefined ? Infinity : Number(values.seeds);
-const { documents, handlers, attempts, lifecycle, members, placement, transfers, store } = values;
+const { documents, handlers, attempts, lifecycle, members, placement, transfers, damage, store } =
+  values;
 const network = (["streams", "datagrams"] as const).find((one) => one === values.network);
 if (network !== values.network)
   throw new Error(`--network is streams or datagrams, not ${values.network}`);
 const runOnOwnLog = placement ? runPlacementSeed : members ? runMemberSeed : runSeed;
-const run = store ? runStoreSeed : transfers ? runTransferSeed : runOnOwnLog;
-const modes = { documents, handlers, attempts, lifecycle, members, placement, transfers, store };
+const run = store
+  ? runStoreSeed
+  : transfers
+    ? runTransferSeed
+    : damage
+      ? runDamageSeed
+      : runOnOwnLog;
+const modes = {
+  documents,
+  handlers,
+  attempts,
+  lifecycle,
+  members,
+  placement,
+  transfers,
+  damage,
+  store,
+};
 const wanted = [
   ...Object.entries(modes).flatMap(([name, isOn]) => (isOn ? ` --${name}` : [])),
   network === undefined ? "" : ` --network ${network}`,
@@ -113,11 +133,16 @@ const numbers = [
   "leasesOfDeadGateways",
   "interruptions",
   "repairs",
+  "damagedFiles",
+  "damagedReplicas",
+  "readErrors",
+  "filesPutBack",
   "undecided",
 ] as const satisfies readonly (keyof (SeedReport &
   StoreReport &
   MemberReport &
   PlacementReport &
+  DamageReport &
   TransferReport))[];
 const totals = new Map<string, number>();
 const clock = new SystemClock();

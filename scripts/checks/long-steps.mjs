@@ -155,6 +155,7 @@ export const simulations = {
   store: { flags: "--store", share: 2, fullSeeds: 1_000 },
   lifecycle: { flags: "--lifecycle", share: 2, fullSeeds: 300 },
   transfers: { flags: "--transfers", share: 1, fullSeeds: 1_000 },
+  damage: { flags: "--damage", share: 1, fullSeeds: 1_000 },
   "simulate-attempts": { flags: "--attempts", share: 1, fullSeeds: 300 },
   "simulate-handlers": { flags: "--handlers", share: 1, fullSeeds: 300 },
   power: { flags: "", share: 1, fullSeeds: 3_000, isOfOneNode: true },

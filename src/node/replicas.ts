@@ -99,6 +99,7 @@ export class Replicas {
   /** Loads the states of all replicas from their checkpoints. Throws {@link ReplicaDamage}. */
   async load(): Promise<void> {
     this.#pinSharedFiles();
+    this.#checkEndOfLog();
     await Promise.all(this.partitions.map((partition) => this.#load(partition)));
     for (const partition of this.partitions) this.#checkLogMeetsCheckpoint(partition);
   }
@@ -350,18 +351,28 @@ export class Replicas {
     }
   }
 
-  /** Checks that the log continues from the checkpoint without a gap and does not end before it. */
+  /**
+   * A checkpoint beyond the log proves that the end of the shared log is lost, unless it came from
+   * a peer. Every replica may then have lost votes and entries.
+   */
+  #checkEndOfLog(): void {
+    const { disk, wal } = this.#parts;
+    const ids = this.groups.flatMap((group, id) => (group === undefined ? [] : id));
+    for (const id of ids) {
+      const { position, installed } = disk.store(id).state ?? {};
+      const { lastIndex } = wal.group(id);
+      if (typeof position !== "number" || position <= lastIndex || installed === 1) continue;
+      const text = `the log of partition ${id} ends at entry ${lastIndex}, but its checkpoint ends at ${position}: the entries in between are lost`;
+      throw new ReplicaDamage(ids, new TrubaError("DATADAMAGED", text));
+    }
+  }
+
+  /** Checks that the log continues from the checkpoint without a gap. */
   #checkLogMeetsCheckpoint({ id, log, position }: Partition): void {
-    const { first, last } = log.status();
+    const { first } = log.status();
     if (first > position + 1) {
       const text = `the log of partition ${id} begins at entry ${first}, but its checkpoint ends at ${position}: the entries in between are lost`;
       throw new ReplicaDamage([id], new TrubaError("DATADAMAGED", text));
-    }
-    if (last < position) {
-      const text = `the log of partition ${id} ends at entry ${last}, but its checkpoint ends at ${position}: the entries in between are lost`;
-      // The end of the shared log is lost, so the others may have lost votes and entries too.
-      const sharing = this.partitions.flatMap((each) => (this.groups[each.id] ? each.id : []));
-      throw new ReplicaDamage([...new Set([id, ...sharing])], new TrubaError("DATADAMAGED", text));
     }
   }
 }
