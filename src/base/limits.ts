@@ -540,6 +540,8 @@ export const limits = {
   valueCachedQueueBytes: 8_388_608,
   /** Memory for the indexes of value files. */
   valueIndexCacheBytes: 16_777_216,
+  /** The pause before a damaged segment is searched again, or a rebuilt index is written again. */
+  valueIndexRetryMs: 60_000,
   /** Reads of values that run at once. The thread pool has four threads. */
   valueReadsMaxCount: 2,
   /** Maximum size of one such read, unless a single value is larger. */

@@ -197,7 +197,9 @@ async function openWritable(
     if (!isNew) mustHoldLog(files, path);
     await disk.openStores(stored.partitions, mayRetire || store !== undefined);
     if (store !== undefined) await disk.dropDamaged(damage);
-    const catalog = openCatalog(files, `${path}/wal`, mayRetire ? "retire" : "refuse");
+    const hasPeers = mayRetire || (stored.membership?.roster.members.length ?? 0) > 1;
+    const catalog = openCatalog(files, `${path}/wal`, hasPeers ? "retire" : "refuse");
+    if (catalog.repair !== undefined) environment.logger.warn({}, catalog.repair);
     if (catalog.damage !== undefined)
       environment.logger.error({ damage: catalog.damage }, "value files are lost");
     const segmentBytes = segmentBytesOf(files, options);

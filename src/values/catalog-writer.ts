@@ -1,7 +1,9 @@
 /** Replaces the catalog, one change at a time. Every method rejects with system errors. */
-import { commitFile, prepareFile } from "../state/replaced-file.ts";
+import { errorText, systemErrorCode } from "../base/errors.ts";
+import { commitFile, prepareFile, writeSyncedFile } from "../state/replaced-file.ts";
 import { pathOf } from "../wal/segment.ts";
-import { type OpenedCatalog, catalogName, encodeCatalog } from "./catalog.ts";
+import { lastSegmentOf } from "./catalog-choice.ts";
+import { type OpenedCatalog, catalogCopyName, catalogName, encodeCatalog } from "./catalog.ts";
 import { type FileMap, withChange } from "./file-map.ts";
 import type { ValueDisk } from "./file-reader.ts";
 import { ValueFile } from "./value-file.ts";
@@ -14,17 +16,21 @@ interface CatalogWriterParts extends ValueDisk {
 export class CatalogWriter {
   readonly #parts: CatalogWriterParts;
   #nextPack: number;
+  #generation: number;
+  #lastSegment: number;
   #exists: boolean;
   /** The number of changes in memory that the catalog on disk may lack. */
   #changes: number;
   #last: Promise<unknown> = Promise.resolve();
 
   constructor(parts: CatalogWriterParts) {
-    const { nextPack, exists, damage } = parts.catalog;
+    const { nextPack, exists, generation = 0, isStale = false } = parts.catalog;
     this.#parts = parts;
     this.#nextPack = nextPack;
     this.#exists = exists;
-    this.#changes = damage === undefined ? 0 : 1;
+    this.#changes = isStale ? 1 : 0;
+    this.#generation = generation;
+    this.#lastSegment = lastSegmentOf(parts.catalog);
   }
 
   /** While this is set, the catalog on disk may list a file that the map lacks. */
@@ -88,8 +94,14 @@ export class CatalogWriter {
     const { files, directory, map } = this.#parts;
     const path = pathOf(directory, catalogName);
     const changes = this.#changes;
-    const catalog = { nextPack: this.#nextPack, files: [...listed, ...map.incoming] };
-    await prepareFile(files, path, encodeCatalog(catalog));
+    this.#lastSegment = lastSegmentOf({ files: listed, lastSegment: this.#lastSegment });
+    const bytes = encodeCatalog({
+      generation: ++this.#generation,
+      lastSegment: this.#lastSegment,
+      nextPack: this.#nextPack,
+      files: [...listed, ...map.incoming],
+    });
+    await prepareFile(files, path, bytes);
     try {
       await commitFile(files, path);
     } catch (error) {
@@ -97,7 +109,22 @@ export class CatalogWriter {
       this.markStale();
       throw error;
     }
+    await this.#writeCopy(bytes);
     this.#changes -= changes;
     this.#exists = true;
+  }
+
+  /** A failure must not keep a full disk from deleting files. The next write tries again. */
+  async #writeCopy(bytes: Buffer): Promise<void> {
+    const { files, directory, logger } = this.#parts;
+    const path = pathOf(directory, catalogCopyName);
+    try {
+      if (files.existsSync(path)) await files.unlink(path);
+      await writeSyncedFile(files, path, bytes);
+      await files.syncDirectory(directory);
+    } catch (error) {
+      if (systemErrorCode(error) === undefined) throw error;
+      logger.warn({ error: errorText(error) }, "writing the copy of the value catalog failed");
+    }
   }
 }

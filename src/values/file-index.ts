@@ -12,7 +12,7 @@
  * Extents are sorted by their first three fields.
  *
  * A reference has its value's checksum, so a wrong extent cannot produce a wrong value. A damaged
- * index is therefore still used, and loses only the values of its damaged extents.
+ * index that cannot be rebuilt is therefore still used, and loses only its damaged extents.
  */
 import { viewOf } from "../base/bytes.ts";
 import { checksum } from "../base/checksum.ts";
@@ -22,7 +22,9 @@ const magicAndVersion = Buffer.from("TRUBAIDX\x01\0\0\0", "latin1");
 const headerBytes = 16;
 const extentBytes = 16;
 
-export interface Extent extends Pick<NodeReference, "partition" | "position" | "offset"> {
+type Place = Pick<NodeReference, "partition" | "position" | "offset">;
+
+export interface Extent extends Place {
   readonly fileOffset: number;
 }
 
@@ -30,9 +32,12 @@ export class FileIndex {
   /** The contents of the index file. */
   readonly bytes: Buffer;
   readonly isDamaged: boolean;
+  /** The code of the system error that kept a rebuild from finding all extents. */
+  readonly readError: string | undefined;
   readonly #view: DataView;
 
-  private constructor(bytes: Buffer, isDamaged: boolean) {
+  private constructor(bytes: Buffer, isDamaged: boolean, readError?: string) {
+    this.readError = readError;
     this.bytes = bytes;
     this.isDamaged = isDamaged;
     this.#view = viewOf(bytes);
@@ -47,13 +52,11 @@ export class FileIndex {
   static decode(bytes: Buffer): FileIndex {
     if (bytes.subarray(0, headerBytes).equals(headerOf(bytes))) return new FileIndex(bytes, false);
     // Sorted again, since one misplaced extent would mislead the searches for all others.
-    const view = viewOf(bytes);
-    const extents = Array.from({ length: countOf(bytes) }, (_, index) => extentAt(view, index));
-    return new FileIndex(encode(extents), true);
+    return new FileIndex(encode(extentsOf(bytes)), true);
   }
 
   /** The offset of a value in the file, unless the index lacks its entry. */
-  find(reference: NodeReference): number | undefined {
+  find(reference: Place): number | undefined {
     const count = this.#countUpTo(reference);
     const found = count > 0 ? extentAt(this.#view, count - 1) : undefined;
     if (found?.partition !== reference.partition || found.position !== reference.position)
@@ -61,8 +64,39 @@ export class FileIndex {
     return found.fileOffset + reference.offset - found.offset;
   }
 
+  /** Whether it has one extent for each entry in these ranges, as a segment's index must. */
+  covers(ranges: ReadonlyMap<number, Record<"first" | "last", number>>): boolean {
+    return [...ranges].every(([partition, { first, last }]) => {
+      const upTo = (position: number): number =>
+        this.#countUpTo({ partition, position, offset: 0 });
+      return upTo(last) - upTo(first - 1) === last - first + 1;
+    });
+  }
+
+  /** The ascending positions of its extents, by partition. */
+  positions(): Map<number, number[]> {
+    const found = new Map<number, number[]>();
+    for (const { partition, position } of extentsOf(this.bytes)) {
+      // An unreadable page appears as zeros.
+      if (position === 0) continue;
+      if (!found.has(partition)) found.set(partition, []);
+      found.get(partition)?.push(position);
+    }
+    return found;
+  }
+
+  asDamaged(readError: string | undefined): FileIndex {
+    return new FileIndex(this.bytes, true, readError);
+  }
+
+  /** Takes the entries that it lacks from a doubtful index of the same segment. */
+  supplementedBy(other: FileIndex): FileIndex {
+    const added = extentsOf(other.bytes).filter((extent) => this.find(extent) === undefined);
+    return new FileIndex(encode([...extentsOf(this.bytes), ...added]), true, this.readError);
+  }
+
   /** The number of extents that begin at or before the value. */
-  #countUpTo(reference: NodeReference): number {
+  #countUpTo(reference: Place): number {
     let from = 0;
     for (let to = countOf(this.bytes); from < to;) {
       const middle = (from + to) >>> 1;
@@ -96,6 +130,11 @@ function countOf({ length }: Buffer): number {
   return Math.max(0, Math.floor((length - headerBytes) / extentBytes));
 }
 
+function extentsOf(bytes: Buffer): Extent[] {
+  const view = viewOf(bytes);
+  return Array.from({ length: countOf(bytes) }, (_, index) => extentAt(view, index));
+}
+
 function extentAt(view: DataView, index: number): Extent {
   const at = headerBytes + index * extentBytes;
   return {
@@ -106,6 +145,6 @@ function extentAt(view: DataView, index: number): Extent {
   };
 }
 
-function compare(a: Extent, b: Extent | NodeReference): number {
+function compare(a: Place, b: Place): number {
   return a.partition - b.partition || a.position - b.position || a.offset - b.offset;
 }

@@ -144,6 +144,7 @@ export class FileMap {
 
   /** If the checkpoint ends a transfer, its packs replace the partition's newest values. */
   maybeInstall(partition: number, { position, installed }: LoadedCheckpoint): boolean {
+    this.#settleEstimates(partition, { position, installed });
     const transfer = this.incomingOf(partition).at(-1)?.transfer ?? Infinity;
     if (installed === 0 || transfer > position) return false;
     const packs = this.takeIncoming(partition);
@@ -167,6 +168,19 @@ export class FileMap {
     }
     if (hadFiles) this.replace([], []);
     return hadFiles;
+  }
+
+  /**
+   * A rebuilt catalog may include overwritten entries, and the packs of an unfinished transfer.
+   * Neither may hide the entries of the log, unless an installed checkpoint has replaced those.
+   */
+  #settleEstimates(partition: number, { position, installed }: LoadedCheckpoint): void {
+    const shares = this.#shares[partition] ?? [];
+    if (!shares.some(({ isEstimate }) => isEstimate)) return;
+    for (const share of shares) share.isEstimate = false;
+    const { oldest, last } = this.#placesOf(partition);
+    const firstInLog = installed === 0 && oldest <= last ? oldest : Infinity;
+    this.maybeDropFrom(partition, Math.min(position + 1, firstInLog));
   }
 
   /** The log's own table has no entry that Raft has overwritten, so the index has none either. */

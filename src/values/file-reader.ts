@@ -16,6 +16,7 @@ import { type Clock, delay } from "../base/time/clock.ts";
 import { pathOf } from "../wal/segment.ts";
 import { FileIndex } from "./file-index.ts";
 import type { FileMap } from "./file-map.ts";
+import { RebuiltIndexes } from "./rebuilt-indexes.ts";
 import { type NodeReference, referenceKey } from "./reference.ts";
 import { inBatches } from "./value-block.ts";
 import type { ValueFile } from "./value-file.ts";
@@ -70,6 +71,7 @@ const pageBytes = 4_096;
 const descriptorRetryMs = 50;
 
 export class FileReader {
+  readonly rebuilt: RebuiltIndexes;
   readonly #disk: ValueDisk;
   readonly #map: FileMap;
   readonly #others: OtherReplicas;
@@ -84,6 +86,7 @@ export class FileReader {
     this.#others = others;
     this.#disk = disk;
     this.#map = map;
+    this.rebuilt = new RebuiltIndexes(disk);
   }
 
   /** Visits each reference once. The caller keeps the file pinned. */
@@ -177,7 +180,8 @@ export class FileReader {
     // One bad sector fails a whole read, so each failed value gets a read of its own.
     for (const { reference, at } of await this.#readOnce(reading, span)) {
       const own = { start: at, end: at + reference.length, values: [{ reference, at }] };
-      failures.push(...(await this.#readOnce(reading, own)));
+      for (const failure of await this.#readOnce(reading, own))
+        if (!(await this.#maybeReadElsewhere(reading, failure))) failures.push(failure);
     }
     if (failures.length > 0) await this.#repair(reading, failures);
     return span.end - span.start;
@@ -234,11 +238,30 @@ export class FileReader {
     }
   }
 
-  async #loadIndex({ indexName }: ValueFile): Promise<FileIndex> {
+  /** The index of another node's segment may have the right entries, but at other offsets. */
+  async #maybeReadElsewhere(
+    reading: Reading,
+    failure: Failure & { readonly at: number },
+  ): Promise<boolean> {
+    const { file } = reading;
+    const { reference, bytes } = failure;
+    if (!file.isListed || file.pack !== 0 || bytes.length === 0) return false;
+    const index = await this.rebuilt.scan(file);
+    const at = index.find(reference);
+    if (at === undefined || at === failure.at) return false;
+    const span = { start: at, end: at + reference.length, values: [{ reference, at }] };
+    if ((await this.#readOnce(reading, span)).length > 0) return false;
+    if (this.rebuilt.maybeAdopt(file, index)) this.forget(file);
+    return true;
+  }
+
+  async #loadIndex(file: ValueFile): Promise<FileIndex> {
+    const { indexName } = file;
     const load = () => this.#inTurn(0, () => this.#withFile([indexName], readAvailable));
     let bytes = await load();
     if (typeof bytes === "string") bytes = await load();
-    return FileIndex.decode(typeof bytes === "string" ? noBytes : bytes);
+    const stored = FileIndex.decode(typeof bytes === "string" ? noBytes : bytes);
+    return this.rebuilt.orRebuilt(file, stored);
   }
 
   /** Waits until fewer reads are running than allowed, and lends `use` a buffer. */

@@ -38,10 +38,12 @@ export async function checkValues(options: ValueCheckOptions): Promise<ValueRepo
   const reader = new FileReader(options, map, noOtherReplicas);
   const totals = { files: catalog.files.length, count: 0, bytes: 0 };
   const notes = catalog.leftovers.map((name) => `${pathOf(directory, name)}: unreferenced file`);
+  if (catalog.repair !== undefined) notes.push(catalog.repair);
   const faults = new Map<string, string>();
   for (const partition of partitions)
     await eachReference(rows, partition, (reference) => {
       const share = map.shareOf(partition, reference.position);
+      if (share?.file.refusal !== undefined) throw share.file.refusal;
       totals.count++;
       totals.bytes += reference.length;
       if (share !== undefined) share.durableBytes += reference.length;
@@ -67,6 +69,10 @@ export async function checkValues(options: ValueCheckOptions): Promise<ValueRepo
         );
       for await (const _ of reader.scan(file, found.take(file), visit))
         onProgress?.(checkedBytes, totals.bytes);
+      if (reader.rebuilt.isUnstored(file))
+        notes.push(
+          `${pathOf(directory, file.indexName)}: the index is missing or damaged; the node will rebuild it`,
+        );
     }
   }
 

@@ -11,6 +11,8 @@ export class FileShare {
   /** The positions of its entries. They are unset while only the log knows the segment. */
   first = Infinity;
   last = 0;
+  /** Set in a rebuilt catalog, until the range has been compared with the log and checkpoint. */
+  isEstimate = false;
   liveBytes = 0;
   /** The live bytes at the freeze of the last checkpoint that has begun. */
   frozenBytes = 0;
@@ -33,6 +35,10 @@ export class ValueFile {
   hasLogName = false;
   /** Whether the durable catalog lists the file. */
   isListed = false;
+  /** Whether the start found it missing, with a wrong size, or as a pack without an index. */
+  isIncomplete = false;
+  /** If it is missing and that is not tolerated: the error for a row that refers to it. */
+  refusal: Error | undefined;
   /** Set from the release of a segment until its index file is durable. */
   unwrittenIndex: FileIndex | undefined;
   /**
@@ -58,6 +64,17 @@ export class ValueFile {
     this.checkedAtMs = checkedAtMs;
   }
 
+  /** The kept segment or pack with this name. It is due for a scrub. */
+  static named(name: string): ValueFile | undefined {
+    const [, digits, pack = 0] = /^([0-9a-f]{16})(?:\.val|-([1-9]\d*)\.pack)$/.exec(name) ?? [];
+    if (digits === undefined) return undefined;
+    return new ValueFile({
+      segment: Number.parseInt(digits, 16),
+      pack: Number(pack),
+      checkedAtMs: 0,
+    });
+  }
+
   get logName(): string {
     return segmentFile(this.segment);
   }
@@ -68,6 +85,12 @@ export class ValueFile {
 
   get indexName(): string {
     return this.name.replace(/\w+$/, "idx");
+  }
+
+  /** The part of it that a directory lacks, and that cannot be rebuilt. */
+  missingName(names: ReadonlySet<string>): string | undefined {
+    if (this.pack !== 0) return [this.name, this.indexName].find((name) => !names.has(name));
+    return names.has(this.name) || names.has(this.logName) ? undefined : this.name;
   }
 
   shareOf(partition: number): FileShare {
@@ -102,5 +125,5 @@ export class ValueFile {
 }
 
 export function isValueFileName(name: string): boolean {
-  return /^[0-9a-f]{16}(-\d+)?\.(val|pack|idx)$/.test(name);
+  return /^[0-9a-f]{16}(-\d+)?\.(val|pack|idx|idx\.new)$/.test(name);
 }

@@ -56,6 +56,9 @@ export class ValueFiles implements ValueStorage {
     // A crash may have interrupted the removal of an earlier replica.
     if (checkpoint.position === 0 && this.#map.sharesOf(partition).length > 0) this.drop(partition);
     if (this.#map.maybeInstall(partition, checkpoint)) this.#keeper.rewriteCatalog();
+    // A transfer must not resume after a gap: its sender may delete its own replica afterwards.
+    if (this.#map.incomingOf(partition).some(({ isIncomplete }) => isIncomplete))
+      this.incoming.discard(partition);
   }
 
   close(partition: number): void {
@@ -158,11 +161,12 @@ export class ValueFiles implements ValueStorage {
   /** Call it once all partitions are loaded. */
   start(): void {
     this.#keeper.start();
+    this.#reader.rebuilt.start(this.#parts.catalog.unindexed ?? []);
   }
 
   /** Ends the background work at once, and resolves when no file is in use. */
   async stop(): Promise<void> {
-    const parts = [this.#keeper, this.#scrub, this.incoming];
+    const parts = [this.#keeper, this.#scrub, this.incoming, this.#reader.rebuilt];
     await Promise.all([...parts.map((part) => part.stop()), this.#reads.settled()]);
   }
 
@@ -172,6 +176,7 @@ export class ValueFiles implements ValueStorage {
       if (file.hasFailed && this.#map.isInLog(file)) this.#parts.wal.noteDamage(file.segment);
     this.#keeper.tick();
     this.#scrub.tick();
+    this.#reader.rebuilt.tick();
     this.#checkpointIfUseful();
   }
 
@@ -198,6 +203,7 @@ export class ValueFiles implements ValueStorage {
 
   #shareOf(partition: number, position: number): FileShare {
     const share = this.#map.shareOf(partition, position);
+    if (share?.file.refusal !== undefined) throw share.file.refusal;
     if (share !== undefined) return share;
     throw damaged(
       this.#parts.directory,

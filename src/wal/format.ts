@@ -199,6 +199,16 @@ export function decodeRecordHeader(
   return decodeIdentity(bytes, at + identityStart);
 }
 
+/** Derives the salt from the first record header in the leading bytes of a segment. */
+export function findSalt(bytes: Buffer, segment: number): number | undefined {
+  for (let at = segmentHeaderBytes; at + recordHeaderBytes <= bytes.length; at += 8) {
+    if (bytes.readUInt32LE(at) !== recordMagicNumber) continue;
+    const salt = (checksum(bytes.subarray(at, at + 52)) ^ bytes.readUInt32LE(at + 52)) >>> 0;
+    if (decodeRecordHeader(bytes, at, { segment, salt }, at) !== undefined) return salt;
+  }
+  return undefined;
+}
+
 /** Decodes a commit record's copy of bytes 4..55 of a record header. */
 export function decodeIdentity(bytes: Buffer, at: number): RecordHeader {
   const start = at - identityStart;

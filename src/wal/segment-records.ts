@@ -17,7 +17,10 @@ export interface FoundRecord extends RecordHeader {
  * Yields, by offset, each record whose header is intact or is repeated by an intact commit record.
  * Bodies are not checked. Throws only file system errors.
  */
-export function* recordsOf(handle: FileHandle, place: Place): Generator<FoundRecord, void> {
+export function* recordsOf(
+  handle: Pick<FileHandle, "readSync" | "sizeSync">,
+  place: Place,
+): Generator<FoundRecord, void> {
   const length = handle.sizeSync();
   const source: SegmentSource = { ...place, length, window: new FileWindow(handle, length) };
   let batch: FoundRecord[] = [];

@@ -65,14 +65,14 @@ const windowBytes = 1_048_576;
 
 /** Reads a file mostly sequentially, through a buffer that grows to the largest requested range. */
 export class FileWindow {
-  readonly #handle: FileHandle;
+  readonly #handle: Pick<FileHandle, "readSync">;
   /** The offset beyond which nothing is read. */
   readonly #limit: number;
   #memory = Buffer.alloc(0);
   #start = 0;
   #filled = 0;
 
-  constructor(handle: FileHandle, limitBytes: number) {
+  constructor(handle: Pick<FileHandle, "readSync">, limitBytes: number) {
     this.#handle = handle;
     this.#limit = limitBytes;
   }

@@ -52,6 +52,13 @@ function flip(host: MemberHost, number: number): string {
   return path;
 }
 
+function lose(host: MemberHost, pattern: RegExp): void {
+  const paths = host.files.paths().filter((path) => pattern.test(path));
+  assert.notDeepEqual(paths, []);
+  host.hasDamage = true;
+  for (const path of paths) host.files.loseFile(path);
+}
+
 /** Wipes a node, and cuts its power when it has received half of the values. */
 async function halfReceived() {
   const scene = await filled();
@@ -186,19 +193,53 @@ suite("P7: a damaged value in a cluster", () => {
     assert.deepEqual(await get(c, 6), valueOf(6, valueBytes));
   });
 
-  for (const pattern of [/2\.val$/, /catalog$/])
-    test(`a start without ${pattern.source} rebuilds the replica from the others`, async () => {
-      const { cluster, c } = await filled();
-      c.end("kill");
-      c.hasDamage = true;
-      c.files.unlinkSync(must(c.files.paths().find((path) => pattern.test(path))));
+  test("members that lack different files keep their replicas, and repair each other", async () => {
+    const { world, cluster, a, b, c } = await filled();
+    for (const [host, pattern] of [
+      [a, /2\.val$/],
+      [b, /5\.val$/],
+      [c, /catalog|2\.idx$/],
+    ] as const) {
+      host.end("kill");
+      lose(host, pattern);
+    }
+    for (const host of [a, b, c]) host.start();
+    await cluster.until("all are ready", () => a.isReady && b.isReady && c.isReady);
+    await world.pass(3_000);
+    assert.ok(statusOf(a).repaired > 0 && statusOf(b).repaired > 0);
+    for (const host of [a, b, c]) {
+      assert.deepEqual(host.node?.retired, []);
+      for (const number of upTo(count / 2))
+        assert.notDeepEqual(placesOfValue(host.files, valueOf(number, valueBytes)), []);
+    }
+  });
+
+  for (const pattern of [/0{16}-2\.pack$/, /0{16}-2\.idx$/, /catalog/])
+    test(`a transfer that has lost ${pattern.source} begins again`, async () => {
+      const { cluster, c } = await halfReceived();
+      lose(c, pattern);
       c.start();
-      await cluster.until(
-        "it has all values",
-        () => c.node?.values.status.liveBytes === count * valueBytes,
-      );
       await cluster.settle();
-      assert.match(must(c.node?.retired[0]).reason, /which no file holds/);
+      assert.ok(statusOf(c).receivedBytes > 0.8 * count * valueBytes);
+      assert.deepEqual([statusOf(c).damaged, statusOf(c).repaired], [0, 0]);
+    });
+
+  for (const isInstalled of [false, true])
+    test(`a lagging replica rebuilds its catalog ${isInstalled ? "after" : "during"} a transfer`, async () => {
+      const { cluster, c, set } = await filled();
+      await cluster.result(must(c.node).checkpoint());
+      c.end("kill");
+      await set(upTo(count));
+      c.start();
+      await withLimits({ valueBlockBytes: valueBytes }, () =>
+        cluster.until("some packs have arrived", () => received(c).length > 5),
+      );
+      if (isInstalled) await cluster.settle();
+      c.end("kill");
+      lose(c, /catalog/);
+      c.start();
+      await cluster.settle();
+      assert.deepEqual([c.node?.retired, statusOf(c).damaged, statusOf(c).repaired], [[], 0, 0]);
     });
 
   test("is taken from another survivor by a recovery, which warns if there is none", async () => {

@@ -129,10 +129,13 @@ suite("P7: a damaged value", () => {
     assert.deepEqual(await world.damagedOf(all), []);
   });
 
-  test("is the only loss of a flipped bit in an index", async () => {
+  test("is the only loss of a flipped bit in a pack's index", async () => {
     const world = await filled();
-    world.files.flipBit(must(world.paths(/\.idx$/)[1]), 16 * 14 + 5, 6);
-    assert.equal((await world.damagedOf(all)).length, 1);
+    await world.delete(others);
+    world.node.values.files.setDiskShort(true);
+    await world.rest();
+    world.files.flipBit(must(world.paths(/\.idx$/)[0]), 16 * 3 + 5, 6);
+    assert.equal((await world.damagedOf(fifths)).length, 1);
   });
 
   test("in a truncated or deleted file does not harm the log when that file is freed", async () => {
@@ -189,27 +192,6 @@ suite("P7: a node refuses to start, and deletes nothing,", () => {
       "a value file is missing",
       (world) => world.files.loseFile(world.placeOf(5).path),
       /1\.val: the file is listed/,
-    ],
-    [
-      "an index is missing",
-      (world) => world.files.loseFile(must(world.paths(/\.idx$/)[0])),
-      /1\.idx: the file is listed/,
-    ],
-    ["the catalog is missing", ({ files }) => files.loseFile(catalog), /the catalog is missing/],
-    [
-      "the catalog is damaged",
-      ({ files }) => files.flipBit(catalog, 30, 1),
-      /catalog checksum mismatch/,
-    ],
-    [
-      "the catalog is too old",
-      (world) => replace(world, { format: 1, nextPack: 1, files: [] }),
-      /which no file holds/,
-    ],
-    [
-      "the catalog is malformed",
-      (world) => replace(world, { format: 1, nextPack: 1, files: [null] }),
-      /list of files is invalid/,
     ],
     ["the catalog has a later format", (world) => replace(world, { format: 2 }), /has format 2/],
   ];

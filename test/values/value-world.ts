@@ -29,6 +29,7 @@ export class ValueWorld {
   /** Those reads, except of indexes. */
   readonly reads: Operation[] = [];
   readonly errors: string[] = [];
+  readonly warnings: string[] = [];
   #options: Partial<HostOptions> = {
     partitions: 1,
     walSegmentBytes: segmentBytes,
@@ -60,6 +61,7 @@ export class ValueWorld {
     const { clock, files } = this;
     const logger = {
       ...silentLogger,
+      warn: (_: object, text: string) => void this.warnings.push(text),
       error: (_: object, text: string) => void this.errors.push(text),
     };
     this.#options = { ...this.#options, ...changes };
