@@ -5,6 +5,9 @@ import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
 import { decodeCatalog, encodeCatalog, openCatalog } from "../../src/values/catalog.ts";
 import { FileIndex } from "../../src/values/file-index.ts";
+import { SegmentExtents } from "../../src/values/segment-extents.ts";
+import { ValueFile } from "../../src/values/value-file.ts";
+import { WalRun, directory, newDisk } from "../wal/wal-disk.ts";
 import { ValueWorld, upTo } from "./value-world.ts";
 
 const all = upTo(120);
@@ -99,6 +102,30 @@ suite("P7: the index of a kept segment", () => {
     await world.start();
     await world.rest();
     assert.deepEqual(read(world, index), before);
+  });
+
+  test("omits overwritten entries, and those before a reset or of a removed replica", async () => {
+    await using run = new WalRun(newDisk());
+    const wal = await run.open();
+    for (const group of [0, 1, 2])
+      for (const position of [1, 2, 3]) wal.stageEntry(group, position, 1, Buffer.from("old"));
+    await run.commit();
+    wal.stageEntry(0, 2, 2, Buffer.from("new"));
+    wal.stageReset(1, 8, 2, Buffer.from("token"));
+    wal.stageEntry(1, 9, 2, Buffer.from("new"));
+    wal.stageRemoved(2, 2, 0);
+    await run.commit();
+    const { files } = run.disk;
+    const file = new ValueFile({ segment: 1, pack: 0, checkedAtMs: 0 });
+    file.hasLogName = true;
+    const extents = new SegmentExtents();
+    Array.from(extents.scan({ files, directory }, file));
+    const bytes = Buffer.from(files.contents(`${directory}/${file.logName}`));
+    const found = extents.all.map(
+      ({ partition, position, fileOffset }) =>
+        `${partition} ${position} ${bytes.toString("latin1", fileOffset, fileOffset + 3)}`,
+    );
+    assert.deepEqual(found, ["0 1 old", "0 2 new", "1 9 new"]);
   });
 
   test("is not stored while a part of the segment is unreadable", async () => {
