@@ -17,9 +17,10 @@ const context = { owner: detached };
 
 const isSettled = ({ isReady, node }: MemberHost): boolean =>
   isReady &&
-  must(node).replicas.every(({ id, serves }) => {
+  must(node).replicas.every(({ id, serves, mayPropose }) => {
     const { voters, learners } = must(node?.groups[id]).raft.configuration;
-    return serves && voters.length === 3 && learners.length === 0;
+    // A replica may still count as serving while it installs a checkpoint.
+    return serves && mayPropose && voters.length === 3 && learners.length === 0;
   });
 
 /** The methods that wait throw Violation. */
