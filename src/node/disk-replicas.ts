@@ -22,7 +22,7 @@ import { decodeToken, encodeToken } from "../log/log-token.ts";
 import type { ReplicaIdentity } from "../log/raft-group.ts";
 import { type Configuration, type ReplicaId, noReplicaId } from "../raft/vocabulary.ts";
 import { CheckpointStore } from "../state/checkpoint-store.ts";
-import type { Catalog } from "../values/catalog.ts";
+import type { Catalog } from "../values/catalog-choice.ts";
 import type { Wal, WalGroup } from "../wal/wal.ts";
 import { damagedReplicaText } from "./damage-remedy.ts";
 import { partitionDirectory, removeFiles } from "./partition-directory.ts";

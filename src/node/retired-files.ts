@@ -9,7 +9,8 @@ import type { FileSystem } from "../base/files/file-system.ts";
 import { commitFile, prepareFile } from "../state/replaced-file.ts";
 import { incomingName } from "../state/run-format.ts";
 import { makeDirectoryDurably } from "../state/store-directory.ts";
-import { type Catalog, catalogName, encodeCatalog } from "../values/catalog.ts";
+import type { Catalog } from "../values/catalog-choice.ts";
+import { catalogName, encodeCatalog } from "../values/catalog.ts";
 import { partitionDirectory, removeFiles, retiredDirectory } from "./partition-directory.ts";
 
 export class RetiredFiles {

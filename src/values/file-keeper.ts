@@ -75,7 +75,8 @@ export class FileKeeper {
   /** Call it once all partitions are loaded. Until then every file appears to be dead. */
   start(): void {
     const { files, directory, catalog } = this.#parts;
-    for (const name of catalog.leftovers) files.unlinkSync(pathOf(directory, name));
+    for (const name of this.#keepsAll ? [] : catalog.leftovers)
+      files.unlinkSync(pathOf(directory, name));
     this.#isRunning = true;
     this.keepAll(this.#keepsAll);
   }

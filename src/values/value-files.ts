@@ -2,7 +2,7 @@
 import { assert } from "../base/assert.ts";
 import { damaged } from "../state/run-format.ts";
 import { CatalogWriter } from "./catalog-writer.ts";
-import type { Catalog } from "./catalog.ts";
+import type { Catalog } from "./catalog-choice.ts";
 import { FileKeeper, type KeeperParts } from "./file-keeper.ts";
 import { FileMap } from "./file-map.ts";
 import { FileReader, type OtherReplicas } from "./file-reader.ts";
