@@ -442,7 +442,7 @@ export const errorKinds = {
     status: 503,
     retryable: true,
     meaning:
-      "The node has stopped because it can no longer make writes durable. The request was not executed.",
+      "The node has stopped because it can no longer make writes durable. The request was not executed. From the node of `open` without `shared`, it names the cause and is not retryable.",
   },
   // Data at rest
   DATALOCKED: {

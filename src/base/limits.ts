@@ -764,6 +764,14 @@ export const limits = {
   closeGraceMs: 5_000,
   /** The longest pause between attempts to lock a shared directory that nobody serves. */
   sharedLockRetryMaxMs: 2_000,
+  /** A process warns when its shared directory has had no owner for this long. */
+  sharedWaitWarnMs: 10_000,
+  /** The period in which an embedded node without a logger counts its lines. */
+  defaultLogPeriodMs: 60_000,
+  /** How often it prints one message in that period. */
+  defaultLogRepeatsMaxCount: 3,
+  /** How many different warnings, and how many different errors, it prints in that period. */
+  defaultLogMessagesMaxCount: 30,
   /** How long Windows may refuse to rename or delete a file that another program has open. */
   busyFileMaxMs: 5_000,
 

@@ -39,7 +39,13 @@ import { type InboxReceipt, noInbox } from "./queues/transaction.ts";
 import type { SqlTransaction } from "./queues/transaction-libraries.ts";
 import { Stalls } from "./stalls.ts";
 import { StopWait } from "./stop-wait.ts";
-import { readError, repeatable, leavesOutcomeUnknown, unknownOutcome } from "./unknown-outcome.ts";
+import {
+  isFinalStop,
+  readError,
+  repeatable,
+  leavesOutcomeUnknown,
+  unknownOutcome,
+} from "./unknown-outcome.ts";
 
 /** Options that limit one call. */
 export interface CallLimits {
@@ -139,7 +145,7 @@ export class Caller {
     this.random = parts.random;
     this.logger = unfailingLogger(parts.logger ?? consoleLogger);
     this.stalls = new Stalls(parts.clock);
-    this.stopWait = new StopWait(parts.clock, () => this.#retryNow());
+    this.stopWait = new StopWait(parts.clock, () => this.retryNow());
     this.#timeoutMs = parts.timeoutMs;
     this.#hold = parts.hold;
     this.#pushLimits = new PushLimits(parts);
@@ -268,7 +274,8 @@ export class Caller {
     return this.channel.close();
   }
 
-  #retryNow(): void {
+  /** Ends the pauses between attempts. */
+  retryNow(): void {
     this.channel.reconnectNow?.();
     for (const wake of this.#wakers) wake();
   }
@@ -506,7 +513,7 @@ function withCallerStack(error: unknown): unknown {
 
 /** Whether a plain retry may succeed. A write must keep its request id. */
 export function isTriedAgain(error: unknown): error is TrubaError {
-  if (!(error instanceof TrubaError)) return false;
+  if (!(error instanceof TrubaError) || isFinalStop(error.cause)) return false;
   return error.code === "UNKNOWNOUTCOME" || (error.retryable && !leftToTheCaller.has(error.code));
 }
 

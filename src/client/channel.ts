@@ -79,6 +79,8 @@ export interface Loss {
   readonly reclaim?: SendReclaim | undefined;
   /** Whether the queue or session of this name is unaffected, being in another partition. */
   readonly spares?: (name: string) => boolean;
+  /** Set if the node will not return. The work is lost with this error. */
+  readonly failure?: TrubaError;
 }
 
 /** Gets a snapshot, then consecutive changes. A new snapshot replaces too large a backlog. */

@@ -104,7 +104,10 @@ export class Truba implements AsyncDisposable {
     this.#running = new HeldSet(world.hold);
     this.#sessionKeeper = new SessionKeeper(this.#caller);
     this.#isolation = new Isolation(this.#sessionKeeper);
-    channel.onLoss?.((loss) => this.#sessionKeeper.disconnected(loss));
+    channel.onLoss?.((loss) => {
+      this.#sessionKeeper.disconnected(loss);
+      if (loss.failure !== undefined) this.#caller.retryNow();
+    });
     channel.onNotice?.((notice) => {
       if (notice.type === "cancelled") this.#leaseKeepers.get(notice.queue)?.cancelled(notice);
       else this.#sessionKeeper.noticed(notice);

@@ -3,7 +3,7 @@ import { type ErrorCode, errorText, TrubaError } from "../base/errors.ts";
 
 /** Non-retryable errors that are raised before a request reaches the log. */
 const rejectedBeforeLog: ReadonlySet<ErrorCode> = new Set([
-  ...(["CLOSED", "REQUESTTOOOLD", "BADANSWER"] as const),
+  ...(["CLOSED", "STOPPED", "REQUESTTOOOLD", "BADANSWER"] as const),
   ...(["NOAUTH", "WRONGPASS", "NOPERM"] as const),
 ]);
 
@@ -13,9 +13,15 @@ export function leavesOutcomeUnknown(error: unknown): error is TrubaError {
   return rejectedBeforeLog.has(error.code) || error.retryable || error.code === "UNKNOWNOUTCOME";
 }
 
+/** Whether the node in this process has failed, so that no further attempt can reach it. */
+export function isFinalStop(error: unknown): boolean {
+  return error instanceof TrubaError && error.code === "STOPPED" && !error.retryable;
+}
+
 /** Marks UNKNOWNOUTCOME as retryable: with the caller's own request id, a retry is safe. */
 export function repeatable(error: unknown): unknown {
   if (!(error instanceof TrubaError) || error.code !== "UNKNOWNOUTCOME") return error;
+  if (isFinalStop(error.cause)) return error;
   return new TrubaError(error.code, error.message, { cause: error.cause, retryable: true });
 }
 
@@ -31,5 +37,6 @@ export function unknownOutcome(last: TrubaError): TrubaError {
 /** Maps UNKNOWNOUTCOME to NOCONNECTION for a read, which changes nothing. */
 export function readError(error: unknown): unknown {
   if (!(error instanceof TrubaError) || error.code !== "UNKNOWNOUTCOME") return error;
+  if (isFinalStop(error.cause)) return error.cause;
   return new TrubaError("NOCONNECTION", error.message, { cause: error.cause });
 }

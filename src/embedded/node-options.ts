@@ -4,10 +4,11 @@ import { consoleLogger } from "../base/console-logger.ts";
 import { unitsMs } from "../base/time/duration.ts";
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
-import { type Logger, silentLogger, unfailingLogger } from "../base/logger.ts";
+import { type Logger, unfailingLogger } from "../base/logger.ts";
 import { machineBytes } from "../base/machine-memory.ts";
 import { shown } from "../base/shown-value.ts";
 import { sizeSuggestion, readSize, sizeExamples, sizeText } from "../base/size.ts";
+import { SystemClock } from "../base/time/system-clock.ts";
 import { optionalMs } from "../client/duration.ts";
 import { type NamesOf, optionsOf } from "../client/options.ts";
 import { checkedOpenTelemetry } from "../client/traced-caller.ts";
@@ -15,6 +16,7 @@ import { clientTimeoutMs, trubaNames } from "../client/truba.ts";
 import type { StoreOptions } from "../node/store/store-start.ts";
 import { defaultSchema, readSchemaName } from "../postgres/address.ts";
 import { PostgresStore } from "../postgres/postgres-store.ts";
+import { defaultLogger } from "./default-logger.ts";
 import { readLogOption } from "./log-option.ts";
 import type { MemoryOptions, OpenOptions } from "./open-options.ts";
 
@@ -71,9 +73,8 @@ export function nodeOptionsOf(
   };
 }
 
-export function nodeLoggerOf({ log, logger }: OpenOptions): Logger {
-  // PostgreSQL can lose writes in a failover, which must be reported even without a logger.
-  return unfailingLogger(logger ?? ((log ?? "own") === "own" ? silentLogger : consoleLogger));
+export function nodeLoggerOf({ logger }: OpenOptions): Logger {
+  return unfailingLogger(logger ?? defaultLogger(new SystemClock()));
 }
 
 const ranges = [

@@ -69,8 +69,8 @@ export interface OpenOptions extends TrubaOptions {
    */
   readonly maxMemory?: number | string;
   /**
-   * Receives the node's log lines; a pino logger works. By default the console shows only failures
-   * of workers and handlers that have no `onError`, and warnings and errors with a PostgreSQL log.
+   * Receives the node's log lines; a pino logger works. By default, standard error gets the node's
+   * errors, the warnings that need action, and the failures of workers that have no `onError`.
    */
   readonly logger?: Logger;
 }

@@ -33,7 +33,7 @@ export async function openShared(directory: string, options: OpenOptions): Promi
   const timeoutMs = clientTimeoutMs(options);
   const waitMs = Math.max(timeoutMs, optionalMs(options.waitForData, "waitForData") ?? 0);
   const socket = new FolderSocket(directory);
-  const ports = new SharedPorts(logger);
+  const ports = new SharedPorts(environment.logger);
   // Loaded now, so that a takeover is quick, and works after a deploy has replaced the files.
   const server = options.shared === true ? await import("../server/folder-port.ts") : undefined;
   const own =
@@ -44,9 +44,9 @@ export async function openShared(directory: string, options: OpenOptions): Promi
         environment,
         options: nodeOptionsOf(options, environment),
         settings: settingsOf(options),
-        openPorts: (node) => ports.open(node, environment.logger),
+        openPorts: (node) => ports.open(node),
       }));
-  const folder = new SharedFolder({ socket, clock, logger, own });
+  const folder = new SharedFolder({ socket, clock, logger: environment.logger, own });
   const hold = new ProcessHold();
   const world = { clock, random, logger, hold };
   let channel: SharedChannel | undefined;

@@ -1,6 +1,6 @@
 /** The embedded database: a node on disk or in memory, an in-process client, and optional ports. */
 import { isUrl } from "../base/realm.ts";
-import { TrubaError } from "../base/errors.ts";
+import { TrubaError, errorText } from "../base/errors.ts";
 import { readPath } from "../base/files/user-path.ts";
 import { limits } from "../base/limits.ts";
 import { MemoryFileSystem } from "../base/files/memory-file-system.ts";
@@ -12,6 +12,7 @@ import { SystemClock } from "../base/time/system-clock.ts";
 import { SystemRandom } from "../base/system-random.ts";
 import { optionalMs } from "../client/duration.ts";
 import { kindOfClient } from "../machines/sessions/kinds.ts";
+import { emergencyStop } from "../node/emergency-stop.ts";
 import { LocalChannel } from "../node/local-channel.ts";
 import { Node } from "../node/node.ts";
 import { warnOfUpgrade, finishUpgrade } from "../node/upgrade.ts";
@@ -88,18 +89,33 @@ async function openExclusive(
       await Promise.all([ports.close(), node.drain()]);
       await ports.stop();
       await node.stop();
-      hold?.end();
     };
+    let stopping: Promise<void> | undefined;
+    const close = (): Promise<void> => (stopping ??= stop()).finally(() => hold?.end());
+    const channel = new LocalChannel(node, clock, close, hold);
+    // As if a server had exited: its ports close, and the directory can be opened again.
+    node.onFatal((error) => {
+      logger.error({ directory }, emergencyStop(error).message);
+      channel.fail(error);
+      hold?.acquire();
+      stopping ??= stop().catch((later: unknown) =>
+        logger.error({ directory, error: errorText(later) }, "closing the failed node has failed"),
+      );
+      void Promise.allSettled([stopping]).then(() => hold?.release());
+    });
     const mountConsole = consoleOf((request, signal) => ports.answer(request, signal));
     const truba = new EmbeddedTruba(
-      new LocalChannel(node, clock, stop, hold),
+      channel,
       { clock, random, hold, logger: options.logger, mountConsole },
       options,
       administration({
         listen: (given) => ports.listen(given),
         metrics: () => ports.metrics(),
         backupStream: () => node.backups.stream(),
-        raiseLevel: (without) => finishUpgrade(node, without),
+        async raiseLevel(without) {
+          if (node.failure !== undefined) throw emergencyStop(node.failure);
+          return finishUpgrade(node, without);
+        },
       }),
     );
     hold?.release();

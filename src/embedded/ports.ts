@@ -6,6 +6,7 @@ import type { Address } from "../base/network/network.ts";
 import { unloadable } from "../base/unloadable.ts";
 import { addressText } from "../client/addresses.ts";
 import { type NamesOf, optionsOf } from "../client/options.ts";
+import { emergencyStop } from "../node/emergency-stop.ts";
 import type { Node } from "../node/node.ts";
 import type { ConsoleBackend, ConsoleRequest, ConsoleService } from "../protocol/console.ts";
 import type { Listening, ListenOptions } from "./embedded-truba.ts";
@@ -116,6 +117,8 @@ export class Ports {
   }
 
   #mustBeOpen(): void {
+    const { failure } = this.#parts.node;
+    if (failure !== undefined) throw emergencyStop(failure);
     if (this.#closed) throw new TrubaError("CLOSED", "the database is closed");
   }
 }

@@ -42,9 +42,9 @@ export class SharedPorts {
   }
 
   /** Called when this process has become the owner. The socket serves meanwhile. */
-  open(node: Node, nodeLogger: Logger): Pick<Ports, "close" | "stop"> {
+  open(node: Node): Pick<Ports, "close" | "stop"> {
     const freeBytes = (): number => node.diskSize()?.freeBytes ?? 0;
-    const ports = new Ports({ node, logger: nodeLogger, freeBytes });
+    const ports = new Ports({ node, logger: this.#logger, freeBytes });
     this.#ports = ports;
     for (const options of this.#wanted.keys()) {
       const opening = ports.listen(options);

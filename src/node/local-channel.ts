@@ -30,6 +30,7 @@ import type {
   Verb,
 } from "../protocol/requests.ts";
 import { verbs } from "../protocol/verbs.ts";
+import { emergencyStop, withFailure } from "./emergency-stop.ts";
 import { placeOfSlot, type PlacingNode } from "./key-place.ts";
 import type { Requests } from "./requests.ts";
 import { insertIntoInbox } from "./store/inbox-insert.ts";
@@ -43,8 +44,11 @@ export interface LocalNode extends PlacingNode {
   readonly identity: { readonly clusterId: string };
   readonly requests: Requests;
   readonly documents: DocumentService;
+  readonly failure: Error | undefined;
   abandonStore(): void;
 }
+
+type Ending = Pick<SubscriptionSink<never>, "ended">;
 
 export class LocalChannel implements Channel {
   /** How the list of a queue's workers describes this channel. */
@@ -54,8 +58,8 @@ export class LocalChannel implements Channel {
   readonly #documents: DocumentService;
   readonly #clock: Clock;
   readonly #owner: Owner;
-  readonly #subscriptions = new Set<TakeSubscription>();
-  readonly #watches = new Set<Watching>();
+  readonly #subscriptions = new Map<TakeSubscription, Ending | undefined>();
+  readonly #watches = new Map<Watching, Ending>();
   /** Shared by the waiting calls that have no signal, since creating one per call is slow. */
   readonly #closing = new AbortController();
   /** Aborts the waiting pops, takes and reads on close. */
@@ -112,6 +116,8 @@ export class LocalChannel implements Channel {
     this.#hold?.acquire();
     try {
       return await this.#do(verb, request, options);
+    } catch (error) {
+      throw withFailure(error, this.#node.failure);
     } finally {
       // Delay the response, not the request, so that concurrent calls keep their order.
       if (isLast) await nextTurn(this.#clock);
@@ -162,6 +168,8 @@ export class LocalChannel implements Channel {
     this.#hold?.acquire();
     try {
       return await this.#requests.atomic(requests, { ...options, owner: this.#owner });
+    } catch (error) {
+      throw withFailure(error, this.#node.failure);
     } finally {
       this.#hold?.release();
     }
@@ -169,7 +177,7 @@ export class LocalChannel implements Channel {
 
   tasks(request: TaskDemand, sink: SubscriptionSink<DeliveredTask>): Subscription {
     this.#mustBeOpen();
-    return this.#keep(this.#requests.takes.tasks(request, this.#owner, sink));
+    return this.#keep(this.#requests.takes.tasks(request, this.#owner, sink), sink);
   }
 
   sessions(
@@ -177,7 +185,7 @@ export class LocalChannel implements Channel {
     sink: SubscriptionSink<DeliveredSession>,
   ): Subscription {
     this.#mustBeOpen();
-    return this.#keep(this.#requests.takes.sessions(request, this.#owner, sink));
+    return this.#keep(this.#requests.takes.sessions(request, this.#owner, sink), sink);
   }
 
   /** Like a call that waits, it keeps the process alive and ends with the database. */
@@ -189,7 +197,7 @@ export class LocalChannel implements Channel {
     const subscription = this.#keep(
       this.#requests.watches.subscribeToOutput(request, credit, sink),
     );
-    const end = (): void => sink.ended(closed());
+    const end = (): void => sink.ended(this.#closing.signal.reason as Error);
     onAbort(this.#closing.signal, end);
     this.#hold?.acquire();
     return {
@@ -215,10 +223,10 @@ export class LocalChannel implements Channel {
       ready: () => true,
       ended: (error) => {
         this.#watches.delete(watch);
-        sink.ended(error);
+        sink.ended(withFailure(error, this.#node.failure));
       },
     });
-    this.#watches.add(watch);
+    this.#watches.set(watch, sink);
     return {
       close: () => {
         this.#watches.delete(watch);
@@ -247,19 +255,30 @@ export class LocalChannel implements Channel {
     this.#node.abandonStore();
   }
 
+  /** After an emergency stop: ends all that waits for the node, and all held work, with its cause. */
+  fail(cause: Error): void {
+    if (this.#closed) return;
+    for (const waiting of this.#waiting) waiting.abort(emergencyStop(cause));
+    for (const [subscription, sink] of [...this.#subscriptions, ...this.#watches]) {
+      subscription.close();
+      sink?.ended(emergencyStop(cause));
+    }
+    for (const listener of this.#lossListeners) listener({ failure: emergencyStop(cause) });
+  }
+
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
     this.#hold?.acquire();
     for (const waiting of this.#waiting) waiting.abort(closed());
-    for (const subscription of this.#subscriptions) subscription.close();
-    for (const watch of this.#watches) watch.close();
+    for (const subscription of this.#subscriptions.keys()) subscription.close();
+    for (const watch of this.#watches.keys()) watch.close();
     this.#requests.closeOwner(this.#owner, true);
     await this.#onClose();
   }
 
-  #keep(subscription: TakeSubscription): Subscription {
-    this.#subscriptions.add(subscription);
+  #keep(subscription: TakeSubscription, sink?: Ending): Subscription {
+    this.#subscriptions.set(subscription, sink);
     return {
       credit: (count, ahead) => subscription.credit(count, ahead),
       close: () => {
@@ -271,6 +290,7 @@ export class LocalChannel implements Channel {
 
   #mustBeOpen(): void {
     if (this.#closed) throw closed();
+    if (this.#node.failure !== undefined) throw emergencyStop(this.#node.failure);
   }
 }
 

@@ -324,6 +324,11 @@ export class Node {
     if (this.#failure !== undefined) listener(this.#failure);
   }
 
+  /** The cause of the emergency stop, if there was one. */
+  get failure(): Error | undefined {
+    return this.#failure;
+  }
+
   get condition(): Condition {
     return this.#condition.current;
   }

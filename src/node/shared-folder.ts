@@ -27,15 +27,22 @@ interface SharedFolderParts {
   readonly own: (() => Promise<Ownership>) | undefined;
 }
 
+/** A time in which nobody listens. Times are monotonic. */
+interface Gap {
+  readonly sinceMs: number;
+  nextLockMs: number;
+  /** Why the last attempt to become the owner has failed. */
+  error?: unknown;
+  warning?: string;
+}
+
 export class SharedFolder {
   readonly socket: FolderSocket;
   readonly #parts: SharedFolderParts;
   #ownership: Ownership | undefined;
   /** The node's start or stop that is in progress. */
   #change: Promise<void> | undefined;
-  /** Set while nobody listens. Times are monotonic. */
-  #gap: { readonly sinceMs: number; nextLockMs: number; error?: unknown } | undefined;
-  #reportedGap: object | undefined;
+  #gap: Gap | undefined;
   #isClosed = false;
 
   constructor(parts: SharedFolderParts) {
@@ -65,10 +72,7 @@ export class SharedFolder {
     try {
       return await this.#reach(limits.clientRetryMaxMs);
     } catch (error) {
-      // An idle worker has no call that would report this.
-      if (this.#gap !== this.#reportedGap && !this.#isClosed)
-        this.#parts.logger.warn({}, `waiting for the database: ${errorText(error)}`);
-      this.#reportedGap = this.#gap;
+      this.#maybeWarn(error);
       throw error;
     }
   }
@@ -82,6 +86,18 @@ export class SharedFolder {
     this.#isClosed = true;
     await this.#change?.catch(() => {});
     await this.#release();
+  }
+
+  /** An idle worker has no call that would report the gap. An ordinary takeover needs no warning. */
+  #maybeWarn(error: unknown): void {
+    const { clock, logger } = this.#parts;
+    const gap = this.#gap;
+    const warning = `waiting for the database: ${errorText(error)}`;
+    if (gap === undefined || gap.warning === warning || this.#isClosed) return;
+    const hasFailedToStart = error === gap.error;
+    if (!hasFailedToStart && clock.monotonicMs() - gap.sinceMs < limits.sharedWaitWarnMs) return;
+    gap.warning = warning;
+    logger.warn({}, warning);
   }
 
   async #reach(maxMs: number): Promise<Connection> {

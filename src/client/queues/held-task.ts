@@ -1,5 +1,6 @@
 /** A task that a client holds: its state, lease and abort signal. */
 import { TrubaError } from "../../base/errors.ts";
+import { isFinalStop } from "../unknown-outcome.ts";
 import type { Placed } from "../../base/placed-set.ts";
 import type { DeliveredTask, Int64 } from "../../protocol/requests.ts";
 import type { Loss } from "../channel.ts";
@@ -107,6 +108,7 @@ export class HeldTask implements Placed {
   /** Throws TrubaError LEASELOST unless it can be settled. */
   mustBeHeld(queue: string): void {
     if (this.fate === "held") return;
+    if (isFinalStop(this.lostBy)) throw this.lostBy;
     const what =
       this.fate === "grouped" ? "is part of an atomic group" : `was already ${this.fate}`;
     throw new TrubaError("LEASELOST", `task ${this.task} of queue "${queue}" ${what}`, {

@@ -247,6 +247,7 @@ export class LeaseKeeper {
 
   /** Reclaims or loses the tasks of a lost connection, or of one holder's lost stream. */
   disconnected(loss: Loss, holder?: TaskHolder): void {
+    if (loss.failure !== undefined) return this.loseAll(loss.failure);
     if (loss.spares?.(this.queue) === true) return;
     if (holder === undefined) this.#lastLoss = loss;
     const tasks = [...this.#held].filter((held) => holder === undefined || held.holder === holder);
@@ -259,7 +260,7 @@ export class LeaseKeeper {
     return this.#reclaims.isPending(held);
   }
 
-  /** The client is closed. Marks all held tasks as lost: the node has requeued them. */
+  /** Marks all held tasks as lost, because the client is closed or the node has failed. */
   loseAll(error: Error): void {
     for (const held of this.#held) this.lose(held, error);
     this.#watch?.cancel();

@@ -18,6 +18,7 @@ import { type Caller, isUnstorable, refusedCode, type WriteOptions } from "../ca
 import type { Loss, SendReclaim } from "../channel.ts";
 import { FatalError } from "../fatal-error.ts";
 import { Reclaims } from "../reclaims.ts";
+import { isFinalStop } from "../unknown-outcome.ts";
 import { type Answer, Unstored } from "./next-operation.ts";
 import type { Traced } from "../traced-caller.ts";
 
@@ -106,6 +107,7 @@ export class HeldSession implements SessionHandle {
   /** Throws TrubaError FENCED unless it can be written to. */
   mustBeHeld(): void {
     if (this.fate === "held") return;
+    if (isFinalStop(this.lostBy)) throw this.lostBy;
     const what =
       this.fate === "grouped" ? "is ended by an atomic group" : `was already ${this.fate}`;
     throw new TrubaError("FENCED", `session ${this.session} ${what}`, { cause: this.lostBy });
@@ -288,6 +290,7 @@ export class SessionKeeper {
 
   /** Reclaims or loses the sessions of a lost connection, or those `ofStream` if that was lost. */
   disconnected(loss: Loss, ofStream?: ReadonlySet<HeldSession>): void {
+    if (loss.failure !== undefined) return this.loseAll(loss.failure);
     if (ofStream === undefined) this.lastLoss = loss;
     const text = "the connection was lost, so the node has taken the session back";
     for (const held of ofStream ?? this.#held) {
@@ -297,7 +300,7 @@ export class SessionKeeper {
     }
   }
 
-  /** The client is closed. */
+  /** The client is closed, or the node has failed. */
   loseAll(error: Error): void {
     for (const held of this.#held) this.lose(held, error);
     this.#watch?.cancel();

@@ -13,6 +13,7 @@ import { limits } from "../../base/limits.ts";
 import type { Directory } from "../../cluster/directory.ts";
 import type { Link } from "../../cluster/link.ts";
 import { memberOf } from "../../cluster/roster.ts";
+import { emergencyStop } from "../emergency-stop.ts";
 import type { Identity } from "../identity.ts";
 import {
   type Cut,
@@ -30,6 +31,7 @@ export interface CutCollectorNode extends CutSource {
     readonly directory: Directory;
     dial(node: number, purpose: "backup"): Promise<Link>;
   };
+  readonly failure: Error | undefined;
   fail(error: Error): void;
 }
 
@@ -116,6 +118,7 @@ export class CutCollector {
   }
 
   mustRun(): void {
+    if (this.#node.failure !== undefined) throw emergencyStop(this.#node.failure);
     if (this.#isStopped) throw new TrubaError("STOPPED", "the node stopped during the backup");
   }
 

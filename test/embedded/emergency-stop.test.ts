@@ -1,0 +1,176 @@
+/** An embedded database whose disk fails a sync. */
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import fs from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
+import { join } from "node:path";
+import { type TestContext, suite, test } from "node:test";
+import { format } from "node:util";
+import { must } from "../../src/base/assert.ts";
+import { systemError } from "../../src/base/errors.ts";
+import { type Truba, open, queue, session } from "../../src/index.ts";
+import { refusal, until } from "../checks.ts";
+import { TemporaryDirectory, freePort } from "../resources.ts";
+
+/** Also records what is printed to standard error. */
+class FailingFolder extends TemporaryDirectory {
+  readonly printed: string[] = [];
+  /** How many of the next syncs fail. */
+  failures = 0;
+
+  constructor(t: TestContext) {
+    super();
+    const failure = () => (this.failures-- > 0 ? systemError("EIO", "fdatasync") : null);
+    t.mock.method(fs, "fdatasync", (_: number, done: fs.NoParamCallback) =>
+      setImmediate(done, failure()),
+    );
+    t.mock.method(fs, "fdatasyncSync", () => {
+      const error = failure();
+      if (error !== null) throw error;
+    });
+    for (const level of ["warn", "error"] as const)
+      t.mock.method(console, level, (...line: unknown[]) => this.printed.push(format(...line)));
+    syncBuiltinESMExports();
+    t.after(() => {
+      t.mock.restoreAll();
+      syncBuiltinESMExports();
+    });
+  }
+}
+
+async function assertFails(work: Parameters<typeof refusal>[0], code = "STOPPED"): Promise<void> {
+  const error = await refusal(work);
+  assert.match(error.message, /emergency stop: .*EIO.*open the database again/);
+  assert.deepEqual([error.code, error.retryable], [code, false]);
+}
+
+async function drain(items: AsyncIterable<unknown>): Promise<void> {
+  for await (const _ of items);
+}
+
+suite("an emergency stop of an embedded node", () => {
+  const writes: Record<string, (db: Truba) => Promise<unknown>> = {
+    "a write with a request id": (db) => db.records().set("key", "1", { requestId: "own" }),
+    "an atomic group": (db) => db.atomic((group) => void group.records().set("key", "1")),
+    "a document change": (db) => db.document("board").put({ a: 2 }),
+  };
+  for (const [name, write] of Object.entries(writes))
+    test(`P7: ${name} in flight has an unknown outcome`, async (t) => {
+      using folder = new FailingFolder(t);
+      await using db = await open(folder.path);
+      await db.document("board").put({ a: 1 });
+      folder.failures = Infinity;
+      await assertFails(write(db), "UNKNOWNOUTCOME");
+    });
+
+  test("fails later calls with the cause, and releases the directory and the ports", async (t) => {
+    using folder = new FailingFolder(t);
+    await using db = await open(folder.path);
+    const records = db.records();
+    await records.set("key", "kept");
+    await db.queue("default").push("held");
+    const task = must(await db.queue("default").pop());
+    const port = await freePort();
+    const { url } = await db.listen({ port });
+    folder.failures = Infinity;
+    await assertFails(records.set("a", "1"), "UNKNOWNOUTCOME");
+    for (const call of [
+      () => records.get("key"),
+      () => records.set("key", "refused"),
+      () => db.document("board").get(),
+      () => db.where("key"),
+      () => db.metrics(),
+      () => db.listen({ port }),
+      () => db.backup(join(folder.path, "backup")),
+      () => db.finishUpgrade(),
+      () =>
+        db
+          .queue("default")
+          .work({}, () => {})
+          .finished(),
+      () => task.ack(),
+    ])
+      await assertFails(call);
+    assert.match(folder.printed.join("\n"), /^truba: .*emergency stop: .*EIO/m);
+
+    folder.failures = 0;
+    await using again = await open(folder.path, { waitForData: "1m" });
+    await assert.rejects(fetch(`${url}/health/live`));
+    await db.close();
+    await again.listen({ port });
+    assert.equal(Buffer.from(must(await again.records().get("key")).value).toString(), "kept");
+  });
+
+  test("ends every worker, iterator and waiting call with the cause", async (t) => {
+    using folder = new FailingFolder(t);
+    await using db = await open(folder.path, { sessions: [session("busy")] });
+    const [busy, idle] = [db.queue(queue("busy", { keep: "1h" })), db.queue("default")];
+    await busy.create();
+    const { task } = await busy.push("task");
+    await db.sessions("busy").start("record");
+    await db.document("board").put({});
+    const signals: AbortSignal[] = [];
+    const block = async ({ signal }: { signal: AbortSignal }): Promise<void> => {
+      signals.push(signal);
+      await once(signal, "abort");
+    };
+    const errors = new Map<string, unknown>();
+    const reporting = (name: string) => ({
+      onError: (error: unknown) => void errors.set(name, errors.get(name) ?? error),
+    });
+    const flow = db.workflows("flow");
+    const workers = [
+      busy.work(reporting("busy"), (_, context) => block(context)),
+      idle.work(reporting("idle"), () => {}),
+      db.sessions("busy").handle(reporting("sessions"), (_, context) => block(context)),
+      flow.work(reporting("flow"), (ctx) => ctx.step("step", block)),
+    ];
+    const { id } = await flow.start(null);
+    const ends = [
+      ...workers.map((worker) => worker.finished()),
+      idle.pop({ wait: "1m" }),
+      busy.result(task),
+      flow.result(id),
+      drain(idle.consume()),
+      drain(busy.events()),
+      drain(flow.events(id)),
+      drain(db.document("board").subscribe()),
+      drain(db.document("missing").subscribe()),
+    ].map((end) => assertFails(end));
+    await until(() => signals.length === 3);
+    await db.records().set("before", "1");
+    folder.failures = Infinity;
+    await refusal(db.records().set("key", "1"));
+    await Promise.all(ends);
+    assert.equal(errors.size, workers.length);
+    for (const error of [...errors.values(), ...signals.map(({ reason }): unknown => reason)])
+      await assertFails(Promise.reject(error));
+  });
+
+  test("a shared directory names the cause while its disk fails, and then recovers", async (t) => {
+    using folder = new FailingFolder(t);
+    await using db = await open(folder.path, { shared: true, timeout: "1s" });
+    const handled: string[] = [];
+    db.queue("default").work({}, ({ value }) => void handled.push(Buffer.from(value).toString()));
+    await using patient = await open(folder.path, { shared: "client" });
+    folder.failures = Infinity;
+    await refusal(db.records().set("key", "1"));
+    await until(() => /waiting for the database: .*EIO/.test(folder.printed.join()));
+    assert.match((await refusal(db.records().get("key"))).message, /EIO/);
+    folder.failures = 0;
+    await patient.queue("default").push("later");
+    await until(() => handled.includes("later"));
+  });
+
+  test("nothing is printed by a start among other files, a takeover or a close", async (t) => {
+    using folder = new FailingFolder(t);
+    fs.writeFileSync(join(folder.path, "notes.txt"), "");
+    await using owner = await open(folder.path, { shared: true });
+    await using other = await open(folder.path, { shared: true });
+    for (const db of [owner, other]) {
+      await db.document("board").put({});
+      await db.close();
+    }
+    assert.deepEqual(folder.printed, []);
+  });
+});
