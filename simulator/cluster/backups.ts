@@ -79,6 +79,8 @@ export class Backups {
     } catch (error) {
       const text = `the backup of h${host} has failed: ${errorText(error)}`;
       trace.say("client", -1, text);
+      // Such a backup was sent to its end, and must pass the same checks.
+      if (text.includes("the backup is incomplete")) this.#taken.push({ host, chunks, barriers });
       const isGone =
         this.#cluster.nodeOn(host) !== node || !this.#cluster.machines[host]?.files.alive;
       if (!(error instanceof TrubaError) && !isGone)

@@ -650,8 +650,14 @@ export const limits = {
   backupStallMaxMs: 60_000,
   /** How long `truba backup` waits for data. The node writes checkpoints before it sends any. */
   backupSilenceMaxMs: 600_000,
+  /** `backup verify --json` names about this many of the items whose values a backup lacks. */
+  backupLackingNamesMaxCount: 100_000,
 
   // Backups (internal)
+  /** How many queues or kinds with missing values are printed, and how many items of each. */
+  backupLackingShownMaxCount: 20,
+  /** One scan of a partition finds the items of this many missing values. */
+  backupLackingBatchCount: 500_000,
   /** Maximum file data in one backup record. */
   backupPieceBytes: 262_144,
   /** A backup file is synced each time this much is written. */

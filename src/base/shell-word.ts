@@ -1,4 +1,4 @@
-/** Quotes text for a command that a message prints, unless a POSIX shell needs no quotes for it. */
-export function shellWord(text: string): string {
-  return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
+/** Quotes an argument of a command that a message advises, for a POSIX shell. */
+export function shellWord(word: string): string {
+  return /^[\w./:=,-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }

@@ -2,10 +2,10 @@
 import { TrubaError } from "../base/errors.ts";
 import { readPath } from "../base/files/user-path.ts";
 import { shown } from "../base/shown-value.ts";
-import { writeWholeFile } from "../base/files/whole-file.ts";
 import { optionsOf } from "../client/options.ts";
-import { BackupReader, checked } from "../node/backup/backup-reader.ts";
+import { BackupReader } from "../node/backup/backup-reader.ts";
 import type { BackupStream } from "../node/backup/online-backup.ts";
+import { saveBackup, wholeBackup } from "../node/backup/whole-backup.ts";
 import type { Administration } from "./embedded-truba.ts";
 
 /** The node in this process, or the owner of a shared directory. */
@@ -17,6 +17,7 @@ interface Administered extends Pick<Administration, "listen" | "metrics"> {
 export function administration(node: Administered): Administration {
   return {
     ...node,
+    backupStream: () => wholeBackup(node.backupStream(), new BackupReader()),
     async backupFile(file) {
       const reading = readPath(file);
       if ("problem" in reading)
@@ -24,9 +25,11 @@ export function administration(node: Administered): Administration {
           "BADVALUE",
           `the backup file is ${shown(file)}; it ${reading.problem}`,
         );
-      const reader = new BackupReader();
-      await writeWholeFile(reading.path, checked(node.backupStream(), reader));
-      const { bytes, partitions, documents } = reader.end();
+      const { bytes, partitions, documents } = await saveBackup(
+        reading.path,
+        node.backupStream(),
+        new BackupReader(),
+      );
       return { bytes, partitions, documents };
     },
     async finishUpgrade(options) {

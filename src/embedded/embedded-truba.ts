@@ -101,6 +101,9 @@ export class EmbeddedTruba extends Truba {
    * `file:` URL, it writes that file, which appears only when complete. Without an argument it
    * returns a stream, and the backup starts on the first read.
    *
+   * A backup that lacks damaged values fails with DATADAMAGED. It is saved as `FILE.incomplete`,
+   * and an earlier file stays. A stream throws after its last chunk.
+   *
    * Rejects with TrubaError OVERLOADED (another backup is running), DOCUMENTDAMAGED, NOQUORUM or
    * STOPPED (the database was closed, or the stream was not read for a minute). File system errors
    * are passed through.

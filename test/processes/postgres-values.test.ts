@@ -171,6 +171,7 @@ describe("values in PostgreSQL", { skip: noPostgres }, () => {
     await assert.rejects(records.get("k15"), { code: "DATADAMAGED", message: /is missing/ });
     await assertValues(second, [4, 6, 25]);
     assert.equal(second.node.values.status.damaged, 2);
+    await assert.rejects(bytesOf(second.node.backups.stream()), /the backup is incomplete/);
   });
 
   withRecords(

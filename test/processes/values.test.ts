@@ -65,17 +65,24 @@ suite("values on disk", { skip: notBuilt }, () => {
 
     using directory = new TemporaryDirectory();
     const backup = join(directory.path, "backup");
-    for (const words of [
-      ["backup", backup, "--address", server.address],
-      ["backup", "verify", backup],
-      ["restore", backup, "--data", join(directory.path, "data")],
-    ]) {
+    const incomplete = `${backup}.incomplete`;
+    const ends = async (code: number, words: string[], text: RegExp): Promise<void> => {
       const end = await run(words);
-      assert.match(end.stderr, /warning: damaged values without an intact copy: 2;/);
-      assert.equal(end.code, 0);
-    }
+      assert.match(end.stderr, text);
+      assert.equal(end.code, code);
+    };
+    const saved = /lacks 2 values .* run: truba backup verify \S+backup\.incomplete\n$/;
+    const items = /^(?=[^]*in records: 1 \(record "key-3"\))[^]*in queue "default": 1 \(task \d+\)/;
+    writeFileSync(backup, "earlier");
+    await ends(1, ["backup", backup, "--address", server.address], saved);
+    await ends(1, ["backup", "-", "--address", server.address], /lacks 2 values/);
+    await ends(1, ["backup", "verify", incomplete], items);
+    await ends(0, ["restore", incomplete, "--data", join(directory.path, "data")], items);
 
     await server.end("SIGTERM");
+    await ends(1, ["backup", backup, "--data", server.data], saved);
+    assert.equal(readFileSync(backup, "utf8"), "earlier");
+    assert.deepEqual(readdirSync(directory.path).sort(), ["backup", "backup.incomplete", "data"]);
     rmSync(file);
     assert.match(
       (await verify()).stdout,

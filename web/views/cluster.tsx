@@ -240,7 +240,7 @@ function Backup({ cluster }: { cluster: string }) {
   const download = async (): Promise<string> => {
     const file = await (await send("v1/backup")).blob().catch(() => {
       throw new Error(
-        "The download was interrupted, so nothing was saved. Try again, or use truba backup.",
+        "The backup failed or its download was interrupted, so nothing was saved. Run truba backup FILE, which reports the cause.",
       );
     });
     const link = document.createElement("a");

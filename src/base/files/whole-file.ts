@@ -13,13 +13,17 @@ import { SystemRandom } from "../system-random.ts";
  * The file is readable only by its owner, and replaces any existing file. If the call rejects, for
  * example because `chunks` throws, nothing has changed. A killed process leaves `PATH.….partial`
  * behind. A device or a named pipe is written directly.
+ *
+ * `suffix` is called after the last chunk, and can divert the data to a file beside the given one.
+ * Resolves with the path of the new file, or with `undefined` for a device or a pipe.
  */
 export async function writeWholeFile(
   given: string,
   chunks: AsyncIterable<Uint8Array>,
-): Promise<void> {
+  suffix: () => string,
+): Promise<string | undefined> {
   const found = await fs.stat(given).catch(() => undefined);
-  if (found?.isFile() === false) return fs.writeFile(given, chunks);
+  if (found?.isFile() === false) return fs.writeFile(given, chunks).then(() => undefined);
   // Replace the target of a symbolic link, not the link itself.
   const path = found === undefined ? given : await fs.realpath(given);
   // Two writers of one path must not share a temporary file.
@@ -29,12 +33,13 @@ export async function writeWholeFile(
   process.once("exit", remove);
   try {
     await writeAll(file, chunks).finally(() => file.close());
-    await retryWhileBusy(() => fs.rename(partial, path));
+    await retryWhileBusy(() => fs.rename(partial, path + suffix()));
   } finally {
     process.off("exit", remove);
     remove();
   }
   await new NodeFileSystem().syncDirectory(dirname(path));
+  return path + suffix();
 }
 
 /** Syncing gigabytes at once would stall the syncs of a node on the same disk. */

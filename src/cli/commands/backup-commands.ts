@@ -23,7 +23,9 @@ export function addBackupCommands(program: Command): void {
   });
   backup
     .command("verify")
-    .description("load a whole backup to verify it; exit with code 1 if it is damaged")
+    .description(
+      "load a whole backup to verify it; exit with code 1 if it is damaged or incomplete",
+    )
     .argument("<FILE>", "backup file, or - for standard input")
     .option("--json", "print one line of JSON", false)
     .action(async (file, options) => {

@@ -31,7 +31,14 @@ export async function withProgress<T>(
 
 /** Creates a directory that is removed when the process exits. */
 export function temporaryDirectory(): string {
-  const path = mkdtempSync(join(tmpdir(), "truba-backup-"));
+  let path: string;
+  try {
+    path = mkdtempSync(join(tmpdir(), "truba-backup-"));
+  } catch (error) {
+    const variable = process.platform === "win32" ? "TEMP" : "TMPDIR";
+    const text = `cannot create a temporary directory: ${errorText(error)}; set ${variable} to a writable directory, and run the command again`;
+    throw new CommandFailure(text);
+  }
   process.once("exit", () => rmSync(path, { recursive: true, force: true, maxRetries: 3 }));
   return path;
 }
@@ -47,6 +54,11 @@ export function summaryText(summary: BackupSummary): string {
     );
   const time = new Date(createdAtMs).toISOString();
   return `cluster ${cellText(clusterName)} as of ${time}: ${contents.join(", ")}, ${sizeText(bytes)}`;
+}
+
+/** A failing command exits at once, which would drop what a full pipe has not accepted yet. */
+export function outputFlushed(): Promise<unknown> {
+  return new Promise((resolve) => process.stdout.write("", resolve));
 }
 
 export function printWarnings(warnings: readonly string[]): void {

@@ -80,12 +80,13 @@ export async function* backupOfDatabase(
       "documents are not stored in the database; to include them, use --address or add --data",
     );
   const files = cache === undefined ? system.files : new OverlayFileSystem(system.files);
+  const dataDirectory = cache ?? temporaryDirectory();
   // A node's timers do not keep the process alive.
   const alive = setInterval(() => {}, 2 ** 30);
   const node = await Node.open(
     { ...system, files },
     {
-      dataDirectory: cache ?? temporaryDirectory(),
+      dataDirectory,
       walSegmentBytes: limits.walSegmentMinBytes,
       log: { store, deadAfterMs: values.deadAfter },
     },

@@ -1,11 +1,11 @@
 /**
  * `truba backup`: backs up a running node, a stopped node's data directory, or a PostgreSQL log.
  */
-import { writeWholeFile } from "../../base/files/whole-file.ts";
 import { addressText } from "../../client/addresses.ts";
 import { isWildcard } from "../../cluster/join.ts";
-import { BackupReader, checked, damageWarnings } from "../../node/backup/backup-reader.ts";
+import { BackupReader } from "../../node/backup/backup-reader.ts";
 import type { BackupStream } from "../../node/backup/online-backup.ts";
+import { saveBackup, wholeBackup } from "../../node/backup/whole-backup.ts";
 import { storedClusterId } from "../../postgres/postgres-import.ts";
 import { badUsage } from "../command-failure.ts";
 import { systemConfigurationFiles } from "../config/configuration-file.ts";
@@ -16,7 +16,7 @@ import { print } from "../output.ts";
 import { pathArgument } from "../path-argument.ts";
 import { systemEnvironment } from "../system-environment.ts";
 import { backupOfAnyNode, backupOfNode } from "./backup-download.ts";
-import { printWarnings, summaryText, withProgress } from "./backup-progress.ts";
+import { outputFlushed, printWarnings, summaryText, withProgress } from "./backup-progress.ts";
 import type { BackupFlags } from "./backup-storage.ts";
 import { stateAt } from "./recover-probe.ts";
 
@@ -32,16 +32,20 @@ export async function runBackup(file: string, flags: BackupFlags): Promise<void>
   process.exitCode = 1;
   await withProgress("Backup", async (onProgress) => {
     const chunks = async function* (): BackupStream {
-      for await (const chunk of checked(source, reader)) {
-        onProgress(reader.progress);
+      for await (const chunk of source) {
         yield chunk;
+        onProgress(reader.progress);
       }
     };
-    if (path !== undefined) await writeWholeFile(path, chunks());
-    else for await (const chunk of chunks()) await print(chunk);
+    if (path !== undefined) await saveBackup(path, chunks(), reader);
+    else for await (const chunk of wholeBackup(chunks(), reader)) await print(chunk);
+  }).finally(async () => {
+    if (!reader.lacksValues) return;
+    printWarnings(notes);
+    await outputFlushed();
   });
   process.exitCode = 0;
-  printWarnings([...notes, ...damageWarnings(reader.end())]);
+  printWarnings(notes);
   (isPipe ? process.stderr : process.stdout).write(`backed up ${summaryText(reader.end())}\n`);
 }
 

@@ -9,6 +9,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
+import { shellWord } from "../../base/shell-word.ts";
 import { must } from "../../base/assert.ts";
 import { shown } from "../../base/shown-value.ts";
 import { badUsage, CommandFailure } from "../command-failure.ts";
@@ -197,8 +198,4 @@ function readyText(
     "Stop it with Ctrl-C.",
     "",
   ].join("\n");
-}
-
-function shellWord(word: string): string {
-  return /^[\w./:=,-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }

@@ -3,11 +3,13 @@ import { createReadStream, existsSync, openSync, readdirSync, rmSync, rmdirSync 
 import { dirname, join, resolve } from "node:path";
 import type { Environment } from "../../base/environment.ts";
 import { holdFolder } from "../../base/files/folder-lock.ts";
+import { shellWord } from "../../base/shell-word.ts";
 import { shown } from "../../base/shown-value.ts";
 import { spoolName } from "../../node/backup/inbox-pages.ts";
 import { type Restored, restoreBackup } from "../../node/backup/restore.ts";
 import { refusedPushesName } from "../../node/backup/restored-inbox.ts";
-import { damageWarnings } from "../../node/backup/backup-reader.ts";
+import { damageWarnings, incompleteText } from "../../node/backup/backup-reader.ts";
+import { lackingLines } from "../../node/backup/lacking-items.ts";
 import { unpackBackup } from "../../node/backup/unpacking.ts";
 import { partitionDirectory } from "../../node/partition-directory.ts";
 import {
@@ -18,10 +20,16 @@ import {
 } from "../../node/identity.ts";
 import { PostgresImport, notEmpty, storedClusterId } from "../../postgres/postgres-import.ts";
 import type { PostgresOptions } from "../../postgres/primary.ts";
-import { printWarnings, summaryText, temporaryDirectory, withProgress } from "./backup-progress.ts";
+import {
+  outputFlushed,
+  printWarnings,
+  summaryText,
+  temporaryDirectory,
+  withProgress,
+} from "./backup-progress.ts";
 import { CommandFailure, badUsage } from "../command-failure.ts";
 import { processConfiguration } from "../config/configuration.ts";
-import { cellText, counted, jsonLine } from "../output.ts";
+import { cellText, counted, jsonLine, print } from "../output.ts";
 import { pathArgument } from "../path-argument.ts";
 import { type ShapeFlags, listenText, shapeOf, shareText } from "./restore-shape.ts";
 import { systemEnvironment } from "../system-environment.ts";
@@ -59,9 +67,18 @@ export async function runVerify(file: string, { json }: { json: boolean }): Prom
     });
   });
   const { estimatedBytes: _, ...facts } = summary;
-  const text = `the backup is intact: ${summaryText(summary)}\n`;
-  process.stdout.write(json ? jsonLine({ ...facts, partitions }) : text);
-  printWarnings(damageWarnings(summary));
+  if (json) await print(jsonLine({ ...facts, partitions }));
+  if (summary.damagedValues > 0) {
+    const lines = [
+      incompleteText(summary.damagedValues),
+      ...lackingLines(summary.lacking),
+      `The rest can be restored with: truba restore ${shellWord(file)} --data DIR`,
+      "For a whole backup, delete or replace these items in the database, then back it up again.",
+    ];
+    await outputFlushed();
+    throw new CommandFailure(lines.join("\n"));
+  }
+  if (!json) await print(`the backup is intact: ${summaryText(summary)}\n`);
 }
 
 export async function runRestore(file: string, flags: RestoreFlags): Promise<void> {
@@ -90,7 +107,11 @@ export async function runRestore(file: string, flags: RestoreFlags): Promise<voi
     store?.onCommit(() => target.keep());
     const options = { ...shape, chunks, onProgress, directory, store, withoutDocuments };
     const summary = await restoreBackup(environment, options).finally(() => store?.close());
-    warnings.push(...refusalWarnings(summary, directory), ...damageWarnings(summary));
+    warnings.push(
+      ...refusalWarnings(summary, directory),
+      ...damageWarnings(summary),
+      ...lackingLines(summary.lacking),
+    );
     const documents = withoutDocuments ? 0 : summary.documents;
     const isSplit = partitions !== undefined && partitions !== summary.partitions;
     const split = isSplit ? `; split into ${counted(partitions, "partition")}` : "";

@@ -190,6 +190,10 @@ export class QueueMachine implements TimedMachine, Holder {
     return queueRowSlots(this.#tables);
   }
 
+  namesByNumber(): Map<number, string> {
+    return new Map(this.#tables.names.map((name) => [this.numberOf(name), name]));
+  }
+
   nextDue(): number {
     const {
       leases,

@@ -33,7 +33,7 @@ import type { RowSlot, TableSlots } from "../row-slots.ts";
 import { KindRows, decodeKinds } from "./kind-rows.ts";
 import type { KindSettings } from "./kinds.ts";
 import { type Lane, nextLane } from "./lanes.ts";
-import { parseSessionId } from "./session-id.ts";
+import { parseSessionId, sessionIdText } from "./session-id.ts";
 import { SessionIndex, type SessionTotals } from "./session-index.ts";
 import { type SessionOpening, SessionLifecycle } from "./session-lifecycle.ts";
 import { SessionNotes } from "./session-notes.ts";
@@ -188,6 +188,12 @@ export class SessionMachine implements TimedMachine, Holder {
       return address === 0 ? runs().slotOf(number) : sessions.slotOf(address);
     };
     return [kinds.slots(), sessions, ...records.slots(ofSession), ...notes.slots(ofSession)];
+  }
+
+  /** The session must exist. */
+  kindAndId(number: number): { kind: string; id: string } {
+    const { kind, tag } = this.#rows.read(this.#rows.find(number));
+    return { kind: this.#kinds.of(kind).name, id: sessionIdText(number, tag) };
   }
 
   nextDue(): number {

@@ -164,6 +164,11 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
     return [workflows.slots(), ...runs.slots(), ofNotes, ...output.slots(), this.receipts.slots()];
   }
 
+  kindAndId(number: number): { kind: string; id: string } | undefined {
+    const run = this.#tables.runs.get(number);
+    return run && { kind: this.#tables.sessions.kinds.of(run.kind).name, id: run.id };
+  }
+
   nextDue(): number {
     const { expiries, deadlines } = this.#tables.index;
     return Math.min(expiries.first(), deadlines.first(), this.receipts.nextDue());

@@ -78,6 +78,11 @@ export class BackupReader {
     return this.#offset / Math.max(1, this.#header?.estimatedBytes ?? Infinity);
   }
 
+  /** Whether the backup has been read up to its trailer, and has damaged values. */
+  get lacksValues(): boolean {
+    return this.#hasEnded && this.#damagedValues > 0;
+  }
+
   /**
    * The returned items may share memory with `chunk`. Throws TrubaError DATADAMAGED or DATAVERSION.
    */
@@ -265,18 +270,9 @@ export class BackupReader {
   }
 }
 
-/**
- * Yields the chunks while `reader` validates them. Throws at the end if the backup is truncated.
- */
-export async function* checked(
-  chunks: AsyncIterable<Buffer>,
-  reader: BackupReader,
-): AsyncGenerator<Buffer, void, void> {
-  for await (const chunk of chunks) {
-    reader.push(chunk);
-    yield chunk;
-  }
-  reader.end();
+export function incompleteText(damagedValues: number): string {
+  const values = damagedValues === 1 ? "1 value that has" : `${damagedValues} values that have`;
+  return `the backup is incomplete: it lacks ${values} no intact copy`;
 }
 
 export function damageWarnings({ damagedValues }: BackupSummary): string[] {

@@ -80,7 +80,7 @@ export class CutCollector {
     if (isGone) given.release();
     const cut = isGone ? must((await this.cut([id]))[0]) : given;
     const failed = (error: unknown): never => {
-      const text = `partition ${id} moved or its node disconnected while it was being read; retry the backup (${failureOf(error).message})`;
+      const text = `partition ${id} could not be read to its end; retry the backup (${failureOf(error).message})`;
       throw new TrubaError("STOPPED", text, { cause: error });
     };
     const read: Cut["read"] = (...piece) => cut.read(...piece).catch(failed);

@@ -14,12 +14,15 @@ import type { Link } from "../../cluster/link.ts";
 import type { Documents } from "../../documents/documents.ts";
 import { exportDocuments } from "../../documents/document-export.ts";
 import { exportedBytesOf } from "../../partition/exported-partition.ts";
+import { countDamaged } from "../../values/value-block.ts";
+import { withFailure } from "../emergency-stop.ts";
 import { type BackupPart, encodeBackup } from "./backup-format.ts";
 import { clusterOf } from "./cluster-settings.ts";
 import { CutCollector, type CutCollectorNode } from "./cut-collector.ts";
 import { InboxCut, type InboxSource } from "./inbox-cut.ts";
 import { InboxSpool } from "./inbox-pages.ts";
 import { type Cut, failureOf } from "./local-cut.ts";
+import { incompleteStream } from "./whole-backup.ts";
 
 export type BackupStream = AsyncGenerator<Buffer, void, void>;
 
@@ -30,7 +33,7 @@ interface BackupSource extends CutCollectorNode, InboxSource {
 }
 
 export class Backups {
-  /** The wall-clock time at which this process last completed a backup, or 0 if it never has. */
+  /** The wall-clock time at which this process last sent a whole backup, or 0 if it never has. */
   completedAtMs = 0;
   readonly #environment: Environment;
   readonly #node: BackupSource;
@@ -47,7 +50,8 @@ export class Backups {
 
   /**
    * The backup starts when the stream is first read. Throws TrubaError OVERLOADED if another backup
-   * is running. Also throws STOPPED, DOCUMENTDAMAGED, or any error of a linearizable read.
+   * is running. Also throws STOPPED, DOCUMENTDAMAGED, or any error of a linearizable read. If
+   * values are damaged, it throws DATADAMAGED after the last chunk (whole-backup.ts).
    */
   async *stream(): BackupStream {
     this.#cutter.mustRun();
@@ -95,6 +99,7 @@ export class Backups {
     const spool = new InboxSpool(this.#environment.files, this.#directory);
     const inbox = new InboxCut(node, spool);
     let cuts: Cut[] = [];
+    const damaged = { count: 0 };
     try {
       await inbox.read(() => this.#cutter.mustRun());
       cuts = await this.#cutter.cut(ids);
@@ -106,9 +111,13 @@ export class Backups {
         createdAtMs,
         estimatedBytes: spool.bytes + exportedBytesOf(cuts) + node.documents.fileBytes,
       };
-      yield* this.#paced(encodeBackup(header, this.#parts(cuts), inbox.pages()));
+      yield* this.#paced(encodeBackup(header, this.#parts(cuts, damaged), inbox.pages()));
+      if (damaged.count > 0) throw incompleteStream(damaged.count);
     } catch (error) {
-      throw failureOf(error);
+      const failure = withFailure(failureOf(error), node.failure);
+      // An HTTP response that has begun cannot carry the cause.
+      this.#environment.logger.error({ error: failure.message }, "backup failed");
+      throw failure;
     } finally {
       for (const cut of cuts) cut.release();
       inbox.release();
@@ -116,8 +125,19 @@ export class Backups {
     }
   }
 
-  async *#parts(cuts: readonly Cut[]): AsyncGenerator<BackupPart> {
-    for (const [id, cut] of cuts.entries()) yield await this.#cutter.readable(id, cut);
+  async *#parts(cuts: readonly Cut[], damaged: { count: number }): AsyncGenerator<BackupPart> {
+    for (const [id, given] of cuts.entries()) {
+      const cut = await this.#cutter.readable(id, given);
+      yield {
+        ...cut,
+        async *values() {
+          for await (const block of cut.values()) {
+            damaged.count += countDamaged(block);
+            yield block;
+          }
+        },
+      };
+    }
     yield* exportDocuments(this.#node.documents, this.#environment.files);
   }
 

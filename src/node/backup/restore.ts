@@ -21,7 +21,6 @@ import { firstReplicationFactor } from "../replication-factor.ts";
 import { soleReplica } from "../replication.ts";
 import { upload } from "../store/store-transfer.ts";
 import type { BackupHeader } from "./backup-format.ts";
-import type { BackupSummary } from "./backup-reader.ts";
 import { openOfflineWal } from "./offline-wal.ts";
 import { RestoredInbox } from "./restored-inbox.ts";
 import { MemberShare, type NewMembers, checkMembers, documentHolder } from "./restored-members.ts";
@@ -35,7 +34,7 @@ import {
   parentDirectory,
   splitPartition,
 } from "./split.ts";
-import { type BackupInput, unpackBackup } from "./unpacking.ts";
+import { type BackupInput, type Unpacked, unpackBackup } from "./unpacking.ts";
 
 export interface RestoreOptions extends BackupInput {
   /** Must be empty and locked by the caller. */
@@ -58,7 +57,7 @@ export interface RestoreOptions extends BackupInput {
   readonly withoutDocuments?: boolean | undefined;
 }
 
-export interface Restored extends BackupSummary {
+export interface Restored extends Unpacked {
   readonly identity: StoredIdentity;
   /** How many partitions the directory holds. */
   readonly kept: number;

@@ -20,6 +20,7 @@ import {
   type BackupSummary,
   totalContents,
 } from "./backup-reader.ts";
+import { type LackingGroup, LackingItems } from "./lacking-items.ts";
 import { ValueMatch } from "./value-match.ts";
 
 export interface BackupInput {
@@ -47,6 +48,11 @@ export interface UnpackOptions extends BackupInput {
   values?(values: readonly StreamedValue[]): Promise<void>;
 }
 
+export interface Unpacked extends BackupSummary {
+  /** The items of the damaged values, in the partitions that were not skipped. */
+  readonly lacking: readonly LackingGroup[];
+}
+
 /** A partition or document that is being unpacked. */
 interface PartWriter {
   readonly title: string;
@@ -65,8 +71,9 @@ interface PartWriter {
 export async function unpackBackup(
   environment: Environment,
   unpacking: UnpackOptions,
-): Promise<BackupSummary> {
+): Promise<Unpacked> {
   const reader = new BackupReader();
+  const lacking = new LackingItems();
   let partitions = 0;
   let writer: PartWriter | undefined;
   const loaded: ContentCounts[] = [];
@@ -87,7 +94,7 @@ export async function unpackBackup(
       unpacking.begin(item.header);
     } else if (item?.kind === "inbox") await unpacking.inbox?.(item.rows);
     else if (item?.kind === "partition")
-      writer = await partitionWriter(environment, counting, { ...item, partitions });
+      writer = await partitionWriter(environment, counting, { ...item, partitions }, lacking);
     else if (item?.kind === "document" && unpacking.withoutDocuments !== true)
       writer = documentWriter(environment, unpacking, item.name);
   };
@@ -109,10 +116,16 @@ export async function unpackBackup(
     const summary = reader.end();
     await take(undefined).catch(asDamage);
     // The manifests of older versions have no counts, but the loaded rows do.
-    return loaded.length < partitions ? summary : { ...summary, contents: totalContents(loaded) };
+    const contents = loaded.length < partitions ? summary.contents : totalContents(loaded);
+    return { ...summary, contents, lacking: lacking.groups };
   } finally {
     await writer?.close();
   }
+}
+
+interface LoadedPartition {
+  readonly partition: OfflinePartition;
+  readonly values: ValueMatch;
 }
 
 async function partitionWriter(
@@ -123,6 +136,7 @@ async function partitionWriter(
     partitions,
     manifest,
   }: { partition: number; partitions: number; manifest: Buffer },
+  lacking: LackingItems,
 ): Promise<PartWriter | undefined> {
   const directory = unpacking.directoryOf
     ? unpacking.directoryOf(id)
@@ -131,26 +145,36 @@ async function partitionWriter(
   const { store } = await CheckpointStore.open({ ...environment, directory, partition: id });
   const receiver = store.receive();
   await receiver.begin(manifest);
-  const load = async (): Promise<ValueMatch> => {
+  const load = async (): Promise<LoadedPartition> => {
     await store.adopt(await receiver.finish());
     const partition = new OfflinePartition(environment, { id, partitions, store });
     await partition.checkpointer.load();
     if (partition.moment.position < 1)
       throw new TrubaError("DATADAMAGED", "its checkpoint has no log position");
     await unpacking.partition(partition);
-    return new ValueMatch((visit) =>
+    const values = new ValueMatch((visit) =>
       partition.eachReference((reference, slot) => {
         for (const owner of unpacking.ownersOf?.(id, slot) ?? [id])
           visit(inPartition(owner, reference));
       }),
     );
+    return { partition, values };
   };
-  let values: ValueMatch | undefined;
+  let loaded: LoadedPartition | undefined;
   return {
     title: `partition ${id}`,
     write: (file, bytes) => receiver.write(file, bytes),
-    match: async (block) => (values ??= await load()).take(decodeBlock(block, id)),
-    finish: async () => (values ?? (await load())).end(),
+    async match(block) {
+      const { partition, values } = (loaded ??= await load());
+      const streamed = decodeBlock(block, id);
+      lacking.add(partition, streamed);
+      return values.take(streamed);
+    },
+    async finish() {
+      const { partition, values } = loaded ?? (await load());
+      await values.end();
+      lacking.flush(partition);
+    },
     close: () => store.close(),
   };
 }

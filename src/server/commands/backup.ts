@@ -13,7 +13,7 @@ export const backupCommand: ControlCommand = {
   group: "server",
   since: "0.5.0",
   usage: "BEGIN | NEXT",
-  help: "Stream a backup. BEGIN returns the first chunk; each NEXT returns another, or null at the end. Closing the connection cancels the backup.",
+  help: "Stream a backup. BEGIN returns the first chunk; each NEXT returns another, or null at the end. A backup that lacks values ends with DATADAMAGED instead. Closing the connection cancels the backup.",
   keys: [0, 0, 0],
   control(call, client) {
     const begins = isWord(call, 1, "BEGIN");

@@ -183,6 +183,10 @@ async function send(
       return reply.header("content-type", body.contentType).send(body.bytes);
     case "stream": {
       const stream = Readable.from(body.chunks, { objectMode: false });
+      // HTTP/1.0, which nginx uses by default, has no chunks. A plain close would mean success.
+      const { httpVersion, socket } = reply.request.raw;
+      if (httpVersion === "1.0" && !("encrypted" in socket))
+        stream.once("error", () => socket.resetAndDestroy());
       return reply.header("content-type", body.contentType).send(stream);
     }
     case "events": {

@@ -101,7 +101,7 @@ suite("a backup of a spread cluster", () => {
     b.kill();
     await assert.rejects(backup.rest(), {
       code: "STOPPED",
-      message: /^partition 1 moved or its node disconnected .* retry the backup .* to b was closed/,
+      message: /^partition 1 could not be read to its end; retry the backup .* to b was closed/,
     });
     await assert.rejects(world.time.drive(bytesOf(a.node.backups.stream())), {
       code: "NOQUORUM",

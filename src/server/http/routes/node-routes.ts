@@ -102,7 +102,7 @@ export function nodeRoutes({ context, metrics, http }: NodeRoutesParts): readonl
       role: "admin",
       summary: "Download a backup of all partitions and documents",
       description:
-        "Returns the same file that `truba backup` writes. Check it with `truba backup verify`.",
+        "Returns the same file that `truba backup` writes. If the backup fails or lacks values, the response is aborted, and the node logs the cause. Check the file with `truba backup verify`.",
       answers: streamAnswers,
       errors: ["DOCUMENTDAMAGED", "NOTSUPPORTED"],
       handle: () => backupAnswer(node.backups.stream()),

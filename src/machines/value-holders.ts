@@ -1,0 +1,59 @@
+/** Finds the item of each value on disk, under the names by which a user can reach it. */
+import { escaped } from "../base/shown-value.ts";
+import { workflowOfKind } from "../protocol/workflow-names.ts";
+import type { State } from "../state/state.ts";
+import type { Reference, ReferringTable } from "../values/reference.ts";
+import { eachReferenceOfRow } from "../values/row-values.ts";
+import { doneTaskReferences } from "./queues/done-tasks.ts";
+import { eventReferences } from "./queues/event-rows.ts";
+import { recordReferences } from "./records/records.ts";
+import { signalReferences } from "./sessions/session-notes.ts";
+import { sessionReferences } from "./sessions/session-records.ts";
+import type { MachineStack } from "./stack.ts";
+import { referringTables } from "./threshold.ts";
+
+/** For example `task 17` in the group `queue "emails"`. Both are safe to print. */
+export type ValueHolder = Readonly<Record<"group" | "item", string>>;
+
+type Row = Parameters<ReferringTable["itemOf"]>[0];
+
+/** Not shortened, because a command needs the whole name. */
+const quoted = (name: string): string => escaped(JSON.stringify(name));
+
+/** `holder` may be called during the visit only. */
+export function eachValueHolder(
+  state: State,
+  stack: MachineStack,
+  visit: (reference: Reference, holder: () => ValueHolder) => void,
+): void {
+  const queues = stack.queues.namesByNumber();
+  const holderOf = (layout: ReferringTable, row: Row, index: number): ValueHolder => {
+    if (layout === sessionReferences || layout === signalReferences) {
+      const number = row.key.readDoubleLE();
+      const { kind, id } = stack.workflows.kindAndId(number) ?? stack.sessions.kindAndId(number);
+      const workflow = workflowOfKind(kind);
+      return workflow === undefined
+        ? { group: `session kind ${quoted(kind)}`, item: `session ${quoted(id)}` }
+        : { group: `workflow ${quoted(workflow)}`, item: `run ${quoted(id)}` };
+    }
+    const item = layout.itemOf(row, index);
+    if (layout === recordReferences) return { group: "records", item };
+    const queue = queues.get((layout === eventReferences ? row.key : row.body).readDoubleLE());
+    const group = queue === undefined ? "a deleted queue" : `queue ${quoted(queue)}`;
+    if (layout === eventReferences) return { group, item: `result of ${item}` };
+    return { group, item: layout === doneTaskReferences ? `done ${item}` : item };
+  };
+  for (const layout of referringTables) {
+    const table = state.table(layout.id);
+    table?.each((address) =>
+      eachReferenceOfRow(table, layout, address, (reference, index) =>
+        visit(reference, () => {
+          const buffer = table.slab.buffer(address);
+          const key = buffer.subarray(table.keyStart(address), table.bodyStart(address));
+          const body = buffer.subarray(table.bodyStart(address), table.bodyEnd(address));
+          return holderOf(layout, { key, body }, index);
+        }),
+      ),
+    );
+  }
+}
