@@ -22,9 +22,10 @@ export function defaultLogger(clock: Clock, output: Logger = consoleLogger): Log
     let omittedLines = 0;
     return (fields, message) => {
       if (isRoutine(fields, message)) return;
-      if (!repeats.admits(message)) return void omittedLines++;
-      output[level](omittedLines === 0 ? fields : { ...fields, omittedLines }, message);
-      omittedLines = 0;
+      if (repeats.admits(message)) {
+        output[level](omittedLines === 0 ? fields : { ...fields, omittedLines }, message);
+        omittedLines = 0;
+      } else omittedLines++;
     };
   };
   return { ...silentLogger, warn: limited("warn"), error: limited("error") };

@@ -177,7 +177,10 @@ export class LocalChannel implements Channel {
 
   tasks(request: TaskDemand, sink: SubscriptionSink<DeliveredTask>): Subscription {
     this.#mustBeOpen();
-    return this.#keep(this.#requests.takes.tasks(request, this.#owner, sink), sink);
+    return this.#keep(
+      this.#requests.takes.tasks(request, this.#owner, this.#explaining(sink)),
+      sink,
+    );
   }
 
   sessions(
@@ -185,7 +188,10 @@ export class LocalChannel implements Channel {
     sink: SubscriptionSink<DeliveredSession>,
   ): Subscription {
     this.#mustBeOpen();
-    return this.#keep(this.#requests.takes.sessions(request, this.#owner, sink), sink);
+    return this.#keep(
+      this.#requests.takes.sessions(request, this.#owner, this.#explaining(sink)),
+      sink,
+    );
   }
 
   /** Like a call that waits, it keeps the process alive and ends with the database. */
@@ -275,6 +281,14 @@ export class LocalChannel implements Channel {
     for (const watch of this.#watches.keys()) watch.close();
     this.#requests.closeOwner(this.#owner, true);
     await this.#onClose();
+  }
+
+  /** A failing node ends some subscriptions itself, with an error that invites a retry. */
+  #explaining<Item>(sink: SubscriptionSink<Item>): SubscriptionSink<Item> {
+    return {
+      items: (items) => sink.items(items),
+      ended: (error) => sink.ended(withFailure(error, this.#node.failure)),
+    };
   }
 
   #keep(subscription: TakeSubscription, sink?: Ending): Subscription {

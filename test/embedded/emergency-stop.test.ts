@@ -5,6 +5,7 @@ import fs from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
 import { type TestContext, suite, test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { format } from "node:util";
 import { must } from "../../src/base/assert.ts";
 import { systemError } from "../../src/base/errors.ts";
@@ -141,8 +142,9 @@ suite("an emergency stop of an embedded node", () => {
     await db.records().set("before", "1");
     folder.failures = Infinity;
     await refusal(db.records().set("key", "1"));
-    await Promise.all(ends);
+    await nextTurn();
     assert.equal(errors.size, workers.length);
+    await Promise.all(ends);
     for (const error of [...errors.values(), ...signals.map(({ reason }): unknown => reason)])
       await assertFails(Promise.reject(error));
   });
