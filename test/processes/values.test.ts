@@ -11,6 +11,12 @@ import { runValueRounds } from "./fixtures/value-rounds.ts";
 
 const environment = { TRUBA_TEST_VALUES: "512,0" };
 
+async function ends(code: number, words: string[], stderr: RegExp): Promise<void> {
+  const end = await run(words);
+  assert.match(end.stderr, stderr);
+  assert.equal(end.code, code);
+}
+
 suite("values on disk", { skip: notBuilt }, () => {
   test("P1: kills during a pass lose no value", async (t) => {
     using directory = new TemporaryDirectory();
@@ -66,11 +72,6 @@ suite("values on disk", { skip: notBuilt }, () => {
     using directory = new TemporaryDirectory();
     const backup = join(directory.path, "backup");
     const incomplete = `${backup}.incomplete`;
-    const ends = async (code: number, words: string[], text: RegExp): Promise<void> => {
-      const end = await run(words);
-      assert.match(end.stderr, text);
-      assert.equal(end.code, code);
-    };
     const saved = /lacks 2 values .* run: truba backup verify \S+backup\.incomplete\n$/;
     const items = /^(?=[^]*in records: 1 \(record "key-3"\))[^]*in queue "default": 1 \(task \d+\)/;
     writeFileSync(backup, "earlier");

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { dirname } from "node:path";
 import { before, suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
+import { recordKinds } from "../../../src/node/backup/backup-format.ts";
 import { type StoppedDirectory, backUpFolder } from "../../../src/node/backup/folder-backup.ts";
 import {
   type RecoverOptions,
@@ -12,9 +13,10 @@ import {
 import { makeDataDirectory, readOrMakeIdentity } from "../../../src/node/identity.ts";
 import type { Partition } from "../../../src/partition/partition.ts";
 import { partitionOfSlot, slotOfAscii } from "../../../src/placement/slots.ts";
+import { referenceBytes } from "../../../src/values/reference.ts";
 import { type Machine, Machines, dataDirectory } from "../../cluster/machines.ts";
 import { textOf } from "../requests-world.ts";
-import { bytesOf, environmentOf, restored } from "./backup-world.ts";
+import { bytesOf, environmentOf, filledWorld, forged, restored } from "./backup-world.ts";
 import {
   assertAll,
   firstBackup,
@@ -30,6 +32,14 @@ async function spreadCluster(hosts: string, replicationFactor: number): Promise<
   const world = await restoredCluster(await firstBackup({ replicationFactor }), hosts);
   await setAll(must(world.all[0]), "new");
   return world;
+}
+
+async function lackingBackup(): Promise<Buffer> {
+  await using world = await filledWorld({ replicationFactor: 1, values: { minBytes: 512 } });
+  await world.call("record.set", { key: "large", value: Buffer.alloc(1_000, 1) });
+  return forged(await bytesOf(world.node.backups.stream()), (records) =>
+    must(records.find(({ kind }) => kind === recordKinds.values)).body.fill(0, referenceBytes),
+  );
 }
 
 async function assertComplete(backup: Buffer): Promise<void> {
@@ -57,6 +67,14 @@ const runsOf = ({ files }: Machine): number =>
   files.paths().filter((path) => path.endsWith(".run")).length;
 
 suite("a backup of a spread cluster", () => {
+  test("a damaged value fails the backup at its own node and at any other", async () => {
+    const world = await restoredCluster(await lackingBackup(), "ab");
+    for (const { node } of world.all) {
+      await assert.rejects(world.time.drive(bytesOf(node.backups.stream())), /lacks 1 value/);
+      assert.equal(node.backups.completedAtMs, 0);
+    }
+  });
+
   test("a backup of a spread cluster is complete at any node, even one without replicas", async () => {
     await using world = await spreadCluster("abcdefg", 1);
     const last = must(world.all.at(-1));
