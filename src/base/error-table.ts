@@ -280,7 +280,7 @@ export const errorKinds = {
     status: 500,
     retryable: false,
     meaning:
-      "The document's files are damaged. The message names the file and offset. The files were left unchanged, and other documents are not affected.",
+      "The document's files are damaged. The message names the file, the offset and the next steps. The files were left unchanged, and other documents are not affected.",
   },
   HISTORYTRIMMED: {
     status: 410,
@@ -420,7 +420,7 @@ export const errorKinds = {
     status: 503,
     retryable: true,
     meaning:
-      "The node is still starting or catching up, or its full disk keeps it from following the log. Nothing was changed.",
+      "The node is still starting or catching up, or its full disk keeps it from following the log. It may also be unable to read a document's files at the moment. Nothing was changed.",
   },
   UNKNOWNOUTCOME: {
     status: 504,

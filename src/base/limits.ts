@@ -278,6 +278,8 @@ export const limits = {
   documentChangeMaxOperations: 1_000,
   /** Idle time after which a document is unloaded from memory. */
   documentIdleMs: 60_000,
+  /** Delay before a document's files are read again after a read error. */
+  documentReadRetryMs: 1_000,
   /** How often nodes exchange their document clocks. */
   documentHeartbeatMs: 1_000,
   /** A document link to another Truba node is closed after it has been silent this long. */

@@ -26,7 +26,7 @@ export async function* exportDocuments(
   for (const document of documents.stored.toSorted((a, b) => (a.name < b.name ? -1 : 1))) {
     await checkpoint(document);
     const release = document.store.pin();
-    yield await exported(document, { files, release }).catch((error: unknown) => {
+    yield await exportStore(document, { files, release }).catch((error: unknown) => {
       release();
       throw error;
     });
@@ -36,16 +36,18 @@ export async function* exportDocuments(
 /** Loops because a checkpoint already in progress may lack the latest transactions. */
 async function checkpoint(document: Document): Promise<void> {
   const { name, store, index } = document;
+  const { durable } = document.tail;
   for (let hasFailed = false; ; hasFailed = !(await document.checkpoint())) {
     if (document.damage !== undefined) throw document.damage;
-    if ((store.head?.index ?? -1) >= index) return;
+    if ((store.head?.index ?? -1) >= index && store.history.last >= durable) return;
     const text = `document ${name} could not write a checkpoint; see the node's log for the cause`;
     if (hasFailed) throw new TrubaError("STOPPED", text);
   }
 }
 
-async function exported(
-  { name, store }: Document,
+/** Exports the newest checkpoint and its files. Throws TrubaError DOCUMENTDAMAGED. */
+export async function exportStore(
+  { name, store }: Pick<Document, "name" | "store">,
   { files, release }: { files: FileSystem; release: () => void },
 ): Promise<ExportedDocument> {
   const head = must(store.head);

@@ -7,10 +7,11 @@
  *     confirm          the batch is committed: notify watchers, waiters and links
  *
  * A document with damaged files fails with DOCUMENTDAMAGED until a restart, and its files are kept.
+ * A read error is not damage: it fails only the requests that meet it, with a retryable error.
  */
 import { must } from "../base/assert.ts";
-import type { Clock } from "../base/time/clock.ts";
-import { TrubaError, errorText, asError } from "../base/errors.ts";
+import type { Clock, Timer } from "../base/time/clock.ts";
+import { TrubaError, errorText, asError, systemErrorCode } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Random } from "../base/random.ts";
@@ -66,6 +67,8 @@ export interface DocumentHost {
   /** Called when there are new durable transactions to send. */
   durable(name: string): void;
   watcherClosed(): void;
+  /** Adds the operator's next steps to an error about the document's files. */
+  withRemedy(name: string, error: TrubaError): TrubaError;
   /** See `MemberView.mayLack`. */
   mayLack(name: string, source: Source): boolean;
 }
@@ -89,6 +92,8 @@ export class Document {
   /** Journal transactions that cannot be appended to the history because its files are damaged. */
   readonly #orphans: StoredTransaction[] = [];
   #rescued = false;
+  /** Whether {@link source} comes from the journal, so that the files may not have it. */
+  #isSourceJournaled = false;
   /** The frontier that recovery found in the journal. */
   #frontier: Stamp = firstStamp;
   #loading: Promise<Document> | undefined;
@@ -103,6 +108,8 @@ export class Document {
   #promised: Stamp | undefined;
   #unsettled = true;
   #rebuilding: Promise<void> | undefined;
+  /** Set while a rebuild waits for its next attempt after a read error. */
+  #unreadable: { readonly error: TrubaError; readonly retry: Timer } | undefined;
   #failed: Error | undefined;
   /** The monotonic time of the last use. */
   #usedMs = 0;
@@ -196,15 +203,28 @@ export class Document {
     // The retained journal may start before the checkpoint, so skip what the checkpoint has.
     if (id <= last) return;
     if (id !== last + 1) {
-      this.damage ??= new TrubaError(
-        "DOCUMENTDAMAGED",
-        `document ${this.name} has lost transactions ${last + 1} to ${id - 1} of ${source}: neither its files nor the journal have them`,
-      );
+      const text = `document ${this.name} has lost transactions ${last + 1} to ${id - 1} of ${source}: neither its files nor the journal have them`;
+      this.readFailed(new TrubaError("DOCUMENTDAMAGED", text));
       this.#orphans.push(transaction);
       return;
     }
     this.tail.add(transaction, index);
     this.index = index;
+  }
+
+  /**
+   * Recovers transactions from outside the journal, as far as they continue their sources. Returns
+   * how many it has kept. A damaged document keeps all, because its counts may be unknown.
+   */
+  recoverStrays(transactions: readonly StoredTransaction[]): number {
+    let kept = 0;
+    for (const transaction of transactions) {
+      if (this.damage !== undefined) this.#orphans.push(transaction);
+      else if (transaction.id !== this.tail.lastOf(transaction.source) + 1) continue;
+      else this.tail.add(transaction, 0);
+      kept++;
+    }
+    return kept;
   }
 
   recoverFrontier(frontier: Stamp, index: number): void {
@@ -215,12 +235,14 @@ export class Document {
   /** Recovers a rename: from journal entry `index` on, this node writes as `source`. */
   recoverSource(source: Source, index: number): void {
     this.source = source;
+    this.#isSourceJournaled = true;
     this.index = index;
   }
 
   /** Switches to a new source name and journals the change. */
   writeAs(source: Source): void {
     this.source = source;
+    this.#isSourceJournaled = true;
     this.renames++;
     this.#promised = undefined;
     this.index = this.#host.journal.append({ kind: "author", document: this.name, source });
@@ -292,6 +314,7 @@ export class Document {
   /** Whether the document's files contain all of its journal records. */
   get isCheckpointed(): boolean {
     if (this.damage !== undefined) return this.#rescued;
+    if (this.tail.length > 0 || this.store.hasRescued) return false;
     return this.index <= (this.store.head?.index ?? 0);
   }
 
@@ -315,7 +338,7 @@ export class Document {
     const { logger } = this.#host;
     try {
       if (this.damage === undefined) await makeCheckpoint(await this.use(), this.#host);
-      else await this.#rescue();
+      else await this.rescue();
       return true;
     } catch (error) {
       logger.error({ document: this.name, error: errorText(error) }, "document checkpoint failed");
@@ -323,11 +346,34 @@ export class Document {
     }
   }
 
-  /** Saves a damaged document's tail in a separate file, so that the log can be trimmed. */
-  async #rescue(): Promise<void> {
-    const all = [...this.tail.transactions, ...this.#orphans];
-    if (all.length > 0) await this.store.rescue(all);
-    this.#rescued = true;
+  /** The transactions that are not in history files, in arrival order. */
+  get journaled(): readonly StoredTransaction[] {
+    return [...this.tail.transactions, ...this.#orphans];
+  }
+
+  /** Saves the tail in a separate file, so that the log can drop it without a checkpoint. */
+  async rescue(): Promise<void> {
+    const { journaled, damage } = this;
+    if (journaled.length > 0) await this.store.rescue(journaled);
+    this.#rescued = damage !== undefined;
+  }
+
+  /** Repeats the records that the files lack, before the journal is trimmed. */
+  restate(): void {
+    const { journal } = this.#host;
+    const { name: document, source } = this;
+    const { checkpoint } = this.store;
+    if (checkpoint > 0) journal.append({ kind: "files", document, checkpoint });
+    if (this.damage === undefined) return;
+    if (this.#isSourceJournaled) journal.append({ kind: "author", document, source });
+    const frontier = this.#replica?.frontier ?? this.#frontier;
+    journal.append({ kind: "frontier", document, frontier });
+    // With each source's last transaction, a start notices if the rescued ones are lost.
+    const lasts = new Map<Source, StoredTransaction>();
+    for (const each of this.journaled)
+      if (each.id > (lasts.get(each.source)?.id ?? 0)) lasts.set(each.source, each);
+    for (const transaction of lasts.values())
+      journal.append({ kind: "transaction", document, transaction });
   }
 
   /** Awaits a read of the files, and records any damage. */
@@ -341,28 +387,31 @@ export class Document {
 
   /** Handles a read error. Damage takes this document out of service, without affecting others. */
   readFailed(error: unknown): TrubaError {
-    if (!(error instanceof TrubaError) || error.code !== "DOCUMENTDAMAGED")
-      return error instanceof TrubaError
-        ? error
-        : new TrubaError("DOCUMENTDAMAGED", `document ${this.name}: ${errorText(error)}`, {
-            cause: error,
-          });
+    if (!(error instanceof TrubaError)) {
+      const text = `document ${this.name} cannot be read: ${errorText(error)}`;
+      if (systemErrorCode(error) === undefined)
+        return new TrubaError("DOCUMENTDAMAGED", text, { cause: error });
+      const options = { cause: error, retryAfterMs: limits.documentReadRetryMs };
+      return new TrubaError("LOADING", `${text}; check the disk if this lasts`, options);
+    }
+    if (error.code !== "DOCUMENTDAMAGED") return error;
     if (this.damage === undefined) {
-      this.damage = error;
+      this.damage = this.#host.withRemedy(this.name, error);
       this.#host.logger.error(
-        { document: this.name, error: error.message },
+        { document: this.name, error: this.damage.message },
         "a document is damaged",
       );
-      if (this.isLoaded) this.fail(error);
+      if (this.isLoaded) this.fail(this.damage);
     }
-    return error;
+    return this.damage;
   }
 
   // Loading and unloading
 
-  /** Loads the document if needed. Throws or rejects with TrubaError DOCUMENTDAMAGED. */
+  /** Loads the document if needed. Throws or rejects with TrubaError DOCUMENTDAMAGED or LOADING. */
   use(): Document | Promise<Document> {
     if (this.damage !== undefined) throw this.damage;
+    if (this.#unreadable !== undefined) throw this.#unreadable.error;
     if (!this.isLoaded) {
       this.#loading ??= this.#load().finally(() => {
         this.#loading = undefined;
@@ -492,6 +541,7 @@ export class Document {
   async rebuildFromHistory(): Promise<void> {
     if (this.#rebuilding === undefined) this.#rebuild();
     await this.#rebuilding;
+    if (this.#unreadable !== undefined) throw this.#unreadable.error;
     if (this.#failed !== undefined) throw this.#failed;
   }
 
@@ -574,6 +624,7 @@ export class Document {
   fail(error: Error): void {
     if (this.#failed !== undefined) return;
     this.#failed = error;
+    this.#unreadable?.retry.cancel();
     this.#progress.fail(error);
     this.#arrivals.fail(error);
     this.watchers.end(error);
@@ -678,6 +729,7 @@ export class Document {
   }
 
   #rebuild(): void {
+    this.#unreadable = undefined;
     this.#rebuilding = this.#guard(successorOf(this, this.replica, this.#host))
       .then((replica) => {
         this.#replica = replica;
@@ -688,9 +740,14 @@ export class Document {
         this.#unsettled = true;
       })
       .catch((error: unknown) => {
-        this.fail(asError(error));
+        if (error instanceof TrubaError && error.retryable && this.#failed === undefined) {
+          const retry = this.#host.clock.after(limits.documentReadRetryMs, () => this.#rebuild());
+          this.#unreadable = { error, retry };
+        } else this.fail(asError(error));
       })
       .finally(() => {
+        // The old replica may be void, so the document counts as rebuilding until the retry.
+        if (this.#unreadable !== undefined) return;
         this.#rebuilding = undefined;
         this.#host.changed(this);
       });

@@ -44,6 +44,7 @@ import { OwnClock } from "./own-clock.ts";
 import { replacement, RequestIndex } from "./request-index.ts";
 import { DocumentStore, noFiles, type StoreParts } from "./storage/document-store.ts";
 import { Journal } from "./storage/journal.ts";
+import { withRemedy } from "./storage/missing-files.ts";
 import { openStore } from "./storage/store-opening.ts";
 import type {
   Accepted,
@@ -75,6 +76,11 @@ export interface DocumentsParts {
   readonly entryMaxBytes: number;
   /** How long history is kept. Default: forever. */
   readonly historyDays?: number | undefined;
+  /**
+   * Where the node's log is. Default: `directory`. With `offline`, no node is running, and missing
+   * files count as damage to their document instead of failing {@link Documents.open}.
+   */
+  readonly log?: "directory" | "database" | "offline";
   /** Asks for a turn of the node. */
   readonly wake: () => void;
 }
@@ -104,6 +110,8 @@ export class Documents implements DocumentService, DocumentExchange {
   #failed: Error | undefined;
   #idleTimer: Timer | undefined;
   #checkpointing: Promise<boolean> | undefined;
+  /** The checkpoint that is moving a document's rescued transactions into its history. */
+  #absorbing: Promise<boolean> | undefined;
   /** The last journal entry written by `#restate`; 0: none yet. */
   #restated = 0;
   #links: () => readonly LinkStatus[] = () => [];
@@ -135,6 +143,10 @@ export class Documents implements DocumentService, DocumentExchange {
       changed: (document) => this.#markChanged(document),
       durable: (name) => this.#announce(name),
       watcherClosed: () => this.#watchers--,
+      withRemedy: (name, error) =>
+        parts.log === "offline"
+          ? error
+          : withRemedy(error, this.#storeParts(name).directory, parts.log !== "database"),
       mayLack: (name, source) => this.#members?.mayLack(name, source) === true,
     };
   }
@@ -149,6 +161,10 @@ export class Documents implements DocumentService, DocumentExchange {
       ...parts,
       journal: documents.#journal,
       registry: documents.#registry,
+      missing(name, error) {
+        if (parts.log !== "offline") throw documents.#host.withRemedy(name, error);
+        (documents.#registry.get(name) ?? documents.#register(name)).damage = error;
+      },
       storeParts: (name) => documents.#storeParts(name),
       register: (name, store) => documents.#register(name, store),
     });
@@ -249,8 +265,9 @@ export class Documents implements DocumentService, DocumentExchange {
   }
 
   /** Fails the checkpoints that wait for the journal, because no further turn comes. */
-  stopCheckpoints(): void {
+  async stopCheckpoints(): Promise<void> {
     this.#journal.fail(stopped());
+    await this.#absorbing;
   }
 
   /** Checkpoints every document, then trims the log. Resolves with whether all succeeded. */
@@ -618,6 +635,10 @@ export class Documents implements DocumentService, DocumentExchange {
       if (this.#failed !== undefined) return;
       try {
         await document.use();
+        if (!document.store.hasRescued || this.#journal.failed) continue;
+        // Version 0.6.0 would not serve the document while the file exists.
+        this.#absorbing = document.checkpoint();
+        await this.#absorbing;
       } catch (error) {
         // The next request for it gets the error.
         this.#parts.logger.warn(
@@ -695,9 +716,7 @@ export class Documents implements DocumentService, DocumentExchange {
   #restate(): number {
     this.#own.beforeSeal(true);
     this.#known.restate();
-    for (const { name, store } of this.#registry.values())
-      if (store.checkpoint > 0)
-        this.#journal.append({ kind: "files", document: name, checkpoint: store.checkpoint });
+    for (const document of this.#registry.values()) document.restate();
     this.#restated = this.#journal.append({ kind: "node", source: this.#source });
     return this.#restated;
   }

@@ -22,5 +22,6 @@ export function openDocuments(
     entryMaxBytes,
     wake,
     historyDays,
+    log: identity.log === undefined ? "directory" : "database",
   });
 }

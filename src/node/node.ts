@@ -418,8 +418,8 @@ export class Node {
     for (const partition of this.partitions) partition.stop();
     this.#condition.stop();
     try {
-      this.#documents?.stopCheckpoints();
-      await Promise.all([this.#rounds.stop(), this.values.files.stop()]);
+      const documents = this.#documents?.stopCheckpoints();
+      await Promise.all([documents, this.#rounds.stop(), this.values.files.stop()]);
       await this.store?.stop();
       // A backup may be writing checkpoints outside of a round.
       for (const { checkpointer } of this.partitions) checkpointer.stop();

@@ -5,13 +5,10 @@ import { TrubaError } from "../../src/base/errors.ts";
 import { delay } from "../../src/base/time/clock.ts";
 import { limits } from "../../src/base/limits.ts";
 import { MemoryFileSystem } from "../../src/base/files/memory-file-system.ts";
-import { NodeNetwork } from "../../src/base/network/node-network.ts";
-import { standaloneRoster, noAddress } from "../../src/cluster/roster.ts";
 import { directoryOf } from "../../src/documents/document-name.ts";
 import { documentsGroup } from "../../src/documents/storage/journal.ts";
-import type { Node } from "../../src/node/node.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
-import { openWorld, until, add } from "./documents-world.ts";
+import { openWorld, until, add, cluster, makeMember } from "./documents-world.ts";
 import { enough, short } from "../node/disk-space.ts";
 
 suite("documents on a node that is full or stopping", () => {
@@ -83,23 +80,6 @@ function damageJournal(files: MemoryFileSystem, text: string): void {
   handle.closeSync();
 }
 
-/** The node's links are never started, so it dials no peer. */
-const cluster = {
-  version: "1",
-  secret: undefined,
-  admits: () => true,
-  join: [],
-  deadAfterMs: limits.deadAfterMs,
-  network: new NodeNetwork(),
-};
-
-/** Marks the data directory as belonging to a cluster member whose replicas can be replaced. */
-function makeMember({ identity }: Node): void {
-  const facts = { node: identity.nodeId, name: identity.name, address: noAddress, http: noAddress };
-  const roster = { ...standaloneRoster(facts, { partitions: 1, factor: 3, level: 1 }), version: 1 };
-  identity.storeMembership({ roster, isReplaceable: true });
-}
-
 suite("a lost journal (P7)", () => {
   test("with a damaged journal, a standalone node fails to start and a member takes a new name", async () => {
     const files = new MemoryFileSystem();
@@ -131,7 +111,7 @@ suite("a lost journal (P7)", () => {
 });
 
 suite("a lost journal without checkpoint files (P7)", () => {
-  test("a member that lost its journal and has no checkpoint restarts empty under a new name", async () => {
+  test("a member with a damaged journal and no checkpoint keeps the intact part under a new name", async () => {
     const files = new MemoryFileSystem();
     const world = openWorld(files);
     const first = await world.open();
@@ -140,12 +120,12 @@ suite("a lost journal without checkpoint files (P7)", () => {
     await first.stop();
     damageJournal(files, '"/k2"');
     const second = await world.open({ cluster });
-    await assert.rejects(second.documents.read("notes"), { code: "NODOCUMENT" });
+    assert.equal((await second.documents.read("notes")).text, '{"k0":0,"k1":1}');
     const made = await second.documents.patch("notes", add("/b", 2));
     assert.match(made.source ?? "", /^a~/);
     await second.stop();
     await using third = await world.open({ cluster });
-    assert.equal((await third.documents.read("notes")).text, '{"b":2}');
+    assert.equal((await third.documents.read("notes")).text, '{"b":2,"k0":0,"k1":1}');
   });
 });
 
@@ -211,23 +191,6 @@ suite("damaged checkpoint heads (P7)", () => {
     handle.readSync(bytes, 0);
     handle.closeSync();
     assert(bytes.includes('"/last"'));
-  });
-
-  test("rejects a document that has a rescue file, even if its other files are readable", async () => {
-    const world = openWorld();
-    const node = await world.open();
-    await node.documents.patch("notes", add("/a", 1));
-    await node.documents.patch("other", add("/a", 1));
-    assert(await node.checkpoint());
-    await node.stop();
-    const path = `data/documents/${directoryOf("notes")}/rescued-1`;
-    world.files.openSync(path, "create").closeSync();
-    await using again = await world.open();
-    await assert.rejects(again.documents.read("notes"), {
-      code: "DOCUMENTDAMAGED",
-      message: /rescued-1; to fetch it from peers, replace the directory/,
-    });
-    assert.equal((await again.documents.read("other")).text, '{"a":1}');
   });
 });
 

@@ -6,6 +6,8 @@ import type { FileSystem } from "../../src/base/files/file-system.ts";
 import { MemoryFileSystem } from "../../src/base/files/memory-file-system.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { SystemClock } from "../../src/base/time/system-clock.ts";
+import { NodeNetwork } from "../../src/base/network/node-network.ts";
+import { standaloneRoster, noAddress } from "../../src/cluster/roster.ts";
 import type { Documents } from "../../src/documents/documents.ts";
 import { HybridClock } from "../../src/documents/order/hybrid-clock.ts";
 import { Replica } from "../../src/documents/order/replica.ts";
@@ -38,6 +40,23 @@ export function openWorld(
       return Object.assign(node, { [Symbol.asyncDispose]: () => node.stop() });
     },
   };
+}
+
+/** The node's links are never started, so it dials no peer. */
+export const cluster = {
+  version: "1",
+  secret: undefined,
+  admits: () => true,
+  join: [],
+  deadAfterMs: limits.deadAfterMs,
+  network: new NodeNetwork(),
+};
+
+/** Marks the data directory as belonging to a cluster member whose replicas can be replaced. */
+export function makeMember({ identity }: Node): void {
+  const facts = { node: identity.nodeId, name: identity.name, address: noAddress, http: noAddress };
+  const roster = { ...standaloneRoster(facts, { partitions: 1, factor: 3, level: 1 }), version: 1 };
+  identity.storeMembership({ roster, isReplaceable: true });
 }
 
 /** Copies missing transactions and clocks to `to`, as a link would. */

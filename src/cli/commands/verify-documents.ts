@@ -12,6 +12,7 @@ import { documentsGroup } from "../../documents/storage/journal.ts";
 import { decodeBatch } from "../../documents/storage/journal-batch.ts";
 import { isGivenUp, missingCheckpoint } from "../../documents/storage/missing-files.ts";
 import { openStore } from "../../documents/storage/store-opening.ts";
+import { strayRecords } from "../../documents/storage/stray-records.ts";
 import type { ScannedRecord } from "../../wal/batch-reader.ts";
 import { kinds } from "../../wal/format.ts";
 import type { DataDirectory } from "./data-directory.ts";
@@ -96,12 +97,16 @@ export class DocumentsVerification {
     const clock = new SystemClock();
     const { store, damage, missing } = openStore({ files, clock, logger, directory });
     const { head } = store;
+    const counts = new Map(head?.counts);
     const problem = missing ?? damage;
     this.#documents.set(name, {
-      counts: new Map(head?.counts),
+      counts,
       index: head?.index ?? 0,
       isDamaged: problem !== undefined,
     });
+    const { surplus, rescued } = strayRecords(files, store);
+    for (const { source, id } of [...surplus, ...rescued])
+      if (id === (counts.get(source) ?? 0) + 1) counts.set(source, id);
     if (problem === undefined) this.#stores.set(name, store);
     else if (missing !== undefined) this.#missing.set(name, missing);
     else this.#damaged(problem, `document ${name}`);

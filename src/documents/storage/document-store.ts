@@ -4,12 +4,13 @@
  *     history-N      every transaction, in arrival order
  *     order-N        the settled part of the total order: history numbers and verdicts
  *     checkpoint-N   the valid extent of these files, and the base
+ *     rescued-N      transactions that had to leave the journal before a checkpoint could take them
  *
  * Order and base can be rebuilt from history. See docs/inside/documents-format.md.
  */
 import { must } from "../../base/assert.ts";
 import type { Clock } from "../../base/time/clock.ts";
-import { TrubaError } from "../../base/errors.ts";
+import { TrubaError, errorText } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/files/file-system.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { ReplicaBase } from "../order/replica-base.ts";
@@ -22,7 +23,7 @@ import {
   writeCheckpoint,
 } from "./checkpoint-format.ts";
 import { type OrderRecord, decodeHistory, decodeOrder, encodeHistory } from "./history-record.ts";
-import { RecordFiles, type RecordSegment } from "./record-files.ts";
+import { RecordFiles } from "./record-files.ts";
 import { type RecordKind, recordFileNumber } from "./record-format.ts";
 
 /** The step of the sparse index from Ids to history numbers. */
@@ -82,7 +83,7 @@ export class DocumentStore {
   #marking: Promise<void> | undefined;
   /** Whether this process has made the directory durable. */
   #made = false;
-  #tidied = false;
+  #hasRescued: boolean;
   #isPinned = false;
 
   constructor(parts: StoreParts, found: FoundFiles) {
@@ -106,6 +107,7 @@ export class DocumentStore {
     this.history = open("history");
     this.order = open("order");
     this.#rescued = open("rescued");
+    this.#hasRescued = found.nextFile.rescued > 1;
   }
 
   /** The head of the newest checkpoint, if any. */
@@ -116,6 +118,11 @@ export class DocumentStore {
   /** The number of the newest checkpoint, or 0 if there is none. */
   get checkpoint(): number {
     return this.#number;
+  }
+
+  /** Whether rescued transactions await a checkpoint. */
+  get hasRescued(): boolean {
+    return this.#hasRescued;
   }
 
   get bytes(): number {
@@ -203,7 +210,10 @@ export class DocumentStore {
       yield piece.map(({ number, body }) => ({ place: number, record: decodeOrder(body) }));
   }
 
-  /** Resolves when the checkpoint is durable. After a failure the previous state still holds. */
+  /**
+   * Resolves when the checkpoint is durable. After a failure the previous state still holds. The
+   * content must include all rescued transactions, because their files are removed.
+   */
   async write(content: CheckpointContent): Promise<void> {
     this.#make();
     const { giveUp, inNewFiles } = content;
@@ -218,22 +228,17 @@ export class DocumentStore {
     const head: CheckpointHead = { ...content.head, history, order };
     const number = this.#number + 1;
     await writeCheckpoint(this.#files, this.directory, number, { head, base: content.base });
-    const oldOrder: readonly RecordSegment[] = this.order.segments;
-    const oldHistory: readonly RecordSegment[] = this.history.segments;
     this.#head = head;
     this.#number = number;
     this.#baseNumber = number;
     this.history.commit(history);
     this.order.commit(order);
-    const isPinned = this.#isPinned;
-    if (isPinned) this.#tidied = false;
-    else {
-      await this.order.remove(oldOrder);
-      await this.history.remove(oldHistory);
-    }
-    const older = `${this.directory}/${checkpointName(number - 2)}`;
-    if (this.#files.existsSync(older)) await this.#files.unlink(older);
-    if (!this.#tidied && !isPinned) await this.#tidy(head);
+    this.#hasRescued = false;
+    // The checkpoint is in effect now. If this call failed, its history would be appended again.
+    await this.#tidy(head).catch((error: unknown) => {
+      const facts = { directory: this.directory, error: errorText(error) };
+      this.#logger.warn(facts, "unused files of a document stay until its next checkpoint");
+    });
   }
 
   /** Keeps the history and order files of {@link head} until the returned function is called. */
@@ -244,21 +249,25 @@ export class DocumentStore {
     };
   }
 
-  /** Removes files that the checkpoint does not refer to, left behind by a crash or a pin. */
+  /** Removes the files that the checkpoint has made unnecessary. */
   async #tidy(head: CheckpointHead): Promise<void> {
-    this.#tidied = true;
-    for (const kind of ["history", "order"] as const) {
-      for (const name of this.#files.listSync(this.directory)) {
-        const file = recordFileNumber(kind, name);
-        if (file === undefined || head[kind].some((segment) => segment.file === file)) continue;
+    const isPinned = this.#isPinned;
+    const isUnused = (kind: RecordKind, name: string): boolean => {
+      const file = recordFileNumber(kind, name);
+      if (file === undefined) return false;
+      return kind === "rescued" || !(isPinned || head[kind].some((each) => each.file === file));
+    };
+    for (const name of this.#files.listSync(this.directory)) {
+      const isOld = name === checkpointName(this.#number - 2);
+      if (isOld || (["history", "order", "rescued"] as const).some((kind) => isUnused(kind, name)))
         await this.#files.unlink(`${this.directory}/${name}`);
-      }
     }
   }
 
-  /** Saves a damaged document's transactions in a separate file, in the format of history. */
+  /** Saves transactions in a separate file, in the format of history. The next start reads it. */
   async rescue(transactions: readonly StoredTransaction[]): Promise<void> {
     this.#make();
+    this.#hasRescued = true;
     const bodies = transactions.map((transaction) => encodeHistory(transaction));
     this.#rescued.commit(await this.#rescued.append(bodies, []));
   }
@@ -289,17 +298,7 @@ export class DocumentStore {
     of: Pick<CheckpointHead, "name" | "source" | "index">,
     base: ReplicaBase,
   ): Promise<void> {
-    const begin = base.transactions + 1;
-    const head: CheckpointHead = {
-      ...of,
-      counts: base.sources.map(({ source, count }) => [source, count]),
-      cuts: base.evictions.flatMap(({ source, cut }) => (cut === undefined ? [] : [[source, cut]])),
-      restoreFrom: begin,
-      begin: { history: begin, order: begin },
-      hash: null,
-      history: [],
-      order: [],
-    };
+    const head = headOfBase(of, base);
     this.#make();
     await writeCheckpoint(this.#files, this.directory, this.#number + 1, { head, base });
   }
@@ -350,6 +349,25 @@ export class DocumentStore {
     files.syncDirectorySync(parentOf(parent));
     this.#made = true;
   }
+}
+
+/** The head of a document without files, which begins at a base or is empty. */
+export function headOfBase(
+  of: Pick<CheckpointHead, "name" | "source" | "index">,
+  base: ReplicaBase | undefined,
+): CheckpointHead {
+  const { transactions = 0, sources = [], evictions = [] } = base ?? {};
+  const begin = transactions + 1;
+  return {
+    ...of,
+    counts: sources.map(({ source, count }) => [source, count]),
+    cuts: evictions.flatMap(({ source, cut }) => (cut === undefined ? [] : [[source, cut]])),
+    restoreFrom: begin,
+    begin: { history: begin, order: begin },
+    hash: null,
+    history: [],
+    order: [],
+  };
 }
 
 function parentOf(path: string): string {

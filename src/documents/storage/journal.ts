@@ -61,7 +61,12 @@ export class Journal {
   /** Resets a damaged group after `index`, which no checkpoint exceeds. The next flush syncs it. */
   static resetDamaged(wal: Wal, index: number): void {
     wal.stageRemoved(documentsGroup, term, 0);
-    wal.stageReset(documentsGroup, index, term, Buffer.alloc(0));
+    wal.stageReset(documentsGroup, index, term, Buffer.from(String(wal.activeSegment)));
+  }
+
+  /** The last segment that may hold entries from before {@link resetDamaged}, or 0. */
+  static resetSegmentOf(wal: Wal): number {
+    return Number(wal.group(documentsGroup).reset?.token.toString() ?? 0);
   }
 
   /** The stored batches, in order. Throws TrubaError DATADAMAGED or DATAVERSION. */

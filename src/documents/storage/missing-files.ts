@@ -5,6 +5,7 @@
  * An operator accepts the loss with an empty file `given-up`, alone in the document's directory.
  * The document then starts empty and is fetched from peers.
  */
+import { dirname } from "node:path";
 import { TrubaError } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/files/file-system.ts";
 import { directoryOf } from "../document-name.ts";
@@ -12,6 +13,11 @@ import { type CheckpointHead, checkpointName, checkpointNumber } from "./checkpo
 import { recordFileName } from "./record-format.ts";
 
 const givenUpName = "given-up";
+
+/** Where the operator is told to move the files of a document that is given up. */
+export function asideOf(directory: string): string {
+  return `${directory}.damaged`;
+}
 
 /** Whether an operator has marked the document's files as lost. */
 export function isGivenUp(files: FileSystem, directory: string): boolean {
@@ -50,9 +56,27 @@ export function missingHistory(
   return first === undefined ? undefined : missing(`${directory}/${first}`, document);
 }
 
+/**
+ * Adds the next steps to an error about the files in a document's directory. `truba recover` does
+ * not apply if the node's log is in PostgreSQL.
+ */
+export function withRemedy(error: TrubaError, directory: string, hasOwnLog: boolean): TrubaError {
+  const data = dirname(dirname(directory));
+  const own = quoted(directory);
+  const giveUp = `mkdir -p ${own} && mv ${own} ${quoted(asideOf(directory))} && mkdir ${own} && touch ${own}/${givenUpName}`;
+  const recover = `truba recover --data ${quoted(data)} --to ${quoted(`${data}-recovered`)}`;
+  const steps = [
+    "With the node stopped, put the intact file back",
+    `if another node has the document, run "${giveUp}" to fetch it at the next start`,
+    ...(hasOwnLog ? [`if none has it, run "${recover}" to save what is intact`] : []),
+  ];
+  return new TrubaError(error.code, `${error.message}. ${steps.join("; or, ")}`);
+}
+
+function quoted(path: string): string {
+  return /^[\w./-]+$/.test(path) ? path : `'${path.replaceAll("'", String.raw`'\''`)}'`;
+}
+
 function missing(path: string, document: string): TrubaError {
-  return new TrubaError(
-    "DATADAMAGED",
-    `${path} is missing and holds part of document ${document}; restore it, or see "Missing files" in docs/inside/documents-format.md`,
-  );
+  return new TrubaError("DATADAMAGED", `${path} is missing and holds part of document ${document}`);
 }

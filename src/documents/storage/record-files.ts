@@ -99,6 +99,11 @@ export class RecordFiles {
     return this.#segments.reduce((sum, segment) => sum + segment.bytes, 0);
   }
 
+  /** Whether the files are known to hold nothing beyond {@link segments}. */
+  get hasCleanEnd(): boolean {
+    return this.#hasCleanEnd;
+  }
+
   pathOf(file: number): string {
     return `${this.#directory}/${recordFileName(this.#kind, file)}`;
   }
@@ -174,13 +179,6 @@ export class RecordFiles {
         yield piece;
       }
     }
-  }
-
-  /** Removes the files of these segments, except those that are still in use. */
-  async remove(segments: readonly RecordSegment[]): Promise<void> {
-    const named = new Set(this.#segments.map(({ file }) => file));
-    for (const { file } of segments)
-      if (!named.has(file)) await this.#files.unlink(this.pathOf(file));
   }
 
   #checkCleanEnd(): boolean {

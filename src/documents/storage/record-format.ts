@@ -15,7 +15,7 @@
  *             16      …      body
  *
  * The newest checkpoint (checkpoint-format.ts) says how many records count. Later bytes were being
- * written when the node stopped, and the journal has their contents.
+ * written when the node stopped, or belong to a lost checkpoint: see stray-records.ts.
  */
 import { readU64, writeU64 } from "../../base/bytes.ts";
 import { checksum } from "../../base/checksum.ts";

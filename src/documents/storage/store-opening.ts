@@ -29,6 +29,7 @@ import {
   damagedAt,
   decodeRecord,
   fileHeaderBytes,
+  openToRead,
   recordFileName,
   recordFileNumber,
   recordHeaderBytes,
@@ -42,25 +43,10 @@ export interface OpenedDocumentStore {
   readonly missing?: TrubaError | undefined;
 }
 
-/** Rescued transactions are not in history, so the files must not be taken as complete. */
-function wasDamaged(directory: string, nextRescued: number): TrubaError | undefined {
-  if (nextRescued === 1) return undefined;
-  return new TrubaError(
-    "DOCUMENTDAMAGED",
-    `${directory}: the document was damaged earlier, and its journaled transactions were saved in rescued-${nextRescued - 1}; to fetch it from peers, replace the directory with one that holds only an empty file named given-up`,
-  );
-}
-
 export function openStore(parts: StoreParts): OpenedDocumentStore {
   const { files, directory, logger } = parts;
   const names = files.listSync(directory);
-  const nextOf = (kind: RecordKind): number =>
-    Math.max(0, ...names.map((name) => recordFileNumber(kind, name) ?? 0)) + 1;
-  const nextFile = {
-    history: nextOf("history"),
-    order: nextOf("order"),
-    rescued: nextOf("rescued"),
-  };
+  const nextFile = nextFilesOf(names);
   const numbers = names
     .map((name) => checkpointNumber(name) ?? 0)
     .filter((number) => number > 0)
@@ -81,7 +67,7 @@ export function openStore(parts: StoreParts): OpenedDocumentStore {
       const found: FoundFiles = { head: whole, newest, base: number, nextFile };
       return {
         store: new DocumentStore(parts, found),
-        damage: wasDamaged(directory, nextFile.rescued),
+        damage: undefined,
         missing: missingHistory(names, directory, whole),
       };
     } catch (error) {
@@ -90,6 +76,13 @@ export function openStore(parts: StoreParts): OpenedDocumentStore {
     }
   }
   return { store: new DocumentStore(parts, { ...noFiles, newest, nextFile }), damage };
+}
+
+/** The unused file number of each kind, given a directory listing. */
+export function nextFilesOf(names: readonly string[]): FoundFiles["nextFile"] {
+  const nextOf = (kind: RecordKind): number =>
+    Math.max(0, ...names.map((name) => recordFileNumber(kind, name) ?? 0)) + 1;
+  return { history: nextOf("history"), order: nextOf("order"), rescued: nextOf("rescued") };
 }
 
 /** Extends an older head over all history. Throws TrubaError DOCUMENTDAMAGED on a torn file. */
@@ -126,7 +119,7 @@ function extendSegment(
   segment: RecordSegment,
   take: (body: Buffer) => void,
 ): RecordSegment {
-  const handle = files.openSync(path, "read");
+  const handle = openToRead(files, path);
   try {
     const size = handle.sizeSync();
     const header = Buffer.alloc(fileHeaderBytes);

@@ -40,15 +40,18 @@ export async function mergeDocument(
   replicas: readonly ExportedDocument[],
 ): Promise<MergedDocument> {
   if (replicas.length === 1) return { document: must(replicas[0]), isMerged: false, leftOut: 0 };
-  const counted: { replica: ExportedDocument; counts: Counts }[] = [];
+  const counted: { replica: ExportedDocument; counts: Counts; begin: number }[] = [];
   const all = new Map<Source, number>();
   for (const replica of replicas) {
     const { files } = await inMemory(environment, replica, (name) => name === firstCheckpoint);
-    const counts = new Map(readCheckpointHead(files, `${directory}/${firstCheckpoint}`).counts);
+    const head = readCheckpointHead(files, `${directory}/${firstCheckpoint}`);
+    const counts = new Map(head.counts);
     for (const [source, count] of counts) all.set(source, Math.max(count, all.get(source) ?? 0));
-    counted.push({ replica, counts });
+    counted.push({ replica, counts, begin: head.begin.history });
   }
-  const [first, ...others] = counted.toSorted((a, b) => total(b.counts) - total(a.counts));
+  const [first, ...others] = counted.toSorted(
+    (a, b) => total(b.counts) - total(a.counts) || a.begin - b.begin,
+  );
   const { replica, counts } = must(first);
   const longest = { document: replica, isMerged: false, leftOut: total(all) - total(counts) };
   if (longest.leftOut === 0) return longest;

@@ -254,6 +254,7 @@ async function openDocuments(
     source: sourceOf(identity),
     nodeId: identity.nodeId,
     entryMaxBytes: limits.raftEntryMaxBytes,
+    log: "offline",
     wake,
   });
   wake();

@@ -6,6 +6,7 @@ import type { FileHandle } from "../../base/files/file-system.ts";
 import { firstLevel } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import { type ExportedDocument, exportDocuments } from "../../documents/document-export.ts";
+import { salvageDocument } from "../../documents/document-salvage.ts";
 import type { Documents } from "../../documents/documents.ts";
 import type { ExportedPartition } from "../../partition/exported-partition.ts";
 import type { OtherReplicas } from "../../values/file-reader.ts";
@@ -67,7 +68,7 @@ export async function survivingFolder(
       partitions.push(typeof part === "string" && !isAssigned(identity, id) ? undefined : part);
     }
     const cluster = { ...settingsOf(identity), level: folder.level };
-    const documents = await intactDocuments(folder, path);
+    const documents = await intactDocuments(environment, folder, path);
     const values = folder.values.files;
     return { path, cluster, partitions, ...documents, values, close: () => folder.close() };
   } catch (error) {
@@ -87,6 +88,7 @@ function copiesIn(survivors: readonly Survivor[]): OtherReplicas {
 }
 
 async function intactDocuments(
+  environment: Environment,
   folder: DirectoryReplay,
   path: string,
 ): Promise<Pick<Survivor, "documents" | "warnings">> {
@@ -94,7 +96,7 @@ async function intactDocuments(
   const warnings: string[] = [];
   const { journalDamage } = folder;
   if (journalDamage !== undefined)
-    warnings.push(`the documents of ${path} are missing their latest changes: ${journalDamage}`);
+    warnings.push(`the documents of ${path} may be missing their latest changes: ${journalDamage}`);
   const all = await folder.documents().catch(damageOf);
   if (typeof all === "string")
     return { documents, warnings: [`the documents of ${path} were skipped: ${all}`] };
@@ -104,7 +106,11 @@ async function intactDocuments(
     try {
       for await (const each of exportDocuments(one, folder.files)) documents.push(each);
     } catch (error) {
-      warnings.push(`document ${document.name} of ${path} was skipped: ${damageOf(error)}`);
+      const damage = damageOf(error);
+      const saved = await salvageDocument({ ...environment, files: folder.files }, document);
+      if (saved !== undefined) documents.push(saved.document);
+      const outcome = saved === undefined ? "was skipped" : `keeps ${saved.summary}`;
+      warnings.push(`document ${document.name} of ${path} ${outcome}: ${damage}`);
     }
   }
   return { documents, warnings };

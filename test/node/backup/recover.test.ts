@@ -276,7 +276,7 @@ suite("documents in a cluster recovery", () => {
     });
   }
 
-  test("recovery skips a damaged document with a warning, unless another survivor has it", async () => {
+  test("recovery salvages a damaged document with a warning, and prefers an intact replica", async () => {
     const { world, a, b, c, patch, read } = await writers();
     for (const name of ["damaged", "sound"]) await patch(a, name, "a", 1);
     await world.time.drive(a.node.checkpoint());
@@ -284,8 +284,8 @@ suite("documents in a cluster recovery", () => {
     for (const machine of [a, b, c]) machine.kill();
     damage(a, new RegExp(`${directoryOf("damaged")}/history-1$`));
     const { documents, warnings } = await dryRun(world, a);
-    assert.equal(documents, 1);
-    assert.match(warnings.join("\n"), /^document damaged of \/srv\/data was skipped: [^\n]*$/);
+    assert.equal(documents, 2);
+    assert.match(warnings.join("\n"), /^document damaged of \/srv\/data keeps 1 of its 1 [^\n]*$/);
     await recover(world, a, copyTo(a, backup));
     for (const name of ["damaged", "sound"]) assert.equal(await read(a, name), '{"a":1}');
   });
