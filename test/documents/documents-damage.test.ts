@@ -62,7 +62,13 @@ class Scene {
 
   async recover(): Promise<string> {
     const { files, clock } = this;
-    const environment = { files, clock, logger: silentLogger, random: new SeededRandom(99) };
+    const environment = {
+      files,
+      clock,
+      network: cluster.network,
+      logger: silentLogger,
+      random: new SeededRandom(99),
+    };
     const directory = `${data}-recovered`;
     files.makeDirectorySync(directory);
     const folder = {
