@@ -10,6 +10,7 @@ import { addClusterCommands } from "./commands/cluster-commands.ts";
 import { badUsageExitCode, CommandFailure } from "./command-failure.ts";
 import { configurationFlags } from "./config/configuration-flags.ts";
 import { addDocCommands } from "./commands/doc.ts";
+import { consistencyOption } from "./consistency-flag.ts";
 import { examplesText } from "./examples-text.ts";
 import { runAndLeaveFolder, withFolderFlag } from "./folder-flag.ts";
 import { addNouns } from "./shell/nouns.ts";
@@ -111,6 +112,7 @@ const repl = program
     ),
   )
   .option("-c, --command <COMMAND>", "run a single command and exit")
+  .addOption(consistencyOption())
   .addHelpText(
     "after",
     "\nExit codes: 0 all commands succeeded, 1 a command failed, 2 usage error, 3 no connection to a node",

@@ -7,7 +7,7 @@ import { must } from "../../src/base/assert.ts";
 import { textOf } from "./fixtures/client.ts";
 import { ProcessCluster } from "./fixtures/cluster.ts";
 import { eventually } from "./fixtures/eventually.ts";
-import { notBuilt, type ServerProcess } from "./fixtures/program.ts";
+import { notBuilt, run, type ServerProcess } from "./fixtures/program.ts";
 import { noTerminal, PseudoTerminal } from "./fixtures/pseudo-terminal.ts";
 import { Place } from "./fixtures/repl-place.ts";
 
@@ -87,7 +87,20 @@ suite("truba repl at a terminal", { skip: notBuilt || noTerminal }, () => {
     await eventually(async () =>
       textOf(await client.call("HEARTBEAT")).includes("cluster size (1) is smaller"),
     );
-    await Promise.all([terminal.ask(`SET ${key} lost`, /^Error: .*majority/), isAlone(second)]);
+    const truba = (...words: string[]) => run([...words, "--address", second.address]);
+    const lines = ["consistency local", `GET ${key}`, "consistency linearizable", `GET ${key}`];
+    const [piped, refused] = await Promise.all([
+      run(["repl", "--address", second.address], { input: lines.join("\n") }),
+      truba("record", "get", key),
+      terminal.ask(`SET ${key} lost`, /^Error: .*majority/),
+      isAlone(second),
+    ]);
+    assert.match(piped.stdout, /^OK\nkept\nOK\nError: .*enter "consistency local"/);
+    assert.match(refused.stderr, /NOQUORUM .*add --consistency local/);
+    const local = ["--consistency", "local"];
+    assert.match((await truba("record", "get", key, ...local)).stdout, /^kept/);
+    assert.equal((await truba("record", "list", ...local)).stdout, `${key}\n`);
+    assert.equal((await truba("repl", "-c", `GET ${key}`, ...local)).stdout, "kept\n");
     await first.start();
     await cluster.whole();
     await terminal.ask(`GET ${key}`, "kept");

@@ -15,6 +15,7 @@ import { errorIn } from "../../client/resp/resp-responses.ts";
 import { leavesOutcomeUnknown } from "../../client/unknown-outcome.ts";
 import { replicasWaitMs } from "../../protocol/heartbeat.ts";
 import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
+import type { Consistency } from "../consistency-flag.ts";
 import type { ClusterMessages } from "./cluster-messages.ts";
 import { slotOfCommand } from "./command-slot.ts";
 import { fieldsOf } from "./reply-fields.ts";
@@ -66,6 +67,10 @@ type SenderOptions = FailoverOptions & { readonly patience: SenderTimeouts };
 export class CommandSender {
   /** Rejects with TrubaError if the first connection fails or is refused. */
   readonly connected: Promise<void>;
+  /** Applies to the following reads, on whichever node serves them. */
+  consistency: Consistency = "linearizable";
+  /** The command connections on which READONLY is in effect. */
+  readonly #localLinks = new WeakSet<RespLink>();
   readonly #options: SenderOptions;
   readonly #failover: Failover;
   readonly #ids: RequestIds;
@@ -147,6 +152,17 @@ export class CommandSender {
     return new Map<RespReply, RespReply>(fields).set("copies", Math.min(factor, others + 1));
   }
 
+  /** Explains a read's refusal for lack of a majority. `how` tells the user to choose local reads. */
+  withLocalHint(reply: RespReply, how: string): RespReply {
+    if (!(reply instanceof RespError) || reply.code !== "NOQUORUM") return reply;
+    if (!/majority|leader/.test(reply.text)) return reply;
+    const hint =
+      this.consistency === "local"
+        ? "a local read needs the leader if it waits, or if the node's replica lacks the item"
+        : `to read the node's own replica, which may be stale, ${how}`;
+    return new RespError(`NOQUORUM ${reply.text}; ${hint}`);
+  }
+
   /** Sends a request on the heartbeat connection. Rejects if there is none, or if it is lost. */
   async ask(words: readonly string[]): Promise<RespReply> {
     const reply = await this.#failover.link?.ask(words);
@@ -190,6 +206,7 @@ export class CommandSender {
       const commandLink = link && (await this.#openCommandLink(link));
       if (signal.aborted) break;
       this.#lastCommandLink = commandLink;
+      if (commandLink !== undefined) this.#applyConsistency(commandLink);
       const reply = await commandLink?.ask(words);
       if (link === undefined) {
         if (this.#triedAll && isLate(wasSent ? patience.outcomeMs : patience.unreachableMs)) break;
@@ -217,6 +234,14 @@ export class CommandSender {
       wasSent,
       this.#foreignClusterError,
     );
+  }
+
+  #applyConsistency(link: RespLink): void {
+    const isLocal = this.consistency === "local";
+    if (isLocal === this.#localLinks.has(link)) return;
+    if (isLocal) this.#localLinks.add(link);
+    else this.#localLinks.delete(link);
+    void link.ask([isLocal ? "READONLY" : "READWRITE"]);
   }
 
   /** Picks the connection for a slot. Returns `undefined` while no node is connected. */

@@ -2,6 +2,7 @@
 import { addressText } from "../../client/addresses.ts";
 import { clientOptionsOf, connectionFailure } from "../connection-options.ts";
 import type { NodeFlags } from "../connection-flags.ts";
+import type { Consistency } from "../consistency-flag.ts";
 import { ClusterMessages } from "./cluster-messages.ts";
 import { CommandSender, interactiveTimeouts } from "./command-sender.ts";
 
@@ -10,12 +11,13 @@ import { CommandSender, interactiveTimeouts } from "./command-sender.ts";
  * CommandFailure for bad flags, and if no node accepts the connection.
  */
 export async function connectSender(
-  flags: NodeFlags,
+  flags: NodeFlags & { readonly consistency?: Consistency },
   name: string,
   news = new ClusterMessages(),
 ): Promise<CommandSender> {
   const options = { ...clientOptionsOf(flags), name, patience: interactiveTimeouts };
   const sender = new CommandSender(options, news);
+  sender.consistency = flags.consistency ?? "linearizable";
   try {
     await sender.connected;
     return sender;

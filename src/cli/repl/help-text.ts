@@ -21,6 +21,7 @@ const shortVerbs = [...recordVerbs, ...counterVerbs];
 const builtInCommands: readonly (readonly [string, string])[] = [
   ["help [command]", "show this list, or the details of one command"],
   ["auth token", "authenticate with a token, which is kept only in memory"],
+  ["consistency mode", "linearizable, or local: reads need no majority, but may be stale"],
   ["exit", "leave the REPL (or press Ctrl-D)"],
 ];
 

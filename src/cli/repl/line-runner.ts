@@ -36,11 +36,16 @@ export class LineRunner {
         return answered(errorAnswer(typed.text));
       case "auth":
         return this.#attempt(undefined, (signal) => this.#authenticate(typed.secret, signal));
+      case "consistency":
+        this.#client.consistency = typed.consistency;
+        return answered({ text: "OK", succeeded: true });
       case "request":
         return this.#attempt(typed, async (signal) => {
           const reply = await this.#client.call(typed, signal);
-          const counted = typed.writes ? await this.#client.withAllReplicas(reply) : reply;
-          const answer = answerOf(typed, counted, this.#screen);
+          const complete = typed.writes
+            ? await this.#client.withAllReplicas(reply)
+            : this.#client.withLocalHint(reply, localReadsText);
+          const answer = answerOf(typed, complete, this.#screen);
           const note = this.#screen.isTerminal ? noteOf(typed) : undefined;
           return note === undefined
             ? answer
@@ -80,6 +85,8 @@ export class LineRunner {
     }
   }
 }
+
+const localReadsText = 'enter "consistency local" or start with --consistency local';
 
 /** The options that Redis accepts after a value. */
 const setOptions = / (?:(?:EX|PX|EXAT|PXAT|IFVERSION) +\d+|NX|XX|GET|KEEPTTL)$/i;

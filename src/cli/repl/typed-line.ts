@@ -8,6 +8,7 @@ import { suggestion } from "../../base/suggestion.ts";
 import { RecordKeyParser } from "../../machines/records/record-key.ts";
 import { LineRequest } from "../../protocol/line-request.ts";
 import type { VerbFacts } from "../../protocol/verb-facts.ts";
+import { type Consistency, consistencies } from "../consistency-flag.ts";
 import {
   type CounterCommand,
   type RecordCommand,
@@ -45,10 +46,11 @@ export type TypedLine =
   | { readonly kind: "nothing" | "exit" }
   | { readonly kind: "help"; readonly topic: string }
   | { readonly kind: "auth"; readonly secret: Uint8Array }
+  | { readonly kind: "consistency"; readonly consistency: Consistency }
   | { readonly kind: "refused"; readonly text: string };
 
 /** Commands that the REPL handles itself. */
-const builtInWords = ["help", "auth", "exit", "quit"];
+const builtInWords = ["help", "auth", "consistency", "exit", "quit"];
 export const commandWords = [
   ...[...recordVerbs, ...counterVerbs].map(({ name }) => name),
   ...verbGroups,
@@ -135,6 +137,12 @@ function wordsRequest(words: readonly Buffer[]): TypedLine {
     if (secret === undefined || words.length > 2)
       return refused("invalid command; usage: auth token");
     return { kind: "auth", secret };
+  }
+  if (first === "consistency") {
+    const consistency = consistencies.find((each) => each === text(1).toLowerCase());
+    if (consistency === undefined || words.length > 2)
+      return refused(`invalid command; usage: consistency ${consistencies.join("|")}`);
+    return { kind: "consistency", consistency };
   }
   const counter = counterVerbs.find(({ name }) => name === first.toUpperCase());
   if (counter !== undefined) return counterRequest(counter, words);

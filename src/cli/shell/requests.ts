@@ -134,7 +134,9 @@ export class VerbRequests {
   async #send(words: readonly Word[], writes = false): Promise<RespReply> {
     const command = { words, writes, takesRequestId: writes, onlyOnce: false };
     try {
-      return await this.#sender.call(command, new AbortController().signal);
+      const reply = await this.#sender.call(command, new AbortController().signal);
+      if (this.#verb.kind !== "read") return reply;
+      return this.#sender.withLocalHint(reply, "add --consistency local");
     } catch (error) {
       if (!(error instanceof NoReplyError)) throw error;
       const detail = error.detail === undefined ? "" : ` (${cellText(error.detail)})`;

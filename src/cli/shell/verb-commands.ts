@@ -3,6 +3,7 @@ import { Argument, type Command, Option } from "@commander-js/extra-typings";
 import type { FieldType } from "../../protocol/field.ts";
 import type { VerbField } from "../../protocol/verb-facts.ts";
 import { withClusterFlags } from "../address-flag.ts";
+import { consistencyOption } from "../consistency-flag.ts";
 import { examplesText } from "../examples-text.ts";
 import { withFolderFlag } from "../folder-flag.ts";
 import { examplesOfNoun, examplesOfVerb } from "./examples.ts";
@@ -66,6 +67,7 @@ function defineVerb(command: Command, verb: ShellVerb): void {
     );
   }
   if (isPaged(verb)) command.addOption(new Option("--all", "print all pages").conflicts("count"));
+  if (verb.kind === "read") command.addOption(consistencyOption());
   const complete = withClusterFlags(
     withFolderFlag(command.option("--json", "print one line of JSON")),
   );
