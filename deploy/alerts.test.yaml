@@ -372,6 +372,20 @@ tests:
               runbook: docs/operations/runbook.md#a-schedule-cannot-fire
   - interval: 1m
     input_series:
+      - series: truba_document_peers_lost{job="truba",instance="a"}
+        values: 0x9 1x9 0x9
+    alert_rule_test:
+      - { alertname: TrubaDocumentPeerLost, eval_time: 14m }
+      - alertname: TrubaDocumentPeerLost
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: { job: truba, instance: a, severity: warning }
+            exp_annotations:
+              summary: a cannot reach a document peer
+              runbook: docs/operations/runbook.md#a-document-peer-is-lost
+      - { alertname: TrubaDocumentPeerLost, eval_time: 20m }
+  - interval: 1m
+    input_series:
       - series: truba_document_divergences_total{job="truba",instance="a"}
         values: 0x9 1x20
     alert_rule_test:

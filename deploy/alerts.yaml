@@ -187,6 +187,13 @@ groups:
         annotations:
           summary: A schedule of {{ $labels.job }} cannot fire
           runbook: docs/operations/runbook.md#a-schedule-cannot-fire
+      - alert: TrubaDocumentPeerLost
+        expr: truba_document_peers_lost > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} cannot reach a document peer"
+          runbook: docs/operations/runbook.md#a-document-peer-is-lost
       # This counter and the next may rise before the first scrape, which increase() would miss.
       - alert: TrubaDocumentDiverged
         expr: max by (job) (truba_document_divergences_total) > 0

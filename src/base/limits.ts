@@ -298,6 +298,10 @@ export const limits = {
   documentRedialMinMs: 250,
   /** Maximum delay before a node reconnects to a document peer. */
   documentRedialMaxMs: 30_000,
+  /** How long a configured document peer must be unreachable before it is reported. */
+  documentPeerLostMs: 10_000,
+  /** How long a node waits for an Id that a plain peer has skipped, while all peers are connected. */
+  documentSkippedIdWaitMs: 2_000,
   /** Out-of-order transactions buffered per source. Further ones are dropped and fetched again. */
   documentGapMaxCount: 10_000,
 

@@ -28,6 +28,7 @@ import type {
   ClockOf,
   DocumentExchange,
   Head,
+  LinkAlarms,
   MemberView,
   PeerClocks,
   ReceivedSummary,
@@ -115,6 +116,7 @@ export class Documents implements DocumentService, DocumentExchange {
   /** The last journal entry written by `#restate`; 0: none yet. */
   #restated = 0;
   #links: () => readonly LinkStatus[] = () => [];
+  #linkAlarms: () => LinkAlarms = () => ({ lostPeers: [], heldBack: [] });
   #members: MemberView | undefined;
   #departures: Departures | undefined;
   readonly #isRemoved = (source: Source): boolean => this.#members?.isRemoved(source) === true;
@@ -336,6 +338,10 @@ export class Documents implements DocumentService, DocumentExchange {
     return this.#links();
   }
 
+  linkAlarms(): LinkAlarms {
+    return this.#linkAlarms();
+  }
+
   watch(name: string, listener: DocumentListener): DocumentWatch {
     this.#mustRun();
     const document = this.#obtain(name);
@@ -483,6 +489,11 @@ export class Documents implements DocumentService, DocumentExchange {
     return this.#reports.said(document, source, said);
   }
 
+  isAheadElsewhere(name: string, source: Source): boolean {
+    const document = this.#registry.get(name);
+    return document !== undefined && this.#reports.isAheadElsewhere(document, source);
+  }
+
   onDurable(listener: (name: string) => void): () => void {
     this.#durableListeners.add(listener);
     return () => {
@@ -490,7 +501,8 @@ export class Documents implements DocumentService, DocumentExchange {
     };
   }
 
-  setLinks(links: () => readonly LinkStatus[]): void {
+  setLinks(links: () => readonly LinkStatus[], alarms: () => LinkAlarms): void {
+    this.#linkAlarms = alarms;
     this.#links = links;
   }
 

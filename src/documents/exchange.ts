@@ -87,6 +87,14 @@ export interface MemberView {
   mayLack(document: string, source: Source): boolean;
 }
 
+/** Warnings about links that need an operator. */
+export interface LinkAlarms {
+  /** One for each configured peer that has been unreachable for a while. */
+  readonly lostPeers: readonly string[];
+  /** One for each author whose transactions wait for a missing Id. */
+  readonly heldBack: readonly string[];
+}
+
 /** Methods throw or reject with the TrubaError codes documented in `DocumentService`. */
 export interface DocumentExchange {
   readonly nodeId: number;
@@ -141,10 +149,12 @@ export interface DocumentExchange {
    * to match this node, which should be relayed to peers that have no link to them.
    */
   memberSaid(name: string, source: Source, said: ReportedState): readonly Source[];
+  /** Whether a member has reported more transactions of the source than this node holds. */
+  isAheadElsewhere(name: string, source: Source): boolean;
   /** Calls `listener` when a document has new data to send. Returns an unsubscribe function. */
   onDurable(listener: (name: string) => void): () => void;
-  /** Sets the function that provides the result of `DocumentService.links()`. */
-  setLinks(links: () => readonly LinkStatus[]): void;
+  /** Sets the functions that provide the result of `DocumentService.links()`, and the alarms. */
+  setLinks(links: () => readonly LinkStatus[], alarms: () => LinkAlarms): void;
   /**
    * Without a member view, no source counts as removed and the local data is assumed to be current.
    */

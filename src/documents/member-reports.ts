@@ -109,6 +109,12 @@ export class MemberReports {
     return newlyMatching;
   }
 
+  isAheadElsewhere(document: Document, source: Source): boolean {
+    const { said, passedOn } = this.#of(document.name);
+    const reported = [...Array.from(said.values(), ({ vclock }) => vclock), ...passedOn.values()];
+    return reported.some((vclock) => countIn(vclock, source) > document.countOf(source));
+  }
+
   head(document: Document): Head {
     const reports = this.#of(document.name);
     this.#dropRemoved(reports);

@@ -83,7 +83,9 @@ const localStatus = {
   logWarning: text("why the log stays above its bound").optional(),
   values: object(values).optional(),
   valueWarning: text("what to do about damaged values").optional(),
-  documentWarning: text("what to do about a document that has diverged").optional(),
+  documentWarning: text(
+    "what to do about a diverged or damaged document, or a lost peer",
+  ).optional(),
   handlers: list(object(handler)),
 };
 

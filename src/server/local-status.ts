@@ -3,10 +3,8 @@ import { present } from "../base/present.ts";
 import { upgradeNotice } from "../node/upgrade.ts";
 import type { LocalStatus, Usage } from "../protocol/node-status.ts";
 import { databaseStatus } from "./database-status.ts";
+import { documentWarning } from "./document-warning.ts";
 import type { ServerContext } from "./server-context.ts";
-
-const divergenceWarning =
-  'a document has diverged since this node started, and its log names it; see "A document has diverged" in docs/operations/runbook.md';
 
 export function localStatus({ node, version, deliveries }: ServerContext): LocalStatus {
   const { identity, memory } = node;
@@ -33,7 +31,7 @@ export function localStatus({ node, version, deliveries }: ServerContext): Local
       valueWarning: values?.damaged
         ? `damaged values on disk: ${values.damaged}; ${remedyOf(node)}`
         : undefined,
-      documentWarning: node.documents.counters.divergences > 0 ? divergenceWarning : undefined,
+      documentWarning: documentWarning(node.documents),
     }),
   };
 }

@@ -5,6 +5,7 @@
  */
 import type { Clock, Timer } from "../../base/time/clock.ts";
 import { errorText } from "../../base/errors.ts";
+import { limits } from "../../base/limits.ts";
 import type { Random } from "../../base/random.ts";
 import type { LinkStatus } from "../vocabulary.ts";
 import type { Ending, LinkHost } from "./link-host.ts";
@@ -41,6 +42,10 @@ export class DialedPeer {
   /** Why the last link ended, or the last attempt failed. */
   #trouble = "";
   #sinceMs = 0;
+  #isSelf = false;
+  /** The monotonic time at which the peer was last seen connected, or at which dialing began. */
+  #connectedMs = 0;
+  #loss: string | undefined;
   /** Totals of closed links. */
   #before = { transactionsSent: 0, transactionsReceived: 0, bytesSent: 0, bytesReceived: 0 };
 
@@ -50,6 +55,7 @@ export class DialedPeer {
   }
 
   start(): void {
+    this.#connectedMs = this.#clock.monotonicMs();
     void this.#dial();
   }
 
@@ -75,6 +81,44 @@ export class DialedPeer {
   /** Called on each heartbeat. Links that are up get their heartbeats from the registry instead. */
   beat(): void {
     if (this.#state.kind === "truba" && !this.#state.link.isUp) this.#state.link.beat();
+    if (this.#state.kind === "plain") void this.#state.link.skipped.review();
+  }
+
+  /** Updates {@link loss}, and logs its beginning. Called on each heartbeat of a configured peer. */
+  checkLoss(): void {
+    const { peer, host } = this.#parts;
+    const nowMs = this.#clock.monotonicMs();
+    if (this.#isConnected) this.#connectedMs = nowMs;
+    if (nowMs - this.#connectedMs < limits.documentPeerLostMs) {
+      this.#loss = undefined;
+      return;
+    }
+    const name = this.#source === null ? "" : ` ${this.#source}`;
+    const reason = this.#trouble === "" ? "" : ` (${this.#trouble})`;
+    const loss = `the document peer${name} at ${peer.text} cannot be reached${reason}`;
+    if (this.#loss === undefined) host.logger.warn({ peer: peer.text }, loss);
+    this.#loss = loss;
+  }
+
+  /** A warning, if the peer has been unreachable for `documentPeerLostMs`. */
+  get loss(): string | undefined {
+    return this.#loss;
+  }
+
+  /** Warnings about a plain peer's transactions that wait for a missing Id. */
+  get heldBack(): readonly string[] {
+    return this.#state.kind === "plain" ? this.#state.link.skipped.warnings : [];
+  }
+
+  /** Whether the peer could hold part of the document, but is not connected. */
+  isAbsentFrom(document: string): boolean {
+    return !this.#isConnected && (this.#kind !== "plain" || this.#parts.peer.document === document);
+  }
+
+  /** A link that the peer has dialed counts too. */
+  get #isConnected(): boolean {
+    if (this.#isSelf || this.#state.kind === "plain") return true;
+    return this.#source !== null && this.#parts.host.directSources().includes(this.#source);
   }
 
   /** Called when a link has closed. Ignores links of other peers. */
@@ -98,6 +142,7 @@ export class DialedPeer {
 
   /** Called when the peer turns out to be this node. */
   markAsSelf(): void {
+    this.#isSelf = true;
     this.#resolve("truba");
   }
 
@@ -161,7 +206,16 @@ export class DialedPeer {
     if (version === null) {
       const { document } = peer;
       const ended = (trouble: string): void => this.#plainEnded(trouble);
-      const plain = new PlainSubscriber({ exchange, clock, logger, link, document, ended });
+      const absentPeers = (): readonly string[] => host.absentPeers(document);
+      const plain = new PlainSubscriber({
+        exchange,
+        clock,
+        logger,
+        link,
+        document,
+        absentPeers,
+        ended,
+      });
       this.#enter({ kind: "plain", link: plain });
       this.#trouble = "";
       plain.begin();

@@ -31,6 +31,8 @@ export interface LinkHost<Link> {
   readonly cluster: ClusterPeers | undefined;
   /** Sources of the Truba nodes that this one has links to. */
   directSources(): readonly Source[];
+  /** The configured peers and known nodes that could hold part of the document, but have no link. */
+  absentPeers(document: string): readonly string[];
   /** Checks a peer's hello. Returns `undefined` if the link is accepted, which brings it up. */
   greeted(link: Link, hello: Hello): LinkRefusal | undefined;
   /** Whether to send transactions on this link. Only one link to each node carries them. */

@@ -10,6 +10,7 @@ import { limits } from "../../base/limits.ts";
 import type { Logger } from "../../base/logger.ts";
 import { type Random, randomHex } from "../../base/random.ts";
 import type { DocumentExchange } from "../exchange.ts";
+import { parentSource } from "../source-name.ts";
 import type { LinkStatus, Source, VectorClock } from "../vocabulary.ts";
 import type { ClusterPeers } from "./cluster-peers.ts";
 import { DialedPeer } from "./dialed-peer.ts";
@@ -87,7 +88,13 @@ export class Links implements LinkHost<TrubaLink> {
   /** Dials the peers. Connections may already be accepted before this is called. */
   start(): void {
     this.exchange.expect(this.#unresolved.size);
-    this.exchange.setLinks(() => this.status());
+    this.exchange.setLinks(
+      () => this.status(),
+      () => ({
+        lostPeers: this.#peers.flatMap(({ loss }) => loss ?? []),
+        heldBack: [...new Set(this.#peers.flatMap(({ heldBack }) => heldBack))],
+      }),
+    );
     this.#stopListening = this.exchange.onDurable((document) => this.#documentChanged(document));
     this.#beatTimer = this.clock.after(limits.documentHeartbeatMs, () => this.#beat());
     for (const peer of this.#peers) peer.start();
@@ -165,6 +172,20 @@ export class Links implements LinkHost<TrubaLink> {
 
   directSources(): readonly Source[] {
     return [...new Set(this.#up.map(({ source }) => source ?? ""))];
+  }
+
+  absentPeers(document: string): readonly string[] {
+    const linked = [this.exchange.source, ...this.directSources()];
+    // A node that has lost its journal is known under its former names as well.
+    const isPresent = (node: Source): boolean =>
+      this.#up.some((link) => link.isDirect(node)) ||
+      linked.some((source) => [node, parentSource(node)].includes(parentSource(source)));
+    return [
+      ...this.#peers
+        .filter((peer) => peer.isAbsentFrom(document))
+        .map((peer) => peer.status().address),
+      ...[...this.exchange.knownNodes].filter((node) => !isPresent(node)),
+    ];
   }
 
   carries(link: TrubaLink): boolean {
@@ -311,6 +332,7 @@ export class Links implements LinkHost<TrubaLink> {
     for (const link of this.#accepted.keys())
       if (link instanceof TrubaLink && !link.isUp) link.beat();
     for (const peer of this.#dialed) peer.beat();
+    for (const peer of this.#peers) peer.checkLoss();
     this.#follow();
     this.exchange.reviewMembers();
   }

@@ -9,6 +9,7 @@ import { countIn } from "../vector-clock.ts";
 import type { Source, VectorClock } from "../vocabulary.ts";
 import { refusalText } from "./link-inbox.ts";
 import { type MessageLink, type MessageLinkEvents, closeCodes } from "./message-link.ts";
+import { fillerPayload } from "./skipped-ids.ts";
 import { transactionText } from "./wire.ts";
 
 export interface PlainPublisherParts {
@@ -115,7 +116,7 @@ export class PlainPublisher implements MessageLinkEvents {
       const passed = (this.#passed.get(source) ?? 0) + 1;
       this.#passed.set(source, passed);
       this.#passedCount++;
-      if (passed <= countIn(since, source)) continue;
+      if (passed <= countIn(since, source) || transaction.payload === fillerPayload) continue;
       const text = transactionText(transaction);
       const bytes = Buffer.byteLength(text);
       if (bytes > limits.documentPlainMaxBytes) {

@@ -5,27 +5,21 @@
  * A plain peer resends only on a new connection. So if this node rejects transactions, for example
  * because its disk is full, the link is closed and redialed.
  */
-import type { Clock } from "../../base/time/clock.ts";
-import type { Logger } from "../../base/logger.ts";
-import type { DocumentExchange, Gap, ReceivedSummary, WireTransaction } from "../exchange.ts";
+import type { Gap, ReceivedSummary, WireTransaction } from "../exchange.ts";
 import { LinkInbox, describeViolation, refusalText } from "./link-inbox.ts";
 import { type MessageLink, type MessageLinkEvents, closeCodes } from "./message-link.ts";
+import { SkippedIds, type SkippedIdsParts, plainSender } from "./skipped-ids.ts";
 import { decodePlain } from "./wire.ts";
 
-export interface PlainSubscriberParts {
-  readonly exchange: DocumentExchange;
-  readonly clock: Clock;
-  readonly logger: Logger;
+export interface PlainSubscriberParts extends Omit<SkippedIdsParts, "reconnect"> {
   readonly link: MessageLink;
-  readonly document: string;
   ended(trouble: string): void;
 }
-
-const sender = { source: null, kind: "plain" } as const;
 
 export class PlainSubscriber implements MessageLinkEvents {
   readonly link: MessageLink;
   readonly openedMs: number;
+  readonly skipped: SkippedIds;
   readonly #parts: PlainSubscriberParts;
   readonly #inbox: LinkInbox;
   #garbage = 0;
@@ -43,6 +37,8 @@ export class PlainSubscriber implements MessageLinkEvents {
     this.#parts = parts;
     this.link = link;
     this.openedMs = clock.monotonicMs();
+    const reconnect = (): void => this.end(closeCodes.goingAway, "fetching the log again");
+    this.skipped = new SkippedIds({ ...parts, reconnect });
     this.#inbox = new LinkInbox({
       exchange,
       link,
@@ -68,7 +64,7 @@ export class PlainSubscriber implements MessageLinkEvents {
     return [
       this.#refusal,
       this.#offence,
-      gap === undefined
+      gap === undefined || !this.skipped.has(gap.source)
         ? ""
         : `transactions ${gap.source}:${gap.from} to ${gap.source}:${gap.to} are missing; later ones are held back`,
       this.#garbage === 0
@@ -113,7 +109,8 @@ export class PlainSubscriber implements MessageLinkEvents {
     const weight = this.#gatheredWeight;
     this.#gathered = [];
     this.#gatheredWeight = 0;
-    this.#inbox.take(this.#parts.document, transactions, weight, sender);
+    for (const transaction of transactions) this.skipped.note(transaction);
+    this.#inbox.take(this.#parts.document, transactions, weight, plainSender);
   }
 
   #countInvalid(problem: string): void {

@@ -70,6 +70,11 @@ function linkMetrics(documents: Documents): readonly Metric[] {
     metric("truba_document_links", "Links to other nodes, by state and kind.", () =>
       linksByState(documents.links()),
     ),
+    metric(
+      "truba_document_peers_lost",
+      "Configured document peers that have been unreachable for 10 s or more.",
+      () => documents.linkAlarms().lostPeers.length,
+    ),
     each("backlog", "Transactions that links have not sent yet.", ({ backlog }) => backlog),
     each("troubled", "Links that report a problem.", ({ trouble }) => (trouble === "" ? 0 : 1)),
     each("sent_bytes", "Bytes sent by the currently open links.", ({ bytesSent }) => bytesSent),

@@ -201,6 +201,10 @@ export class MemoryExchange implements DocumentExchange {
     return () => this.#listeners.delete(listener);
   }
 
+  isAheadElsewhere(): boolean {
+    return false;
+  }
+
   setLinks(links: () => readonly LinkStatus[]): void {
     this.links = links;
   }

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { damagedAt } from "../../../src/documents/storage/record-format.ts";
 import { pluck } from "../../checks.ts";
 import { add } from "../../documents/documents-world.ts";
 import { keyOf } from "../test-server.ts";
@@ -51,6 +52,21 @@ suite("HTTP: health, status and metrics", () => {
     const { vclock } = await documents.read("notes");
     documents.memberSaid("notes", "b", { vclock, hash: "00".repeat(32), alike: [] });
     assert.match(await status(), /"documentWarning":"a document has diverged/);
+  });
+
+  test("a lost peer and a damaged document appear in the status", async () => {
+    await using own = await HttpWorld.start();
+    const textAt = async (path: string) => (await own.good(get(path))).bytes.toString();
+    const { documents } = own.node;
+    documents.setLinks(
+      () => [],
+      () => ({ lostPeers: ["b is lost"], heldBack: ["ann waits"] }),
+    );
+    assert.match(await textAt("/v1/status"), /"documentWarning":"b is lost; ann waits; see /);
+    assert.match(await textAt("/metrics"), /^truba_document_peers_lost 1$/m);
+    await documents.patch("notes", add("/a", 1));
+    documents.stored[0]?.readFailed(damagedAt("history-1", 0, "it is missing"));
+    assert.match(await textAt("/v1/status"), /damaged documents: 1; .*truba doc get notes/);
   });
 
   test("metrics have numeric values that reflect the requests served", ownReplicas, async () => {
