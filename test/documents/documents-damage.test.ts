@@ -106,7 +106,7 @@ async function valuesOf({ documents }: Node): Promise<unknown[]> {
 
 /** Reads all files, and checkpoints even if they are damaged. */
 async function useAll(node: Node): Promise<unknown[]> {
-  await node.documents.history("notes").finally(() => node.documents.checkpoint());
+  await node.documents.history("notes").finally(() => node.documents.checkpoint().then(assert.ok));
   return valuesOf(node);
 }
 
