@@ -674,6 +674,16 @@ export const limits = {
   backupInboxPageMaxBytes: 67_108_864,
   /** A backup's pause, relative to its work. Writes keep half their rate, even on two cores. */
   backupPauseRatio: 3,
+  /** How often a recovery tries to read a sector before it goes on without it. */
+  recoverReadAttemptsCount: 3,
+  /** How long it then waits before a last attempt, which shows whether the error has passed. */
+  recoverRereadDelayMs: 2_000,
+  /** The queues and kinds with damaged items that its report names, unless all are asked for. */
+  recoverShownGroupsCount: 20,
+  /** The damaged items that it names for each of them. */
+  recoverShownItemsCount: 5,
+  /** The interval between its lines of progress, if standard error is not a terminal. */
+  recoverProgressEveryMs: 2_000,
 
   // Cluster
   /** Maximum partitions per cluster. Only a restore can change a cluster's partition count. */

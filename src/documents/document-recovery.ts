@@ -41,6 +41,7 @@ export interface RecoveryParts {
   readonly directory: string;
   readonly source: Source;
   readonly journal: Journal;
+  readonly journalDamage?: string | undefined;
   readonly registry: ReadonlyMap<string, Document>;
   /** Called if files of a document are missing. It may throw, to refuse the start. */
   readonly missing: (name: string, error: TrubaError) => void;
@@ -70,7 +71,7 @@ type Findings = Map<string, Finding>;
 /** Throws TrubaError DATADAMAGED or DATAVERSION when the journal cannot be read. */
 export async function recoverDocuments(parts: RecoveryParts): Promise<Recovered> {
   const findings = await readHeads(parts);
-  const damage = Journal.damageOf(parts.wal);
+  const damage = parts.journalDamage ?? Journal.damageOf(parts.wal);
   const recovered = await (damage === undefined
     ? replayJournal(parts, findings)
     : beginAnew(parts, findings, damage));

@@ -82,6 +82,8 @@ export interface DocumentsParts {
    * files count as damage to their document instead of failing {@link Documents.open}.
    */
   readonly log?: "directory" | "database" | "offline";
+  /** Treats the journal as damaged, although `wal` does not report that. */
+  readonly journalDamage?: string | undefined;
   /** Asks for a turn of the node. */
   readonly wake: () => void;
 }

@@ -6,7 +6,7 @@ import type { Reference, ReferringTable } from "../values/reference.ts";
 import { eachReferenceOfRow } from "../values/row-values.ts";
 import { doneTaskReferences } from "./queues/done-tasks.ts";
 import { eventReferences } from "./queues/event-rows.ts";
-import { recordReferences } from "./records/records.ts";
+import { recordReferences, referringKeyOf } from "./records/records.ts";
 import { signalReferences } from "./sessions/session-notes.ts";
 import { sessionReferences } from "./sessions/session-records.ts";
 import type { MachineStack } from "./stack.ts";
@@ -36,8 +36,9 @@ export function eachValueHolder(
         ? { group: `session kind ${quoted(kind)}`, item: `session ${quoted(id)}` }
         : { group: `workflow ${quoted(workflow)}`, item: `run ${quoted(id)}` };
     }
+    if (layout === recordReferences)
+      return { group: "records", item: `record ${quoted(referringKeyOf(row))}` };
     const item = layout.itemOf(row, index);
-    if (layout === recordReferences) return { group: "records", item };
     const queue = queues.get((layout === eventReferences ? row.key : row.body).readDoubleLE());
     const group = queue === undefined ? "a deleted queue" : `queue ${quoted(queue)}`;
     if (layout === eventReferences) return { group, item: `result of ${item}` };

@@ -16,6 +16,8 @@ export interface ValueCheckOptions extends ValueDisk {
   readonly rows: DurableRows;
   /** The intact checkpoints, by partition. */
   readonly checkpoints: ReadonlyMap<number, LoadedCheckpoint>;
+  /** Whether a start would treat a missing file as so many damaged values. */
+  readonly hasPeers?: boolean;
   readonly onProgress?: (bytes: number, totalBytes: number) => void;
 }
 
@@ -32,7 +34,7 @@ const windowFiles = 16;
 export async function checkValues(options: ValueCheckOptions): Promise<ValueReport> {
   const { files, directory, clock, placesOf, rows, checkpoints, onProgress } = options;
   const partitions = [...checkpoints.keys()];
-  const catalog = openCatalog(files, directory);
+  const catalog = openCatalog(files, directory, options.hasPeers === true ? "retire" : "refuse");
   const map = new FileMap(catalog.files, placesOf, clock);
   for (const [partition, checkpoint] of checkpoints) map.maybeInstall(partition, checkpoint);
   const reader = new FileReader(options, map, noOtherReplicas);

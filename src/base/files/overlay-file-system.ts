@@ -9,6 +9,13 @@ import type { FileHandle, FileSystem, OpenMode } from "./file-system.ts";
 const pageBytes = 65_536;
 const freeBytes = 2 ** 40;
 
+export type LowerHandle = Pick<FileHandle, "sizeSync" | "readSync" | "closeSync">;
+
+/** The files below an overlay, which it only reads. */
+export interface LowerFiles extends Pick<FileSystem, "listSync" | "existsSync"> {
+  openSync(path: string, mode: "read"): LowerHandle;
+}
+
 interface OverlaidFile {
   /** Its path in the lower file system; `undefined` for a new file. */
   readonly source: string | undefined;
@@ -19,11 +26,11 @@ interface OverlaidFile {
 }
 
 export class OverlayFileSystem implements FileSystem {
-  readonly #lower: FileSystem;
+  readonly #lower: LowerFiles;
   /** Changed paths; `undefined` marks a removal. Other paths are read from the lower layer. */
   readonly #changed = new Map<string, OverlaidFile | "directory" | undefined>();
 
-  constructor(lower: FileSystem) {
+  constructor(lower: LowerFiles) {
     this.#lower = lower;
   }
 
@@ -104,9 +111,9 @@ export class OverlayFileSystem implements FileSystem {
 
 class OverlayHandle implements FileHandle {
   readonly #file: OverlaidFile;
-  readonly #lower: FileHandle | undefined;
+  readonly #lower: LowerHandle | undefined;
 
-  constructor(file: OverlaidFile, lower: FileHandle | undefined) {
+  constructor(file: OverlaidFile, lower: LowerHandle | undefined) {
     this.#file = file;
     this.#lower = lower;
   }

@@ -54,17 +54,15 @@ export function addBackupCommands(program: Command): void {
 
   const recover = program
     .command("recover")
-    .description("create a new cluster from surviving nodes after permanent loss of the majority")
-    .requiredOption(
-      "-d, --data <DIR>",
-      "data directory of a stopped surviving node; never modified",
-    )
-    .requiredOption("--to <DIR>", "empty data directory for a node of the new cluster")
-    .option("--with <FILE...>", "backups or data directories of other surviving nodes")
+    .description("save what is intact in a damaged data directory, or after the loss of a majority")
+    .requiredOption("-d, --data <DIR>", "data directory of a stopped node; never modified")
+    .requiredOption("--to <DIR>", "empty directory for the recovered data")
+    .option("--with <FILE...>", "backups, or data directories of other surviving nodes")
     .option(
       "--empty-partitions <LIST>",
       "give up these partitions, which no survivor has, and start them empty: 2,5",
     )
+    .option("--list-damaged", "print every item that has a damaged value", false)
     .option(
       "--accept-data-loss",
       "write the new data directory instead of only showing the plan",

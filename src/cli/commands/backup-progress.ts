@@ -14,18 +14,21 @@ export async function withProgress<T>(
   work: (onProgress: (share: number) => void) => Promise<T>,
 ): Promise<T> {
   const line = new ProgressLine(label, process.stderr);
+  line.update(0, 1);
+  return withCleanExit(() => work((share) => line.update(share, 1))).finally(() => line.finish());
+}
+
+/** Like {@link withProgress}, for work that shows its own progress. */
+export async function withCleanExit<T>(work: () => Promise<T>): Promise<T> {
   // Call `process.exit` on a signal, so that the exit listeners remove unfinished files.
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const)
     process.once(signal, () => process.exit(128 + constants.signals[signal]));
   try {
-    line.update(0, 1);
-    return await work((share) => line.update(share, 1));
+    return await work();
   } catch (error) {
     if (systemErrorCode(error) === undefined) throw error;
     const isUsage = error instanceof TrubaError && ["BADCONFIG", "BADVALUE"].includes(error.code);
     throw new CommandFailure(errorText(error), isUsage ? badUsageExitCode : 1);
-  } finally {
-    line.finish();
   }
 }
 

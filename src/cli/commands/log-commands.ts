@@ -174,5 +174,6 @@ function verificationText(verification: Verification): string {
   if (damage.length === 0) texts.push("No damage found.\n");
   for (const { text, lost } of damage)
     texts.push(`DAMAGED: ${cellText(text)}\n  lost: ${cellText(lost)}\n`);
+  if (verification.advice !== undefined) texts.push(`\n${verification.advice}\n`);
   return texts.join("");
 }

@@ -1,13 +1,16 @@
 /** Checks, before a recovery, whether the old members are still serving their cluster. */
 import { errorText, systemErrorCode, TrubaError } from "../../base/errors.ts";
+import { shellWord } from "../../base/shell-word.ts";
 import { addressText } from "../../client/addresses.ts";
 import { closedInHandshake } from "../../client/resp/resp-link.ts";
+import { unknownClusterId } from "../../node/backup/salvaged-identity.ts";
 import type { StoredIdentity } from "../../node/identity.ts";
 import { CommandFailure } from "../command-failure.ts";
 import { cellText } from "../output.ts";
 import { clientOptionsOf, refusalText } from "../connection-options.ts";
 import type { NodeFlags, ConnectionFlags } from "../connection-flags.ts";
 import { openLink } from "../node-link.ts";
+import { moveAsideCommand } from "./recover-command.ts";
 
 export interface OldMember {
   readonly name: string;
@@ -31,7 +34,7 @@ const accessErrorCodes = ["NOAUTH", "WRONGPASS", "NOPERM", "MAXCONNECTIONS", "NO
  */
 export async function probeOldMembers(
   { clusterId, membership }: StoredIdentity,
-  flags: ConnectionFlags,
+  flags: ConnectionFlags & { readonly data: string },
 ): Promise<readonly OldMember[]> {
   const members = await Promise.all(
     (membership?.roster.members ?? []).map(async ({ name, address: place }) => {
@@ -50,7 +53,7 @@ export async function probeOldMembers(
     );
   const text = `${subject}, so the cluster has a majority and needs no recovery`;
   throw new CommandFailure(
-    `${text}\nRestart this node, or let it rejoin with an empty data directory`,
+    `${text}\nRestart this node. If it does not start, move its directory aside, and start it with --join ${shellWord(ready.address)}:\n  ${moveAsideCommand(flags.data)}`,
   );
 }
 
@@ -65,7 +68,8 @@ export async function stateAt(flags: NodeFlags, clusterId: string): Promise<OldM
     });
     link.destroy();
     if (link.heartbeatError !== undefined) throw link.heartbeatError;
-    if (link.heartbeat?.clusterId !== clusterId) return "absent";
+    if (link.heartbeat === undefined) return "absent";
+    if (![link.heartbeat.clusterId, unknownClusterId].includes(clusterId)) return "absent";
     return link.heartbeat.ready === true ? "ready" : "not ready";
   } catch (error) {
     if (!(error instanceof TrubaError)) throw error;

@@ -1,60 +1,104 @@
-/** `truba recover`: creates a new cluster from the survivors of one that has lost its majority. */
+/**
+ * `truba recover`: creates a new data directory from what is intact in a damaged one, or in the
+ * survivors of a cluster that has lost its majority.
+ */
 import { existsSync, realpathSync, statSync } from "node:fs";
 import { dirname, resolve, sep } from "node:path";
-import { TrubaError } from "../../base/errors.ts";
+import { TrubaError, errorText, systemErrorCode } from "../../base/errors.ts";
 import { holdFolder } from "../../base/files/folder-lock.ts";
 import { shown } from "../../base/shown-value.ts";
 import type { StoppedDirectory } from "../../node/backup/folder-backup.ts";
-import { type Recovery, newestIdentity, recoverCluster } from "../../node/backup/recover.ts";
-import type { NewMembers } from "../../node/backup/restored-members.ts";
-import { withProgress } from "./backup-progress.ts";
-import { CommandFailure, badUsage } from "../command-failure.ts";
+import { newestIdentity, recoverCluster } from "../../node/backup/recover.ts";
+import { RecoveryRefusal } from "../../node/backup/recovery-refusal.ts";
+import { salvageIdentity } from "../../node/backup/salvaged-identity.ts";
+import { printWarnings, withCleanExit } from "./backup-progress.ts";
+import { CommandFailure, badUsage, badUsageExitCode } from "../command-failure.ts";
 import { findDataDirectory } from "./data-directory.ts";
-import { cellText, counted, numberColumns, tableText } from "../output.ts";
+import { cellText } from "../output.ts";
 import { pathArgument } from "../path-argument.ts";
-import type { ConnectionFlags } from "../connection-flags.ts";
+import { type RecoverFlags, recoverLine, unusedBeside } from "./recover-command.ts";
 import { type OldMember, probeOldMembers } from "./recover-probe.ts";
-import { type ShapeFlags, listenText, shapeOf, shareText } from "./restore-shape.ts";
+import { RecoverProgress } from "./recover-progress.ts";
+import { reportText } from "./recover-report.ts";
+import { shapeOf } from "./restore-shape.ts";
 import { RestoreTarget, mustBeEmpty } from "./restore.ts";
 import { systemEnvironment } from "../system-environment.ts";
 
-interface RecoverFlags extends ConnectionFlags, ShapeFlags {
-  readonly data: string;
-  readonly to: string;
-  readonly with?: readonly string[];
-  readonly emptyPartitions?: string;
-  readonly acceptDataLoss: boolean;
+type CheckedFlags = RecoverFlags & { readonly with: readonly string[] };
+
+export async function runRecover(given: RecoverFlags): Promise<void> {
+  const flags = {
+    ...given,
+    data: findDataDirectory(given.data).path,
+    to: pathArgument("--to", given.to),
+    with: (given.with ?? []).map((each) => pathArgument("--with", each)),
+  };
+  const progress = new RecoverProgress(process.stderr);
+  const text = await withCleanExit(() =>
+    recover(flags, progress).catch((error: unknown) => {
+      progress.finish();
+      throw withNextCommand(error, flags);
+    }),
+  );
+  // A pending connection to an unreachable machine must not keep the process alive.
+  process.stdout.write(text, () => process.exit());
 }
 
-export async function runRecover(flags: RecoverFlags): Promise<void> {
-  const { path } = findDataDirectory(flags.data);
-  const to = pathArgument("--to", flags.to);
+/** Returns the report. */
+async function recover(flags: CheckedFlags, progress: RecoverProgress): Promise<string> {
   const shape = shapeOf(flags);
   const emptyPartitions = partitionList(flags.emptyPartitions);
   const environment = systemEnvironment();
-  const text = await withProgress("Recover", async (onProgress) => {
-    const others = (flags.with ?? []).map((given) => pathArgument("--with", given));
-    const backups = others.filter((other) => !statSync(other).isDirectory()).map(backupPath);
-    const paths = others.filter((other) => !backups.includes(other));
-    mustDiffer([path, ...paths]);
-    mustBeOutside({ flag: "--data", path, to });
-    for (const other of paths) mustBeOutside({ flag: "--with", path: other, to });
-    mustBeEmpty(to);
-    const folder = await lockSurvivor(path);
-    const folders: StoppedDirectory[] = [];
-    for (const other of paths) folders.push(await lockSurvivor(other));
-    const members = await probeOldMembers(newestIdentity([folder, ...folders]), flags);
-    if (flags.acceptDataLoss) (await RestoreTarget.take(environment, to)).begin();
-    const directory = flags.acceptDataLoss ? to : undefined;
-    const options = { ...shape, folder, folders, backups, emptyPartitions, directory, onProgress };
-    const recovery = await recoverCluster(environment, options);
-    for (const warning of [...recovery.warnings, ...members.flatMap(warningsOf)])
-      process.stderr.write(`truba: warning: ${cellText(warning)}\n`);
-    const next = flags.acceptDataLoss ? doneText(to, recovery, shape.members) : dryRunText(to);
-    return `${planText(recovery, members)}\n${next}`;
+  const backups = flags.with.filter((other) => !statSync(other).isDirectory()).map(backupPath);
+  const paths = flags.with.filter((other) => !backups.includes(other));
+  mustDiffer([flags.data, ...paths]);
+  checkTarget(flags, paths);
+  const folder = await lockSurvivor(flags.data, progress);
+  const folders: StoppedDirectory[] = [];
+  for (const other of paths) folders.push(await lockSurvivor(other, progress));
+  const members = await probeOldMembers(newestIdentity([folder, ...folders]), flags);
+  if (flags.acceptDataLoss) (await RestoreTarget.take(environment, flags.to)).begin();
+  const recovery = await recoverCluster(environment, {
+    ...shape,
+    folder,
+    folders,
+    backups,
+    emptyPartitions,
+    directory: flags.acceptDataLoss ? flags.to : undefined,
+    onStep: progress.update,
+    onDamagedItem({ group, item }) {
+      if (!flags.listDamaged) return;
+      progress.finish();
+      process.stdout.write(`damaged\t${group}\t${item}\n`);
+    },
   });
-  // A pending connection to an unreachable machine must not keep the process alive.
-  process.stdout.write(text, () => process.exit());
+  progress.finish();
+  printWarnings([...recovery.warnings, ...members.flatMap(warningsOf)].map(cellText));
+  return reportText(recovery, flags, members);
+}
+
+function withNextCommand(error: unknown, flags: CheckedFlags): unknown {
+  const text = errorText(error);
+  const code = systemErrorCode(error);
+  if (code === "DATALOCKED")
+    return new CommandFailure(
+      `${text}; stop that node first, and then run:\n${recoverLine(flags)}`,
+    );
+  if (code === "EIO")
+    return new CommandFailure(`${text}; check the disk, and then run:\n${recoverLine(flags)}`);
+  if (code === "ENOSPC")
+    return new CommandFailure(
+      `${text}; free some space or choose another --to, and then run:\n${recoverLine(flags)}`,
+    );
+  if (!(error instanceof RecoveryRefusal)) return error;
+  const { remedy } = error;
+  const change =
+    "without" in remedy
+      ? { with: flags.with.filter((path) => path !== remedy.without) }
+      : { emptyPartitions: remedy.emptyPartitions.join() || undefined };
+  const lead = "without" in remedy ? "; to go on without it" : "";
+  const exitCode = error.code.startsWith("BAD") ? badUsageExitCode : 1;
+  return new CommandFailure(`${text}${lead}:\n${recoverLine({ ...flags, ...change })}`, exitCode);
 }
 
 function partitionList(given: string | undefined): number[] {
@@ -66,16 +110,19 @@ function partitionList(given: string | undefined): number[] {
 }
 
 /** Locks the data directory until the process exits, so that no node can start on it. */
-async function lockSurvivor(given: string): Promise<StoppedDirectory> {
+async function lockSurvivor(given: string, progress: RecoverProgress): Promise<StoppedDirectory> {
   const { path } = findDataDirectory(given);
-  const lock = await holdFolder(path).catch((error: unknown) => {
-    if (!(error instanceof TrubaError)) throw error;
-    throw new CommandFailure(`${error.message}; stop that node first`);
-  });
+  const lock = await holdFolder(path);
   process.once("exit", () => lock.release());
   const { identity } = findDataDirectory(given);
-  if (identity instanceof TrubaError) throw identity;
-  return { path, identity };
+  if (!(identity instanceof TrubaError)) return { path, identity };
+  if (identity.code !== "DATADAMAGED") throw identity;
+  const derived = await salvageIdentity(systemEnvironment(), path, progress.update);
+  progress.finish();
+  printWarnings([
+    `${cellText(identity.message)}. If you have a copy of it, put that back instead. The other files show ${derived.partitions} partitions, but not the cluster's id, so check yourself that anything given with --with belongs to this data. Without --with, the cluster name becomes "${derived.clusterName}"`,
+  ]);
+  return { path, identity: derived };
 }
 
 function backupPath(path: string): string {
@@ -87,6 +134,19 @@ function mustDiffer(paths: readonly string[]): void {
   const real = paths.map((path) => realpathSync(path));
   const repeated = paths.find((path, at) => real.indexOf(realpathSync(path)) < at);
   if (repeated !== undefined) throw badUsage(`directory ${repeated} is given twice`);
+}
+
+function checkTarget(flags: RecoverFlags, others: readonly string[]): void {
+  const { data, to } = flags;
+  try {
+    mustBeOutside({ flag: "--data", path: data, to });
+    for (const path of others) mustBeOutside({ flag: "--with", path, to });
+    mustBeEmpty(to);
+  } catch (error) {
+    if (!(error instanceof CommandFailure)) throw error;
+    const line = recoverLine({ ...flags, to: unusedBeside(data, "recovered") });
+    throw new CommandFailure(`${error.message}:\n${line}`, error.exitCode);
+  }
 }
 
 function mustBeOutside({ flag, path, to }: Record<"flag" | "path" | "to", string>): void {
@@ -103,53 +163,4 @@ function warningsOf({ name, address, state }: OldMember): string[] {
   return [
     `member ${name} is still running at ${address} and may have newer writes. If it forms a majority with this node, start this node instead. Otherwise stop it, and pass its data directory or backup with --with`,
   ];
-}
-
-function planText(recovery: Recovery, members: readonly OldMember[]): string {
-  const { partitions, documents, mergedDocuments } = recovery;
-  const table = tableText(
-    [...numberColumns("partition", "term", "position"), "last write", "source"],
-    partitions.map(({ partition, term, position, timeMs, source }) => {
-      const time = timeMs === 0 ? "none" : new Date(timeMs).toISOString();
-      return [partition, term, position, time, source];
-    }),
-  );
-  const merged = mergedDocuments === 0 ? "" : `, ${mergedDocuments} merged from several survivors`;
-  const names = members.map(({ name, address }) => cellText(`${name} (${address})`));
-  const asked = names.length === 0 ? "" : `No old member is ready: ${names.join(", ")}\n`;
-  return `${table}${counted(documents, "document")}${merged}\n${asked}${lossText(recovery)}`;
-}
-
-function lossText({ lost }: Recovery): string {
-  if (lost.length === 0) return "";
-  const lines = lost.map(({ partition, slots, holders }) => {
-    const held = holders.length === 0 ? "" : `, which were on ${cellText(holders.join(", "))}`;
-    return `Partition ${partition} is lost, and starts empty: slots ${slots.first}-${slots.last}${held}.`;
-  });
-  return `
-${lines.join("\n")}
-All records, queues, tasks, schedules, sessions, workflow runs and request ids of these slots are lost.
-No survivor knows their names or their number. CLUSTER KEYSLOT NAME gives the slot of a key or queue.
-Create the lost queues and schedules again. Documents, workflow definitions and session kinds are kept.
-`;
-}
-
-function dryRunText(to: string): string {
-  return `This was a dry run: nothing was written. Writes missing from the sources above will be lost.
-If a majority of the old nodes can start again, start them instead: that loses nothing.
-Otherwise stop all old nodes, and add each other survivor's data directory or backup with --with.
-Then repeat the command with --accept-data-loss to write ${cellText(to)}.
-`;
-}
-
-function doneText(to: string, { share }: Recovery, members: NewMembers | undefined): string {
-  if (share !== undefined)
-    return `Recovered into ${cellText(to)}: ${shareText(share)}Keep all old nodes stopped and move their data directories aside, or the old cluster could resume.
-Start this node with its usual options: truba serve --data ${cellText(to)}${listenText(members)}
-`;
-  return `Recovered into ${cellText(to)}, as a new cluster of one node. Next:
-1. Keep all old nodes stopped and move their data directories aside, or the old cluster could resume.
-2. Start the first node: truba serve --data ${cellText(to)}, with its usual options.
-3. Start the other nodes with empty data directories and --join.
-`;
 }

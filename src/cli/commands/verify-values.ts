@@ -11,9 +11,13 @@ import { type ValueReport, checkValues } from "../../values/value-check.ts";
 import type { Replay } from "../../wal/replay.ts";
 import type { ProgressLine } from "../output.ts";
 import type { DataDirectory } from "./data-directory.ts";
+import { hasPeers } from "./verify-advice.ts";
 import type { DocumentsReport } from "./verify-documents.ts";
 
-/** `manifests` has the intact checkpoints by partition, and `replay` is that of an intact log. */
+/**
+ * `manifests` has the intact checkpoints by partition, and `replay` is that of an intact log.
+ * Returns the number of damaged values that it has reported one by one.
+ */
 export async function verifyValues(
   directory: DataDirectory,
   {
@@ -22,14 +26,15 @@ export async function verifyValues(
     progress,
   }: { manifests: ReadonlyMap<number, Manifest>; replay: Replay; progress: ProgressLine },
   result: DocumentsReport & { readonly values: ValueReport["totals"] },
-): Promise<void> {
+): Promise<number> {
   // With PostgreSQL, the directory has only the rows.
-  if (!(directory.identity instanceof TrubaError) && directory.identity.log !== undefined) return;
+  if (!(directory.identity instanceof TrubaError) && directory.identity.log !== undefined) return 0;
   const disk = { files: directory.files, clock: new SystemClock(), logger: silentLogger };
   try {
     const { totals, notes, damage } = await checkValues({
       ...disk,
       directory: directory.wal,
+      hasPeers: hasPeers(directory),
       placesOf: (partition) => replay.group(partition).entries,
       checkpoints: new Map(
         [...manifests].flatMap(([id, { state }]) =>
@@ -51,10 +56,12 @@ export async function verifyValues(
       const lost = `a value of ${item}, unless it was deleted after the last checkpoint`;
       result.damage.push({ code: "DATADAMAGED", text, lost });
     }
+    return damage.length;
   } catch (error) {
     if (!(error instanceof TrubaError)) throw error;
     const lost = "the values that this file holds or describes";
     result.damage.push({ code: error.code, text: error.message, lost });
+    return 0;
   } finally {
     progress.finish();
   }

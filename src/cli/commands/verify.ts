@@ -3,17 +3,20 @@
  * runs, gaps between log and checkpoints, and values. A fault that prevents a start or loses a
  * value is damage; any other is a note.
  */
-import { TrubaError } from "../../base/errors.ts";
+import { TrubaError, errorText, systemErrorCode } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/files/file-system.ts";
 import { documentsGroup } from "../../documents/storage/journal.ts";
 import { isAssigned } from "../../node/backup/folder-backup.ts";
 import { checkCheckpoints, type CheckpointReport } from "../../state/checkpoint-check.ts";
 import type { Manifest } from "../../state/manifest.ts";
 import type { ValueReport } from "../../values/value-check.ts";
+import { readLog } from "../../wal/recovery.ts";
 import { Replay } from "../../wal/replay.ts";
 import { type Finding, scanWal } from "../../wal/scan.ts";
+import { pathOf, segmentFile } from "../../wal/segment.ts";
 import type { DataDirectory } from "./data-directory.ts";
 import { ProgressLine, type TextSink, counted } from "../output.ts";
+import { adviceText } from "./verify-advice.ts";
 import { type DocumentsReport, DocumentsVerification } from "./verify-documents.ts";
 import { verifyValues } from "./verify-values.ts";
 
@@ -32,9 +35,11 @@ export interface Verification extends DocumentsReport {
   };
   readonly checkpoints: { partitions: number; runs: number; rows: number; bytes: number };
   readonly values: ValueReport["totals"];
+  /** What to do next, with its commands on indented lines. Absent if nothing is damaged. */
+  readonly advice?: string;
 }
 
-/** Throws file system errors. Progress is written to `watcher` if it is a terminal. */
+/** Throws file system errors other than EIO. Progress is written to `watcher` if it is a terminal. */
 export async function verifyData(
   directory: DataDirectory,
   watcher: TextSink,
@@ -55,10 +60,27 @@ export async function verifyData(
     const lost = "the cluster name, the node name and the number of partitions";
     result.damage.push({ code: identity.code, text: identity.message, lost });
   }
+  const valuesCount = await verifyFiles(directory, result, watcher).catch((error: unknown) => {
+    if (systemErrorCode(error) !== "EIO") throw error;
+    const lost = "nothing, if the read error passes; the check has ended early";
+    result.damage.push({ code: "EIO", text: errorText(error), lost });
+    return 0;
+  });
+  if (result.damage.length === 0) return result;
+  return { ...result, advice: adviceText(directory, result.damage, valuesCount) };
+}
+
+/** Returns the number of damaged values that it has reported one by one. */
+async function verifyFiles(
+  directory: DataDirectory,
+  result: Verification,
+  watcher: TextSink,
+): Promise<number> {
+  const nodeId = directory.identity instanceof TrubaError ? undefined : directory.identity.nodeId;
   const replay = new Replay();
   const progress = new ProgressLine("Log", watcher);
   const documents = new DocumentsVerification(directory, result);
-  const isLogIntact = verifyLog(directory, known?.nodeId, { result, replay, progress, documents });
+  const isLogIntact = verifyLog(directory, nodeId, { result, replay, progress, documents });
   progress.finish();
   await documents.finish();
   const { positions, manifests } = await verifyCheckpoints(
@@ -67,14 +89,13 @@ export async function verifyData(
     result,
     watcher,
   );
-  if (!isLogIntact) return result;
+  if (!isLogIntact) return 0;
   verifyContinuity(directory, replay, positions, result);
-  await verifyValues(
+  return verifyValues(
     directory,
     { manifests, replay, progress: new ProgressLine("Values", watcher) },
     result,
   );
-  return result;
 }
 
 /** Scans the log and returns whether it is intact. */
@@ -93,7 +114,18 @@ function verifyLog(
   let last: Finding | undefined;
   let before = 0;
   const total = bytesIn(files, wal, ".wal");
-  const options = { replay, entryBodies: true, ...(nodeId === undefined ? {} : { nodeId }) };
+  const stale = nodeId === undefined ? [] : staleSegments(files, wal, nodeId);
+  for (const id of stale)
+    result.notes.push(
+      `${pathOf(wal, segmentFile(id))}: a stale segment, which the log does not need`,
+    );
+  const firstSegment = (stale.at(-1) ?? 0) + 1;
+  const options = {
+    replay,
+    firstSegment,
+    entryBodies: true,
+    ...(nodeId === undefined ? {} : { nodeId }),
+  };
   for (const event of scanWal(files, wal, options)) {
     if (event.type === "segment") {
       log.segments++;
@@ -116,10 +148,20 @@ function verifyLog(
   if (last === undefined) return true;
   if (last.row.decision !== "damaged" && last.row.decision !== "refuse") return true;
   const lost =
-    `the rest of the log; it is intact up to batch ${log.sequence}: ` +
+    `at most the rest of the log; it is intact up to batch ${log.sequence}: ` +
     `${counted(log.batches, "batch", "batches")} with ${counted(log.records, "record")}`;
   result.damage.push({ code, text: last.text, lost });
   return false;
+}
+
+/** The old segments that a start ignores. */
+function staleSegments(files: FileSystem, wal: string, nodeId: number): readonly number[] {
+  try {
+    return readLog(files, wal, nodeId).stale;
+  } catch (error) {
+    if (error instanceof TrubaError) return [];
+    throw error;
+  }
 }
 
 /** The partitions assigned to this node or, if its identity is unreadable, those found on disk. */

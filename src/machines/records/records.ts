@@ -57,14 +57,16 @@ const counterMaxBytes = 20;
 export const recordReferences: ReferringTable = {
   id: tableId,
   eachReference: atEndIf((buffer, bodyStart) => (buffer[bodyStart + 7] as number) >= 0x80),
-  itemOf({ key, body }) {
-    const start = bodyHeaderBytes + 2;
-    const whole = isHashedKey(key, 0, key.length)
-      ? body.subarray(start, -referenceBytes)
-      : recordKeyBytes(key, 0, key.length);
-    return `record ${shown(whole.toString())}`;
-  },
+  itemOf: (row) => `record ${shown(referringKeyOf(row))}`,
 };
+
+/** The key of a record whose row ends in a reference. */
+export function referringKeyOf({ key, body }: Readonly<Record<"key" | "body", Buffer>>): string {
+  const whole = isHashedKey(key, 0, key.length)
+    ? body.subarray(bodyHeaderBytes + 2, -referenceBytes)
+    : recordKeyBytes(key, 0, key.length);
+  return whole.toString();
+}
 
 export class RecordMachine implements TimedMachine {
   readonly codes = codesOf("record");

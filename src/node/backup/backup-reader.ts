@@ -275,7 +275,7 @@ export function incompleteText(damagedValues: number): string {
   return `the backup is incomplete: it lacks ${values} no intact copy`;
 }
 
-export function damageWarnings({ damagedValues }: BackupSummary): string[] {
+export function damageWarnings({ damagedValues }: { damagedValues: number }): string[] {
   const text = `damaged values without an intact copy: ${damagedValues}; reading their items fails with DATADAMAGED, also after a restore`;
   return damagedValues === 0 ? [] : [text];
 }

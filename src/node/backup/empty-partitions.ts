@@ -4,68 +4,36 @@
  * write those once, and then expect them in every partition.
  */
 import type { Environment } from "../../base/environment.ts";
-import { MemoryFileSystem } from "../../base/files/memory-file-system.ts";
-import { limits } from "../../base/limits.ts";
 import { type ExportedPartition, exportPartition } from "../../partition/exported-partition.ts";
-import { OfflinePartition, type TableRows } from "../../partition/offline-partition.ts";
-import { CheckpointStore } from "../../state/checkpoint-store.ts";
+import type { OfflinePartition, TableRows } from "../../partition/offline-partition.ts";
+import { loadedPartition, partitionInMemory } from "./partition-in-memory.ts";
 
 interface EmptyPartitions {
   readonly ids: readonly number[];
   /** The partition count of the old cluster. */
   readonly partitions: number;
-  /** The surviving partition whose settings and log time they get. */
-  readonly model: { readonly id: number; readonly part: ExportedPartition };
+  /** The surviving partition whose settings and log time they get, if any has survived. */
+  readonly model: { readonly id: number; readonly part: ExportedPartition } | undefined;
   /** The operation number from which the restore skips ahead (restored-number.ts). */
   readonly number: number;
 }
 
 /** Returns a checkpoint in memory for each id. Throws TrubaError DATADAMAGED or DATAVERSION. */
 export async function emptyPartitions(
-  given: Environment,
+  environment: Environment,
   { ids, partitions, model, number }: EmptyPartitions,
 ): Promise<Map<number, ExportedPartition>> {
-  const open = async (id: number): Promise<OfflinePartition> => {
-    const environment = { ...given, files: new MemoryFileSystem() };
-    const { store } = await CheckpointStore.open({
-      ...environment,
-      directory: "/partition",
-      partition: id,
-    });
-    return new OfflinePartition(environment, { id, partitions, store });
-  };
-  const source = await open(model.id);
-  await load(source, model.part);
-  const settings = settingRows(source);
+  const source = model && (await loadedPartition(environment, { ...model, partitions }));
   const parts = new Map<number, ExportedPartition>();
   for (const id of ids) {
-    const partition = await open(id);
-    await partition.inherit(source, settings);
+    const partition = await partitionInMemory(environment, { id, partitions });
+    if (source === undefined) partition.moment.position = 1;
+    else await partition.inherit(source, settingRows(source));
     partition.moment.number = number;
     await partition.write({ term: 1, token: "", installed: 0 });
     parts.set(id, await exportPartition({ partition: id, store: partition.store }));
   }
   return parts;
-}
-
-async function load(
-  { store, checkpointer }: OfflinePartition,
-  part: ExportedPartition,
-): Promise<void> {
-  try {
-    const receiver = store.receive();
-    await receiver.begin(part.manifest);
-    for (const { name, bytes } of part.files) {
-      for (let offset = 0; offset < bytes; offset += limits.backupPieceBytes) {
-        const length = Math.min(limits.backupPieceBytes, bytes - offset);
-        await receiver.write(name, await part.read(name, offset, length));
-      }
-    }
-    await store.adopt(await receiver.finish());
-    await checkpointer.load();
-  } finally {
-    await store.close();
-  }
 }
 
 function settingRows({ stack }: OfflinePartition): TableRows[] {

@@ -13,8 +13,7 @@ import { limits } from "../../base/limits.ts";
 import { OverlayFileSystem } from "../../base/files/overlay-file-system.ts";
 import { memberOf, sourceOf } from "../../cluster/roster.ts";
 import { exportDocuments } from "../../documents/document-export.ts";
-import { Documents } from "../../documents/documents.ts";
-import { Journal } from "../../documents/storage/journal.ts";
+import { Documents, type DocumentsParts } from "../../documents/documents.ts";
 import { RecoveredReplica } from "../../log/recovered-replica.ts";
 import { fromStoredBody } from "../../log/stored-entry.ts";
 import {
@@ -26,7 +25,7 @@ import { OfflinePartition } from "../../partition/offline-partition.ts";
 import { entryKinds } from "../../raft/vocabulary.ts";
 import { CheckpointStore } from "../../state/checkpoint-store.ts";
 import { type OpenedCatalog, openCatalog } from "../../values/catalog.ts";
-import { type OtherReplicas, noOtherReplicas } from "../../values/file-reader.ts";
+import { noOtherReplicas } from "../../values/file-reader.ts";
 import { ValueFiles } from "../../values/value-files.ts";
 import { ValueStore } from "../../values/value-store.ts";
 import type { Wal } from "../../wal/wal.ts";
@@ -55,7 +54,7 @@ export async function* backUpFolder(
 ): BackupStream {
   mustHoldAll(given);
   const createdAtMs = environment.clock.wallMs();
-  const folder = await DirectoryReplay.open(environment, given, "refuse");
+  const folder = await DirectoryReplay.open(environment, given);
   try {
     const checkpoints: ExportedPartition[] = [];
     for (let id = 0; id < given.identity.partitions; id++)
@@ -100,11 +99,9 @@ function mustHoldAll({ path, identity }: StoppedDirectory): void {
 interface ReplayParts {
   readonly wal: Wal;
   readonly catalog: OpenedCatalog;
-  readonly others: OtherReplicas;
 }
 
-/** Reads each part of a data directory separately, so damage to one leaves the others readable. */
-export class DirectoryReplay {
+class DirectoryReplay {
   /** The highest feature level of the partitions that were replayed. */
   level = firstLevel;
   readonly values: ValueStore;
@@ -118,6 +115,7 @@ export class DirectoryReplay {
     const files = new ValueFiles({
       ...environment,
       ...parts,
+      others: noOtherReplicas,
       directory: `${folder.path}/wal`,
       // It is never started, so it reclaims nothing.
       rows: { tables: [], each: async () => {} },
@@ -132,19 +130,14 @@ export class DirectoryReplay {
     this.#wal = parts.wal;
   }
 
-  /** See `Wal.open` for `onDamage`. Throws TrubaError DATADAMAGED or DATAVERSION. */
-  static async open(
-    given: Environment,
-    folder: StoppedDirectory,
-    onDamage: "refuse" | "retire",
-    others = noOtherReplicas,
-  ): Promise<DirectoryReplay> {
+  /** Throws TrubaError DATADAMAGED or DATAVERSION. */
+  static async open(given: Environment, folder: StoppedDirectory): Promise<DirectoryReplay> {
     const environment = { ...given, files: new OverlayFileSystem(given.files) };
     const { path, identity } = folder;
     mustHoldLog(environment.files, path);
-    const catalog = openCatalog(environment.files, `${path}/wal`, onDamage);
-    const wal = await openOfflineWal(environment, { path, nodeId: identity.nodeId, onDamage });
-    return new DirectoryReplay(environment, folder, { wal, catalog, others });
+    const catalog = openCatalog(environment.files, `${path}/wal`);
+    const wal = await openOfflineWal(environment, { path, nodeId: identity.nodeId });
+    return new DirectoryReplay(environment, folder, { wal, catalog });
   }
 
   /** The overlay file system. */
@@ -153,22 +146,11 @@ export class DirectoryReplay {
   }
 
   /**
-   * Describes damage to the document journal, if any. Changes held only in the journal are lost.
-   */
-  get journalDamage(): string | undefined {
-    return Journal.damageOf(this.#wal);
-  }
-
-  /**
    * Replays the partition's log and checkpoints it. Throws TrubaError DATADAMAGED or DATAVERSION.
    */
   async partition(id: number): Promise<ExportedPartition> {
     const environment = this.#environment;
     const { path, identity } = this.#folder;
-    // The WAL reports damage to a group that it has no record of only after the group is requested.
-    this.#wal.group(id);
-    const damage = this.#wal.damaged.get(id);
-    if (damage !== undefined) throw new TrubaError("DATADAMAGED", damage);
     const directory = partitionDirectory(path, id);
     const { store } = await CheckpointStore.open({ ...environment, directory, partition: id });
     this.#stores.push(store);
@@ -187,11 +169,7 @@ export class DirectoryReplay {
   }
 
   async close(): Promise<void> {
-    const documents = this.#documents;
-    if (documents !== undefined) {
-      documents.refusal = new TrubaError("STOPPED", "the backup has ended");
-      documents.fail(documents.refusal);
-    }
+    if (this.#documents !== undefined) stopDocuments(this.#documents);
     for (const store of this.#stores) await store.close();
     await this.#wal.abandon();
   }
@@ -233,9 +211,14 @@ async function replay(
 /**
  * Recovers the documents and runs the turns that their checkpoints need, until they are stopped.
  */
-async function openDocuments(
+export async function openDocuments(
   environment: Environment,
-  { path, identity, wal }: StoppedDirectory & { readonly wal: Wal },
+  {
+    path,
+    identity,
+    wal,
+    journalDamage,
+  }: StoppedDirectory & Pick<DocumentsParts, "wal" | "journalDamage">,
 ): Promise<Documents> {
   let documents: Documents | undefined;
   const wake = (): void => environment.clock.soon(turn);
@@ -255,8 +238,14 @@ async function openDocuments(
     nodeId: identity.nodeId,
     entryMaxBytes: limits.raftEntryMaxBytes,
     log: "offline",
+    journalDamage,
     wake,
   });
   wake();
   return documents;
+}
+
+export function stopDocuments(documents: Documents): void {
+  documents.refusal = new TrubaError("STOPPED", "the backup has ended");
+  documents.fail(documents.refusal);
 }

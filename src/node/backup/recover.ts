@@ -1,16 +1,16 @@
 /**
- * Creates a new cluster from the surviving nodes of a cluster that has lost its majority. The most
- * up-to-date parts of all survivors are combined into one backup, which is then restored
- * (restore.ts). The survivors' data is not modified.
+ * Creates a new cluster from what is intact in damaged data directories, or in the survivors of a
+ * cluster that has lost its majority. The most up-to-date parts of all of them are combined into one
+ * backup, which is then restored (restore.ts). The survivors' data is not modified.
  */
 import { must } from "../../base/assert.ts";
 import type { Environment } from "../../base/environment.ts";
 import { TrubaError } from "../../base/errors.ts";
-import type { Roster } from "../../cluster/roster.ts";
+import { firstLevel } from "../../base/feature-level.ts";
+import { nextTurn } from "../../base/time/clock.ts";
 import type { ExportedDocument } from "../../documents/document-export.ts";
+import type { ValueHolder } from "../../machines/value-holders.ts";
 import { type ExportedPartition, exportedBytesOf } from "../../partition/exported-partition.ts";
-import { stateOfManifest } from "../../partition/manifest-state.ts";
-import { type SlotRange, slotRange } from "../../placement/slots.ts";
 import type { StoredIdentity } from "../identity.ts";
 import { type BackupPart, encodeBackup } from "./backup-format.ts";
 import { damageWarnings } from "./backup-reader.ts";
@@ -18,7 +18,19 @@ import type { ClusterSettings } from "./cluster-settings.ts";
 import { mergeDocument } from "./document-merge.ts";
 import { emptyPartitions } from "./empty-partitions.ts";
 import { type StoppedDirectory, settingsOf } from "./folder-backup.ts";
+import { type DamagedGroup, RecoveredValues } from "./recovered-values.ts";
+import { Progress, type RecoveryStep } from "./recovery-progress.ts";
+import { RecoveryRefusal } from "./recovery-refusal.ts";
+import {
+  type Candidate,
+  type LostPartition,
+  type RecoveredPartition,
+  bestReplica,
+  lostPartitions,
+} from "./replica-choice.ts";
 import { type RestoreOptions, type Restored, restoreBackup } from "./restore.ts";
+import { unknownClusterId } from "./salvaged-identity.ts";
+import { SourceDisk } from "./source-disk.ts";
 import { checkCounts } from "./split.ts";
 import { type Survivor, survivingBackup, survivingFolder } from "./survivors.ts";
 
@@ -35,30 +47,18 @@ export interface RecoverOptions extends Pick<
   readonly emptyPartitions?: readonly number[] | undefined;
   /** The new data directory, which must be empty and locked. If absent, nothing is written. */
   readonly directory?: string | undefined;
-}
-
-export interface RecoveredPartition {
-  readonly partition: number;
-  /** The path of the data directory or backup that the partition was taken from. */
-  readonly source: string;
-  /** Term and position of its last entry. */
-  readonly term: number;
-  readonly position: number;
-  /** The log time of the last write, in ms since 1970, or 0 if there was none. */
-  readonly timeMs: number;
-}
-
-export interface LostPartition {
-  readonly partition: number;
-  readonly slots: SlotRange;
-  /** The names of the members that had a replica, as far as the survivors know. */
-  readonly holders: readonly string[];
+  /** Called often in every phase. */
+  readonly onStep?: ((step: RecoveryStep) => void) | undefined;
+  /** Receives every item that has a damaged value, once for each such value. */
+  readonly onDamagedItem?: ((item: ValueHolder) => void) | undefined;
 }
 
 export interface Recovery {
   readonly partitions: readonly RecoveredPartition[];
   /** The partitions that start empty. */
   readonly lost: readonly LostPartition[];
+  /** The items whose values no survivor has intact. They are kept, and marked as damaged. */
+  readonly damaged: readonly DamagedGroup[];
   readonly documents: number;
   /** The number of documents that were merged from several replicas. */
   readonly mergedDocuments: number;
@@ -76,81 +76,147 @@ export interface Recovery {
  * - DATADAMAGED if a backup is damaged, or a partition has no intact replica and may not be empty;
  * - DATAVERSION.
  *
- * After that, it rejects with the same errors as `restoreBackup`.
+ * After that, it rejects with the same errors as `restoreBackup`. A read error that has passed
+ * meanwhile is thrown at either time.
  */
 export async function recoverCluster(
   environment: Environment,
   options: RecoverOptions,
 ): Promise<Recovery> {
-  const { folder, folders = [], backups = [], directory } = options;
-  const { clusterId, clusterName, partitions: count, log } = folder.identity;
+  const { folder, folders = [], backups = [], onStep } = options;
+  const { partitions: count, log } = folder.identity;
   if (log !== undefined) {
     const text = `the log of ${folder.path} is in PostgreSQL, where nodes need no majority; start any node with --log`;
     throw new TrubaError("BADCONFIG", text);
   }
   checkCounts({ from: count, to: options.partitions ?? count });
-  const mustBelong = (subject: string, cluster: ClusterSettings): void => {
-    if (cluster.clusterId === clusterId && cluster.partitions === count) return;
-    const text = `${subject} of the cluster "${cluster.clusterName}" (${cluster.clusterId}), but ${folder.path} belongs to "${clusterName}" (${clusterId})`;
-    throw new TrubaError("BADCONFIG", text);
-  };
-  for (const { path, identity } of folders)
-    mustBelong(`${path} is a data directory`, settingsOf(identity));
+  const named = [folder, ...folders].map(({ path, identity }) => ({
+    path,
+    cluster: settingsOf(identity),
+  }));
+  mustBeOneCluster(named, "a data directory");
+  const progress = new Progress(onStep);
+  const disk = new SourceDisk(environment, progress.read);
+  // The order matters: among equally up-to-date replicas, the first is used.
   const survivors: Survivor[] = [];
   try {
     for (const path of backups) {
-      const backup = await survivingBackup(environment, path);
-      survivors.push(backup);
-      mustBelong(`${path} is a backup`, backup.cluster);
+      progress.begin(`Reading ${path}`);
+      survivors.push(await survivingBackup(environment, path, progress.read));
+      mustBeOneCluster([...named, ...survivors], "a backup");
     }
-    // The order matters: among equally up-to-date replicas, the first is used.
-    for (const each of [...folders.toReversed(), folder])
-      survivors.unshift(await survivingFolder(environment, each, survivors));
-    const warnings = survivors.flatMap((survivor) => survivor.warnings);
-    const newest = newestIdentity([folder, ...folders]);
-    const roster = newest.membership?.roster;
-    const ids = Array.from({ length: count }, (_, id) => id);
-    const replicas = ids.map((id) => bestReplica(survivors, id, warnings));
-    const best = replicas.filter((replica) => replica !== undefined);
-    const lostIds = ids.filter((id) => replicas[id] === undefined);
-    const accepted = options.emptyPartitions ?? [];
-    mustBeLost(accepted, replicas);
-    if (best.length === 0 || lostIds.some((id) => !accepted.includes(id)))
-      throw lossError(survivors, { lostIds, accepted, roster, count });
-    const lost = lostIds.map((id) => ({
-      partition: id,
-      slots: slotRange(id, count),
-      holders: holdersOf(roster, id),
-    }));
-    const partitions = best.map(({ found }) => found);
-    const { documents, mergedDocuments } = await mergedDocumentsOf(environment, {
-      survivors,
-      warnings,
-    });
-    let restored: Restored | undefined;
-    if (directory !== undefined) {
-      const empty = lost.length > 0 ? await replacements(environment, best, lostIds) : undefined;
-      const parts = [...ids.map((id) => must(replicas[id]?.part ?? empty?.get(id))), ...documents];
-      const header = {
-        // Partition 0 holds the roster, so its source has the latest replication factor.
-        ...(replicas[0]?.survivor.cluster ?? settingsOf(newest)),
-        level: Math.max(...best.map(({ survivor }) => survivor.cluster.level)),
-        createdAtMs: environment.clock.wallMs(),
-        estimatedBytes: exportedBytesOf(parts),
-      };
-      const chunks = encodeBackup(header, toAsyncIterable(parts));
-      // Logs that end in the same entry are identical (thesis §3.5), on any survivor.
-      const contentId = replicas
-        .map((each) => (each ? `${each.found.term}:${each.found.position}` : "empty"))
-        .join();
-      restored = await restoreBackup(environment, { ...options, directory, chunks, contentId });
-      warnings.push(...damageWarnings(restored));
+    for (const [at, each] of [folder, ...folders].entries()) {
+      progress.begin(`Reading ${each.path}`);
+      survivors.splice(at, 0, await survivingFolder(environment, each, disk));
     }
-    const recovery = { partitions, lost, documents: documents.length, mergedDocuments, warnings };
-    return options.members && restored ? { ...recovery, share: restored } : recovery;
+    await disk.confirmErrors();
+    return await combine(environment, options, { survivors, disk, progress });
   } finally {
     for (const survivor of survivors) await survivor.close();
   }
+}
+
+interface Sources {
+  readonly survivors: readonly Survivor[];
+  readonly disk: SourceDisk;
+  readonly progress: Progress;
+}
+
+async function combine(
+  environment: Environment,
+  options: RecoverOptions,
+  { survivors, disk, progress }: Sources,
+): Promise<Recovery> {
+  const { folder, folders = [], emptyPartitions: accepted = [], directory } = options;
+  const warnings = survivors.flatMap((survivor) => survivor.warnings);
+  const newest = newestIdentity([folder, ...folders]);
+  const replicas = Array.from({ length: newest.partitions }, (_, id) =>
+    bestReplica(survivors, id, warnings),
+  );
+  const lost = lostPartitions({ survivors, replicas, accepted, roster: newest.membership?.roster });
+  const best = replicas.filter((replica) => replica !== undefined);
+  const { documents, mergedDocuments } = await mergedDocumentsOf(environment, {
+    survivors,
+    warnings,
+  });
+  const empty = lost.length > 0 ? await replacements(environment, best, lost) : undefined;
+  const values = new RecoveredValues(
+    replicas.map((each, id) => must(each?.part ?? empty?.get(id))),
+    survivors.map((survivor) => survivor.values),
+  );
+  const parts = [...values.parts, ...documents];
+  // Partition 0 holds the roster, so its source has the latest replication factor.
+  const settings = [
+    replicas[0]?.survivor.cluster,
+    settingsOf(newest),
+    ...survivors.map(({ cluster }) => cluster),
+  ];
+  const header = {
+    ...(settings.find(isKnown) ?? settingsOf(newest)),
+    level: Math.max(firstLevel, ...best.map(({ survivor }) => survivor.cluster.level)),
+    createdAtMs: environment.clock.wallMs(),
+    estimatedBytes: exportedBytesOf(parts),
+  };
+  const confirmed = async function* (): AsyncGenerator<BackupPart> {
+    yield* parts;
+    await disk.confirmErrors();
+  };
+  progress.begin(
+    directory === undefined ? "Checking values" : `Writing ${directory}`,
+    header.estimatedBytes,
+  );
+  const chunks = progress.counted(encodeBackup(header, confirmed()));
+  let restored: Restored | undefined;
+  if (directory === undefined) for await (const _ of chunks) await nextTurn(environment.clock);
+  else {
+    const contentId = contentIdOf(replicas);
+    restored = await restoreBackup(environment, { ...options, directory, chunks, contentId });
+  }
+  if (values.damagedCount > 0) progress.begin("Naming damaged items");
+  const damaged = await values.damagedGroups(environment, options.onDamagedItem);
+  return {
+    partitions: best.map(({ found }) => found),
+    lost,
+    damaged,
+    documents: documents.length,
+    mergedDocuments,
+    warnings: [
+      ...disk.warnings,
+      ...warnings,
+      ...damageWarnings({ damagedValues: values.damagedCount }),
+    ],
+    ...(options.members && restored && { share: restored }),
+  };
+}
+
+/** Throws TrubaError BADCONFIG. */
+function mustBeOneCluster(
+  sources: readonly { readonly path: string; readonly cluster: ClusterSettings }[],
+  kind: string,
+): void {
+  const { path: first, cluster: own } = must(
+    sources.find(({ cluster }) => isKnown(cluster)) ?? sources[0],
+  );
+  for (const { path, cluster } of sources) {
+    if (isKnown(cluster) && cluster.clusterId !== own.clusterId) {
+      const text = `${path} is ${kind} of the cluster "${cluster.clusterName}" (${cluster.clusterId}), but ${first} belongs to "${own.clusterName}" (${own.clusterId})`;
+      throw new RecoveryRefusal("BADCONFIG", text, { without: path });
+    }
+    if (cluster.partitions === own.partitions) continue;
+    const text = `${path} has ${cluster.partitions} partitions, but ${first} has ${own.partitions}; repeat the command with only one of them`;
+    throw new TrubaError("BADCONFIG", text);
+  }
+}
+
+function isKnown(cluster: ClusterSettings | undefined): boolean {
+  return cluster !== undefined && cluster.clusterId !== unknownClusterId;
+}
+
+/** Logs that end in the same entry are identical (thesis §3.5), on any survivor. */
+function contentIdOf(replicas: readonly (Candidate | undefined)[]): string {
+  return replicas
+    .map((each) => (each ? `${each.found.term}:${each.found.position}` : "empty"))
+    .join();
 }
 
 /** Returns the identity of the data directory with the latest roster. */
@@ -162,113 +228,19 @@ function versionOf({ identity }: StoppedDirectory): number {
   return identity.membership?.roster.version ?? 0;
 }
 
-interface Candidate {
-  readonly survivor: Survivor;
-  readonly part: ExportedPartition;
-  readonly found: RecoveredPartition;
-  /** The number of its last operation. */
-  readonly number: number;
-}
-
-/** Throws TrubaError BADVALUE, so that a mistyped number cannot discard data. */
-function mustBeLost(ids: readonly number[], replicas: readonly (Candidate | undefined)[]): void {
-  for (const id of ids) {
-    const source = replicas[id]?.found.source;
-    if (id < replicas.length && source === undefined) continue;
-    const reason =
-      source === undefined
-        ? `the last partition is ${replicas.length - 1}`
-        : `${source} has an intact replica of it`;
-    throw new TrubaError(
-      "BADVALUE",
-      `--empty-partitions lists ${id}, but ${reason}; list only the lost partitions`,
-    );
-  }
-}
-
-interface Loss {
-  readonly lostIds: readonly number[];
-  /** The partitions that may start empty. */
-  readonly accepted: readonly number[];
-  readonly roster: Roster | undefined;
-  readonly count: number;
-}
-
-function lossError(
-  survivors: readonly Survivor[],
-  { lostIds, accepted, roster, count }: Loss,
-): TrubaError {
-  const first = lostIds.find((id) => !accepted.includes(id)) ?? must(lostIds[0]);
-  const others = lostIds.filter((id) => id !== first);
-  const reasons = survivors
-    .map(({ partitions }) => partitions[first])
-    .filter((part) => typeof part === "string");
-  if (roster?.placement !== undefined)
-    reasons.push(`its replicas were on ${holdersOf(roster, first).join(", ")}`);
-  if (others.length > 0)
-    reasons.push(`other partitions without an intact replica: ${others.join(", ")}`);
-  const lastResort =
-    lostIds.length < count
-      ? `If there is none, add --empty-partitions ${lostIds.join()} to give up that data and save the rest`
-      : "A recovery needs at least one intact partition";
-  const text = `partition ${first} has no intact replica: ${reasons.join("; ")}; use --with to add another data directory or a backup of this cluster, even an old one. ${lastResort}`;
-  return new TrubaError("DATADAMAGED", text);
-}
-
-function holdersOf(roster: Roster | undefined, partition: number): string[] {
-  const holders = (roster?.members ?? []).filter(({ replicas }) => replicas[partition] !== 0);
-  return holders.map(({ name }) => name);
-}
-
 function replacements(
   environment: Environment,
   best: readonly Candidate[],
-  ids: readonly number[],
+  lost: readonly LostPartition[],
 ): Promise<Map<number, ExportedPartition>> {
   // A replica that was catching up may lack the latest settings.
-  const { found, part } = must(best.toSorted((a, b) => b.found.timeMs - a.found.timeMs)[0]);
+  const latest = best.toSorted((a, b) => b.found.timeMs - a.found.timeMs)[0];
   // The lost numbers are unknown. If an earlier restore took them beyond those of the clock, it did
   // so for the surviving partitions too.
-  const number = Math.max(...best.map((replica) => replica.number));
-  const model = { id: found.partition, part };
+  const number = Math.max(0, ...best.map((replica) => replica.number));
+  const model = latest && { id: latest.found.partition, part: latest.part };
+  const ids = lost.map(({ partition }) => partition);
   return emptyPartitions(environment, { ids, partitions: best.length + ids.length, model, number });
-}
-
-/**
- * Picks the most up-to-date log by Raft's election rule (thesis §3.6.1): the higher last term wins,
- * then the longer log. A longer log with an earlier last term ends in entries that were
- * overwritten.
- */
-function bestReplica(
-  survivors: readonly Survivor[],
-  partition: number,
-  warnings: string[],
-): Candidate | undefined {
-  const candidates: Candidate[] = [];
-  for (const survivor of survivors) {
-    const { path: source } = survivor;
-    const part = survivor.partitions[partition];
-    if (part === undefined) continue;
-    if (typeof part === "string") {
-      warnings.push(`partition ${partition} of ${source} was skipped: ${part}`);
-      continue;
-    }
-    const {
-      term,
-      position,
-      number,
-      timestamp: timeMs,
-    } = stateOfManifest(part.manifest, source, partition);
-    candidates.push({
-      survivor,
-      part,
-      number,
-      found: { partition, source, term, position, timeMs },
-    });
-  }
-  return candidates.toSorted(
-    ({ found: a }, { found: b }) => b.term - a.term || b.position - a.position,
-  )[0];
 }
 
 /** Returns the merged documents, sorted by name. */
@@ -289,8 +261,4 @@ async function mergedDocumentsOf(
       warnings.push(`document ${name} lacks ${merged.leftOut} transactions that cannot be merged`);
   }
   return { documents, mergedDocuments };
-}
-
-async function* toAsyncIterable(parts: readonly BackupPart[]): AsyncGenerator<BackupPart> {
-  yield* parts;
 }

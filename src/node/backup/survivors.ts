@@ -1,137 +1,91 @@
 /** Reads what remains of a cluster, a data directory or a backup file, as parts for recovery. */
 import { must } from "../../base/assert.ts";
+import { prefixLength } from "../../base/bisect.ts";
 import type { Environment } from "../../base/environment.ts";
 import { TrubaError } from "../../base/errors.ts";
 import type { FileHandle } from "../../base/files/file-system.ts";
-import { firstLevel } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
-import { type ExportedDocument, exportDocuments } from "../../documents/document-export.ts";
-import { salvageDocument } from "../../documents/document-salvage.ts";
-import type { Documents } from "../../documents/documents.ts";
+import type { ExportedDocument } from "../../documents/document-export.ts";
 import type { ExportedPartition } from "../../partition/exported-partition.ts";
-import type { OtherReplicas } from "../../values/file-reader.ts";
-import type { NodeReference } from "../../values/reference.ts";
-import type { ValueFiles } from "../../values/value-files.ts";
+import {
+  type NodeReference,
+  type Reference,
+  compareReferences,
+  referenceBefore,
+  referenceBytes,
+  referenceKey,
+} from "../../values/reference.ts";
+import { decodeBlock } from "../../values/value-block.ts";
 import type { BackupHeader, PinnedFiles } from "./backup-format.ts";
 import { BackupReader } from "./backup-reader.ts";
-import { DirectoryReplay, type StoppedDirectory, isAssigned, settingsOf } from "./folder-backup.ts";
+import { type StoppedDirectory, isAssigned, settingsOf } from "./folder-backup.ts";
+import { RecoveryRefusal } from "./recovery-refusal.ts";
+import { salvageDocuments } from "./salvaged-documents.ts";
+import { type SalvagedPartition, SalvagedPartitions } from "./salvaged-partitions.ts";
+import { SalvagedValues, type ValueCopies, type ValueFound } from "./salvaged-values.ts";
+import type { SourceDisk } from "./source-disk.ts";
+
+/** A backup does not show how far its cluster has got since, so it has no `isCut`. */
+export type SurvivingReplica = Pick<SalvagedPartition, "part"> & Partial<SalvagedPartition>;
 
 export interface Survivor {
   readonly path: string;
   readonly cluster: Omit<BackupHeader, "createdAtMs" | "estimatedBytes">;
-  /**
-   * Per partition: the replica, a description of its damage, or `undefined` if none was assigned.
-   */
-  readonly partitions: readonly (ExportedPartition | string | undefined)[];
+  /** Per partition: each replica, or a description of its damage. */
+  readonly partitions: readonly (readonly (SurvivingReplica | string)[])[];
   /** The intact documents. */
   readonly documents: readonly ExportedDocument[];
-  /** Warnings about damaged documents. */
+  /** Warnings about damage to the log and to documents. */
   readonly warnings: readonly string[];
-  /** Set for a data directory. */
-  readonly values?: ValueFiles;
+  readonly values: ValueCopies;
   /** The parts remain readable until this is called. */
   close(): Promise<void>;
 }
 
-/**
- * Replays the directory without modifying it. A damaged value is later read from any of
- * `survivors`. Throws TrubaError DATAVERSION or a system error.
- */
+/** Replays the directory without modifying it. Throws TrubaError DATAVERSION or a system error. */
 export async function survivingFolder(
   environment: Environment,
-  given: StoppedDirectory,
-  survivors: readonly Survivor[],
+  folder: StoppedDirectory,
+  disk: SourceDisk,
 ): Promise<Survivor> {
-  const { path, identity } = given;
-  const ids = Array.from({ length: identity.partitions }, (_, id) => id);
-  const folder = await DirectoryReplay.open(
-    environment,
-    given,
-    "retire",
-    copiesIn(survivors),
-  ).catch(damageOf);
-  if (typeof folder === "string") {
+  const { path, identity } = folder;
+  const values = await SalvagedValues.open({ ...environment, files: disk.overlay() }, folder);
+  const salvage = new SalvagedPartitions(environment, { folder, disk, values });
+  try {
+    const partitions: (SurvivingReplica | string)[][] = [];
+    for (let id = 0; id < identity.partitions; id++) {
+      // Read unassigned partitions too: a replica awaiting deletion may be the only one left.
+      const replicas = await salvage.replicasOf(id);
+      partitions.push(replicas.filter((it) => typeof it !== "string" || isAssigned(identity, id)));
+    }
+    const found = await salvageDocuments({ ...environment, files: disk.overlay() }, folder);
     return {
       path,
-      cluster: { ...settingsOf(identity), level: firstLevel },
-      partitions: ids.map((id) => (isAssigned(identity, id) ? folder : undefined)),
-      documents: [],
-      warnings: [`the documents of ${path} were skipped: ${folder}`],
-      close: async () => {},
+      cluster: { ...settingsOf(identity), level: salvage.level },
+      partitions,
+      documents: found.documents,
+      warnings: [...salvage.warnings, ...found.warnings],
+      values,
+      close: () => found.close().finally(() => salvage.close()),
     };
-  }
-  try {
-    const partitions: (ExportedPartition | string | undefined)[] = [];
-    for (const id of ids) {
-      // Read unassigned partitions too: a replica awaiting deletion may be the only one left.
-      const part = await folder.partition(id).catch(damageOf);
-      partitions.push(typeof part === "string" && !isAssigned(identity, id) ? undefined : part);
-    }
-    const cluster = { ...settingsOf(identity), level: folder.level };
-    const documents = await intactDocuments(environment, folder, path);
-    const values = folder.values.files;
-    return { path, cluster, partitions, ...documents, values, close: () => folder.close() };
   } catch (error) {
-    await folder.close();
+    await salvage.close();
     throw error;
   }
-}
-
-function copiesIn(survivors: readonly Survivor[]): OtherReplicas {
-  const copiesOf: OtherReplicas["copiesOf"] = async (references) => {
-    const copies = new Map<NodeReference, Buffer>();
-    for (const { values } of survivors)
-      await values?.readIntact(references, (each, bytes) => copies.set(each, Buffer.from(bytes)));
-    return copies;
-  };
-  return { exist: true, copiesOf };
-}
-
-async function intactDocuments(
-  environment: Environment,
-  folder: DirectoryReplay,
-  path: string,
-): Promise<Pick<Survivor, "documents" | "warnings">> {
-  const documents: ExportedDocument[] = [];
-  const warnings: string[] = [];
-  const { journalDamage } = folder;
-  if (journalDamage !== undefined)
-    warnings.push(`the documents of ${path} may be missing their latest changes: ${journalDamage}`);
-  const all = await folder.documents().catch(damageOf);
-  if (typeof all === "string")
-    return { documents, warnings: [`the documents of ${path} were skipped: ${all}`] };
-  for (const document of all.stored) {
-    // Export one at a time, because an export stops at the first damaged document.
-    const one: Pick<Documents, "stored"> = { stored: [document] };
-    try {
-      for await (const each of exportDocuments(one, folder.files)) documents.push(each);
-    } catch (error) {
-      const damage = damageOf(error);
-      const saved = await salvageDocument({ ...environment, files: folder.files }, document);
-      if (saved !== undefined) documents.push(saved.document);
-      const outcome = saved === undefined ? "was skipped" : `keeps ${saved.summary}`;
-      warnings.push(`document ${document.name} of ${path} ${outcome}: ${damage}`);
-    }
-  }
-  return { documents, warnings };
-}
-
-/** Returns the message of a data damage error. Rethrows any other error. */
-function damageOf(error: unknown): string {
-  const isDamage =
-    error instanceof TrubaError && ["DATADAMAGED", "DOCUMENTDAMAGED"].includes(error.code);
-  if (isDamage) return error.message;
-  throw error;
 }
 
 /**
  * Reads the whole file once, to validate it and index its parts. Throws TrubaError DATADAMAGED or
  * DATAVERSION, or a system error.
  */
-export async function survivingBackup({ files }: Environment, path: string): Promise<Survivor> {
+export async function survivingBackup(
+  { files }: Environment,
+  path: string,
+  onRead: (bytes: number) => void,
+): Promise<Survivor> {
   const handle = files.openSync(path, "read");
   const reader = new BackupReader();
-  const partitions: ExportedPartition[] = [];
+  const partitions: (ExportedPartition & FilesInBackup)[] = [];
   const documents: ExportedDocument[] = [];
   try {
     let part: FilesInBackup | undefined;
@@ -146,23 +100,34 @@ export async function survivingBackup({ files }: Environment, path: string): Pro
         if (item.kind === "document")
           documents.push(Object.assign(must(part), { name: item.name }));
       }
+      onRead(chunk.length);
     }
-    const close = async (): Promise<void> => handle.closeSync();
-    return { path, cluster: reader.end(), partitions, documents, warnings: [], close };
+    return {
+      path,
+      cluster: reader.end(),
+      partitions: partitions.map((each) => [{ part: each }]),
+      documents,
+      warnings: [],
+      values: { read: (id, references, found) => must(partitions[id]).find(id, references, found) },
+      close: async () => handle.closeSync(),
+    };
   } catch (error) {
     handle.closeSync();
     if (!(error instanceof TrubaError)) throw error;
-    throw new TrubaError(error.code, `${path}: ${error.message}`, { cause: error });
+    throw new RecoveryRefusal(error.code, `${path}: ${error.message}`, { without: path });
   }
 }
 
 /** `offset` is the piece's offset in its original file; `at` is its offset in the backup. */
 type Piece = Readonly<Record<"offset" | "at" | "bytes", number>>;
 
+/** A block of values, with the first of its references. */
+type Block = Omit<Piece, "offset"> & { readonly first: Reference };
+
 /** The files of one partition or document, read directly from a backup file. */
 class FilesInBackup implements PinnedFiles {
   valueBytes = 0;
-  readonly #blocks: Omit<Piece, "offset">[] = [];
+  readonly #blocks: Block[] = [];
   readonly #handle: FileHandle;
   readonly #files = new Map<string, { name: string; bytes: number; pieces: Piece[] }>();
 
@@ -182,15 +147,34 @@ class FilesInBackup implements PinnedFiles {
   }
 
   addBlock({ at, bytes }: { at: number; bytes: Buffer }): void {
-    this.#blocks.push({ at, bytes: bytes.length });
+    if (bytes.length === 0) return;
+    this.#blocks.push({ at, bytes: bytes.length, first: referenceBefore(bytes, referenceBytes) });
     this.valueBytes += bytes.length;
   }
 
   async *values(): AsyncGenerator<Buffer> {
-    for (const { at, bytes } of this.#blocks) {
-      const block = Buffer.allocUnsafe(bytes);
-      yield block.subarray(0, await this.#handle.read(block, at));
-    }
+    for (const block of this.#blocks) yield await this.#readBlock(block);
+  }
+
+  /** See `ValueCopies.read`. */
+  async find(
+    partition: number,
+    references: readonly NodeReference[],
+    found: ValueFound,
+  ): Promise<void> {
+    const wanted = new Map(references.map((each) => [referenceKey(each), each]));
+    const blocks = references.flatMap((each) => {
+      const count = prefixLength(this.#blocks, ({ first }) => compareReferences(first, each) <= 0);
+      return this.#blocks[count - 1] ?? [];
+    });
+    for (const block of new Set(blocks))
+      for (const { reference, bytes, isDamaged } of decodeBlock(
+        await this.#readBlock(block),
+        partition,
+      )) {
+        const own = isDamaged ? undefined : wanted.get(referenceKey(reference));
+        if (own?.checksum === reference.checksum && own.length === bytes.length) found(own, bytes);
+      }
   }
 
   async read(name: string, offset: number, length: number): Promise<Buffer> {
@@ -207,4 +191,9 @@ class FilesInBackup implements PinnedFiles {
   }
 
   release(): void {}
+
+  async #readBlock({ at, bytes }: Block): Promise<Buffer> {
+    const block = Buffer.allocUnsafe(bytes);
+    return block.subarray(0, await this.#handle.read(block, at));
+  }
 }

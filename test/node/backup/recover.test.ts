@@ -169,6 +169,8 @@ suite("cluster recovery", () => {
     await world.time.drive(a.node.checkpoint());
     for (const machine of [a, b, c]) machine.kill();
     damage(a, /partitions\/0001\/\d+\.run$/);
+    // With its first entries, the log could replace the checkpoint.
+    a.files.overwrite(`${path}/wal/0000000000000001.wal`, 64, Buffer.alloc(2_048));
     await assert.rejects(dryRun(world, a), {
       code: "DATADAMAGED",
       message: /^partition 1 has no intact replica: .*\.run.*--with/,
@@ -176,11 +178,12 @@ suite("cluster recovery", () => {
     const backups = copyTo(a, await backupOf(world, b));
     const { partitions, warnings } = await recover(world, a, backups);
     assert.deepEqual(pluck(partitions, "source"), [path, backups[0]]);
-    assert.match(warnings.join("\n"), /^partition 1 of \/srv\/data was skipped: [^\n]*$/);
+    const skipped = warnings.filter((text) => text.includes("skipped"));
+    assert.match(skipped.join("\n"), /^partition 1 of \/srv\/data was skipped: [^\n]*$/);
     await assertAll(a, "value");
   });
 
-  test("recovery does not use a replica whose log is damaged", async () => {
+  test("recovery prefers a whole replica to one whose log is damaged", async () => {
     const { world, a, b, c } = await threeNodes();
     await a.set("key", "a value to be damaged");
     await setAll(a, "value");
@@ -188,7 +191,7 @@ suite("cluster recovery", () => {
     const at = (name: string) => Buffer.from(a.files.contents(name)).indexOf("to be damaged");
     const segment = must(a.files.paths().find((name) => at(name) >= 0));
     a.files.flipBit(segment, at(segment), 0);
-    await assert.rejects(dryRun(world, a), { message: /has no intact replica/ });
+    assert.deepEqual(pluck((await dryRun(world, a)).partitions, "isCut"), [false, true]);
     const backups = copyTo(a, await backupOf(world, b));
     const { partitions } = await recover(world, a, backups);
     assert.deepEqual(pluck(partitions, "source").toSorted(), [backups[0], path]);
