@@ -4,6 +4,7 @@ import { TrubaError } from "../../src/base/errors.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { recoverCluster } from "../../src/node/backup/recover.ts";
+import { salvageIdentity } from "../../src/node/backup/salvaged-identity.ts";
 import { readOrMakeIdentity } from "../../src/node/identity.ts";
 import { Node } from "../../src/node/node.ts";
 import { Violation } from "../cluster/violation.ts";
@@ -20,14 +21,15 @@ export function messagesOf(world: DamageWorld, host: MemberHost): string {
   return [world.refusals.get(host) ?? "", ...host.warnings, ...waits].join("\n");
 }
 
-/** Waits for the cluster to heal, and lets refused members rejoin. False if it has no majority. */
+/** Waits for the cluster to heal, and lets refused members rejoin. False if it needs a recovery. */
 export async function maybeHeal(world: DamageWorld): Promise<boolean> {
   const { hosts, refusals } = world;
+  await fetchDamagedDocuments(world);
   const serves = (): boolean =>
     2 * refusals.size < hosts.length &&
     hosts.every((host) => refusals.has(host) || (host.isReady && hasLeaders(must(host.node))));
   await world.within(10_000, () => 2 * refusals.size >= hosts.length || serves());
-  if (!serves()) return false;
+  if (!serves() || hosts.some(hasDamagedDocument)) return false;
   for (const [host, text] of refusals) {
     if (!text.includes(`"mv ${host.dataDirectory} `))
       throw new Violation(-1, `P7: a refusal does not say how to rejoin: ${text}`);
@@ -36,6 +38,27 @@ export async function maybeHeal(world: DamageWorld): Promise<boolean> {
   }
   await world.until("the cluster is healthy", () => world.isHealthy);
   return true;
+}
+
+/** Gives up each damaged document that another member has. */
+async function fetchDamagedDocuments(world: DamageWorld): Promise<void> {
+  await world.pass(100);
+  const advised = /"mkdir -p \S+ && mv (\S+) (\S+) && mkdir \S+ && touch ([\w/-]+)/;
+  const found = world.hosts.map((host) => advised.exec(messagesOf(world, host)) ?? []);
+  for (const host of world.hosts) {
+    const [, from, to, mark] = must(found[host.number]);
+    if (from === undefined || found.every((each) => each[1] === from)) continue;
+    host.end("kill");
+    host.files.renameSync(from, must(to));
+    putFile(host.files, must(mark), Buffer.alloc(0));
+    host.warnings.length = 0;
+    world.start([host]);
+  }
+}
+
+/** Whether a host still reports a damaged document. */
+function hasDamagedDocument({ node }: MemberHost): boolean {
+  return node?.documents.stored.some(({ damage }) => damage !== undefined) === true;
 }
 
 function hasLeaders({ cluster }: Node): boolean {
@@ -66,11 +89,16 @@ export async function recoverFrom(
   const files = new SimulatedFileSystem({ clock: world.time, directories: [directory] });
   const random = new SeededRandom(world.random.u32());
   const environment = { clock, files, random, network: world.network, logger: silentLogger };
-  const [folder, ...folders] = survivors.map((host) => {
+  const identified = survivors.map(async (host) => {
     for (const [path, bytes] of imageOf(host.files)) putFile(files, `/${host.name}${path}`, bytes);
     const path = `/${host.name}${host.dataDirectory}`;
-    return { path, identity: readOrMakeIdentity(environment, path, {}) };
+    try {
+      return { path, identity: readOrMakeIdentity(environment, path, {}) };
+    } catch {
+      return { path, identity: await salvageIdentity(environment, path) };
+    }
   });
+  const [folder, ...folders] = await world.result(Promise.all(identified));
   files.onOperation = ({ kind, path }) => {
     if (/^(write|unlink|rename|create)/.test(kind) && !path.startsWith(directory))
       world.violate(new Violation(-1, `P7: recover changes its source: ${kind} ${path}`));
@@ -84,7 +112,7 @@ export async function recoverFrom(
   } catch (error) {
     if (!(error instanceof TrubaError) || error.code !== "DATADAMAGED") throw error;
     const lost = /--empty-partitions ([\d,]+)/.exec(error.message)?.[1];
-    if (lost === undefined) return [];
+    if (lost === undefined) throw error;
     await recover(lost.split(",").map(Number));
   }
   const node = await world.result(Node.open(environment, { dataDirectory: directory }));

@@ -223,9 +223,9 @@ class DamageRun extends DamageWorld {
     if (await this.within(3_000, () => !host.isRunning)) this.counts.interruptions++;
     files.onOperation = () => {};
     host.end("kill");
-    // Documents alone cannot be recovered, and a spread cluster may have moved a replica away.
+    // A spread cluster may have moved a replica away.
     const own = intactItems(this.items, [disk], false);
-    if (this.hosts.length === 3 && own.some(({ document }) => document === undefined)) {
+    if (this.hosts.length === 3) {
       this.counts.recoveries++;
       requireAll(own, await recoverFrom(this, [host]), `a recovery from ${host.name} alone`);
     }

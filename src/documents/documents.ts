@@ -150,7 +150,7 @@ export class Documents implements DocumentService, DocumentExchange {
       withRemedy: (name, error) =>
         parts.log === "offline"
           ? error
-          : withRemedy(error, this.#storeParts(name).directory, parts.log !== "database"),
+          : withRemedy(error, this.#storeParts(name), parts.log !== "database"),
       mayLack: (name, source) => this.#members?.mayLack(name, source) === true,
     };
   }

@@ -22,7 +22,6 @@ import { decodeToken, encodeToken } from "../log/log-token.ts";
 import type { ReplicaIdentity } from "../log/raft-group.ts";
 import { type Configuration, type ReplicaId, noReplicaId } from "../raft/vocabulary.ts";
 import { CheckpointStore } from "../state/checkpoint-store.ts";
-import type { Catalog } from "../values/catalog-choice.ts";
 import type { Wal, WalGroup } from "../wal/wal.ts";
 import { damagedReplicaText } from "./damage-remedy.ts";
 import { partitionDirectory, removeFiles } from "./partition-directory.ts";
@@ -107,12 +106,11 @@ export class DiskReplicas {
    */
   async reconcileWithPlans(parts: {
     wal: Wal;
-    catalog: Catalog;
     plans: readonly (ReplicaPlan | undefined)[];
     damage: ReadonlyMap<number, string>;
     flush: () => Promise<void>;
   }): Promise<(ReplicaPlan | undefined)[]> {
-    const { wal, catalog, plans, flush } = parts;
+    const { wal, plans, flush } = parts;
     const opened = [...plans];
     const dropped: number[] = [];
     for (const [partition, plan] of plans.entries()) {
@@ -148,7 +146,8 @@ export class DiskReplicas {
       this.#environment.logger.error({ partition, replica, reason }, "retired a replica");
     }
     await flush();
-    for (const partition of dropped) await this.drop(partition, plans[partition] && catalog);
+    for (const partition of dropped)
+      await this.drop(partition, plans[partition] ? "keep" : "delete");
     for (const partition of dropped) {
       const plan = opened[partition];
       if (plan !== undefined) stageNewReplica(wal, partition, plan.bootstrap);
@@ -181,12 +180,12 @@ export class DiskReplicas {
   }
 
   /**
-   * Durably empties a partition's checkpoint store, once the log has removed the replica. With the
-   * `catalog` of its values, its files become {@link retiredFiles}.
+   * Durably empties a partition's checkpoint store, once the log has removed the replica. With
+   * `keep`, its files become {@link retiredFiles}.
    */
-  async drop(partition: number, catalog?: Catalog): Promise<void> {
+  async drop(partition: number, files: "delete" | "keep" = "delete"): Promise<void> {
     await this.#stores[partition]?.close();
-    if (catalog !== undefined) await this.retiredFiles.keep(partition, catalog);
+    if (files === "keep") await this.retiredFiles.keep(partition);
     await removeFiles(this.#environment.files, this.#path(partition));
     this.#stores[partition] = await this.#openStore(partition);
   }
@@ -201,8 +200,9 @@ export class DiskReplicas {
 
   /** Separate from opening, which is repeated for each replica that fails to load. */
   logDamage(): void {
+    const { files, logger } = this.#environment;
     for (const replica of this.damaged.values())
-      this.#environment.logger.error({ ...replica }, damagedReplicaText(this.#directory));
+      logger.error({ ...replica }, damagedReplicaText(files, this.#directory));
   }
 
   async #openStore(partition: number, files = this.#environment.files): Promise<CheckpointStore> {

@@ -269,8 +269,11 @@ function syncParent(files: FileSystem, directory: string): void {
   }
 }
 
-/** The identity left by an interrupted first start; `undefined` if there was none. */
-function readUnconfirmed(files: FileSystem, directory: string): StoredIdentity | undefined {
+/**
+ * The identity left by an interrupted first start; `undefined` if there was none. Throws TrubaError
+ * DATADAMAGED if `node.json` is lost.
+ */
+export function readUnconfirmed(files: FileSystem, directory: string): StoredIdentity | undefined {
   const path = `${directory}/node.json.new`;
   let damage: TrubaError | undefined;
   if (files.existsSync(path)) {

@@ -18,6 +18,7 @@ import {
   isConfirmed,
   isSame,
   readOrMakeIdentity,
+  readUnconfirmed,
 } from "./identity.ts";
 import { acceptPlacement } from "./placement-choice.ts";
 import { firstReplicationFactor, memberReplicationFactor } from "./replication-factor.ts";
@@ -37,6 +38,8 @@ export async function identify(
   if (!isConfirmed(files, path)) {
     if (cluster === undefined || cluster.join.length === 0)
       return readOrMakeIdentity(environment, path, options);
+    // The last survivor must report a lost node.json, instead of waiting for a member.
+    readUnconfirmed(files, path);
     const found = await findCluster(environment, cluster, options.name);
     const joined = "expected" in found ? found : joining(found, options);
     return withOwnSource(random, readOrMakeIdentity(environment, path, options, joined));

@@ -214,7 +214,6 @@ async function openWritable(
       const damaged = new Map([...wal.damaged, ...damage]);
       plans = await disk.reconcileWithPlans({
         wal,
-        catalog,
         plans,
         damage: damaged,
         flush: flusher(wal, environment, events),

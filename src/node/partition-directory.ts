@@ -8,7 +8,7 @@ export function partitionDirectory(directory: string, partition: number): string
   return `${directory}/partitions/${String(partition).padStart(4, "0")}`;
 }
 
-/** Returns the path of a retired replica's checkpoints, and of the catalog of its values. */
+/** Returns the path of a retired replica's checkpoint. */
 export function retiredDirectory(directory: string, partition: number): string {
   return `${partitionDirectory(directory, partition)}-retired`;
 }

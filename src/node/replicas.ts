@@ -256,7 +256,6 @@ export class Replicas {
     const before = must(this.partitions[id]);
     const damaged = disk.damaged.get(id);
     const { replica } = must(damaged ?? this.groups[id]);
-    const values = this.#parts.values.files;
     // After a crash, the files of an earlier replica would be taken for this one's.
     if (disk.retiredFiles.partitions.has(id)) await disk.retiredFiles.delete(id);
     if (files === "keep") disk.retiredFiles.partitions.add(id);
@@ -272,8 +271,8 @@ export class Replicas {
     } else stageRetired(wal, id, replica);
     await this.#durable(() => wal.group(id).reset !== reset);
     await before.checkpointer.settled();
-    await disk.drop(id, files === "keep" ? values.catalog : undefined);
-    values.drop(id);
+    this.#parts.values.files.drop(id);
+    await disk.drop(id, files);
     if (disk.damaged.delete(id)) shared.logger.warn({ ...damaged }, "retired a replica");
     this.#pinSharedFiles();
     // Recreate the placeholder, so that it uses the new, empty checkpoint store.

@@ -1,17 +1,17 @@
 /**
  * The files of retired replicas, which stay until their replacements have caught up. A replica's
- * checkpoint moves to a directory of its own. A copy of the value catalog is written there last, and
- * marks it as complete. Its entries and values stay in `wal/`, from which nothing is deleted
- * meanwhile. All methods reject with system errors.
+ * checkpoint moves to a directory of its own. Its entries and values stay in `wal/`, from which
+ * nothing is deleted meanwhile. All methods reject with system errors.
  */
 import { isOutOfSpace } from "../base/errors.ts";
 import type { FileSystem } from "../base/files/file-system.ts";
 import { commitFile, prepareFile } from "../state/replaced-file.ts";
 import { incomingName } from "../state/run-format.ts";
 import { makeDirectoryDurably } from "../state/store-directory.ts";
-import type { Catalog } from "../values/catalog-choice.ts";
-import { catalogName, encodeCatalog } from "../values/catalog.ts";
 import { partitionDirectory, removeFiles, retiredDirectory } from "./partition-directory.ts";
+
+/** An empty file in that directory, which is written once the whole checkpoint has moved. */
+export const movedMarkName = "moved";
 
 export class RetiredFiles {
   /** The partitions that have such files. */
@@ -33,18 +33,18 @@ export class RetiredFiles {
   }
 
   /** Call it once the log has removed the replica. It may be repeated after a crash. */
-  async keep(partition: number, catalog: Catalog): Promise<void> {
+  async keep(partition: number): Promise<void> {
     const files = this.#files;
     const from = partitionDirectory(this.#directory, partition);
     const to = retiredDirectory(this.#directory, partition);
     this.partitions.add(partition);
-    if (files.existsSync(`${to}/${catalogName}`)) return;
+    if (files.existsSync(`${to}/${movedMarkName}`)) return;
     try {
       makeDirectoryDurably(files, to);
       for (const name of files.listSync(from))
         if (name !== incomingName) await files.rename(`${from}/${name}`, `${to}/${name}`);
-      await prepareFile(files, `${to}/${catalogName}`, encodeCatalog(catalog));
-      await commitFile(files, `${to}/${catalogName}`);
+      await prepareFile(files, `${to}/${movedMarkName}`, Buffer.alloc(0));
+      await commitFile(files, `${to}/${movedMarkName}`);
     } catch (error) {
       // Such a disk could not hold the replacement as well.
       if (!isOutOfSpace(error)) throw error;

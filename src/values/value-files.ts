@@ -2,7 +2,6 @@
 import { assert } from "../base/assert.ts";
 import { damaged } from "../state/run-format.ts";
 import { CatalogWriter } from "./catalog-writer.ts";
-import type { Catalog } from "./catalog-choice.ts";
 import { FileKeeper, type KeeperParts } from "./file-keeper.ts";
 import { FileMap } from "./file-map.ts";
 import { FileReader, type OtherReplicas } from "./file-reader.ts";
@@ -126,12 +125,6 @@ export class ValueFiles implements ValueStorage {
     this.#uncounted.delete(partition);
     this.incoming.discard(partition);
     if (this.#map.maybeDropFrom(partition, 0)) this.#keeper.rewriteCatalog();
-  }
-
-  /** The files that rows may refer to, other than the segments of the log. */
-  get catalog(): Catalog {
-    const files = this.#map.released.filter(({ isListed }) => isListed);
-    return { files, nextPack: files.reduce((most, { pack }) => Math.max(most, pack), 0) + 1 };
   }
 
   /** See `FileKeeper.keepAll`. */

@@ -75,14 +75,13 @@ export async function settleWithout(
   const { wal } = run;
   const kept = memberReplica({ replica: oldId, order: 2 });
   const plans = [0, 1].map((partition) => (partition === id ? undefined : kept));
-  const catalog = { nextPack: 1, files: [] };
   const flush = async (): Promise<void> => {
     wal.flush(() => {});
     while (wal.busy) await delay(clock, 1);
   };
   await clock.drive(disk.openStores(plans.length, true));
   assert.deepEqual(
-    await clock.drive(disk.reconcileWithPlans({ wal, catalog, plans, damage: wal.damaged, flush })),
+    await clock.drive(disk.reconcileWithPlans({ wal, plans, damage: wal.damaged, flush })),
     plans,
   );
   await clock.drive(disk.close());

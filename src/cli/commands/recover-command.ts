@@ -1,6 +1,6 @@
 /** The command lines that `truba recover` and `truba verify` print as the next step. */
 import { existsSync, statSync } from "node:fs";
-import { resolve } from "node:path";
+import { moveAsideCommand, namedPath } from "../../base/advised-commands.ts";
 import { shellWord } from "../../base/shell-word.ts";
 import type { ConnectionFlags } from "../connection-flags.ts";
 import type { ShapeFlags } from "./restore-shape.ts";
@@ -45,28 +45,10 @@ export function recoverLine(flags: Partial<RecoverFlags>): string {
   return `  truba recover ${words.join(" ")}${note}`;
 }
 
-/** Returns a path beside the directory that does not exist yet, such as `data-recovered-2`. */
-export function unusedBeside(directory: string, suffix: string): string {
-  const first = `${namedPath(directory)}-${suffix}`;
-  let path = first;
-  for (let number = 2; existsSync(path); number++) path = `${first}-${number}`;
-  return path;
-}
-
-export function moveAsideCommand(data: string): string {
-  return `mv ${shellWord(namedPath(data))} ${shellWord(unusedBeside(data, "old"))}`;
-}
-
 /** The line that puts the new directory in the place of the old one, which is kept. */
 export function exchangeLine({ data, to }: Pick<RecoverFlags, "data" | "to">): string {
   const { uid, gid } = statSync(data);
   const [from, place] = [to, data].map((path) => shellWord(namedPath(path)));
   const owner = statSync(to).uid === uid ? [] : [`chown -R ${uid}:${gid} ${from}`];
-  return `  ${[...owner, moveAsideCommand(data), `mv ${from} ${place}`].join(" && ")}`;
-}
-
-/** A path that ends in the directory's own name. */
-export function namedPath(directory: string): string {
-  const path = directory.replace(/[\\/]+$/, "");
-  return /(^|[\\/])\.{0,2}$/.test(path) ? resolve(directory) : path;
+  return `  ${[...owner, moveAsideCommand({ existsSync }, data), `mv ${from} ${place}`].join(" && ")}`;
 }

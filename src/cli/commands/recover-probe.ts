@@ -1,4 +1,6 @@
 /** Checks, before a recovery, whether the old members are still serving their cluster. */
+import { existsSync } from "node:fs";
+import { moveAsideCommand } from "../../base/advised-commands.ts";
 import { errorText, systemErrorCode, TrubaError } from "../../base/errors.ts";
 import { shellWord } from "../../base/shell-word.ts";
 import { addressText } from "../../client/addresses.ts";
@@ -10,7 +12,6 @@ import { cellText } from "../output.ts";
 import { clientOptionsOf, refusalText } from "../connection-options.ts";
 import type { NodeFlags, ConnectionFlags } from "../connection-flags.ts";
 import { openLink } from "../node-link.ts";
-import { moveAsideCommand } from "./recover-command.ts";
 
 export interface OldMember {
   readonly name: string;
@@ -53,7 +54,7 @@ export async function probeOldMembers(
     );
   const text = `${subject}, so the cluster has a majority and needs no recovery`;
   throw new CommandFailure(
-    `${text}\nRestart this node. If it does not start, move its directory aside, and start it with --join ${shellWord(ready.address)}:\n  ${moveAsideCommand(flags.data)}`,
+    `${text}\nRestart this node. If it does not start, move its directory aside, and start it with --join ${shellWord(ready.address)}:\n  ${moveAsideCommand({ existsSync }, flags.data)}`,
   );
 }
 

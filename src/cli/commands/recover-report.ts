@@ -1,15 +1,11 @@
 /** The report of `truba recover`: what is kept, what is lost, and the next steps. */
+import { existsSync } from "node:fs";
+import { namedPath, unusedSibling } from "../../base/advised-commands.ts";
 import { limits } from "../../base/limits.ts";
 import { shellWord } from "../../base/shell-word.ts";
 import type { Recovery } from "../../node/backup/recover.ts";
 import { cellText, counted, numberColumns, tableText } from "../output.ts";
-import {
-  type RecoverFlags,
-  exchangeLine,
-  namedPath,
-  recoverLine,
-  unusedBeside,
-} from "./recover-command.ts";
+import { type RecoverFlags, exchangeLine, recoverLine } from "./recover-command.ts";
 import type { OldMember } from "./recover-probe.ts";
 import { listenText, shapeOf, shareText } from "./restore-shape.ts";
 
@@ -66,7 +62,9 @@ function damageText({ damaged }: Recovery, flags: RecoverFlags): string {
   if (hiddenCount > 0) lines.push(`- and ${hiddenCount} more queues, kinds or workflows`);
   const isPartial = hiddenCount > 0 || shown.some(({ count, items }) => count > items.length);
   if (isPartial && !flags.listDamaged) {
-    const to = flags.acceptDataLoss ? unusedBeside(flags.data, "recovered") : flags.to;
+    const to = flags.acceptDataLoss
+      ? unusedSibling({ existsSync }, flags.data, "recovered")
+      : flags.to;
     lines.push(
       "To list them all:",
       recoverLine({ ...flags, to, listDamaged: true, acceptDataLoss: false }),

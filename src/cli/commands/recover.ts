@@ -4,6 +4,7 @@
  */
 import { existsSync, realpathSync, statSync } from "node:fs";
 import { dirname, resolve, sep } from "node:path";
+import { unusedSibling } from "../../base/advised-commands.ts";
 import { TrubaError, errorText, systemErrorCode } from "../../base/errors.ts";
 import { holdFolder } from "../../base/files/folder-lock.ts";
 import { shown } from "../../base/shown-value.ts";
@@ -16,7 +17,7 @@ import { CommandFailure, badUsage, badUsageExitCode } from "../command-failure.t
 import { findDataDirectory } from "./data-directory.ts";
 import { cellText } from "../output.ts";
 import { pathArgument } from "../path-argument.ts";
-import { type RecoverFlags, recoverLine, unusedBeside } from "./recover-command.ts";
+import { type RecoverFlags, recoverLine } from "./recover-command.ts";
 import { type OldMember, probeOldMembers } from "./recover-probe.ts";
 import { RecoverProgress } from "./recover-progress.ts";
 import { reportText } from "./recover-report.ts";
@@ -144,7 +145,7 @@ function checkTarget(flags: RecoverFlags, others: readonly string[]): void {
     mustBeEmpty(to);
   } catch (error) {
     if (!(error instanceof CommandFailure)) throw error;
-    const line = recoverLine({ ...flags, to: unusedBeside(data, "recovered") });
+    const line = recoverLine({ ...flags, to: unusedSibling({ existsSync }, data, "recovered") });
     throw new CommandFailure(`${error.message}:\n${line}`, error.exitCode);
   }
 }

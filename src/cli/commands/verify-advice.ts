@@ -1,8 +1,10 @@
 /** The next step after `truba verify` has found damage. */
+import { existsSync } from "node:fs";
+import { moveAsideCommand, unusedSibling } from "../../base/advised-commands.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { shellWord } from "../../base/shell-word.ts";
 import type { DataDirectory } from "./data-directory.ts";
-import { moveAsideCommand, recoverLine, unusedBeside } from "./recover-command.ts";
+import { recoverLine } from "./recover-command.ts";
 import type { DocumentsReport } from "./verify-documents.ts";
 
 /** `valuesCount` of the findings are single values, which do not prevent a start. */
@@ -14,8 +16,8 @@ export function adviceText(
   const { path, identity } = directory;
   const known = identity instanceof TrubaError ? undefined : identity;
   const serve = `  truba serve --data ${shellWord(path)}`;
-  const recover = recoverLine({ data: path, to: unusedBeside(path, "recovered") });
-  const moveAside = `  ${moveAsideCommand(path)}`;
+  const recover = recoverLine({ data: path, to: unusedSibling({ existsSync }, path, "recovered") });
+  const moveAside = `  ${moveAsideCommand({ existsSync }, path)}`;
   if (damage.some(({ code }) => code === "DATAVERSION"))
     return "A newer version of Truba has written this directory. Install it, and repeat the command.";
   if (known?.log !== undefined)

@@ -6,6 +6,8 @@
  * The document then starts empty and is fetched from peers.
  */
 import { dirname } from "node:path";
+import { recoverCommand } from "../../base/advised-commands.ts";
+import { shellWord } from "../../base/shell-word.ts";
 import { TrubaError } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/files/file-system.ts";
 import { directoryOf } from "../document-name.ts";
@@ -60,21 +62,21 @@ export function missingHistory(
  * Adds the next steps to an error about the files in a document's directory. `truba recover` does
  * not apply if the node's log is in PostgreSQL.
  */
-export function withRemedy(error: TrubaError, directory: string, hasOwnLog: boolean): TrubaError {
+export function withRemedy(
+  error: TrubaError,
+  { files, directory }: { readonly files: FileSystem; readonly directory: string },
+  hasOwnLog: boolean,
+): TrubaError {
   const data = dirname(dirname(directory));
-  const own = quoted(directory);
-  const giveUp = `mkdir -p ${own} && mv ${own} ${quoted(asideOf(directory))} && mkdir ${own} && touch ${own}/${givenUpName}`;
-  const recover = `truba recover --data ${quoted(data)} --to ${quoted(`${data}-recovered`)}`;
+  const own = shellWord(directory);
+  const giveUp = `mkdir -p ${own} && mv ${own} ${shellWord(asideOf(directory))} && mkdir ${own} && touch ${own}/${givenUpName}`;
+  const recover = recoverCommand(files, data);
   const steps = [
     "With the node stopped, put the intact file back",
     `if another node has the document, run "${giveUp}" to fetch it at the next start`,
     ...(hasOwnLog ? [`if none has it, run "${recover}" to save what is intact`] : []),
   ];
   return new TrubaError(error.code, `${error.message}. ${steps.join("; or, ")}`);
-}
-
-function quoted(path: string): string {
-  return /^[\w./-]+$/.test(path) ? path : `'${path.replaceAll("'", String.raw`'\''`)}'`;
 }
 
 function missing(path: string, document: string): TrubaError {

@@ -17,7 +17,6 @@ import { OfflinePartition } from "../../partition/offline-partition.ts";
 import { entryKinds } from "../../raft/vocabulary.ts";
 import { CheckpointStore } from "../../state/checkpoint-store.ts";
 import { TimeSlice } from "../../state/time-slice.ts";
-import { catalogName } from "../../values/catalog.ts";
 import type { PartitionValues } from "../../values/partition-values.ts";
 import { recordHeaderBytes } from "../../wal/format.ts";
 import { readLog } from "../../wal/recovery.ts";
@@ -26,6 +25,7 @@ import { pathOf, segmentFile } from "../../wal/segment.ts";
 import { isDamage } from "../disk-replicas.ts";
 import { mustHoldLog } from "../node-start.ts";
 import { partitionDirectory, retiredDirectory } from "../partition-directory.ts";
+import { movedMarkName } from "../retired-files.ts";
 import type { StoppedDirectory } from "./folder-backup.ts";
 import { partitionInMemory } from "./partition-in-memory.ts";
 import { type ValueCopies, valuesFrom } from "./salvaged-values.ts";
@@ -87,7 +87,7 @@ export class SalvagedPartitions {
     const { path } = this.#parts.folder;
     this.#undoUnfinishedMove(id);
     const current = await this.#replica(id, false).catch(damageOf);
-    if (!this.#environment.files.existsSync(`${retiredDirectory(path, id)}/${catalogName}`))
+    if (!this.#environment.files.existsSync(`${retiredDirectory(path, id)}/${movedMarkName}`))
       return [current ?? `${path} has neither a checkpoint of it nor the first entry of its log`];
     const retired = await this.#replica(id, true).catch(damageOf);
     return [current, retired ?? `its replica in ${path} was retired`].filter(
@@ -99,12 +99,12 @@ export class SalvagedPartitions {
     for (const store of this.#stores) await store.close();
   }
 
-  /** A retired checkpoint moves file by file, and its catalog is written last. */
+  /** A retired checkpoint moves file by file, and a mark is written last. */
   #undoUnfinishedMove(id: number): void {
     const { files } = this.#environment;
     const { path } = this.#parts.folder;
     const from = retiredDirectory(path, id);
-    if (!files.existsSync(from) || files.existsSync(`${from}/${catalogName}`)) return;
+    if (!files.existsSync(from) || files.existsSync(`${from}/${movedMarkName}`)) return;
     if (must(this.#log.replicasOf(id).at(-1)).lastIndex > 0) return;
     for (const name of files.listSync(from))
       files.renameSync(`${from}/${name}`, `${partitionDirectory(path, id)}/${name}`);
