@@ -140,6 +140,19 @@ tests:
               runbook: docs/operations/runbook.md#a-value-is-damaged
   - interval: 1m
     input_series:
+      - series: truba_values_unreadable{job="truba",instance="a"}
+        values: 0x9 1x3
+    alert_rule_test:
+      - { alertname: TrubaValuesUnreadable, eval_time: 11m }
+      - alertname: TrubaValuesUnreadable
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: { job: truba, instance: a, severity: warning }
+            exp_annotations:
+              summary: a cannot read some values
+              runbook: docs/operations/runbook.md#a-value-is-damaged
+  - interval: 1m
+    input_series:
       - series: truba_memory_fill_ratio{job="truba",instance="a"}
         values: 0.79x9 0.81x6
     alert_rule_test:

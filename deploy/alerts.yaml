@@ -102,6 +102,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has damaged values"
           runbook: docs/operations/runbook.md#a-value-is-damaged
+      - alert: TrubaValuesUnreadable
+        expr: truba_values_unreadable > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} cannot read some values"
+          runbook: docs/operations/runbook.md#a-value-is-damaged
       - alert: TrubaMemoryHigh
         expr: truba_memory_fill_ratio > 0.8
         for: 5m

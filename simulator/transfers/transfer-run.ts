@@ -145,9 +145,14 @@ async function damage({ cluster, world, counts }: Scene, host: MemberHost): Prom
     const { length } = files.contents(path);
     if (length > 0 && chance(random, valueFilePattern.test(path) ? 0.5 : 0.1))
       files.flipBit(path, randomBelow(random, length), randomBelow(random, 8));
+    // A segment that is about to become a spare belongs to the log's rules.
+    else if (!path.endsWith(".val") && chance(random, 0.2)) files.truncateFile(path, length >> 1);
   }
   await requireValues(cluster);
-  await cluster.until("the damage is repaired", () => values.status.damaged === 0);
+  await cluster.until(
+    "the damage is repaired",
+    () => values.status.damaged + values.unreadable.count === 0,
+  );
   counts.repairs += values.status.repaired - repaired;
 }
 

@@ -16,7 +16,8 @@ import type { DrawnLimits } from "../cluster/small-limits.ts";
 import { pick } from "../cluster/swarm.ts";
 import { Violation } from "../cluster/violation.ts";
 
-export const damageReport = /^a value (on disk|in the database) is damaged|^value files are lost/;
+export const damageReport =
+  /^a value (on disk|in the database) (is damaged|cannot be read)|^value files are lost/;
 
 /** It has its own generator, so that the seed's other draws stay the same. */
 export function drawValueLimits(seed: number): DrawnLimits {

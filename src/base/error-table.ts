@@ -402,7 +402,7 @@ export const errorKinds = {
     status: 503,
     retryable: true,
     meaning:
-      "A majority of the partition's voters, or the PostgreSQL database, is unreachable. Nothing was changed.",
+      "A majority of the partition's voters, or the PostgreSQL database, is unreachable, or a value on disk cannot be read at the moment. Nothing was changed.",
   },
   BADCHANGE: {
     status: 409,

@@ -566,7 +566,23 @@ export const limits = {
   valuePassMaxPacks: 8,
   /** A pass's pause, relative to its work, until the log has begun two more segments. */
   valuePassPauseRatio: 1.5,
-  /** After a read error, a pass leaves the file alone for this long. A failed scrub waits too. */
+  /** A value that stays unreadable for this long, while others can be read, counts as damaged. */
+  valueUnreadableMaxMs: 600_000,
+  /** How often a node tries unreadable values again, and asks its peers for them. */
+  valueRetryMs: 2_000,
+  /** The same once they count as damaged. A failed scrub also waits this long. */
+  valueLostRetryMs: 60_000,
+  /** The values of a file with which such a try begins. */
+  valueRetryCount: 8,
+  /** The first delay of a task, session or run that has an unreadable value. */
+  unreadableDelayMinMs: 1_000,
+  /** That delay doubles up to this, unless many values are unreadable. */
+  unreadableDelayMaxMs: 30_000,
+  /** With many, it doubles up to this time for each unreadable value. */
+  unreadableItemMs: 100,
+  /** Value files whose sizes a member checks each second. */
+  valueWatchCount: 16,
+  /** How often the scrub reads a file that has a damaged or unreadable value. */
   valueCopyRetryMs: 3_600_000,
   /** How often the scrub reads each live value. */
   valueScrubEveryMs: 604_800_000,

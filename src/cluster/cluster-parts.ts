@@ -100,7 +100,7 @@ export interface ClusterNode {
   readonly memory: { readonly report: MemoryReport | undefined; readonly spareBytes: number };
   readonly workers: { report(others: readonly Status[]): WorkerReport | undefined };
   readonly backups: { serve(link: Link): void };
-  readonly values: { readonly files: Pick<ValueFiles, "incoming" | "readIntact"> };
+  readonly values: { readonly files: Pick<ValueFiles, "incoming" | "isLoaded" | "readIntact"> };
   readonly condition: string;
   readonly checkpoints: { readonly segmentsCount: number };
   readonly wal: {

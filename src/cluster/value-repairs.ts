@@ -3,13 +3,16 @@
  * request has its own connection, and one section each way:
  *
  *     values (JSON: references of one partition)      values (a block: values/value-block.ts)
+ *
+ * The block has the requested values in order. After them it repeats, with a length of 0, the
+ * references that the replica may be able to supply later. Version 0.6.0 ignores those.
  */
 import { must } from "../base/assert.ts";
 import type { Environment } from "../base/environment.ts";
 import { TrubaError, errorText } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
-import type { OtherReplicas } from "../values/file-reader.ts";
-import type { NodeReference } from "../values/reference.ts";
+import type { OnDoubt, OtherReplicas } from "../values/file-faults.ts";
+import { type NodeReference, referenceKey } from "../values/reference.ts";
 import { decodeBlock, encodeBlock, inBatches } from "../values/value-block.ts";
 import { sectionsOf } from "./checkpoints.ts";
 import type { ClusterNode } from "./cluster-parts.ts";
@@ -18,6 +21,7 @@ import { sectionKinds } from "./frames.ts";
 import type { Link } from "./link.ts";
 import type { LocalReplicas } from "./local-replicas.ts";
 import { readerOf } from "./messages.ts";
+import { type Member, isLeaving } from "./roster.ts";
 
 interface RepairParts extends Pick<Environment, "clock" | "logger"> {
   readonly node: ClusterNode;
@@ -27,6 +31,11 @@ interface RepairParts extends Pick<Environment, "clock" | "logger"> {
 }
 
 type Copies = Map<NodeReference, Buffer>;
+
+interface Answers {
+  readonly copies: Copies;
+  readonly onDoubt: OnDoubt;
+}
 
 const readReferences = readerOf<NodeReference[]>([
   { partition: 0, position: 0, offset: 0, length: 0, checksum: 0 },
@@ -47,8 +56,8 @@ export class ValueRepairs implements OtherReplicas {
   }
 
   /** One at a time, so that a lost file cannot open a connection for each of its reads at once. */
-  copiesOf(references: readonly NodeReference[]): Promise<Copies> {
-    const fetching = this.#last.then(() => this.#askAll(references));
+  copiesOf(references: readonly NodeReference[], onDoubt: OnDoubt): Promise<Copies> {
+    const fetching = this.#last.then(() => this.#askAll(references, onDoubt));
     this.#last = fetching;
     return fetching;
   }
@@ -62,10 +71,15 @@ export class ValueRepairs implements OtherReplicas {
       const bytes = references.reduce((sum, { length }) => sum + Math.abs(length), 0);
       if (bytes > limits.peerFrameMaxBytes || references.some((it) => !partitions[it.partition]))
         throw new TrubaError("BADVALUE", "the request for values is invalid");
+      const doubts = references.filter(({ partition }) => !values.files.isLoaded(partition));
       const block = await encodeBlock(references, (put) =>
-        values.files.readIntact(references, put),
+        values.files.readIntact(references, put, (each) => doubts.push(each)),
       );
-      link.send(sectionKinds.values, block);
+      const later = doubts.map((each) => ({ ...each, length: 0 }));
+      link.send(
+        sectionKinds.values,
+        Buffer.concat([block, await encodeBlock(later, async () => {})]),
+      );
       // The peer closes the link once it has the block.
       await next();
     };
@@ -77,33 +91,57 @@ export class ValueRepairs implements OtherReplicas {
     for (const link of this.#links) link.close("this node is stopping");
   }
 
-  async #askAll(references: readonly NodeReference[]): Promise<Copies> {
-    const { local, directory, logger } = this.#parts;
+  async #askAll(references: readonly NodeReference[], onDoubt: OnDoubt): Promise<Copies> {
+    const { local } = this.#parts;
     const copies: Copies = new Map();
     for (const partition of new Set(references.map((each) => each.partition)))
-      for (const { node, name } of local.holdersOf(partition)) {
-        if (this.#isStopped || node === local.facts.node || !directory.isReachable(node)) continue;
+      for (const holder of local.holdersOf(partition)) {
+        if (holder.node === local.facts.node) continue;
         const missing = references.filter((it) => it.partition === partition && !copies.has(it));
-        try {
-          for (const batch of inBatches(missing, limits.valueBlockBytes))
-            await this.#ask(node, batch, copies);
-        } catch (error) {
-          logger.warn({ partition, why: errorText(error) }, `failed to read values from ${name}`);
-        }
+        if (await this.#maybeAsk(holder, missing, { copies, onDoubt })) continue;
+        // The removal of a dead member may need a transfer, which must not wait for that member.
+        if (isLeaving(local.roster, holder.node) && !this.#parts.directory.isReachable(holder.node))
+          continue;
+        for (const each of missing)
+          onDoubt(each, `${holder.name}, which may have a copy, does not respond`);
       }
     return copies;
   }
 
-  async #ask(node: number, references: readonly NodeReference[], copies: Copies): Promise<void> {
+  async #maybeAsk(
+    holder: Member,
+    references: readonly NodeReference[],
+    answers: Answers,
+  ): Promise<boolean> {
+    const { directory, logger } = this.#parts;
+    if (this.#isStopped || !directory.isReachable(holder.node)) return false;
+    try {
+      for (const batch of inBatches(references, limits.valueBlockBytes))
+        await this.#ask(holder, batch, answers);
+      return true;
+    } catch (error) {
+      const facts = { partition: references[0]?.partition, why: errorText(error) };
+      logger.warn(facts, `failed to read values from ${holder.name}`);
+      return false;
+    }
+  }
+
+  async #ask(
+    { node, name }: Member,
+    references: readonly NodeReference[],
+    { copies, onDoubt }: Answers,
+  ): Promise<void> {
     const link = await this.#parts.dial(node);
     const next = sectionsOf(link);
     link.send(sectionKinds.values, JSON.stringify(references));
     const { body } = await this.#withLink(link, next);
     const values = decodeBlock(body, must(references[0]).partition);
+    const later = new Set(values.slice(references.length).map((it) => referenceKey(it.reference)));
     for (const [index, wanted] of references.entries()) {
       const value = values[index];
       if (value?.isDamaged === false && value.reference.checksum === wanted.checksum)
         copies.set(wanted, value.bytes);
+      else if (later.has(referenceKey(wanted))) onDoubt(wanted, `${name} cannot read its copy now`);
     }
   }
 

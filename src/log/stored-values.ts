@@ -32,9 +32,13 @@ export interface LiveRange {
 /** An entry with less than this share of live bytes is replaced by pieces. */
 export const keptEntryMinRatio = 3 / 4;
 
+/** The store responds, but its disk does not return some of the requested data. */
+export class StoreReadError extends Error {}
+
 export interface StoredValues {
   /** False if the store lacks the migration for values, or the role lacks its privileges. */
   readonly isUsable: boolean;
+  /** Rejects with {@link StoreReadError}, or with any other error during an outage. */
   read(state: LogPoint, references: readonly Reference[]): Promise<FoundValues>;
   /** The size of the kept entries and the pieces. */
   keptBytes(log: number): Promise<number>;

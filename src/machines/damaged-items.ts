@@ -5,7 +5,7 @@ import { type Operation, operationCodes } from "./operation.ts";
 import type { SessionsOutcome, TasksOutcome } from "./outcome.ts";
 import { parseSessionId } from "./sessions/session-id.ts";
 
-type Delivery = TasksOutcome | SessionsOutcome;
+export type Delivery = TasksOutcome | SessionsOutcome;
 
 interface ListedItem {
   readonly payload?: Uint8Array;

@@ -88,6 +88,8 @@ export interface PushedOutcome {
 export interface TasksOutcome {
   readonly kind: "tasks";
   readonly tasks: readonly DeliveredTask[];
+  /** Set while payloads are being read. `intervalMs` is the time per task under a rate limit. */
+  readonly source?: { readonly queue: string; readonly intervalMs: number };
 }
 
 /** The outcome of acknowledging, rejecting, extending or checking leases. */

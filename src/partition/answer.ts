@@ -8,6 +8,9 @@ export interface OutcomeSink {
   settle(tag: number, outcome: Outcome): void;
 }
 
+/** Begins the error of an operation whose response lacks a value. */
+export const appliedPrefix = "the request was applied, but ";
+
 /**
  * Wraps the sink of a read that goes through the log. A read changes nothing, so UNKNOWNOUTCOME is
  * reported as NOQUORUM.
@@ -16,7 +19,10 @@ export function readOnlySink(sink: OutcomeSink): OutcomeSink {
   return {
     settle(tag, outcome) {
       const isUnknown = outcome.kind === "error" && outcome.code === "UNKNOWNOUTCOME";
-      const text = "the log did not confirm the read; nothing was changed";
+      const text =
+        isUnknown && outcome.text.startsWith(appliedPrefix)
+          ? outcome.text.slice(appliedPrefix.length)
+          : "the log did not confirm the read; nothing was changed";
       sink.settle(
         tag,
         isUnknown ? errorOutcome("NOQUORUM", text, limits.notLeaderRetryAfterMs) : outcome,

@@ -7,8 +7,9 @@ import { TrubaError } from "../base/errors.ts";
 import { Fifo } from "../base/fifo.ts";
 import { withoutDamaged } from "../machines/damaged-items.ts";
 import { type ErrorOutcome, type Outcome, errorOutcome } from "../machines/outcome.ts";
+import { withoutUnreadable } from "../machines/unreadable-items.ts";
 import type { AnswerReads } from "../values/answer-reads.ts";
-import type { OutcomeSink } from "./answer.ts";
+import { type OutcomeSink, appliedPrefix } from "./answer.ts";
 import type { OwnOperation } from "./own-operations.ts";
 
 interface HeldOutcome {
@@ -75,15 +76,18 @@ export class HeldAnswers {
 
   #read(held: HeldOutcome, reads: AnswerReads): void {
     const { outcome } = held;
-    if (outcome.kind === "tasks" || outcome.kind === "sessions")
-      reads.completion = (damageOf) => {
-        held.outcome = withoutDamaged(outcome, damageOf, (each) => this.#partition.propose(each));
+    const isDelivery = outcome.kind === "tasks" || outcome.kind === "sessions";
+    if (isDelivery)
+      reads.completion = (damageOf, unreadableOf) => {
+        const propose = (operation: OwnOperation): void =>
+          this.#partition.propose({ ...operation, mayBeRefused: true });
+        const readable = withoutUnreadable(outcome, unreadableOf, propose);
+        held.outcome = withoutDamaged(readable, damageOf, propose);
       };
-    reads.start("outcome", (error) => {
+    reads.start(isDelivery ? "delivery" : "outcome", (error) => {
       const isOutage = error instanceof TrubaError && error.code === "NOQUORUM";
       const code = isOutage ? "UNKNOWNOUTCOME" : "DATADAMAGED";
-      if (error !== undefined)
-        held.outcome = errorOutcome(code, `the request was applied, but ${error.message}`);
+      if (error !== undefined) held.outcome = errorOutcome(code, appliedPrefix + error.message);
       held.isReady = true;
       this.#partition.wake();
     });

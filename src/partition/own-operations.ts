@@ -3,6 +3,7 @@
  * kinds are reconfigured. They are proposed as soon as possible, and retried until they complete.
  */
 import { must } from "../base/assert.ts";
+import { errorKinds } from "../base/error-table.ts";
 import { limits } from "../base/limits.ts";
 import { type OperationWriter, operationCodes } from "../machines/operation.ts";
 import type { MachineStack } from "../machines/stack.ts";
@@ -18,6 +19,8 @@ export interface OwnOperation {
   /** Estimates how many rows the operation will change. If absent, it changes only a few. */
   readonly rows?: (stack: MachineStack) => number;
   readonly encode: (writer: OperationWriter) => void;
+  /** Whether the state may refuse it, as for a lease that has ended. It is then not repeated. */
+  readonly mayBeRefused?: true;
 }
 
 export class OwnOperations implements OutcomeSink {
@@ -75,12 +78,18 @@ export class OwnOperations implements OutcomeSink {
   settle(tag: number, outcome: Outcome): void {
     const operation = must(this.#proposed.get(tag));
     this.#proposed.delete(tag);
+    if (operation.mayBeRefused && isRefusal(outcome)) return;
     const isDone =
       outcome.kind === "count" ? outcome.count < limits.sweepMaxRows : outcome.kind !== "error";
     this.hasFailed ||= outcome.kind === "error";
     if (isDone) this.#first.delete(operation);
     else this.#waiting.push(operation);
   }
+}
+
+function isRefusal(outcome: Outcome): boolean {
+  if (outcome.kind !== "error") return false;
+  return outcome.code !== "UNKNOWNOUTCOME" && !errorKinds[outcome.code].retryable;
 }
 
 /** Releases the tasks and sessions of a connection that was lost. Body: the owner. */

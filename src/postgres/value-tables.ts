@@ -1,6 +1,13 @@
 /** Reads and reclaims the values that stay in PostgreSQL. See value-schema.ts. */
 import { must } from "../base/assert.ts";
-import type { FoundValues, LiveRange, LogPoint, StoredValues } from "../log/stored-values.ts";
+import { errorText, systemErrorCode } from "../base/errors.ts";
+import {
+  type FoundValues,
+  type LiveRange,
+  type LogPoint,
+  StoreReadError,
+  type StoredValues,
+} from "../log/stored-values.ts";
 import type { Reference } from "../values/reference.ts";
 import type { Lane } from "./lane.ts";
 import { incompleteTablesSql, refuseIncomplete } from "./schema-completeness.ts";
@@ -11,6 +18,9 @@ import { valueInEntrySql, valuesUsableSql } from "./value-schema.ts";
 
 /** After its own connection has failed, this many reads share that of the heartbeats. */
 const sharedReadsCount = 100;
+
+/** The SQLSTATE classes of system errors, such as EIO, and of corrupt pages. */
+const readErrorCodes = /^(58|XX)...$/;
 
 export class ValueTables implements StoredValues {
   isUsable = false;
@@ -75,6 +85,7 @@ export class ValueTables implements StoredValues {
        FROM unnest($4::bigint[], $5::int[], $6::int[]) WITH ORDINALITY w(at, start, bytes, place)`,
       [log, position, mark, ...referenceArrays(references)],
     );
+    if (rows instanceof StoreReadError) throw rows;
     const [, , incomplete, hasPoint, checkpoint] = must(rows[0]);
     refuseIncomplete(this.#name, incomplete);
     const values = references.map((): Buffer | undefined => undefined);
@@ -84,11 +95,17 @@ export class ValueTables implements StoredValues {
   }
 
   /** A limit on connections may allow only the two that earlier versions needed. */
-  #query(text: string, values: unknown[]): Promise<Row[]> {
-    if (this.#sharedReads-- > 0) return this.#lanes.side.query(text, values);
-    return this.#lanes.reads.query(text, values).catch(() => {
+  #query(text: string, values: unknown[]): Promise<Row[] | StoreReadError> {
+    // A read error is returned, because a rejection would close the connection.
+    const query = (session: PostgresSession) =>
+      session.query(text, values).catch((cause: unknown) => {
+        if (!readErrorCodes.test(systemErrorCode(cause) ?? "")) throw cause;
+        return new StoreReadError(errorText(cause), { cause });
+      });
+    if (this.#sharedReads-- > 0) return this.#lanes.side.run(query);
+    return this.#lanes.reads.run(query).catch(() => {
       this.#sharedReads = sharedReadsCount;
-      return this.#lanes.side.query(text, values);
+      return this.#lanes.side.run(query);
     });
   }
 }

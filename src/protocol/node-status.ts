@@ -59,7 +59,8 @@ const values = {
   receivedBytes: count("size of the values received with checkpoints of other nodes"),
   repaired: count("damaged values that were replaced with the copy of another replica"),
   scrubbedBytes: count("size of the values that the scrub has checked"),
-  damaged: count("values whose last read has failed"),
+  damaged: count("values whose last read has found damage"),
+  unreadable: count("values that cannot be read now, and whose items wait").optional(),
 };
 
 export type ValueStatus = ValuesOf<typeof values>;
@@ -82,7 +83,7 @@ const localStatus = {
   logBytes: count("disk space used by the log"),
   logWarning: text("why the log stays above its bound").optional(),
   values: object(values).optional(),
-  valueWarning: text("what to do about damaged values").optional(),
+  valueWarning: text("what to do about damaged or unreadable values").optional(),
   documentWarning: text(
     "what to do about a diverged or damaged document, or a lost peer",
   ).optional(),

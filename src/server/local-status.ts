@@ -28,12 +28,21 @@ export function localStatus({ node, version, deliveries }: ServerContext): Local
       database: databaseStatus(node),
       logWarning: node.logWatch.pin?.warning,
       values,
-      valueWarning: values?.damaged
-        ? `damaged values on disk: ${values.damaged}; ${remedyOf(node)}`
-        : undefined,
+      valueWarning: values && valueWarningOf(node, values.damaged),
       documentWarning: documentWarning(node.documents),
     }),
   };
+}
+
+function valueWarningOf(node: ServerContext["node"], damaged: number): string | undefined {
+  const { count, cause } = node.values.unreadable;
+  const warnings: string[] = [];
+  if (count > 0)
+    warnings.push(
+      `unreadable values on disk: ${count} (${cause}); their items wait, see "A value is damaged" in docs/operations/runbook.md`,
+    );
+  if (damaged > 0) warnings.push(`damaged values on disk: ${damaged}; ${remedyOf(node)}`);
+  return warnings.join("; ") || undefined;
 }
 
 function remedyOf({ store, peers }: ServerContext["node"]): string {

@@ -2,16 +2,20 @@
 import { TrubaError, asError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import type { Reference } from "./reference.ts";
-import type { ReadPurpose, ValueSource } from "./value-source.ts";
+import type { ReadPurpose, Unreadable, ValueSource } from "./value-source.ts";
 
 /** Describes the first of these buffers whose value is damaged. */
 export type DamageOf = (buffers: readonly (Uint8Array | undefined)[]) => string | undefined;
 
+/** Describes the first of these buffers whose value is unreadable, but not damaged. */
+export type UnreadableOf = (buffers: readonly Uint8Array[]) => Unreadable | undefined;
+
 /**
  * Runs when the reads have ended. It must remove every damaged value from the answer, or throw. The
- * state has changed meanwhile, so it must not read any table.
+ * state has changed meanwhile, so it must not read any table. Only a delivery can have unreadable
+ * values, and must remove those too. Any other answer fails as a whole, to be repeated.
  */
-export type Completion = (damageOf: DamageOf) => void;
+export type Completion = (damageOf: DamageOf, unreadableOf: UnreadableOf) => void;
 
 export class AnswerReads {
   /** Without it, any damage fails the whole answer. */
@@ -19,6 +23,7 @@ export class AnswerReads {
   readonly #source: ValueSource;
   readonly #wanted: { reference: Reference; item: string; target: Buffer }[] = [];
   readonly #damage = new Map<Uint8Array | undefined, string>();
+  readonly #unreadable = new Map<Uint8Array, Unreadable>();
   #outage: string | undefined;
 
   constructor(source: ValueSource) {
@@ -37,10 +42,12 @@ export class AnswerReads {
     let left = this.#wanted.length;
     for (const { reference, item, target } of this.#wanted)
       this.#source.read(reference, purpose, (result) => {
-        if ("outage" in result) this.#outage = result.outage;
-        else if ("damage" in result)
+        if ("outage" in result) this.#outage = `a value cannot be read: ${result.outage}`;
+        else if (!("damage" in result)) result.copy(target);
+        else if (result.unreadable === undefined)
           this.#damage.set(target, `a value of ${item} is damaged: ${result.damage}`);
-        else result.copy(target);
+        else if (purpose === "delivery") this.#unreadable.set(target, result.unreadable);
+        else this.#outage = `a value of ${item} cannot be read now: ${result.damage}`;
         if (--left === 0) done(this.#complete());
       });
   }
@@ -54,7 +61,7 @@ export class AnswerReads {
 
   #complete(): Error | undefined {
     if (this.#outage !== undefined)
-      return new TrubaError("NOQUORUM", `a value cannot be read: ${this.#outage}`, {
+      return new TrubaError("NOQUORUM", this.#outage, {
         retryAfterMs: limits.notLeaderRetryAfterMs,
       });
     if (this.completion === undefined) {
@@ -62,7 +69,10 @@ export class AnswerReads {
       return text === undefined ? undefined : new TrubaError("DATADAMAGED", text);
     }
     try {
-      this.completion((buffers) => buffers.map((each) => this.#damage.get(each)).find(Boolean));
+      this.completion(
+        (buffers) => buffers.map((each) => this.#damage.get(each)).find(Boolean),
+        (buffers) => buffers.map((each) => this.#unreadable.get(each)).find(Boolean),
+      );
       return undefined;
     } catch (error) {
       return asError(error);

@@ -193,12 +193,10 @@ export class FileKeeper {
   }
 
   /** An error on a spare stops the log, so only a sound segment may become one. */
-  #isReusable({ pack, damaged, name, bytes }: ValueFile): boolean {
+  #isReusable({ pack, hasFailed, name, bytes }: ValueFile): boolean {
     const { files, directory } = this.#parts;
     const path = pathOf(directory, name);
-    return (
-      pack === 0 && damaged.size === 0 && files.existsSync(path) && sizeOf(files, path) === bytes
-    );
+    return pack === 0 && !hasFailed && files.existsSync(path) && sizeOf(files, path) === bytes;
   }
 
   async #keepArrived(): Promise<void> {
@@ -258,10 +256,9 @@ export class FileKeeper {
   }
 
   #plan(count: Count): ValueFile[][] {
-    const { map, wal, clock } = this.#parts;
-    const nowMs = clock.monotonicMs();
+    const { map, wal } = this.#parts;
     const uses = map.released.map((file) => {
-      const mayCopy = !file.hasLogName && file.retryAtMs <= nowMs && !isDead(file);
+      const mayCopy = !file.hasLogName && file.failures.awaitedCount === 0 && !isDead(file);
       const mustCopy = file.isRepairable;
       return { file, bytes: file.bytes, liveBytes: file.total(count), mayCopy, mustCopy };
     });
@@ -305,13 +302,13 @@ export class FileKeeper {
     this.#unlisted.delete(pack);
     this.delete(replaced);
     this.copiedBytes += pack.bytes;
-    for (const { damaged, isRepairable } of replaced)
-      for (const key of isRepairable ? damaged : [])
-        if (!pack.damaged.has(key)) this.repairedCount++;
+    for (const { failures, isRepairable } of replaced)
+      for (const key of isRepairable ? failures.damaged : [])
+        if (!pack.failures.damaged.has(key)) this.repairedCount++;
   }
 
   async *#writePack(pack: ValueFile, { sources, found }: PlannedPack): AsyncIterable<void> {
-    const { reader, clock } = this.#parts;
+    const { reader } = this.#parts;
     const writer = new PackWriter(this.#parts, pack);
     try {
       for (const file of sources) {
@@ -320,10 +317,7 @@ export class FileKeeper {
         assert(foundBytes >= file.total("liveBytes"), "a pass must find every live reference");
         const steps = reader.scan(file, references, (reference, bytes, damage) => {
           // Copying would make the loss permanent, so the file stays.
-          if (damage?.mayPass === true) {
-            file.retryAtMs = clock.monotonicMs() + limits.valueCopyRetryMs;
-            throw new TrubaError("DATADAMAGED", damage.damage);
-          }
+          if (damage?.mayPass === true) throw new TrubaError("DATADAMAGED", damage.damage);
           writer.add({ reference, bytes, isDamaged: damage !== undefined });
         });
         for await (const _ of steps) yield await writer.writeSome();

@@ -14,13 +14,14 @@ import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
 import { type Clock, delay } from "../base/time/clock.ts";
 import { pathOf } from "../wal/segment.ts";
+import { type Failure, FileFaults, type OnDoubt, type OtherReplicas } from "./file-faults.ts";
 import { FileIndex } from "./file-index.ts";
 import type { FileMap } from "./file-map.ts";
 import { RebuiltIndexes } from "./rebuilt-indexes.ts";
-import { type NodeReference, referenceKey } from "./reference.ts";
+import { ReadRetries } from "./read-retries.ts";
+import type { NodeReference } from "./reference.ts";
 import { inBatches } from "./value-block.ts";
 import type { ValueFile } from "./value-file.ts";
-import type { ValueDamage } from "./value-source.ts";
 import type { Visit } from "./value-storage.ts";
 
 export interface ValueDisk {
@@ -31,21 +32,9 @@ export interface ValueDisk {
   readonly directory: string;
 }
 
-/** Supplies the values that are damaged on this node. */
-export interface OtherReplicas {
-  readonly exist: boolean;
-  /** Resolves with the verified values that could be had. Never rejects. */
-  copiesOf(references: readonly NodeReference[]): Promise<Map<NodeReference, Buffer>>;
-}
+export type { OtherReplicas };
 
 export const noOtherReplicas: OtherReplicas = { exist: false, copiesOf: async () => new Map() };
-
-/** A value that the file did not return intact. */
-interface Failure {
-  readonly reference: NodeReference;
-  readonly bytes: Buffer;
-  readonly damage: ValueDamage;
-}
 
 /** Reads some values, and resolves with the size of the read. */
 type Step = () => Promise<number>;
@@ -57,13 +46,17 @@ interface Span {
   readonly values: { readonly reference: NodeReference; readonly at: number }[];
 }
 
+/** The system error that has kept an index from being read or rebuilt whole. */
+type IndexError = Pick<Failure, "code" | "damage">;
+
 interface Reading {
   readonly file: ValueFile;
   readonly visit: Visit;
-  /** Whether failed values are skipped silently, because they may be dead on this node. */
-  readonly skipsFailures?: true;
+  /** Set for a read on behalf of another replica, which skips the failed values. */
+  readonly onDoubt?: OnDoubt;
   /** Whether the offsets come from a damaged index. */
   isInDoubt: boolean;
+  indexError?: IndexError | undefined;
 }
 
 const noBytes = Buffer.alloc(0);
@@ -72,21 +65,29 @@ const descriptorRetryMs = 50;
 
 export class FileReader {
   readonly rebuilt: RebuiltIndexes;
+  readonly faults: FileFaults;
+  readonly retries: ReadRetries<ValueFile>;
   readonly #disk: ValueDisk;
   readonly #map: FileMap;
-  readonly #others: OtherReplicas;
   /** One buffer for each read that may start now. */
   readonly #free = Array.from({ length: limits.valueReadsMaxCount }, () => ({ buffer: noBytes }));
   readonly #waiting = new Fifo<() => void>();
   /** The least recently used index comes first. */
   readonly #indexes = new Map<ValueFile, { loading: Promise<FileIndex>; bytes: number }>();
   #indexBytes = 0;
+  readonly #indexErrors = new WeakMap<FileIndex, IndexError>();
 
   constructor(disk: ValueDisk, map: FileMap, others: OtherReplicas) {
-    this.#others = others;
     this.#disk = disk;
     this.#map = map;
     this.rebuilt = new RebuiltIndexes(disk);
+    this.retries = new ReadRetries({
+      clock: disk.clock,
+      places: () => map.all,
+      canReadOthers: () => this.#canReadAny(),
+      read: (file, references) => this.#readAgain(file, references),
+    });
+    this.faults = new FileFaults({ ...disk, others, retries: this.retries });
   }
 
   /** Visits each reference once. The caller keeps the file pinned. */
@@ -100,8 +101,13 @@ export class FileReader {
   }
 
   /** Like {@link read}, but visits only the values that this file has intact. */
-  readIntact(file: ValueFile, references: readonly NodeReference[], visit: Visit): Promise<void> {
-    const reading: Reading = { file, visit, isInDoubt: false, skipsFailures: true };
+  readIntact(
+    file: ValueFile,
+    references: readonly NodeReference[],
+    visit: Visit,
+    onDoubt: OnDoubt,
+  ): Promise<void> {
+    const reading: Reading = { file, visit, isInDoubt: false, onDoubt };
     return this.#readAll(reading, references, limits.valueReadGapBytes);
   }
 
@@ -139,6 +145,27 @@ export class FileReader {
     this.#indexes.delete(file);
   }
 
+  async #readAgain(file: ValueFile, references: readonly NodeReference[]): Promise<void> {
+    // The file or a replica may have been replaced since the failure.
+    const held = new Set(this.#map.byFile(references).get(file));
+    for (const reference of references) if (!held.has(reference)) file.failures.delete(reference);
+    if (held.size === 0) return;
+    file.pins++;
+    await this.read(file, [...held], () => {}).finally(() => file.pins--);
+  }
+
+  /** Whether any file with live values returns its first or last byte. */
+  async #canReadAny(): Promise<boolean> {
+    const live = this.#map.all.filter((file) => file.total("liveBytes") > 0);
+    live.sort((a, b) => a.failures.awaitedCount - b.failures.awaitedCount);
+    for (const file of live.slice(0, limits.valueRetryCount))
+      for (const at of [0, Math.max(0, file.bytes - 1)]) {
+        const read = (byte: Buffer) => this.#withFile(namesOf(file), (it) => it.read(byte, at));
+        if ((await this.#inTurn(1, read)) === 1) return true;
+      }
+    return false;
+  }
+
   async #readAll(
     reading: Reading,
     references: readonly NodeReference[],
@@ -157,6 +184,7 @@ export class FileReader {
     const { file } = reading;
     const index = this.#map.isInLog(file) ? undefined : await this.indexOf(file);
     reading.isInDoubt = index?.isDamaged === true;
+    reading.indexError = index && this.#indexErrors.get(index);
     const values: Span["values"] = [];
     const unknown: NodeReference[] = [];
     for (const reference of references) {
@@ -166,7 +194,7 @@ export class FileReader {
     }
     const failureOf = (reference: NodeReference): Failure => {
       const damage = `${pathOf(this.#disk.directory, file.indexName)}: the index lacks entry ${reference.position} of partition ${reference.partition}`;
-      return { reference, bytes: noBytes, damage: { damage, mayPass: true } };
+      return { reference, bytes: noBytes, damage, mayPass: true, code: undefined };
     };
     const repairs = [...inBatches(unknown, limits.valueReadMaxBytes)].map(
       (batch) => () => this.#repair(reading, batch.map(failureOf)).then(() => 0),
@@ -190,7 +218,7 @@ export class FileReader {
   /** Visits the intact values, and resolves with the others. */
   #readOnce({ file, visit, isInDoubt }: Reading, { start, end, values }: Span) {
     return this.#inTurn(end - start, async (buffer) => {
-      const names = file.hasLogName ? [file.logName, file.name] : [file.name];
+      const names = namesOf(file);
       const got = await this.#withFile(names, (handle) => handle.read(buffer, start));
       const read = buffer.subarray(0, typeof got === "number" ? got : 0);
       const failures: (Failure & { readonly at: number })[] = [];
@@ -199,43 +227,28 @@ export class FileReader {
         const fault =
           typeof got === "number" ? faultOf(reference, bytes) : `the read failed with ${got}`;
         if (fault === undefined) {
-          if (file.damaged.size > 0)
-            file.damaged.delete(referenceKey(reference, reference.partition));
+          file.failures.delete(reference);
           visit(reference, bytes, undefined);
           continue;
         }
         const damage = {
           damage: `${pathOf(this.#disk.directory, must(names[0]))} at offset ${at}: ${fault}`,
           mayPass: isInDoubt || bytes.length < reference.length,
+          code: typeof got === "string" ? got : undefined,
         };
-        failures.push({ reference, at, bytes: Buffer.from(bytes), damage });
+        failures.push({ reference, at, bytes: Buffer.from(bytes), ...damage });
       }
       return failures;
     });
   }
 
-  /** Reports the damage, and visits each value with another replica's copy if there is one. */
-  async #repair({ file, visit, skipsFailures }: Reading, failures: Failure[]): Promise<void> {
-    if (skipsFailures) return;
-    file.hasFailed = true;
-    const remedy = this.#others.exist
-      ? "reading it from another replica"
-      : '"truba verify" lists all damaged values';
-    for (const { reference, damage } of failures) {
-      const { partition, position } = reference;
-      const facts = { partition, position, error: damage.damage };
-      // A lost file would otherwise log a line for each of its values.
-      if (file.damaged.size === 0)
-        this.#disk.logger.error(facts, `a value on disk is damaged; ${remedy}`);
-      file.damaged.add(referenceKey(reference, partition));
-      if (damage.mayPass) this.forget(file);
-    }
-    const copies = await this.#others.copiesOf(failures.map(({ reference }) => reference));
-    if (copies.size > 0) file.isRepairable = true;
-    for (const { reference, bytes, damage } of failures) {
-      const copy = copies.get(reference);
-      visit(reference, copy ?? bytes, copy === undefined ? damage : undefined);
-    }
+  async #repair(reading: Reading, found: readonly Failure[]): Promise<void> {
+    const { file, visit, onDoubt, indexError } = reading;
+    // The index may be readable or put back by the next read.
+    if (found.some(({ mayPass }) => mayPass)) this.forget(file);
+    const failures = found.map((each) => ({ ...each, ...indexError }));
+    if (onDoubt === undefined) await this.faults.repair(file, failures, visit);
+    else this.faults.reportDoubts(file, failures, onDoubt);
   }
 
   /** The index of another node's segment may have the right entries, but at other offsets. */
@@ -258,10 +271,19 @@ export class FileReader {
   async #loadIndex(file: ValueFile): Promise<FileIndex> {
     const { indexName } = file;
     const load = () => this.#inTurn(0, () => this.#withFile([indexName], readAvailable));
-    let bytes = await load();
-    if (typeof bytes === "string") bytes = await load();
-    const stored = FileIndex.decode(typeof bytes === "string" ? noBytes : bytes);
-    return this.rebuilt.orRebuilt(file, stored);
+    let got = await load();
+    if (typeof got === "string") got = await load();
+    const { bytes, code } = typeof got === "string" ? { bytes: noBytes, code: got } : got;
+    const index = await this.rebuilt.orRebuilt(file, FileIndex.decode(bytes));
+    if (index.readError !== undefined)
+      this.#indexErrors.set(index, this.#errorOf(file.name, index.readError));
+    else if (index.isDamaged && code !== undefined && (file.pack !== 0 || code !== "ENOENT"))
+      this.#indexErrors.set(index, this.#errorOf(indexName, code));
+    return index;
+  }
+
+  #errorOf(name: string, code: string): IndexError {
+    return { code, damage: `${pathOf(this.#disk.directory, name)}: the read failed with ${code}` };
   }
 
   /** Waits until fewer reads are running than allowed, and lends `use` a buffer. */
@@ -299,6 +321,10 @@ export class FileReader {
   }
 }
 
+function namesOf(file: ValueFile): string[] {
+  return file.hasLogName ? [file.logName, file.name] : [file.name];
+}
+
 function spansOf(values: Span["values"], gapBytes: number): Span[] {
   const spans: Span[] = [];
   for (const value of values.sort((a, b) => a.at - b.at)) {
@@ -317,12 +343,17 @@ function faultOf(reference: NodeReference, bytes: Buffer): string | undefined {
   return checksum(bytes) === reference.checksum ? undefined : "checksum mismatch";
 }
 
-/** Reads a whole file. Its unreadable pages are left as zeros. */
-async function readAvailable(handle: FileHandle): Promise<Buffer> {
+/** Reads a whole file. Its unreadable pages are left as zeros, and `code` is their error. */
+async function readAvailable(
+  handle: FileHandle,
+): Promise<{ bytes: Buffer; code: string | undefined }> {
+  let code: string | undefined;
   const bytes = Buffer.alloc(handle.sizeSync());
   await handle.read(bytes, 0).catch(async () => {
     for (let at = 0; at < bytes.length; at += pageBytes)
-      await handle.read(bytes.subarray(at, at + pageBytes), at).catch(() => 0);
+      await handle
+        .read(bytes.subarray(at, at + pageBytes), at)
+        .catch((error: unknown) => (code = systemErrorCode(error)));
   });
-  return bytes;
+  return { bytes, code };
 }

@@ -5,7 +5,6 @@ import { writeSyncedFile } from "../state/replaced-file.ts";
 import { pathOf } from "../wal/segment.ts";
 import { type Extent, FileIndex } from "./file-index.ts";
 import type { ValueDisk } from "./file-reader.ts";
-import { referenceKey } from "./reference.ts";
 import type { StreamedValue } from "./value-block.ts";
 import type { ValueFile } from "./value-file.ts";
 
@@ -33,7 +32,7 @@ export class PackWriter {
   /** Must not be called during a write. */
   add({ reference, bytes, isDamaged }: StreamedValue): void {
     const { partition, position, offset } = reference;
-    if (isDamaged) this.pack.damaged.add(referenceKey(reference, partition));
+    if (isDamaged) this.pack.failures.addDamaged(reference);
     this.#extents.push({ partition, position, offset, fileOffset: this.bytes });
     const end = this.#bufferedBytes + bytes.length;
     if (end > this.#buffer.length) this.#buffer = Buffer.concat([this.#buffer], 2 * end);

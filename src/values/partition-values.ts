@@ -11,7 +11,13 @@ import {
   referenceKey,
 } from "./reference.ts";
 import type { ValueCache } from "./value-cache.ts";
-import type { ReadPurpose, ValueSink, ValueSource } from "./value-source.ts";
+import type {
+  ReadPurpose,
+  ValueDamage,
+  ValueOutage,
+  ValueSink,
+  ValueSource,
+} from "./value-source.ts";
 import type { LoadedCheckpoint, PinnedValues, ValueStorage } from "./value-storage.ts";
 
 /** Shared by the partitions of a node. */
@@ -144,10 +150,10 @@ export class PartitionValues implements ValueSource {
     this.#parts.storage.forget(inPartition(this.#partition, lost));
   }
 
-  failQueries(outage: string): void {
+  failReads(purpose: ReadPurpose, result: ValueDamage | ValueOutage): void {
     for (const readers of this.#readers.values())
       for (const reader of readers.splice(0)) {
-        if (reader.purpose === "query") reader.sink({ outage });
+        if (reader.purpose === purpose) reader.sink(result);
         else readers.push(reader);
       }
   }

@@ -1,5 +1,6 @@
 /** A file that holds referenced values: a segment of the log, a kept segment, or a pack. */
 import { segmentFile } from "../wal/segment.ts";
+import { FailedValues } from "./failed-values.ts";
 import type { FileIndex } from "./file-index.ts";
 
 /** The state whose references are counted: the current one, or that of the durable checkpoint. */
@@ -47,16 +48,15 @@ export class ValueFile {
   pins = 0;
   /** The wall-clock time of its last scrub, or of its creation. */
   checkedAtMs: number;
-  /** The keys of the references whose last read has failed. */
-  readonly damaged = new Set<string>();
+  readonly failures = new FailedValues();
+  /** Whether the scrub should read the file at once. */
+  isSuspect = false;
   /** Whether any read has failed, even of a value that has died since. */
   hasFailed = false;
   /** Whether another replica has supplied one of them, so that a copy would be better. */
   isRepairable = false;
   /** For a pack of an unfinished transfer: the position of the checkpoint that it came with. */
   transfer: number | undefined;
-  /** After a read error, no pass copies the file before this monotonic time. */
-  retryAtMs = -Infinity;
 
   constructor({ segment, pack, checkedAtMs }: Pick<ValueFile, "segment" | "pack" | "checkedAtMs">) {
     this.segment = segment;
@@ -97,10 +97,6 @@ export class ValueFile {
     let share = this.shares.get(partition);
     if (share === undefined) this.shares.set(partition, (share = new FileShare(this)));
     return share;
-  }
-
-  forgetDamage(partition: number): void {
-    for (const key of this.damaged) if (key.startsWith(`${partition} `)) this.damaged.delete(key);
   }
 
   total(count: Count): number {

@@ -1,18 +1,26 @@
 /** The storage of values on a node that has its own log: its segments, kept segments and packs. */
 import { assert } from "../base/assert.ts";
+import { asError } from "../base/errors.ts";
 import { damaged } from "../state/run-format.ts";
 import { CatalogWriter } from "./catalog-writer.ts";
+import type { OnDoubt } from "./file-faults.ts";
 import { FileKeeper, type KeeperParts } from "./file-keeper.ts";
 import { FileMap } from "./file-map.ts";
 import { FileReader, type OtherReplicas } from "./file-reader.ts";
+import { FileWatch } from "./file-watch.ts";
 import { IncomingValues } from "./incoming-values.ts";
 import { PinnedShares } from "./pinned-shares.ts";
 import { ReadQueue } from "./read-queue.ts";
-import { type NodeReference, type ReferenceSpan, referenceKey } from "./reference.ts";
+import type { NodeReference, ReferenceSpan } from "./reference.ts";
 import { Scrub } from "./scrub.ts";
 import type { FileShare, ValueFile } from "./value-file.ts";
 import type { ValueSink } from "./value-source.ts";
-import type { LoadedCheckpoint, PinnedValues, ValueStorage } from "./value-storage.ts";
+import type {
+  LoadedCheckpoint,
+  PinnedValues,
+  UnreadableValues,
+  ValueStorage,
+} from "./value-storage.ts";
 
 interface ValueFilesParts extends Omit<KeeperParts, "map" | "reader" | "writer"> {
   readonly others: OtherReplicas;
@@ -29,6 +37,9 @@ export class ValueFiles implements ValueStorage {
   readonly #reads: ReadQueue;
   readonly #keeper: FileKeeper;
   readonly #scrub: Scrub;
+  readonly #watch: FileWatch;
+  /** The partitions that have a state. */
+  readonly #opened = new Set<number>();
   /** The partitions whose live bytes are unknown, because their state is being replaced. */
   readonly #uncounted = new Set<number>();
   /** The bytes that have died outside the log since the last check for a checkpoint. */
@@ -46,12 +57,14 @@ export class ValueFiles implements ValueStorage {
     this.#reads = new ReadQueue(shared);
     this.#keeper = new FileKeeper(shared);
     this.#scrub = new Scrub({ ...shared, keeper: this.#keeper });
+    this.#watch = new FileWatch(shared);
     this.incoming = new IncomingValues({ ...shared, keeper: this.#keeper });
   }
 
   // ValueStorage
 
   open(partition: number, checkpoint: LoadedCheckpoint): void {
+    this.#opened.add(partition);
     // A crash may have interrupted the removal of an earlier replica.
     if (checkpoint.position === 0 && this.#map.sharesOf(partition).length > 0) this.drop(partition);
     if (this.#map.maybeInstall(partition, checkpoint)) this.#keeper.rewriteCatalog();
@@ -63,10 +76,11 @@ export class ValueFiles implements ValueStorage {
   close(partition: number): void {
     // The log is about to forget where its entries are.
     this.#reads.startAll();
+    this.#opened.delete(partition);
     this.#uncounted.add(partition);
     for (const share of this.#map.sharesOf(partition)) {
       share.liveBytes = 0;
-      share.file.forgetDamage(partition);
+      share.file.failures.deletePartition(partition);
     }
   }
 
@@ -82,9 +96,7 @@ export class ValueFiles implements ValueStorage {
   }
 
   forget(reference: NodeReference): void {
-    const keys = this.#map.shareOf(reference.partition, reference.position)?.file.damaged;
-    if (keys !== undefined && keys.size > 0)
-      keys.delete(referenceKey(reference, reference.partition));
+    this.#map.shareOf(reference.partition, reference.position)?.file.failures.delete(reference);
   }
 
   frozen(partition: number): void {
@@ -115,7 +127,11 @@ export class ValueFiles implements ValueStorage {
   }
 
   get damagedCount(): number {
-    return sumOf(this.#map.all, (file) => file.damaged.size);
+    return sumOf(this.#map.all, (file) => file.failures.damaged.size);
+  }
+
+  get unreadable(): UnreadableValues {
+    return this.#reader.retries.unreadable;
   }
 
   // Used by the node
@@ -139,27 +155,35 @@ export class ValueFiles implements ValueStorage {
     return isInLog && !this.#keeper.keepsAll;
   }
 
+  /** Whether a value that {@link readIntact} does not find is known to be absent. */
+  isLoaded(partition: number): boolean {
+    return this.#opened.has(partition);
+  }
+
   /** Reads values for another replica. Those that are absent or damaged here are skipped. */
   async readIntact(
     references: readonly NodeReference[],
     visit: (reference: NodeReference, bytes: Buffer) => void,
+    onDoubt: OnDoubt = () => {},
   ): Promise<void> {
     const reads = [...this.#map.byFile(references)].map(async ([file, own]) => {
       file.pins++;
-      await this.#reader.readIntact(file, own, visit).finally(() => file.pins--);
+      await this.#reader.readIntact(file, own, visit, onDoubt).finally(() => file.pins--);
     });
     await Promise.all(reads);
   }
 
   /** Call it once all partitions are loaded. */
   start(): void {
+    this.#reader.faults.isNodeRunning = true;
     this.#keeper.start();
     this.#reader.rebuilt.start(this.#parts.catalog.unindexed ?? []);
   }
 
   /** Ends the background work at once, and resolves when no file is in use. */
   async stop(): Promise<void> {
-    const parts = [this.#keeper, this.#scrub, this.incoming, this.#reader.rebuilt];
+    const { rebuilt, retries } = this.#reader;
+    const parts = [this.#keeper, this.#scrub, this.#watch, this.incoming, rebuilt, retries];
     await Promise.all([...parts.map((part) => part.stop()), this.#reads.settled()]);
   }
 
@@ -167,6 +191,9 @@ export class ValueFiles implements ValueStorage {
   tick(): void {
     for (const file of this.#map.all)
       if (file.hasFailed && this.#map.isInLog(file)) this.#parts.wal.noteDamage(file.segment);
+    const fail = (error: unknown): void => this.#parts.onFailure(asError(error));
+    this.#reader.retries.tick(fail);
+    if (this.#parts.others.exist) this.#watch.tick(fail);
     this.#keeper.tick();
     this.#scrub.tick();
     this.#reader.rebuilt.tick();

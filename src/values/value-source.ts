@@ -1,11 +1,21 @@
 /** The interface between a partition's machines and its referenced values. */
 import type { Reference, ReferenceSpan } from "./reference.ts";
 
+export interface Unreadable {
+  /** How long the value has been unreadable. */
+  readonly forMs: number;
+  /** An estimate of how many values are unreadable on this node. */
+  readonly count: number;
+}
+
+/** A read has not returned the value. */
 export interface ValueDamage {
   /** The file, the offset and the fault. */
   readonly damage: string;
   /** Whether the value may be readable later, unlike one that has a wrong checksum. */
   readonly mayPass: boolean;
+  /** Set if the value does not count as damaged yet. Nothing may then be given up for it. */
+  readonly unreadable?: Unreadable;
 }
 
 /** This node cannot read the value now, although it is not known to be damaged. */
@@ -18,9 +28,10 @@ export type ValueSink = (result: Buffer | ValueDamage | ValueOutage) => void;
 
 /**
  * A query can be repeated, so it fails while the database is unavailable. The others wait: the
- * outcome of the entry being applied, and a comparison in the next one.
+ * outcome of the entry being applied, and a comparison in the next one. A delivery is the outcome
+ * of a pop or take. It waits only while the log does too, because its lease would run out.
  */
-export type ReadPurpose = "query" | "outcome" | "comparison";
+export type ReadPurpose = "query" | "outcome" | "delivery" | "comparison";
 
 export interface ValueSource {
   /**

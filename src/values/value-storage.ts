@@ -9,6 +9,13 @@ export type Visit = (
   damage: ValueDamage | undefined,
 ) => void;
 
+/** The values whose last read has failed, and that do not count as damaged yet. */
+export interface UnreadableValues {
+  readonly count: number;
+  /** The error of one of them. */
+  readonly cause: string;
+}
+
 export interface LoadedCheckpoint {
   /** 0 if the partition has none. */
   readonly position: number;
@@ -51,6 +58,11 @@ export interface ValueStorage {
   pin(partition: number, position: number): PinnedValues;
   /** Set if reads have been failing for longer than a query should wait. */
   readonly outage?: string | undefined;
+  /** How long reads have been failing although the log is available. */
+  readonly failingAloneMs?: number;
   /** The number of live values whose last read has found damage. */
   readonly damagedCount: number;
+  readonly unreadable: UnreadableValues;
+  /** Called every second. */
+  tick(): void;
 }

@@ -5,7 +5,7 @@ import type { ValueStatus } from "../protocol/node-status.ts";
 import { PartitionValues, type ValueParts } from "./partition-values.ts";
 import { ValueCache } from "./value-cache.ts";
 import type { ValueFiles } from "./value-files.ts";
-import type { ValueStorage } from "./value-storage.ts";
+import type { UnreadableValues, ValueStorage } from "./value-storage.ts";
 
 interface ValueStoreParts {
   readonly clock: Clock;
@@ -39,10 +39,22 @@ export class ValueStore {
 
   /** Called every second. */
   tick(): void {
-    const { outage } = this.#shared.storage;
-    if (outage !== undefined)
-      for (const each of this.#partitions.values()) each.failQueries(outage);
+    const { storage } = this.#shared;
+    const { outage, failingAloneMs: forMs = 0 } = storage;
+    if (outage !== undefined) {
+      const unreadable = { forMs, count: storage.unreadable.count };
+      for (const each of this.#partitions.values()) {
+        each.failReads("query", { outage });
+        if (forMs >= limits.peerSilenceMaxMs)
+          each.failReads("delivery", { damage: outage, mayPass: true, unreadable });
+      }
+    }
+    if (storage !== this.files) storage.tick();
     this.files.tick();
+  }
+
+  get unreadable(): UnreadableValues {
+    return this.#shared.storage.unreadable;
   }
 
   get cacheBytes(): number {
@@ -64,6 +76,7 @@ export class ValueStore {
       waitedMs: Math.round(waitedMs),
       readBytes,
       damaged: this.#shared.storage.damagedCount,
+      unreadable: this.unreadable.count,
     };
   }
 }

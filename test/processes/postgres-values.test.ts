@@ -175,6 +175,43 @@ describe("values in PostgreSQL", { skip: noPostgres }, () => {
   });
 
   withRecords(
+    "P7: a bad page delays only its own values, and is damage if it lasts",
+    async (_, { schema }) => {
+      const bad = await server.sql(`SELECT position FROM ${schema}.entries WHERE ${place(5)} > 0`);
+      await server.sql(`CREATE ROLE reader LOGIN; GRANT USAGE ON SCHEMA ${schema} TO reader;
+      GRANT ALL ON ALL TABLES IN SCHEMA ${schema} TO reader;
+      GRANT ALL ON ALL SEQUENCES IN SCHEMA ${schema} TO reader`);
+      await using second = await instance({ schema, url: urlOf([server.port], "reader") });
+      await server.sql(`CREATE FUNCTION ${schema}.readable(at bigint) RETURNS boolean LANGUAGE plpgsql AS $$
+      BEGIN
+        IF at = ${bad} AND current_query() LIKE '%base64%ORDINALITY%' THEN
+          RAISE io_error USING MESSAGE = 'could not read block';
+        END IF;
+        RETURN true;
+      END $$;
+      ALTER TABLE ${schema}.entries ENABLE ROW LEVEL SECURITY;
+      CREATE POLICY page ON ${schema}.entries USING (${schema}.readable(position))`);
+      const { requests, values } = second.node;
+      const get = () => requests.call("record.get", { key: "k5" }, { owner: requests.openOwner() });
+      await Promise.all([
+        assert.rejects(get(), { code: "NOQUORUM", message: /"k5".*could not read block/ }),
+        assertValues(second, [25, 35, 45]),
+      ]);
+      assert.deepEqual([values.status.unreadable, values.status.damaged], [1, 0]);
+      await withLimits(
+        { valueUnreadableMaxMs: 1, valueRetryMs: 1, valueLostRetryMs: 1 },
+        async () => {
+          await eventually(async () => values.status.damaged === 1);
+          await assert.rejects(get(), { code: "DATADAMAGED" });
+          await server.sql(`ALTER TABLE ${schema}.entries DISABLE ROW LEVEL SECURITY`);
+          await eventually(async () => values.status.damaged === 0);
+        },
+      );
+      await assertValues(second, [5]);
+    },
+  );
+
+  withRecords(
     "a role that may have only two connections still reads values",
     async (_, { schema }) => {
       await server.sql(`CREATE ROLE two LOGIN CONNECTION LIMIT 2; GRANT USAGE ON SCHEMA ${schema} TO two;
@@ -196,7 +233,7 @@ describe("values in PostgreSQL", { skip: noPostgres }, () => {
     assert.match((await run(["verify", "--data", node.data])).stdout, /No damage found/);
   });
 
-  test("while values cannot be read, a query fails and a pop waits", async () => {
+  test("while values cannot be read, a query fails and a task returns uncounted", async () => {
     const log = freshLog(server);
     await using it = await instance(log, { values: { minBytes: 1, cacheBytes: 0 } });
     const { requests } = it.node;
@@ -206,8 +243,14 @@ describe("values in PostgreSQL", { skip: noPostgres }, () => {
     await server.sql(`ALTER TABLE ${log.schema}.pieces RENAME piece TO away`);
     const popping = requests.call("queue.pop", { queue: "default" }, context);
     await assert.rejects(requests.call("record.get", { key: "k1" }, context), { code: "NOQUORUM" });
+    assert.deepEqual((await popping).tasks, []);
     await server.sql(`ALTER TABLE ${log.schema}.pieces RENAME away TO piece`);
-    assert.equal(String((await popping).tasks[0]?.payload), "payload");
+    const { tasks } = await requests.call(
+      "queue.pop",
+      { queue: "default", waitMs: 60_000 },
+      context,
+    );
+    assert.deepEqual([String(tasks[0]?.payload), tasks[0]?.deliveries], ["payload", 1]);
   });
 
   test("without the privileges for pieces, values stay in memory and a warning names the remedy", async () => {

@@ -10,7 +10,6 @@ import { runTransferSeed } from "../../simulator/transfers/transfer-run.ts";
 import { auditValues } from "../../simulator/values/value-audit.ts";
 import { placesOfValue, valueFileBytes } from "../../simulator/values/value-host.ts";
 import { must } from "../../src/base/assert.ts";
-import { limits } from "../../src/base/limits.ts";
 import { detached } from "../../src/machines/owner.ts";
 import { recoverCluster } from "../../src/node/backup/recover.ts";
 import { readOrMakeIdentity } from "../../src/node/identity.ts";
@@ -57,6 +56,16 @@ function lose(host: MemberHost, pattern: RegExp): void {
   assert.notDeepEqual(paths, []);
   host.hasDamage = true;
   for (const path of paths) host.files.loseFile(path);
+}
+
+/** The file of a value, which the caller is about to damage. */
+function pathOf(host: MemberHost, number: number): string {
+  host.hasDamage = true;
+  return must(placesOfValue(host.files, valueOf(number, valueBytes))[0]).path;
+}
+
+function failReads(host: MemberHost, number: number): void {
+  host.files.fail({ on: "read", code: "EIO", path: pathOf(host, number), times: Infinity });
 }
 
 /** Wipes a node, and cuts its power when it has received half of the values. */
@@ -171,16 +180,74 @@ suite("P7: a damaged value in a cluster", () => {
     assert.match(must(placesOfValue(c.files, valueOf(5, valueBytes))[0]).path, /\.pack$/);
   });
 
-  test("is an error while the intact copy is away, and is repaired when that returns", async () => {
-    const { cluster, a, b, c, get } = await filled();
+  test("waits for as long as the intact copy is away, and is repaired when that returns", () =>
+    withLimits({ valueUnreadableMaxMs: 1_000 }, async () => {
+      const { world, cluster, a, b, c, get } = await filled();
+      for (const host of [a, c]) flip(host, 5);
+      b.end("kill");
+      for (const waitMs of [5_000, 0]) {
+        await assert.rejects(get(c, 5), { code: "NOQUORUM", message: /may have a copy/ });
+        await world.pass(waitMs);
+      }
+      b.start();
+      await cluster.until("it is repaired", () => statusOf(c).repaired === 1);
+    }));
+
+  test("waits for a peer with a read error, until that error counts as damage", async () => {
+    const { world, a, b, c, get } = await filled();
     for (const host of [a, c]) flip(host, 5);
-    b.end("kill");
-    await assert.rejects(get(c, 5), { code: "DATADAMAGED" });
-    b.start();
-    await withLimits({ valueCopyRetryMs: limits.peerSilenceMaxMs }, () =>
-      cluster.until("it is repaired", () => statusOf(c).repaired === 1),
+    failReads(b, 5);
+    await assert.rejects(get(c, 5), { code: "NOQUORUM", message: /cannot read its copy/ });
+    await withLimits({ valueUnreadableMaxMs: 1_000 }, async () => {
+      await world.pass(5_000);
+      await assert.rejects(get(c, 5), { code: "DATADAMAGED" });
+    });
+  });
+
+  test("members that lack different files heal each other without a read", async () => {
+    const { world, cluster, a, b, c } = await filled();
+    const paths = [a, b, c].map((host, at) => pathOf(host, 5 + 15 * at));
+    a.files.loseFile(must(paths[0]));
+    b.files.truncateFile(must(paths[1]), 0);
+    c.files.truncateFile(must(paths[2]), 10_000);
+    const isHealed = (host: MemberHost) => statusOf(host).repaired > 0;
+    assert.ok(await world.within(5_000, () => [a, b, c].every(isHealed)));
+    const { repaired } = statusOf(a);
+    a.files.loseFile(pathOf(a, 5).replace(".pack", ".idx"));
+    assert.ok(await world.within(5_000, () => statusOf(a).repaired === 2 * repaired));
+    const before = [a, b, c].map(({ warnings }) => warnings.length);
+    await cluster.settle();
+    assert.deepEqual(
+      [a, b, c].map(({ warnings }) => warnings.length),
+      before,
     );
   });
+
+  test("a transfer is repeated after a read error, and marks nothing", async () => {
+    const { world, cluster, a, b, c } = await filled();
+    for (const host of [a, b]) failReads(host, 5);
+    c.end("kill");
+    c.wipe();
+    c.start();
+    assert.equal(await world.within(6_000, () => c.isReady), false);
+    for (const { files } of [a, b]) files.clearFaults();
+    await cluster.settle();
+  });
+
+  test("a file that all have lost blocks no replacement, and can still be put back", () =>
+    withLimits({ valueUnreadableMaxMs: 3_000 }, async () => {
+      const { cluster, a, b, c, get } = await filled();
+      const path = pathOf(a, 5);
+      const bytes = Buffer.from(a.files.contents(path));
+      c.end("kill");
+      for (const host of [a, b, c]) host.files.loseFile(pathOf(host, 5));
+      c.wipe();
+      c.start();
+      await cluster.until("it has caught up", () => c.isReady);
+      await assert.rejects(get(c, 5), { code: "DATADAMAGED" });
+      a.files.openSync(path, "create").writeSync(bytes, 0);
+      assert.deepEqual(await get(c, 5), valueOf(5, valueBytes));
+    }));
 
   test("does not hold up a transfer if no copy is intact", async () => {
     const { cluster, a, b, c, get } = await filled();

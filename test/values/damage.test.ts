@@ -21,22 +21,11 @@ async function filled(): Promise<ValueWorld> {
   return world;
 }
 
-function breakSector(world: ValueWorld, number: number): void {
-  const { path, offset } = world.placeOf(number);
-  world.files.fail({
-    on: "read",
-    code: "EIO",
-    path,
-    range: { start: offset, end: offset + 1 },
-    times: Infinity,
-  });
-}
-
 suite("P7: a damaged value", () => {
   test("fails only its own reads, which name the item, the file and the offset", async () => {
     const world = await filled();
     const { path, offset } = world.flip(5);
-    breakSector(world, 40);
+    world.flip(40);
     assert.deepEqual(await world.damagedOf(all), [5, 40]);
     await assert.rejects(world.call("record.get", { key: "5" }), {
       message: `a value of record "5" is damaged: ${path} at offset ${offset}: checksum mismatch`,
@@ -61,13 +50,15 @@ suite("P7: a damaged value", () => {
 
   test("makes its task dead in its own queue, from where it can be revived", async () => {
     const world = await ValueWorld.open();
-    await world.call("queue.alter", { queue: "q", deadLetter: "{q}.dead" });
+    await world.call("queue.alter", { queue: "q", deadLetter: "{q}.dead", leaseMs: 3_600_000 });
     await world.push([1, 2, 3]);
     await world.turnOver();
-    breakSector(world, 2);
+    world.breakSector(2);
     const pop = async () =>
       pluck((await world.call("queue.pop", { queue: "q", count: 3 })).tasks, "payload");
     assert.deepEqual(await pop(), [valueOf(1), valueOf(3)]);
+    await world.after(limits.valueUnreadableMaxMs);
+    assert.deepEqual(await pop(), []);
     await world.rest();
     assert.equal((await world.call("queue.count", { queue: "q" })).dead, 1);
     const dead = must((await world.call("queue.peek", { queue: "q", match: "EIO" })).tasks[0]);
@@ -110,13 +101,13 @@ suite("P7: a damaged value", () => {
 
   test("keeps its file while it is unreadable, so that a passing error loses nothing", async () => {
     const world = await filled();
-    breakSector(world, 30);
+    world.breakSector(30);
     await world.delete(others);
     world.node.values.files.setDiskShort(true);
-    await world.rest();
+    await world.after(limits.valueUnreadableMaxMs);
     assert.deepEqual(world.paths(/\.val$/), [world.placeOf(30).path]);
     world.files.clearFaults();
-    world.clock.elapse(limits.valueCopyRetryMs);
+    world.clock.elapse(limits.valueLostRetryMs);
     await world.rest();
     assert.deepEqual([world.paths(/\.val$/), await world.damagedOf(fifths)], [[], []]);
   });

@@ -34,6 +34,7 @@ async function open(way: Way) {
   return {
     node,
     db,
+    files,
     damage: (text: string) => damage(files, "memory", text),
     [Symbol.asyncDispose]: () => db.close().then(() => node.stop()),
   };
@@ -147,6 +148,28 @@ for (const way of ways)
     });
   });
 
+test("P7: a run with an unreadable step waits, and continues without repeating it", async () => {
+  await using world = await open(must(ways[0]));
+  const runs = world.db.workflows(workflow("w"));
+  let steps = 0;
+  const code: WorkflowFunction = async (ctx) => [
+    await ctx.step("first", () => large(`step ${++steps}`)),
+    await ctx.waitFor("go"),
+  ];
+  const isWaiting = async () => (await runs.list())[0]?.state === "waiting";
+  const worker = runs.work(code);
+  await runs.start(null, { id: "run" });
+  await until(isWaiting);
+  await worker.stop();
+  const path = "memory/wal/0000000000000001.wal";
+  world.files.renameSync(path, `${path}.away`);
+  await runs.signal("run", "go", 1);
+  runs.work(code);
+  await until(async () => world.node.node.values.status.unreadable === 1 && (await isWaiting()));
+  world.files.renameSync(`${path}.away`, path);
+  assert.deepEqual(await runs.result("run"), [large("step 1"), 1]);
+});
+
 suite("values on disk over the client port", () => {
   test("a pipeline keeps its order, and no read sees a later write", async () => {
     await using server = await TestServer.start({ values, partitions: 1 });
@@ -189,6 +212,18 @@ suite("values on disk over the client port", () => {
     const answers = await server.connect().ask(`SET ${keyOf(99)} 1\n${lines}`);
     assert.ok(answers.endsWith(keys.map((key) => `${large(key)}\n`).join("")));
     assert.equal(reads, 2);
+  });
+
+  test("P7: reads and the status name the cause of an unreadable record", async () => {
+    await using server = await TestServer.start({ values, partitions: 1 });
+    const wire = server.connect();
+    await wire.call("SET", "a", large("value"));
+    server.files.renameSync("/data/wal/0000000000000001.wal", "/data/away");
+    assert.match(await wire.call("GET", "a"), /^-NOQUORUM .*"a".*ENOENT/);
+    assert.match(await wire.call("TRUBA.STATUS"), /unreadable values on disk: 1 \(.*ENOENT/);
+    assert.match(await wire.call("INFO"), /truba_values_unreadable:1/);
+    const group = request("MULTI") + request("GET", "a") + request("EXEC");
+    assert.match(await wire.ask(group), /-NOQUORUM .*"a".*ENOENT/);
   });
 
   test("P7: a damaged record fails only its own command in a pipeline, and still exists", async () => {

@@ -137,6 +137,13 @@ export class ValueWorld {
     return this.clock.advanceSettled(5_000);
   }
 
+  /** Skips this much time, with a rest before and after it. */
+  async after(ms: number): Promise<void> {
+    await this.rest();
+    this.clock.elapse(ms);
+    await this.rest();
+  }
+
   paths(pattern: RegExp): string[] {
     return this.files.paths().filter((path) => pattern.test(path));
   }
@@ -152,6 +159,12 @@ export class ValueWorld {
     const place = this.placeOf(number);
     this.files.flipBit(place.path, place.offset + 700, 3);
     return place;
+  }
+
+  breakSector(number: number): void {
+    const { path, offset } = this.placeOf(number);
+    const range = { start: offset, end: offset + 1 };
+    this.files.fail({ on: "read", code: "EIO", path, range, times: Infinity });
   }
 
   #latency(operation: Operation): number {

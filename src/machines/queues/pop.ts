@@ -66,8 +66,11 @@ export function popTasks(
     const untilMs = moment.timestamp + queue.rules.ratePeriodMs;
     tables.rates.put({ lease: terms.lease, queue: queue.number, count: tasks.length, untilMs });
   }
-  if (tables.context.answers.mustWait) readAhead(tables, queue);
-  return { kind: "tasks", tasks };
+  if (!tables.context.answers.mustWait) return { kind: "tasks", tasks };
+  readAhead(tables, queue);
+  const { rate, ratePeriodMs } = queue.rules;
+  const intervalMs = rate === null ? 0 : ratePeriodMs / rate;
+  return { kind: "tasks", tasks, source: { queue: queue.name, intervalMs } };
 }
 
 /** Starts reading the next payloads, so that they share this pop's read. */

@@ -116,6 +116,8 @@ export function valuesFrom(
     async prepareCheckpoint() {},
     checkpointed() {},
     damagedCount: 0,
+    unreadable: { count: 0, cause: "" },
+    tick() {},
     read(reference, sink) {
       let copy: Buffer | undefined;
       // Only a comparison reads. Without the bytes, their length and checksum decide it.

@@ -14,11 +14,13 @@ import type { Logger } from "../../base/logger.ts";
 import { type Clock, delay, nextTurn } from "../../base/time/clock.ts";
 import type { LogStore } from "../../log/log-store.ts";
 import type { StoreLog } from "../../log/store-log.ts";
-import type { FoundValues } from "../../log/stored-values.ts";
+import { type FoundValues, StoreReadError } from "../../log/stored-values.ts";
+import { FailedValues } from "../../values/failed-values.ts";
 import { replacedText } from "../../values/partition-values.ts";
-import { type NodeReference, referenceKey } from "../../values/reference.ts";
-import type { ReadPurpose, ValueSink } from "../../values/value-source.ts";
-import type { PinnedValues, ValueStorage } from "../../values/value-storage.ts";
+import { ReadRetries } from "../../values/read-retries.ts";
+import type { NodeReference } from "../../values/reference.ts";
+import type { ReadPurpose, ValueDamage, ValueSink } from "../../values/value-source.ts";
+import type { PinnedValues, UnreadableValues, ValueStorage } from "../../values/value-storage.ts";
 
 interface DatabaseValuesParts {
   readonly store: LogStore;
@@ -44,10 +46,11 @@ class LogValues {
   /** The reads that have not ended, oldest first. */
   readonly reads = new Set<Read>();
   readonly pins = new Set<{ readonly position: number }>();
-  readonly damaged = new Set<string>();
+  readonly failures = new FailedValues();
 }
 
 const noBytes = Buffer.alloc(0);
+const damagedText = "a value in the database is damaged";
 const stopped = { outage: "the node has stopped" };
 
 export class DatabaseValues implements ValueStorage {
@@ -56,12 +59,21 @@ export class DatabaseValues implements ValueStorage {
   /** The partitions with reads, in the order of their next queries. */
   readonly #waiting = new Set<number>();
   #trouble: { readonly text: string; readonly sinceMs: number } | undefined;
+  /** The first and last of the consecutive queries that have failed while the log was available. */
+  #failedAlone: { readonly firstMs: number; readonly lastMs: number } | undefined;
+  readonly #retries: ReadRetries<LogValues>;
   #isWorking = false;
   #isStopped = false;
 
   constructor(parts: DatabaseValuesParts) {
     this.#parts = parts;
     this.#logs = parts.logs.map(() => new LogValues());
+    this.#retries = new ReadRetries({
+      clock: parts.clock,
+      places: () => this.#logs,
+      canReadOthers: () => this.#canReadLog(),
+      read: (_, references) => this.#readAgain(references),
+    });
   }
 
   get isUsable(): boolean {
@@ -84,6 +96,7 @@ export class DatabaseValues implements ValueStorage {
 
   stop(): void {
     this.#isStopped = true;
+    void this.#retries.stop();
     for (const { reads } of this.#logs) for (const read of reads) this.#end(read, stopped);
   }
 
@@ -95,10 +108,10 @@ export class DatabaseValues implements ValueStorage {
   checkpointed(): void {}
 
   close(partition: number): void {
-    const { reads, pins, damaged } = this.#of(partition);
+    const { reads, pins, failures } = this.#of(partition);
     for (const read of reads) this.#end(read, { outage: replacedText(partition) });
     pins.clear();
-    damaged.clear();
+    failures.deletePartition(partition);
   }
 
   count(partition: number): void {
@@ -106,13 +119,13 @@ export class DatabaseValues implements ValueStorage {
   }
 
   forget(reference: NodeReference): void {
-    const { damaged } = this.#of(reference.partition);
-    if (damaged.size > 0) damaged.delete(referenceKey(reference));
+    this.#of(reference.partition).failures.delete(reference);
   }
 
   read(reference: NodeReference, sink: ValueSink, purpose: ReadPurpose): void {
     // The entry of an outcome may have deleted the value.
-    const position = this.#parts.positionOf(reference.partition) - Number(purpose === "outcome");
+    const isOutcome = purpose === "outcome" || purpose === "delivery";
+    const position = this.#parts.positionOf(reference.partition) - Number(isOutcome);
     this.#add({ reference, position, purpose, sink });
   }
 
@@ -141,7 +154,22 @@ export class DatabaseValues implements ValueStorage {
   }
 
   get damagedCount(): number {
-    return this.#logs.reduce((sum, { damaged }) => sum + damaged.size, 0);
+    return this.#logs.reduce((sum, { failures }) => sum + failures.damaged.size, 0);
+  }
+
+  get failingAloneMs(): number {
+    const { firstMs = 0, lastMs = 0 } = this.#failedAlone ?? {};
+    return lastMs - firstMs;
+  }
+
+  get unreadable(): UnreadableValues {
+    const { outage: cause } = this;
+    if (cause === undefined) return this.#retries.unreadable;
+    return { count: this.#logs.reduce((sum, { reads }) => sum + reads.size, 0), cause };
+  }
+
+  tick(): void {
+    this.#retries.tick((error) => this.#parts.onFatal(error));
   }
 
   #of(partition: number): LogValues {
@@ -169,29 +197,98 @@ export class DatabaseValues implements ValueStorage {
       this.#waiting.delete(partition);
       if (reads.size > 0) this.#waiting.add(partition);
     }
-    this.#trouble = undefined;
+    this.#trouble = this.#failedAlone = undefined;
     this.#isWorking = false;
   }
 
   async #query(partition: number, batch: readonly Read[]): Promise<void> {
-    const { store, logs, clock } = this.#parts;
+    const { clock } = this.#parts;
     const { reads } = this.#of(partition);
-    const references = batch.map(({ reference }) => reference);
-    const found = await store.values.read(must(logs[partition]).point, references).catch(errorText);
-    if (typeof found === "string") this.#failed(batch, found);
-    else {
-      this.#trouble = undefined;
-      for (const [index, read] of batch.entries())
-        if (reads.has(read)) this.#judge(read, found.values[index], found);
+    for await (const { part, found } of this.#fetch(partition, batch)) {
+      if (typeof found === "string") {
+        this.#failed(partition, batch, found);
+        break;
+      }
+      this.#trouble = this.#failedAlone = undefined;
+      for (const [index, read] of part.entries()) {
+        if (!reads.has(read)) continue;
+        if (found instanceof StoreReadError)
+          this.#end(read, this.#noteError(read.reference, found));
+        else this.#judge(read, found.values[index], found);
+      }
     }
     if (!batch.some((read) => reads.has(read))) return;
     await delay(clock, this.outage === undefined ? limits.storePollMs : limits.storeRetryMaxMs);
   }
 
+  /** One bad page fails a whole query, so a batch with a read error is halved until it is found. */
+  async *#fetch<Item extends Pick<Read, "reference">>(
+    partition: number,
+    part: readonly Item[],
+  ): AsyncIterable<{ part: readonly Item[]; found: FoundValues | StoreReadError | string }> {
+    const { store, logs } = this.#parts;
+    const references = part.map(({ reference }) => reference);
+    const found = await store.values
+      .read(must(logs[partition]).point, references)
+      .catch((error: unknown) => (error instanceof StoreReadError ? error : errorText(error)));
+    if (found instanceof StoreReadError && part.length > 1) {
+      yield* this.#fetch(partition, part.slice(0, part.length >> 1));
+      yield* this.#fetch(partition, part.slice(part.length >> 1));
+    } else yield { part, found };
+  }
+
+  /** The values may have died, so this only finds out whether their read errors persist. */
+  async #readAgain(references: readonly NodeReference[]): Promise<void> {
+    const { partition } = must(references[0]);
+    const { failures } = this.#of(partition);
+    const items = references.map((reference) => ({ reference }));
+    for await (const { part, found } of this.#fetch(partition, items)) {
+      if (typeof found === "string") return;
+      for (const { reference } of part) {
+        if (failures.sinceMs(reference) === undefined) continue;
+        if (found instanceof StoreReadError) this.#noteError(reference, found);
+        else failures.delete(reference);
+      }
+    }
+  }
+
+  /** Reads a byte of the newest entry in the same way as a value. */
+  #canReadLog(): Promise<boolean> {
+    const { store, logs } = this.#parts;
+    const { point } = must(logs[0]);
+    const byte = { position: point.position, offset: 0, length: 1, checksum: 0 };
+    return store.values.read(point, [byte]).then(
+      () => true,
+      () => false,
+    );
+  }
+
+  #noteError(reference: NodeReference, { message }: StoreReadError): ValueDamage {
+    const { clock, logger } = this.#parts;
+    const { failures } = this.#of(reference.partition);
+    const damage = `${this.#placeOf(reference)}: ${message}`;
+    const nowMs = clock.monotonicMs();
+    const sinceMs = failures.sinceMs(reference) ?? nowMs;
+    if (this.#retries.hasLasted(sinceMs)) {
+      if (failures.damaged.size === 0) logger.error({ error: damage }, damagedText);
+      failures.addLost(reference, nowMs);
+      return { damage, mayPass: true };
+    }
+    if (failures.unreadableCount === 0)
+      logger.error({ error: damage }, "a value in the database cannot be read; its item waits");
+    failures.addUnreadable(reference, damage, nowMs);
+    const unreadable = { forMs: nowMs - sinceMs, count: failures.unreadableCount };
+    return { damage, mayPass: true, unreadable };
+  }
+
+  #placeOf({ partition, position, offset }: NodeReference): string {
+    return `${this.#parts.store.name}, entry ${position} of partition ${partition} at offset ${offset}`;
+  }
+
   #judge(read: Read, bytes: Buffer | undefined, { hasPoint, checkpoint }: FoundValues): void {
     const { store, logs, logger } = this.#parts;
     const { reference } = read;
-    const { partition, position, offset } = reference;
+    const { partition } = reference;
     if (bytes?.length === reference.length && checksum(bytes) === reference.checksum) {
       this.forget(reference);
       return this.#end(read, bytes);
@@ -204,15 +301,18 @@ export class DatabaseValues implements ValueStorage {
     // The store has lost entries. The next exchange notices that, and the state is closed.
     if (!hasPoint) return;
     const fault = bytes === undefined ? "it is missing" : "checksum mismatch";
-    const damage = `${store.name}, entry ${position} of partition ${partition} at offset ${offset}: ${fault}`;
-    const { damaged } = this.#of(partition);
-    if (damaged.size === 0) logger.error({ error: damage }, "a value in the database is damaged");
-    damaged.add(referenceKey(reference));
+    const damage = `${this.#placeOf(reference)}: ${fault}`;
+    const { failures } = this.#of(partition);
+    if (failures.damaged.size === 0) logger.error({ error: damage }, damagedText);
+    failures.addDamaged(reference);
     this.#end(read, { damage, mayPass: false });
   }
 
-  #failed(batch: readonly Read[], why: string): void {
-    const { store, clock, logger } = this.#parts;
+  #failed(partition: number, batch: readonly Read[], why: string): void {
+    const { store, logs, clock, logger } = this.#parts;
+    const lastMs = clock.monotonicMs();
+    const firstMs = this.#failedAlone?.firstMs ?? lastMs;
+    this.#failedAlone = must(logs[partition]).reachedTerm > 0 ? { firstMs, lastMs } : undefined;
     const text = `reading values from ${store.name} failed: ${why}`;
     if (text !== this.#trouble?.text && !this.#isStopped) logger.warn({}, `${text}; retrying`);
     this.#trouble = { text, sinceMs: this.#trouble?.sinceMs ?? clock.monotonicMs() };

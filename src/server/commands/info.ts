@@ -173,6 +173,7 @@ function truba(context: ServerContext): readonly InfoLine[] {
     ["truba_values_dead_bytes", status.values?.deadBytes],
     ["truba_values_misses", status.values?.misses],
     ["truba_values_damaged", status.values?.damaged],
+    ["truba_values_unreadable", status.values?.unreadable],
     // Measured since the previous INFO.
     ["truba_event_loop_delay_p99_ms", p99Ms.toFixed(3)],
     ["truba_event_loop_delay_max_ms", maxMs.toFixed(3)],

@@ -58,8 +58,13 @@ export function valueMetrics(values: ValueStore): readonly Metric[] {
     ),
     metric(
       "truba_values_damaged",
-      "Values on disk whose last read has failed.",
+      "Values on disk whose last read has found damage.",
       () => values.status.damaged,
+    ),
+    metric(
+      "truba_values_unreadable",
+      "Values on disk that cannot be read now, and whose items wait.",
+      () => values.unreadable.count,
     ),
   ];
 }
