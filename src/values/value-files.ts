@@ -9,6 +9,7 @@ import { FileMap } from "./file-map.ts";
 import { FileReader, type OtherReplicas } from "./file-reader.ts";
 import { FileWatch } from "./file-watch.ts";
 import { IncomingValues } from "./incoming-values.ts";
+import { LentValues } from "./lent-values.ts";
 import { PinnedShares } from "./pinned-shares.ts";
 import { ReadQueue } from "./read-queue.ts";
 import type { NodeReference, ReferenceSpan } from "./reference.ts";
@@ -37,6 +38,7 @@ export class ValueFiles implements ValueStorage {
   readonly #reads: ReadQueue;
   readonly #keeper: FileKeeper;
   readonly #scrub: Scrub;
+  readonly #lent: LentValues;
   readonly #watch: FileWatch;
   /** The partitions that have a state. */
   readonly #opened = new Set<number>();
@@ -57,6 +59,7 @@ export class ValueFiles implements ValueStorage {
     this.#reads = new ReadQueue(shared);
     this.#keeper = new FileKeeper(shared);
     this.#scrub = new Scrub({ ...shared, keeper: this.#keeper });
+    this.#lent = new LentValues({ ...shared, keeper: this.#keeper });
     this.#watch = new FileWatch(shared);
     this.incoming = new IncomingValues({ ...shared, keeper: this.#keeper });
   }
@@ -160,17 +163,13 @@ export class ValueFiles implements ValueStorage {
     return this.#opened.has(partition);
   }
 
-  /** Reads values for another replica. Those that are absent or damaged here are skipped. */
-  async readIntact(
+  /** See lent-values.ts. */
+  readIntact(
     references: readonly NodeReference[],
     visit: (reference: NodeReference, bytes: Buffer) => void,
-    onDoubt: OnDoubt = () => {},
+    onDoubt: OnDoubt,
   ): Promise<void> {
-    const reads = [...this.#map.byFile(references)].map(async ([file, own]) => {
-      file.pins++;
-      await this.#reader.readIntact(file, own, visit, onDoubt).finally(() => file.pins--);
-    });
-    await Promise.all(reads);
+    return this.#lent.read(references, visit, onDoubt);
   }
 
   /** Call it once all partitions are loaded. */
