@@ -68,6 +68,7 @@ const testFiles = [
   ["postgres-failover-", "test/processes/postgres-failover.test.ts"],
   ["postgres-", "test/processes/postgres.test.ts"],
   ["reader-", "test/node/store/inbox-reader.test.ts"],
+  ["unit-last-copy-", "test/cluster/last-copy.test.ts"],
   ["unit-live-range-", "test/node/store/value-reclaimer.test.ts"],
   ["unit-memory-", "test/node/memory-limit.test.ts"],
   ["unit-nacks-", "test/client/queues/lease-keeper.test.ts"],

@@ -258,8 +258,6 @@ class DamageRun extends DamageWorld {
   /** A recovery is the last resort: it must not be needed while each partition has a majority. */
   #requireNoMajority(): void {
     const [node] = this.hosts.flatMap((host) => host.node ?? []);
-    const votes = ({ node: each }: MemberHost, id: number): boolean =>
-      each?.groups[id]?.raft.isVoter === true;
     if (
       node?.partitions.every(
         ({ id }) => this.hosts.filter((host) => votes(host, id)).length >= 2,
@@ -287,6 +285,10 @@ class DamageRun extends DamageWorld {
     );
     return true;
   }
+}
+
+function votes({ node }: MemberHost, partition: number): boolean {
+  return node?.groups[partition]?.raft.isVoter === true;
 }
 
 function requireAll(intact: readonly Item[], saved: readonly Item[], subject: string): void {

@@ -87,6 +87,11 @@ export class OwnMembership {
     return this.#state === "removed";
   }
 
+  /** False while no other member is connected. */
+  get hasDocumentsOfPeers(): boolean {
+    return this.#parts.statuses.current.length > 0 && this.documents.isCaughtUp();
+  }
+
   get isDrained(): boolean {
     return this.#state === "drained" && this.documents.isDrained();
   }

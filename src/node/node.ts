@@ -739,6 +739,8 @@ export class Node {
         node.memory.tick();
         node.logWatch.tick();
         node.#messages.tick();
+        if (node.wal.wasDamaged && node.peers.own.hasDocumentsOfPeers)
+          node.#replicas.documentsCaughtUp();
         node.#rounds.tick();
         node.values.tick();
       },

@@ -86,10 +86,13 @@ export class Replicas {
    */
   readonly #withoutKinds = new Set<number>();
   #loading = Promise.resolve();
+  /** A damaged log may have document changes that no peer has, and that a repair would bring back. */
+  #awaitsDocuments: boolean;
 
   constructor(parts: ReplicasParts) {
     this.#parts = parts;
     this.logClock = parts.logClock;
+    this.#awaitsDocuments = parts.wal.wasDamaged;
     for (const id of parts.plans.keys()) {
       this.#open(id);
       this.partitions[id] = this.#make(id);
@@ -162,6 +165,13 @@ export class Replicas {
     )
       throw new TrubaError("BADCHANGE", `this node has no replica of partition ${id} to remove`);
     await this.#change(id, () => this.#remove(id, files));
+  }
+
+  /** Called while this node has the documents of its connected peers. */
+  documentsCaughtUp(): void {
+    if (!this.#awaitsDocuments) return;
+    this.#awaitsDocuments = false;
+    this.#pinSharedFiles();
   }
 
   /** Does nothing while the partition's replica is changing. Rejects with a system error. */
@@ -281,7 +291,8 @@ export class Replicas {
 
   #pinSharedFiles(): void {
     const { disk, values } = this.#parts;
-    values.files.keepAll(disk.damaged.size > 0 || disk.retiredFiles.partitions.size > 0);
+    const count = disk.damaged.size + disk.retiredFiles.partitions.size;
+    values.files.keepAll(count > 0 || this.#awaitsDocuments);
   }
 
   /** Retires the partition and replaces it with an empty placeholder. */

@@ -149,6 +149,7 @@ export class ValueFiles implements ValueStorage {
   /** See `FileKeeper.keepAll`. */
   keepAll(keepsAll: boolean): void {
     this.#keeper.keepAll(keepsAll);
+    this.#lent.forgetLog();
   }
 
   /** Whether a damaged segment is on its way out of the log. */

@@ -61,14 +61,18 @@ export class SalvagedReplica {
     this.#log = log;
   }
 
-  /** The entry's body, unless it is damaged. Throws only file system errors. */
-  read({ segment, offset, bodyBytes, bodyChecksum }: SalvagedEntry): Buffer | undefined {
+  /** The entry's body, or a part of it, unless that is damaged. Throws only file system errors. */
+  read(
+    { segment, offset, bodyBytes, bodyChecksum }: SalvagedEntry,
+    part = { offset: 0, length: bodyBytes, checksum: bodyChecksum },
+  ): Buffer | undefined {
     const { files, directory } = this.#log;
     const handle = files.openSync(pathOf(directory, segmentFile(segment)), "read");
     try {
-      const body = Buffer.allocUnsafe(bodyBytes);
-      const isWhole = handle.readSync(body, offset + recordHeaderBytes) === bodyBytes;
-      return isWhole && checksum(body) === bodyChecksum ? body : undefined;
+      const body = Buffer.allocUnsafe(part.length);
+      const isWhole =
+        handle.readSync(body, offset + recordHeaderBytes + part.offset) === part.length;
+      return isWhole && checksum(body) === part.checksum ? body : undefined;
     } finally {
       handle.closeSync();
     }

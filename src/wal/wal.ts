@@ -19,6 +19,7 @@ import { encodeVote, kinds, saltOf, sealPadBytes, segmentHeaderBytes } from "./f
 import type { WalRecordKind } from "./format.ts";
 import { GroupLog, type StoredHardState, type WalGroup } from "./group.ts";
 import { type RecoveredLog, repairLog, readLog } from "./recovery.ts";
+import { SalvagedLog } from "./salvaged-log.ts";
 import { type Segment, pathOf, segmentFile, sizeOf } from "./segment.ts";
 import { SegmentList } from "./segment-list.ts";
 import { type ReleasedSegment, SegmentPool } from "./segment-pool.ts";
@@ -37,6 +38,8 @@ export class Wal {
   readonly #segments: SegmentList;
   /** Whether the log held no record of any group when it was opened. */
   readonly empty: boolean;
+  /** Whether it was opened despite damage. */
+  readonly wasDamaged: boolean;
   /** If set, the reason why even a group without any known record counts as damaged. */
   readonly #lost: string | undefined;
   readonly #staged: StagedBatches;
@@ -57,6 +60,7 @@ export class Wal {
     this.#options = options;
     this.#segments = new SegmentList(options.files);
     this.#groups = log.replay.groups;
+    this.wasDamaged = log.damages.length > 0;
     this.empty = log.replay.records === 0;
     this.#unsealed = log.lastBatch?.records.some(({ kind }) => kind !== kinds.pad) ?? false;
     this.#staged = new StagedBatches(options.segmentBytes);
@@ -309,6 +313,11 @@ export class Wal {
     const { entries } = this.#group(group);
     const first = Math.max(index, entries.first);
     return first > entries.last ? 0 : this.activeSegment - entries.segmentOf(first) + 1;
+  }
+
+  /** Reads all segments again, for the entries of damaged and removed replicas. */
+  salvage(): SalvagedLog {
+    return new SalvagedLog(this.#options);
   }
 
   /** Where a group's durable entries are, including the trimmed ones of unreleased segments. */

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { withLimits } from "../../simulator/cluster/small-limits.ts";
 import { messagesOf, recoverFrom } from "../../simulator/damage/advice.ts";
+import { runDamageSeed } from "../../simulator/damage/damage-run.ts";
 import { DamageWorld, damageLimits } from "../../simulator/damage/damage-world.ts";
 import {
   type Damage,
@@ -150,12 +151,18 @@ suite("P7: the last copy is never deleted", () => {
     }));
 
   test("a retired replica supplies the values that all other members have lost", () =>
-    withCluster(async ({ world, a, b, c }) => {
+    withCluster(async (scene) => {
+      const { world, a, b, c } = scene;
+      damage(c, "run", "missing");
+      await retire(scene);
+      // The values in its log leave the logs of the others.
+      await world.write(25);
+      await world.checkpoint();
+      world.items.splice(-25);
       for (const host of [a, b])
         for (const path of fileKinds["kept segment"](imageOf(host.files)))
           host.files.truncateFile(path, 0);
-      damage(c, "run", "missing");
-      world.start([c]);
+      c.files.clearFaults();
       await world.until("it is replaced", () => world.isHealthy && c.node?.retiredFiles.size === 0);
       for (const host of world.hosts) await expectAll(world, host);
     }));
@@ -195,6 +202,22 @@ suite("P7: the last copy is never deleted", () => {
         world.start([c]);
         await expectAll(world, c);
       });
+  });
+
+  test("the segment of a damaged journal stays until a peer has sent its documents", () =>
+    withCluster(async ({ world, c }) => {
+      for (const host of world.hosts) host.end("kill");
+      flipInLog(c, must(world.items.findLast(({ document }) => document !== undefined)));
+      world.start([c]);
+      await world.pass(5_000);
+      assert.ok(nodeOf(c).wal.hasDamagedFile);
+      world.start(world.hosts);
+      await expectAll(world, c);
+      await world.until("the segment is released", () => !nodeOf(c).wal.hasDamagedFile);
+    }));
+
+  test("a seed of the damage simulation is clean", async () => {
+    assert.equal((await runDamageSeed(1)).violation, undefined);
   });
 
   test("an active segment of zeros is not taken for an unused one", () =>

@@ -112,6 +112,19 @@ suite("the runbook", { skip: notBuilt || missing("openssl", "curl") }, () => {
     await assertOrderKept(wiped);
   });
 
+  test("the runbook recovers the last survivor with the command in its log", async () => {
+    await using deployment = await withOrder();
+    const node = deployment.node(0);
+    await assertOrderKept(node);
+    await Promise.all(deployment.nodes.map((each) => each.stop()));
+    fs.appendFileSync(join(node.data, "partitions/0000/manifest"), "damage");
+    node.start();
+    await node.prints(/truba recover --data (\S*data) --to \1-recovered/);
+    assert.match(await follow(deployment, node, "Saving what is intact"), /dry run/);
+    assert.match(await follow(deployment, node, "Saving what is intact"), /Recovered/);
+    await assertOrderKept(node);
+  });
+
   test("the runbook inspects, restarts, reloads and backs up a node, and revives tasks", async () => {
     await using deployment = await withOrder();
     const node = deployment.node(0);

@@ -56,7 +56,7 @@ suite("verify agrees with a start", () => {
     const world = await stopped();
     const kept = must(world.paths(/\.val$/)[0]);
     world.files.makeDirectorySync(`${path}/partitions/0000-retired`);
-    for (const file of [kept.replace(".val", ".wal"), `${path}/partitions/0000-retired/catalog`])
+    for (const file of [kept.replace(".val", ".wal"), `${path}/partitions/0000-retired/moved`])
       world.files.openSync(file, "create").writeSync(world.files.contents(kept), 0);
     assert.deepEqual((await verify(world)).damage, []);
     await mustAgree(world);

@@ -337,7 +337,7 @@ suite("recovery from a damaged checkpoint", () => {
       await clock.drive(new Promise<void>((done) => wal.flush(done)));
       await clock.drive(wal.close());
       files.fail({ on: "rename", code: "ENOSPC", skip: renames });
-      await clock.drive(new RetiredFiles(files, path).keep(1, { nextPack: 1, files: [] }));
+      await clock.drive(new RetiredFiles(files, path).keep(1));
       const { loss, warnings } = await scene.recover();
       assert.deepEqual([loss, warnings], [nothing, []]);
     });
