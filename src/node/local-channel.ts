@@ -201,7 +201,7 @@ export class LocalChannel implements Channel {
   ): Subscription {
     this.#mustBeOpen();
     const subscription = this.#keep(
-      this.#requests.watches.subscribeToOutput(request, credit, sink),
+      this.#requests.watches.subscribeToOutput(request, credit, this.#explaining(sink)),
     );
     const end = (): void => sink.ended(this.#closing.signal.reason as Error);
     onAbort(this.#closing.signal, end);

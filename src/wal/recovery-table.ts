@@ -149,7 +149,7 @@ export const recoveryTable: readonly RecoveryRow[] = [
     words: "damaged: a lost segment",
     retire: "goOn",
     retireWords:
-      "missing: all groups; continue in a new segment. Damaged header: none, the file size is used as the segment length; refuse if no header of the log is readable",
+      "missing: all groups; continue in a new segment. Damaged header: none, the file size is used as the segment length, but a file without any record counts as short; refuse if no header of the log is readable",
   },
   {
     row: 11,

@@ -232,7 +232,7 @@ async function mustRefuse(data: string, words: RegExp): Promise<void> {
   assert.match(ended.stderr, words);
   assert.match(ended.stderr, /truba: DATA(DAMAGED|VERSION): /);
   if (ended.stderr.includes("DATADAMAGED"))
-    assert.match(ended.stderr, /; see "A replica is damaged" in docs\/operations\/runbook\.md\n/);
+    assert.match(ended.stderr, /: truba recover --data (\S+) --to \1-recovered\n/);
   if (words.source.includes("row")) assert.match(ended.stderr, /\.wal at offset \d+: /);
   assert.equal(fingerprint(data), unchanged, "a refused start changes nothing");
 
