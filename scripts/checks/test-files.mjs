@@ -73,7 +73,8 @@ export const slowUnitFiles = filesOf(`
   client/queues/failures client/queues/tasks client/queues/workers client/reconnect
   client/resp/routing client/sessions/session-signals client/workflows/inferred-types
   client/workflows/spread client/workflows/versions client/workflows/ways cluster/member-changes
-  cluster/last-copy node/damage-table
+  cluster/last-copy documents/documents-damage node/backup/recover-damage node/damage-table
+  values/derived
   cluster/old-copy cluster/spread cluster/upgrade delivery/attempts docs-api documents/departures
   documents/documents-crash documents/restored-member machines/queues/queue-cost node/backup/recover
   node/backup/restored-members node/backup/split node/backup/spread-backup node/crash-points

@@ -443,10 +443,7 @@ export class Caller {
         if (!isNodeFull(error)) throw error;
         onFull(error, tries);
       }
-      this.#hold?.acquire();
-      await pause(this.clock, limits.fullNodeRetryMs, limited?.signal, this.#wakers).finally(() =>
-        this.#hold?.release(),
-      );
+      await this.pause(limits.fullNodeRetryMs, limited?.signal);
     }
   }
 
@@ -466,6 +463,12 @@ export class Caller {
   /** The delay after `attempts` failures, the last of which was `error`. */
   waitMs(attempts: number, error: TrubaError | undefined): number {
     return Math.max(this.#backoff.delayMs(attempts), error?.retryAfterMs ?? 0);
+  }
+
+  /** Waits before another attempt, and keeps the process alive meanwhile. */
+  async pause(ms: number, signal: AbortSignal | undefined): Promise<void> {
+    this.#hold?.acquire();
+    await pause(this.clock, ms, signal, this.#wakers).finally(() => this.#hold?.release());
   }
 
   async #again<T>(

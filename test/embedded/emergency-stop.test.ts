@@ -8,7 +8,8 @@ import { type TestContext, suite, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { format } from "node:util";
 import { must } from "../../src/base/assert.ts";
-import { systemError } from "../../src/base/errors.ts";
+import { TrubaError, systemError } from "../../src/base/errors.ts";
+import { Caller } from "../../src/client/caller.ts";
 import { type Truba, open, queue, session } from "../../src/index.ts";
 import { refusal, until } from "../checks.ts";
 import { TemporaryDirectory, freePort } from "../resources.ts";
@@ -162,6 +163,19 @@ suite("an emergency stop of an embedded node", () => {
     folder.failures = 0;
     await patient.queue("default").push("later");
     await until(() => handled.includes("later"));
+  });
+
+  test("an iterator keeps the process alive while a read error outlasts its calls", async (t) => {
+    using folder = new FailingFolder(t);
+    await using db = await open(folder.path);
+    const jobs = db.queue(queue("jobs", { keep: "1h" }));
+    await jobs.create();
+    const { task } = await jobs.push("task");
+    await must(await jobs.pop()).ack();
+    const error = new TrubaError("NOQUORUM", "a value cannot be read", { retryAfterMs: 500 });
+    t.mock.method(Caller.prototype, "call", () => Promise.reject(error), { times: 1 });
+    for await (const event of jobs.events({ after: 0 })) return assert.equal(event.task, task);
+    assert.fail("the iterator has ended");
   });
 
   test("nothing is printed by a start among other files, a takeover or a close", async (t) => {

@@ -2,7 +2,6 @@
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { QueueEvent, RequestOf, ResponseOf } from "../../protocol/requests.ts";
-import { pause } from "../backoff.ts";
 import { type Caller, type CallLimits, isTriedAgain } from "../caller.ts";
 import type { QueueDefinition } from "../definitions.ts";
 import { decoded } from "./seen-task.ts";
@@ -38,7 +37,7 @@ export async function readWithRetry<
       return await caller.call(verb, request, { signal });
     } catch (error) {
       if (!isTriedAgain(error)) throw error;
-      await pause(caller.clock, caller.waitMs(1, error), signal);
+      await caller.pause(caller.waitMs(1, error), signal);
     }
   }
 }

@@ -3,7 +3,6 @@ import { offAbort, onAbort } from "../../base/abort.ts";
 import { TrubaError } from "../../base/errors.ts";
 import type { RequestOf, ResponseOf } from "../../protocol/requests.ts";
 import type { OutputEvent } from "../../protocol/workflow-verbs.ts";
-import { pause } from "../backoff.ts";
 import { type Caller, isTriedAgain } from "../caller.ts";
 import type { Subscription } from "../channel.ts";
 import { readWithRetry, waitMs } from "../queues/queue-events.ts";
@@ -130,7 +129,7 @@ class EventPages {
     this.close();
     this.#failure = undefined;
     if (!isTriedAgain(error)) throw error;
-    await pause(this.#caller.clock, this.#caller.waitMs(1, error), this.#signal);
+    await this.#caller.pause(this.#caller.waitMs(1, error), this.#signal);
     await this.#request();
   }
 
