@@ -144,7 +144,11 @@ export class RosterView implements ClusterView {
         isSelf,
         isUp,
         role: isUp && leaders.includes(node) ? "leader" : "follower",
-        votes: forwards ? replicas.some(isVoter) : replicas.every(isVoter),
+        // A damaged replica does not know the voters of its partition.
+        votes:
+          forwards || this.#parts.node.damaged.size > 0
+            ? replicas.some(isVoter)
+            : replicas.every(isVoter),
         term: isSelf ? this.term : (statuses.last(node)?.term ?? 0),
         lag: isSelf ? this.lag : statuses.lag(node, newest),
       };

@@ -211,7 +211,10 @@ export class ValueFiles implements ValueStorage {
   get status() {
     const { released, incoming } = this.#map;
     return {
-      deadBytes: sumOf(released, (file) => Math.max(0, file.bytes - file.total("liveBytes"))),
+      // The references of a damaged or retired replica are not counted.
+      deadBytes: sumOf(this.#keeper.keepsAll ? [] : released, (file) =>
+        Math.max(0, file.bytes - file.total("liveBytes")),
+      ),
       files: released.length + incoming.length,
       fileBytes: sumOf([...released, ...incoming], ({ bytes }) => bytes),
       copiedBytes: this.#keeper.copiedBytes,

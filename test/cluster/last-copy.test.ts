@@ -124,6 +124,9 @@ suite("P7: the last copy is never deleted", () => {
         messagesOf(world, a),
         /which has damaged files of partition 1; start any member/,
       );
+      const { cluster, values } = nodeOf(must(followers[0]));
+      assert.ok(cluster.nodes().every(({ votes }) => votes));
+      assert.equal(values.status.deadBytes, 0);
       must(putBack)();
       world.start(followers);
       await world.until("all are healthy", () => world.isHealthy);

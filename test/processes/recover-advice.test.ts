@@ -52,7 +52,8 @@ suite("the advice for a single node", { skip: notBuilt || missing("sh") }, () =>
     const data = await fill(place.path);
     fs.rmSync(join(data, "wal"), { recursive: true });
     fs.rmSync(join(data, "partitions", "0001", "manifest"));
-    const { stdout } = await run(["verify", "--data", `${data}/`]);
+    const backup = await run(["backup", join(place.path, "file"), "--data", `${data}/`]);
+    const stdout = await follow(backup.stderr, /truba verify/, 1);
     fs.mkdirSync(join(`${data}-recovered`, "earlier"), { recursive: true });
     const notEmpty = await follow(stdout, /truba recover/, 1);
     const lost = await follow(notEmpty, /recovered-2/, 1);

@@ -2,6 +2,7 @@
 import { TrubaError } from "../../base/errors.ts";
 import { holdFolder } from "../../base/files/folder-lock.ts";
 import { OverlayFileSystem } from "../../base/files/overlay-file-system.ts";
+import { shellWord } from "../../base/shell-word.ts";
 import { limits } from "../../base/limits.ts";
 import { backUpFolder } from "../../node/backup/folder-backup.ts";
 import type { BackupStream } from "../../node/backup/online-backup.ts";
@@ -55,6 +56,10 @@ export async function* backupOfDirectory(
         "this node is one member of a cluster; the backup lacks any writes that it had not received",
       );
     yield* backUpFolder(systemEnvironment(), { path, identity });
+  } catch (error) {
+    if (!(error instanceof TrubaError) || !error.code.endsWith("DAMAGED")) throw error;
+    const text = `${error.message}; for all damage and the next step, run:\n  truba verify --data ${shellWord(path)}`;
+    throw new CommandFailure(text);
   } finally {
     lock.release();
   }
