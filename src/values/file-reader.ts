@@ -32,8 +32,6 @@ export interface ValueDisk {
   readonly directory: string;
 }
 
-export type { OtherReplicas };
-
 export const noOtherReplicas: OtherReplicas = { exist: false, copiesOf: async () => new Map() };
 
 /** Reads some values, and resolves with the size of the read. */
