@@ -83,6 +83,9 @@ export const featureLevels = {
   /** Workers have names. A node reports its workers whatever the cluster's level is. */
   workerLists: 3,
   workflowDeletion: 3,
+
+  /** Older versions refuse a directory by its `node.json`, so its owner writes no `owner.json`. */
+  claimsOnly: 4,
 } as const satisfies Record<string, Level>;
 
 export type Feature = keyof typeof featureLevels;

@@ -800,6 +800,20 @@ export const limits = {
   damageStopMaxMs: 10_000,
   /** How long `close` of an embedded database waits for the workers of other processes. */
   closeGraceMs: 5_000,
+  /** How often the owner of a data directory checks that its path still leads to that directory. */
+  ownerCheckMs: 1_000,
+  /** The interval between the heartbeats of a data directory's owner. */
+  ownerHeartbeatMs: 5_000,
+  /** An owner with no other sign of life loses its directory after this long without a heartbeat. */
+  ownerSilenceMs: 20_000,
+  /** How long a locked data directory is retried before DATALOCKED. */
+  ownerLockRetryMs: 500,
+  /** Below level 4 on a network volume: the owner whose name stays in `owner.json` this long wins. */
+  ownerSettleMs: 500,
+  /** A copy that has replaced a shared directory is opened once it has not changed for this long. */
+  sharedAtRestMs: 1_000,
+  /** After a command of the shell has handed over a shared directory, it leaves the lock for this long. */
+  sharedHandoverMs: 2_000,
   /** The longest pause between attempts to lock a shared directory that nobody serves. */
   sharedLockRetryMaxMs: 2_000,
   /** A process warns when its shared directory has had no owner for this long. */

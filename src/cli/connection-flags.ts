@@ -2,7 +2,7 @@
  * The connection flags that commands share. connection-options.ts, loaded on demand, applies them.
  */
 import type { Command, OptionValues } from "@commander-js/extra-typings";
-import type { Address, Network } from "../base/network/network.ts";
+import type { Address, Dialer } from "../base/network/network.ts";
 
 /** The environment variable that provides the default of `--address`. */
 export const addressVariable = "TRUBA_ADDRESS";
@@ -23,7 +23,7 @@ export interface NodeFlags extends ConnectionFlags {
   readonly folder?: FolderConnection;
 }
 
-export interface FolderConnection extends Pick<Network, "connect"> {
+export interface FolderConnection extends Dialer {
   readonly address: Address;
   close(): Promise<void>;
 }

@@ -117,6 +117,8 @@ export function connectionFailure(error: unknown, address: string): Error {
 
 function connectionErrorText({ code, message }: TrubaError, address: string): string {
   if (code === "NOCONNECTION") {
+    // The errors of a shared directory have their own advice.
+    if (message.includes("truba.sock")) return `cannot reach a node at ${cellText(message)}`;
     const hint = hints.find(([words]) => words.test(message))?.[1] ?? defaultHint;
     return `cannot reach a node at ${cellText(message)}\n${hint}`;
   }

@@ -3,7 +3,7 @@ import { consoleLogger } from "../base/console-logger.ts";
 import { TrubaError, errorText } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { machineBytes } from "../base/machine-memory.ts";
-import { FolderSocket } from "../base/network/folder-socket.ts";
+import { SharedDirectory } from "../base/ownership/shared-directory.ts";
 import { ProcessHold } from "../base/time/process-hold.ts";
 import { SystemClock } from "../base/time/system-clock.ts";
 import { SharedFolder, type Ownership } from "../node/shared-folder.ts";
@@ -23,15 +23,23 @@ export async function joinFolder(given: string): Promise<FolderConnection> {
         : "is the cache of a PostgreSQL log";
     throw new CommandFailure(`${path} ${what}; connect to a running node with --address`);
   }
-  const socket = new FolderSocket(path);
+  const directory = new SharedDirectory(path);
   const environment = systemEnvironment();
   const options = {
     walSegmentBytes: limits.walSegmentMinBytes,
     memory: { maxBytes: undefined, machineBytes: machineBytes() },
   };
-  const own = async () =>
-    (await import("../server/folder-port.ts")).ownFolder({ socket, environment, options });
-  return connected(socket, own, limits.clientConnectMaxMs).catch((error: unknown) => {
+  const own = async (folder: SharedFolder) =>
+    (await import("../server/folder-port.ts")).ownFolder({
+      directory,
+      environment,
+      options,
+      onPortsWanted() {
+        folder.handOver();
+        return "yielding";
+      },
+    });
+  return connected(directory, own, limits.clientConnectMaxMs).catch((error: unknown) => {
     if (!(error instanceof TrubaError)) throw new CommandFailure(errorText(error));
     const exitCode = error.code === "DATALOCKED" ? noConnectionExitCode : 1;
     throw new CommandFailure(`${error.code} ${error.message}`, exitCode);
@@ -40,15 +48,20 @@ export async function joinFolder(given: string): Promise<FolderConnection> {
 
 /** Resolves with `undefined` unless a process serves the directory now. Never takes the lock. */
 export function maybeJoinOwner(path: string): Promise<FolderConnection | undefined> {
-  return connected(new FolderSocket(path), undefined, 0).catch(() => undefined);
+  return connected(new SharedDirectory(path), undefined, 0).catch(() => undefined);
 }
 
 async function connected(
-  socket: FolderSocket,
-  own: (() => Promise<Ownership>) | undefined,
+  directory: SharedDirectory,
+  own: ((folder: SharedFolder) => Promise<Ownership>) | undefined,
   timeoutMs: number,
 ): Promise<FolderConnection> {
-  const folder = new SharedFolder({ socket, clock: new SystemClock(), logger: consoleLogger, own });
+  const folder = new SharedFolder({
+    directory,
+    clock: new SystemClock(),
+    logger: consoleLogger,
+    own,
+  });
   // Neither the socket nor a node keeps the process alive.
   const hold = new ProcessHold();
   hold.acquire();
@@ -57,5 +70,10 @@ async function connected(
     await close();
     throw error;
   });
-  return { address: socket.address, connect: () => folder.connect(), close };
+  return {
+    address: directory.address,
+    connect: () => folder.connect(),
+    explainSilence: () => folder.explainSilence(),
+    close,
+  };
 }

@@ -407,11 +407,13 @@ export class Caller {
   #refuseOverdue(): void {
     const beforeMs = this.clock.monotonicMs() - this.#timeoutMs / 2;
     const text = `not sent: earlier writes got no response within ${this.#timeoutMs} ms`;
+    let cause: string | undefined;
     for (;;) {
       const next = this.#waiting.first;
       if (next === undefined || next.sinceMs > beforeMs) return;
       this.#waiting.shift();
-      next.refuse(new TrubaError("NOCONNECTION", text));
+      cause ??= this.channel.explainSilence?.() ?? "";
+      next.refuse(new TrubaError("NOCONNECTION", text + cause));
     }
   }
 

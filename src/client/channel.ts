@@ -99,6 +99,8 @@ export interface Channel {
   readonly isUnreliable?: boolean;
   /** The node restarts in ordinary use, so every document change needs a request id. */
   readonly expectsRestarts?: boolean;
+  /** See `Dialer.explainSilence`. */
+  explainSilence?(): string;
   /** A response is lost only if the node stops, so writes need no request ids. */
   readonly isLossless?: boolean;
   /** The feature level that the node has reported. Default 1. */

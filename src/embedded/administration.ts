@@ -1,6 +1,6 @@
 /** The methods that an embedded database has beyond those of a client. */
 import { TrubaError } from "../base/errors.ts";
-import { readPath } from "../base/files/user-path.ts";
+import { absolutePath, readPath } from "../base/files/user-path.ts";
 import { shown } from "../base/shown-value.ts";
 import { optionsOf } from "../client/options.ts";
 import { BackupReader } from "../node/backup/backup-reader.ts";
@@ -26,7 +26,7 @@ export function administration(node: Administered): Administration {
           `the backup file is ${shown(file)}; it ${reading.problem}`,
         );
       const { bytes, partitions, documents } = await saveBackup(
-        reading.path,
+        absolutePath(reading.path),
         node.backupStream(),
         new BackupReader(),
       );

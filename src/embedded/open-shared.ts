@@ -2,8 +2,8 @@
 import { consoleLogger } from "../base/console-logger.ts";
 import { TrubaError } from "../base/errors.ts";
 import { unfailingLogger } from "../base/logger.ts";
-import { FolderSocket } from "../base/network/folder-socket.ts";
 import { NodeNetwork } from "../base/network/node-network.ts";
+import { SharedDirectory } from "../base/ownership/shared-directory.ts";
 import { SystemRandom } from "../base/system-random.ts";
 import { ProcessHold } from "../base/time/process-hold.ts";
 import { SystemClock } from "../base/time/system-clock.ts";
@@ -19,11 +19,12 @@ import { consoleOf, respBackend } from "./console.ts";
 import { type Administration, EmbeddedTruba } from "./embedded-truba.ts";
 import { nodeLoggerOf, nodeOptionsOf } from "./node-options.ts";
 import type { OpenOptions } from "./open-options.ts";
+import { PortsRequest } from "./ports-request.ts";
 import { SharedChannel } from "./shared-channel.ts";
 import { SharedPorts } from "./shared-ports.ts";
 import { compareWithOwner, createKinds, type OwnerFacts, settingsOf } from "./shared-settings.ts";
 
-export async function openShared(directory: string, options: OpenOptions): Promise<EmbeddedTruba> {
+export async function openShared(path: string, options: OpenOptions): Promise<EmbeddedTruba> {
   const clock = new SystemClock();
   const random = new SystemRandom();
   const logger = unfailingLogger(options.logger ?? consoleLogger);
@@ -32,7 +33,7 @@ export async function openShared(directory: string, options: OpenOptions): Promi
   const log = nodeOptionsOf(options, environment).log?.store.name;
   const timeoutMs = clientTimeoutMs(options);
   const waitMs = Math.max(timeoutMs, optionalMs(options.waitForData, "waitForData") ?? 0);
-  const socket = new FolderSocket(directory);
+  const directory = new SharedDirectory(path);
   const ports = new SharedPorts(environment.logger);
   // Loaded now, so that a takeover is quick, and works after a deploy has replaced the files.
   const server = options.shared === true ? await import("../server/folder-port.ts") : undefined;
@@ -40,13 +41,20 @@ export async function openShared(directory: string, options: OpenOptions): Promi
     server &&
     (() =>
       server.ownFolder({
-        socket,
+        directory,
         environment,
         options: nodeOptionsOf(options, environment),
         settings: settingsOf(options),
         openPorts: (node) => ports.open(node),
+        onPortsWanted: () => (ports.isWanted ? "listening" : "not listening"),
       }));
-  const folder = new SharedFolder({ socket, clock, logger: environment.logger, own });
+  const folder = new SharedFolder({
+    directory,
+    clock,
+    logger: environment.logger,
+    own,
+    isCache: log !== undefined,
+  });
   const hold = new ProcessHold();
   const world = { clock, random, logger, hold };
   let channel: SharedChannel | undefined;
@@ -58,9 +66,10 @@ export async function openShared(directory: string, options: OpenOptions): Promi
     const owner = JSON.parse(textIn(await ask(caller, channel, ["TRUBA.OWNER"]))) as OwnerFacts;
     compareWithOwner(caller, { options, log }, owner);
     await createKinds(caller, options.sessions ?? []);
+    const request = new PortsRequest({ ports, folder, caller, channel });
     const listen: Administration["listen"] = async (given) => {
       if (folder.isClosed) throw channelClosed();
-      if (own !== undefined) return ports.listen(given);
+      if (own !== undefined) return ports.listen(given, () => request.send());
       throw new TrubaError("BADCONFIG", 'only the owner can listen, and shared is "client"');
     };
     const mountConsole = consoleOf(respBackend(channel));

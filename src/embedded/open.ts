@@ -1,7 +1,7 @@
 /** The embedded database: a node on disk or in memory, an in-process client, and optional ports. */
 import { isUrl } from "../base/realm.ts";
 import { TrubaError, errorText } from "../base/errors.ts";
-import { readPath } from "../base/files/user-path.ts";
+import { absolutePath, readPath } from "../base/files/user-path.ts";
 import { limits } from "../base/limits.ts";
 import { MemoryFileSystem } from "../base/files/memory-file-system.ts";
 import { NodeFileSystem } from "../base/files/node-file-system.ts";
@@ -53,7 +53,9 @@ export async function open(
   const inMemory = isMemory(where);
   const directory = inMemory ? "memory" : directoryOf(where, given);
   const options = checkedOpenOptions(inMemory ? where : (given as MemoryOptions));
-  const db = await (options.shared ? openShared : openExclusive)(directory, options);
+  const db = options.shared
+    ? await openShared(directory, options)
+    : await openExclusive(inMemory ? directory : absolutePath(directory), options);
   warnOfOwnLog(options);
   return db;
 }

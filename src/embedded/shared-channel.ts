@@ -24,7 +24,7 @@ export class SharedChannel extends RespChannel {
       random,
       timeoutMs,
       network: folder,
-      addresses: [folder.socket.address],
+      addresses: [folder.directory.address],
       discover: false,
       insert: insertIntoInbox,
       isInNodeProcess: () => folder.isOwner,
@@ -66,6 +66,10 @@ export class SharedChannel extends RespChannel {
     } finally {
       this.#hold.release();
     }
+  }
+
+  explainSilence(): string {
+    return this.#folder.explainSilence();
   }
 
   giveUp(): void {

@@ -16,7 +16,15 @@ export class SharedPorts {
     this.#logger = logger;
   }
 
-  async listen(given?: ListenOptions): Promise<Listening> {
+  get isWanted(): boolean {
+    return this.#wanted.size > 0;
+  }
+
+  /** `askOwner` may make this process the owner. */
+  async listen(
+    given: ListenOptions | undefined,
+    askOwner: () => Promise<void>,
+  ): Promise<Listening> {
     const { clientPort, ...rest } = await checkedListenOptions(given);
     const { host, port } = rest;
     if (port === 0 || clientPort === 0) {
@@ -29,9 +37,9 @@ export class SharedPorts {
       this.#wanted.delete(options);
       await (await opening?.catch(() => undefined))?.close();
     };
-    const opening = this.#ports?.listen(options);
-    this.#wanted.set(options, opening);
-    await opening?.catch((error: unknown) => {
+    this.#wanted.set(options, this.#ports?.listen(options));
+    if (this.#ports === undefined) await askOwner();
+    await this.#wanted.get(options)?.catch((error: unknown) => {
       this.#wanted.delete(options);
       throw error;
     });
@@ -43,7 +51,7 @@ export class SharedPorts {
 
   /** Called when this process has become the owner. The socket serves meanwhile. */
   open(node: Node): Pick<Ports, "close" | "stop"> {
-    const freeBytes = (): number => node.diskSize()?.freeBytes ?? 0;
+    const freeBytes = (): number => node.diskSize()?.freeBytes ?? Infinity;
     const ports = new Ports({ node, logger: this.#logger, freeBytes });
     this.#ports = ports;
     for (const options of this.#wanted.keys()) {

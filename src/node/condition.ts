@@ -105,9 +105,10 @@ function diskFull({ level, freeBytes, neededBytes }: DiskSpace): ErrorOutcome {
       ? "reads, pops, acknowledgements and deletions still work"
       : "free space on it, or enlarge the volume";
   const free = `${freeBytes} bytes are free on the data disk`;
-  const cause =
+  let cause =
     freeBytes < neededBytes
       ? `${free}, but new data needs ${neededBytes} (see disk-reserve-bytes)`
       : `${free}, but the operating system rejects writes: a quota is exceeded or no inodes are left (see df -i)`;
+  if (freeBytes === Infinity) cause = "the data disk reports no size, and has no space left";
   return errorOutcome("DISKFULL", `${cause}; ${stillWorking}`, limits.diskCheckEveryMs);
 }

@@ -14,9 +14,11 @@ import { must } from "../base/assert.ts";
 import { checksum } from "../base/checksum.ts";
 import type { Environment } from "../base/environment.ts";
 import { TrubaError, systemErrorCode } from "../base/errors.ts";
+import { featureLevels, firstLevel, maxLevel, supports } from "../base/feature-level.ts";
 import type { FileSystem } from "../base/files/file-system.ts";
 import { bareText } from "../base/files/user-text.ts";
 import { limits } from "../base/limits.ts";
+import { isOwnershipFile } from "../base/ownership/owner-files.ts";
 import { type Random, randomHex, randomSafeInteger } from "../base/random.ts";
 import type { ClusterMembership, FormerCluster } from "../cluster/cluster-parts.ts";
 import type { Placement } from "../cluster/cluster-view.ts";
@@ -31,8 +33,11 @@ import {
 } from "./replication-factor.ts";
 
 interface IdentityFacts {
-  /** 2 while `restoreId` is set, so that version 0.5.0 does not start on the directory. */
-  readonly format: 1 | 2;
+  /**
+   * 2 while `restoreId` is set, so that version 0.5.0 does not start on the directory. Otherwise 3
+   * from feature level 4 on, so that version 0.6.0 stops before it touches the log.
+   */
+  readonly format: 1 | 2 | 3;
   readonly clusterId: string;
   readonly clusterName: string;
   /** Unique to this node, and not reused after the disk is wiped. */
@@ -79,6 +84,17 @@ export interface Identity extends IdentityFacts {
   storeMembership(membership: ClusterMembership): void;
   /** Durable on return. Throws system errors. */
   storeFormerCluster(formerCluster: FormerCluster): void;
+  /** Durable on return. Throws system errors. */
+  storeFormat(format: IdentityFacts["format"]): void;
+}
+
+export function formatOfLevel(level: number | undefined): 1 | 3 {
+  return supports(level, "claimsOnly") ? 3 : 1;
+}
+
+/** The feature level that the data has at least, even if its log does not say so yet. */
+export function levelOfFormat({ format }: IdentityFacts): number {
+  return format === 3 ? featureLevels.claimsOnly : firstLevel;
 }
 
 /** Settings for a new data directory. On later starts they must match or be omitted. */
@@ -88,6 +104,10 @@ export interface BootstrapOptions {
   readonly partitions?: number | undefined;
   readonly replicationFactor?: number | undefined;
   readonly placement?: Placement | undefined;
+  /**
+   * Lowers the highest supported feature level. The simulator uses it to act as an older version.
+   */
+  readonly maxLevel?: number | undefined;
 }
 
 export const identityDefaults = { clusterName: "Truba", partitions: 4 } as const;
@@ -122,7 +142,7 @@ export function readOrMakeIdentity(
   const begun = readUnconfirmed(files, directory);
   if (begun === undefined) warnOfUnrelatedFiles(environment, directory);
   const identity: StoredIdentity = {
-    format: 1,
+    format: formatOfLevel(options.maxLevel ?? maxLevel),
     clusterId: (begun?.membership ? undefined : begun?.clusterId) ?? randomHex(random, 16),
     clusterName: options.clusterName ?? identityDefaults.clusterName,
     nodeId: begun?.nodeId ?? randomSafeInteger(random),
@@ -145,7 +165,7 @@ export function randomName(random: Random): string {
 function warnOfUnrelatedFiles({ files, logger }: Environment, directory: string): void {
   const others = files
     .listSync(directory)
-    .filter((name) => !/^(\.|lost\+found$|owner\.json$|node\.json\.)/.test(name));
+    .filter((name) => !/^(\.|lost\+found$|node\.json\.)/.test(name) && !isOwnershipFile(name));
   if (others.length === 0) return;
   const text = "the data directory contains files that do not belong to Truba; using it anyway";
   logger.warn({ directory, count: others.length, others: others.slice(0, 5) }, text);
@@ -209,11 +229,14 @@ export function confirmIdentity(
   if (lineOf(readIdentity(files, `${directory}/node.json`)) !== lineOf(stored)) write(stored);
   // Sync even if the file existed: an earlier start may have been killed before syncing the rename.
   files.syncDirectorySync(directory);
-  const { format, clusterId, clusterName, nodeId, name, partitions } = stored;
+  const { clusterId, clusterName, nodeId, name, partitions } = stored;
   const { source, expected, wasRestored } = stored;
   const replicationFactor = new ReplicationFactor(stored, write);
   return {
-    format,
+    get format() {
+      return current.format;
+    },
+    storeFormat: (format) => write({ format }),
     clusterId,
     clusterName,
     nodeId,
@@ -319,9 +342,12 @@ function writeIdentity(files: FileSystem, path: string, identity: StoredIdentity
   if (files.existsSync(temporary)) files.unlinkSync(temporary);
   const line = lineOf(identity);
   const file = files.openSync(temporary, "create");
-  file.writeSync(Buffer.from(`${line}\n${checksumText(line)}\n`), 0);
-  file.syncDataSync();
-  file.closeSync();
+  try {
+    file.writeSync(Buffer.from(`${line}\n${checksumText(line)}\n`), 0);
+    file.syncDataSync();
+  } finally {
+    file.closeSync();
+  }
   files.renameSync(temporary, path);
   files.syncDirectorySync(directory);
 }
@@ -340,7 +366,7 @@ function isIdentity(value: unknown): value is StoredIdentity {
   const isText = (name: string): boolean => typeof fields.get(name) === "string";
   const isCount = (name: string): boolean => Number.isSafeInteger(fields.get(name));
   return (
-    fields.get("format") === (isText("restoreId") ? 2 : 1) &&
+    (isText("restoreId") ? [2] : [1, 3]).some((format) => fields.get("format") === format) &&
     ["clusterId", "clusterName", "name"].every(isText) &&
     ["nodeId", "partitions", "replicationFactor"].every(isCount) &&
     Number(fields.get("partitions")) <= limits.partitionsMaxCount

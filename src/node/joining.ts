@@ -15,6 +15,7 @@ import { freshSource } from "../documents/source-name.ts";
 import {
   type BootstrapOptions,
   type StoredIdentity,
+  formatOfLevel,
   isConfirmed,
   isSame,
   readOrMakeIdentity,
@@ -88,7 +89,8 @@ function joining(welcome: Welcome, options: JoinOptions): Partial<StoredIdentity
   const chosen = roster.placement ?? "full";
   const placement = acceptPlacement({}, { chosen, option: options.placement });
   const membership = { roster, isReplaceable: true };
-  return { clusterId, clusterName, partitions, ...factor, ...placement, membership };
+  const format = formatOfLevel(roster.level);
+  return { format, clusterId, clusterName, partitions, ...factor, ...placement, membership };
 }
 
 /** A node not yet in the roster picks a new source name if another node may have used its own. */

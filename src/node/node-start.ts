@@ -4,7 +4,7 @@ import type { Environment } from "../base/environment.ts";
 import { isError } from "../base/realm.ts";
 import { delay } from "../base/time/clock.ts";
 import { type Build, maxLevel } from "../base/feature-level.ts";
-import type { FileSystem, LockListener } from "../base/files/file-system.ts";
+import type { DirectoryLock, FileSystem, LockListener } from "../base/files/file-system.ts";
 import { limits } from "../base/limits.ts";
 import type { ClusterOptions } from "../cluster/cluster-parts.ts";
 import { assignmentOf } from "../cluster/roster.ts";
@@ -23,9 +23,11 @@ import {
   isConfirmed,
   makeDataDirectory,
   mustNotBeRestoring,
+  readIdentity,
 } from "./identity.ts";
 import { identify } from "./joining.ts";
 import type { MemoryOptions } from "./memory-budget.ts";
+import { lockOutOlder } from "./older-versions.ts";
 import { type ReplicaPlan, memberReplica, soleReplica } from "./replication.ts";
 import { type OpenedStore, type StoreOptions, openStore } from "./store/store-start.ts";
 
@@ -60,10 +62,6 @@ export interface NodeOptions extends BootstrapOptions {
   readonly log?: StoreOptions | undefined;
   /** A standalone node raises the feature level of existing data only by `finishUpgrade`. */
   readonly keepsLevel?: boolean;
-  /**
-   * Lowers the highest supported feature level. The simulator uses it to act as an older version.
-   */
-  readonly maxLevel?: number | undefined;
 }
 
 export function ownBuild(options: NodeOptions): Build {
@@ -89,7 +87,7 @@ export type DiskEvent = Error | DiskSpace;
 export interface OpenedDirectory {
   readonly path: string;
   readonly identity: Identity;
-  readonly lock: { release(): void };
+  readonly lock: DirectoryLock;
   readonly wal: Wal;
   readonly catalog: OpenedCatalog;
   readonly disk: DiskReplicas;
@@ -187,11 +185,15 @@ async function openWritable(
   };
   try {
     mustNotBeRestoring(files, path);
+    // The next steps may wait for a database or for other nodes.
+    if (isConfirmed(files, path))
+      await lockOutOlder(lock, readIdentity(files, `${path}/node.json`));
     const store =
       options.log &&
       (await openStore(environment, { ...options, ...ownBuild(options) }, options.log));
     const cluster = options.cluster && { ...options.cluster, ...ownBuild(options) };
     const stored = store?.identity ?? (await identify(environment, { ...options, cluster }));
+    await lockOutOlder(lock, stored);
     const mayRetire = stored.membership?.isReplaceable === true;
     const isNew = !isConfirmed(files, path);
     if (!isNew) mustHoldLog(files, path);
@@ -259,7 +261,7 @@ async function lockWhenFree(
   { files, clock, logger }: Environment,
   { dataDirectory, waitForDataMs = 0 }: NodeOptions,
   events: DiskEvents,
-): Promise<{ release(): void }> {
+): Promise<DirectoryLock> {
   const listener: LockListener = {
     note: (text) => logger.warn({}, text),
     lost: (error) => events.failed(error),

@@ -42,7 +42,7 @@ import { CheckpointRounds } from "./checkpoint-rounds.ts";
 import { type Condition, NodeCondition } from "./condition.ts";
 import { withDamageRemedy } from "./damage-remedy.ts";
 import { Replicas, ReplicaDamage } from "./replicas.ts";
-import type { Identity } from "./identity.ts";
+import { type Identity, levelOfFormat } from "./identity.ts";
 import { LogWatch } from "./log-watch.ts";
 import { MemoryLimit } from "./memory-limit.ts";
 import { MessageSender } from "./message-sender.ts";
@@ -52,6 +52,7 @@ import { type ReplicaPlan, type UnusableReplica, memberReplica } from "./replica
 import { Requests } from "./requests.ts";
 import type { RoutedNode } from "./routing/route-parts.ts";
 import type { PartitionRoute } from "./routing/route.ts";
+import { maybeRaiseFormat } from "./older-versions.ts";
 import { Routing } from "./routing/routing.ts";
 import { StoreEngine } from "./store/store-engine.ts";
 import { type TurnCallbacks, TurnLoop } from "./turns.ts";
@@ -118,7 +119,10 @@ export class Node {
     this.#replicated = (directory.identity.membership ?? store) !== undefined;
     this.identity = directory.identity;
     this.build = ownBuild(options);
-    this.keepsLevel = options.keepsLevel === true && !directory.isNew;
+    this.keepsLevel =
+      options.keepsLevel === true &&
+      !directory.isNew &&
+      levelOfFormat(this.identity) < this.build.maxLevel;
     this.wal = wal;
     this.inbox = store?.store.inbox;
     this.backups = new Backups({ ...environment, clock }, this, directory.path);
@@ -339,10 +343,16 @@ export class Node {
     const { path } = this.#directory;
     if (files instanceof MemoryFileSystem) return undefined;
     try {
-      return { freeBytes: files.freeBytesSync(path), totalBytes: files.totalBytesSync(path) };
+      const size = { freeBytes: files.freeBytesSync(path), totalBytes: files.totalBytesSync(path) };
+      return size.totalBytes < Infinity ? size : undefined;
     } catch {
       return undefined;
     }
+  }
+
+  /** Marks the data directory with the cluster's feature level. */
+  storeLevel(): void {
+    if (!this.#ended) maybeRaiseFormat(this.#directory.lock, this.identity, this.cluster.level);
   }
 
   /** Rejects new data while disk space is low, and all writes once the log cannot grow. */
@@ -412,6 +422,7 @@ export class Node {
     const { clock } = this.#environment;
     const endMs = clock.monotonicMs() + limits.damageStopMaxMs;
     while (this.#isReplacingDamage && clock.monotonicMs() < endMs) await delay(clock, 10);
+    this.storeLevel();
     this.peers.stop();
     this.routing.stop();
     this.#turns.end();
@@ -687,6 +698,7 @@ export class Node {
       throw error;
     });
     this.memory.tick();
+    this.storeLevel();
     const rows = this.partitions.reduce((sum, partition) => sum + partition.state.rows, 0);
     const partitions = this.partitions.length;
     logger.info({ rows, partitions, ms: Math.round(clock.monotonicMs() - started) }, "recovered");
@@ -737,6 +749,7 @@ export class Node {
       fail: (error) => node.fail(error),
       secondPassed: () => {
         node.memory.tick();
+        node.storeLevel();
         node.logWatch.tick();
         node.#messages.tick();
         if (node.wal.wasDamaged && node.peers.own.hasDocumentsOfPeers)

@@ -6,8 +6,8 @@
 import { TrubaError, errorText } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
-import type { FolderSocket } from "../base/network/folder-socket.ts";
 import type { Connection } from "../base/network/network.ts";
+import type { SharedDirectory } from "../base/ownership/shared-directory.ts";
 import { type Clock, delay } from "../base/time/clock.ts";
 import { channelClosed } from "../client/channel.ts";
 import type { Node } from "./node.ts";
@@ -20,11 +20,13 @@ export interface Ownership {
 }
 
 interface SharedFolderParts {
-  readonly socket: FolderSocket;
+  readonly directory: SharedDirectory;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Tries the lock once, or rejects with DATALOCKED. Absent if the process is only a client. */
-  readonly own: (() => Promise<Ownership>) | undefined;
+  readonly own: ((folder: SharedFolder) => Promise<Ownership>) | undefined;
+  /** The log is in a database, so a deleted directory can be rebuilt. */
+  readonly isCache?: boolean;
 }
 
 /** A time in which nobody listens. Times are monotonic. */
@@ -37,17 +39,20 @@ interface Gap {
 }
 
 export class SharedFolder {
-  readonly socket: FolderSocket;
+  readonly directory: SharedDirectory;
   readonly #parts: SharedFolderParts;
   #ownership: Ownership | undefined;
   /** The node's start or stop that is in progress. */
   #change: Promise<void> | undefined;
   #gap: Gap | undefined;
+  #hasOpened = false;
+  /** Until this monotonic time, the lock is left to other processes. */
+  #yieldsUntilMs = -Infinity;
   #isClosed = false;
 
   constructor(parts: SharedFolderParts) {
     this.#parts = parts;
-    this.socket = parts.socket;
+    this.directory = parts.directory;
   }
 
   get isClosed(): boolean {
@@ -63,8 +68,9 @@ export class SharedFolder {
    * `timeoutMs` with DATALOCKED, or with NOCONNECTION if this process is only a client.
    */
   async open(timeoutMs: number): Promise<void> {
-    if (this.#parts.own !== undefined) this.socket.checkUser();
+    if (this.#parts.own !== undefined) this.directory.checkUser();
     (await this.#reach(timeoutMs)).destroy();
+    this.#hasOpened = true;
   }
 
   /** Implements `Network.connect`. It waits through a takeover, so requests need no back-off. */
@@ -75,6 +81,22 @@ export class SharedFolder {
       this.#maybeWarn(error);
       throw error;
     }
+  }
+
+  /** Implements `Dialer.explainSilence`. */
+  explainSilence(): string {
+    const { path, ownerText } = this.directory;
+    const hint = this.isOwner ? "" : "; check whether it is paused or busy";
+    return `; the owner of data directory "${path}" is ${ownerText}${hint}`;
+  }
+
+  /** Releases the directory, and lets another process take it. This one goes on as a client. */
+  handOver(): void {
+    if (!this.isOwner) return;
+    const wait = (): void => {
+      this.#yieldsUntilMs = this.#parts.clock.monotonicMs() + limits.sharedHandoverMs;
+    };
+    void this.#track(this.#release().then(wait, wait));
   }
 
   /** See {@link Node.abandonStore}. */
@@ -101,10 +123,10 @@ export class SharedFolder {
   }
 
   async #reach(maxMs: number): Promise<Connection> {
-    const { socket, clock, own } = this.#parts;
+    const { directory, clock, own } = this.#parts;
     const endMs = clock.monotonicMs() + maxMs;
     for (;;) {
-      const connection = await socket.maybeConnect();
+      const connection = await directory.maybeConnect();
       if (connection !== undefined) {
         this.#gap = undefined;
         return connection;
@@ -114,28 +136,40 @@ export class SharedFolder {
       const gap = (this.#gap ??= { sinceMs: nowMs, nextLockMs: nowMs });
       // Trying the lock starts a process, so it is tried less often than the socket.
       const lockEveryMs = Math.min(limits.sharedLockRetryMaxMs, 25 + (nowMs - gap.sinceMs) / 2);
-      if (own !== undefined && !this.isOwner && nowMs >= gap.nextLockMs) {
+      if (
+        own !== undefined &&
+        !this.isOwner &&
+        nowMs >= Math.max(gap.nextLockMs, this.#yieldsUntilMs)
+      ) {
         gap.nextLockMs = nowMs + lockEveryMs;
         try {
           await (this.#change ?? this.#track(this.#acquire(own)));
-          continue;
+          gap.error = undefined;
+          if (this.isOwner || nowMs < endMs) continue;
         } catch (error) {
           gap.error = error;
         }
       }
       const isLocked = gap.error instanceof TrubaError && gap.error.code === "DATALOCKED";
       if (gap.error !== undefined && !isLocked) throw gap.error;
-      if (nowMs >= endMs) throw isLocked ? notShared(gap.error) : noOwner(socket.directory);
+      if (nowMs >= endMs) throw isLocked ? notShared(directory, gap.error) : noOwner(directory);
       await delay(clock, Math.min(lockEveryMs / 5, endMs - nowMs));
     }
   }
 
-  async #acquire(own: () => Promise<Ownership>): Promise<void> {
-    const ownership = await own();
+  async #acquire(own: (folder: SharedFolder) => Promise<Ownership>): Promise<void> {
+    const { directory, isCache } = this.#parts;
+    if (this.#hasOpened) {
+      // A new database would be in the way of the one that is about to be put there.
+      if (!directory.hasDatabase && isCache !== true) throw noDatabase(directory);
+      if (!(await directory.isAtRest()) || this.#isClosed) return;
+      directory.checkUser();
+    }
+    const ownership = await own(this);
     this.#ownership = ownership;
     // A server would exit and be restarted. Here, the next owner recovers the log.
     ownership.node.onFatal((error) => {
-      const text = `the node of ${this.socket.directory} has failed, and releases the directory`;
+      const text = `the node of ${this.directory.path} has failed, and releases the directory`;
       this.#parts.logger.error({ error: errorText(error) }, text);
       if (this.#ownership === ownership) void this.#track(this.#release().catch(() => {}));
     });
@@ -155,12 +189,17 @@ export class SharedFolder {
   }
 }
 
-function notShared(locked: unknown): TrubaError {
+function notShared(directory: SharedDirectory, locked: unknown): TrubaError {
   const text = `${errorText(locked)}, which does not share it, or is still starting; every process must open it with { shared: true }, or connect to the address of a server`;
-  return new TrubaError("DATALOCKED", text);
+  return new TrubaError("DATALOCKED", directory.unreachableText ?? text);
 }
 
-function noOwner(directory: string): TrubaError {
-  const text = `no process serves data directory "${directory}"; open it with { shared: true } in one`;
+function noOwner({ path, unreachableText }: SharedDirectory): TrubaError {
+  const text = `no process serves data directory "${path}"; open it with { shared: true } in one`;
+  return new TrubaError("NOCONNECTION", unreachableText ?? text);
+}
+
+function noDatabase({ path }: SharedDirectory): TrubaError {
+  const text = `data directory "${path}" no longer holds a database; put one there, or restart a process to create an empty one`;
   return new TrubaError("NOCONNECTION", text);
 }

@@ -13,6 +13,7 @@ export async function finishUpgrade(node: Node, without: readonly string[] = [])
   await node.cluster.agreeOnLevel({ level, without });
   const behind = node.routes.filter(({ local }) => local === undefined || local.level < level);
   await Promise.all(behind.map((route) => route.execute(levelOperation(level))));
+  node.storeLevel();
   return level;
 }
 

@@ -5,7 +5,7 @@ import type { Node } from "../node/node.ts";
 /** Loads prom-client on first use. `freeBytes` returns the free space on the data disk. */
 export async function metricsText(
   node: Node,
-  freeBytes = (): number => node.diskSize()?.freeBytes ?? 0,
+  freeBytes = (): number => node.diskSize()?.freeBytes ?? Infinity,
 ): Promise<string> {
   const { registryOf } = await import("./http/metrics-registry.ts").catch(unloadable);
   const { databaseMetrics } = await import("./http/node-metrics.ts");

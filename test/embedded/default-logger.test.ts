@@ -4,7 +4,7 @@ import { readFileSync, readdirSync } from "node:fs";
 import { suite, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";
 import { silentLogger } from "../../src/base/logger.ts";
-import { FolderSocket } from "../../src/base/network/folder-socket.ts";
+import { SharedDirectory } from "../../src/base/ownership/shared-directory.ts";
 import { VirtualClock } from "../../src/base/time/virtual-clock.ts";
 import { defaultLogger, routineWarnings } from "../../src/embedded/default-logger.ts";
 import { SharedFolder } from "../../src/node/shared-folder.ts";
@@ -52,9 +52,9 @@ suite("the default logger", () => {
   test("gets one warning for a long absence of the owner, and none for a slow takeover", async (t) => {
     const { lines, logger } = recorded();
     const clock = new SimulatedClock();
-    const socket = new FolderSocket("data");
-    t.mock.method(socket, "maybeConnect", async () => undefined);
-    const folder = new SharedFolder({ socket, clock, logger, own: undefined });
+    const directory = new SharedDirectory("data");
+    t.mock.method(directory, "maybeConnect", async () => undefined);
+    const folder = new SharedFolder({ directory, clock, logger, own: undefined });
     const counts = [];
     for (let round = 0; round < 7; round++) {
       await assert.rejects(clock.drive(folder.connect()), { code: "NOCONNECTION" });

@@ -1,10 +1,11 @@
 /** A shared directory with real processes: takeovers, `node:cluster`, a failing disk, the shell. */
 import assert from "node:assert/strict";
-import { chownSync, existsSync, readFileSync, writeFileSync } from "node:fs";
+import { chownSync, existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "../../src/base/assert.ts";
+import { recordedOwner } from "../../src/base/ownership/owner-files.ts";
 import { open } from "../../src/index.ts";
 import { noPostgres, PostgresServer } from "../postgres/postgres-server.ts";
 import { byRound } from "../round.ts";
@@ -99,10 +100,7 @@ suite("processes that share a directory", { skip: notBuilt }, () => {
       for (let i = 0; i < 3; i++) await db.queue("default").push("one");
       assert.equal((await db.queue("default").count()).waiting, 3);
       assert.ok(await owner.says(/has failed, and releases the directory/), owner.text);
-      assert.equal(
-        JSON.parse(readFileSync(join(place.data, "owner.json"), "utf8")).pid,
-        process.pid,
-      );
+      assert.equal(recordedOwner(place.data)?.pid, process.pid);
       assert.equal(owner.child.exitCode, null);
     },
   );

@@ -27,13 +27,21 @@ export interface FileSystem {
   syncDirectory(path: string): Promise<void>;
   /** Free bytes available to an unprivileged process on the disk that holds `path`. */
   freeBytesSync(path: string): number;
-  /** Total size in bytes of the disk that holds `path`. */
+  /** Total size in bytes of the disk that holds `path`. Both sizes are Infinity if it reports none. */
   totalBytesSync(path: string): number;
   /**
    * Locks the directory until it is released or this process exits in any way. Throws TrubaError
    * DATALOCKED if another process holds the lock.
    */
-  lock(directory: string, listener?: LockListener): Promise<{ release(): void }>;
+  lock(directory: string, listener?: LockListener): Promise<DirectoryLock>;
+}
+
+export interface DirectoryLock {
+  /** Shows the lock to version 0.6.0 and older too. Throws TrubaError DATALOCKED. */
+  keepOwnerJson?(): Promise<void>;
+  /** Call it once those versions refuse the directory anyway. */
+  dropOwnerJson?(): void;
+  release(): void;
 }
 
 /**
@@ -53,7 +61,7 @@ export const privateModes = { file: 0o600, directory: 0o700 } as const;
 export interface LockListener {
   /** A message for the operator while the lock is being acquired. */
   note(text: string): void;
-  /** Another machine has taken over the directory, so this process must stop writing. */
+  /** The directory was deleted, replaced or taken over. Every change to it fails from now on. */
   lost(error: Error): void;
 }
 

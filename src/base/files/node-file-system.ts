@@ -1,9 +1,10 @@
-/** The real file system, over `node:fs`: one system call per method, and no buffering. */
+/**
+ * The real file system, over `node:fs`, without buffering. In a directory that it has locked, it
+ * enforces the invariant of ownership/owned-directory.ts.
+ */
 import { execFileSync } from "node:child_process";
 import * as fs from "node:fs";
 import { dirname } from "node:path";
-import { AssertionError } from "../assert.ts";
-import { isError } from "../realm.ts";
 import { retryWhileBusy, retryWhileBusySync } from "./busy-file.ts";
 import { DirectAppender } from "./direct-appender.ts";
 import { errorText, systemErrorCode } from "../errors.ts";
@@ -14,8 +15,9 @@ import {
   type OpenMode,
   privateModes,
 } from "./file-system.ts";
-import { lockFolder, type LockOptions } from "./folder-lock.ts";
 import { type Logger, silentLogger } from "../logger.ts";
+import { NodeFileHandle, withPath } from "./node-file-handle.ts";
+import { type LockOptions, OwnedDirectory } from "../ownership/owned-directory.ts";
 
 const openFlags = { read: "r", write: "r+", append: "r+", create: "wx+" } as const;
 
@@ -41,6 +43,8 @@ export class NodeFileSystem implements FileSystem {
   readonly #blockBytes = new Map<number, number>();
   /** The open files, so that their errors have the new name after a rename. */
   readonly #handles = new Set<NodeFileHandle>();
+  /** The latest lock of each directory. One that was lost stays, and refuses late calls. */
+  readonly #owned = new Map<string, OwnedDirectory>();
 
   /** `platform` selects the locking method, for tests. `logger` is warned of missing features. */
   constructor(
@@ -54,6 +58,8 @@ export class NodeFileSystem implements FileSystem {
   }
 
   openSync(path: string, mode: OpenMode): FileHandle {
+    if (mode === "read") this.lockOf(path)?.checkInode();
+    else this.lockOf(path)?.check();
     const cached = this.#open(path, openFlags[mode]);
     if (mode !== "append" || this.#platform !== "linux") return cached;
     let direct: FileHandle | undefined;
@@ -69,7 +75,8 @@ export class NodeFileSystem implements FileSystem {
   }
 
   #open(path: string, flags: fs.OpenMode): NodeFileHandle {
-    return new NodeFileHandle(fs.openSync(path, flags, privateModes.file), path, this.#handles);
+    const descriptor = fs.openSync(path, flags, privateModes.file);
+    return new NodeFileHandle(descriptor, path, this.#handles, this.lockOf(path));
   }
 
   listSync(directory: string): string[] {
@@ -81,6 +88,7 @@ export class NodeFileSystem implements FileSystem {
   }
 
   makeDirectorySync(path: string): void {
+    this.lockOf(dirname(path))?.check();
     // Node's `recursive` option loops forever, with growing memory, in places such as /proc.
     try {
       fs.mkdirSync(path, privateModes.directory);
@@ -95,11 +103,13 @@ export class NodeFileSystem implements FileSystem {
   }
 
   renameSync(from: string, to: string): void {
+    this.lockOf(from)?.check();
     retryWhileBusySync(() => fs.renameSync(from, to), this.#platform);
     this.#renamed(from, to);
   }
 
   async rename(from: string, to: string): Promise<void> {
+    this.lockOf(from)?.check();
     await retryWhileBusy(() => fs.promises.rename(from, to), this.#platform);
     this.#renamed(from, to);
   }
@@ -109,11 +119,13 @@ export class NodeFileSystem implements FileSystem {
   }
 
   unlinkSync(path: string): void {
+    this.lockOf(path)?.check();
     retryWhileBusySync(() => fs.unlinkSync(path), this.#platform);
   }
 
-  unlink(path: string): Promise<void> {
-    return retryWhileBusy(() => fs.promises.unlink(path), this.#platform);
+  async unlink(path: string): Promise<void> {
+    this.lockOf(path)?.check();
+    await retryWhileBusy(() => fs.promises.unlink(path), this.#platform);
   }
 
   syncDirectorySync(path: string): void {
@@ -153,13 +165,14 @@ export class NodeFileSystem implements FileSystem {
   }
 
   freeBytesSync(path: string): number {
+    this.lockOf(path)?.checkInode();
     const found = fs.statfsSync(path);
-    return found.bavail * this.#blockSize(path, found);
+    return found.blocks === 0 ? Infinity : found.bavail * this.#blockSize(path, found);
   }
 
   totalBytesSync(path: string): number {
     const found = fs.statfsSync(path);
-    return found.blocks * this.#blockSize(path, found);
+    return found.blocks === 0 ? Infinity : found.blocks * this.#blockSize(path, found);
   }
 
   /**
@@ -179,117 +192,19 @@ export class NodeFileSystem implements FileSystem {
     return bytes;
   }
 
-  lock(directory: string, listener?: LockListener): Promise<{ release(): void }> {
-    return lockFolder(directory, { ...this.#locking, platform: this.#platform, listener });
-  }
-}
-
-class NodeFileHandle implements FileHandle {
-  path: string;
-  readonly #descriptor: number;
-  readonly #handles: Set<NodeFileHandle>;
-  #open = true;
-
-  /** It is one of `handles` until it is closed. */
-  constructor(descriptor: number, path: string, handles: Set<NodeFileHandle>) {
-    this.path = path;
-    this.#descriptor = descriptor;
-    this.#handles = handles.add(this);
+  async lock(directory: string, listener?: LockListener): Promise<OwnedDirectory> {
+    const options = { ...this.#locking, platform: this.#platform, listener };
+    const owned = await OwnedDirectory.take(directory, options);
+    this.#owned.set(directory, owned);
+    return owned;
   }
 
-  sizeSync(): number {
-    this.#mustBeOpen();
-    return fs.fstatSync(this.#descriptor).size;
+  /** The lock on `path`, or on a directory above it. Paths are compared as they were given. */
+  lockOf(path: string): OwnedDirectory | undefined {
+    for (const [directory, owned] of this.#owned)
+      if (path.startsWith(directory) && (path[directory.length] ?? "/") === "/") return owned;
+    return undefined;
   }
-
-  readSync(target: Uint8Array, position: number): number {
-    this.#mustBeOpen();
-    let done = 0;
-    try {
-      while (done < target.length) {
-        const length = target.length - done;
-        const count = fs.readSync(this.#descriptor, target, done, length, position + done);
-        if (count === 0) break;
-        done += count;
-      }
-    } catch (error) {
-      throw withPath(error, this.path);
-    }
-    return done;
-  }
-
-  async read(target: Uint8Array, position: number): Promise<number> {
-    this.#mustBeOpen();
-    let done = 0;
-    try {
-      while (done < target.length) {
-        const count = await readSome(this.#descriptor, target, done, position + done);
-        if (count === 0) break;
-        done += count;
-      }
-    } catch (error) {
-      throw withPath(error, this.path);
-    }
-    return done;
-  }
-
-  writeSync(bytes: Uint8Array, position: number): void {
-    this.#mustBeOpen();
-    try {
-      for (let done = 0; done < bytes.length;)
-        done += fs.writeSync(this.#descriptor, bytes, done, bytes.length - done, position + done);
-    } catch (error) {
-      throw withPath(error, this.path);
-    }
-  }
-
-  async write(bytes: Uint8Array, position: number): Promise<void> {
-    this.#mustBeOpen();
-    try {
-      for (let done = 0; done < bytes.length;)
-        done += await writeSome(this.#descriptor, bytes, done, position + done);
-    } catch (error) {
-      throw withPath(error, this.path);
-    }
-  }
-
-  syncDataSync(): void {
-    this.#mustBeOpen();
-    try {
-      fs.fdatasyncSync(this.#descriptor);
-    } catch (error) {
-      throw withPath(error, this.path);
-    }
-  }
-
-  syncData(): Promise<void> {
-    this.#mustBeOpen();
-    return new Promise((resolve, reject) => {
-      fs.fdatasync(this.#descriptor, (error) =>
-        error === null ? resolve() : reject(withPath(error, this.path)),
-      );
-    });
-  }
-
-  /** Closing twice is harmless. */
-  closeSync(): void {
-    if (!this.#open) return;
-    this.#open = false;
-    this.#handles.delete(this);
-    fs.closeSync(this.#descriptor);
-  }
-
-  /** Descriptors are reused, so a late write would land in another file. */
-  #mustBeOpen(): void {
-    if (!this.#open) throw new AssertionError(`file "${this.path}" is used after it was closed`);
-  }
-}
-
-/** Appends the path to a system error's message. Node omits it for calls on a descriptor. */
-function withPath(error: unknown, path: string): unknown {
-  if (isError(error) && systemErrorCode(error) !== undefined && !("path" in error))
-    error.message += ` '${path}'`;
-  return error;
 }
 
 /** Runs `stat` from coreutils or BusyBox. */
@@ -305,30 +220,4 @@ function fundamentalBlockBytes(path: string): number | undefined {
   } catch {
     return undefined;
   }
-}
-
-function readSome(
-  descriptor: number,
-  target: Uint8Array,
-  offset: number,
-  position: number,
-): Promise<number> {
-  return new Promise((resolve, reject) => {
-    fs.read(descriptor, target, offset, target.length - offset, position, (error, count) =>
-      error === null ? resolve(count) : reject(error),
-    );
-  });
-}
-
-function writeSome(
-  descriptor: number,
-  bytes: Uint8Array,
-  offset: number,
-  position: number,
-): Promise<number> {
-  return new Promise((resolve, reject) => {
-    fs.write(descriptor, bytes, offset, bytes.length - offset, position, (error, count) =>
-      error === null ? resolve(count) : reject(error),
-    );
-  });
 }

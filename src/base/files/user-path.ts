@@ -6,8 +6,9 @@
  * An existing path is taken literally: earlier versions created such directories, and any name is
  * legal.
  */
-import { existsSync } from "node:fs";
+import { existsSync, realpathSync } from "node:fs";
 import { homedir } from "node:os";
+import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { systemErrorCode } from "../errors.ts";
 import { isUrl } from "../realm.ts";
@@ -38,6 +39,13 @@ export function readPath(given: unknown, surroundings = machine): PathReading {
   if (typeof text !== "string") return { problem: `${range}, or a file: URL` };
   if (text !== "" && surroundings.exists(text)) return { path: text };
   return intendedPath(text, surroundings);
+}
+
+/** A path that a later `chdir` does not affect. As for the system, `link/..` is the target's parent. */
+export function absolutePath(path: string): string {
+  const [, start, rest = ""] = /^(.*\/\.\.)(\/.*)?$/.exec(path) ?? [];
+  if (start === undefined || !existsSync(start)) return resolve(path);
+  return resolve(realpathSync.native(start) + rest);
 }
 
 /** Like `readPath`, but does not check whether the literal path exists. */

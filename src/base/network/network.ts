@@ -6,6 +6,12 @@ export interface Network {
   connect(address: Address, signal?: AbortSignal): Promise<Connection>;
 }
 
+/** What a client needs of a network. */
+export interface Dialer extends Pick<Network, "connect"> {
+  /** Names the process that has to answer. The text follows "no response within N ms". */
+  explainSilence?(): string;
+}
+
 export interface Address {
   readonly host: string;
   readonly port: number;

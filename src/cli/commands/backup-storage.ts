@@ -1,6 +1,6 @@
 /** Backups that the command takes itself: of a data directory, or of a log in PostgreSQL. */
 import { TrubaError } from "../../base/errors.ts";
-import { holdFolder } from "../../base/files/folder-lock.ts";
+import { lockForReading, type ReadLock } from "../../base/ownership/read-lock.ts";
 import { OverlayFileSystem } from "../../base/files/overlay-file-system.ts";
 import { shellWord } from "../../base/shell-word.ts";
 import { limits } from "../../base/limits.ts";
@@ -15,7 +15,7 @@ import type { NodeFlags } from "../connection-flags.ts";
 import { maybeJoinOwner } from "../folder-connection.ts";
 import { systemEnvironment } from "../system-environment.ts";
 import { backupOfNode } from "./backup-download.ts";
-import { temporaryDirectory } from "./backup-progress.ts";
+import { printWarnings, temporaryDirectory } from "./backup-progress.ts";
 import { findDataDirectory } from "./data-directory.ts";
 
 export interface BackupFlags
@@ -39,15 +39,17 @@ export async function* backupOfDirectory(
       await folder.close();
     }
   }
-  const lock = await holdFolder(path).catch((error: unknown) => {
-    if (!(error instanceof TrubaError)) throw error;
-    throw new CommandFailure(`${error.message}; stop that node, or back it up with --address`);
-  });
+  const lock = await lockForReading(path, (text) => printWarnings([text])).catch(
+    (error: unknown) => {
+      if (!(error instanceof TrubaError)) throw error;
+      throw new CommandFailure(`${error.message}; stop that node, or back it up with --address`);
+    },
+  );
   try {
     const { identity } = findDataDirectory(given);
     if (identity instanceof TrubaError) throw identity;
     if (identity.log !== undefined) {
-      yield* backupOfDatabase(flags, notes, path);
+      yield* checked(lock, backupOfDatabase(flags, notes, path));
       return;
     }
     if ((flags.log ?? "own") !== "own") throw badUsage(`${path} contains its own log; omit --log`);
@@ -55,13 +57,22 @@ export async function* backupOfDirectory(
       notes.push(
         "this node is one member of a cluster; the backup lacks any writes that it had not received",
       );
-    yield* backUpFolder(systemEnvironment(), { path, identity });
+    yield* checked(lock, backUpFolder(systemEnvironment(), { path, identity }));
   } catch (error) {
+    lock.check();
     if (!(error instanceof TrubaError) || !error.code.endsWith("DAMAGED")) throw error;
     const text = `${error.message}; for all damage and the next step, run:\n  truba verify --data ${shellWord(path)}`;
     throw new CommandFailure(text);
   } finally {
     lock.release();
+  }
+}
+
+/** Checks before each chunk, since the last one completes a backup that goes to a pipe. */
+async function* checked(lock: ReadLock, chunks: BackupStream): BackupStream {
+  for await (const chunk of chunks) {
+    lock.check();
+    yield chunk;
   }
 }
 

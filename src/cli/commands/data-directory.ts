@@ -1,7 +1,7 @@
 /** Read-only access to a data directory, for the commands that inspect one. */
 import { errorText, TrubaError } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/files/file-system.ts";
-import { userOfFolder } from "../../base/files/folder-lock.ts";
+import { userOfDirectory } from "../../base/ownership/read-lock.ts";
 import { NodeFileSystem } from "../../base/files/node-file-system.ts";
 import { partitionDirectory } from "../../node/partition-directory.ts";
 import { readOrMakeIdentity, restoringName, type StoredIdentity } from "../../node/identity.ts";
@@ -25,7 +25,7 @@ export interface DataDirectory {
  */
 export async function openDataDirectory(given: string): Promise<DataDirectory> {
   const directory = findDataDirectory(given);
-  const user = await userOfFolder(directory.path);
+  const user = await userOfDirectory(directory.path);
   if (user !== undefined)
     process.stderr.write(
       `truba: warning: ${user}; writes in progress may appear incomplete or damaged\n`,

@@ -6,7 +6,7 @@ import { existsSync, realpathSync, statSync } from "node:fs";
 import { dirname, resolve, sep } from "node:path";
 import { unusedSibling } from "../../base/advised-commands.ts";
 import { TrubaError, errorText, systemErrorCode } from "../../base/errors.ts";
-import { holdFolder } from "../../base/files/folder-lock.ts";
+import { lockForReading, type ReadLock } from "../../base/ownership/read-lock.ts";
 import { shown } from "../../base/shown-value.ts";
 import type { StoppedDirectory } from "../../node/backup/folder-backup.ts";
 import { newestIdentity, recoverCluster } from "../../node/backup/recover.ts";
@@ -54,9 +54,10 @@ async function recover(flags: CheckedFlags, progress: RecoverProgress): Promise<
   const paths = flags.with.filter((other) => !backups.includes(other));
   mustDiffer([flags.data, ...paths]);
   checkTarget(flags, paths);
-  const folder = await lockSurvivor(flags.data, progress);
+  const locks: ReadLock[] = [];
+  const folder = await lockSurvivor(flags.data, progress, locks);
   const folders: StoppedDirectory[] = [];
-  for (const other of paths) folders.push(await lockSurvivor(other, progress));
+  for (const other of paths) folders.push(await lockSurvivor(other, progress, locks));
   const members = await probeOldMembers(newestIdentity([folder, ...folders]), flags);
   if (flags.acceptDataLoss) (await RestoreTarget.take(environment, flags.to)).begin();
   const recovery = await recoverCluster(environment, {
@@ -67,6 +68,9 @@ async function recover(flags: CheckedFlags, progress: RecoverProgress): Promise<
     emptyPartitions,
     directory: flags.acceptDataLoss ? flags.to : undefined,
     onStep: progress.update,
+    beforeFinish() {
+      for (const lock of locks) lock.check();
+    },
     onDamagedItem({ group, item }) {
       if (!flags.listDamaged) return;
       progress.finish();
@@ -111,9 +115,14 @@ function partitionList(given: string | undefined): number[] {
 }
 
 /** Locks the data directory until the process exits, so that no node can start on it. */
-async function lockSurvivor(given: string, progress: RecoverProgress): Promise<StoppedDirectory> {
+async function lockSurvivor(
+  given: string,
+  progress: RecoverProgress,
+  locks: ReadLock[],
+): Promise<StoppedDirectory> {
   const { path } = findDataDirectory(given);
-  const lock = await holdFolder(path);
+  const lock = await lockForReading(path, (text) => printWarnings([text]));
+  locks.push(lock);
   process.once("exit", () => lock.release());
   const { identity } = findDataDirectory(given);
   if (!(identity instanceof TrubaError)) return { path, identity };

@@ -2,7 +2,9 @@
 import { createReadStream, existsSync, openSync, readdirSync, rmSync, rmdirSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import type { Environment } from "../../base/environment.ts";
-import { holdFolder } from "../../base/files/folder-lock.ts";
+import { assert } from "../../base/assert.ts";
+import { OwnedDirectory } from "../../base/ownership/owned-directory.ts";
+import { isOwnershipFile } from "../../base/ownership/owner-files.ts";
 import { shellWord } from "../../base/shell-word.ts";
 import { shown } from "../../base/shown-value.ts";
 import { spoolName } from "../../node/backup/inbox-pages.ts";
@@ -49,7 +51,7 @@ const restoredNames = [
   restoringName,
 ];
 /** Ignored when checking for emptiness: lost+found, and leftovers of a failed start or restore. */
-const ignoredNames = ["lost+found", "owner.json", "node.json.tmp"];
+const ignoredNames = ["lost+found", "node.json.tmp"];
 
 export async function runVerify(file: string, { json }: { json: boolean }): Promise<void> {
   const partitions: { partition: number; position: number; rows: number; digest: number }[] = [];
@@ -174,9 +176,12 @@ export class RestoreTarget {
     const made: string[] = [];
     for (let each = resolve(path); !existsSync(each); each = dirname(each)) made.push(each);
     makeDataDirectory(files, path);
-    const lock = await holdFolder(path);
+    const lock = await files.lock(path, { note: (text) => printWarnings([text]), lost() {} });
+    assert(lock instanceof OwnedDirectory, "a restore writes to the real file system");
     process.once("exit", () => {
+      if (!lock.isHeld) return;
       if (target.#isWritten && !existsSync(join(path, "node.json"))) target.#clear();
+      if (readdirSync(path).every(isOwnershipFile)) lock.erase();
       lock.release();
       for (const each of made.filter((one) => existsSync(one)))
         if (readdirSync(each).length === 0) rmdirSync(each);
@@ -207,7 +212,7 @@ export class RestoreTarget {
 export function mustBeEmpty(path: string): void {
   const names = existsSync(path) ? readdirSync(path) : [];
   const allowed = [...ignoredNames, ...(names.includes(restoringName) ? restoredNames : [])];
-  const other = names.find((name) => !allowed.includes(name));
+  const other = names.find((name) => !allowed.includes(name) && !isOwnershipFile(name));
   if (other === undefined) return;
   const text = `${path} is not empty: it contains ${shown(other)}`;
   throw new CommandFailure(`${text}; restore into an empty or new directory`);

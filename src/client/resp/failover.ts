@@ -7,7 +7,7 @@ import { assert, must } from "../../base/assert.ts";
 import { type Clock, type Timer, delayInTicks } from "../../base/time/clock.ts";
 import type { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
-import type { Address, Network } from "../../base/network/network.ts";
+import type { Address, Dialer } from "../../base/network/network.ts";
 import type { Random } from "../../base/random.ts";
 import type { RespReply } from "../../protocol/resp-reply.ts";
 import { addressText, isAddress, parseAddress } from "../addresses.ts";
@@ -19,7 +19,7 @@ import { tryInOrder } from "../node-search.ts";
 import { type LinkOptions, type LinkOwner, type LinkTimeouts, RespLink } from "./resp-link.ts";
 
 export interface FailoverOptions {
-  readonly network: Pick<Network, "connect">;
+  readonly network: Dialer;
   readonly clock: Clock;
   readonly random: Random;
   /** One or more; tried in order. */

@@ -45,7 +45,7 @@ import { giveBack, giveBackSessions, giveBackTasks } from "../give-back.ts";
 import { LeaderLinks } from "./leader-links.ts";
 import { anySession, placeOfGroup, placeOfRequest, type RequestPlace } from "./request-place.ts";
 import { groupExchange, RespCall, type RespExchange, type Unsent } from "./resp-call.ts";
-import type { RespLink } from "./resp-link.ts";
+import { noResponse, type RespLink } from "./resp-link.ts";
 import { secondsText, writeRequest } from "./resp-requests.ts";
 import { documentResponseIn, responseIn, textIn, errorIn } from "./resp-responses.ts";
 import {
@@ -403,10 +403,11 @@ export class RespChannel implements Channel {
     this.#timer = afterSilence(clock, Math.min(1_000, Math.max(5, timeoutMs / 10)), () => {
       this.#timer = undefined;
       const nowMs = clock.monotonicMs();
-      const text = `no response within ${timeoutMs} ms`;
-      const notSent = (): TrubaError => this.#unreachable ?? new TrubaError("NOCONNECTION", text);
+      let known: string | undefined;
+      const text = (): string => (known ??= noResponse(this.#options.network, timeoutMs));
+      const notSent = (): TrubaError => this.#unreachable ?? new TrubaError("NOCONNECTION", text());
       for (const link of [this.#failover.link, ...this.#leaders.links])
-        link?.refuseOverdue(nowMs, () => new TrubaError("UNKNOWNOUTCOME", text));
+        link?.refuseOverdue(nowMs, () => new TrubaError("UNKNOWNOUTCOME", text()));
       this.#refuseUnsent(notSent, ({ endMs = Infinity }) => endMs <= nowMs);
       if (this.#pendingCount() > 0) this.#startTimer();
     });

@@ -5,7 +5,7 @@
 import { offAbort, onAbort } from "../../base/abort.ts";
 import { afterSilence, type Clock, type Timer } from "../../base/time/clock.ts";
 import { errorText, systemErrorCode, TrubaError } from "../../base/errors.ts";
-import type { Address, Connection, Network } from "../../base/network/network.ts";
+import type { Address, Connection, Dialer } from "../../base/network/network.ts";
 import type { Heartbeat } from "../../protocol/heartbeat.ts";
 import { RespError, RespPush, type RespReply } from "../../protocol/resp-reply.ts";
 import { RespReplyDecoder } from "../../protocol/resp-reply-decoder.ts";
@@ -50,7 +50,7 @@ export interface LinkTimeouts {
 
 export interface LinkOptions {
   readonly patience: LinkTimeouts;
-  readonly network: Pick<Network, "connect">;
+  readonly network: Dialer;
   readonly clock: Clock;
   /** Receives the node's time stamps. */
   readonly time: LogTime;
@@ -76,6 +76,7 @@ export class RespLink {
   readonly owner: LinkOwner;
   /** Requests so far, answered or not. */
   askedCount = 0;
+  readonly #network: Dialer;
   readonly #clock: Clock;
   readonly #connection: Connection;
   readonly #decoder = new RespReplyDecoder();
@@ -102,6 +103,7 @@ export class RespLink {
   private constructor(options: LinkOptions, connection: Connection) {
     this.address = options.address;
     this.spellings = [options.address, connection.remote].map(addressText);
+    this.#network = options.network;
     this.#clock = options.clock;
     this.#time = options.time;
     this.owner = options.owner;
@@ -136,7 +138,7 @@ export class RespLink {
       onAbort(signal, giveUp);
       timer = afterSilence(clock, patience.connectMs, () => {
         void link?.close();
-        reject(noConnection(address, `no response within ${patience.connectMs} ms`));
+        reject(noConnection(address, noResponse(options.network, patience.connectMs)));
       });
     });
     const connected = options.network.connect(address, attempt.signal).then(
@@ -211,7 +213,7 @@ export class RespLink {
    * the reply takes longer than `maxMs`.
    */
   async command(words: readonly string[], maxMs: number): Promise<RespReply> {
-    const giveUp = (): void => this.lose(`no response within ${maxMs} ms`);
+    const giveUp = (): void => this.lose(noResponse(this.#network, maxMs));
     const timer = afterSilence(this.#clock, maxMs, giveUp);
     const reply = await this.ask(words);
     timer.cancel();
@@ -432,4 +434,8 @@ function noConnection(
   cause?: unknown,
 ): TrubaError {
   return new TrubaError("NOCONNECTION", `${addressText(address)}: ${why}`, { retryable, cause });
+}
+
+export function noResponse(network: Dialer, withinMs: number): string {
+  return `no response within ${withinMs} ms${network.explainSilence?.() ?? ""}`;
 }

@@ -36,7 +36,7 @@ import { type Survivor, survivingBackup, survivingFolder } from "./survivors.ts"
 
 export interface RecoverOptions extends Pick<
   RestoreOptions,
-  "bump" | "partitions" | "members" | "onProgress"
+  "bump" | "partitions" | "members" | "onProgress" | "beforeFinish"
 > {
   readonly folder: StoppedDirectory;
   /** The data directories of other survivors. */

@@ -16,7 +16,13 @@ import { encodeToken } from "../../log/log-token.ts";
 import { tokenOfMark } from "../../log/store-token.ts";
 import type { OfflinePartition } from "../../partition/offline-partition.ts";
 import { DiskReplicas } from "../disk-replicas.ts";
-import { type StoredIdentity, beginRestore, finishRestore, randomName } from "../identity.ts";
+import {
+  type StoredIdentity,
+  beginRestore,
+  finishRestore,
+  formatOfLevel,
+  randomName,
+} from "../identity.ts";
 import { firstReplicationFactor } from "../replication-factor.ts";
 import { soleReplica } from "../replication.ts";
 import { upload } from "../store/store-transfer.ts";
@@ -39,6 +45,8 @@ import { type BackupInput, type Unpacked, unpackBackup } from "./unpacking.ts";
 export interface RestoreOptions extends BackupInput {
   /** Must be empty and locked by the caller. */
   readonly directory: string;
+  /** If it throws, the restore stays unfinished. */
+  readonly beforeFinish?: () => void;
   /** An empty store for the log. If absent, the log is kept in the data directory. */
   readonly store?: StoreImport | undefined;
   /** The least count of operation numbers to skip. See restored-number.ts. */
@@ -170,6 +178,7 @@ async function restore(
     await beginImport(store);
     await importIntoStore(store, environment, { directory, identity, inbox });
   }
+  options.beforeFinish?.();
   finishRestore(files, directory);
   return { ...summary, identity, kept };
 }
@@ -177,7 +186,7 @@ async function restore(
 function newIdentity({ random }: Environment, header: BackupHeader): StoredIdentity {
   const { clusterName, partitions, replicationFactor } = header;
   return {
-    format: 1,
+    format: formatOfLevel(header.level),
     // A new id prevents nodes of the old cluster from joining.
     clusterId: randomHex(random, 16),
     clusterName,

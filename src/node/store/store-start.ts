@@ -8,6 +8,7 @@ import type { LogStore, StoreCluster } from "../../log/log-store.ts";
 import {
   type BootstrapOptions,
   type StoredIdentity,
+  formatOfLevel,
   identityDefaults,
   isConfirmed,
   readOrMakeIdentity,
@@ -68,7 +69,12 @@ export async function openStore(
   warnOfClock(environment, wallMs);
   const clock = new StoreClock(environment.clock, wallMs);
   const identity =
-    known ?? readOrMakeIdentity(environment, path, options, { ...cluster, log: "store" });
+    known ??
+    readOrMakeIdentity(environment, path, options, {
+      ...cluster,
+      format: formatOfLevel(level),
+      log: "store",
+    });
   return { ...log, identity, clock, level };
 }
 

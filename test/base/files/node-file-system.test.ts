@@ -39,7 +39,7 @@ suite("NodeFileSystem", () => {
     files.makeDirectorySync(`${volume}/parent/data`);
     files.openSync(`${volume}/file`, "create").closeSync();
     (await files.lock(volume)).release();
-    const modes = ["", "parent", "parent/data", "file", "owner.json"].map((name) =>
+    const modes = ["", "parent", "parent/data", "file", "owner.1"].map((name) =>
       (fs.statSync(join(volume, name)).mode & 0o777).toString(8),
     );
     assert.deepEqual(modes, ["755", "700", "700", "600", "600"]);

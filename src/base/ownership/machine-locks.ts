@@ -1,17 +1,12 @@
 /**
- * Ensures that only one process uses a data directory. Three locks are taken in this order:
+ * The locks that the operating system releases when a process ends. Released versions take them
+ * too, so their names never change.
  *
- * 1. **An OS lock on the directory itself.** Linux: `flock` on the open directory. Node lacks that
- *    call, so the `flock` command (util-linux, BusyBox) locks an inherited descriptor. The lock
- *    outlives the command and ends with this process, however it exits. macOS: `O_EXLOCK` on the
- *    owner file. Bind mounts, links, containers and a different TMPDIR make no difference. The
- *    fallback is a listening socket named by device and inode, visible in one network namespace.
- * 2. **The socket that earlier versions use**, named by the path, so that old and new versions
- *    exclude each other.
- * 3. **The owner file** (folder-owner.ts), for two machines on one network volume, which may not
- *    see each other's locks.
- *
- * A leftover file never holds a lock, and deleting a file never releases a lock.
+ * - **The system lock.** Linux: `flock` on the open directory. Node lacks that call, so the `flock`
+ *   command locks an inherited descriptor, and the lock outlives the command. macOS: `O_EXLOCK` on
+ *   `owner.json`. Bind mounts, links and containers make no difference.
+ * - **Two sockets**, named by the directory's inode and by its path. They are visible in one network
+ *   namespace only.
  */
 import { spawn } from "node:child_process";
 import { createHash } from "node:crypto";
@@ -20,121 +15,60 @@ import { connect, createServer, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { systemErrorCode, TrubaError } from "../errors.ts";
-import { type LockListener, privateModes } from "./file-system.ts";
-import {
-  claimFolder,
-  ownerFile,
-  ownerText,
-  type HeartbeatTiming,
-  defaultHeartbeatTiming,
-} from "./folder-owner.ts";
+import { systemErrorCode } from "../errors.ts";
+import { privateModes } from "../files/file-system.ts";
+import { limits } from "../limits.ts";
+import { inodeOf, inUse, ownerJsonPath } from "./owner-files.ts";
 
 /** A release function; `busy`: another process has the lock; `missing`: not available here. */
 type LockResult = (() => void) | "busy" | "missing";
 
-/** How long a busy lock is retried: a killed or inspecting process releases it soon. */
-const defaultRetryForMs = 500;
-
-const silent: LockListener = { note() {}, lost() {} };
-
-export interface LockOptions {
-  /** Lets tests exercise the locking methods of other platforms. */
-  readonly platform?: NodeJS.Platform;
-  readonly listener?: LockListener | undefined;
-  readonly paces?: HeartbeatTiming;
-  /** How long a busy directory is retried. */
-  readonly retryForMs?: number;
+export interface MachineLocks {
+  readonly hasSystemLock: boolean;
+  release(): void;
 }
 
-/** Throws TrubaError DATALOCKED with a message that names the owner. */
-export async function lockFolder(
-  directory: string,
-  {
-    platform = process.platform,
-    listener = silent,
-    paces = defaultHeartbeatTiming,
-    retryForMs,
-  }: LockOptions = {},
-): Promise<{ release(): void }> {
-  const held: (() => void)[] = [];
-  const release = (): void => {
-    for (const unlock of held.splice(0).toReversed()) unlock();
-  };
-  try {
-    const system = await takeLocks(directory, platform, held, retryForMs);
-    held.push(await claimFolder({ directory, platform, system, listener, paces }));
-    return { release };
-  } catch (error) {
-    release();
-    throw error;
-  }
-}
-
-/** Describes the local process that uses the directory, if there is one. Writes nothing. */
-export async function userOfFolder(directory: string): Promise<string | undefined> {
-  try {
-    (await holdFolder(directory)).release();
-    return undefined;
-  } catch (error) {
-    if (error instanceof TrubaError) return error.message;
-    throw error;
-  }
-}
-
-/** Like {@link lockFolder}, but excludes only local processes and does not write any file. */
-export async function holdFolder(directory: string): Promise<{ release(): void }> {
-  const held: (() => void)[] = [];
-  const release = (): void => {
-    for (const unlock of held.splice(0).toReversed()) unlock();
-  };
-  try {
-    await takeLocks(directory, process.platform, held);
-    return { release };
-  } catch (error) {
-    release();
-    throw error;
-  }
-}
-
-/** Takes the first two locks. Returns whether the first is an OS lock instead of a socket. */
-async function takeLocks(
+/** Tries each lock once. Throws TrubaError DATALOCKED. */
+export async function takeMachineLocks(
   directory: string,
   platform: NodeJS.Platform,
-  held: (() => void)[],
-  retryForMs?: number,
-): Promise<boolean> {
-  const own = await withRetries(() => systemLock(directory, platform), retryForMs);
-  const folder =
-    own === "missing" ? await withRetries(() => holdInode(directory, platform), retryForMs) : own;
-  if (typeof folder === "string") throw inUse(directory, ownerText(directory));
-  held.push(folder);
-  const earlier = await withRetries(() => holdPath(directory, platform));
-  if (typeof earlier === "string")
-    throw inUse(directory, "a process that runs an earlier version of Truba");
-  held.push(earlier);
-  return own !== "missing";
+): Promise<MachineLocks> {
+  const held: (() => void)[] = [];
+  const release = (): void => {
+    for (const unlock of held.splice(0).toReversed()) unlock();
+  };
+  const keep = (result: LockResult, holder?: string): boolean => {
+    if (result === "busy") throw inUse(directory, holder);
+    if (result !== "missing") held.push(result);
+    return result !== "missing";
+  };
+  try {
+    const hasSystemLock = keep(await systemLock(directory, platform));
+    if (!hasSystemLock || platform === "linux") keep(await holdInode(directory, platform));
+    keep(await holdPath(directory, platform), "a process that runs an earlier version of Truba");
+    return { hasSystemLock, release };
+  } catch (error) {
+    release();
+    throw error;
+  }
 }
 
-function inUse(directory: string, owner: string): TrubaError {
-  return new TrubaError("DATALOCKED", `data directory "${directory}" is in use by ${owner}`);
-}
-
-async function withRetries(
-  take: () => Promise<LockResult>,
-  retryForMs = defaultRetryForMs,
-): Promise<LockResult> {
-  const end = performance.now() + retryForMs;
+/** A process that was killed, or only inspects the directory, releases it soon. */
+export async function retryWhileLocked<T>(take: () => Promise<T>): Promise<T> {
+  const endMs = performance.now() + limits.ownerLockRetryMs;
   for (;;) {
-    const taken = await take();
-    if (taken !== "busy" || performance.now() >= end) return taken;
+    try {
+      return await take();
+    } catch (error) {
+      if (systemErrorCode(error) !== "DATALOCKED" || performance.now() >= endMs) throw error;
+    }
     await sleep(50);
   }
 }
 
 async function systemLock(directory: string, platform: NodeJS.Platform): Promise<LockResult> {
   if (platform === "linux") return flock(directory);
-  return platform === "darwin" ? openExclusively(ownerFile(directory)) : "missing";
+  return platform === "darwin" ? openExclusively(ownerJsonPath(directory)) : "missing";
 }
 
 async function flock(directory: string): Promise<LockResult> {
@@ -183,8 +117,7 @@ function openExclusively(path: string): LockResult {
 }
 
 async function holdInode(directory: string, platform: NodeJS.Platform): Promise<LockResult> {
-  const { dev, ino } = fs.statSync(directory, { bigint: true });
-  const server = await hold(socketName(`${dev}:${ino}`, platform));
+  const server = await hold(socketName(inodeOf(directory), platform));
   return server === undefined ? "busy" : () => void server.close();
 }
 

@@ -1,0 +1,121 @@
+/**
+ * Names and reads the files that record a directory's owner.
+ *
+ * - `owner.N`: a claim. The one with the highest number counts.
+ * - `owner.N.RUN`: the socket that shows that the claimant is alive.
+ * - `owner.no-flock`: a process without the system lock has been here, and needs those sockets.
+ * - `owner.json`: the owner's record for version 0.6.0 and older. It is empty without an owner.
+ */
+import * as fs from "node:fs";
+import { systemErrorCode, TrubaError } from "../errors.ts";
+import { attempt, describeOwner, type Owner, parseOwner } from "./owner.ts";
+
+export interface OwnerFile {
+  readonly text: string;
+  readonly owner: Owner | undefined;
+}
+
+export interface ClaimFile extends OwnerFile {
+  /** 0 if the directory has no claim. */
+  readonly number: number;
+}
+
+export function claimPath(directory: string, number: number): string {
+  return `${directory}/owner.${number}`;
+}
+
+export function noFlockPath(directory: string): string {
+  return `${directory}/owner.no-flock`;
+}
+
+export function ownerJsonPath(directory: string): string {
+  return `${directory}/owner.json`;
+}
+
+export function sharedSocketPath(directory: string): string {
+  return `${directory}/truba.sock`;
+}
+
+/** Windows has a pipe in place of a claim's socket. */
+export function claimPipe({ run }: Owner): string {
+  return `\\\\.\\pipe\\truba-owner-${run}`;
+}
+
+/** Whether the file only serves to lock or share its directory, and holds no data. */
+export function isOwnershipFile(name: string): boolean {
+  return /^(owner\.(json|no-flock|\d+(\.[\da-f]{16}(\.new)?)?)|truba\.sock(\.d|\.new)?)$/.test(
+    name,
+  );
+}
+
+/** The claims and their sockets, in ascending order. */
+export function numberedFiles(
+  directory: string,
+): { number: number; suffix: string; path: string }[] {
+  const found = fs.readdirSync(directory).flatMap((name) => {
+    const [, digits, suffix = ""] = /^owner\.(0|[1-9]\d{0,14})(\..+)?$/.exec(name) ?? [];
+    if (digits === undefined || !isOwnershipFile(name)) return [];
+    return { number: Number(digits), suffix, path: `${directory}/${name}` };
+  });
+  return found.sort((a, b) => a.number - b.number);
+}
+
+export function highestClaim(directory: string, except?: number): ClaimFile {
+  const claims = numberedFiles(directory).filter(({ suffix }) => suffix === "");
+  const number = claims.findLast((each) => each.number !== except)?.number ?? 0;
+  return { number, ...readOwnerFile(claimPath(directory, number)) };
+}
+
+export function isSameClaim(a: ClaimFile, b: ClaimFile): boolean {
+  return a.number === b.number && a.text === b.text;
+}
+
+export function isCopy(directory: string, { number, owner }: ClaimFile): boolean {
+  const found = attempt(() => fs.statSync(claimPath(directory, number), { bigint: true }));
+  return found !== undefined && owner?.inode !== undefined && owner.inode !== String(found.ino);
+}
+
+/** A file that is missing, or belongs to another user, reads as empty. */
+export function readOwnerFile(path: string): OwnerFile {
+  try {
+    const text = fs.readFileSync(path, "utf8");
+    return { text, owner: parseOwner(text) };
+  } catch (error) {
+    if (!isMissing(error) && !/^(EACCES|EPERM)$/.test(systemErrorCode(error) ?? "")) throw error;
+    return { text: "", owner: undefined };
+  }
+}
+
+/** The record of an owner that makes no claims, because it has an older version. */
+export function readOlderOwner(directory: string): OwnerFile | undefined {
+  const file = readOwnerFile(ownerJsonPath(directory));
+  return file.text === "" || file.owner?.local !== undefined ? undefined : file;
+}
+
+/** The last owner that has not released the directory. It may have died. */
+export function recordedOwner(directory: string): Owner | undefined {
+  const owner = attempt(() => readOlderOwner(directory)?.owner ?? highestClaim(directory).owner);
+  return owner?.released === true ? undefined : owner;
+}
+
+export function inUse(
+  directory: string,
+  owner: Owner | string | undefined = recordedOwner(directory),
+): TrubaError {
+  const holder = typeof owner === "string" ? owner : describeOwner(owner);
+  return new TrubaError("DATALOCKED", `data directory "${directory}" is in use by ${holder}`);
+}
+
+/** Device and inode. */
+export function inodeOf(path: string): string {
+  const { dev, ino } = fs.statSync(path, { bigint: true });
+  return `${dev}:${ino}`;
+}
+
+export function isMissing(error: unknown): boolean {
+  return /^(ENOENT|ENOTDIR|ESTALE)$/.test(systemErrorCode(error) ?? "");
+}
+
+export function isOutOfSpace(error: unknown): boolean {
+  return /^(ENOSPC|EDQUOT)$/.test(systemErrorCode(error) ?? "");
+}

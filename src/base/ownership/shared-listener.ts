@@ -1,0 +1,140 @@
+/**
+ * Where the owner of a shared directory serves the other processes. File permissions take the place
+ * of tokens. The first of these that works is used:
+ *
+ * 1. `DIR/truba.sock`, with mode 600.
+ * 2. A socket in the private `DIR/truba.sock.d`, to which `truba.sock` links.
+ * 3. A socket in a private temporary directory, or on Windows a pipe. Its random name is in the claim.
+ */
+import { createHash, randomBytes } from "node:crypto";
+import * as fs from "node:fs";
+import type { Server, Socket } from "node:net";
+import { basename, dirname } from "node:path";
+import { errorText, TrubaError } from "../errors.ts";
+import { privateModes } from "../files/file-system.ts";
+import { acceptedConnection, inputBytes } from "../network/accepted-connection.ts";
+import type { Address, Connection, Listener } from "../network/network.ts";
+import { listenAt, makeSocketDirectory } from "./local-socket.ts";
+import type { OwnedDirectory } from "./owned-directory.ts";
+import { isOutOfSpace, sharedSocketPath } from "./owner-files.ts";
+import { attempt } from "./owner.ts";
+
+/** The pipe of version 0.6.0. Any user could take this name. */
+export function olderPipe(directory: string): string {
+  const hash = createHash("sha256").update(fs.realpathSync.native(directory));
+  return `\\\\.\\pipe\\truba-shared-${hash.digest("hex")}`;
+}
+
+export class SharedListener {
+  readonly #owned: OwnedDirectory;
+  readonly #path: string;
+  readonly #servers = new Map<"usual" | "random", Server>();
+  #accept: (socket: Socket) => void = () => {};
+  #hasSockets = true;
+  #outsidePath: string | undefined;
+  #restoring: Promise<void> | undefined;
+
+  constructor(owned: OwnedDirectory) {
+    this.#owned = owned;
+    this.#path = sharedSocketPath(owned.path);
+  }
+
+  /** Implements `Network.listen`. Throws TrubaError BADCONFIG if there is no place for a socket. */
+  async listen(address: Address, accept: (connection: Connection) => void): Promise<Listener> {
+    const input = Buffer.allocUnsafeSlow(inputBytes);
+    this.#accept = (socket) => accept(acceptedConnection(socket.unref(), input));
+    try {
+      await (process.platform === "win32" ? this.#listenOnPipes() : this.#listenOnSocket());
+    } catch (error) {
+      await this.#close();
+      throw error;
+    }
+    return { address, close: () => this.#close() };
+  }
+
+  async #close(): Promise<void> {
+    this.#owned.upkeep.delete(this.#restore);
+    if (this.#restoring !== undefined) await this.#restoring;
+    // Tools that copy a directory trip over a socket.
+    if (this.#owned.isHeld) attempt(() => this.#removeInside());
+    for (const server of this.#servers.values()) server.close();
+    this.#removeOutside();
+  }
+
+  async #listenOnPipes(): Promise<void> {
+    const name = `\\\\.\\pipe\\truba-shared-${randomBytes(16).toString("hex")}`;
+    await this.#bind("random", name);
+    this.#owned.publish(name);
+    // If that name is taken, only older processes cannot connect, and they report it.
+    if (this.#owned.keepsOwnerJson)
+      await this.#bind("usual", olderPipe(this.#owned.path)).catch(() => {});
+  }
+
+  async #listenOnSocket(): Promise<void> {
+    try {
+      await this.#bindInside();
+    } catch (inside) {
+      this.#owned.check();
+      attempt(() => this.#removeInside());
+      this.#hasSockets = isOutOfSpace(inside);
+      await this.#bindOutside().catch((outside: unknown) => {
+        const text = `cannot share data directory "${this.#owned.path}": a socket can be created neither there (${errorText(inside)}) nor in a temporary directory (${errorText(outside)}); set TMPDIR to a writable directory, or use another file system`;
+        throw new TrubaError("BADCONFIG", text, { cause: inside });
+      });
+    }
+    this.#owned.upkeep.add(this.#restore);
+  }
+
+  /** After a failure, the next check tries again. */
+  readonly #restore = (): Promise<void> =>
+    (this.#restoring ??= this.#bindMissing()
+      .catch(() => {})
+      .finally(() => (this.#restoring = undefined)));
+
+  async #bindMissing(): Promise<void> {
+    if (this.#outsidePath !== undefined && !fs.existsSync(this.#outsidePath))
+      await this.#bindOutside();
+    if (this.#hasSockets && !fs.existsSync(this.#path)) await this.#bindInside();
+  }
+
+  /** Binds in a private directory, so that no other user connects before the mode is set. */
+  async #bindInside(): Promise<void> {
+    const hidden = `${this.#path}.d`;
+    const name = randomBytes(4).toString("hex");
+    const bound = `${hidden}/${name}`;
+    this.#removeInside();
+    fs.mkdirSync(hidden, privateModes.directory);
+    await this.#bind("usual", bound);
+    this.#owned.check();
+    attempt(() => fs.chmodSync(bound, privateModes.file));
+    const isOpen = (path: string): boolean => (fs.statSync(path).mode & 0o077) !== 0;
+    if (isOpen(bound) && !isOpen(hidden)) fs.symlinkSync(`${basename(hidden)}/${name}`, this.#path);
+    else {
+      fs.renameSync(bound, this.#path);
+      fs.rmdirSync(hidden);
+    }
+  }
+
+  async #bindOutside(): Promise<void> {
+    this.#removeOutside();
+    this.#outsidePath = `${makeSocketDirectory()}/s`;
+    await this.#bind("random", this.#outsidePath);
+    this.#owned.publish(this.#outsidePath);
+  }
+
+  async #bind(kind: "usual" | "random", path: string): Promise<void> {
+    this.#servers.get(kind)?.close();
+    this.#servers.set(kind, await listenAt(path, this.#accept));
+  }
+
+  #removeInside(): void {
+    this.#owned.check();
+    attempt(() => fs.unlinkSync(this.#path));
+    fs.rmSync(`${this.#path}.d`, { recursive: true, force: true });
+  }
+
+  #removeOutside(): void {
+    const path = this.#outsidePath;
+    if (path !== undefined) attempt(() => fs.rmSync(dirname(path), { recursive: true }));
+  }
+}
