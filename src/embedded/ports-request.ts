@@ -7,8 +7,7 @@ import { limits } from "../base/limits.ts";
 import type { Timer } from "../base/time/clock.ts";
 import type { Caller } from "../client/caller.ts";
 import { textIn } from "../client/resp/resp-responses.ts";
-import type { SharedFolder } from "../node/shared-folder.ts";
-import type { PortsAnswer } from "../server/folder-port.ts";
+import type { PortsAnswer, SharedFolder } from "../node/shared-folder.ts";
 import type { SharedChannel } from "./shared-channel.ts";
 import type { SharedPorts } from "./shared-ports.ts";
 

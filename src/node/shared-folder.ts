@@ -19,6 +19,9 @@ export interface Ownership {
   stop(): Promise<void>;
 }
 
+/** The owner's answer to a process that has called `listen`. `yielding`: it releases the directory. */
+export type PortsAnswer = "listening" | "not listening" | "yielding";
+
 interface SharedFolderParts {
   readonly directory: SharedDirectory;
   readonly clock: Clock;

@@ -6,16 +6,13 @@ import { limits } from "../base/limits.ts";
 import type { SharedDirectory } from "../base/ownership/shared-directory.ts";
 import { SharedListener } from "../base/ownership/shared-listener.ts";
 import { Node, type NodeOptions } from "../node/node.ts";
-import type { Ownership } from "../node/shared-folder.ts";
+import type { Ownership, PortsAnswer } from "../node/shared-folder.ts";
 import { ClientPort } from "./client-port.ts";
 import type { ControlCommand } from "./command.ts";
 import { CommandIndex } from "./command-index.ts";
 import { commandTable } from "./command-table.ts";
 import { embeddedContext } from "./embedded-context.ts";
 import { metricsText } from "./metrics-text.ts";
-
-/** `yielding`: the owner is releasing the directory, so that the asking process can take it. */
-export type PortsAnswer = "listening" | "not listening" | "yielding";
 
 interface OwnerParts {
   readonly directory: SharedDirectory;

@@ -5,6 +5,7 @@ import { dirname, join } from "node:path";
 import { suite, test } from "node:test";
 import { brotliDecompressSync } from "node:zlib";
 import { maxLevel } from "../../src/base/feature-level.ts";
+import { limits } from "../../src/base/limits.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { connect, type EmbeddedTruba, open, type OpenOptions, session } from "../../src/index.ts";
 import { Gate, pluck, refusal, until } from "../checks.ts";
@@ -128,7 +129,10 @@ suite("a shared directory", () => {
       await using other = await folder.open();
       assert.equal(await levelOf(other), level);
       assert.match(folder.warnings.join(), /call db\.finishUpgrade\(\)/);
+      const read = (name: string): string => fs.readFileSync(join(folder.path, name), "utf8");
+      assert.match(read("owner.json") + read("node.json"), /^\{"pid".*\n\{"format":1/);
       assert.deepEqual(await other.finishUpgrade(), { level: maxLevel });
+      assert.match(read("owner.json") + read("node.json"), /^\{"format":3/);
       await owner.close();
       assert.equal(await levelOf(other), maxLevel);
     });
@@ -149,6 +153,18 @@ suite("a shared directory", () => {
     assert.deepEqual(pluck(await remote.queues(), "waiting"), [1]);
     await listening.close();
     await assert.rejects(fetch(listening.url));
+  });
+
+  test("a handle that listens is warned of an owner that does not", async (t) => {
+    using folder = new Folder();
+    const { sharedWaitWarnMs } = limits;
+    t.after(() => Object.assign(limits, { sharedWaitWarnMs }));
+    await using _owner = await folder.open();
+    await using other = await folder.open();
+    Object.assign(limits, { sharedWaitWarnMs: 10 });
+    await other.listen({ port: await freePort() });
+    await until(() => folder.warnings.length > 0);
+    assert.match(folder.warnings.join(), /ports of listen\(\) are closed.*this process/);
   });
 
   for (const shared of [true, false])

@@ -129,7 +129,7 @@ suite("P7: damage at rest", () => {
     const path = `${dataDirectory}/node.json`;
     const { checksum } = await import("../../src/base/checksum.ts");
     const [line] = Buffer.from(simulation.files.contents(path)).toString("utf8").split("\n");
-    const later = must(line).replace('"format":1', '"format":2');
+    const later = must(line).replace('"format":3', '"format":4');
     const sum = checksum(Buffer.from(later)).toString(16).padStart(8, "0");
     const error = await refusalOf(simulation, ({ files }) => {
       files.overwrite(path, 0, Buffer.from(`${later}\n${sum}\n`));

@@ -7,12 +7,14 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "../../src/base/assert.ts";
 import { recordedOwner } from "../../src/base/ownership/owner-files.ts";
 import { open } from "../../src/index.ts";
+import { refusal, until } from "../checks.ts";
 import { noPostgres, PostgresServer } from "../postgres/postgres-server.ts";
+import { freePort } from "../resources.ts";
 import { byRound } from "../round.ts";
 import { ProcessCluster } from "./fixtures/cluster.ts";
 import { FaultShim, noShim } from "./fixtures/fault-shim.ts";
 import { Program } from "./fixtures/library-program.ts";
-import { main, notBuilt, run, TemporaryDirectory } from "./fixtures/program.ts";
+import { main, notBuilt, run, RunningProcess, TemporaryDirectory } from "./fixtures/program.ts";
 import { takeoverRounds } from "./fixtures/takeover-rounds.ts";
 
 class Place extends TemporaryDirectory {
@@ -67,6 +69,24 @@ suite("processes that share a directory", { skip: notBuilt }, () => {
     await Promise.all([db.document("plan").put({}), killed]);
     await task.ack();
     assert.equal((await db.document("plan").get()).transactions, 1);
+  });
+
+  test("calls, a new open and the shell name an owner that is paused", async () => {
+    using place = new Place();
+    await using owner = place.start(opening + staying);
+    assert.ok(await owner.says(/ready/), owner.text);
+    const options = { shared: true, timeout: "2s" } as const;
+    await using db = await open(place.data, options);
+    owner.child.kill("SIGSTOP");
+    const calls = [db.queue("default").push("one"), db.queues(), open(place.data, options)];
+    const texts = await Promise.all([
+      ...calls.map(async (call) => (await refusal(call)).message),
+      place.shell("queue list -d data", 3),
+    ]).finally(() => owner.child.kill("SIGCONT"));
+    for (const text of texts) {
+      assert.match(text, new RegExp(`is process ${owner.child.pid} on `));
+      assert.doesNotMatch(text, /truba serve/);
+    }
   });
 
   test("workers of node:cluster share it, and exit when idle without closing", async () => {
@@ -139,6 +159,19 @@ suite("the shell with a data directory", { skip: notBuilt }, () => {
       await db.close();
     }
     assert.equal(existsSync(join(place.data, "truba.sock")), false);
+  });
+
+  test("the REPL hands the directory to an application that listens, and goes on", async () => {
+    using place = new Place();
+    await (await open(place.data)).close();
+    await using repl = new RunningProcess([process.execPath, main, "repl", "-d", place.data]);
+    repl.child.stdin.write("SET greeting hello\n");
+    await until(() => repl.stdout.includes("OK"), "the REPL serves", 30_000);
+    const db = await open(place.data, { shared: true });
+    const { url } = await db.listen({ port: await freePort() });
+    assert.equal((await fetch(`${url}/health/ready`).finally(() => db.close())).status, 200);
+    repl.child.stdin.end("GET greeting\n");
+    assert.match((await repl.ended).stdout, /hello/, repl.stderr);
   });
 
   test("it refuses a missing or locked directory, an address beside it, and another user's data", async () => {

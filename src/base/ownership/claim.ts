@@ -35,7 +35,7 @@ export class Claim {
     this.#descriptor = fs.openSync(this.#path, flags, privateModes.file);
     const { dev, ino } = fs.fstatSync(this.#descriptor, { bigint: true });
     this.#inode = `${dev}:${ino}`;
-    this.#owner = { ...own, inode: String(ino) };
+    this.#owner = { ...own, descriptor: this.#descriptor, inode: String(ino) };
   }
 
   /**

@@ -1,18 +1,23 @@
 /** Decides whether a directory's former owner is gone: by proof, or else by its silence. */
 import { setTimeout as sleep } from "node:timers/promises";
+import { systemErrorCode } from "../errors.ts";
 import { probe } from "./local-socket.ts";
 import {
   type ClaimFile,
+  claimPath,
   claimPipe,
   highestClaim,
+  inodeOf,
   inUse,
   isCopy,
+  noFile,
   numberedFiles,
   type OwnerFile,
+  readClaims,
   readOlderOwner,
   sharedSocketPath,
 } from "./owner-files.ts";
-import { describeOwner, type Owner } from "./owner.ts";
+import { attempt, describeOwner, type Owner } from "./owner.ts";
 
 /** A process that holds the machine's locks on a directory. */
 export interface Claimant {
@@ -27,16 +32,21 @@ export interface Claimant {
 type Verdict = "alive" | "gone" | "unknown";
 
 /** Resolves with the highest claim once its owner is gone. Throws TrubaError DATALOCKED. */
-export function awaitFormerClaim(claimant: Claimant): Promise<ClaimFile> {
-  const read = (): ClaimFile => highestClaim(claimant.directory);
-  return awaitEnd(claimant, read, (claim) => judgeClaim(claimant, claim));
+export async function awaitFormerClaim(claimant: Claimant): Promise<ClaimFile> {
+  const { directory } = claimant;
+  const read = (): ClaimFile => highestClaim(directory);
+  const highest = await awaitEnd(claimant, read, (claim) => judgeClaim(claimant, claim));
+  // That claimant may have died just before it would have yielded to a lower claim.
+  for (const claim of readClaims(directory))
+    if (claim.number < highest.number && (await judgeClaim(claimant, claim)) === "alive")
+      throw inUse(directory, claim.owner);
+  return highest;
 }
 
-/** The same for an owner of version 0.6.0 or older. Resolves with whether it has left its record. */
-export async function awaitOlderOwner(claimant: Claimant): Promise<boolean> {
-  const read = (): OwnerFile =>
-    readOlderOwner(claimant.directory) ?? { text: "", owner: undefined };
-  return (await awaitEnd(claimant, read, (file) => judgeOlder(claimant, file))).text !== "";
+/** The same for an owner of version 0.6.0 or older. */
+export function awaitOlderOwner(claimant: Claimant): Promise<OwnerFile> {
+  const read = (): OwnerFile => readOlderOwner(claimant.directory) ?? noFile;
+  return awaitEnd(claimant, read, (file) => judgeOlder(claimant, file));
 }
 
 async function awaitEnd<File extends OwnerFile>(
@@ -79,10 +89,26 @@ async function judgeClaim(claimant: Claimant, claim: ClaimFile): Promise<Verdict
   if (number === 0 || owner?.released === true) return "gone";
   const answers = await Promise.all(socketsOf(claimant, claim).map(probe));
   if (answers.includes("listening")) return "alive";
+  const verdict = judgeProcess(claimant, claim);
+  if (verdict !== "unknown" || claim.isUnreadable === true) return verdict;
   const isLocal = own.local === true && owner?.local !== false;
   const isRefused = answers.length > 0 && answers.every((answer) => answer === "refused");
   if (isLocal && ((isRefused && platform === "linux") || isCopy(directory, claim))) return "gone";
   return holdsItsLock(own, owner, isLocal) ? "gone" : "unknown";
+}
+
+/** Works within one PID namespace on Linux. */
+function judgeProcess({ directory, own }: Claimant, { number, owner }: ClaimFile): Verdict {
+  const isVisible = owner?.boot === own.boot && owner.processes === own.processes;
+  if (!isVisible || own.boot === own.host || own.processes === own.host) return "unknown";
+  try {
+    process.kill(owner.pid, 0);
+    // The process id alone may have been reused.
+    const open = inodeOf(`/proc/${owner.pid}/fd/${owner.descriptor}`);
+    return open === attempt(() => inodeOf(claimPath(directory, number))) ? "alive" : "unknown";
+  } catch (error) {
+    return systemErrorCode(error) === "ESRCH" ? "gone" : "unknown";
+  }
 }
 
 /** If the claim has no record yet, any socket with its number may be its owner's. */
@@ -116,5 +142,7 @@ function holdsItsLock(own: Owner, former: Owner | undefined, isLocal: boolean): 
   const isSameLock = former.system && own.system;
   // Two mounts of one volume need not share their locks.
   const isSameMount = former.boot === own.boot && (former.device ?? own.device) === own.device;
-  return (isSameLock && isLocal) || (isSameMount && (isSameLock || former.network === own.network));
+  const isSameSocket =
+    former.network === own.network && (former.runtime ?? own.runtime) === own.runtime;
+  return (isSameLock && isLocal) || (isSameMount && (isSameLock || isSameSocket));
 }

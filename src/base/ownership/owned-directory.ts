@@ -27,7 +27,14 @@ import { ClaimSocket } from "./claim-socket.ts";
 import { Claim } from "./claim.ts";
 import { awaitFormerClaim, awaitOlderOwner, type Claimant } from "./former-owner.ts";
 import { type MachineLocks, retryWhileLocked, takeMachineLocks } from "./machine-locks.ts";
-import { claimPath, highestClaim, inodeOf, isMissing, noFlockPath } from "./owner-files.ts";
+import {
+  claimPath,
+  highestClaim,
+  inodeOf,
+  isMissing,
+  noFlockPath,
+  readOlderOwner,
+} from "./owner-files.ts";
 import { clearOwnerJson, OwnerJson } from "./owner-json.ts";
 import { attempt, describeOwner, type Owner, thisProcess } from "./owner.ts";
 
@@ -93,13 +100,14 @@ export class OwnedDirectory implements DirectoryLock {
       if (platform === "linux" && !own.system)
         attempt(() => fs.closeSync(fs.openSync(noFlockPath(directory), "a", privateModes.file)));
       const former = await awaitFormerClaim(claimant);
-      if (await awaitOlderOwner(claimant)) clearOwnerJson(directory);
+      const older = await awaitOlderOwner(claimant);
       socket = new ClaimSocket(claimant, former.number + 1, isShared);
       await socket.ensure();
       const claim = Claim.after(claimant, former);
       owned = new OwnedDirectory({ claimant, inode, locks, socket, claim, timing });
       owned.check();
       claim.removeFormer();
+      if (readOlderOwner(directory)?.text === older.text) clearOwnerJson(directory);
       owned.#listener = listener;
       return owned;
     } catch (error) {
@@ -219,10 +227,10 @@ export class OwnedDirectory implements DirectoryLock {
     const { claim, inode } = this.#parts;
     const highest = attempt(() => highestClaim(this.path));
     let what = `has lost its file owner.${claim.number}, so it may have been emptied or replaced`;
-    if (highest === undefined) what = "was deleted or moved while it was open";
+    if (!fs.existsSync(this.path)) what = "was deleted or moved while it was open";
     else if (attempt(() => inodeOf(this.path)) !== inode) what = "was replaced while it was open";
-    else if (rival !== undefined || highest.number > claim.number)
-      what = `was taken over by ${describeOwner(rival ?? highest.owner)}`;
+    else if (rival !== undefined || (highest?.number ?? 0) > claim.number)
+      what = `was taken over by ${describeOwner(rival ?? highest?.owner)}`;
     return new TrubaError("DATALOCKED", `data directory "${this.path}" ${what}`);
   }
 }

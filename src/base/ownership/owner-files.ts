@@ -7,18 +7,23 @@
  * - `owner.json`: the owner's record for version 0.6.0 and older. It is empty without an owner.
  */
 import * as fs from "node:fs";
+import { dirname } from "node:path";
 import { systemErrorCode, TrubaError } from "../errors.ts";
 import { attempt, describeOwner, type Owner, parseOwner } from "./owner.ts";
 
 export interface OwnerFile {
   readonly text: string;
   readonly owner: Owner | undefined;
+  /** Then `text` is the time of its last change, which still shows a heartbeat. */
+  readonly isUnreadable?: boolean;
 }
 
 export interface ClaimFile extends OwnerFile {
   /** 0 if the directory has no claim. */
   readonly number: number;
 }
+
+export const noFile: OwnerFile = { text: "", owner: undefined };
 
 export function claimPath(directory: string, number: number): string {
   return `${directory}/owner.${number}`;
@@ -60,10 +65,21 @@ export function numberedFiles(
   return found.sort((a, b) => a.number - b.number);
 }
 
+/** In ascending order. Throws TrubaError DATALOCKED if another process is just deleting one. */
+export function readClaims(directory: string): ClaimFile[] {
+  return numberedFiles(directory).flatMap(({ number, suffix, path }) => {
+    if (suffix !== "") return [];
+    const file = readOwnerFile(path);
+    if (file === undefined) throw inUse(directory, "another process");
+    return { number, ...file };
+  });
+}
+
+/** Throws as {@link readClaims} does. */
 export function highestClaim(directory: string, except?: number): ClaimFile {
-  const claims = numberedFiles(directory).filter(({ suffix }) => suffix === "");
-  const number = claims.findLast((each) => each.number !== except)?.number ?? 0;
-  return { number, ...readOwnerFile(claimPath(directory, number)) };
+  return (
+    readClaims(directory).findLast(({ number }) => number !== except) ?? { number: 0, ...noFile }
+  );
 }
 
 export function isSameClaim(a: ClaimFile, b: ClaimFile): boolean {
@@ -75,20 +91,24 @@ export function isCopy(directory: string, { number, owner }: ClaimFile): boolean
   return found !== undefined && owner?.inode !== undefined && owner.inode !== String(found.ino);
 }
 
-/** A file that is missing, or belongs to another user, reads as empty. */
-export function readOwnerFile(path: string): OwnerFile {
+function readOwnerFile(path: string): OwnerFile | undefined {
   try {
     const text = fs.readFileSync(path, "utf8");
     return { text, owner: parseOwner(text) };
   } catch (error) {
-    if (!isMissing(error) && !/^(EACCES|EPERM)$/.test(systemErrorCode(error) ?? "")) throw error;
-    return { text: "", owner: undefined };
+    // Windows reports EPERM for a file that is being deleted.
+    if (isMissing(error) || systemErrorCode(error) === "EPERM") return undefined;
+    const isOurData = attempt(() => fs.readFileSync(`${dirname(path)}/node.json`)) !== undefined;
+    if (systemErrorCode(error) !== "EACCES" || !isOurData) throw error;
+    // Root has opened this user's directory.
+    const { size, mtimeMs } = fs.statSync(path);
+    return { text: size === 0 ? "" : String(mtimeMs), owner: undefined, isUnreadable: true };
   }
 }
 
 /** The record of an owner that makes no claims, because it has an older version. */
 export function readOlderOwner(directory: string): OwnerFile | undefined {
-  const file = readOwnerFile(ownerJsonPath(directory));
+  const file = readOwnerFile(ownerJsonPath(directory)) ?? noFile;
   return file.text === "" || file.owner?.local !== undefined ? undefined : file;
 }
 

@@ -20,6 +20,10 @@ export interface Owner {
   /** Whether it sees the directory on a local disk. Version 0.6.0 lacks this field and the rest. */
   readonly local?: boolean;
   readonly device?: string;
+  /** Versions of Node.js differ in how they name the lock sockets. */
+  readonly runtime?: string;
+  /** The descriptor by which it keeps its claim open. */
+  readonly descriptor?: number;
   /** That of the claim's file. A file with another inode is a copy. */
   readonly inode?: string;
   /** Where it serves a shared directory, if not at `truba.sock`. */
@@ -42,6 +46,7 @@ export function thisProcess(directory: string, platform: NodeJS.Platform, system
     system,
     run,
     local: isOnLocalDisk(directory, platform),
+    runtime: process.versions["bun"] ?? process.versions["deno"] ?? process.version,
     device: String(fs.statSync(directory).dev),
   };
 }

@@ -107,8 +107,8 @@ export class SharedListener {
     await this.#bind("usual", bound);
     this.#owned.check();
     attempt(() => fs.chmodSync(bound, privateModes.file));
-    const isOpen = (path: string): boolean => (fs.statSync(path).mode & 0o077) !== 0;
-    if (isOpen(bound) && !isOpen(hidden)) fs.symlinkSync(`${basename(hidden)}/${name}`, this.#path);
+    if (!isPrivate(bound) && isPrivate(hidden))
+      fs.symlinkSync(`${basename(hidden)}/${name}`, this.#path);
     else {
       fs.renameSync(bound, this.#path);
       fs.rmdirSync(hidden);
@@ -137,4 +137,8 @@ export class SharedListener {
     const path = this.#outsidePath;
     if (path !== undefined) attempt(() => fs.rmSync(dirname(path), { recursive: true }));
   }
+}
+
+function isPrivate(path: string): boolean {
+  return (fs.statSync(path).mode & 0o077) === 0;
 }

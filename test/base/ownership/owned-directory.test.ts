@@ -42,6 +42,7 @@ function writeRival(name: string, changes: object = {}, beats = 0): void {
     pid: 7,
     host: "web-1",
     network: "other",
+    processes: "other",
     run,
   };
   const flag = fs.existsSync(`${data}/${name}`) ? "r+" : "a";
@@ -148,6 +149,42 @@ suite("the ownership of a data directory", { skip: process.platform !== "linux" 
     assert.deepEqual(notes, []);
   });
 
+  test("in one PID namespace, the process shows whether an owner without a socket is alive", async () => {
+    const { pid, processes } = thisProcess(data, "linux", true);
+    const descriptor = fs.openSync(`${data}/owner.1`, "w");
+    writeRival("owner.1", { pid, processes, descriptor });
+    await assert.rejects(take(), { code: "DATALOCKED" }).finally(() => fs.closeSync(descriptor));
+    writeRival("owner.1", { pid: 2 ** 22 + 1, processes, descriptor });
+    await take();
+    assert.deepEqual(notes, []);
+  });
+
+  test("the lock sockets prove nothing about an owner with another version of Node.js", async () => {
+    writeRival("owner.1", { network: thisProcess(data, "linux", true).network, runtime: "other" });
+    await take();
+    assert.match(notes.join(), /waiting up to/);
+  });
+
+  test("a claimant that died before it could yield does not hide the owner", async () => {
+    const kill = await listenAsRival(`owner.1.${run}`);
+    writeRival("owner.1");
+    writeRival("owner.2", { pid: 8, system: true, run: "f".repeat(16) });
+    await assert.rejects(take(), inUse).finally(kill);
+  });
+
+  test("another user's claim is an error, or in our own data must fall silent first", async (t) => {
+    writeRival("owner.1");
+    replaceFileCall(t, "readFileSync", (real, path) => {
+      if (String(path).endsWith("owner.1")) throw systemError("EACCES", String(path));
+      return real();
+    });
+    await assert.rejects(take(), { code: "EACCES" });
+    fs.writeFileSync(`${data}/node.json`, "");
+    const timer = setInterval(() => writeRival("owner.1"), 30);
+    await assert.rejects(take(), { code: "DATALOCKED" }).finally(() => clearInterval(timer));
+    await take();
+  });
+
   test("a Mac that has changed its name does not wait for itself", async (t) => {
     replaceFileCall<object>(t, "statSync", (real) =>
       Object.assign(real(), { dev: fs.lstatSync(root).dev }),
@@ -167,6 +204,7 @@ suite("the ownership of a data directory", { skip: process.platform !== "linux" 
   ] as const)
     test(`a claimant that pauses yields to a rival that ${what}`, async (t) => {
       writeRival("owner.4", { released: true });
+      writeRival("owner.json", { system: true, local: undefined });
       replaceFileCall(t, "openSync", (real, _, flags) => {
         if (flags === "wx") {
           fs.rmSync(`${data}/owner.4`);
@@ -175,7 +213,8 @@ suite("the ownership of a data directory", { skip: process.platform !== "linux" 
         return real();
       });
       await assert.rejects(take(), inUse);
-      assert.deepEqual(names(), [rival]);
+      assert.deepEqual(names(), [rival, "owner.json"]);
+      assert.notEqual(fs.statSync(`${data}/owner.json`).size, 0);
     });
 
   test("the holder of flock has no socket until a process without it has come, and restores it", async () => {

@@ -67,11 +67,16 @@ suite("verifying document files", () => {
       await directory.fill();
       const path = pathOf(directory);
       rmSync(path, { recursive: true });
-      const before = readdirSync(directory.path, { recursive: true });
+      // Every start makes a new claim.
+      const names = (): string[] =>
+        readdirSync(directory.path, { recursive: true, encoding: "utf8" }).map((name) =>
+          name.replace(/^owner\.\d+$/, "claim"),
+        );
+      const before = names();
       const wanted = new RegExp(`^${path} is missing and holds part of document notes`);
       for (let tries = 0; tries < 2; tries++)
         await assert.rejects(directory.open(), { code: "DATADAMAGED", message: wanted });
-      assert.deepEqual(readdirSync(directory.path, { recursive: true }), before);
+      assert.deepEqual(names(), before);
       const [damage] = (await directory.verify()).damage;
       assert.equal(damage?.code, "DATADAMAGED");
       assert.match(damage.text, wanted);
