@@ -42,7 +42,7 @@ export interface Conditions {
 const tolerance = 1.1;
 /** Heartbeats take one or two percent. A loop that spins takes all that it gets. */
 const idleCpuMaxPercent = 10;
-/** The heartbeat in owner.json rewrites one page every five seconds. */
+/** The heartbeat in the owner's claim rewrites one page every five seconds. */
 const idleDiskMaxBytes = 16_384;
 /** Enough to load the live data, and to replay a log of the usual length. */
 const loadMaxCpuMs = 1_000;

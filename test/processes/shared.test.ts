@@ -165,12 +165,12 @@ suite("the shell with a data directory", { skip: notBuilt }, () => {
     using place = new Place();
     await (await open(place.data)).close();
     await using repl = new RunningProcess([process.execPath, main, "repl", "-d", place.data]);
-    repl.child.stdin.write("SET greeting hello\n");
-    await until(() => repl.stdout.includes("OK"), "the REPL serves", 30_000);
+    repl.child.stdin.write("QUEUE.PUSH default hello\n");
+    await until(() => repl.stdout !== "", "the REPL serves");
     const db = await open(place.data, { shared: true });
     const { url } = await db.listen({ port: await freePort() });
     assert.equal((await fetch(`${url}/health/ready`).finally(() => db.close())).status, 200);
-    repl.child.stdin.end("GET greeting\n");
+    repl.child.stdin.end("QUEUE.PEEK default\n");
     assert.match((await repl.ended).stdout, /hello/, repl.stderr);
   });
 
