@@ -71,6 +71,13 @@ spec:
           labelSelector:
             matchLabels:
               app.kubernetes.io/name: truba
+        # Only a preference: DoNotSchedule would reject every node that has no zone label.
+        - maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: truba
       containers:
         - name: truba
           # Replace it by the image that you have built and pushed.

@@ -19,6 +19,7 @@ import {
 } from "./fixtures/deploy-files.ts";
 import { Deployment, assertLifecycle } from "./fixtures/deployment.ts";
 import { eventually } from "./fixtures/eventually.ts";
+import { nodePools, poolNodes, poolPods } from "./fixtures/node-pools.ts";
 import {
   RunningProcess,
   TemporaryDirectory,
@@ -76,9 +77,9 @@ suite("validators of the deployment files", { skip: missing("openssl") }, () => 
     assert.match(await accepts("docker-compose", "-f", file, "config"), /truba-3:8765/);
   });
 
-  const skip = missing("kube-apiserver", "etcd", "kubectl");
+  const skip = missing("kube-apiserver", "kube-scheduler", "etcd", "kubectl");
   test(
-    "the Kubernetes API server accepts the manifests under the restricted pod policy",
+    "Kubernetes accepts the manifests under the restricted pod policy, and spreads the pods",
     { skip },
     async () => {
       using directory = new TemporaryDirectory();
@@ -100,6 +101,8 @@ suite("validators of the deployment files", { skip: missing("openssl") }, () => 
         `--etcd-servers=${store}`,
         "--bind-address=127.0.0.1",
         "--advertise-address=127.0.0.1",
+        // No kubelet reports the nodes as ready.
+        "--disable-admission-plugins=TaintNodesByCondition",
         "--endpoint-reconciler-type=none",
         `--secure-port=${port}`,
         `--cert-dir=${file("tls")}`,
@@ -109,15 +112,18 @@ suite("validators of the deployment files", { skip: missing("openssl") }, () => 
         `--service-account-signing-key-file=${file("key")}`,
         "--service-cluster-ip-range=10.0.0.0/24",
       ]);
-      fs.writeFileSync(file("kubeconfig"), "");
-      const reach = [
-        `--kubeconfig=${file("kubeconfig")}`,
-        `--cache-dir=${file("cache")}`,
-        `--server=https://127.0.0.1:${port}`,
-        `--certificate-authority=${file("tls/apiserver.crt")}`,
-        "--token=test",
-        "--namespace=shop",
-      ];
+      const cluster = {
+        server: `https://127.0.0.1:${port}`,
+        "certificate-authority": file("tls/apiserver.crt"),
+      };
+      const kubeconfig = {
+        clusters: [{ name: "test", cluster }],
+        users: [{ name: "test", user: { token: "test" } }],
+        contexts: [{ name: "test", context: { cluster: "test", user: "test", namespace: "shop" } }],
+        "current-context": "test",
+      };
+      fs.writeFileSync(file("kubeconfig"), JSON.stringify(kubeconfig));
+      const reach = [`--kubeconfig=${file("kubeconfig")}`, `--cache-dir=${file("cache")}`];
       const isUp = async () =>
         (await runTool("kubectl", [...reach, "get", "--raw=/readyz"])).code === 0 ||
         sleep(1_000, false);
@@ -134,6 +140,28 @@ suite("validators of the deployment files", { skip: missing("openssl") }, () => 
           created.match(/ created$/gm)?.length,
           parseAllDocuments(deployText(name)).length,
         );
+      }
+
+      await using scheduler = new RunningProcess([
+        "kube-scheduler",
+        `--kubeconfig=${file("kubeconfig")}`,
+        "--secure-port=0",
+        "--leader-elect=false",
+      ]);
+      for (const [pool, zones] of Object.entries(nodePools)) {
+        fs.writeFileSync(file("nodes.json"), poolNodes(pool, zones));
+        fs.writeFileSync(file("pods.json"), poolPods(pool));
+        await kubectl("create", "-f", file("nodes.json"));
+        await kubectl("create", "-f", file("pods.json"));
+        const query = ["get", "-f", file("pods.json"), "-o=jsonpath={.items[*].spec.nodeName}"];
+        const usedNodes = async () => [...new Set((await kubectl(...query)).match(/\d+/g))];
+        await eventually(
+          async () => (await usedNodes()).length === 3 || sleep(500, false),
+          () => `${pool}: ${scheduler.stderr}`,
+          60_000,
+        );
+        const usedZones = (await usedNodes()).map((at) => zones[Number(at)]);
+        assert.deepEqual(new Set(usedZones), new Set(zones), pool);
       }
     },
   );
