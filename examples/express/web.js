@@ -2,7 +2,7 @@
 import { randomUUID } from "node:crypto";
 import express from "express";
 import basicAuth from "express-basic-auth";
-import { db, mails } from "./jobs.js";
+import { db, mails, onShutdown } from "./jobs.js";
 
 const { PORT = 3000, ADMIN_PASSWORD } = process.env;
 const password = ADMIN_PASSWORD || randomUUID();
@@ -28,8 +28,8 @@ const server = app.listen(PORT, "127.0.0.1", (error) => {
   if (!ADMIN_PASSWORD) console.log(`Sign in as admin, with the password ${password}`);
 });
 
-process.once("SIGTERM", () => {
-  server.close(() => db.close());
+onShutdown(() => {
   // Waiting requests and the console's event streams do not end by themselves.
-  setTimeout(() => server.closeAllConnections(), 3_000).unref();
+  setTimeout(() => server.closeAllConnections(), 3_000);
+  return new Promise((resolve) => server.close(resolve));
 });

@@ -1,5 +1,5 @@
 /** The worker process. Start as many as you like. */
-import { db, mails } from "./jobs.js";
+import { mails, onShutdown } from "./jobs.js";
 
 const worker = mails.work({ concurrency: 4 }, ({ value }) => {
   if (!value.to.includes("@")) throw new Error(`${value.to} is not an address`);
@@ -7,7 +7,4 @@ const worker = mails.work({ concurrency: 4 }, ({ value }) => {
   return `sent to ${value.to}`;
 });
 
-process.once("SIGTERM", async () => {
-  await worker.stop();
-  await db.close();
-});
+onShutdown(() => worker.stop());

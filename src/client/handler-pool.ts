@@ -65,7 +65,7 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
    * Stops taking work and waits for running handlers. Rejects if an error stopped the worker.
    *
    * It then waits up to 5 s for an absent node, and reports unconfirmed results to `onError`.
-   * @example process.once("SIGTERM", () => worker.stop());
+   * @example await worker.stop(); // at SIGTERM and SIGINT, before db.close()
    */
   stop(): Promise<void> {
     this.#stopTaking();

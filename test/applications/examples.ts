@@ -1,10 +1,14 @@
 /** Installs, builds and drives the applications of examples/. */
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { cpSync, existsSync } from "node:fs";
+import { request } from "node:http";
 import { join } from "node:path";
 import { closePage, launch, openPage, shoot } from "../processes/fixtures/chromium.ts";
 import { freePort } from "../resources.ts";
 import { Project, repository, responds } from "./project.ts";
+
+const stopSignals = ["SIGTERM", "SIGINT", "SIGUSR2"] as const;
 
 async function installed(name: string, tarball: string): Promise<Project> {
   const project = new Project();
@@ -67,7 +71,27 @@ async function express(tarball: string): Promise<string> {
   await page.getByText("in the browser").first().waitFor();
   assert.equal(await web.end("SIGTERM"), 0, web.output);
   await closePage(page);
-  return "a worker process, a takeover, and the console behind a login";
+  await project.run("npx truba queue resume mails --data data");
+  for (const signal of stopSignals) await stopExpress(project, signal);
+  return "a worker process, a takeover, the console behind a login, and each stop signal";
+}
+
+/** Both processes end cleanly, the web process also after a repeated signal. */
+async function stopExpress(project: Project, signal: NodeJS.Signals): Promise<void> {
+  await using web = await serve(project, "exec node web.js");
+  await using worker = project.start("exec node worker.js");
+  assert.equal(await resultOf(web.url, "bob@example.com"), "sent to bob@example.com");
+  assert.equal(await worker.end(signal), 0, worker.output);
+  // The server waits for this request, whose body never arrives.
+  const headers = { "content-type": "application/json", expect: "100-continue" };
+  const unfinished = request(`${web.url}/signups`, { method: "POST", headers });
+  await once(
+    unfinished.on("error", () => {}),
+    "continue",
+  );
+  void web.end(signal);
+  await web.reaches(async () => !(await responds(web.url)));
+  assert.equal(await web.end(signal), 0, web.output);
 }
 
 async function next(tarball: string): Promise<string> {
@@ -114,11 +138,13 @@ async function nest(tarball: string): Promise<string> {
   using project = await installed("nest", tarball);
   assert.match(await project.run("npm test"), /1 passed/);
   await project.run("npm run build");
-  await using app = await serve(project, "exec node dist/main.js");
-  assert.equal(await resultOf(app.url, "ann"), "sent to ann");
-  await app.end("SIGTERM");
-  assert.equal(project.read("data/owner.json"), "", "the database was not closed");
-  return "its Jest test, a request and SIGTERM";
+  for (const signal of stopSignals) {
+    await using app = await serve(project, "exec node dist/main.js");
+    assert.equal(await resultOf(app.url, "ann"), "sent to ann");
+    await app.end(signal);
+    assert.equal(project.read("data/owner.json"), "", "the database was not closed");
+  }
+  return "its Jest test, a request and each stop signal";
 }
 
 export const examples = { express, next, nest };

@@ -1,4 +1,4 @@
-/** Starts the application. The shutdown hooks let running tasks finish at SIGTERM. */
+/** Starts the application. The shutdown hooks let running tasks finish at SIGTERM or SIGINT. */
 import { NestFactory } from "@nestjs/core";
 import { AppModule } from "./app.module";
 

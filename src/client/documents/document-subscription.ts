@@ -87,7 +87,7 @@ export class DocumentSubscription<Out>
 
   /**
    * Ends the iteration.
-   * @example process.once("SIGTERM", () => subscription.close());
+   * @example subscription.close();
    */
   close(): void {
     this.#reader.close();

@@ -88,7 +88,7 @@ export class Consumer<Out> implements AsyncIterableIterator<Task<Out>>, AsyncDis
 
   /**
    * Ends the iteration. Prefetched tasks go back.
-   * @example process.once("SIGTERM", () => consumer.close());
+   * @example consumer.close();
    */
   close(): void {
     this.#reader.close();
