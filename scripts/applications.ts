@@ -1,14 +1,15 @@
 /**
- * Installs the built package into the applications of examples/, under bundlers and test runners,
- * beside ORMs, and on other runtimes. It needs a registry, Chromium, PostgreSQL, and micromamba for
- * the versions of Node.js.
+ * Installs the built package into the applications of examples/, under bundlers, test runners and
+ * file watchers, beside ORMs, and on other runtimes. It needs a registry, Chromium, PostgreSQL, and
+ * micromamba for the versions of Node.js.
  *
  *     npm run build && node --import tsx scripts/applications.ts [--only REGEX]
  */
 import { parseArgs } from "node:util";
 import { examples } from "../test/applications/examples.ts";
 import { checkOrm, orms } from "../test/applications/orms.ts";
-import { checkRuntime, checkTool, runtimes, tools } from "../test/applications/tools.ts";
+import { checkPnpm, checkRuntime, checkTool, runtimes, tools } from "../test/applications/tools.ts";
+import { checkWatcher, watchers } from "../test/applications/watchers.ts";
 import { pack } from "../test/processes/fixtures/packed.ts";
 import { TemporaryDirectory } from "../test/resources.ts";
 
@@ -33,6 +34,9 @@ for (const [name, check] of Object.entries(examples))
   await play(`example ${name}`, () => check(tarball));
 for (const [name, tool] of Object.entries(tools))
   await play(`tool ${name}`, () => checkTool(tool, tarball));
+await play("tool pnpm", checkPnpm);
+for (const [name, watcher] of Object.entries(watchers))
+  await play(`watcher ${name}`, () => checkWatcher(watcher, tarball));
 for (const [name, orm] of Object.entries(orms))
   await play(`orm ${name}`, () => checkOrm(orm, tarball));
 for (const [name, runtime] of Object.entries(runtimes))

@@ -29,6 +29,10 @@ export class ShellCommand implements AsyncDisposable {
     const quiet = {
       NEXT_TELEMETRY_DISABLED: "1",
       DENO_NO_UPDATE_CHECK: "1",
+      // Without these two, PM2 reports to its makers' server.
+      PM2_DISCRETE_MODE: "true",
+      PM2_DISABLE_VERSION_CHECK: "true",
+      npm_config_update_notifier: "false",
       DO_NOT_TRACK: "1",
       NO_COLOR: "1",
     };

@@ -4,7 +4,8 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { transformSync } from "esbuild";
 import { Client, textOf } from "../processes/fixtures/client.ts";
-import { Project } from "./project.ts";
+import { guideBlock } from "./guide.ts";
+import { Project, repository } from "./project.ts";
 import { runReadme } from "./readme.ts";
 
 // @inputs test/applications/tour.mjs
@@ -57,6 +58,27 @@ export async function checkTool(
   assert.match(output, /^ *toured$/m);
   assert.doesNotMatch(output, /did not exit|Unhandled/);
   return packages;
+}
+
+/** Installs the last commit as the guide says, from a fresh clone. Returns pnpm's version. */
+export async function checkPnpm(): Promise<string> {
+  using outside = new Project();
+  await outside.install("pnpm@10");
+  await outside.run(`git clone --quiet "${repository}" truba`);
+  using project = new Project();
+  const commands = guideBlock("Installing with pnpm");
+  const install = project.start(commands.replaceAll("../truba", join(outside.path, "truba")), {
+    PATH: `${outside.path}/node_modules/.bin:${process.env["PATH"]}`,
+    XDG_CACHE_HOME: outside.path,
+    XDG_DATA_HOME: outside.path,
+    XDG_STATE_HOME: outside.path,
+  });
+  assert.equal(await install.exit(), 0, install.output);
+  assert.doesNotMatch(install.output, /Ignored build scripts/);
+  await runReadme(project, "node");
+  writeTour(project);
+  assert.equal(await project.run("node main.mjs"), "toured\n");
+  return (await outside.run("npx pnpm --version")).trim();
 }
 
 /** The command that installs this version of Node.js, and its program. */
