@@ -11,7 +11,8 @@ RUN npm run build \
 
 FROM node:22-bookworm-slim
 COPY --from=build /opt/truba /usr/local
-# The lock on the data folder needs flock. Without it a killed container's successor waits 20 s.
+# On a local disk, a killed container's successor starts at once, with or without flock. On other
+# volumes it may wait 20 s without flock.
 RUN command -v flock && truba --version
 RUN install -d -o 1000 -g 1000 /var/lib/truba
 # The user "node" of the base image, by number, so that Kubernetes can verify runAsNonRoot.

@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { cpSync, existsSync } from "node:fs";
 import { request } from "node:http";
 import { join } from "node:path";
+import { recordedOwner } from "../../src/base/ownership/owner-files.ts";
 import { closePage, launch, openPage, shoot } from "../processes/fixtures/chromium.ts";
 import { freePort } from "../resources.ts";
 import { Project, repository, responds } from "./project.ts";
@@ -138,11 +139,13 @@ async function nest(tarball: string): Promise<string> {
   using project = await installed("nest", tarball);
   assert.match(await project.run("npm test"), /1 passed/);
   await project.run("npm run build");
+  const owner = () => recordedOwner(join(project.path, "data"));
   for (const signal of stopSignals) {
     await using app = await serve(project, "exec node dist/main.js");
     assert.equal(await resultOf(app.url, "ann"), "sent to ann");
+    assert.ok(owner());
     await app.end(signal);
-    assert.equal(project.read("data/owner.json"), "", "the database was not closed");
+    assert.equal(owner(), undefined, "the database was not closed");
   }
   return "its Jest test, a request and each stop signal";
 }
