@@ -449,7 +449,7 @@ export const errorKinds = {
     status: 500,
     retryable: true,
     meaning:
-      "Another process is using the data directory. The message identifies that process. Nothing was opened. Processes on one machine can all use it with open(directory, { shared: true }).",
+      "Another process is using the data directory. The message identifies that process. Nothing was opened. Processes on one machine can all use it with open(directory, { shared: true }). As the cause of an emergency stop: the open directory was deleted, replaced or taken over.",
   },
   DATADAMAGED: {
     status: 500,

@@ -159,6 +159,9 @@ suite("a shared directory on a mount", { skip }, () => {
     await place.share(async () => {
       const parent = dirname(must(recordedOwner(place.data)?.address));
       assert.equal(fs.statSync(parent).mode & 0o777, 0o700);
+      const copy = new SharedDirectory(`${place.data}-copy`);
+      fs.cpSync(`${place.data}/owner.1`, `${copy.path}/owner.1`);
+      assert.equal(await copy.maybeConnect(), undefined);
       fs.rmSync(parent, { recursive: true });
       assert.match(String(new SharedDirectory(place.data).unreachableText), /cannot hold a socket/);
     });

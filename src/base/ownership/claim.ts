@@ -10,6 +10,7 @@ import {
   highestClaim,
   inodeOf,
   inUse,
+  isMissing,
   isOutOfSpace,
   isSameClaim,
   numberedFiles,
@@ -35,7 +36,7 @@ export class Claim {
     this.#descriptor = fs.openSync(this.#path, flags, privateModes.file);
     const { dev, ino } = fs.fstatSync(this.#descriptor, { bigint: true });
     this.#inode = `${dev}:${ino}`;
-    this.#owner = { ...own, descriptor: this.#descriptor, inode: String(ino) };
+    this.#owner = { ...own, number, descriptor: this.#descriptor, inode: String(ino) };
   }
 
   /**
@@ -44,31 +45,46 @@ export class Claim {
    */
   static after(claimant: Claimant, former: ClaimFile): Claim {
     const { directory } = claimant;
-    const claim = Claim.#create(claimant, former);
-    const isReused = claim.number === former.number;
+    const { claim, isReused } = Claim.#create(claimant, former);
+    const isNext = claim.number > former.number;
+    const mustFollow = (isRight: (other: ClaimFile) => boolean): void => {
+      const other = highestClaim(directory, isNext ? claim.number : undefined);
+      if (!isRight(other)) throw inUse(directory, other.owner);
+    };
     try {
+      // In a reused file, the record replaces the former one.
+      if (isReused) mustFollow((other) => isSameClaim(other, former));
       claim.beat();
-      const other = highestClaim(directory, claim.number);
-      if (isReused ? other.number < claim.number : isSameClaim(other, former)) return claim;
-      throw inUse(directory, other.owner);
+      mustFollow((other) =>
+        isReused ? other.number === former.number : isSameClaim(other, former),
+      );
+      return claim;
     } catch (error) {
-      if (!isReused && attempt(() => claim.isInPlace()) === true)
+      if (isNext && attempt(() => claim.isInPlace()) === true)
         attempt(() => fs.unlinkSync(claim.#path));
       claim.close();
       throw error;
     }
   }
 
-  static #create(claimant: Claimant, former: ClaimFile): Claim {
+  /** A full disk must open, so that data can be deleted. There the former claim's file is reused. */
+  static #create(claimant: Claimant, { number }: ClaimFile): { claim: Claim; isReused: boolean } {
     const { directory, own } = claimant;
     try {
-      return new Claim(claimant, former.number + 1, "wx");
+      try {
+        return { claim: new Claim(claimant, number + 1, "wx"), isReused: false };
+      } catch (error) {
+        if (!isOutOfSpace(error) || number === 0) throw error;
+        // A link is exclusive too, and needs no inode.
+        fs.linkSync(claimPath(directory, number), claimPath(directory, number + 1));
+        return { claim: new Claim(claimant, number + 1, "r+"), isReused: true };
+      }
     } catch (error) {
-      if (systemErrorCode(error) === "EEXIST") throw inUse(directory);
+      if (systemErrorCode(error) === "EEXIST" || isMissing(error)) throw inUse(directory);
       if (!isOutOfSpace(error)) throw error;
-      // Only the holder of the system lock may reuse a file. Any other claimant sees it change.
-      if (own.system && own.local === true && former.number > 0)
-        return new Claim(claimant, former.number, "r+");
+      // Only the holder of the system lock may keep the number. Any other claimant sees the change.
+      if (own.system && own.local === true && number > 0)
+        return { claim: new Claim(claimant, number, "r+"), isReused: true };
       const text = `cannot lock data directory "${directory}": ${errorText(error)}; free some space on its disk`;
       throw new TrubaError("DISKFULL", text, { cause: error });
     }

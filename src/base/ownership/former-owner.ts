@@ -86,6 +86,8 @@ function doubt(own: Owner, former: Owner | undefined): string {
 async function judgeClaim(claimant: Claimant, claim: ClaimFile): Promise<Verdict> {
   const { directory, platform, own } = claimant;
   const { number, owner } = claim;
+  // The file is being reused, and still has the former record.
+  if ((owner?.number ?? number) !== number) return "unknown";
   if (number === 0 || owner?.released === true) return "gone";
   const answers = await Promise.all(socketsOf(claimant, claim).map(probe));
   if (answers.includes("listening")) return "alive";

@@ -49,6 +49,13 @@ export function makeSocketDirectory(): string {
   return made ?? fs.mkdtempSync("/tmp/truba-");
 }
 
+/** Deletes a socket `s` in such a directory, and the directory. Ignores other paths and failures. */
+export function removeTemporarySocket(path: string | undefined): void {
+  if (path === undefined || !/\/truba-\w{6}\/s$/.test(path)) return;
+  attempt(() => fs.unlinkSync(path));
+  attempt(() => fs.rmdirSync(dirname(path)));
+}
+
 /** A path that is too long goes through a link to its directory: in /proc, or a temporary one. */
 async function withShortPath<T>(path: string, use: (path: string) => Promise<T>): Promise<T> {
   if (process.platform === "win32" || Buffer.byteLength(path) <= pathMaxBytes) return use(path);

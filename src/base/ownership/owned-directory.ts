@@ -26,6 +26,7 @@ import { limits } from "../limits.ts";
 import { ClaimSocket } from "./claim-socket.ts";
 import { Claim } from "./claim.ts";
 import { awaitFormerClaim, awaitOlderOwner, type Claimant } from "./former-owner.ts";
+import { probe, removeTemporarySocket } from "./local-socket.ts";
 import { type MachineLocks, retryWhileLocked, takeMachineLocks } from "./machine-locks.ts";
 import {
   claimPath,
@@ -108,6 +109,9 @@ export class OwnedDirectory implements DirectoryLock {
       owned.check();
       claim.removeFormer();
       if (readOlderOwner(directory)?.text === older.text) clearOwnerJson(directory);
+      const address = former.owner?.address;
+      if (address !== undefined && (await probe(address)) === "refused")
+        removeTemporarySocket(address);
       owned.#listener = listener;
       return owned;
     } catch (error) {
@@ -160,7 +164,7 @@ export class OwnedDirectory implements DirectoryLock {
   /** Records where this process serves a shared directory. */
   publish(address: string): void {
     this.check();
-    this.#parts.claim.beat({ address });
+    this.#parts.claim.beat({ address, directory: fs.realpathSync.native(this.path) });
   }
 
   async keepOwnerJson(): Promise<void> {

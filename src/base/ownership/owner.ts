@@ -22,12 +22,16 @@ export interface Owner {
   readonly device?: string;
   /** Versions of Node.js differ in how they name the lock sockets. */
   readonly runtime?: string;
+  /** That of its claim. */
+  readonly number?: number;
   /** The descriptor by which it keeps its claim open. */
   readonly descriptor?: number;
   /** That of the claim's file. A file with another inode is a copy. */
   readonly inode?: string;
   /** Where it serves a shared directory, if not at `truba.sock`. */
   readonly address?: string;
+  /** The real path that belongs to `address`. A copy of the directory must not lead there. */
+  readonly directory?: string;
   readonly released?: boolean;
 }
 

@@ -108,7 +108,12 @@ export class SharedDirectory {
     if (owner === undefined) return;
     const { address, local } = owner;
     if (isWindows && local === undefined) yield olderPipe(this.path);
-    if (address !== undefined && (isWindows || isOurs(address))) yield address;
+    if (address === undefined || !(isWindows || isOurs(address))) return;
+    // A copy of a directory has the address of the original's owner.
+    const isOriginal = (): boolean =>
+      owner.directory === fs.realpathSync.native(this.path) ||
+      !isCopy(this.path, highestClaim(this.path));
+    if (attempt(isOriginal) === true) yield address;
   }
 }
 

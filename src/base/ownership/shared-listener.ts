@@ -9,12 +9,12 @@
 import { createHash, randomBytes } from "node:crypto";
 import * as fs from "node:fs";
 import type { Server, Socket } from "node:net";
-import { basename, dirname } from "node:path";
+import { basename } from "node:path";
 import { errorText, TrubaError } from "../errors.ts";
 import { privateModes } from "../files/file-system.ts";
 import { acceptedConnection, inputBytes } from "../network/accepted-connection.ts";
 import type { Address, Connection, Listener } from "../network/network.ts";
-import { listenAt, makeSocketDirectory } from "./local-socket.ts";
+import { listenAt, makeSocketDirectory, removeTemporarySocket } from "./local-socket.ts";
 import type { OwnedDirectory } from "./owned-directory.ts";
 import { isOutOfSpace, sharedSocketPath } from "./owner-files.ts";
 import { attempt } from "./owner.ts";
@@ -58,7 +58,7 @@ export class SharedListener {
     // Tools that copy a directory trip over a socket.
     if (this.#owned.isHeld) attempt(() => this.#removeInside());
     for (const server of this.#servers.values()) server.close();
-    this.#removeOutside();
+    removeTemporarySocket(this.#outsidePath);
   }
 
   async #listenOnPipes(): Promise<void> {
@@ -116,7 +116,7 @@ export class SharedListener {
   }
 
   async #bindOutside(): Promise<void> {
-    this.#removeOutside();
+    removeTemporarySocket(this.#outsidePath);
     this.#outsidePath = `${makeSocketDirectory()}/s`;
     await this.#bind("random", this.#outsidePath);
     this.#owned.publish(this.#outsidePath);
@@ -131,11 +131,6 @@ export class SharedListener {
     this.#owned.check();
     attempt(() => fs.unlinkSync(this.#path));
     fs.rmSync(`${this.#path}.d`, { recursive: true, force: true });
-  }
-
-  #removeOutside(): void {
-    const path = this.#outsidePath;
-    if (path !== undefined) attempt(() => fs.rmSync(dirname(path), { recursive: true }));
   }
 }
 

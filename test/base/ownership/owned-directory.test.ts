@@ -60,6 +60,11 @@ function names(): string[] {
   return fs.readdirSync(data).map((name) => name.replace(/[\da-f]{16}/, "RUN"));
 }
 
+const contents = (): string[] =>
+  fs.existsSync(data)
+    ? names().map((name) => name + fs.readFileSync(`${data}/${name}`, "utf8"))
+    : [];
+
 function onNetworkVolume(t: TestContext): void {
   replaceFileCall<object>(t, "statfsSync", (real) => ({ ...real(), type: 0x6969 }));
   let ino = 0n;
@@ -236,7 +241,14 @@ suite("the ownership of a data directory", { skip: process.platform !== "linux" 
     });
     await assert.rejects(take(), { code: "DISKFULL" });
     writeRival("owner.1", { released: true });
+    (await take()).release();
+    assert.deepEqual([names(), notes], [["owner.2"], []]);
+    fs.linkSync(`${data}/owner.2`, `${data}/owner.3`);
+    replaceFileCall(t, "linkSync", (_, path) => {
+      throw systemError("ENOSPC", String(path));
+    });
     assert.ok((await take()).isHeld);
+    assert.match(notes.join(), /waiting up to/, "another claimant may have made that link");
     await assert.rejects(take(), { message: /in use by this process/ });
   });
 
@@ -256,10 +268,6 @@ suite("the ownership of a data directory", { skip: process.platform !== "linux" 
     for (const isLocal of [true, false])
       test(`once a directory ${isLocal ? "" : "with changing inodes "}${reason}, the owner touches nothing`, async (t) => {
         if (!isLocal) onNetworkVolume(t);
-        const contents = (): string[] =>
-          fs.existsSync(data)
-            ? names().map((name) => name + fs.readFileSync(`${data}/${name}`, "utf8"))
-            : [];
         const [a, b] = [`${data}/a`, `${data}/b`];
         const calls = (files: NodeFileSystem, file = files.openSync(a, "create")) => ({
           file,
