@@ -58,6 +58,8 @@ const checkpointsShare = 1 / 2;
  * The write size for zero-filling. Each write waits for the event loop, so small ones are too slow.
  */
 const zeroBytes = 1_048_576;
+/** The size of the hole that tests the file system: many blocks, but quickly filled with zeros. */
+const trialHoleBytes = 524_288;
 
 export class SegmentPool {
   readonly #options: SegmentPoolOptions;
@@ -378,16 +380,32 @@ export class SegmentPool {
     try {
       const handle = files.openSync(path, "create");
       try {
-        handle.writeSync(new Uint8Array(1), segmentBytes - 1);
+        if (this.#maybeMakeHole(handle)) return name;
       } finally {
         handle.closeSync();
       }
-      return name;
     } catch (error) {
       if (!isOutOfSpace(error) && !isOutOfFiles(error)) throw error;
-      if (files.existsSync(path)) files.unlinkSync(path);
-      return undefined;
     }
+    if (files.existsSync(path)) files.unlinkSync(path);
+    return undefined;
+  }
+
+  /**
+   * Extends an empty file to the size of a segment, unless a small hole uses up space. NTFS and
+   * exFAT write a hole's zeros at once, which would block the event loop. Another writer on the
+   * disk can falsify the trial, so each segment has its own. Either result is safe.
+   */
+  #maybeMakeHole(handle: FileHandle): boolean {
+    const { segmentBytes } = this.#options;
+    const zero = new Uint8Array(1);
+    if (segmentBytes > trialHoleBytes) {
+      const freeBytes = this.#freeBytes();
+      handle.writeSync(zero, trialHoleBytes - 1);
+      if (freeBytes - this.#freeBytes() > trialHoleBytes / 2) return false;
+    }
+    handle.writeSync(zero, segmentBytes - 1);
+    return true;
   }
 
   #offer(name: string): void {

@@ -48,6 +48,21 @@ suite("sparse segments", () => {
     assert.equal(await grow(run, { count: 1, bytes: largeBytes }), 1);
   });
 
+  test("are not used on a file system that would fill the hole", async () => {
+    // The simulated disk counts holes as used, as NTFS and exFAT do.
+    const length = 2 * 1_048_576;
+    await using run = await openRun(newDisk(), { segmentBytes: length });
+    await run.settle();
+    let holeBytes = 0;
+    run.disk.files.onOperation = (operation) => {
+      if (operation.kind === "write" && operation.length === 1)
+        holeBytes = Math.max(holeBytes, operation.position ?? length);
+    };
+    for (; run.wal.activeSegment < 3; await run.settle()) await append(run, 200_000);
+    assert.ok(holeBytes <= length / 4, `the log made a hole of ${holeBytes} bytes`);
+    assert.doesNotMatch(run.disk.files.paths().join(), /\.tmp/);
+  });
+
   for (const [on, code] of [
     ["create", "EMFILE"],
     ["write", "ENOSPC"],
