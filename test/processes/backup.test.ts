@@ -192,6 +192,20 @@ suite("backups", { skip: notBuilt, concurrency: 2 }, () => {
     },
   );
 
+  test("verifies beside the file or in the working directory if TMPDIR is unusable", async () => {
+    const [file, working] = [await filledBackup(), dirname(place())];
+    // Not even root can write to /proc.
+    const options = { environment: { TMPDIR: "/proc" }, directory: working };
+    const beside = await succeeds(["backup", "verify", file], options);
+    assert.ok(beside.stderr.includes(`using ${dirname(file)} instead`), beside.stderr);
+    const piped = { ...options, input: fs.readFileSync(file) };
+    assert.match((await succeeds(["backup", "verify", "-"], piped)).stdout, /is intact/);
+    assert.deepEqual([fs.readdirSync(dirname(file)), fs.readdirSync(working)], [["x"], []]);
+    const { code, stderr } = await run(["backup", "verify", "-"], { ...piped, directory: "/proc" });
+    assert.match(stderr, /in \/proc \(E\w+\) or the working directory \(E\w+\); set TMPDIR/);
+    assert.equal(code, 1);
+  });
+
   test("rejects truncated, damaged and newer backups, and a non-empty target directory", async () => {
     const good = await filledBackup();
     const bytes = fs.readFileSync(good);
@@ -300,7 +314,8 @@ suite("backups and PostgreSQL", { skip: noPostgres || notBuilt, concurrency: 2 }
       await assertFilled(db);
       await db.queue("default").push(large);
       await succeeds(["backup", files[0], "--address", node.address]);
-      const { stderr } = await succeeds(["backup", files[1], ...log]);
+      const readOnlyTemporary = { environment: { TMPDIR: "/proc" } };
+      const { stderr } = await succeeds(["backup", files[1], ...log], readOnlyTemporary);
       assert.match(stderr, /warning: documents are not stored in the database/);
     }
     await succeeds(["backup", files[2], "--data", data, ...log]);

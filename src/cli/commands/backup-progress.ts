@@ -1,12 +1,13 @@
 /** Shared by the backup commands: progress line, summary, error handling and cleanup. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { constants, tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, resolve } from "node:path";
 import { TrubaError, errorText, systemErrorCode } from "../../base/errors.ts";
 import { sizeText } from "../../base/size.ts";
 import type { BackupSummary } from "../../node/backup/backup-reader.ts";
 import { CommandFailure, badUsageExitCode } from "../command-failure.ts";
 import { ProgressLine, cellText, counted } from "../output.ts";
+import { pathArgument } from "../path-argument.ts";
 
 /** Runs `work` with a progress line on a terminal. Expected errors become CommandFailure. */
 export async function withProgress<T>(
@@ -32,18 +33,29 @@ export async function withCleanExit<T>(work: () => Promise<T>): Promise<T> {
   }
 }
 
-/** Creates a directory that is removed when the process exits. */
-export function temporaryDirectory(): string {
-  let path: string;
-  try {
-    path = mkdtempSync(join(tmpdir(), "truba-backup-"));
-  } catch (error) {
-    const variable = process.platform === "win32" ? "TEMP" : "TMPDIR";
-    const text = `cannot create a temporary directory: ${errorText(error)}; set ${variable} to a writable directory, and run the command again`;
-    throw new CommandFailure(text);
+/**
+ * Creates a directory that is removed when the process exits. A container's temporary directory may
+ * be read-only, so the directory of the backup `file` and the working directory are tried next.
+ */
+export function temporaryDirectory(file: string): string {
+  const remedy = `set ${process.platform === "win32" ? "TEMP" : "TMPDIR"} to a writable directory`;
+  const failures: string[] = [];
+  const cause = () => `cannot create a temporary directory in ${failures.join(" or ")}`;
+  const isStream = file === "-" || file.startsWith("/dev/");
+  const beside = isStream ? "." : dirname(pathArgument("FILE", file));
+  for (const parent of new Set([tmpdir(), beside, "."])) {
+    try {
+      const path = mkdtempSync(resolve(parent, "truba-backup-"));
+      process.once("exit", () => rmSync(path, { recursive: true, force: true, maxRetries: 3 }));
+      if (failures.length > 0)
+        printWarnings([`${cause()}; using ${dirname(path)} instead. To change that, ${remedy}`]);
+      return path;
+    } catch (error) {
+      const name = parent === "." ? "the working directory" : parent;
+      failures.push(`${name} (${systemErrorCode(error) ?? errorText(error)})`);
+    }
   }
-  process.once("exit", () => rmSync(path, { recursive: true, force: true, maxRetries: 3 }));
-  return path;
+  throw new CommandFailure(`${cause()}; ${remedy}, and run the command again`);
 }
 
 export function summaryText(summary: BackupSummary): string {
@@ -61,7 +73,7 @@ export function summaryText(summary: BackupSummary): string {
 
 /** A failing command exits at once, which would drop what a full pipe has not accepted yet. */
 export function outputFlushed(): Promise<unknown> {
-  return new Promise((resolve) => process.stdout.write("", resolve));
+  return new Promise((done) => process.stdout.write("", done));
 }
 
 export function printWarnings(warnings: readonly string[]): void {

@@ -49,7 +49,7 @@ export async function* backupOfDirectory(
     const { identity } = findDataDirectory(given);
     if (identity instanceof TrubaError) throw identity;
     if (identity.log !== undefined) {
-      yield* checked(lock, backupOfDatabase(flags, notes, path));
+      yield* checked(lock, backupOfDatabase(flags, notes, { cache: path }));
       return;
     }
     if ((flags.log ?? "own") !== "own") throw badUsage(`${path} contains its own log; omit --log`);
@@ -76,11 +76,14 @@ async function* checked(lock: ReadLock, chunks: BackupStream): BackupStream {
   }
 }
 
-/** Opens a temporary node on the database, using an empty directory or an overlay of `cache`. */
+/**
+ * Opens a temporary node on the database. It uses an overlay of the data directory `cache`, or a
+ * temporary directory for the backup `file`.
+ */
 export async function* backupOfDatabase(
   flags: BackupFlags,
   notes: string[],
-  cache?: string,
+  place: { readonly cache: string } | { readonly file: string },
 ): BackupStream {
   const { values, postgres } = processConfiguration({ ...flags });
   if (values === undefined) process.exit(badConfigurationExitCode);
@@ -91,12 +94,12 @@ export async function* backupOfDatabase(
   // Opening a node on an empty schema would create a new cluster there.
   if ((await storedClusterId(postgres, system.clock)) === undefined)
     throw new CommandFailure(`${store.name} contains no Truba log`);
-  if (cache === undefined)
+  if ("file" in place)
     notes.push(
       "documents are not stored in the database; to include them, use --address or add --data",
     );
-  const files = cache === undefined ? system.files : new OverlayFileSystem(system.files);
-  const dataDirectory = cache ?? temporaryDirectory();
+  const files = "file" in place ? system.files : new OverlayFileSystem(system.files);
+  const dataDirectory = "file" in place ? temporaryDirectory(place.file) : place.cache;
   // A node's timers do not keep the process alive.
   const alive = setInterval(() => {}, 2 ** 30);
   const node = await Node.open(

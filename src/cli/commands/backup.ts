@@ -26,7 +26,7 @@ export async function runBackup(file: string, flags: BackupFlags): Promise<void>
     throw badUsage("cannot write a backup to a terminal; specify a file or redirect the output");
   const path = isPipe ? undefined : pathArgument("FILE", file);
   const notes: string[] = [];
-  const source = await sourceOf(flags, notes);
+  const source = await sourceOf(file, flags, notes);
   const reader = new BackupReader();
   // A closed output pipe exits the process immediately, and that must count as a failure.
   process.exitCode = 1;
@@ -49,7 +49,7 @@ export async function runBackup(file: string, flags: BackupFlags): Promise<void>
   (isPipe ? process.stderr : process.stdout).write(`backed up ${summaryText(reader.end())}\n`);
 }
 
-async function sourceOf(flags: BackupFlags, notes: string[]): Promise<BackupStream> {
+async function sourceOf(file: string, flags: BackupFlags, notes: string[]): Promise<BackupStream> {
   const { hasAddress, data, log = flags.logSchema } = flags;
   if (data === undefined && log === undefined) {
     if (hasAddress || process.env[addressVariable]) return backupOfAnyNode(flags, notes);
@@ -60,7 +60,7 @@ async function sourceOf(flags: BackupFlags, notes: string[]): Promise<BackupStre
   // A download collects garbage all the time, and a node's code would double the cost of that.
   const { backupOfDatabase, backupOfDirectory } = await import("./backup-storage.ts");
   return data === undefined
-    ? backupOfDatabase(flags, notes)
+    ? backupOfDatabase(flags, notes, { file })
     : backupOfDirectory(data, flags, notes);
 }
 

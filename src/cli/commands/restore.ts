@@ -56,7 +56,7 @@ const ignoredNames = ["lost+found", "node.json.tmp"];
 export async function runVerify(file: string, { json }: { json: boolean }): Promise<void> {
   const partitions: { partition: number; position: number; rows: number; digest: number }[] = [];
   const summary = await withProgress("Verify", (onProgress) => {
-    const directory = temporaryDirectory();
+    const directory = temporaryDirectory(file);
     return unpackBackup(systemEnvironment(), {
       chunks: inputOf(file),
       onProgress,
