@@ -2,8 +2,9 @@
  * Recovers a log: first verifies it read-only, then repairs the effects of a crash. A log that
  * fails verification is not modified.
  */
+import { dirname } from "node:path";
 import { must } from "../base/assert.ts";
-import { TrubaError } from "../base/errors.ts";
+import { isOutOfSpace, TrubaError } from "../base/errors.ts";
 import type { FileSystem } from "../base/files/file-system.ts";
 import { segmentHeaderBytes } from "./format.ts";
 import { Replay } from "./replay.ts";
@@ -174,11 +175,25 @@ function rewrite(
   try {
     const bytes = Buffer.alloc(part.bytes);
     handle.readSync(bytes, part.offset);
-    handle.writeSync(bytes, part.offset);
-    for (let at = end; at < part.zeroTo; at += pieceBytes)
-      handle.writeSync(Buffer.alloc(Math.min(pieceBytes, part.zeroTo - at)), at);
+    withSpaceOfSpares(files, dirname(path), () => {
+      handle.writeSync(bytes, part.offset);
+      for (let at = end; at < part.zeroTo; at += pieceBytes)
+        handle.writeSync(Buffer.alloc(Math.min(pieceBytes, part.zeroTo - at)), at);
+    });
     handle.syncDataSync();
   } finally {
     handle.closeSync();
+  }
+}
+
+/** Btrfs and ZFS need space even to overwrite. If there is none, deletes the spares and retries. */
+function withSpaceOfSpares(files: FileSystem, directory: string, write: () => void): void {
+  try {
+    write();
+  } catch (error) {
+    if (!isOutOfSpace(error)) throw error;
+    for (const name of listLog(files, directory).spares) files.unlinkSync(pathOf(directory, name));
+    files.syncDirectorySync(directory);
+    write();
   }
 }

@@ -112,9 +112,8 @@ export class Wal {
     } catch (error) {
       await wal.abandon();
       if (!isOutOfSpace(error)) throw error;
-      throw new TrubaError("DISKFULL", `not enough disk space for the log in ${directory}`, {
-        cause: error,
-      });
+      const text = `not enough disk space for the log in ${directory}; free some space, or enlarge the volume`;
+      throw new TrubaError("DISKFULL", text, { cause: error });
     }
     logger.info(
       { directory, segments: wal.liveSegments, batch: log.sequence, ending: log.ending },

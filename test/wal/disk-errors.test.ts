@@ -1,7 +1,7 @@
 /** Disk errors in a running log: fatal ones are reported once, others are retried. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { PowerLossError } from "../../simulator/disk-error.ts";
+import { DiskError, PowerLossError } from "../../simulator/disk-error.ts";
 import { keepAll } from "../../simulator/crash-chooser.ts";
 import { copyOf, newDisk, openRun, segmentBytes, WalRun } from "./wal-disk.ts";
 
@@ -285,6 +285,20 @@ suite("P8: low disk space", () => {
     disk.files.capacityBytes = 1_000_000;
     await using run = await openRun(disk);
     assert.equal(run.wal.empty, true);
+  });
+
+  test("opening gives up the spare if a full disk refuses to overwrite the last batch", async () => {
+    await using run = await settledRun();
+    run.wal.stageEntry(1, 1, 1, Buffer.from("kept"));
+    await run.commit();
+    await run.close();
+    const { files } = run.disk;
+    files.capacityBytes -= files.freeBytesSync("/data");
+    files.onOperation = ({ kind, path }) => {
+      if (kind === "write" && files.freeBytesSync("/data") === 0)
+        throw new DiskError("ENOSPC", kind, path);
+    };
+    assert.equal((await run.open({ reserveBytes: segmentBytes })).group(1).lastIndex, 1);
   });
 
   test("close returns even if the segment that it needs cannot be created", async () => {
