@@ -87,7 +87,9 @@ function pm2Command(): string {
 }
 
 function pm2Options() {
-  const env = { ...process.env, PM2_HOME: pm2Home };
+  // Without these two, PM2 reports to its makers' server.
+  const quiet = { PM2_DISCRETE_MODE: "true", PM2_DISABLE_VERSION_CHECK: "true" };
+  const env = { ...process.env, ...quiet, PM2_HOME: pm2Home };
   return { cwd: directory, env, encoding: "utf8", stdio: "pipe" } as const;
 }
 

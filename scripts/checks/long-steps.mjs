@@ -80,6 +80,8 @@ export const rounds = {
   },
   replace: { command: "scripts/replace-rounds.ts --rounds #", size: [1, 10] },
   "replace-kill": { command: "scripts/replace-rounds.ts --rounds # --kill", size: [1, 10] },
+  platforms: { command: "scripts/platforms.ts", isOptional: true },
+  watchers: { command: "scripts/applications.ts --only watcher", isOptional: true },
   "upgrade-0.5.0": { command: "scripts/upgrade-rounds.ts --commit bfbd6d4", isOptional: true },
   node20: { command: "scripts/other-node.ts 20", isOptional: true },
   node22: { command: "scripts/other-node.ts 22", isOptional: true },

@@ -113,6 +113,10 @@ export const platforms: Readonly<Record<string, Platform>> = {
   // The address of a socket has at most 108 bytes.
   "distroless-long-path": { ...distroless, volume: "volume".repeat(25) },
   xfs: formatted("xfs", "xfsprogs"),
+  "xfs-no-flock": {
+    ...formatted("xfs", "xfsprogs"),
+    node: `exec ${asUser(ownerId)} env PATH=/nowhere "$NODE"`,
+  },
   btrfs: formatted("btrfs", "btrfs-progs"),
   exfat,
   "no-chmod": bound("--chmod-deny"),

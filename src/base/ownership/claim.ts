@@ -1,6 +1,6 @@
 /** This process's claim on a directory: a numbered file with its record and its heartbeat. */
 import * as fs from "node:fs";
-import { errorText, systemErrorCode, TrubaError } from "../errors.ts";
+import { errorText, isOutOfSpace, systemErrorCode, TrubaError } from "../errors.ts";
 import { retryWhileBusySync } from "../files/busy-file.ts";
 import { privateModes } from "../files/file-system.ts";
 import type { Claimant } from "./former-owner.ts";
@@ -11,7 +11,6 @@ import {
   inodeOf,
   inUse,
   isMissing,
-  isOutOfSpace,
   isSameClaim,
   numberedFiles,
 } from "./owner-files.ts";

@@ -135,7 +135,3 @@ export function inodeOf(path: string): string {
 export function isMissing(error: unknown): boolean {
   return /^(ENOENT|ENOTDIR|ESTALE)$/.test(systemErrorCode(error) ?? "");
 }
-
-export function isOutOfSpace(error: unknown): boolean {
-  return /^(ENOSPC|EDQUOT)$/.test(systemErrorCode(error) ?? "");
-}

@@ -10,13 +10,13 @@ import { createHash, randomBytes } from "node:crypto";
 import * as fs from "node:fs";
 import type { Server, Socket } from "node:net";
 import { basename } from "node:path";
-import { errorText, TrubaError } from "../errors.ts";
+import { errorText, isOutOfSpace, TrubaError } from "../errors.ts";
 import { privateModes } from "../files/file-system.ts";
 import { acceptedConnection, inputBytes } from "../network/accepted-connection.ts";
 import type { Address, Connection, Listener } from "../network/network.ts";
 import { listenAt, makeSocketDirectory, removeTemporarySocket } from "./local-socket.ts";
 import type { OwnedDirectory } from "./owned-directory.ts";
-import { isOutOfSpace, sharedSocketPath } from "./owner-files.ts";
+import { sharedSocketPath } from "./owner-files.ts";
 import { attempt } from "./owner.ts";
 
 /** The pipe of version 0.6.0. Any user could take this name. */
