@@ -9,7 +9,6 @@
  * `--commit` names an earlier release, from 0.5.0 on, and `--release` a clone that is built already.
  */
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -32,6 +31,7 @@ import {
   main,
   run,
 } from "../test/processes/fixtures/program.ts";
+import { buildRelease } from "./released-build.ts";
 
 const releaseCommit = "171acd35";
 /** A lost connection ends its leases and sessions, and a change of a document is never resent. */
@@ -44,26 +44,14 @@ const { values } = parseArgs({
   options: { release: { type: "string" }, commit: { type: "string", default: releaseCommit } },
 });
 using scratch = new TemporaryDirectory();
-const release = values.release ?? buildRelease(join(scratch.path, "release"));
+const release =
+  values.release ??
+  buildRelease({ commit: values.commit, directory: join(scratch.path, "release") });
 const oldMain = join(release, "dist", "cli", "main.js");
 const load = (file: string) => import(pathToFileURL(join(release, "dist", file)).href);
 const released = (await load("index.js")) as typeof current;
 const { connect: connectHttp } = (await load("browser.js")) as typeof browser;
 const { maxLevel: oldLevel } = (await load("../src/base/feature-level.ts")) as { maxLevel: number };
-
-function buildRelease(directory: string): string {
-  const repository = join(import.meta.dirname, "..");
-  const options = { cwd: directory, stdio: "inherit" } as const;
-  execFileSync("git", ["clone", "--quiet", "--no-checkout", repository, directory]);
-  execFileSync("git", ["checkout", "--quiet", values.commit], options);
-  execFileSync(
-    "npm",
-    ["ci", "--ignore-scripts", "--prefer-offline", "--no-audit", "--no-fund"],
-    options,
-  );
-  execFileSync("npm", ["run", "build"], options);
-  return directory;
-}
 
 /** A run with a step and a signal, which need feature level 2. */
 async function playWorkflow(db: current.Truba, id: string): Promise<void> {
