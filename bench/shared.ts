@@ -1,22 +1,28 @@
 /**
- * A shared directory: throughput beside `connect` to a local server, the pause at a takeover, and
- * the CPU time of idle processes.
+ * A shared directory: throughput beside `connect` to a local server, the pause at a takeover, also
+ * without `flock`, and the CPU time of idle processes.
  *
- *     node --import tsx bench/shared.ts [--rounds 9] [--quick]
+ *     node --import tsx bench/shared.ts [--rounds 9] [--quick] [--only throughput|takeovers|flock|idle]
  */
-import { fork } from "node:child_process";
+import assert from "node:assert/strict";
+import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { must } from "../src/base/assert.ts";
+import { isolating, noIsolation } from "../test/processes/fixtures/contender.ts";
 import { ServerProcess, TemporaryDirectory } from "../test/processes/fixtures/program.ts";
 import { describeMachine, familySeconds, spread } from "./measure.ts";
 import type { Load, Methods } from "./shared/member.ts";
 import { grouped, machineReport, markdownTable, spreadText } from "./table.ts";
 
 const { values } = parseArgs({
-  options: { rounds: { type: "string", default: "9" }, quick: { type: "boolean" } },
+  options: {
+    rounds: { type: "string", default: "9" },
+    quick: { type: "boolean" },
+    only: { type: "string" },
+  },
 });
 const [rounds, runMs, idleMs] = values.quick
   ? [1, 200, 1_000]
@@ -30,11 +36,19 @@ const loads: readonly Load[] = [
 ];
 
 class Member implements AsyncDisposable {
-  readonly child = fork(join(import.meta.dirname, "shared", "member.ts"));
-  readonly #ended = once(this.child, "exit");
+  readonly child: ChildProcess;
+  readonly #ended: Promise<unknown>;
 
-  static async sharing(directory: string): Promise<Member> {
-    const member = new Member();
+  /** `prefix` is a command that wraps the process. */
+  constructor(prefix: readonly string[] = []) {
+    const program = join(import.meta.dirname, "shared", "member.ts");
+    const [command, ...args] = [...prefix, process.execPath, ...process.execArgv, program];
+    this.child = spawn(command, args, { stdio: ["inherit", "inherit", "inherit", "ipc"] });
+    this.#ended = once(this.child, "exit");
+  }
+
+  static async sharing(directory: string, prefix?: readonly string[]): Promise<Member> {
+    const member = new Member(prefix);
     await member.call("open", directory, { shared: true });
     return member;
   }
@@ -83,11 +97,15 @@ async function throughput(): Promise<string> {
 }
 
 /** The longest write of three other processes, none of which has run a node before. */
-async function pauseMs(how: "kill" | "close", tasksCount: number): Promise<number> {
+async function pauseMs(
+  how: "kill" | "close",
+  tasksCount: number,
+  prefix?: readonly string[],
+): Promise<number> {
   using place = new TemporaryDirectory();
-  await using owner = await Member.sharing(place.path);
+  await using owner = await Member.sharing(place.path, prefix);
   await owner.call("fill", tasksCount);
-  const others = await Promise.all([1, 2, 3].map(() => Member.sharing(place.path)));
+  const others = await Promise.all([1, 2, 3].map(() => Member.sharing(place.path, prefix)));
   try {
     const pauses = others.map((member) => member.call("longestWrite", 1_500));
     await sleep(300);
@@ -105,6 +123,30 @@ async function takeovers(): Promise<string> {
     for (let round = 0; round < rounds; round++)
       for (const how of ["kill", "close"] as const) pauses[how].push(await pauseMs(how, count));
     rows.push([grouped(count), spreadText(pauses.kill, 0), spreadText(pauses.close, 0)]);
+  }
+  return markdownTable(rows);
+}
+
+/** The processes are isolated like containers. The log is short, so that replay hides nothing. */
+async function flock(): Promise<string> {
+  if (noIsolation !== false) return `skipped: ${noIsolation}`;
+  const rows = [["Pause after a", "with flock, ms", "without, ms", "without ÷ with (at most 1.5)"]];
+  for (const how of ["kill", "close"] as const) {
+    const measure = (hasFlock: boolean) =>
+      pauseMs(how, 100, [
+        "unshare",
+        "--pid",
+        "--kill-child",
+        ...isolating({ hasFlock, hasOwnNetwork: true }),
+      ]);
+    const pauses = new Map([true, false].map((hasFlock) => [hasFlock, [] as number[]]));
+    for (const hasFlock of pauses.keys()) await measure(hasFlock);
+    for (let round = 0; round < rounds; round++)
+      for (const [hasFlock, own] of round % 2 === 0 ? pauses : [...pauses].toReversed())
+        own.push(await measure(hasFlock));
+    const [base = [], without = []] = pauses.values();
+    const ratios = without.map((ms, at) => ms / must(base[at]));
+    rows.push([how, spreadText(base, 0), spreadText(without, 0), spreadText(ratios, 2)]);
   }
   return markdownTable(rows);
 }
@@ -140,6 +182,9 @@ async function idleCpu(): Promise<string> {
   ]);
 }
 
+const parts = { throughput, takeovers, flock, idle: idleCpu };
+const chosen = Object.entries(parts).filter(([name]) => name === (values.only ?? name));
+assert.ok(chosen.length > 0, `--only is ${values.only}; use ${Object.keys(parts).join(", ")}`);
 using probed = new TemporaryDirectory();
 console.log(machineReport(describeMachine(probed.path)));
-for (const part of [throughput, takeovers, idleCpu]) console.log(`\n${await part()}`);
+for (const [, part] of chosen) console.log(`\n${await part()}`);
