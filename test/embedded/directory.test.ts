@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import * as fs from "node:fs";
 import { dirname, join } from "node:path";
 import { suite, test } from "node:test";
+import { setImmediate } from "node:timers/promises";
 import { gunzipSync } from "node:zlib";
 import { must } from "../../src/base/assert.ts";
 import { systemError } from "../../src/base/errors.ts";
@@ -100,6 +101,17 @@ suite("an open data directory", { skip }, () => {
     const during = directory.isAtRest();
     fs.cpSync(seed, place.data, { recursive: true });
     assert.deepEqual(await Promise.all([during, directory.isAtRest()]), [false, true]);
+  });
+
+  test("is not taken for a copy while a new owner deletes the former claim", async (t) => {
+    using place = new Place();
+    const directory = new SharedDirectory(await place.seed());
+    replaceFileCall(t, "readFileSync", (real, path) => {
+      if (String(path).endsWith("owner.1"))
+        fs.renameSync(String(path), `${directory.path}/owner.2`);
+      return real();
+    });
+    assert.equal(await Promise.race([directory.isAtRest(), setImmediate("waits")]), false);
   });
 
   test("gets its socket back", async () => {

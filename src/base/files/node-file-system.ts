@@ -43,7 +43,7 @@ export class NodeFileSystem implements FileSystem {
   readonly #blockBytes = new Map<number, number>();
   /** The open files, so that their errors have the new name after a rename. */
   readonly #handles = new Set<NodeFileHandle>();
-  /** The latest lock of each directory. One that was lost stays, and refuses late calls. */
+  /** The latest lock of each directory. One that has ended stays, and refuses late changes. */
   readonly #owned = new Map<string, OwnedDirectory>();
 
   /** `platform` selects the locking method, for tests. `logger` is warned of missing features. */

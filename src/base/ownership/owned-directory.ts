@@ -132,10 +132,11 @@ export class OwnedDirectory implements DirectoryLock {
     return this.#ownerJson !== undefined;
   }
 
-  /** Throws TrubaError DATALOCKED if the directory is lost, or the system's error if in doubt. */
+  /** Throws TrubaError DATALOCKED unless the directory is held, or the system's error if in doubt. */
   check(): void {
     if (this.#loss !== undefined) throw this.#loss;
-    if (this.#isReleased) return;
+    if (this.#isReleased)
+      throw new TrubaError("DATALOCKED", `data directory "${this.path}" has been released`);
     const nowMs = Date.now();
     const rival = this.#ownerJson?.rival;
     if (rival === undefined && this.#isInPlace()) {

@@ -68,8 +68,13 @@ export class SharedDirectory {
    * deleted, so its files must first stay unchanged for a while.
    */
   async isAtRest(): Promise<boolean> {
-    const claim = attempt(() => highestClaim(this.path));
-    if (claim !== undefined && claim.number > 0 && !isCopy(this.path, claim)) return true;
+    try {
+      const claim = highestClaim(this.path);
+      if (claim.number > 0 && !isCopy(this.path, claim)) return true;
+    } catch (error) {
+      // Another process is taking over. The lock reports any other error.
+      if (systemErrorCode(error) === "DATALOCKED") return false;
+    }
     const before = listing(this.path);
     await sleep(limits.sharedAtRestMs);
     return before === listing(this.path);

@@ -71,6 +71,7 @@ function onNetworkVolume(t: TestContext): void {
   replaceFileCall<object>(t, "statSync", (real) => Object.assign(real(), { ino: ++ino }));
 }
 
+const record = () => JSON.parse(fs.readFileSync(`${data}/owner.json`, "utf8"));
 const inUse = { code: "DATALOCKED", message: /is in use by process 7 on web-1, since 20/ };
 
 suite("the ownership of a data directory", { skip: process.platform !== "linux" }, () => {
@@ -304,6 +305,13 @@ suite("the ownership of a data directory", { skip: process.platform !== "linux" 
         }
       });
 
+  test("a former owner may read the directory, but not change it", async () => {
+    const files = new NodeFileSystem();
+    (await files.lock(data)).release();
+    files.openSync(`${data}/owner.1`, "read").closeSync();
+    assert.throws(() => files.unlinkSync(`${data}/owner.1`), /has been released/);
+  });
+
   test("an owner that wakes from a pause looks for its claim before it writes", async (t) => {
     const lock = await take();
     fs.rmSync(`${data}/owner.1`);
@@ -336,7 +344,6 @@ suite("the ownership of a data directory", { skip: process.platform !== "linux" 
   test("it beats in owner.json for version 0.6.0, and yields if that takes over", async () => {
     const lock = await take();
     await lock.keepOwnerJson();
-    const record = () => JSON.parse(fs.readFileSync(`${data}/owner.json`, "utf8"));
     await until(() => record().beats > 1);
     writeRival("owner.json", { local: undefined });
     await until(() => losses.length > 0);
