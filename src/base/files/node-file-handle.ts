@@ -91,7 +91,7 @@ export class NodeFileHandle implements FileHandle {
     } catch (error) {
       throw withPath(error, this.path);
     }
-    this.#lock?.checkInode();
+    this.#lock?.checkAfterSync();
   }
 
   syncData(): Promise<void> {
@@ -100,7 +100,7 @@ export class NodeFileHandle implements FileHandle {
       fs.fdatasync(this.#descriptor, (error) =>
         error === null ? resolve() : reject(withPath(error, this.path)),
       );
-    }).then(() => this.#lock?.checkInode());
+    }).then(() => this.#lock?.checkAfterSync());
   }
 
   /** Closing twice is harmless. */

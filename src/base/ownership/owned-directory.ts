@@ -12,8 +12,8 @@
  *    highest of the others (claim.ts). So each claim has one successor, however long a process
  *    pauses. Only the successor deletes an owner's claim.
  *
- * The owner then looks for its claim before it opens, renames or deletes a file, after each sync,
- * and every second. Once the claim is gone, every such call fails, so nothing is acknowledged.
+ * The owner then looks for its claim before it opens, renames or deletes a file, every second, and
+ * after syncs. Once the claim is gone, every such call fails, so no more writes are acknowledged.
  *
  * One case depends on time. If nothing shows whether the former owner is alive, step 2 waits out its
  * heartbeat. An owner that was only paused stops when it wakes, but completes the calls under way.
@@ -73,6 +73,7 @@ export class OwnedDirectory implements DirectoryLock {
   #isReleased = false;
   /** Wall time, because monotonic time stands still while a machine sleeps. */
   #checkedMs = Date.now();
+  #syncCheckedMs = -Infinity;
   #beatMs = performance.now();
 
   private constructor(parts: Parts) {
@@ -149,10 +150,18 @@ export class OwnedDirectory implements DirectoryLock {
     throw loss;
   }
 
-  /** A cheaper {@link check}, for every read and sync. It throws only for a certain loss. */
+  /** A cheaper {@link check}, for every read. It throws only for a certain loss. */
   checkInode(): void {
     if (attempt(() => this.#parts.claim.hasItsInode()) !== true) attempt(() => this.check());
     this.checkAfterPause();
+  }
+
+  /** On a fast disk, a `stat` after every sync would slow a lone writer by about 6 %. */
+  checkAfterSync(): void {
+    const nowMs = performance.now();
+    if (nowMs - this.#syncCheckedMs < limits.ownerSyncCheckMs) return this.checkAfterPause();
+    this.#syncCheckedMs = nowMs;
+    this.checkInode();
   }
 
   /** The cheapest check, for every write: it makes up for a periodic check that is overdue. */

@@ -7,8 +7,10 @@ import { createServer } from "node:net";
 import { hostname, tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, suite, test, type TestContext } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { systemError } from "../../../src/base/errors.ts";
 import { NodeFileSystem } from "../../../src/base/files/node-file-system.ts";
+import { limits } from "../../../src/base/limits.ts";
 import { listenAt, probe } from "../../../src/base/ownership/local-socket.ts";
 import { type LockOptions, OwnedDirectory } from "../../../src/base/ownership/owned-directory.ts";
 import { ownerLine, thisProcess } from "../../../src/base/ownership/owner.ts";
@@ -293,6 +295,7 @@ suite("the ownership of a data directory", { skip: process.platform !== "linux" 
           const { file, each } = calls(files);
           count = each.length;
           await file.syncData();
+          await sleep(3 * limits.ownerSyncCheckMs);
           change();
           const before = contents();
           const lost = { code: "DATALOCKED", message: new RegExp(isLocal ? reason : "") };
