@@ -803,7 +803,7 @@ export const limits = {
   /** How often the owner of a data directory checks that its path still leads to that directory. */
   ownerCheckMs: 1_000,
   /** It also checks after a sync, unless it has done so within this time. */
-  ownerSyncCheckMs: 1,
+  ownerSyncCheckMs: 10,
   /** The interval between the heartbeats of a data directory's owner. */
   ownerHeartbeatMs: 5_000,
   /** An owner with no other sign of life loses its directory after this long without a heartbeat. */

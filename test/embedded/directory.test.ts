@@ -74,7 +74,7 @@ suite("an open data directory", { skip }, () => {
     const db = await place.open({ shared: false });
     fs.renameSync(place.data, join(place.path, "old"));
     fs.renameSync(seed, place.data);
-    await sleep(3 * limits.ownerSyncCheckMs);
+    await sleep(limits.ownerSyncCheckMs + 3);
     await assert.rejects(db.queue("default").push("late"), /was replaced while it was open/);
     await db.close();
     await using next = await place.open();

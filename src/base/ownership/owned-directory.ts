@@ -156,7 +156,7 @@ export class OwnedDirectory implements DirectoryLock {
     this.checkAfterPause();
   }
 
-  /** On a fast disk, a `stat` after every sync would slow a lone writer by about 6 %. */
+  /** On a fast disk, a `stat` after every sync would measurably slow a lone writer. */
   checkAfterSync(): void {
     const nowMs = performance.now();
     if (nowMs - this.#syncCheckedMs < limits.ownerSyncCheckMs) return this.checkAfterPause();

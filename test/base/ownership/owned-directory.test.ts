@@ -295,7 +295,7 @@ suite("the ownership of a data directory", { skip: process.platform !== "linux" 
           const { file, each } = calls(files);
           count = each.length;
           await file.syncData();
-          await sleep(3 * limits.ownerSyncCheckMs);
+          await sleep(limits.ownerSyncCheckMs + 3);
           change();
           const before = contents();
           const lost = { code: "DATALOCKED", message: new RegExp(isLocal ? reason : "") };
