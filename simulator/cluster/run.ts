@@ -174,8 +174,10 @@ async function play(cluster: Cluster, workload: Workload, backups?: Backups): Pr
   await drills.settle();
   const nodes = () => cluster.machines.flatMap(({ node }) => node ?? []);
   const world = { nodes, pass: (ms: number) => cluster.pass(ms) };
-  await cacheAllValues(world);
+  await requireValues(world);
   await new Steadiness(cluster).require();
+  // A node that was cut off may have installed a checkpoint, which empties its cache.
+  await cacheAllValues(world);
   const { undecided } = workload.check();
   await drills.require();
   await drills.settle();
