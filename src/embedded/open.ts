@@ -53,6 +53,7 @@ export async function open(
   const inMemory = isMemory(where);
   const directory = inMemory ? "memory" : directoryOf(where, given);
   const options = checkedOpenOptions(inMemory ? where : (given as MemoryOptions));
+  // The two modes differ only for `link/..`, and existing data depends on that.
   const db = options.shared
     ? await openShared(directory, options)
     : await openExclusive(inMemory ? directory : absolutePath(directory), options);

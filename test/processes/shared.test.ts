@@ -1,6 +1,6 @@
 /** A shared directory with real processes: takeovers, `node:cluster`, a failing disk, the shell. */
 import assert from "node:assert/strict";
-import { chownSync, existsSync, writeFileSync } from "node:fs";
+import { chownSync, existsSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -139,6 +139,10 @@ suite("processes that share a directory", { skip: notBuilt }, () => {
       await owner.end("SIGKILL");
       assert.equal((await db.queue("default").pop())?.text(), "before");
       assert.match(await place.shell("queue list -d data", 1), /cache of a PostgreSQL log/);
+      await db.records().set("key", "kept");
+      renameSync(place.data, `${place.data}-old`);
+      await until(() => existsSync(place.data), "the lost cache is rebuilt", 30_000);
+      assert.equal((await db.records().get("key"))?.text(), "kept");
     },
   );
 });
@@ -173,6 +177,28 @@ suite("the shell with a data directory", { skip: notBuilt }, () => {
     repl.child.stdin.end("QUEUE.PEEK default\n");
     assert.match((await repl.ended).stdout, /hello/, repl.stderr);
   });
+
+  for (const words of ["backup result", "recover --to result --accept-data-loss"])
+    test(`${words} leaves no result if another container opens its source meanwhile`, async () => {
+      using place = new Place();
+      await (await open(place.data)).close();
+      const preload = join(place.path, "rival.cjs");
+      writeFileSync(
+        preload,
+        `const fs = require("fs"), { openSync } = fs;
+        fs.openSync = (path, ...rest) => {
+          if (String(path).endsWith(".wal")) fs.writeFileSync("data/owner.9", "");
+          return openSync(path, ...rest);
+        };`,
+      );
+      const environment = { NODE_OPTIONS: `--require "${preload}"` };
+      const { code, stderr } = await run([...words.split(" "), "--data", "data"], {
+        directory: place.path,
+        environment,
+      });
+      assert.match(`${code} ${stderr}`, /^1 .*opened by another process/s);
+      assert.equal(existsSync(join(place.path, "result")), false);
+    });
 
   test("it refuses a missing or locked directory, an address beside it, and another user's data", async () => {
     using place = new Place();

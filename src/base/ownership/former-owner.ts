@@ -79,7 +79,7 @@ async function awaitEnd<File extends OwnerFile>(
 
 function doubt(own: Owner, former: Owner | undefined): string {
   if (own.local === true && former?.local !== false)
-    return "which shares no system lock with this process, and has left no socket";
+    return "which has left no socket or lock that proves its end";
   return "perhaps on another machine or mount";
 }
 

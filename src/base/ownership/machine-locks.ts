@@ -11,13 +11,14 @@
 import { spawn } from "node:child_process";
 import { createHash } from "node:crypto";
 import * as fs from "node:fs";
-import { connect, createServer, type Server } from "node:net";
+import type { Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { systemErrorCode } from "../errors.ts";
 import { privateModes } from "../files/file-system.ts";
 import { limits } from "../limits.ts";
+import { listenAt, probe } from "./local-socket.ts";
 import { inodeOf, inUse, ownerJsonPath } from "./owner-files.ts";
 
 /** A release function; `busy`: another process has the lock; `missing`: not available here. */
@@ -131,7 +132,7 @@ async function holdPath(directory: string, platform: NodeJS.Platform): Promise<L
   const marker = `${name}+`;
   const server = await hold(name);
   if (server === undefined)
-    return platform === "linux" && (await isListening(marker)) ? () => {} : "busy";
+    return platform === "linux" && (await probe(marker)) === "listening" ? () => {} : "busy";
   const markerServer = platform === "linux" ? await hold(marker) : undefined;
   return () => {
     markerServer?.close();
@@ -154,17 +155,9 @@ async function hold(name: string): Promise<Server | undefined> {
 
 /** Listens on the socket. Resolves with `undefined` if another process already does. */
 function listen(name: string): Promise<Server | undefined> {
-  return new Promise((resolve, reject) => {
-    const server = createServer((socket) => socket.destroy());
-    server.once("error", (error) => {
-      if (systemErrorCode(error) === "EADDRINUSE") resolve(undefined);
-      else reject(error);
-    });
-    // Workers of `node:cluster` share a listening socket unless it is exclusive.
-    server.listen({ path: name, exclusive: true }, () => {
-      server.unref();
-      resolve(server);
-    });
+  return listenAt(name, (socket) => socket.destroy()).catch((error: unknown) => {
+    if (systemErrorCode(error) === "EADDRINUSE") return undefined;
+    throw error;
   });
 }
 
@@ -174,21 +167,8 @@ function listen(name: string): Promise<Server | undefined> {
  * have no socket file.
  */
 async function removeStale(name: string): Promise<boolean> {
-  if (name.startsWith("\0") || name.startsWith("\\\\") || (await isListening(name))) return false;
+  if (name.startsWith("\0") || name.startsWith("\\\\") || (await probe(name)) !== "refused")
+    return false;
   fs.rmSync(name, { force: true });
   return true;
-}
-
-/** Whether a process is listening on the socket. */
-function isListening(name: string): Promise<boolean> {
-  return new Promise((resolve, reject) => {
-    const probe = connect(name, () => {
-      probe.destroy();
-      resolve(true);
-    });
-    probe.once("error", (error) => {
-      if (systemErrorCode(error) === "ECONNREFUSED") resolve(false);
-      else reject(error);
-    });
-  });
 }

@@ -127,7 +127,7 @@ suite("the ownership of a data directory", { skip: process.platform !== "linux" 
       (await take()).release();
       assert.match(
         notes.splice(0).join("\n"),
-        /has left no socket; waiting up to 0.2 s.*\n.*taking over/,
+        /has left no socket or lock that proves its end; waiting up to 0.2 s.*\n.*taking over/,
       );
       await take();
       assert.deepEqual(notes, []);
