@@ -116,6 +116,11 @@ export class EventRows {
     return address === 0 ? 0 : table.slab.buffer(address).readDoubleLE(table.bodyStart(address));
   }
 
+  /** Returns the number of the queue's retained events, in constant time. */
+  countOf(queue: number): number {
+    return this.#byQueue.get(queue)?.numbers.size ?? 0;
+  }
+
   add(queue: number, event: NewEvent): void {
     const table = this.#table;
     const number = this.lastOf(queue) + 1;
