@@ -106,6 +106,7 @@ export function clusterFindings(status: NodeStatus): Finding[] {
   const warnings = new Set([
     status.warning,
     status.logWarning,
+    status.workWarning,
     status.valueWarning,
     status.documentWarning,
     ...(status.placement?.warnings ?? []),

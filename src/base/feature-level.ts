@@ -86,6 +86,10 @@ export const featureLevels = {
 
   /** Older versions refuse a directory by its `node.json`, so its owner writes no `owner.json`. */
   claimsOnly: 4,
+  /** The machines know how full the replicas are, and limit their own growth. */
+  pressure: 4,
+  /** Failures share their texts. */
+  sharedFailures: 4,
 } as const satisfies Record<string, Level>;
 
 export type Feature = keyof typeof featureLevels;

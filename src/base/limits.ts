@@ -66,6 +66,22 @@ export const limits = {
   progressMaxBytes: 1_024,
   /** Number of most recent failures that are kept with a task. */
   failuresKeptCount: 10,
+  /** Number of failed tasks in a partition from which `failuresMaxBytes` applies. */
+  failuresWholeMaxItems: 1_024,
+  /** Size of a task's failures without their shared text, above which earlier ones are shortened. */
+  failuresMaxBytes: 280,
+  /** Number of shared failure texts beyond which a nearly full partition stores no new one. */
+  failureSamplesMaxCount: 64,
+  /** Credit of a queue or kind in a nearly full partition. A success earns 1; failures spend it. */
+  failureCredit: 256,
+  /** Pause between the probes of a queue or kind that has no credit. */
+  failureProbeMs: 1_000,
+  /** The same pause after a retry, whose failure needs no more memory. */
+  failureRetryProbeMs: 10,
+  /** Longest extra delay of work whose failure was not recorded. */
+  failureDelayMaxMs: 300_000,
+  /** Number of kept events from which a queue waits for their expiry while results are refused. */
+  keptEventsWhenFullCount: 256,
   /** Highest rate limit that can be set on a queue, in deliveries per period. */
   rateMaxCount: 1_000_000,
   /** Default retention time of task results. */

@@ -7,6 +7,7 @@ import type { AnswerValues } from "../values/answer-values.ts";
 import type { RowValues } from "../values/row-values.ts";
 import type { MessageMachine } from "./messages.ts";
 import type { Owner } from "./owner.ts";
+import type { PressureMachine } from "./pressure.ts";
 import type { WorkCounters } from "./work-counters.ts";
 
 /** The partition's services for its machines. */
@@ -15,6 +16,7 @@ export interface MachineContext {
   level(): number;
   readonly notices: Notices;
   readonly messages: MessageMachine;
+  readonly pressure: PressureMachine;
   readonly work: WorkCounters;
   readonly values: RowValues;
   readonly answers: AnswerValues;

@@ -29,6 +29,7 @@ import {
   done,
   errorOutcome,
 } from "./outcome.ts";
+import { PressureMachine } from "./pressure.ts";
 import { QueueMachine } from "./queues/queues.ts";
 import { RecordMachine } from "./records/records.ts";
 import type { TableSlots } from "./row-slots.ts";
@@ -56,6 +57,7 @@ export class MachineStack {
   readonly workflows: WorkflowMachine;
   readonly members: RosterMachine;
   readonly level: LevelMachine;
+  readonly pressure: PressureMachine;
   readonly schedules: ScheduleMachine;
   readonly inbox: InboxMachine;
   readonly messages: MessageMachine;
@@ -83,8 +85,10 @@ export class MachineStack {
     this.releasedOnce = new ReleasedOutcomes(state, options.releasedMaxBytes);
     this.once = new Once(state, this.releasedOnce);
     this.messages = new MessageMachine(state);
-    const { notices, messages, work, values, answers } = this;
-    const context = { level: () => this.level.current, notices, messages, work, values, answers };
+    this.pressure = new PressureMachine(state, () => this.queues.pressureChanged());
+    const { notices, messages, pressure, work, values, answers } = this;
+    const level = (): number => this.level.current;
+    const context = { level, notices, messages, pressure, work, values, answers };
     this.queues = new QueueMachine(state, moment, context);
     this.sessions = new SessionMachine(state, context);
     this.workflows = new WorkflowMachine(state, this.sessions);
@@ -94,6 +98,7 @@ export class MachineStack {
     this.inbox = new InboxMachine(state, (push, at) => this.#applyOne(push, at));
     this.#machines = [
       this.level,
+      this.pressure,
       new ThresholdMachine(state, this.values),
       this.members,
       this.records,
@@ -159,6 +164,11 @@ export class MachineStack {
     const ofSessions = 2 * sortedEntryBytes * (active + stored);
     const ofMaps = mapEntryBytes * (records.expiringCount + 2 * this.messages.count);
     return queues.indexBytes + ofSessions + this.workflows.indexBytes + ofMaps;
+  }
+
+  /** The estimated memory that would be free if no work had failed. */
+  get failureBytes(): number {
+    return this.queues.failureBytes + this.sessions.failureBytes;
   }
 
   /** Log time at which the first deadline of any machine is due. */

@@ -6,6 +6,8 @@
  *     100 %   new data is rejected until usage falls below 95 %
  *     105 %   the reserve is used up: results and session steps are rejected too
  *
+ * Failures cannot be rejected, so the machines limit them by the flags of `machines/pressure.ts`.
+ *
  * A partition is full when any of its live replicas is, so a node also enforces the budgets of the
  * other members. Documents are stored on every node, so any full node blocks document writes.
  */
@@ -24,6 +26,7 @@ import { bytesOf } from "../cluster/partition-totals.ts";
 import type { Documents } from "../documents/documents.ts";
 import { type Growth, growthRanks } from "../machines/growth.ts";
 import { errorOutcome } from "../machines/outcome.ts";
+import { fullPressure, pressureFlags } from "../machines/pressure.ts";
 import type { PipelineLoad } from "../partition/batch-builder.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { WriteRefusal } from "../partition/proposal-target.ts";
@@ -77,6 +80,8 @@ type Sizes = readonly (number | undefined)[];
 const warnRatio = 0.8;
 const resumeRatio = 0.95;
 const reserveRatio = 1.05;
+/** Failures may take this many times the memory that is free, so a backlog always has room. */
+const failuresPerFreeByte = 3;
 /** Memory is measured again once the data size has changed by this much. */
 const stepBytes = 262_144;
 
@@ -92,6 +97,7 @@ export class MemoryLimit {
   #admits: Growth = growthRanks.data;
   /** The growth class that each partition admits. Used only in a spread cluster. */
   #admitsIn: readonly Growth[] = [];
+  #pressureIn: readonly number[] = [];
   #sizes: Sizes = [];
   /** The local sizes just before each report from another member arrived. */
   readonly #sizesAt = new WeakMap<MemoryReport, Sizes>();
@@ -132,6 +138,10 @@ export class MemoryLimit {
    */
   bufferBytes(maxBytes: number, share: number): number {
     return Math.min(maxBytes, Math.floor(share * (this.budget?.limitBytes ?? Infinity)));
+  }
+
+  pressureIn(partition: number): number {
+    return this.#pressureIn[partition] ?? 0;
   }
 
   /** Called after each turn, so it only compares counters unless the data has grown or shrunk. */
@@ -191,7 +201,24 @@ export class MemoryLimit {
       if (!this.#sizesAt.has(memory)) this.#sizesAt.set(memory, before);
       fills.push(this.#fillOf(member, memory, use));
     }
-    this.#admit(fills.sort((a, b) => b.ratio - a.ratio));
+    fills.sort((a, b) => b.ratio - a.ratio);
+    this.#admit(fills);
+    this.#updatePressure(fills);
+  }
+
+  #updatePressure(fills: readonly Fill[]): void {
+    const { partitions, peers } = this.#parts.node;
+    const { directory } = peers;
+    let failureBytes = 0;
+    for (const each of partitions) if (!each.isAbsent) failureBytes += each.stack.failureBytes;
+    const failuresShare = Math.min(1, failureBytes / (this.dataBytes || 1));
+    this.#pressureIn = partitions.map(({ id }) => {
+      const admits = this.#admitsIn[id] ?? this.#admits;
+      if (admits < growthRanks.finishing) return fullPressure | pressureFlags.refusesResults;
+      if (admits < growthRanks.data) return fullPressure;
+      const fill = fills.find(({ node }) => !directory.forwards || directory.hasReplica(node, id));
+      return failurePressure(fill?.ratio ?? 0, failuresShare, this.pressureIn(id));
+    });
   }
 
   /**
@@ -269,6 +296,16 @@ export class MemoryLimit {
     if (node.documents.hasTail || (this.#isFull && hasChanges)) await node.checkpoint();
     for (const { state } of node.partitions) await state.compact(clock);
   }
+}
+
+/** `share` is the part of the data that is due to failures. */
+function failurePressure(ratio: number, share: number, before: number): number {
+  const flagFrom = (flag: number, perFreeByte: number): number => {
+    const free = ((before & flag) === 0 ? 1 : resumeRatio) - ratio;
+    return ratio * share >= perFreeByte * free ? flag : 0;
+  };
+  const { shortensTexts, limitsFailures } = pressureFlags;
+  return flagFrom(shortensTexts, 1) | flagFrom(limitsFailures, failuresPerFreeByte);
 }
 
 function admitsOf(fullest: Fill | undefined, before: Growth = growthRanks.data): Growth {

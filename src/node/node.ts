@@ -56,6 +56,7 @@ import { maybeRaiseFormat } from "./older-versions.ts";
 import { Routing } from "./routing/routing.ts";
 import { StoreEngine } from "./store/store-engine.ts";
 import { type TurnCallbacks, TurnLoop } from "./turns.ts";
+import { WorkWatch } from "./work-watch.ts";
 import { WorkerLists } from "./worker-lists.ts";
 
 export type { NodeOptions } from "./node-start.ts";
@@ -92,6 +93,7 @@ export class Node {
   readonly backups: Backups;
   readonly memory: MemoryLimit;
   readonly logWatch: LogWatch;
+  readonly workWatch: WorkWatch;
   readonly workers: WorkerLists;
   readonly #environment: Environment;
   readonly #directory: OpenedDirectory;
@@ -134,6 +136,7 @@ export class Node {
     this.#condition = new NodeCondition(() => this.#conditionChanged());
     this.memory = this.#makeMemoryLimit(clock, options.memory);
     this.logWatch = new LogWatch(this, logger);
+    this.workWatch = new WorkWatch(this, logger);
     this.workers = new WorkerLists(clock, () => this.requests);
     const idRoom = new RequestIdBudget(clock, options.requestIdsBytes);
     const logClock = new LogClock(clock, this.identity.membership !== undefined);
@@ -175,6 +178,7 @@ export class Node {
         node: this.identity.nodeId,
         run: this.run,
         kinds: options.kinds,
+        memoryPressure: (partition) => this.memory.pressureIn(partition),
         targetLevel: () => this.cluster.level,
         nameOf: (id) => {
           // The cluster's view needs open replicas, but the log is already applied at the start.
@@ -751,6 +755,7 @@ export class Node {
         node.memory.tick();
         node.storeLevel();
         node.logWatch.tick();
+        node.workWatch.tick();
         node.#messages.tick();
         if (node.wal.wasDamaged && node.peers.own.hasDocumentsOfPeers)
           node.#replicas.documentsCaughtUp();

@@ -11,6 +11,7 @@ import type { OutcomeSink } from "./answer.ts";
 import type { DigestCheck } from "./digest-check.ts";
 import { RequestIdExpiry } from "./request-id-expiry.ts";
 import { type OwnOperation, ended } from "./own-operations.ts";
+import { PressureDuty, type PressureParts } from "./pressure-duty.ts";
 import { ReservationExpiry } from "./reservations.ts";
 import { LogAlarm } from "./log-alarm.ts";
 import type { LogClock } from "./log-clock.ts";
@@ -18,7 +19,7 @@ import type { FailureDetector } from "./failure-detector.ts";
 import { WallClockDuties, type WallParts } from "./wall-duties.ts";
 import type { WriterProgress } from "./writers.ts";
 
-interface LeadershipParts extends WallParts {
+interface LeadershipParts extends WallParts, PressureParts {
   readonly term: number;
   readonly logClock: LogClock;
   readonly moment: Moment;
@@ -32,6 +33,7 @@ export class Leadership implements OutcomeSink {
   readonly #due: LogAlarm;
   readonly #forgetting: RequestIdExpiry;
   readonly #wall: WallClockDuties;
+  readonly #pressure: PressureDuty;
   readonly #reservations = new ReservationExpiry();
   /** Whether a `digest` or `due` operation from this leader is not applied yet. */
   #proposing = false;
@@ -52,6 +54,7 @@ export class Leadership implements OutcomeSink {
     );
     this.#forgetting = new RequestIdExpiry({ ...parts, once: stack.once });
     this.#wall = new WallClockDuties(parts);
+    this.#pressure = new PressureDuty(parts);
   }
 
   /** Proposes due operations. Called whenever the log is fully applied and proposing is allowed. */
@@ -59,6 +62,7 @@ export class Leadership implements OutcomeSink {
     if (this.#ended) return;
     const { digest, moment, partition } = this.#parts;
     this.#forgetting.applied();
+    this.#pressure.propose();
     this.#wall.propose();
     if (this.#proposing) return;
     if (digest.isDue(moment.number)) {
@@ -73,6 +77,7 @@ export class Leadership implements OutcomeSink {
   /** Called every second. Returns the operations for dead nodes and overdue reservations. */
   tick(living: readonly WriterProgress[]): OwnOperation[] {
     const { stack, partition } = this.#parts;
+    this.#pressure.tick();
     this.#wall.tick();
     // Nobody can reclaim while the log accepts no writes, so that time does not count.
     const overdue = partition.mayPropose ? this.#reservations.tick(stack.reservations()) : [];

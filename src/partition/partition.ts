@@ -101,6 +101,8 @@ export interface PartitionParts {
   readonly kinds?: readonly KindSettings[] | undefined;
   /** The feature level that the partition should reach. If absent, its level is kept. */
   readonly targetLevel?: () => number;
+  /** The flags of `machines/pressure.ts` that the memory of the replicas calls for. */
+  readonly memoryPressure?: (partition: number) => number;
   /** Called when this node is declared dead (`isDone`) or soon will be: clients lose their work. */
   readonly onCutOff?: (partition: number, isDone: boolean) => void;
   /** Delivers a notice for a holder on any node. Called after the outcomes of the same entry. */
@@ -758,6 +760,7 @@ export class Partition implements ProposalTarget {
         digest: this.#digest,
         logger: this.#parts.logger,
         partition: this,
+        memoryPressure: () => this.#parts.memoryPressure?.(this.id) ?? 0,
       });
     }
     const { reachedTerm } = this.log;

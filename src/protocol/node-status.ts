@@ -83,6 +83,7 @@ const localStatus = {
   logBytes: count("disk space used by the log"),
   logWarning: text("why the log stays above its bound").optional(),
   values: object(values).optional(),
+  workWarning: text("which work waits for room in memory or on disk, and what to do").optional(),
   valueWarning: text("what to do about damaged or unreadable values").optional(),
   documentWarning: text(
     "what to do about a diverged or damaged document, or a lost peer",

@@ -27,6 +27,7 @@ export function localStatus({ node, version, deliveries }: ServerContext): Local
       upgrade: upgradeNotice(node),
       database: databaseStatus(node),
       logWarning: node.logWatch.pin?.warning,
+      workWarning: node.workWatch.warning,
       values,
       valueWarning: values && valueWarningOf(node, values.damaged),
       documentWarning: documentWarning(node.documents),

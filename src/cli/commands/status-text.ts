@@ -138,6 +138,7 @@ function noticeRows({ local, heartbeat, nodes, cluster }: Status): Row[] {
   const warnings = new Set([
     heartbeat.warning ?? (placement ? undefined : downVotersWarning(nodes)),
     local.logWarning,
+    local.workWarning,
     local.valueWarning,
     local.documentWarning,
     ...(placement?.warnings ?? []),

@@ -7,6 +7,7 @@ import type { TaskFailure } from "../../protocol/requests.ts";
 import { haveSameFrames } from "../../protocol/stack.ts";
 import { ownedValue } from "../../values/reference.ts";
 import type { Moment } from "../machine.ts";
+import { spendCredit } from "./failure-credit.ts";
 import { queuedTask } from "./key-rules.ts";
 import { insertQueue } from "./queue-admin.ts";
 import { defaultRules, fittedPriority } from "./queue-rules.ts";
@@ -22,7 +23,7 @@ export interface GiveBackOptions {
   readonly dead?: boolean;
   /** If true, a dead task stays out of the dead-letter queue. */
   readonly stays?: boolean;
-  /** The failure reason reported by the holder, which is always recorded. */
+  /** The failure reason reported by the holder. */
   readonly reason?: string | undefined;
   readonly stack?: string | undefined;
   /** The node's own reason. Recorded if the task has notes or dies, or its queue keeps events. */
@@ -45,7 +46,7 @@ export function giveBack(
   tables: QueueTables,
   moment: Moment,
   number: number,
-  options: GiveBackOptions,
+  asked: GiveBackOptions,
 ): void {
   const task = tables.tasks.find(number);
   assert(task !== 0, "a leased task has no row");
@@ -55,8 +56,14 @@ export function giveBack(
     return;
   }
   const counted = tables.deliveries.deliveriesAt(tables.deliveries.find(number));
-  const deliveries = options.uncounted ? Math.max(0, counted - 1) : counted;
   const { maxDeliveries } = queue.rules;
+  if (!asked.uncounted) {
+    tables.context.work.tasks.failed++;
+    tables.activity.count(queue, "failed");
+  }
+  const delayMs = spendCredit(tables, moment, { queue, number }, asked);
+  const options = delayMs === undefined ? asked : { ...notHandled, delayMs };
+  const deliveries = options.uncounted ? Math.max(0, counted - 1) : counted;
   const expiry = tables.tasks.expiresAtMs(task);
   const notes = tables.notes.of(number);
   const dies = options.dead === true || (maxDeliveries > 0 && deliveries >= maxDeliveries);
@@ -65,20 +72,16 @@ export function giveBack(
     queue.rules.keepMs !== null ||
     (dies && supports(tables.context.level(), "causeOfDeath"));
   const reason = options.reason ?? (recordsCause ? options.cause : undefined);
+  const earlier = notes?.failures ?? [];
+  const mustNotGrow = earlier.length > 0 && tables.context.pressure.has("limitsFailures");
   if (reason !== undefined) {
-    const failure = { delivery: counted, atMs: moment.timestamp, reason };
-    const failures = withFailure(notes?.failures ?? [], {
-      ...failure,
-      ...present({ stack: options.stack }),
-    });
-    tables.notes.put(number, { ...notes, failures });
+    const { stack } = options;
+    const failure = { delivery: counted, atMs: moment.timestamp, reason, ...present({ stack }) };
+    tables.notes.setFailures(number, withFailure(earlier.slice(mustNotGrow ? 1 : 0), failure));
   }
   const detail = reason === undefined ? undefined : Buffer.from(reason, "utf8");
-  if (!options.uncounted) {
-    tables.context.work.tasks.failed++;
-    tables.activity.count(queue, "failed");
+  if (!options.uncounted && !mustNotGrow)
     announce(tables, moment, queue, number, { type: "failed", detail });
-  }
   const key = tables.tasks.uniqueKeyOf(task);
   if (dies) {
     announceEnd(tables, moment, number, task, { type: "dead", detail });

@@ -1,17 +1,20 @@
 /**
  * A task's failures, progress and start time, stored in a separate row. Most tasks have no such
- * row.
+ * row. From feature level 4 on, a failure moves the task's failures to `failure-rows.ts`.
  *
  *     key    f64 number of the task
  *     body   {@link TaskNotes} as JSON
  */
+import { supports } from "../../base/feature-level.ts";
 import type { TaskFailure } from "../../protocol/requests.ts";
 import type { State } from "../../state/state.ts";
-import type { Table } from "../../state/table.ts";
+import { FailureRows } from "../failures/failure-rows.ts";
+import type { MachineContext } from "../notices.ts";
+import { NumberedRows } from "../numbered-rows.ts";
 import { type SlotByNumber, type TableSlots, slotsByKey } from "../row-slots.ts";
 
 const tableId = 13;
-const keyBytes = 8;
+const failureTableIds = { rows: 51, samples: 52 };
 
 export interface TaskNotes {
   readonly failures?: readonly TaskFailure[];
@@ -21,52 +24,58 @@ export interface TaskNotes {
 }
 
 export class NoteRows {
-  readonly #table: Table;
-  readonly #key = Buffer.alloc(keyBytes);
+  readonly failures: FailureRows;
+  readonly #rows: NumberedRows;
+  readonly #context: MachineContext;
 
-  constructor(state: State) {
-    this.#table = state.addMovableTable(tableId);
+  constructor(state: State, context: MachineContext) {
+    this.#rows = new NumberedRows(state, tableId);
+    this.#context = context;
+    this.failures = new FailureRows(state, failureTableIds, context.pressure);
   }
 
   of(number: number): TaskNotes | undefined {
-    const json = this.jsonOf(number);
-    return json && (JSON.parse(json.toString()) as TaskNotes);
+    const notes = this.#read(number);
+    const failures = this.failures.of(number);
+    return failures === undefined ? notes : { failures, ...notes };
   }
 
-  /** Returns the row's body without a copy. It is valid until the row changes. */
-  jsonOf(number: number): Buffer | undefined {
-    const table = this.#table;
-    const address = this.#find(number);
-    if (address === 0) return undefined;
-    return table.slab.buffer(address).subarray(table.bodyStart(address), table.bodyEnd(address));
+  slots(ofTask: SlotByNumber): TableSlots[] {
+    return [slotsByKey(this.#rows.table, ofTask), ...this.failures.slots(ofTask)];
   }
 
-  slots(ofTask: SlotByNumber): TableSlots {
-    return slotsByKey(this.#table, ofTask);
-  }
-
+  /** The size of the notes in a response. */
   bytesOf(number: number): number {
-    const address = this.#find(number);
-    return address === 0 ? 0 : this.#table.bodyEnd(address) - this.#table.bodyStart(address);
+    if (!this.failures.has(number)) return this.#rows.get(number)?.length ?? 0;
+    return Buffer.byteLength(JSON.stringify(this.of(number)));
   }
 
-  put(number: number, { failures, progress, startedAtMs }: TaskNotes): void {
-    const table = this.#table;
-    const body = Buffer.from(JSON.stringify({ failures, progress, startedAtMs }), "utf8");
-    this.#key.writeDoubleLE(number);
-    const address = table.prepare(this.#key, 0, keyBytes, body.length);
-    body.copy(table.slab.buffer(address), table.bodyStart(address));
-    table.put(address);
+  /** The other notes stay. */
+  set(number: number, notes: Omit<TaskNotes, "failures">): void {
+    this.#write(number, { ...this.#read(number), ...notes });
+  }
+
+  setFailures(number: number, failures: readonly TaskFailure[]): void {
+    const { failures: earlier, ...others } = this.#read(number) ?? {};
+    if (!supports(this.#context.level(), "sharedFailures"))
+      return this.#write(number, { ...others, failures });
+    this.failures.put(number, failures);
+    if (earlier === undefined) return;
+    if (Object.keys(others).length > 0) this.#write(number, others);
+    else this.#rows.maybeRemove(number);
   }
 
   remove(number: number): void {
-    const address = this.#find(number);
-    if (address !== 0) this.#table.removeAt(address);
+    this.#rows.maybeRemove(number);
+    this.failures.remove(number);
   }
 
-  #find(number: number): number {
-    if (this.#table.count === 0) return 0;
-    this.#key.writeDoubleLE(number);
-    return this.#table.find(this.#key, 0, keyBytes);
+  #read(number: number): TaskNotes | undefined {
+    const json = this.#rows.get(number);
+    return json && (JSON.parse(json.toString()) as TaskNotes);
+  }
+
+  #write(number: number, { failures, progress, startedAtMs }: TaskNotes): void {
+    this.#rows.put(number, Buffer.from(JSON.stringify({ failures, progress, startedAtMs })));
   }
 }

@@ -59,9 +59,9 @@ export function popTasks(
     if (tasks.length > 0 && bytes > limits.takeMaxBytes) break;
     openBundle(tables, number);
     tasks.push(leaseTask(tables, number, task, terms));
-    if (queue.rules.keepValues)
-      tables.notes.put(number, { ...tables.notes.of(number), startedAtMs: moment.timestamp });
+    if (queue.rules.keepValues) tables.notes.set(number, { startedAtMs: moment.timestamp });
   }
+  if (tasks.length > 0) tables.breakers.delivered(queue.number, moment.timestamp);
   if (queue.rules.rate !== null && tasks.length > 0) {
     const untilMs = moment.timestamp + queue.rules.ratePeriodMs;
     tables.rates.put({ lease: terms.lease, queue: queue.number, count: tasks.length, untilMs });

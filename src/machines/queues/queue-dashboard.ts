@@ -34,6 +34,20 @@ export class QueueDashboard {
     return count;
   }
 
+  /** The queues whose failures are not recorded for lack of room. */
+  get probing(): string[] {
+    const open = new Set(this.#tables.breakers.open);
+    if (open.size === 0) return [];
+    return this.#namesOf((queue) => open.has(queue.number) && queue.size > 0);
+  }
+
+  /** While results are refused: the queues that keep some, or other events. */
+  get keeping(): string[] {
+    const { context, events } = this.#tables;
+    if (!context.pressure.has("refusesResults")) return [];
+    return this.#namesOf((queue) => events.countOf(queue.number) > 0);
+  }
+
   activity(asked: { queue: string; sinceMs: number; nowMs: number }): QueueActivity | undefined {
     const queue = this.#tables.named(asked.queue);
     return queue && this.#tables.activity.read(queue, asked);
@@ -54,5 +68,9 @@ export class QueueDashboard {
       return ++readCount < limits.heldTasksReadMaxCount;
     });
     return { leased: queue.count(leased), byOwner: Object.fromEntries(counts) };
+  }
+
+  #namesOf(isWanted: (queue: QueueState) => boolean): string[] {
+    return [...this.#tables.all].filter(isWanted).map(({ name }) => name);
   }
 }

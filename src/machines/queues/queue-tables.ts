@@ -7,7 +7,9 @@
  * a task, and remove it last when removing the task. Then the task hook always sees the state.
  */
 import { assert, must } from "../../base/assert.ts";
+import { limits } from "../../base/limits.ts";
 import type { State } from "../../state/state.ts";
+import { Breakers } from "../failures/breakers.ts";
 import type { Moment } from "../machine.ts";
 import type { MachineContext } from "../notices.ts";
 import { NumberSet, changeSet } from "../number-set.ts";
@@ -30,6 +32,8 @@ import { TaskGroups, absent } from "./task-groups.ts";
 import { TaskKeys } from "./task-keys.ts";
 import { TaskRows } from "./task-row.ts";
 
+const breakersTableId = 55;
+
 /** Task counts across all queues, and the number of queues. */
 export interface QueueTotals {
   readonly waiting: number;
@@ -48,6 +52,7 @@ export class QueueTables {
   readonly dedup: DedupRows;
   readonly notes: NoteRows;
   readonly rates: RateRows;
+  readonly breakers: Breakers;
   readonly events: EventRows;
   readonly replies: ReplyRows;
   readonly done: DoneTasks;
@@ -92,7 +97,12 @@ export class QueueTables {
     this.bundles = new BundleRows(state);
     this.deliveries = new DeliveryRows(state);
     this.dedup = new DedupRows(state);
-    this.notes = new NoteRows(state);
+    this.notes = new NoteRows(state, context);
+    this.breakers = new Breakers(state, {
+      tableId: breakersTableId,
+      pressure: context.pressure,
+      onChange: (queue) => this.#limitLifted(this.#byNumber.get(queue)),
+    });
     this.rates = new RateRows(state, (queue) => this.#limitLifted(this.#byNumber.get(queue)));
     this.replies = new ReplyRows(state, context.messages);
     this.done = new DoneTasks(state);
@@ -130,6 +140,8 @@ export class QueueTables {
       this.#indexDelivery(address, this.deliveries.numberOf(address)),
     );
     this.dedup.loaded();
+    this.notes.failures.loaded();
+    this.breakers.loaded();
     this.rates.loaded();
     this.events.loaded();
     this.replies.loaded();
@@ -165,13 +177,32 @@ export class QueueTables {
     return this.tasks.originOf(task)?.queue === queue.number ? task : 0;
   }
 
-  /** How many more tasks the queue may deliver now, given its pause, concurrency and rate limit. */
+  /** How many more tasks the queue may deliver now, given its settings and the pressure. */
   allowance(queue: QueueState): number {
-    if (queue.paused) return 0;
+    if (queue.paused || this.waitsForRoom(queue)) return 0;
     const { concurrency, rate } = queue.rules;
     const slots = concurrency === null ? Infinity : concurrency - queue.count(leased);
     const window = rate === null ? Infinity : rate - this.rates.usedBy(queue.number);
-    return Math.max(0, Math.min(slots, window));
+    const credit = this.breakers.allowance(queue.number, queue.count(leased));
+    return Math.max(0, Math.min(slots, window, credit));
+  }
+
+  /**
+   * Whether the queue delivers nothing until kept events go. An ack is never refused, yet a kept
+   * task needs more memory than a waiting one, and so does the event of a bundled one.
+   */
+  waitsForRoom({ number, rules, bundles }: QueueState): boolean {
+    return (
+      this.context.pressure.has("refusesResults") &&
+      (rules.keepValues || (rules.keepMs !== null && bundles.size > 0)) &&
+      this.events.countOf(number) >= limits.keptEventsWhenFullCount
+    );
+  }
+
+  /** Wakes the queues that may have waited for room. */
+  roomChanged(): void {
+    for (const queue of this.all)
+      if (queue.rules.keepValues || queue.rules.keepMs !== null) this.#notifyReady(queue);
   }
 
   /** The names of all queues, in byte order. */
@@ -418,7 +449,8 @@ export class QueueTables {
     this.activity.touch(queue);
     queue.counts[state] = queue.count(state) - 1;
     if (state === leased) queue.offeredSinceMs = this.#moment.timestamp;
-    if (state === leased && queue.rules.concurrency !== null) this.#notifyReady(queue);
+    if (state === leased && (queue.rules.concurrency !== null || this.breakers.count > 0))
+      this.#notifyReady(queue);
     if (state !== waiting || !this.#isGrouped(queue, task))
       queue.leave(state, this.tasks.priorityOf(task), number);
     if (state === waiting || state === delayed) {

@@ -36,6 +36,9 @@ import { dropTasksOfDeletedQueues, purgeTasks } from "./sweep.ts";
 import { endTask, expired } from "./task-end.ts";
 import { statusView } from "./task-view.ts";
 
+/** What the rows and index entries of a delayed task need beyond a bundled one. */
+const failedTaskBytes = 140;
+
 export class QueueMachine implements TimedMachine, Holder {
   readonly codes = codesOf("queue");
   readonly activity: ActivityRing;
@@ -105,6 +108,15 @@ export class QueueMachine implements TimedMachine, Holder {
     );
   }
 
+  get failureBytes(): number {
+    const { failures } = this.#tables.notes;
+    return failures.memoryBytes + failedTaskBytes * failures.count;
+  }
+
+  pressureChanged(): void {
+    this.#tables.roomChanged();
+  }
+
   /** Task counts across all queues, by state. */
   get totals(): QueueTotals {
     return this.#tables.totals;
@@ -172,6 +184,7 @@ export class QueueMachine implements TimedMachine, Holder {
       case operationCodes.queuePause:
         return pauseQueue(tables, operation, moment);
       case operationCodes.queuePurge:
+        if (tables.context.pressure.has("refusesResults")) tables.roomChanged();
         return purgeTasks(tables, operation, moment);
       case operationCodes.queueRevive:
         return reviveTasks(tables, operation, moment);
@@ -211,6 +224,7 @@ export class QueueMachine implements TimedMachine, Holder {
       expiries.first(),
       dedup.nextDue(),
       rates.nextDue(),
+      this.#tables.breakers.nextDue(this.#moment.timestamp),
       events.nextDue(),
     );
   }
@@ -227,6 +241,8 @@ export class QueueMachine implements TimedMachine, Holder {
     for (; rows < maxRows && tables.expiries.first() <= timestamp; rows++)
       endTask(tables, moment, tables.expiries.first(1), expired);
     rows += tables.dedup.forget(timestamp, maxRows - rows);
+    rows += tables.breakers.handleDue(timestamp, maxRows - rows);
+    if (tables.context.pressure.has("refusesResults")) tables.roomChanged();
     rows += tables.rates.forget(timestamp, maxRows - rows);
     rows += tables.events.forget(timestamp, maxRows - rows);
     return rows + dropTasksOfDeletedQueues(tables, moment, maxRows - rows);

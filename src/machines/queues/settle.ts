@@ -10,6 +10,7 @@ import {
 } from "../outcome.ts";
 import { readOwner } from "../owner.ts";
 import { leased } from "./delivery-row.ts";
+import { earnCredit } from "./failure-credit.ts";
 import { type GiveBackOptions, giveBack } from "./give-back.ts";
 import { isMissingDefault, nameText, noQueue, readName } from "./queue-admin.ts";
 import type { QueueTables } from "./queue-tables.ts";
@@ -49,6 +50,9 @@ export function settleTasks(
       : 0;
   const owner = code === operationCodes.queueReclaim ? readOwner(operation) : undefined;
   const count = operation.u16();
+  const earnsCredit =
+    tables.breakers.count > 0 &&
+    (code === operationCodes.queueAck || code === operationCodes.queueResult);
   const lost: number[] = [];
   for (let i = 0; i < count; i++) {
     const number = operation.f64();
@@ -56,6 +60,7 @@ export function settleTasks(
     const task = tables.tasks.find(number);
     const isOwn = task !== 0 && tables.tasks.queueOf(task) === queue?.number;
     const delivery = isOwn ? heldDelivery(tables, number, lease) : 0;
+    if (delivery !== 0 && earnsCredit) earnCredit(tables, must(queue), number);
     if (delivery === 0) lost.push(number);
     else if (code === operationCodes.queueAck) endTask(tables, moment, number, done, task);
     else if (options !== undefined) giveBack(tables, moment, number, options);
@@ -65,7 +70,7 @@ export function settleTasks(
     else if (code === operationCodes.queueResult)
       endTask(tables, moment, number, { type: "done", detail });
     else if (detail !== undefined) {
-      tables.notes.put(number, { ...tables.notes.of(number), progress: detail.toString("utf8") });
+      tables.notes.set(number, { progress: detail.toString("utf8") });
       announce(tables, moment, must(queue), number, { type: "progress", detail });
     }
   }

@@ -66,15 +66,12 @@ class TaskFilter {
   readonly #queue: QueueState;
   readonly #text: string;
   readonly #bytes: Buffer;
-  /** The text as it appears inside the JSON of a task's notes. */
-  readonly #escaped: Buffer;
 
   constructor(tables: QueueTables, queue: QueueState, text: string) {
     this.#tables = tables;
     this.#queue = queue;
     this.#text = text;
     this.#bytes = Buffer.from(text);
-    this.#escaped = Buffer.from(JSON.stringify(text).slice(1, -1));
   }
 
   matches(number: number): boolean {
@@ -94,12 +91,12 @@ class TaskFilter {
     );
   }
 
-  #has(value: Value | undefined, wanted = this.#bytes): boolean {
+  #has(value: Value | undefined): boolean {
     if (value === undefined) return false;
     this.cost += costs.task + value.length;
     const bytes = this.#tables.context.answers.view(value);
     if (bytes === undefined) this.unread.push(value);
-    return bytes?.includes(wanted) === true;
+    return bytes?.includes(this.#bytes) === true;
   }
 
   #hasResult(result: Value | undefined): boolean {
@@ -109,12 +106,13 @@ class TaskFilter {
 
   /** Skips the frames of a stack, or else an order's number would match a line's. */
   #hasFailure(number: number): boolean {
-    const { notes } = this.#tables;
-    if (!this.#has(notes.jsonOf(number), this.#escaped)) return false;
-    this.cost += costs.foundTask + costs.parsedByte * notes.bytesOf(number);
-    return (notes.of(number)?.failures ?? []).some(
+    const text = this.#text;
+    const failures = this.#tables.notes.of(number)?.failures ?? [];
+    for (const { reason, stack = "" } of failures)
+      this.cost += 2 * costs.task + costs.parsedByte * reason.length + stack.length;
+    return failures.some(
       ({ reason, stack = "" }) =>
-        reason.includes(this.#text) || withoutFrames(stack).includes(this.#text),
+        reason.includes(text) || (stack.includes(text) && withoutFrames(stack).includes(text)),
     );
   }
 }

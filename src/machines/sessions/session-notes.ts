@@ -10,11 +10,14 @@
  *           65,534     the stack of the last failure, as text (feature level 3)
  *           65,535     f64 consecutive deliveries that ended with a retry (feature level 2)
  *           65,536 …   f64 log time of each of those signals (feature level 2)
+ *
+ * From feature level 4 on, a new reason and stack go to `failure-rows.ts` instead.
  */
+import { supports } from "../../base/feature-level.ts";
 import type { WaitingSignal } from "../../protocol/requests.ts";
 import type { State } from "../../state/state.ts";
-import type { AnswerValues } from "../../values/answer-values.ts";
 import { type Value, ownedValue } from "../../values/reference.ts";
+import { FailureRows } from "../failures/failure-rows.ts";
 import type { MachineContext } from "../notices.ts";
 import type { SlotByNumber, TableSlots } from "../row-slots.ts";
 import { PlacedRows } from "./placed-rows.ts";
@@ -23,6 +26,7 @@ import { SessionRecords, sessionReferences } from "./session-records.ts";
 import type { SessionRow } from "./session-row.ts";
 
 const tableId = 20;
+const failureTableIds = { rows: 53, samples: 54 };
 export const signalReferences = { ...sessionReferences, id: 45 };
 const places = {
   traceparent: 0,
@@ -45,22 +49,26 @@ export interface RecordsSize {
 const noRecords: RecordsSize = { recordsCount: 0, bytes: 0 };
 
 export class SessionNotes {
+  readonly lastErrors: FailureRows;
   readonly #rows: PlacedRows;
   readonly #signals: SessionRecords;
-  readonly #answers: AnswerValues;
+  readonly #context: MachineContext;
 
   constructor(state: State, context: MachineContext) {
     this.#rows = new PlacedRows(state, tableId);
     this.#signals = new SessionRecords(state, context, this.#rows, signalReferences);
-    this.#answers = context.answers;
+    this.#context = context;
+    this.lastErrors = new FailureRows(state, failureTableIds, context.pressure);
   }
 
   slots(ofSession: SlotByNumber): TableSlots[] {
-    return this.#signals.slots(ofSession);
+    return [...this.#signals.slots(ofSession), ...this.lastErrors.slots(ofSession)];
   }
 
   text(session: number, note: TextNote): string | undefined {
-    return this.#rows.get(session, places[note])?.toString("utf8");
+    const text = this.#rows.get(session, places[note])?.toString("utf8");
+    if (note !== "reason" && note !== "stack") return text;
+    return text ?? this.lastErrors.of(session)?.[0]?.[note];
   }
 
   /** An empty text removes the note. */
@@ -71,8 +79,13 @@ export class SessionNotes {
 
   /** Replaces the last failure. An empty reason removes it. */
   setLastError(session: number, reason: string, stack = ""): void {
-    this.setText(session, "reason", reason);
-    this.setText(session, "stack", reason === "" ? "" : stack);
+    const isShared = reason !== "" && supports(this.#context.level(), "sharedFailures");
+    this.setText(session, "reason", isShared ? "" : reason);
+    this.setText(session, "stack", isShared || reason === "" ? "" : stack);
+    if (!isShared) return this.lastErrors.remove(session);
+    this.lastErrors.put(session, [
+      { delivery: 0, atMs: 0, reason, ...(stack !== "" && { stack }) },
+    ]);
   }
 
   /** Returns the count and size of the signal records that are pending until the delivery ends. */
@@ -94,7 +107,7 @@ export class SessionNotes {
   /** Copies the pending signals into an answer. Those of feature level 1 get the session's time. */
   signals({ number, tag, openedAtMs }: SessionRow): WaitingSignal[] {
     return Array.from({ length: this.waiting(number).recordsCount }, (_, i) => ({
-      record: this.#answers.copy(
+      record: this.#context.answers.copy(
         this.#signals.get(number, places.firstRecord + i),
         "session",
         sessionIdText(number, tag),

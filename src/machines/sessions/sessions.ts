@@ -175,7 +175,12 @@ export class SessionMachine implements TimedMachine, Holder {
     }
   }
 
+  get failureBytes(): number {
+    return this.#tables.notes.lastErrors.memoryBytes;
+  }
+
   loaded(): void {
+    this.#tables.notes.lastErrors.loaded();
     this.#kinds.loaded();
     this.#index.loaded();
   }

@@ -338,7 +338,7 @@ function handlerMetrics({ deliveries }: ServerContext): readonly Metric[] {
   ];
 }
 
-function memoryMetrics({ memory }: Node): readonly Metric[] {
+function memoryMetrics({ memory, workWatch }: Node): readonly Metric[] {
   return [
     metric(
       "truba_memory_limit_bytes",
@@ -354,6 +354,11 @@ function memoryMetrics({ memory }: Node): readonly Metric[] {
       "truba_memory_fill_ratio",
       "Data size as a fraction of the maximum that the memory limit allows.",
       () => memory.ratio,
+    ),
+    metric(
+      "truba_open_breakers",
+      "Queues, kinds and workflows that only probe, because their failures have no room.",
+      () => workWatch.probingCount,
     ),
     metric("truba_memory_full", "1 while new data is rejected with MEMORYFULL.", () =>
       Number(memory.refuses),

@@ -1,0 +1,65 @@
+/** Names the work that waits because memory or a disk is nearly full, and the remedy. */
+import type { Logger } from "../base/logger.ts";
+import type { MachineStack } from "../machines/stack.ts";
+import type { Partition } from "../partition/partition.ts";
+
+interface WatchedNode {
+  readonly replicas: readonly Partition[];
+}
+
+const namedMaxCount = 3;
+
+export class WorkWatch {
+  warning: string | undefined;
+  /** The number of queues, kinds and workflows whose breakers are open. */
+  probingCount = 0;
+  readonly #node: WatchedNode;
+  readonly #logger: Logger;
+  /** A breaker may open many times, so each warning is logged once while the pressure lasts. */
+  readonly #logged = new Set<string>();
+
+  constructor(node: WatchedNode, logger: Logger) {
+    this.#node = node;
+    this.#logger = logger;
+  }
+
+  /** Called every second. */
+  tick(): void {
+    const stacks = this.#node.replicas.flatMap(({ stack }) =>
+      stack.pressure.flags === 0 ? [] : stack,
+    );
+    if (stacks.length === 0) this.#logged.clear();
+    const probing = new Set(stacks.flatMap(probingIn));
+    const keeping = new Set(stacks.flatMap(keepingIn));
+    const warnings = new Map<string, string>();
+    if (probing.size > 0)
+      warnings.set(
+        "probing",
+        `memory or disk has no room for more failures of ${listed(probing)}; single probes run until one succeeds, and the other work waits uncounted. Fix what fails, revive or purge dead work, or add capacity`,
+      );
+    if (keeping.size > 0)
+      warnings.set(
+        "keeping",
+        `memory has no room for more results; work waits until the kept results and events of ${listed(keeping)} expire. To go on now, raise max-memory, or drop them with "truba queue purge NAME --state done"`,
+      );
+    for (const [subject, text] of warnings) {
+      if (!this.#logged.has(subject)) this.#logger.warn({}, text);
+      this.#logged.add(subject);
+    }
+    this.probingCount = probing.size;
+    this.warning = [...warnings.values()].join("; ") || undefined;
+  }
+}
+
+function probingIn({ queues }: MachineStack): string[] {
+  return queues.dashboard.probing.map((name) => `queue "${name}"`);
+}
+
+function keepingIn({ queues }: MachineStack): string[] {
+  return queues.dashboard.keeping.map((name) => `queue "${name}"`);
+}
+
+function listed(names: ReadonlySet<string>): string {
+  const first = [...names].sort().slice(0, namedMaxCount).join(", ");
+  return names.size > namedMaxCount ? `${first} and ${names.size - namedMaxCount} more` : first;
+}

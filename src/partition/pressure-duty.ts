@@ -1,0 +1,51 @@
+/**
+ * A leader keeps the replicated pressure equal to what it knows of memory and disks. Flags are set
+ * at once, but cleared only once a second, so that a node at a limit does not flood its log.
+ */
+import { supports } from "../base/feature-level.ts";
+import { fullPressure, pressureOperation } from "../machines/pressure.ts";
+import type { MachineStack } from "../machines/stack.ts";
+import type { OutcomeSink } from "./answer.ts";
+import type { ProposalTarget, WriteRefusal } from "./proposal-target.ts";
+
+export interface PressureParts {
+  readonly stack: MachineStack;
+  readonly partition: ProposalTarget & { readonly refusal: WriteRefusal | undefined };
+  readonly memoryPressure: () => number;
+}
+
+export class PressureDuty implements OutcomeSink {
+  readonly #parts: PressureParts;
+  #isProposing = false;
+
+  constructor(parts: PressureParts) {
+    this.#parts = parts;
+  }
+
+  /** Called whenever the log is fully applied and proposing is allowed. */
+  propose(): void {
+    this.#set(this.#wanted | this.#parts.stack.pressure.flags);
+  }
+
+  tick(): void {
+    if (this.#parts.partition.mayPropose) this.#set(this.#wanted);
+  }
+
+  settle(): void {
+    this.#isProposing = false;
+  }
+
+  get #wanted(): number {
+    const { partition, memoryPressure } = this.#parts;
+    return memoryPressure() | (partition.refusal?.outcome.code === "DISKFULL" ? fullPressure : 0);
+  }
+
+  #set(flags: number): void {
+    const { stack, partition } = this.#parts;
+    if (flags === stack.pressure.flags || this.#isProposing) return;
+    if (!supports(stack.level.current, "pressure")) return;
+    this.#isProposing = true;
+    partition.open().write(pressureOperation(flags), undefined);
+    partition.enqueue(this, 0);
+  }
+}
