@@ -1,6 +1,7 @@
 /** The scenes of queues. */
 import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
+import { fullPressure, pressureOperation } from "../../src/machines/pressure.ts";
 import {
   popOperation,
   purgeOperation,
@@ -147,6 +148,18 @@ export const queueScenes: Readonly<Record<string, Scene>> = {
     log.once(log.operation("queue.move", { queue, key: "k", to: "{q}.other" }));
     log.call("queue.cancel", { queue, key: "k" });
     log.once(log.operation("queue.revive", { queue, key: "k" }));
+  },
+  "failures near a limit"(log) {
+    log.needLevel(4);
+    log.apply(pressureOperation(fullPressure));
+    const payloads = Array.from({ length: limits.failureCredit + 2 }, () => small);
+    log.call("queue.pushmany", { queue, payloads });
+    log.call("queue.nack", { ...pop(log, { count: payloads.length }), reason: "order 1 failed" });
+    log.pass(limits.failureProbeMs);
+    log.call("queue.nack", { ...pop(log), reason: `order ${"2".repeat(20)} failed` });
+    log.pass(limits.failureProbeMs);
+    log.call("queue.ack", pop(log));
+    log.apply(pressureOperation(0));
   },
   bundles(log) {
     log.needLevel(3);

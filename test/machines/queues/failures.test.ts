@@ -125,7 +125,7 @@ suite("the texts of failures", () => {
       assert.equal(world.failuresOf(last.task)[9]?.stack, outageOf(last).stack);
       // The delivery row and both headers are not part of the failures.
       assert.ok(world.replica.state.liveBytes - before < 100 * (300 + 50));
-      const found = world.peek(queue, { match: `/orders/${last.task} ` });
+      const found = world.peek(queue, { match: `/orders/${last.task} `, newest: true });
       assert.deepEqual(pluck(found, "task"), [last.task]);
     });
   });
