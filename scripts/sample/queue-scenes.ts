@@ -161,6 +161,20 @@ export const queueScenes: Readonly<Record<string, Scene>> = {
     log.call("queue.ack", pop(log));
     log.apply(pressureOperation(0));
   },
+  "bundled events, and the removal of what is kept"(log) {
+    log.needLevel(4);
+    log.call("queue.alter", { queue, keepMs: hourMs, keepValues: true });
+    const payloads = Array.from({ length: 2 * limits.bundleEventsCount }, () => small);
+    for (const verb of ["queue.purge", "queue.delete"] as const) {
+      push(log, { dedup: verb });
+      log.call("queue.ack", pop(log));
+      push(log, { key: "k" });
+      log.apply(log.operation("queue.pushmany", { queue, payloads }));
+      log.call("queue.purge", { queue });
+      log.call(verb, { queue, ...(verb === "queue.purge" && { state: "done" }) });
+    }
+    log.pass(1);
+  },
   bundles(log) {
     log.needLevel(3);
     const payloads = Array.from({ length: 1_000 }, () => large);

@@ -90,6 +90,11 @@ export const featureLevels = {
   pressure: 4,
   /** Failures share their texts. */
   sharedFailures: 4,
+  /** The events of a purge or of a mass expiry share rows. */
+  eventBundles: 4,
+  purgeDone: 4,
+  /** Deleting a queue also removes its events, kept tasks, dedup ids and rate windows. */
+  wholeQueueDeletion: 4,
 } as const satisfies Record<string, Level>;
 
 export type Feature = keyof typeof featureLevels;

@@ -546,6 +546,8 @@ export const limits = {
   bundleAfterTasks: 4_096,
   /** Tasks in one bundle, including its head. */
   bundleMaxTasks: 128,
+  /** Events of purged or expired tasks that share one row. */
+  bundleEventsCount: 64,
   /** A block of values for a peer or a backup ends with the value that reaches this size. */
   valueBlockBytes: 1_048_576,
   /** The most references that a transfer or backup sorts at once, at 24 bytes of memory each. */

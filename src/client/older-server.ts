@@ -42,6 +42,8 @@ function featuresOf({ verb, request }: AnyRequest): [Feature, string][] {
   if ("workflow" in request) used.push(["workflows", "workflows need"]);
   if (verb === "queue.peek" && isSearch(request))
     used.push(["taskSearch", "a search of tasks needs"]);
+  if (verb === "queue.purge" && request.state === "done")
+    used.push(["purgeDone", "a purge of done tasks needs"]);
   if (verb === "workflow.delete") used.push(["workflowDeletion", "deleting a workflow needs"]);
   if (verb === "workflow.events") used.push(["runEvents", "the events of a run need"]);
   if ("workflow" in request && "group" in request)

@@ -108,7 +108,7 @@ export interface CountOutcome {
   readonly count: number;
   /** Set when a retry gets the stored outcome: the number of the original operation. */
   readonly number?: number;
-  /** Set if a revive must continue after this task, whatever the count. */
+  /** Set if a sweep must continue, whatever the count: a revive's cursor, or a purge's bound. */
   readonly next?: number;
 }
 

@@ -38,7 +38,8 @@ export class Sweep implements OutcomeSink {
    * The number of the sweep's first operation, or 0 if not yet known. Later rows are not touched.
    */
   #upTo = 0;
-  #after = 0;
+  /** The last `next` that an operation has returned. */
+  #next = 0;
   #requestId: Buffer | undefined;
   #operations = 0;
 
@@ -58,7 +59,7 @@ export class Sweep implements OutcomeSink {
       return;
     }
     this.#count += outcome.count;
-    this.#after = outcome.next ?? this.#after;
+    this.#next = outcome.next ?? this.#next;
     if (outcome.next === undefined && outcome.count < limits.sweepMaxRows) {
       sink.settle(tag, { kind: "count", count: this.#count });
       return;
@@ -66,10 +67,10 @@ export class Sweep implements OutcomeSink {
     // For a forwarded sweep, the host includes the operation number in the outcome.
     if (this.#upTo === 0) this.#upTo = outcome.number ?? route.number;
     if (asked.verb === "queue.purge")
-      return this.#submit(purgeOperation(asked.request, this.#upTo), this.#nextId());
+      return this.#submit(purgeOperation(asked.request, this.#upTo, this.#next), this.#nextId());
     const { queue, match } = asked.request;
     if (match === undefined)
-      return this.#submit(reviveOperation(asked.request, this.#upTo, this.#after), this.#nextId());
+      return this.#submit(reviveOperation(asked.request, this.#upTo, this.#next), this.#nextId());
     this.#reviveMatching({ queue, match }).catch((error: unknown) =>
       this.settle(0, outcomeOf(error)),
     );
@@ -85,7 +86,7 @@ export class Sweep implements OutcomeSink {
       previewBytes: 0,
     } as const;
     let tasks: number[] = [];
-    let after: number | undefined = this.#after;
+    let after: number | undefined = this.#next;
     while (after !== undefined && tasks.length === 0) {
       await nextTurn(clock);
       const page: AnswerOf<"tasks.search"> = await route.query("tasks.search", {

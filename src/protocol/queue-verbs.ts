@@ -350,12 +350,12 @@ export const queueVerbs = defineVerbs(group, {
   "queue.purge": {
     kind: "admin",
     traits: { partition: "queue", effect: "drains", waits: false, traced: false, level: 1 },
-    help: "Delete all waiting and delayed tasks, or all dead tasks. Leased tasks are kept.",
+    help: "Delete all waiting and delayed tasks, all dead tasks, or all done tasks. Leased tasks are kept.",
     request: {
       queue,
       state: choice(
-        ["waiting", "dead"],
-        "tasks to delete: waiting (default; includes delayed tasks) or dead",
+        ["waiting", "dead", "done"],
+        "tasks to delete: waiting (default; includes delayed tasks), dead, or done (includes all results and events; feature level 4)",
       ).option("STATE"),
     },
     response: { count: count("number of tasks deleted") },

@@ -40,6 +40,7 @@ suite("a full disk (P8)", () => {
     await world.call("session.delete", opened, owner);
     await world.call("record.delete", { key }, owner);
     await world.call("queue.purge", { queue }, owner);
+    await world.call("queue.purge", { queue, state: "done" }, owner);
 
     world.node.setDiskSpace({ ...short, freeBytes: 3 });
     const message = /^3 bytes are free .* a quota is exceeded or no inodes are left/;

@@ -143,6 +143,7 @@ suite("a node whose memory is full", () => {
     await before.stop();
     await using world = await RequestsWorld.open({ memory, files: before.files });
     assert.equal(await codeOf(push(world)), "MEMORYFULL");
+    await world.call("queue.purge", { queue, state: "done" });
     await world.call("queue.purge", { queue });
     await push(world);
   });

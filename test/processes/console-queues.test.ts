@@ -94,6 +94,21 @@ suite("queues in the console", { skip: notBuilt || noChromium }, () => {
     });
   });
 
+  test("purges the done tasks of a queue, and leaves its waiting ones", async () => {
+    const { db, ui } = shared;
+    const scans = db.queue(queue("scans", { keepValues: true }));
+    await scans.create();
+    await scans.pushMany(["a", "b", "c"]);
+    for (const task of await scans.popMany(2)) await task.ack();
+    await ui.visit("queues/scans?state=done");
+    await ui.button("Purge").click();
+    await ui.sees("the 2 done tasks and all results and events of scans");
+    await checkPage(ui.page, "purge-done");
+    await ui.submit("Purge done tasks and history");
+    await ui.reports("Purged 2 done tasks and the history.");
+    assert.equal((await scans.count()).waiting, 1);
+  });
+
   test("creates a queue, and pushes, moves and cancels a task", async () => {
     const { db, ui } = shared;
     await db.queue(queue("{shop}other", { priorities: "any" })).create();

@@ -96,12 +96,35 @@ export function StateActions({ stats, state }: { stats: Stats; state: TaskState 
   );
 }
 
+export function PurgeDone({ stats: { queue, done } }: { stats: Stats }) {
+  if (!useFeature("purgeDone")) return null;
+  const tasks = done === undefined ? "" : `the ${counted(done, "done task")} and `;
+  return (
+    <div class="actions">
+      <Action
+        destructive
+        ask={{
+          title: "Purge done tasks and history?",
+          text: `This deletes ${tasks}all results and events of ${queue}, even results that nobody has read yet. It cannot be undone.`,
+          submit: "Purge done tasks and history",
+        }}
+        run={async () => {
+          const { count } = await call("queue.purge", { queue, state: "done" });
+          return `Purged ${counted(count, "done task")} and the history.`;
+        }}
+      >
+        Purge
+      </Action>
+    </div>
+  );
+}
+
 export function DeleteQueue({
-  stats: { queue, waiting, delayed, leased, dead },
+  stats: { queue, waiting, delayed, leased, dead, done = 0 },
 }: {
   stats: Stats;
 }) {
-  const tasks = counted(waiting + delayed + leased + dead, "task");
+  const tasks = counted(waiting + delayed + leased + dead + done, "task");
   return (
     <Action
       destructive

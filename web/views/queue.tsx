@@ -10,7 +10,7 @@ import { type ListedTask, loadInOrder, loadNewest } from "../task-pages.ts";
 import { capitalized } from "../text.ts";
 import { type Answer, call } from "../verbs.ts";
 import { HandlerNotice } from "./handler-notice.tsx";
-import { QueueActions, StateActions } from "./queue-actions.tsx";
+import { PurgeDone, QueueActions, StateActions } from "./queue-actions.tsx";
 import { QueueCharts } from "./queue-charts.tsx";
 import { History } from "./queue-history.tsx";
 import { QueueSettings } from "./queue-settings.tsx";
@@ -109,6 +109,7 @@ function Tasks({ stats, state, query }: { stats: Stats; state: State; query: Add
           hrefOf={(text) => href(["queues", queue], { state: scope, match: text })}
         />
         {match === undefined && state !== "done" && <StateActions stats={stats} state={state} />}
+        {match === undefined && state === "done" && <PurgeDone stats={stats} />}
       </div>
       {match === undefined ? (
         <TaskList key={key} stats={stats} state={state} after={after} />

@@ -98,7 +98,8 @@ const outcomes: Outcomes = {
   "queue.progress": settled("Set the progress of"),
   "queue.cancel": ({ cancelled }, given) => found(cancelled, "Cancelled", task(given)),
   "queue.move": (_, given) => `Moved ${task(given)}.`,
-  "queue.purge": ({ count }, given) => `Dropped ${tasks(count)} from ${queue(given)}.`,
+  "queue.purge": ({ count }, given) =>
+    `Dropped ${tasks(count)}${given["state"] === "done" ? " and all results and events" : ""} from ${queue(given)}.`,
   "queue.revive": ({ count }, given) =>
     (given["task"] ?? given["key"]) === undefined
       ? `Revived ${tasks(count)} in ${queue(given)}.`

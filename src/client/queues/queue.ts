@@ -133,7 +133,7 @@ export class Queue<In, Out, Result = unknown> {
   }
 
   /**
-   * Deletes the queue with all its tasks. Resolves with true if it existed.
+   * Deletes the queue with all its tasks, results and events. Resolves with true if it existed.
    * @example await emails.delete();
    */
   async delete(options?: WriteOptions): Promise<boolean> {
@@ -389,10 +389,13 @@ export class Queue<In, Out, Result = unknown> {
   }
 
   /**
-   * Drops waiting and delayed tasks, or dead tasks; returns how many. Leased tasks stay.
+   * Drops waiting and delayed tasks, dead tasks, or done tasks with all results and events; returns
+   * how many tasks. Leased tasks stay. The state `done` needs feature level 4.
    * @example await emails.purge({ state: "dead" });
    */
-  async purge(options?: { readonly state?: "waiting" | "dead" } & WriteOptions): Promise<number> {
+  async purge(
+    options?: { readonly state?: "waiting" | "dead" | "done" } & WriteOptions,
+  ): Promise<number> {
     const given = optionsOf(options, { state: true, ...writeNames }, "purge");
     const request = { queue: this.name, ...present({ state: given.state }) };
     return (await this.#caller.call("queue.purge", request, given)).count;

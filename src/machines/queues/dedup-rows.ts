@@ -7,9 +7,9 @@
  * Ids are removed in order of (expiry, task). An expired id is ignored even before its removal.
  */
 import { limits } from "../../base/limits.ts";
-import { OrderedMap } from "../../state/ordered-map.ts";
 import type { State } from "../../state/state.ts";
 import type { Table } from "../../state/table.ts";
+import { QueueDeadlines } from "./queue-deadlines.ts";
 
 const tableId = 6;
 const numberBytes = 8;
@@ -17,23 +17,28 @@ const bodyBytes = 16;
 
 export class DedupRows {
   readonly table: Table;
-  /** Maps (expiry, task) to the row address. */
-  readonly #ends = new OrderedMap();
+  readonly deadlines: QueueDeadlines;
   readonly #key = Buffer.alloc(numberBytes + limits.dedupIdMaxBytes);
 
   constructor(state: State) {
-    this.table = state.addTable(tableId);
-    this.table.onChange = (before, after) => {
-      if (before !== 0) this.#ends.delete(this.#endOf(before), this.#taskOf(before));
-      if (after !== 0) this.#ends.set(this.#endOf(after), this.#taskOf(after), after);
+    const table = (this.table = state.addTable(tableId));
+    this.deadlines = new QueueDeadlines(table, {
+      queueOf: (address) => table.slab.buffer(address).readDoubleLE(table.keyStart(address)),
+      expiryOf: (address) => this.#endOf(address),
+      numberOf: (address) => this.#taskOf(address),
+    });
+    table.onChange = (before, after) => {
+      if (before !== 0) this.deadlines.index(before, "delete");
+      if (after !== 0) this.deadlines.index(after, "add");
     };
-    this.table.onMove = (row) => this.#ends.set(this.#endOf(row), this.#taskOf(row), row);
+    table.onMove = (address, before) => {
+      this.deadlines.index(address, "delete", before);
+      this.deadlines.index(address, "add");
+    };
   }
 
   loaded(): void {
-    this.table.each((address) =>
-      this.#ends.set(this.#endOf(address), this.#taskOf(address), address),
-    );
+    this.table.each((address) => this.deadlines.index(address, "add"));
   }
 
   /** Returns the task that was pushed with this id, or 0 if the id is unknown or has expired. */
@@ -60,22 +65,6 @@ export class DedupRows {
     buffer.writeDoubleLE(task, body);
     buffer.writeDoubleLE(endMs, body + 8);
     table.put(address);
-  }
-
-  nextDue(): number {
-    return this.#ends.lowest();
-  }
-
-  /** Removes up to `maxRows` expired ids, and returns their number. */
-  forget(timestamp: number, maxRows: number): number {
-    let rows = 0;
-    while (rows < maxRows && this.#ends.lowest() <= timestamp) {
-      const address = this.#ends.lowestValue();
-      if (address === undefined) break;
-      this.table.removeAt(address);
-      rows++;
-    }
-    return rows;
   }
 
   #keyOf(queue: number, source: Buffer, start: number, bytes: number): Buffer {

@@ -5,7 +5,8 @@
  *     key    f64 number of the queue, f64 number of the event: 1, 2, 3 in each queue
  *     body    0  u8   type, its index in `types`
  *             1  u8   flags: 1 has a detail, 2 has the key of its task,
- *                     4 a reference replaces the detail, which is a result
+ *                     4 a reference replaces the detail, which is a result,
+ *                     8 the detail is a bundle of events; see `event-bundle.ts`
  *             2  u32  deliveries of the task
  *             6  f64  task, 0 = none
  *            14  f64  log time, ms
@@ -32,7 +33,9 @@ import {
 import { NumberSet } from "../number-set.ts";
 import { type SlotByNumber, type TableSlots, slotsByKey } from "../row-slots.ts";
 import { SortedRows } from "../sorted-rows.ts";
+import { type BundledEvent, EventBundle } from "./event-bundle.ts";
 import { KeyIndex } from "./key-index.ts";
+import type { RowsOfQueues } from "./leftovers.ts";
 import { textAt, writeText } from "./task-row.ts";
 
 const tableId = 15;
@@ -42,6 +45,9 @@ const counter = 0;
 const flagDetail = 1;
 const flagKey = 2;
 const flagReference = 4;
+const flagBundle = 8;
+/** Bundles are indexed by ranges of this many task numbers, which saves an entry for each task. */
+const rangeTasks = 1_024;
 
 export const eventReferences: ReferringTable = {
   id: tableId,
@@ -77,14 +83,18 @@ export interface StoredEvent extends Omit<QueueEvent, "result"> {
 }
 
 interface QueueEvents {
+  count: number;
+  /** The event numbers of the rows. */
   readonly numbers: NumberSet;
   /** Rows of (task number, event number) for the events that ended a task. */
   readonly ends: SortedRows;
-  /** Those of them whose task has a key. */
+  /** Replaces `ends` for bundles: rows of (range of task numbers, event number of the bundle). */
+  bundles?: SortedRows;
+  /** The events that ended a task with a key. */
   byTaskKey?: KeyIndex;
 }
 
-export class EventRows {
+export class EventRows implements RowsOfQueues {
   readonly #table: Table;
   /** Rows of (expiry time, queue number, event number). */
   readonly #deadlines = new SortedRows(3);
@@ -118,7 +128,7 @@ export class EventRows {
 
   /** Returns the number of the queue's retained events, in constant time. */
   countOf(queue: number): number {
-    return this.#byQueue.get(queue)?.numbers.size ?? 0;
+    return this.#byQueue.get(queue)?.count ?? 0;
   }
 
   add(queue: number, event: NewEvent): void {
@@ -127,6 +137,105 @@ export class EventRows {
     const counted = table.prepare(this.#keyOf(queue, counter), 0, keyBytes, 8);
     table.slab.buffer(counted).writeDoubleLE(number, table.bodyStart(counted));
     table.put(counted);
+    this.#put(queue, number, event);
+    if (number > limits.keptEventsMaxCount) this.#remove(queue, number - limits.keptEventsMaxCount);
+  }
+
+  /** Bundles the newest events, once enough of them have one type and deadline, and no detail. */
+  bundleNewest(queue: number): void {
+    const last = this.lastOf(queue);
+    const first = last - limits.bundleEventsCount + 1;
+    const newest = this.#find(queue, last);
+    if (first < 1 || !this.#isAlike(this.#find(queue, first), newest)) return;
+    const rows: number[] = [];
+    for (let number = last; number >= first; number--) {
+      const address = this.#find(queue, number);
+      if (!this.#isAlike(address, newest)) return;
+      rows.push(address);
+    }
+    const bundle = EventBundle.of(rows.toReversed().map((address) => this.#fieldsAt(address)));
+    if (bundle === undefined) return;
+    const shared = { type: this.#typeAt(newest), untilMs: this.#table.f64(newest, 22) };
+    for (const address of rows) this.#table.removeAt(address);
+    const row = { ...shared, ...bundle.base, deliveries: 0, key: undefined, detail: bundle.bytes };
+    this.#put(queue, last, row, flagBundle);
+  }
+
+  /**
+   * Visits the events after `after` until `visit` returns false. Returns true if it visited all.
+   */
+  each(queue: number, after: number, visit: (event: StoredEvent) => boolean): boolean {
+    const numbers = this.#byQueue.get(queue)?.numbers;
+    const visitRow = (last: number): boolean => {
+      const address = this.#find(queue, last);
+      for (let event = Math.max(after, last - this.#countAt(address)) + 1; event <= last; event++)
+        if (!visit(this.#read(address, event))) return false;
+      return true;
+    };
+    return numbers?.each(after, visitRow) ?? true;
+  }
+
+  /** Describes the row that {@link removeFirstOf} would remove; a bundle by its last event. */
+  firstOf(queue: number): StoredEvent | undefined {
+    const event = this.#byQueue.get(queue)?.numbers.first;
+    return event === undefined ? undefined : this.#read(this.#find(queue, event), event);
+  }
+
+  /** Returns the last retained event that ended the task in this queue. */
+  endOf(queue: number, task: number): StoredEvent | undefined {
+    let last = 0;
+    const kept = this.#byQueue.get(queue);
+    kept?.ends.each(task - 1, (each, number) => {
+      if (each === task) last = number;
+      return each === task;
+    });
+    const range = rangeOf(task);
+    kept?.bundles?.each(range - 1, (each, number) => {
+      if (each !== range) return false;
+      const bundle = must(this.#bundleAt(this.#find(queue, number)));
+      const index = bundle.indexOf(task);
+      if (index >= 0) last = Math.max(last, number - bundle.count + 1 + index);
+      return index < 0;
+    });
+    return last === 0 ? undefined : this.#read(this.#rowOf(queue, last), last);
+  }
+
+  /** Returns the task with this key whose end is the last retained one, or 0. */
+  lastEndedWith(queue: number, key: Buffer): number {
+    const fieldsOf = (event: number) => this.#fieldsOf(this.#rowOf(queue, event), event);
+    const hasKey = (event: number) => must(fieldsOf(event).key).equals(key);
+    const event = this.#byQueue.get(queue)?.byTaskKey?.find(queue, key, hasKey) ?? 0;
+    return event === 0 ? 0 : fieldsOf(event).task;
+  }
+
+  /** Called when the queue is deleted. `leftovers.ts` removes its events. */
+  removeCounter(queue: number): void {
+    this.#table.remove(this.#keyOf(queue, counter), 0, keyBytes);
+  }
+
+  get queues(): ReadonlyMap<number, unknown> {
+    return this.#byQueue;
+  }
+
+  removeFirstOf(queue: number): number {
+    return this.#remove(queue, must(this.#byQueue.get(queue)).numbers.first);
+  }
+
+  nextDue(): number {
+    return this.#deadlines.first();
+  }
+
+  /** Removes one batch of expired events. Returns how much of `maxRows` it has used. */
+  forget(timestamp: number, maxRows: number): number {
+    const deadlines = this.#deadlines;
+    let rows = 0;
+    while (rows < maxRows && deadlines.first() <= timestamp)
+      rows += this.#remove(deadlines.first(1), deadlines.first(2));
+    return Math.min(rows, maxRows);
+  }
+
+  #put(queue: number, number: number, event: NewEvent, detailFlag = flagDetail): void {
+    const table = this.#table;
     const { detail, key } = event;
     const bytes = detailOffset(key) + (detail === undefined ? 0 : storedBytesOf(detail));
     const address = table.prepare(this.#keyOf(queue, number), 0, keyBytes, bytes);
@@ -134,7 +243,7 @@ export class EventRows {
     const body = table.bodyStart(address);
     buffer[body] = types.indexOf(event.type);
     buffer[body + 1] =
-      (detail === undefined ? 0 : flagDetail) |
+      (detail === undefined ? 0 : detailFlag) |
       (key === undefined ? 0 : flagKey) |
       (detail !== undefined && isReference(detail) ? flagReference : 0);
     buffer.writeUInt32LE(event.deliveries, body + 2);
@@ -144,68 +253,16 @@ export class EventRows {
     if (key !== undefined) writeText(buffer, body + fixedBytes, key);
     if (detail !== undefined) writeValue(buffer, body + detailOffset(key), detail);
     table.put(address);
-    if (number > limits.keptEventsMaxCount) this.#remove(queue, number - limits.keptEventsMaxCount);
   }
 
-  /**
-   * Visits the events after `after` until `visit` returns false. Returns true if it visited all.
-   */
-  each(queue: number, after: number, visit: (event: StoredEvent) => boolean): boolean {
-    const numbers = this.#byQueue.get(queue)?.numbers;
-    return numbers?.each(after, (number) => visit(this.#read(queue, number))) ?? true;
-  }
-
-  /** Returns the last retained event that ended the task in this queue. */
-  endOf(queue: number, task: number): StoredEvent | undefined {
-    let last = 0;
-    this.#byQueue.get(queue)?.ends.each(task - 1, (each, number) => {
-      if (each === task) last = number;
-      return each === task;
-    });
-    return last === 0 ? undefined : this.#read(queue, last);
-  }
-
-  /** Returns the task with this key whose end is the last retained one, or 0. */
-  lastEndedWith(queue: number, key: Buffer): number {
-    const hasKey = (event: number) => must(this.#taskKeyAt(this.#find(queue, event))).equals(key);
-    const event = this.#byQueue.get(queue)?.byTaskKey?.find(queue, key, hasKey) ?? 0;
-    return event === 0 ? 0 : this.#read(queue, event).task;
-  }
-
-  /** Called when the queue is deleted. Its events remain until they expire. */
-  removeCounter(queue: number): void {
-    this.#remove(queue, counter);
-  }
-
-  nextDue(): number {
-    return this.#deadlines.first();
-  }
-
-  /** Removes up to `maxRows` expired events, and returns their number. */
-  forget(timestamp: number, maxRows: number): number {
-    const deadlines = this.#deadlines;
-    let rows = 0;
-    for (; rows < maxRows && deadlines.first() <= timestamp; rows++)
-      this.#remove(deadlines.first(1), deadlines.first(2));
-    return rows;
-  }
-
-  #read(queue: number, event: number): StoredEvent {
+  #read(address: number, event: number): StoredEvent {
     const table = this.#table;
-    const address = this.#find(queue, event);
     const buffer = table.slab.buffer(address);
     const body = table.bodyStart(address);
-    const type = must(types[buffer.readUInt8(body)]);
-    const key = this.#taskKeyAt(address);
-    const facts = {
-      event,
-      type,
-      task: buffer.readDoubleLE(body + 6),
-      deliveries: buffer.readUInt32LE(body + 2),
-      atMs: buffer.readDoubleLE(body + 14),
-      ...(key && { key: key.toString() }),
-    };
-    if ((buffer.readUInt8(body + 1) & flagDetail) === 0) return facts;
+    const type = this.#typeAt(address);
+    const { task, deliveries, atMs, key } = this.#fieldsOf(address, event);
+    const facts = { event, type, task, deliveries, atMs, ...(key && { key: key.toString() }) };
+    if (!this.#hasFlag(address, flagDetail)) return facts;
     const end = table.bodyEnd(address);
     if (hasReference(buffer, body, end)) return { ...facts, result: referenceBefore(buffer, end) };
     const detail = buffer.subarray(body + detailOffset(key), end);
@@ -222,26 +279,102 @@ export class EventRows {
     const number = buffer.readDoubleLE(key + 8);
     if (number === counter) return;
     const body = key + keyBytes;
-    const kept = this.#byQueue.get(queue) ?? { numbers: new NumberSet(), ends: new SortedRows(2) };
+    const kept: QueueEvents = this.#byQueue.get(queue) ?? {
+      count: 0,
+      numbers: new NumberSet(),
+      ends: new SortedRows(2),
+    };
     this.#deadlines[change](buffer.readDoubleLE(body + 22), queue, number);
     kept.numbers[change](number);
-    if (buffer.readUInt8(body) < endTypesCount) {
+    const bundle = this.#bundleAt(address);
+    kept.count += (change === "add" ? 1 : -1) * (bundle?.count ?? 1);
+    if (bundle !== undefined) {
+      const ranges = new Set<number>();
+      for (let index = 0; index < bundle.count; index++) {
+        const { task, key: taskKey } = bundle.at(index);
+        ranges.add(rangeOf(task));
+        if (taskKey !== undefined)
+          this.#keysOf(kept)[change](queue, taskKey, number - bundle.count + 1 + index);
+      }
+      for (const range of ranges) (kept.bundles ??= new SortedRows(2))[change](range, number);
+    } else if (buffer.readUInt8(body) < endTypesCount) {
       kept.ends[change](buffer.readDoubleLE(body + 6), number);
       const taskKey = this.#taskKeyAt(address);
-      if (taskKey !== undefined)
-        (kept.byTaskKey ??= new KeyIndex(this.#table))[change](queue, taskKey, number);
+      if (taskKey !== undefined) this.#keysOf(kept)[change](queue, taskKey, number);
     }
     if (kept.numbers.size > 0) this.#byQueue.set(queue, kept);
     else this.#byQueue.delete(queue);
   }
 
-  #remove(queue: number, event: number): void {
-    const table = this.#table;
+  #keysOf(kept: QueueEvents): KeyIndex {
+    return (kept.byTaskKey ??= new KeyIndex(this.#table));
+  }
+
+  /** Removes the row with this number, if there is one. Returns the number of its events. */
+  #remove(queue: number, event: number): number {
     const address = this.#find(queue, event);
-    if (address === 0) return;
-    const type = types[table.slab.buffer(address).readUInt8(table.bodyStart(address))];
-    if (event !== counter && type === "done") this.#onDoneRemoved(table.f64(address, 6));
-    table.removeAt(address);
+    if (address === 0) return 0;
+    const count = this.#countAt(address);
+    if (this.#typeAt(address) === "done") this.#onDoneRemoved(this.#table.f64(address, 6));
+    this.#table.removeAt(address);
+    return count;
+  }
+
+  /** Whether there is a row at `address` that can share a bundle with the row `other`. */
+  #isAlike(address: number, other: number): boolean {
+    return (
+      address !== 0 &&
+      !this.#hasFlag(address, flagDetail | flagBundle) &&
+      this.#typeAt(address) === this.#typeAt(other) &&
+      this.#table.f64(address, 22) === this.#table.f64(other, 22)
+    );
+  }
+
+  /** The address of the row that holds a retained event. */
+  #rowOf(queue: number, event: number): number {
+    return (
+      this.#find(queue, event) ||
+      this.#find(queue, must(this.#byQueue.get(queue)).numbers.nextAbove(event))
+    );
+  }
+
+  #fieldsOf(address: number, event: number): BundledEvent {
+    const bundle = this.#bundleAt(address);
+    if (bundle === undefined) return this.#fieldsAt(address);
+    const last = this.#table.slab.buffer(address).readDoubleLE(this.#table.keyStart(address) + 8);
+    return bundle.at(bundle.count - 1 - (last - event));
+  }
+
+  #fieldsAt(address: number): BundledEvent {
+    const buffer = this.#table.slab.buffer(address);
+    const body = this.#table.bodyStart(address);
+    return {
+      task: buffer.readDoubleLE(body + 6),
+      atMs: buffer.readDoubleLE(body + 14),
+      deliveries: buffer.readUInt32LE(body + 2),
+      key: this.#taskKeyAt(address),
+    };
+  }
+
+  #bundleAt(address: number): EventBundle | undefined {
+    if (!this.#hasFlag(address, flagBundle)) return undefined;
+    const table = this.#table;
+    const start = table.bodyStart(address) + fixedBytes;
+    const bytes = table.slab.buffer(address).subarray(start, table.bodyEnd(address));
+    return new EventBundle(this.#fieldsAt(address), bytes);
+  }
+
+  #countAt(address: number): number {
+    return this.#bundleAt(address)?.count ?? 1;
+  }
+
+  #typeAt(address: number): QueueEvent["type"] {
+    return must(types[this.#table.slab.buffer(address).readUInt8(this.#table.bodyStart(address))]);
+  }
+
+  #hasFlag(address: number, flags: number): boolean {
+    const buffer = this.#table.slab.buffer(address);
+    return ((buffer[this.#table.bodyStart(address) + 1] as number) & flags) !== 0;
   }
 
   #find(queue: number, event: number): number {
@@ -260,6 +393,10 @@ export class EventRows {
     this.#key.writeDoubleLE(event, 8);
     return this.#key;
   }
+}
+
+function rangeOf(task: number): number {
+  return Math.floor(task / rangeTasks);
 }
 
 function detailOffset(key: Buffer | undefined): number {

@@ -119,7 +119,7 @@ export function alterQueue(
   return changed;
 }
 
-/** Body: name. The queue's tasks are removed in batches by later `due` operations. */
+/** Body: name. Later `due` operations remove the queue's tasks and leftovers in batches. */
 export function deleteQueue(tables: QueueTables, operation: OperationReader): QueueOutcome {
   const { source, start, bytes } = readName(operation);
   const queue = tables.find(source, start, bytes);

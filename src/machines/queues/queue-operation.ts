@@ -78,9 +78,19 @@ export function popOperation(
 
 /**
  * `upTo` is the highest task number to purge; 0 means the operation's own number. This bound lets a
- * purge of several operations finish, however fast clients push new tasks.
+ * purge of several operations finish, however fast clients push new tasks. `lastEvent` is such
+ * a bound for the state `done`.
  */
-export function purgeOperation(request: RequestOf<"queue.purge">, upTo: number): Operation {
+export function purgeOperation(
+  request: RequestOf<"queue.purge">,
+  upTo: number,
+  lastEvent = 0,
+): Operation {
+  if (request.state === "done")
+    return named(request.queue, operationCodes.queuePurgeDone, (writer) => {
+      writer.f64(upTo);
+      writer.f64(lastEvent);
+    });
   return named(request.queue, operationCodes.queuePurge, (writer) => {
     writer.u8(request.state === "dead" ? 1 : 0);
     writer.f64(upTo);

@@ -22,6 +22,7 @@ import { DedupRows } from "./dedup-rows.ts";
 import { DeliveryRows, delayed, leased, waiting } from "./delivery-row.ts";
 import { DoneTasks } from "./done-tasks.ts";
 import { EventRows } from "./event-rows.ts";
+import { Leftovers } from "./leftovers.ts";
 import { NoteRows } from "./note-rows.ts";
 import { QueueState, orderOf } from "./queue.ts";
 import { QueueRows } from "./queue-row.ts";
@@ -57,6 +58,7 @@ export class QueueTables {
   readonly replies: ReplyRows;
   readonly done: DoneTasks;
   readonly keys: TaskKeys;
+  readonly leftovers: Leftovers;
   /** Rows of (lease deadline, task number). */
   readonly leases = new SortedRows(2);
   readonly delays = new SortedRows(2);
@@ -110,6 +112,11 @@ export class QueueTables {
       if (this.done.maybeRemove(task)) this.notes.remove(task);
     });
     this.keys = new TaskKeys(this.tasks);
+    this.leftovers = new Leftovers(context, [
+      this.events,
+      this.dedup.deadlines,
+      this.rates.deadlines,
+    ]);
     this.queues.table.onChange = (before, after) => this.#queueChanged(before, after);
     this.tasks.table.onChange = (before, after) => this.#taskChanged(before, after);
     this.deliveries.table.onChange = (before, after) => this.#deliveryChanged(before, after);
@@ -146,6 +153,7 @@ export class QueueTables {
     this.events.loaded();
     this.replies.loaded();
     this.done.loaded();
+    this.leftovers.loaded((queue) => this.#byNumber.get(queue)?.wasDeleted === false);
     this.#loading = false;
   }
 
@@ -279,6 +287,7 @@ export class QueueTables {
       this.#deleted.delete(row.number);
       queue.wasDeleted = false;
     }
+    this.leftovers.queueCreated(row.number);
     this.#byName.set(queue.name, queue);
     this.#sortedNames = undefined;
   }
@@ -298,6 +307,7 @@ export class QueueTables {
     if (this.#latest === queue) this.#latest = undefined;
     this.#count(queue, -1);
     queue.wasDeleted = true;
+    this.leftovers.queueDeleted(number);
     // Wake the clients that are waiting on the deleted queue.
     this.onReady?.(queue.name);
     this.onEvent?.(queue.name);

@@ -32,7 +32,7 @@ import { type QueueTotals, QueueTables } from "./queue-tables.ts";
 import { reviveFoundTasks, reviveTasks } from "./revive.ts";
 import { checkForRun, pushForRun } from "./run-tasks.ts";
 import { failDamagedTask, settleTasks } from "./settle.ts";
-import { dropTasksOfDeletedQueues, purgeTasks } from "./sweep.ts";
+import { dropTasksOfDeletedQueues, purgeDone, purgeTasks } from "./sweep.ts";
 import { endTask, expired } from "./task-end.ts";
 import { statusView } from "./task-view.ts";
 
@@ -186,6 +186,9 @@ export class QueueMachine implements TimedMachine, Holder {
       case operationCodes.queuePurge:
         if (tables.context.pressure.has("refusesResults")) tables.roomChanged();
         return purgeTasks(tables, operation, moment);
+      case operationCodes.queuePurgeDone:
+        if (tables.context.pressure.has("refusesResults")) tables.roomChanged();
+        return purgeDone(tables, operation, moment);
       case operationCodes.queueRevive:
         return reviveTasks(tables, operation, moment);
       case operationCodes.queueReviveFound:
@@ -217,13 +220,13 @@ export class QueueMachine implements TimedMachine, Holder {
       events,
       hasDeletedQueues: hasGone,
     } = this.#tables;
-    if (hasGone) return this.#moment.timestamp;
+    if (hasGone || this.#tables.leftovers.isDue()) return this.#moment.timestamp;
     return Math.min(
       leases.first(),
       delays.first(),
       expiries.first(),
-      dedup.nextDue(),
-      rates.nextDue(),
+      dedup.deadlines.nextDue(),
+      rates.deadlines.nextDue(),
       this.#tables.breakers.nextDue(this.#moment.timestamp),
       events.nextDue(),
     );
@@ -240,12 +243,13 @@ export class QueueMachine implements TimedMachine, Holder {
       this.#endDelay(tables.delays.first(1));
     for (; rows < maxRows && tables.expiries.first() <= timestamp; rows++)
       endTask(tables, moment, tables.expiries.first(1), expired);
-    rows += tables.dedup.forget(timestamp, maxRows - rows);
+    rows += tables.dedup.deadlines.forget(timestamp, maxRows - rows);
     rows += tables.breakers.handleDue(timestamp, maxRows - rows);
     if (tables.context.pressure.has("refusesResults")) tables.roomChanged();
-    rows += tables.rates.forget(timestamp, maxRows - rows);
+    rows += tables.rates.deadlines.forget(timestamp, maxRows - rows);
     rows += tables.events.forget(timestamp, maxRows - rows);
-    return rows + dropTasksOfDeletedQueues(tables, moment, maxRows - rows);
+    rows += dropTasksOfDeletedQueues(tables, moment, maxRows - rows);
+    return rows + tables.leftovers.remove(maxRows - rows);
   }
 
   /** Like {@link nextDue}, but for wall-clock deadlines. */

@@ -5,11 +5,10 @@
  *     body   f64 number of the queue, f64 tasks delivered, f64 log time at which they stop
  *            counting, ms
  */
-import { must } from "../../base/assert.ts";
-import { OrderedMap } from "../../state/ordered-map.ts";
 import type { State } from "../../state/state.ts";
 import type { Table } from "../../state/table.ts";
 import type { SlotByNumber, TableSlots } from "../row-slots.ts";
+import { QueueDeadlines } from "./queue-deadlines.ts";
 
 const tableId = 14;
 const keyBytes = 8;
@@ -23,16 +22,20 @@ interface CountedPop {
 }
 
 export class RateRows {
+  readonly deadlines: QueueDeadlines;
   readonly #table: Table;
-  /** Maps (expiry, lease) to the row address. */
-  readonly #ends = new OrderedMap();
   /** Maps a queue's number to the number of deliveries in its current window. */
   readonly #used = new Map<number, number>();
   readonly #key = Buffer.alloc(keyBytes);
 
   /** `onCapacity` is called with a queue's number when its rate limit allows more deliveries. */
   constructor(state: State, onCapacity: (queue: number) => void) {
-    this.#table = state.addTable(tableId);
+    const table = (this.#table = state.addTable(tableId));
+    this.deadlines = new QueueDeadlines(table, {
+      queueOf: (address) => table.f64(address, 0),
+      expiryOf: (address) => table.f64(address, 16),
+      numberOf: (address) => table.slab.buffer(address).readDoubleLE(table.keyStart(address)),
+    });
     this.#table.onChange = (before, after) => {
       if (before !== 0) onCapacity(this.#index(before, -1));
       if (after !== 0) this.#index(after, 1);
@@ -63,28 +66,13 @@ export class RateRows {
     table.put(address);
   }
 
-  nextDue(): number {
-    return this.#ends.lowest();
-  }
-
-  /** Removes up to `maxRows` expired rows, and returns their number. */
-  forget(timestamp: number, maxRows: number): number {
-    let rows = 0;
-    for (; rows < maxRows && this.#ends.lowest() <= timestamp; rows++)
-      this.#table.removeAt(must(this.#ends.lowestValue()));
-    return rows;
-  }
-
   /** Adds the row to the indexes (`sign` 1) or removes it (-1). Returns its queue's number. */
   #index(address: number, sign: 1 | -1): number {
     const buffer = this.#table.slab.buffer(address);
     const body = this.#table.bodyStart(address);
-    const lease = buffer.readDoubleLE(this.#table.keyStart(address));
     const queue = buffer.readDoubleLE(body);
     const used = this.usedBy(queue) + sign * buffer.readDoubleLE(body + 8);
-    const untilMs = buffer.readDoubleLE(body + 16);
-    if (sign > 0) this.#ends.set(untilMs, lease, address);
-    else this.#ends.delete(untilMs, lease);
+    this.deadlines.index(address, sign > 0 ? "add" : "delete");
     if (used > 0) this.#used.set(queue, used);
     else this.#used.delete(queue);
     return queue;

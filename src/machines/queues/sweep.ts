@@ -38,6 +38,32 @@ export function purgeTasks(
   return { kind: "count", count: numbers.length };
 }
 
+/**
+ * Body: name, f64 highest task number as in {@link purgeTasks}, f64 highest event number (0 = the
+ * queue's last). Drops one batch of the oldest events, with their results and kept tasks, and
+ * counts the `done` events. If more may remain, `next` is the event number for the next operation.
+ */
+export function purgeDone(
+  tables: QueueTables,
+  operation: OperationReader,
+  moment: Moment,
+): CountOutcome | ErrorOutcome {
+  const queue = sweptQueue(tables, operation);
+  if ("kind" in queue) return queue;
+  const { events } = tables;
+  const upTo = operation.f64() || moment.number;
+  const lastEvent = operation.f64() || events.lastOf(queue.number);
+  let count = 0;
+  for (let rows = 0; rows < limits.sweepMaxRows; rows += events.removeFirstOf(queue.number)) {
+    const first = events.firstOf(queue.number);
+    // The task number protects a new queue of the same name, whose event numbers start again.
+    if (first === undefined || first.event > lastEvent || first.task > upTo)
+      return { kind: "count", count };
+    if (first.type === "done") count++;
+  }
+  return { kind: "count", count, next: lastEvent };
+}
+
 /** Reads the queue's name. A default queue that does not exist yet has no tasks to change. */
 export function sweptQueue(
   tables: QueueTables,

@@ -1,4 +1,5 @@
 /** Removes a task from its queue, records the event, and advances the task's group and key. */
+import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
 import type { QueueEvent } from "../../protocol/requests.ts";
@@ -115,4 +116,7 @@ export function announce(
   const key = task === 0 ? undefined : tables.tasks.keyOf(tables.tasks.find(task));
   const stored = type === "done" && detail ? tables.context.values.toStore(detail) : detail;
   tables.events.add(queue.number, { type, task, deliveries, detail: stored, key, atMs, untilMs });
+  const isDropped = type === "cancelled" || type === "expired";
+  if (isDropped && supports(tables.context.level(), "eventBundles"))
+    tables.events.bundleNewest(queue.number);
 }

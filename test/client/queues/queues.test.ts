@@ -1,6 +1,7 @@
 /** The library's queue guarantees, in process, over RESP and over HTTP. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { withLimits } from "../../../simulator/cluster/small-limits.ts";
 import { setTimeout as sleep } from "node:timers/promises";
 import { z } from "zod";
 import { must } from "../../../src/base/assert.ts";
@@ -166,6 +167,23 @@ for (const way of ways) {
       await jobs.push(4, { expiry: "20ms" });
       await until(async () => (await jobs.count()).waiting === 0, "it has expired");
     });
+
+    test("a waiting caller learns of a purge, and a purge of done tasks takes several slices", () =>
+      withLimits({ sweepMaxRows: 2, bundleEventsCount: 2 }, async () => {
+        const jobs = await here.queue(numbers);
+        await jobs.alter({ keep: "1h", keepValues: true });
+        await jobs.pushMany([1, 2, 3, 4, 5]);
+        for (const task of await jobs.popMany(4)) await task.ack();
+        const { task } = await jobs.push(6);
+        const ended = assert.rejects(jobs.result(task), { code: "TASKFAILED" });
+        assert.equal(await jobs.purge(), 2);
+        await ended;
+        assert.equal(await jobs.purge({ state: "done" }), 4);
+        assert.deepEqual(
+          [(await jobs.stats()).done, await jobs.task(task)],
+          [undefined, undefined],
+        );
+      }));
 
     test("a slightly negative delay is treated as zero", async () => {
       const jobs = await here.queue(numbers);
