@@ -57,6 +57,7 @@ const modes: Readonly<Record<string, readonly string[]>> = {
   document: ["--documents"],
   handler: ["--handlers"],
   members: ["--members"],
+  outage: ["--outage"],
   placement: ["--placement"],
   store: ["--store"],
   transfer: ["--transfers"],

@@ -13,6 +13,7 @@
  *     npm run simulate -- --placement --seeds 50    spread clusters grow, lose nodes and shrink
  *     npm run simulate -- --transfers --seeds 50    values are sent, repaired and backed up
  *     npm run simulate -- --damage --seeds 50       several members lose and damage files at once
+ *     npm run simulate -- --outage --seeds 50       handlers fail until memory or disk is full
  *     npm run simulate -- --network streams         every run has this network, or `datagrams`
  *     npm run simulate -- --store --seeds 50        nodes on one database, instead of Raft
  *
@@ -27,6 +28,7 @@ import type { SeedReport } from "./cluster/run.ts";
 import type { Topic, TraceLine } from "./cluster/trace.ts";
 import { type DamageReport, runDamageSeed } from "./damage/damage-run.ts";
 import { type MemberReport, runMemberSeed } from "./members/member-run.ts";
+import { type OutageReport, runOutageSeed } from "./outage/outage-run.ts";
 import { type PlacementReport, runPlacementSeed } from "./placement/placement-run.ts";
 import { type StoreReport, runStoreSeed } from "./store/store-run.ts";
 import { type TransferReport, runTransferSeed } from "./transfers/transfer-run.ts";
@@ -58,25 +60,27 @@ const { values } = parseArgs({
     placement: { type: "boolean", default: false },
     transfers: { type: "boolean", default: false },
     damage: { type: "boolean", default: false },
+    outage: { type: "boolean", default: false },
     store: { type: "boolean", default: false },
     documents: { type: "boolean", default: false },
   },
 });
 const first = Number(values.seed ?? 1);
 const count = values.seeds === undefined ? Infinity : Number(values.seeds);
-const { documents, handlers, attempts, lifecycle, members, placement, transfers, damage, store } =
-  values;
+const { documents, handlers, attempts, lifecycle } = values;
+const { members, placement, transfers, damage, outage, store } = values;
 const network = (["streams", "datagrams"] as const).find((one) => one === values.network);
 if (network !== values.network)
   throw new Error(`--network is streams or datagrams, not ${values.network}`);
-const runOnOwnLog = placement ? runPlacementSeed : members ? runMemberSeed : runSeed;
-const run = store
-  ? runStoreSeed
-  : transfers
-    ? runTransferSeed
-    : damage
-      ? runDamageSeed
-      : runOnOwnLog;
+const runs = [
+  [store, runStoreSeed],
+  [transfers, runTransferSeed],
+  [damage, runDamageSeed],
+  [outage, runOutageSeed],
+  [placement, runPlacementSeed],
+  [members, runMemberSeed],
+] as const;
+const run = runs.find(([isOn]) => isOn)?.[1] ?? runSeed;
 const modes = {
   documents,
   handlers,
@@ -86,6 +90,7 @@ const modes = {
   placement,
   transfers,
   damage,
+  outage,
   store,
 };
 const wanted = [
@@ -137,12 +142,16 @@ const numbers = [
   "damagedReplicas",
   "readErrors",
   "filesPutBack",
+  "jobs",
+  "failures",
+  "deadJobs",
   "undecided",
 ] as const satisfies readonly (keyof (SeedReport &
   StoreReport &
   MemberReport &
   PlacementReport &
   DamageReport &
+  OutageReport &
   TransferReport))[];
 const totals = new Map<string, number>();
 const clock = new SystemClock();

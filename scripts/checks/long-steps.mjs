@@ -34,6 +34,7 @@ export const rounds = {
   mutants: { command: "scripts/mutants.ts --jobs 1", progress: /^\S+ +\d+ s {2}/ },
   raft: { command: "test/raft-scenarios/main.ts" },
   upgrade: { command: "scripts/upgrade-rounds.ts" },
+  outage: { command: "scripts/outage-rounds.ts" },
   scale: { command: "scripts/scale-rounds.ts --rounds #", size: [1, 5] },
   examples: { command: "scripts/applications.ts --only example" },
   runtimes: { command: "scripts/applications.ts --only runtime" },
@@ -162,5 +163,6 @@ export const simulations = {
   damage: { flags: "--damage", share: 1, fullSeeds: 1_000 },
   "simulate-attempts": { flags: "--attempts", share: 1, fullSeeds: 300 },
   "simulate-handlers": { flags: "--handlers", share: 1, fullSeeds: 300 },
+  "simulate-outage": { flags: "--outage", share: 2, fullSeeds: 200 },
   power: { flags: "", share: 1, fullSeeds: 3_000, isOfOneNode: true },
 };

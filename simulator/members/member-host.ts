@@ -27,6 +27,10 @@ export interface HostWorld {
   readonly network: SimulatedNetwork;
   /** The node has opened and is about to connect to its peers. */
   opened(host: MemberHost, node: Node, environment: Environment): void;
+  /** The database that holds the log of a new process. Default: the nodes use Raft. */
+  logOf?(clock: Clock): NodeOptions["log"];
+  /** Opens the node's port. Default: it accepts only peers. */
+  listen?(host: MemberHost, node: Node, environment: Environment): Promise<void>;
   stops(host: MemberHost): void;
   ended(host: MemberHost, how: Ending): void;
   /** The process has ended with an error that no configuration explains. */
@@ -179,7 +183,9 @@ export class MemberHost {
       port: { advertised: address, listen: (accept) => network.listen(address, accept) },
       ...this.options.cluster,
     };
-    const options = { dataDirectory, name, walSegmentBytes, ...this.options, cluster };
+    const log = this.#world.logOf?.(clock);
+    const engine = log === undefined ? { cluster } : { log, cluster: undefined };
+    const options = { dataDirectory, name, walSegmentBytes, ...this.options, ...engine };
     const node = await Node.open(environment, options);
     if (this.#process !== process) return;
     process.node = node;
@@ -192,9 +198,10 @@ export class MemberHost {
       },
     };
     this.#world.opened(this, node, environment);
-    await network.listen(address, (connection) => connection.bind(node.peers.accept(connection)));
+    await (this.#world.listen?.(this, node, environment) ??
+      network.listen(address, (connection) => connection.bind(node.peers.accept(connection))));
     const { host, port } = linkAddressOf(this.number);
-    node.peers.start({ address, http: { host, port } });
+    if (log === undefined) node.peers.start({ address, http: { host, port } });
   }
 
   #exit(process: Process, error: unknown): void {
