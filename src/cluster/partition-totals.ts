@@ -18,6 +18,6 @@ export function totalsOf({ stack, number: operations }: Partition): PartitionTot
 }
 
 /** The memory that a replica uses. */
-export function bytesOf({ state, stack }: Partition): number {
-  return state.memoryBytes + stack.indexBytes;
+export function bytesOf({ state }: Pick<Partition, "state">): number {
+  return state.memoryBytes + state.heap.bytes;
 }

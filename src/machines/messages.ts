@@ -7,6 +7,7 @@
  *     body of a row    u16 slot of the receiver, u16 slot of the sender, body of the operation
  */
 import { assert } from "../base/assert.ts";
+import { CountedMap, type HeapMeter, mapEntryBytes, stringBytes } from "../state/heap-meter.ts";
 import type { State } from "../state/state.ts";
 import type { Table } from "../state/table.ts";
 import type { Machine } from "./machine.ts";
@@ -16,6 +17,7 @@ import type { TableSlots } from "./row-slots.ts";
 
 const tableId = 39;
 const operationAt = 4;
+const emptySetBytes = 160;
 
 export interface Message {
   readonly code: number;
@@ -28,10 +30,13 @@ export interface Message {
 export class MessageMachine implements Machine {
   readonly codes = codesOf("message");
   /** The keys of the messages, by the slot of their receiver. Its order differs among replicas. */
-  readonly bySlot = new Map<number, Set<string>>();
+  readonly bySlot: Map<number, Set<string>>;
   readonly #table: Table;
+  readonly #heap: HeapMeter;
 
   constructor(state: State) {
+    this.bySlot = new CountedMap(state.heap, emptySetBytes);
+    this.#heap = state.heap;
     this.#table = state.addMovableTable(tableId);
     this.#table.onChange = (before, after) => {
       if (before !== 0) this.#index(before, "delete");
@@ -95,11 +100,11 @@ export class MessageMachine implements Machine {
     const table = this.#table;
     const slot = this.#bodyOf(address).readUInt16LE();
     const keys = this.bySlot.get(slot) ?? new Set();
-    keys[change](
-      table.slab
-        .buffer(address)
-        .toString("latin1", table.keyStart(address), table.bodyStart(address)),
-    );
+    const key = table.slab
+      .buffer(address)
+      .toString("latin1", table.keyStart(address), table.bodyStart(address));
+    keys[change](key);
+    this.#heap.bytes += (change === "add" ? 1 : -1) * (mapEntryBytes + stringBytes(key));
     if (keys.size === 0) this.bySlot.delete(slot);
     else this.bySlot.set(slot, keys);
   }

@@ -3,10 +3,15 @@
  * such sets.
  */
 import { assert } from "../base/assert.ts";
-import { SortedRows } from "./sorted-rows.ts";
+import type { CountedMap, HeapMeter } from "../state/heap-meter.ts";
+import { SortedRows, sortedRowsBytes } from "./sorted-rows.ts";
 
 /** Up to this size, a plain array uses several times less memory than `SortedRows`. */
 const arrayMaxCount = 16;
+const arrayBytes = 112;
+
+/** The size of a set of at most one number. Its owner counts this, and the set counts the rest. */
+export const numberSetBytes = 48;
 
 /** The part of a set that a search in either direction needs. */
 export type SortedNumbers = Pick<NumberSet, "size" | "nextAbove" | "previousBelow">;
@@ -16,6 +21,11 @@ export class NumberSet {
   #only = 0;
   /** Holds the numbers once the set has grown beyond one. Reset when the set becomes empty. */
   #more: number[] | SortedRows | undefined;
+  readonly #heap: HeapMeter;
+
+  constructor(heap: HeapMeter) {
+    this.#heap = heap;
+  }
 
   get size(): number {
     const more = this.#more;
@@ -36,14 +46,17 @@ export class NumberSet {
     if (more === undefined) {
       const only = this.#only;
       this.#only = only === 0 ? number : 0;
-      if (only !== 0) this.#more = only < number ? [only, number] : [number, only];
+      if (only === 0) return;
+      this.#more = only < number ? [only, number] : [number, only];
+      this.#heap.bytes += arrayBytes;
     } else if (!Array.isArray(more)) more.add(number);
     else if (more.length < arrayMaxCount) {
       const before = more.findLastIndex((each) => each <= number);
       assert(before < 0 || more[before] !== number, "the number is already in the set");
       this.#more = more.toSpliced(before + 1, 0, number);
     } else {
-      this.#more = new SortedRows(1);
+      this.#more = new SortedRows(1, this.#heap);
+      this.#heap.bytes += sortedRowsBytes - arrayBytes;
       for (const each of [...more, number]) this.#more.add(each);
     }
   }
@@ -59,7 +72,9 @@ export class NumberSet {
       assert(at >= 0, "the number to delete is not in the set");
       more.splice(at, 1);
     }
-    if (this.size === 0) this.#more = undefined;
+    if (more === undefined || this.size > 0) return;
+    this.#more = undefined;
+    this.#heap.bytes -= Array.isArray(more) ? arrayBytes : sortedRowsBytes;
   }
 
   /**
@@ -106,12 +121,12 @@ export class NumberSet {
 
 /** Adds a number to the set under `key`, or deletes it. The map keeps no empty set. */
 export function changeSet(
-  sets: Map<number, NumberSet>,
+  sets: CountedMap<number, NumberSet>,
   key: number,
   change: "add" | "delete",
   number: number,
 ): void {
-  const set = sets.get(key) ?? new NumberSet();
+  const set = sets.get(key) ?? new NumberSet(sets.heap);
   set[change](number);
   if (set.size > 0) sets.set(key, set);
   else sets.delete(key);

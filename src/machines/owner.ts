@@ -14,8 +14,9 @@
  *     detached        0     0                                   0
  */
 import { must } from "../base/assert.ts";
+import { CountedMap, type HeapMeter } from "../state/heap-meter.ts";
 import type { Moment } from "./machine.ts";
-import { NumberSet } from "./number-set.ts";
+import { NumberSet, numberSetBytes } from "./number-set.ts";
 import type { OperationReader, OperationWriter } from "./operation.ts";
 
 export interface Owner {
@@ -109,12 +110,22 @@ export class Holdings {
   readonly #nodes = new Map<number, Map<number, HeldByRun>>();
   /** The owner that last became empty. Its entries stay, since it usually takes more work soon. */
   #emptied: { readonly owner: Owner; readonly numbers: NumberSet } | undefined;
+  readonly #newNumbers: () => NumberSet;
+  readonly #newRun: () => HeldByRun;
+
+  constructor(heap: HeapMeter) {
+    this.#newNumbers = () => new NumberSet(heap);
+    this.#newRun = () => ({
+      all: new NumberSet(heap),
+      connections: new CountedMap(heap, numberSetBytes),
+    });
+  }
 
   add(owner: Owner, number: number): void {
     const runs = getOrCreate(this.#nodes, owner.node, () => new Map<number, HeldByRun>());
-    const run = getOrCreate(runs, owner.run, newRun);
+    const run = getOrCreate(runs, owner.run, this.#newRun);
     run.all.add(number);
-    getOrCreate(run.connections, owner.connection, newNumbers).add(number);
+    getOrCreate(run.connections, owner.connection, this.#newNumbers).add(number);
   }
 
   remove(owner: Owner, number: number): void {
@@ -186,14 +197,6 @@ export class Holdings {
 interface HeldByRun {
   readonly all: NumberSet;
   readonly connections: Map<number, NumberSet>;
-}
-
-function newRun(): HeldByRun {
-  return { all: new NumberSet(), connections: new Map() };
-}
-
-function newNumbers(): NumberSet {
-  return new NumberSet();
 }
 
 function getOrCreate<Key, Value>(map: Map<Key, Value>, key: Key, make: () => Value): Value {

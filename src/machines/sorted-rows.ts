@@ -3,9 +3,10 @@
  * few steps at any size, so it never needs compaction or a rebuild.
  *
  * Rows are in blocks. A lookup is one binary search for the block and one within it. A change moves
- * at most half a block.
+ * the rows of at most two blocks.
  */
 import { assert, must } from "../base/assert.ts";
+import { type HeapMeter, typedArrayBytes } from "../state/heap-meter.ts";
 
 /** A block of rows. They occupy `cells` from index `from` up to, but excluding, `to`. */
 interface RowBlock {
@@ -16,9 +17,12 @@ interface RowBlock {
 
 const blockMinCells = 8;
 const blockMaxCells = 512;
+/** A full block passes rows to a neighbour that has this many free cells, instead of splitting. */
+const shareMinCells = 32;
+const blockOverheadBytes = typedArrayBytes + 64;
 
-/** The approximate heap memory per row, assuming half-full blocks. */
-export const sortedEntryBytes = 32;
+/** The size of the set's own objects. The set counts its blocks, and its owner counts these. */
+export const sortedRowsBytes = 400;
 
 export class SortedRows {
   readonly #width: 1 | 2 | 3;
@@ -26,11 +30,13 @@ export class SortedRows {
   readonly #blocks: RowBlock[] = [];
   /** The first number of each block, stored contiguously so that a search touches little memory. */
   readonly #firsts: number[] = [];
+  readonly #heap: HeapMeter;
   #size = 0;
 
   /** `width` is the number of columns in a row. */
-  constructor(width: 1 | 2 | 3) {
+  constructor(width: 1 | 2 | 3, heap: HeapMeter) {
     this.#width = width;
+    this.#heap = heap;
   }
 
   get size(): number {
@@ -63,7 +69,7 @@ export class SortedRows {
     let index = this.#blockOf(a, b, c);
     let block = must(this.#blocks[index]);
     if (block.to - block.from + this.#width > blockMaxCells) {
-      this.#split(index);
+      if (!this.#maybeShare(index - 1) && !this.#maybeShare(index)) this.#split(index);
       index = this.#blockOf(a, b, c);
       block = must(this.#blocks[index]);
     }
@@ -89,12 +95,12 @@ export class SortedRows {
       block.to -= width;
     }
     if (block.from === block.to) {
-      this.#blocks.splice(index, 1);
-      this.#firsts.splice(index, 1);
+      this.#removeBlock(index);
       return;
     }
     this.#firsts[index] = block.cells[block.from] as number;
-    if (block.to - block.from < blockMaxCells / 4) this.#maybeMerge(index);
+    if (lengthOf(block) < blockMaxCells / 2 && index > 0 && !this.#maybeMerge(index - 1))
+      this.#maybeMerge(index);
   }
 
   /**
@@ -191,7 +197,7 @@ export class SortedRows {
     const width = this.#width;
     let block = last;
     if (block === undefined || block.to - block.from + width > blockMaxCells) {
-      const cells = new Float64Array(last === undefined ? blockMinCells : blockMaxCells);
+      const cells = this.#allocate(last === undefined ? blockMinCells : blockMaxCells);
       block = { cells, from: 0, to: 0 };
       this.#blocks.push(block);
     }
@@ -216,9 +222,10 @@ export class SortedRows {
       block.to = to - from + width;
       return to - from;
     }
-    const cells = new Float64Array(Math.min(blockMaxCells, 2 * block.cells.length));
+    const cells = this.#allocate(Math.min(blockMaxCells, 2 * block.cells.length));
     cells.set(block.cells.subarray(from, at), 0);
     cells.set(block.cells.subarray(at, to), at - from + width);
+    this.#heap.bytes -= bytesOf(block.cells);
     block.cells = cells;
     block.from = 0;
     block.to = to - from + width;
@@ -235,25 +242,69 @@ export class SortedRows {
     const block = must(this.#blocks[index]);
     const rows = (block.to - block.from) / this.#width;
     const middle = block.from + (rows >>> 1) * this.#width;
-    const cells = new Float64Array(blockMaxCells);
+    const cells = this.#allocate(blockMaxCells);
     cells.set(block.cells.subarray(middle, block.to));
     this.#blocks.splice(index + 1, 0, { cells, from: 0, to: block.to - middle });
     this.#firsts.splice(index + 1, 0, cells[0] as number);
     block.to = middle;
   }
 
-  /** Merges a block with the next one if together they fill at most half a block. */
-  #maybeMerge(index: number): void {
+  /**
+   * Evens out a block and the next one. Splits alone would leave the blocks half empty when rows
+   * arrive almost in order, as the tasks of concurrent workers do.
+   */
+  #maybeShare(index: number): boolean {
+    const cellsCount = this.#cellsOfPair(index);
+    if (cellsCount > 2 * blockMaxCells - shareMinCells) return false;
+    this.#divide(index, ((cellsCount / this.#width) >>> 1) * this.#width);
+    return true;
+  }
+
+  /** Merges a block with the next one if together they fill at most three quarters of a block. */
+  #maybeMerge(index: number): boolean {
+    const cellsCount = this.#cellsOfPair(index);
+    if (cellsCount > 0.75 * blockMaxCells) return false;
+    this.#divide(index, cellsCount);
+    this.#removeBlock(index + 1);
+    return true;
+  }
+
+  /** The used cells of a block and the next one, or Infinity if either does not exist. */
+  #cellsOfPair(index: number): number {
+    if (index < 0 || index + 1 >= this.#blocks.length) return Infinity;
+    return lengthOf(must(this.#blocks[index])) + lengthOf(must(this.#blocks[index + 1]));
+  }
+
+  /**
+   * Moves rows between a block and the next one, so that the first uses `length` cells. Only a set's
+   * sole block can be smaller than the maximum, so both have the capacity.
+   */
+  #divide(index: number, length: number): void {
     const block = must(this.#blocks[index]);
-    const next = this.#blocks[index + 1];
-    if (next === undefined) return;
-    const length = block.to - block.from;
-    if (length + next.to - next.from > blockMaxCells / 2) return;
-    const cells = new Float64Array(blockMaxCells);
-    cells.set(block.cells.subarray(block.from, block.to));
-    cells.set(next.cells.subarray(next.from, next.to), length);
-    this.#blocks.splice(index, 2, { cells, from: 0, to: length + next.to - next.from });
-    this.#firsts.splice(index + 1, 1);
+    const next = must(this.#blocks[index + 1]);
+    const gained = length - lengthOf(block);
+    if (gained > 0) {
+      moveRows(block, 0);
+      block.cells.set(next.cells.subarray(next.from, next.from + gained), block.to);
+    } else {
+      moveRows(next, -gained);
+      next.cells.set(block.cells.subarray(block.to + gained, block.to));
+    }
+    block.to += gained;
+    next.from += gained;
+    if (next.from < next.to) this.#firsts[index + 1] = next.cells[next.from] as number;
+  }
+
+  #allocate(cellsCount: number): Float64Array {
+    const cells = new Float64Array(cellsCount);
+    this.#heap.bytes += bytesOf(cells);
+    return cells;
+  }
+
+  #removeBlock(index: number): void {
+    this.#heap.bytes -= bytesOf(must(this.#blocks[index]).cells);
+    this.#blocks.splice(index, 1);
+    this.#firsts.splice(index, 1);
   }
 
   #isAt({ cells }: RowBlock, at: number, a: number, b: number, c: number): boolean {
@@ -275,4 +326,18 @@ export class SortedRows {
     const block = this.#blocks[index] as RowBlock;
     return this.#isBefore(block, block.from, a, b, c) || this.#isAt(block, block.from, a, b, c);
   }
+}
+
+function lengthOf({ from, to }: RowBlock): number {
+  return to - from;
+}
+
+function moveRows(block: RowBlock, from: number): void {
+  block.cells.copyWithin(from, block.from, block.to);
+  block.to += from - block.from;
+  block.from = from;
+}
+
+function bytesOf(cells: Float64Array): number {
+  return blockOverheadBytes + 8 * cells.length;
 }

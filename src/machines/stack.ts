@@ -6,7 +6,6 @@ import { assert, must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
 import { supports } from "../base/feature-level.ts";
 import { limits } from "../base/limits.ts";
-import { mapEntryBytes } from "../state/ordered-map.ts";
 import type { State } from "../state/state.ts";
 import { AnswerValues } from "../values/answer-values.ts";
 import { RowValues } from "../values/row-values.ts";
@@ -35,7 +34,6 @@ import { RecordMachine } from "./records/records.ts";
 import type { TableSlots } from "./row-slots.ts";
 import { ScheduleMachine } from "./schedules/schedules.ts";
 import { SessionMachine } from "./sessions/sessions.ts";
-import { sortedEntryBytes } from "./sorted-rows.ts";
 import { ThresholdMachine } from "./threshold.ts";
 import { WorkCounters } from "./work-counters.ts";
 import { WorkflowMachine } from "./workflows/workflows.ts";
@@ -155,15 +153,6 @@ export class MachineStack {
       if (load !== undefined) loads.push(load);
     }
     return loads.length === 0 ? undefined : Promise.all(loads);
-  }
-
-  /** The estimated heap memory of the machines' indexes. */
-  get indexBytes(): number {
-    const { records, queues, sessions } = this;
-    const { active, stored } = sessions.totals;
-    const ofSessions = 2 * sortedEntryBytes * (active + stored);
-    const ofMaps = mapEntryBytes * (records.expiringCount + 2 * this.messages.count);
-    return queues.indexBytes + ofSessions + this.workflows.indexBytes + ofMaps;
   }
 
   /** The estimated memory that would be free if no work had failed. */

@@ -89,9 +89,7 @@ export class Slab {
     for (const [sizeClass, available] of this.#available.entries()) {
       const capacity = Math.floor(chunkBytes / must(classBytes[sizeClass]));
       const live = available.reduce((sum, chunk) => sum + must(this.#live[chunk]), 0);
-      const sparse = available
-        .sort((a, b) => a - b)
-        .splice(Math.max(1, Math.ceil(live / capacity)));
+      const sparse = available.sort((a, b) => a - b).splice(Math.ceil(live / capacity));
       for (const [place, chunk] of available.entries()) this.#place[chunk] = place;
       for (const chunk of sparse) this.#place[chunk] = draining;
       bytes += sparse.length * chunkBytesOf(sizeClass);

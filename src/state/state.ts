@@ -7,6 +7,7 @@ import type { Clock } from "../base/time/clock.ts";
 import { TrubaError } from "../base/errors.ts";
 import { DigestSum } from "./digest-sum.ts";
 import { FrozenRows } from "./frozen-rows.ts";
+import { HeapMeter } from "./heap-meter.ts";
 import { type KeyOrder, keyOrder } from "./key-order.ts";
 import { type RowSink, runRowHeaderBytes } from "./run-format.ts";
 import { Slab } from "./slab.ts";
@@ -18,6 +19,8 @@ export class State {
   /** Distinguishes this state from others, and determines its tables' private order. */
   readonly seed: number;
   readonly slab: Slab;
+  /** The memory of the machines' indexes, which {@link memoryBytes} does not include. */
+  readonly heap = new HeapMeter();
   readonly undo = new UndoList();
   readonly #sum = new DigestSum();
   readonly #order: KeyOrder;

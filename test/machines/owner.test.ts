@@ -10,6 +10,7 @@ import {
   readOwner,
   writeOwner,
 } from "../../src/machines/owner.ts";
+import { HeapMeter } from "../../src/state/heap-meter.ts";
 import { forSeeds } from "../state/draws.ts";
 import { byRound } from "../round.ts";
 
@@ -48,7 +49,7 @@ function owner(node: number, run: number, connection: number): Owner {
 suite("Holdings", () => {
   test("Holdings matches a plain list under random additions and removals", () => {
     forSeeds(1, byRound({ short: 5, long: 30 }), (draws) => {
-      const holdings = new Holdings();
+      const holdings = new Holdings(new HeapMeter());
       let held: { owner: Owner; number: number }[] = [];
       for (let i = 0; i < 200; i++) {
         const by = owner(1 + draws.below(3), 1 + draws.below(3), 1 + draws.below(3));

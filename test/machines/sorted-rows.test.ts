@@ -4,6 +4,7 @@ import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { NumberSet } from "../../src/machines/number-set.ts";
 import { SortedRows } from "../../src/machines/sorted-rows.ts";
+import { HeapMeter } from "../../src/state/heap-meter.ts";
 import { type Draws, forSeeds } from "../state/draws.ts";
 import { byRound } from "../round.ts";
 
@@ -15,7 +16,8 @@ function inOrder(a: Row, b: Row): number {
 
 /** Adds and removes thousands of rows at the end, at the front and in the middle. */
 function checkRandomChanges(draws: Draws, width: 1 | 2 | 3): void {
-  const rows = new SortedRows(width);
+  const heap = new HeapMeter();
+  const rows = new SortedRows(width, heap);
   const there = new Map<string, Row>();
   let next = 1;
   for (let phase = 0; phase < 6; phase++) {
@@ -58,9 +60,20 @@ function checkRandomChanges(draws: Draws, width: 1 | 2 | 3): void {
     rows.delete(...row);
   }
   assert.equal(rows.first(), Infinity);
+  assert.equal(heap.bytes, 0);
 }
 
 suite("SortedRows", () => {
+  test("SortedRows stays dense when rows arrive almost in order, and when a sweep leaves few", () => {
+    const heap = new HeapMeter();
+    const rows = new SortedRows(1, heap);
+    for (let number = 0; number < 65_536; number++) rows.add((number + 100) ^ 63);
+    assert.ok(heap.bytes < 10 * rows.size, `${heap.bytes} bytes`);
+    for (let number = 0; number < 65_536; number++)
+      if (number % 32 > 0) rows.delete((number + 100) ^ 63);
+    assert.ok(heap.bytes < 24 * rows.size, `${heap.bytes} bytes`);
+  });
+
   for (const width of [1, 2, 3] as const) {
     test(`SortedRows of width ${width} matches a sorted array under random changes`, () => {
       forSeeds(1, byRound({ short: 1, long: 6 }), (draws) => checkRandomChanges(draws, width));
@@ -68,7 +81,7 @@ suite("SortedRows", () => {
   }
 
   test("isAheadOf compares two indexes by their first rows", () => {
-    const [a, b] = [new SortedRows(3), new SortedRows(3)];
+    const [a, b] = [new SortedRows(3, new HeapMeter()), new SortedRows(3, new HeapMeter())];
     a.add(1, 5, 9);
     b.add(1, 6, 2);
     assert.equal(a.isAheadOf(b), true);
@@ -76,19 +89,19 @@ suite("SortedRows", () => {
   });
 
   test("adding a duplicate row or deleting a missing row throws", () => {
-    const rows = new SortedRows(2);
+    const rows = new SortedRows(2, new HeapMeter());
     rows.add(1, 2);
     rows.add(3, 4);
     assert.throws(() => rows.add(1, 2));
     assert.throws(() => rows.delete(1, 3));
-    assert.throws(() => new SortedRows(1).delete(1));
+    assert.throws(() => new SortedRows(1, new HeapMeter()).delete(1));
   });
 });
 
 suite("NumberSet", () => {
   test("a NumberSet matches a Set under random changes, also with one element or none", () => {
     forSeeds(1, byRound({ short: 5, long: 30 }), (draws) => {
-      const set = new NumberSet();
+      const set = new NumberSet(new HeapMeter());
       const there = new Set<number>();
       for (let i = 0; i < 300; i++) {
         const number = 1 + draws.below(i < 200 ? 4 : 48);

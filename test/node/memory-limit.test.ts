@@ -58,6 +58,29 @@ suite("the memory budget", () => {
 });
 
 suite("a node whose memory is full", () => {
+  for (const type of [
+    { implementation: "priority" },
+    { implementation: "range", priorityMin: 0, priorityMax: 65_535 },
+  ] as const)
+    test(`the priorities of a ${type.implementation} queue count as data until its tasks are purged`, async () => {
+      await using world = await open();
+      const named = { queue: "deadlines" };
+      const dataBytes = () => {
+        world.node.memory.tick();
+        return world.node.memory.dataBytes;
+      };
+      await world.call("queue.create", { ...named, ...type });
+      const before = dataBytes();
+      await Promise.all(
+        Array.from({ length: 5_000 }, (_, at) =>
+          world.call("queue.push", { ...named, payload: Buffer.of(), priority: 13 * at }),
+        ),
+      );
+      assert.ok(dataBytes() - before > 5_000 * 200);
+      await world.call("queue.purge", named);
+      assert.ok(dataBytes() - before < 5_000 * 50);
+    });
+
   test("a node with full memory rejects new data, stays ready, and resumes when tasks are done", async () => {
     await using world = await open();
     const pushed = await fill(() => push(world));

@@ -38,13 +38,14 @@ export class Breakers {
   readonly #rows: NumberedRows;
   readonly #pressure: PressureMachine;
   /** Rows of (`probeAtMs`, source). */
-  readonly #probes = new SortedRows(2);
+  readonly #probes: SortedRows;
 
   /** `onChange` is called with a source whose {@link allowance} may have risen. */
   constructor(
     state: State,
     parts: { tableId: number; pressure: PressureMachine; onChange: (source: number) => void },
   ) {
+    this.#probes = new SortedRows(2, state.heap);
     this.#pressure = parts.pressure;
     this.#rows = new NumberedRows(state, parts.tableId, (source, body, change) => {
       this.#probes[change](decode(body).probeAtMs, source);

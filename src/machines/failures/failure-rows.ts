@@ -40,15 +40,11 @@ export class FailureRows {
     return this.#rows.table.count;
   }
 
-  get indexBytes(): number {
-    return this.#samples.indexBytes;
-  }
-
   /** The estimated memory of all failures. */
   get memoryBytes(): number {
     return [this.#rows, this.#samples.rows].reduce(
       (sum, { table }) => sum + table.liveBytes + rowOverheadBytes * table.count,
-      this.indexBytes,
+      this.#samples.indexBytes,
     );
   }
 

@@ -9,7 +9,7 @@
  */
 import { must } from "../../base/assert.ts";
 import { checksum } from "../../base/checksum.ts";
-import { mapEntryBytes } from "../../state/ordered-map.ts";
+import { CountedMap, mapEntryBytes } from "../../state/heap-meter.ts";
 import type { State } from "../../state/state.ts";
 import { NumberedRows } from "../numbered-rows.ts";
 
@@ -31,12 +31,13 @@ export function sampleIdOf(words: Words): number {
 export class Samples {
   readonly rows: NumberedRows;
   /** How many rows refer to each sample. */
-  readonly #uses = new Map<number, number>();
+  readonly #uses: Map<number, number>;
   /** Includes every sample without a use. */
   readonly #maybeUnused = new Set<number>();
   readonly #cached = new Map<number, Words>();
 
   constructor(state: State, tableId: number) {
+    this.#uses = new CountedMap(state.heap);
     this.rows = new NumberedRows(state, tableId, (id) => {
       this.#cached.delete(id);
       this.#maybeUnused.add(id);

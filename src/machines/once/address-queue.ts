@@ -1,5 +1,6 @@
 /** A FIFO queue of row addresses that uses 4 bytes per address. */
 import { assert } from "../../base/assert.ts";
+import type { HeapMeter } from "../../state/heap-meter.ts";
 
 const minCapacity = 16;
 
@@ -8,6 +9,11 @@ export class AddressQueue {
   #ring = new Uint32Array(minCapacity);
   #head = 0;
   length = 0;
+  readonly #heap: HeapMeter;
+
+  constructor(heap: HeapMeter) {
+    this.#heap = heap;
+  }
 
   get first(): number {
     return this.#ring[this.#head] as number;
@@ -42,9 +48,8 @@ export class AddressQueue {
       words[at++] = number - least;
     });
     sorted.sort();
-    this.#ring = new Uint32Array(minCapacity);
-    this.#head = 0;
     this.length = 0;
+    this.#resize(minCapacity);
     for (let i = 0; i < words.length; i += 2) this.push(words[i] as number);
   }
 
@@ -52,6 +57,7 @@ export class AddressQueue {
     const ring = new Uint32Array(capacity);
     for (let i = 0; i < this.length; i++)
       ring[i] = this.#ring[(this.#head + i) & (this.#ring.length - 1)] as number;
+    this.#heap.bytes += ring.byteLength - this.#ring.byteLength;
     this.#ring = ring;
     this.#head = 0;
   }

@@ -13,6 +13,7 @@
  * floor are rejected, because the client has received their responses or has given up on them.
  */
 import { must } from "../../base/assert.ts";
+import { CountedMap } from "../../state/heap-meter.ts";
 import { OrderedMap } from "../../state/ordered-map.ts";
 import type { State } from "../../state/state.ts";
 import type { Table } from "../../state/table.ts";
@@ -31,6 +32,9 @@ const dropCount = 16;
 const dropMaxRows = 64;
 /** Estimated memory per client, in addition to its rows. */
 const clientOverheadBytes = 160;
+/** The memory of a {@link Client}, and of each of its counters. */
+const clientBytes = 250;
+const counterBytes = 12;
 
 interface Client {
   readonly number: number;
@@ -49,18 +53,21 @@ interface Client {
 export class ClientOutcomes {
   readonly #clients: Table;
   readonly #answers: Table;
-  readonly #byNumber = new Map<number, Client>();
+  readonly #byNumber: Map<number, Client>;
   /**
    * Maps (last operation, client number) to the client number. Stale entries are updated lazily.
    */
-  readonly #byLast = new OrderedMap();
+  readonly #byLast: OrderedMap;
   readonly #key = Buffer.alloc(16);
   /** The client last found by {@link find}, cached for the {@link keep} that follows. */
   #found: Client | undefined;
 
   constructor(state: State) {
+    this.#byNumber = new CountedMap(state.heap, clientBytes);
+    this.#byLast = new OrderedMap(state.heap);
     this.#clients = state.addTable(clientTableId);
     this.#answers = state.addTable(answerTableId);
+    this.#answers.onCount = (_, sign) => (state.heap.bytes += sign * counterBytes);
   }
 
   /** The total number of client rows and response rows. */

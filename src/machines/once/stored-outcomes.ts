@@ -27,9 +27,10 @@ export interface StoredOutcome {
 export class StoredOutcomes {
   readonly table: Table;
   /** Rows in the order of their operations. */
-  readonly #order = new AddressQueue();
+  readonly #order: AddressQueue;
 
   constructor(state: State) {
+    this.#order = new AddressQueue(state.heap);
     this.table = state.addTable(tableId);
   }
 

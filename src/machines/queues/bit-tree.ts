@@ -1,5 +1,6 @@
 /** A hierarchical bitmap of integers. Finding the lowest or highest takes one step per level. */
 import { must } from "../../base/assert.ts";
+import { typedArrayBytes } from "../../state/heap-meter.ts";
 
 export class BitTree {
   /** Level 0 has a bit per number. Each higher level has a bit per word below, set if nonzero. */
@@ -12,6 +13,10 @@ export class BitTree {
       this.#levels.push(new Uint32Array(words));
       bits = words;
     } while (bits > 1);
+  }
+
+  get memoryBytes(): number {
+    return this.#levels.reduce((sum, level) => sum + typedArrayBytes + level.byteLength, 0);
   }
 
   add(number: number): void {

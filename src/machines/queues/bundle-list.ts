@@ -2,6 +2,7 @@
  * The index of the bundles of one queue and priority. Their ranges of numbers never overlap, so the
  * heads are enough to find any bundled task.
  */
+import type { HeapMeter } from "../../state/heap-meter.ts";
 import { NumberSet, type SortedNumbers } from "../number-set.ts";
 import type { BundledTask, BundleRows } from "./bundle-row.ts";
 
@@ -9,9 +10,10 @@ import type { BundledTask, BundleRows } from "./bundle-row.ts";
 export class BundleList implements SortedNumbers {
   size = 0;
   readonly #rows: BundleRows;
-  readonly #heads = new NumberSet();
+  readonly #heads: NumberSet;
 
-  constructor(rows: BundleRows) {
+  constructor(rows: BundleRows, heap: HeapMeter) {
+    this.#heads = new NumberSet(heap);
     this.#rows = rows;
   }
 

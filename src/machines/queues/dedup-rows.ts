@@ -22,7 +22,7 @@ export class DedupRows {
 
   constructor(state: State) {
     const table = (this.table = state.addTable(tableId));
-    this.deadlines = new QueueDeadlines(table, {
+    this.deadlines = new QueueDeadlines(table, state.heap, {
       queueOf: (address) => table.slab.buffer(address).readDoubleLE(table.keyStart(address)),
       expiryOf: (address) => this.#endOf(address),
       numberOf: (address) => this.#taskOf(address),

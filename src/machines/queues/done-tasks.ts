@@ -2,8 +2,9 @@
  * The acknowledged tasks of queues with `keepValues`, in the layout of `task-row.ts`. Each stays,
  * with its notes, for as long as its `done` event.
  */
+import { CountedMap } from "../../state/heap-meter.ts";
 import type { State } from "../../state/state.ts";
-import { type NumberSet, changeSet } from "../number-set.ts";
+import { type NumberSet, changeSet, numberSetBytes } from "../number-set.ts";
 import { TaskRows, taskReferences } from "./task-row.ts";
 
 export const doneTaskReferences = { ...taskReferences, id: 38 };
@@ -11,9 +12,10 @@ export const doneTaskReferences = { ...taskReferences, id: 38 };
 export class DoneTasks {
   readonly rows: TaskRows;
   /** The task numbers, by the number of their queue. */
-  readonly byQueue = new Map<number, NumberSet>();
+  readonly byQueue: CountedMap<number, NumberSet>;
 
   constructor(state: State) {
+    this.byQueue = new CountedMap(state.heap, numberSetBytes);
     this.rows = new TaskRows(state, doneTaskReferences.id);
     this.rows.table.onChange = (before, after) => {
       if (before !== 0) this.#index(before, "delete");

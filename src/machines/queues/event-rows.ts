@@ -19,6 +19,7 @@
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import type { QueueEvent } from "../../protocol/requests.ts";
+import { CountedMap } from "../../state/heap-meter.ts";
 import type { State } from "../../state/state.ts";
 import type { Table } from "../../state/table.ts";
 import {
@@ -30,9 +31,9 @@ import {
   storedBytesOf,
   writeValue,
 } from "../../values/reference.ts";
-import { NumberSet } from "../number-set.ts";
+import { NumberSet, numberSetBytes } from "../number-set.ts";
 import { type SlotByNumber, type TableSlots, slotsByKey } from "../row-slots.ts";
-import { SortedRows } from "../sorted-rows.ts";
+import { SortedRows, sortedRowsBytes } from "../sorted-rows.ts";
 import { type BundledEvent, EventBundle } from "./event-bundle.ts";
 import { KeyIndex } from "./key-index.ts";
 import type { RowsOfQueues } from "./leftovers.ts";
@@ -97,12 +98,14 @@ interface QueueEvents {
 export class EventRows implements RowsOfQueues {
   readonly #table: Table;
   /** Rows of (expiry time, queue number, event number). */
-  readonly #deadlines = new SortedRows(3);
-  readonly #byQueue = new Map<number, QueueEvents>();
+  readonly #deadlines: SortedRows;
+  readonly #byQueue: CountedMap<number, QueueEvents>;
   readonly #key = Buffer.alloc(keyBytes);
   readonly #onDoneRemoved: (task: number) => void;
 
   constructor(state: State, onDoneRemoved: (task: number) => void) {
+    this.#deadlines = new SortedRows(3, state.heap);
+    this.#byQueue = new CountedMap(state.heap, numberSetBytes + 2 * sortedRowsBytes);
     this.#table = state.addMovableTable(tableId);
     this.#onDoneRemoved = onDoneRemoved;
     this.#table.onChange = (before, after) => {
@@ -279,10 +282,11 @@ export class EventRows implements RowsOfQueues {
     const number = buffer.readDoubleLE(key + 8);
     if (number === counter) return;
     const body = key + keyBytes;
+    const { heap } = this.#byQueue;
     const kept: QueueEvents = this.#byQueue.get(queue) ?? {
       count: 0,
-      numbers: new NumberSet(),
-      ends: new SortedRows(2),
+      numbers: new NumberSet(heap),
+      ends: new SortedRows(2, heap),
     };
     this.#deadlines[change](buffer.readDoubleLE(body + 22), queue, number);
     kept.numbers[change](number);
@@ -296,7 +300,7 @@ export class EventRows implements RowsOfQueues {
         if (taskKey !== undefined)
           this.#keysOf(kept)[change](queue, taskKey, number - bundle.count + 1 + index);
       }
-      for (const range of ranges) (kept.bundles ??= new SortedRows(2))[change](range, number);
+      for (const range of ranges) (kept.bundles ??= new SortedRows(2, heap))[change](range, number);
     } else if (buffer.readUInt8(body) < endTypesCount) {
       kept.ends[change](buffer.readDoubleLE(body + 6), number);
       const taskKey = this.#taskKeyAt(address);
@@ -307,7 +311,7 @@ export class EventRows implements RowsOfQueues {
   }
 
   #keysOf(kept: QueueEvents): KeyIndex {
-    return (kept.byTaskKey ??= new KeyIndex(this.#table));
+    return (kept.byTaskKey ??= new KeyIndex(this.#table, this.#byQueue.heap));
   }
 
   /** Removes the row with this number, if there is one. Returns the number of its events. */

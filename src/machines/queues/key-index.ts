@@ -3,21 +3,19 @@
  * key itself is in the row. So the caller must check each candidate, and then the result does not
  * depend on the hash function, which differs between replicas.
  */
+import type { HeapMeter } from "../../state/heap-meter.ts";
 import { keyHash } from "../../state/row.ts";
 import type { Table } from "../../state/table.ts";
 import { SortedRows } from "../sorted-rows.ts";
 
 export class KeyIndex {
   /** Rows of (hash, negated number), so that the highest number of a key comes first. */
-  readonly #rows = new SortedRows(2);
+  readonly #rows: SortedRows;
   readonly #words: Uint32Array;
 
-  constructor({ order }: Table) {
+  constructor({ order }: Table, heap: HeapMeter) {
+    this.#rows = new SortedRows(2, heap);
     this.#words = order.words;
-  }
-
-  get size(): number {
-    return this.#rows.size;
   }
 
   add(queue: number, key: Buffer, number: number): void {

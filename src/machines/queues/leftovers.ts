@@ -7,6 +7,7 @@
  */
 import { must } from "../../base/assert.ts";
 import { supports } from "../../base/feature-level.ts";
+import type { HeapMeter } from "../../state/heap-meter.ts";
 import type { MachineContext } from "../notices.ts";
 import { NumberSet } from "../number-set.ts";
 
@@ -21,9 +22,10 @@ export class Leftovers {
   readonly #context: MachineContext;
   readonly #tables: readonly RowsOfQueues[];
   /** All deleted queues that have rows, and some whose rows are gone since. */
-  readonly #queues = new NumberSet();
+  readonly #queues: NumberSet;
 
-  constructor(context: MachineContext, tables: readonly RowsOfQueues[]) {
+  constructor(context: MachineContext, heap: HeapMeter, tables: readonly RowsOfQueues[]) {
+    this.#queues = new NumberSet(heap);
     this.#context = context;
     this.#tables = tables;
   }

@@ -1,8 +1,14 @@
 /** A queue's waiting tasks in delivery order, with one {@link TaskList} for each priority. */
 import type { Int64 } from "../../protocol/requests.ts";
-import { NumberSet } from "../number-set.ts";
+import type { HeapMeter } from "../../state/heap-meter.ts";
+import { NumberSet, numberSetBytes } from "../number-set.ts";
+
+/** The size of a list of one task, with its priority. */
+export const taskListBytes = numberSetBytes + 32;
 
 export interface Order {
+  /** The memory of the order without tasks. Its owner counts this, and the order counts the rest. */
+  readonly emptyBytes: number;
   /** The task numbers of all priorities. Only the order changes them. */
   readonly numbers: NumberSet;
   add(priority: Int64, number: number): void;
@@ -23,8 +29,8 @@ export interface Order {
 export class TaskList extends NumberSet {
   readonly priority: Int64;
 
-  constructor(priority: Int64) {
-    super();
+  constructor(priority: Int64, heap: HeapMeter) {
+    super(heap);
     this.priority = priority;
   }
 }

@@ -1,22 +1,27 @@
 /** The delivery order of a priority queue: a {@link TaskList} for each priority in use. */
 import { must } from "../../base/assert.ts";
 import type { Int64, QueueOrder } from "../../protocol/requests.ts";
+import { CountedMap, type HeapMeter } from "../../state/heap-meter.ts";
 import { NumberSet } from "../number-set.ts";
 import { SortedRows } from "../sorted-rows.ts";
 import { highWordOf, int64Of, lowWordOf } from "./int64.ts";
-import { type Order, TaskList } from "./order.ts";
+import { type Order, TaskList, taskListBytes } from "./order.ts";
 
 export class PriorityOrder implements Order {
+  readonly emptyBytes = 600;
   /** The factor for the sort keys: 1 if the lowest priority is delivered first, otherwise -1. */
   readonly #sign: 1 | -1;
-  readonly #fifos = new Map<Int64, TaskList>();
+  readonly #fifos: CountedMap<Int64, TaskList>;
   /** High and low word of each priority. */
-  readonly #priorities = new SortedRows(2);
-  readonly numbers = new NumberSet();
+  readonly #priorities: SortedRows;
+  readonly numbers: NumberSet;
   /** The most recently used list. */
   #latest: TaskList | undefined;
 
-  constructor(order: QueueOrder) {
+  constructor(order: QueueOrder, heap: HeapMeter) {
+    this.#fifos = new CountedMap(heap, taskListBytes);
+    this.#priorities = new SortedRows(2, heap);
+    this.numbers = new NumberSet(heap);
     this.#sign = order === "lowest" ? 1 : -1;
   }
 
@@ -66,7 +71,7 @@ export class PriorityOrder implements Order {
   #fifoFor(priority: Int64): TaskList {
     const known = this.listOf(priority);
     if (known !== undefined) return known;
-    const fifo = new TaskList(priority);
+    const fifo = new TaskList(priority, this.#fifos.heap);
     this.#fifos.set(priority, fifo);
     const sign = this.#sign;
     this.#priorities.add(sign * highWordOf(priority), sign * lowWordOf(priority));

@@ -3,8 +3,9 @@
  * among all rows or among those of one queue, in the same order on every replica.
  */
 import { must } from "../../base/assert.ts";
+import { CountedMap, type HeapMeter } from "../../state/heap-meter.ts";
 import type { Table } from "../../state/table.ts";
-import { SortedRows } from "../sorted-rows.ts";
+import { SortedRows, sortedRowsBytes } from "../sorted-rows.ts";
 import type { RowsOfQueues } from "./leftovers.ts";
 
 /** Reads the fields of a row. No two rows have the same expiry and number. */
@@ -14,11 +15,13 @@ export class QueueDeadlines implements RowsOfQueues {
   readonly #table: Table;
   readonly #fields: Fields;
   /** Rows of (expiry, number, address) for each queue. None is empty. */
-  readonly #byQueue = new Map<number, SortedRows>();
+  readonly #byQueue: CountedMap<number, SortedRows>;
   /** The first row of each queue. */
-  readonly #firsts = new SortedRows(3);
+  readonly #firsts: SortedRows;
 
-  constructor(table: Table, fields: Fields) {
+  constructor(table: Table, heap: HeapMeter, fields: Fields) {
+    this.#byQueue = new CountedMap(heap, sortedRowsBytes);
+    this.#firsts = new SortedRows(3, heap);
     this.#table = table;
     this.#fields = fields;
   }
@@ -28,7 +31,8 @@ export class QueueDeadlines implements RowsOfQueues {
     const queue = this.#fields.queueOf(address);
     const expiry = this.#fields.expiryOf(address);
     let rows = this.#byQueue.get(queue);
-    if (rows === undefined) this.#byQueue.set(queue, (rows = new SortedRows(3)));
+    if (rows === undefined)
+      this.#byQueue.set(queue, (rows = new SortedRows(3, this.#byQueue.heap)));
     const mayBeFirst = expiry <= rows.first();
     if (mayBeFirst) this.#indexFirst(rows, "delete");
     rows[change](expiry, this.#fields.numberOf(address), indexed);

@@ -60,8 +60,11 @@ export class QueueRows {
     const buffer = table.slab.buffer(address);
     const body = table.bodyStart(address);
     const key = table.keyStart(address);
+    // A pooled buffer would keep its whole pool alive for as long as the queue exists.
+    const name = Buffer.alloc(table.keyBytes(address));
+    name.set(buffer.subarray(key, key + name.length));
     return {
-      name: Buffer.from(buffer.subarray(key, key + table.keyBytes(address))),
+      name,
       number: buffer.readDoubleLE(body),
       createdAtMs: buffer.readDoubleLE(body + 8),
       paused: buffer[body + 16] === 1,

@@ -8,11 +8,12 @@
  */
 import { assert, must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
+import { CountedMap, type HeapMeter } from "../../state/heap-meter.ts";
 import type { State } from "../../state/state.ts";
 import { Breakers } from "../failures/breakers.ts";
 import type { Moment } from "../machine.ts";
 import type { MachineContext } from "../notices.ts";
-import { NumberSet, changeSet } from "../number-set.ts";
+import { NumberSet, changeSet, numberSetBytes } from "../number-set.ts";
 import { Holdings } from "../owner.ts";
 import { SortedRows } from "../sorted-rows.ts";
 import { ActivityRing } from "./activity-ring.ts";
@@ -60,38 +61,43 @@ export class QueueTables {
   readonly keys: TaskKeys;
   readonly leftovers: Leftovers;
   /** Rows of (lease deadline, task number). */
-  readonly leases = new SortedRows(2);
-  readonly delays = new SortedRows(2);
+  readonly leases: SortedRows;
+  readonly delays: SortedRows;
   /** Like `delays`, but for tasks that are delayed until a wall-clock time. */
-  readonly wallClockDelays = new SortedRows(2);
+  readonly wallClockDelays: SortedRows;
   /** Rows of (expiry time, task number) for waiting and delayed tasks. */
-  readonly expiries = new SortedRows(2);
-  readonly holdings = new Holdings();
+  readonly expiries: SortedRows;
+  readonly holdings: Holdings;
   readonly activity: ActivityRing;
   /** The numbers of deleted queues that still have tasks. */
-  readonly #deleted = new NumberSet();
+  readonly #deleted: NumberSet;
   /** Called when the queue has a task that is ready for delivery. */
   onReady: ((queue: string) => void) | undefined;
   /** Called for each task event. `task` is omitted if the queue itself was altered or deleted. */
   onEvent: ((queue: string, task?: number) => void) | undefined;
   /** Maps a queue's number to its dead tasks that were moved to other queues. */
-  readonly deadLetters = new Map<number, NumberSet>();
+  readonly deadLetters: CountedMap<number, NumberSet>;
   readonly #byNumber = new Map<number, QueueState>();
   readonly #byName = new Map<string, QueueState>();
   readonly #moment: Moment;
+  readonly #heap: HeapMeter;
   #sortedNames: string[] | undefined;
   #deadLetterQueues: Set<string | null> | undefined;
   /** Task counts by state, excluding the tasks of deleted queues. */
   readonly #totals = [0, 0, 0, 0];
   #latest: QueueState | undefined;
   #loading = false;
-  /** The number of task groups across all queues. */
-  groupsCount = 0;
-  /** The number of tasks in bundles, across all queues. */
-  bundledCount = 0;
 
   constructor(state: State, moment: Moment, context: MachineContext) {
+    this.leases = new SortedRows(2, state.heap);
+    this.delays = new SortedRows(2, state.heap);
+    this.wallClockDelays = new SortedRows(2, state.heap);
+    this.expiries = new SortedRows(2, state.heap);
+    this.holdings = new Holdings(state.heap);
+    this.#deleted = new NumberSet(state.heap);
+    this.deadLetters = new CountedMap(state.heap, numberSetBytes);
     this.#moment = moment;
+    this.#heap = state.heap;
     this.context = context;
     this.activity = new ActivityRing(moment);
     this.queues = new QueueRows(state);
@@ -111,8 +117,8 @@ export class QueueTables {
     this.events = new EventRows(state, (task) => {
       if (this.done.maybeRemove(task)) this.notes.remove(task);
     });
-    this.keys = new TaskKeys(this.tasks);
-    this.leftovers = new Leftovers(context, [
+    this.keys = new TaskKeys(this.tasks, state.heap);
+    this.leftovers = new Leftovers(context, state.heap, [
       this.events,
       this.dedup.deadlines,
       this.rates.deadlines,
@@ -262,9 +268,21 @@ export class QueueTables {
   }
 
   #createState(row: QueueState["row"]): QueueState {
-    const queue = new QueueState(row);
+    const queue = new QueueState(row, this.#heap);
+    this.#heap.bytes += queue.emptyBytes;
     this.#byNumber.set(row.number, queue);
     return queue;
+  }
+
+  #dropState(queue: QueueState): void {
+    this.#byNumber.delete(queue.number);
+    this.#heap.bytes -= queue.emptyBytes;
+  }
+
+  #createGroups({ rules }: QueueState): TaskGroups {
+    const groups = new TaskGroups(this, orderOf(rules, this.#heap), this.#heap);
+    this.#heap.bytes += groups.emptyBytes;
+    return groups;
   }
 
   #queueChanged(before: number, after: number): void {
@@ -311,7 +329,7 @@ export class QueueTables {
     // Wake the clients that are waiting on the deleted queue.
     this.onReady?.(queue.name);
     this.onEvent?.(queue.name);
-    if (queue.isEmpty) this.#byNumber.delete(number);
+    if (queue.isEmpty) this.#dropState(queue);
     else this.#deleted.add(number);
   }
 
@@ -338,8 +356,7 @@ export class QueueTables {
       const queue = this.queueOf(after);
       queue.payloadBytes += this.tasks.payloadBytes(after);
       const isPlain = this.tasks.isPlain(after);
-      if (!isPlain && this.tasks.isGrouped(after))
-        queue.groups ??= new TaskGroups(this, orderOf(queue.rules));
+      if (!isPlain && this.tasks.isGrouped(after)) queue.groups ??= this.#createGroups(queue);
       this.#enter(queue, state, after, number);
       if (isPlain) return;
       this.#regroup(queue, after, absent, state);
@@ -352,7 +369,7 @@ export class QueueTables {
     const { bundles } = this;
     const queue = this.#numbered(bundles.queueOf(bundle));
     const priority = bundles.priorityOf(bundle);
-    const list = queue.bundles.get(priority) ?? new BundleList(bundles);
+    const list = queue.bundles.get(priority) ?? new BundleList(bundles, this.#heap);
     list.index(bundle, sign);
     if (list.size > 0) queue.bundles.set(priority, list);
     else queue.bundles.delete(priority);
@@ -360,7 +377,6 @@ export class QueueTables {
     const count = sign * bundles.countOf(bundle);
     queue.counts[waiting] = queue.count(waiting) + count;
     queue.payloadBytes += sign * bundles.payloadBytes(bundle);
-    this.bundledCount += count;
     if (!queue.wasDeleted) this.#totals[waiting] = must(this.#totals[waiting]) + count;
   }
 
@@ -371,9 +387,7 @@ export class QueueTables {
   #regroup(queue: QueueState, task: number, from: number, to: number): void {
     if (!this.#isGrouped(queue, task)) return;
     const groups = must(queue.groups);
-    const before = groups.count;
     const isReady = groups.changed(this.tasks.numberOf(task), task, from, to);
-    this.groupsCount += groups.count - before;
     if (isReady) this.#notifyReady(queue);
   }
 
@@ -473,7 +487,7 @@ export class QueueTables {
   /** Discards a deleted queue once its last task has been removed. */
   #maybeForget(queue: QueueState): void {
     if (!queue.wasDeleted || !queue.isEmpty) return;
-    this.#byNumber.delete(queue.number);
+    this.#dropState(queue);
     this.#deleted.delete(queue.number);
   }
 }

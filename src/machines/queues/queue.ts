@@ -1,6 +1,7 @@
 /** A queue in memory: its row, task counts and order. All can be rebuilt from the tables. */
 import type { Int64 } from "../../protocol/requests.ts";
-import { NumberSet, type SortedNumbers } from "../number-set.ts";
+import { CountedMap, type HeapMeter } from "../../state/heap-meter.ts";
+import { NumberSet, type SortedNumbers, numberSetBytes } from "../number-set.ts";
 import type { BundleList } from "./bundle-list.ts";
 import type { BundledTask } from "./bundle-row.ts";
 import { dead, delayed, leased, waiting } from "./delivery-row.ts";
@@ -11,6 +12,9 @@ import type { QueueRules } from "./queue-rules.ts";
 import { RangeOrder } from "./range-order.ts";
 import { SingleOrder } from "./single-order.ts";
 import type { TaskGroups } from "./task-groups.ts";
+
+/** The objects of a queue and its rules, and its entries in the maps of queues. */
+const queueBytes = 1_200;
 
 /** The numbers that a walk of waiting tasks visits. */
 interface Walk {
@@ -43,19 +47,30 @@ export class QueueState {
   /** The waiting tasks that are in neither a group nor a bundle. */
   readonly order: Order;
   /** The bundled tasks, by priority. No list is empty. */
-  readonly bundles = new Map<Int64, BundleList>();
+  readonly bundles: Map<Int64, BundleList>;
   /** Created when the queue receives its first grouped task. */
   groups: TaskGroups | undefined;
-  readonly #delayed = new NumberSet();
-  readonly #leased = new NumberSet();
-  readonly #dead = new NumberSet();
+  readonly #delayed: NumberSet;
+  readonly #leased: NumberSet;
+  readonly #dead: NumberSet;
 
-  constructor(row: QueueRow) {
+  constructor(row: QueueRow, heap: HeapMeter) {
+    this.bundles = new CountedMap(heap, 2 * numberSetBytes);
+    this.#delayed = new NumberSet(heap);
+    this.#leased = new NumberSet(heap);
+    this.#dead = new NumberSet(heap);
     this.#row = row;
     this.number = row.number;
     this.nameBytes = row.name;
     this.name = row.name.toString("latin1");
-    this.order = orderOf(row.rules);
+    this.order = orderOf(row.rules, heap);
+  }
+
+  /** The memory of the queue without tasks. */
+  get emptyBytes(): number {
+    return (
+      queueBytes + 2 * this.name.length + this.order.emptyBytes + (this.groups?.emptyBytes ?? 0)
+    );
   }
 
   get row(): QueueRow {
@@ -220,10 +235,10 @@ export class QueueState {
   }
 }
 
-export function orderOf(rules: QueueRules): Order {
+export function orderOf(rules: QueueRules, heap: HeapMeter): Order {
   const { implementation, priorityMin, priorityMax } = rules;
-  if (implementation === "fifo") return new SingleOrder();
+  if (implementation === "fifo") return new SingleOrder(heap);
   if (implementation === "range" && priorityMin !== null && priorityMax !== null)
-    return new RangeOrder(rules.order, { min: priorityMin, max: priorityMax });
-  return new PriorityOrder(rules.order);
+    return new RangeOrder(rules.order, { min: priorityMin, max: priorityMax }, heap);
+  return new PriorityOrder(rules.order, heap);
 }

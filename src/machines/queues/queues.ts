@@ -9,7 +9,6 @@
  */
 import type { FoundQueues, QueueSearch } from "../../protocol/overview.ts";
 import type { RequestOf, ResponseOf } from "../../protocol/requests.ts";
-import { mapEntryBytes } from "../../state/ordered-map.ts";
 import type { State } from "../../state/state.ts";
 import type { Moment, TimedMachine } from "../machine.ts";
 import type { MachineContext } from "../notices.ts";
@@ -17,7 +16,6 @@ import { type OperationReader, operationCodes, type CodeOf, codesOf } from "../o
 import { type Holder, type Owner, type Release, reservationFor } from "../owner.ts";
 import type { Outcome } from "../outcome.ts";
 import type { TableSlots } from "../row-slots.ts";
-import { sortedEntryBytes } from "../sorted-rows.ts";
 import type { ActivityRing } from "./activity-ring.ts";
 import { giveBack, holderDisconnected, leaseEnded, notHandled } from "./give-back.ts";
 import { mayPrefetch, popTasks } from "./pop.ts";
@@ -95,17 +93,6 @@ export class QueueMachine implements TimedMachine, Holder {
   /** Returns the number that distinguishes the queue from earlier ones of that name, or 0. */
   numberOf(queue: string): number {
     return this.#tables.named(queue)?.number ?? 0;
-  }
-
-  /** The estimated heap memory of the indexes. */
-  get indexBytes(): number {
-    const { totals, dedup, groupsCount, bundledCount, keys, done, replies } = this.#tables;
-    const tasks = totals.waiting + totals.delayed + totals.leased + totals.dead;
-    const sortedCount = Math.max(0, tasks - bundledCount) + keys.size + done.rows.table.count;
-    return (
-      sortedEntryBytes * sortedCount +
-      mapEntryBytes * (dedup.table.count + replies.count + 3 * groupsCount)
-    );
   }
 
   get failureBytes(): number {

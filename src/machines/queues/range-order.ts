@@ -1,36 +1,55 @@
 /**
- * The delivery order of a range queue: an array with a {@link TaskList} for each priority, created
- * on first use. Finding the next task takes a few steps, however wide the range is.
+ * The delivery order of a range queue: an array with a {@link TaskList} for each priority in use.
+ * Finding the next task takes a few steps, however wide the range is.
  */
-import { must } from "../../base/assert.ts";
+import { assert, must } from "../../base/assert.ts";
 import type { Int64, QueueOrder } from "../../protocol/requests.ts";
+import type { HeapMeter } from "../../state/heap-meter.ts";
 import { NumberSet } from "../number-set.ts";
 import { BitTree } from "./bit-tree.ts";
 import { differenceOf } from "./int64.ts";
-import { type Order, TaskList } from "./order.ts";
+import { type Order, TaskList, taskListBytes } from "./order.ts";
 
 const pageCount = 256;
+
+interface Page {
+  readonly lists: (TaskList | undefined)[];
+  usedCount: number;
+}
 
 export class RangeOrder implements Order {
   readonly #lowestFirst: boolean;
   readonly #min: Int64;
   readonly #width: number;
   /** The task lists in ascending order of priority, split into pages. */
-  readonly #pages: (TaskList | undefined)[][] = [];
+  readonly #pages: (Page | undefined)[];
+  /** The page that last became empty, so that a short queue does not make one for each task. */
+  #spare: Page | undefined;
+  readonly #pageBytes: number;
+  readonly #heap: HeapMeter;
   /** The indexes of the non-empty lists. */
   readonly #nonEmpty: BitTree;
-  readonly numbers = new NumberSet();
+  readonly numbers: NumberSet;
+  readonly emptyBytes: number;
 
-  constructor(order: QueueOrder, range: { readonly min: Int64; readonly max: Int64 }) {
+  constructor(
+    order: QueueOrder,
+    range: { readonly min: Int64; readonly max: Int64 },
+    heap: HeapMeter,
+  ) {
+    this.numbers = new NumberSet(heap);
+    this.#heap = heap;
     this.#lowestFirst = order === "lowest";
     this.#min = range.min;
     this.#width = differenceOf(range.max, range.min) + 1;
     this.#nonEmpty = new BitTree(this.#width);
-    for (let i = 0; i < this.#width; i += pageCount) this.#pages.push([]);
+    this.#pages = Array.from({ length: Math.ceil(this.#width / pageCount) });
+    this.#pageBytes = 88 + 8 * Math.min(pageCount, this.#width);
+    this.emptyBytes = 400 + 8 * this.#pages.length + this.#nonEmpty.memoryBytes + this.#pageBytes;
   }
 
   add(priority: Int64, number: number): void {
-    this.#fifoForAdding(priority).add(number);
+    (this.listOf(priority) ?? this.#addList(priority)).add(number);
     this.numbers.add(number);
   }
 
@@ -39,7 +58,7 @@ export class RangeOrder implements Order {
     const fifo = this.#fifoAt(place);
     fifo.delete(number);
     this.numbers.delete(number);
-    if (fifo.size === 0) this.#nonEmpty.delete(place);
+    if (fifo.size === 0) this.#removeList(place);
   }
 
   first(): number {
@@ -49,7 +68,7 @@ export class RangeOrder implements Order {
 
   listOf(priority: Int64): TaskList | undefined {
     const place = differenceOf(priority, this.#min);
-    return this.#pages[Math.floor(place / pageCount)]?.[place % pageCount];
+    return this.#pages[Math.floor(place / pageCount)]?.lists[place % pageCount];
   }
 
   each(visit: (fifo: TaskList) => boolean, from?: Int64): void {
@@ -58,21 +77,39 @@ export class RangeOrder implements Order {
       if (!visit(this.#fifoAt(place))) return;
   }
 
-  #fifoForAdding(priority: Int64): TaskList {
+  #addList(priority: Int64): TaskList {
     const place = differenceOf(priority, this.#min);
-    const page = must(this.#pages[Math.floor(place / pageCount)], "the priority is out of range");
-    if (page.length === 0) for (let i = 0; i < pageCount; i++) page.push(undefined);
-    let fifo = page[place % pageCount];
-    if (fifo === undefined) {
-      fifo = new TaskList(priority);
-      page[place % pageCount] = fifo;
-    }
-    if (fifo.size === 0) this.#nonEmpty.add(place);
-    return fifo;
+    assert(place >= 0 && place < this.#width, "the priority is out of range");
+    const page = (this.#pages[Math.floor(place / pageCount)] ??= this.#takePage());
+    page.usedCount++;
+    this.#nonEmpty.add(place);
+    this.#heap.bytes += taskListBytes;
+    return (page.lists[place % pageCount] = new TaskList(priority, this.#heap));
+  }
+
+  #takePage(): Page {
+    const spare = this.#spare;
+    this.#spare = undefined;
+    this.#heap.bytes += this.#pageBytes;
+    return (
+      spare ?? { lists: Array.from({ length: Math.min(pageCount, this.#width) }), usedCount: 0 }
+    );
+  }
+
+  #removeList(place: number): void {
+    const index = Math.floor(place / pageCount);
+    const page = must(this.#pages[index]);
+    page.lists[place % pageCount] = undefined;
+    this.#nonEmpty.delete(place);
+    this.#heap.bytes -= taskListBytes;
+    if (--page.usedCount > 0) return;
+    this.#pages[index] = undefined;
+    this.#spare = page;
+    this.#heap.bytes -= this.#pageBytes;
   }
 
   #fifoAt(place: number): TaskList {
-    return must(this.#pages[Math.floor(place / pageCount)]?.[place % pageCount]);
+    return must(this.#pages[Math.floor(place / pageCount)]?.lists[place % pageCount]);
   }
 
   /** Returns the next non-empty index after `place`, or -1 at the end. Pass -1 to start. */

@@ -5,6 +5,7 @@
  *     body   f64 number of the queue, f64 tasks delivered, f64 log time at which they stop
  *            counting, ms
  */
+import { CountedMap } from "../../state/heap-meter.ts";
 import type { State } from "../../state/state.ts";
 import type { Table } from "../../state/table.ts";
 import type { SlotByNumber, TableSlots } from "../row-slots.ts";
@@ -25,13 +26,14 @@ export class RateRows {
   readonly deadlines: QueueDeadlines;
   readonly #table: Table;
   /** Maps a queue's number to the number of deliveries in its current window. */
-  readonly #used = new Map<number, number>();
+  readonly #used: Map<number, number>;
   readonly #key = Buffer.alloc(keyBytes);
 
   /** `onCapacity` is called with a queue's number when its rate limit allows more deliveries. */
   constructor(state: State, onCapacity: (queue: number) => void) {
+    this.#used = new CountedMap(state.heap);
     const table = (this.#table = state.addTable(tableId));
-    this.deadlines = new QueueDeadlines(table, {
+    this.deadlines = new QueueDeadlines(table, state.heap, {
       queueOf: (address) => table.f64(address, 0),
       expiryOf: (address) => table.f64(address, 16),
       numberOf: (address) => table.slab.buffer(address).readDoubleLE(table.keyStart(address)),

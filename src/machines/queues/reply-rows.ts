@@ -8,6 +8,7 @@
 import { isUtf8 } from "node:buffer";
 import { must } from "../../base/assert.ts";
 import type { TaskReply } from "../../protocol/workflow-history.ts";
+import { CountedMap } from "../../state/heap-meter.ts";
 import type { State } from "../../state/state.ts";
 import type { Table } from "../../state/table.ts";
 import type { MessageMachine } from "../messages.ts";
@@ -20,9 +21,10 @@ const tableId = 40;
 export class ReplyRows {
   readonly #table: Table;
   readonly #messages: MessageMachine;
-  readonly #byTask = new Map<number, number>();
+  readonly #byTask: Map<number, number>;
 
   constructor(state: State, messages: MessageMachine) {
+    this.#byTask = new CountedMap(state.heap);
     this.#messages = messages;
     this.#table = state.addTable(tableId);
     this.#table.onMove = (row) => this.#index(row);
@@ -30,10 +32,6 @@ export class ReplyRows {
       if (before !== 0) this.#byTask.delete(this.#table.f64(before, 0));
       if (after !== 0) this.#index(after);
     };
-  }
-
-  get count(): number {
-    return this.#table.count;
   }
 
   loaded(): void {

@@ -1,9 +1,15 @@
 /** The delivery order of a FIFO queue, which has a single priority. */
 import type { Int64 } from "../../protocol/requests.ts";
-import { type Order, TaskList } from "./order.ts";
+import type { HeapMeter } from "../../state/heap-meter.ts";
+import { type Order, TaskList, taskListBytes } from "./order.ts";
 
 export class SingleOrder implements Order {
-  readonly numbers = new TaskList(0);
+  readonly numbers: TaskList;
+  readonly emptyBytes = taskListBytes;
+
+  constructor(heap: HeapMeter) {
+    this.numbers = new TaskList(0, heap);
+  }
 
   add(_priority: Int64, number: number): void {
     this.numbers.add(number);

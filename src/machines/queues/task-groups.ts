@@ -9,7 +9,8 @@
  */
 import { must } from "../../base/assert.ts";
 import type { Int64 } from "../../protocol/requests.ts";
-import { NumberSet } from "../number-set.ts";
+import { type HeapMeter, mapEntryBytes, stringBytes } from "../../state/heap-meter.ts";
+import { NumberSet, numberSetBytes } from "../number-set.ts";
 import { type DeliveryRows, dead, leased, waiting } from "./delivery-row.ts";
 import type { Order } from "./order.ts";
 import type { TaskRows } from "./task-row.ts";
@@ -23,24 +24,28 @@ export const absent = dead;
 /** The numbers of the waiting, delayed and leased tasks of one group. */
 class TaskGroup extends NumberSet {
   readonly name: string;
+  /** Its memory, with its entries by name and by place or lease. */
+  readonly bytes: number;
   /** The leased task, or 0. */
   leased = 0;
   /** The group's place in line, or 0 while it is not in line. */
   place = 0;
   priority: Int64 = 0;
 
-  constructor(name: string) {
-    super();
+  constructor(name: string, heap: HeapMeter) {
+    super(heap);
     this.name = name;
+    this.bytes = numberSetBytes + 40 + stringBytes(name) + 2 * mapEntryBytes;
   }
 }
 
 export class TaskGroups {
   /** All waiting tasks that belong to a group, including those that are blocked. */
-  readonly waiting = new NumberSet();
+  readonly waiting: NumberSet;
   readonly #tasks: TaskRows;
   readonly #deliveries: DeliveryRows;
   readonly #line: Order;
+  readonly #heap: HeapMeter;
   readonly #byName = new Map<string, TaskGroup>();
   readonly #byPlace = new Map<number, TaskGroup>();
   /** Groups by their leased task, so that settling a task needs no lookup by name. */
@@ -48,10 +53,21 @@ export class TaskGroups {
   /** The group most recently seen at the front of the line. Its task is usually leased next. */
   #front: TaskGroup | undefined;
 
-  constructor(rows: { readonly tasks: TaskRows; readonly deliveries: DeliveryRows }, line: Order) {
+  constructor(
+    rows: { readonly tasks: TaskRows; readonly deliveries: DeliveryRows },
+    line: Order,
+    heap: HeapMeter,
+  ) {
+    this.waiting = new NumberSet(heap);
+    this.#heap = heap;
     this.#tasks = rows.tasks;
     this.#deliveries = rows.deliveries;
     this.#line = line;
+  }
+
+  /** The memory of the index without groups. */
+  get emptyBytes(): number {
+    return 700 + this.#line.emptyBytes;
   }
 
   get count(): number {
@@ -103,6 +119,7 @@ export class TaskGroups {
     this.#leaveLine(group);
     if (group.size > 0) return this.#maybeEnterLine(group);
     this.#byName.delete(group.name);
+    this.#heap.bytes -= group.bytes;
     return false;
   }
 
@@ -111,7 +128,8 @@ export class TaskGroups {
     const name = must(this.#tasks.groupOf(task));
     let group = this.#byName.get(name);
     if (group === undefined) {
-      group = new TaskGroup(name);
+      group = new TaskGroup(name, this.#heap);
+      this.#heap.bytes += group.bytes;
       this.#byName.set(name, group);
     }
     return group;

@@ -6,6 +6,7 @@
  * died. Every push with a key reads the first two, so they are hash indexes of row addresses.
  */
 import { assert } from "../../base/assert.ts";
+import type { HeapMeter } from "../../state/heap-meter.ts";
 import { RowIndex } from "../../state/row-index.ts";
 import { keyHash } from "../../state/row.ts";
 import { dead, leased } from "./delivery-row.ts";
@@ -18,16 +19,14 @@ export class TaskKeys {
   readonly #leased = new RowIndex();
   readonly #queued = new RowIndex();
   readonly #dead: KeyIndex;
+  readonly #heap: HeapMeter;
 
-  constructor(tasks: TaskRows) {
+  constructor(tasks: TaskRows, heap: HeapMeter) {
+    this.#heap = heap;
     this.#tasks = tasks;
     this.#words = tasks.table.order.words;
-    this.#dead = new KeyIndex(tasks.table);
+    this.#dead = new KeyIndex(tasks.table, heap);
     tasks.table.onMove = (address, before) => this.#rowMoved(address, before);
-  }
-
-  get size(): number {
-    return this.#leased.count + this.#queued.count + this.#dead.size;
   }
 
   /** Returns the key's waiting or delayed task, or 0. */
@@ -57,10 +56,14 @@ export class TaskKeys {
     }
     const index = state === leased ? this.#leased : this.#queued;
     const hash = this.#hashOfRow(task, at);
-    if (change === "add") return index.insert(hash, task);
-    const slot = index.slotOf(hash, task);
-    assert(slot >= 0, "the task is not in the index of keys");
-    index.removeAt(slot);
+    const before = index.memoryBytes;
+    if (change === "add") index.insert(hash, task);
+    else {
+      const slot = index.slotOf(hash, task);
+      assert(slot >= 0, "the task is not in the index of keys");
+      index.removeAt(slot);
+    }
+    this.#heap.bytes += index.memoryBytes - before;
   }
 
   #rowMoved(task: number, before: number): void {

@@ -72,12 +72,13 @@ export class RecordMachine implements TimedMachine {
   readonly codes = codesOf("record");
   readonly #table: Table;
   /** Maps (expiry, version) to the row address. */
-  readonly #expiries = new OrderedMap();
+  readonly #expiries: OrderedMap;
   readonly #moment: Moment;
   readonly #values: RowValues;
   readonly #answers: AnswerValues;
 
   constructor(state: State, moment: Moment, context: Pick<MachineContext, "values" | "answers">) {
+    this.#expiries = new OrderedMap(state.heap);
     this.#values = context.values;
     this.#answers = context.answers;
     this.#moment = moment;

@@ -1,5 +1,6 @@
 /** The schedules of a partition, by key and by the wall time of their next step. */
 import { present } from "../../base/present.ts";
+import { CountedMap, type HeapMeter } from "../../state/heap-meter.ts";
 import type { State } from "../../state/state.ts";
 import type { Table } from "../../state/table.ts";
 import type { TableSlots } from "../row-slots.ts";
@@ -15,20 +16,26 @@ import {
 } from "./schedule-row.ts";
 
 const tableId = 24;
+/** The memory of a failing schedule's names and error. */
+const failingBytes = 300;
 
 export type FailingSchedule = ScheduleName & Pick<Schedule, "error">;
 
 export class ScheduleTable {
   readonly #table: Table;
+  readonly #heap: HeapMeter;
   /**
    * Rows of (wall time, address). Addresses differ by replica, so apply must not use this order.
    */
-  readonly #steps = new SortedRows(2);
+  readonly #steps: SortedRows;
 
-  readonly #failing = new Map<string, FailingSchedule>();
+  readonly #failing: Map<string, FailingSchedule>;
   #keys: readonly string[] | undefined;
 
   constructor(state: State) {
+    this.#steps = new SortedRows(2, state.heap);
+    this.#failing = new CountedMap(state.heap, failingBytes);
+    this.#heap = state.heap;
     this.#table = state.addTable(tableId);
     this.#table.onChange = (before, after) => {
       if (before === 0 || after === 0) this.#keys = undefined;
@@ -107,6 +114,8 @@ export class ScheduleTable {
   }
 
   #index(change: "add" | "delete", address: number): void {
+    // Its entry in the cached keys.
+    this.#heap.bytes += (change === "add" ? 1 : -1) * (32 + this.#table.keyBytes(address));
     const row = this.#at(address);
     const { schedule, queue, kind, workflow, error, paused, nextAtMs, retryAtMs } = row;
     if (!paused && nextAtMs !== finished)

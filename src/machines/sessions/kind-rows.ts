@@ -21,6 +21,7 @@
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import { workflowOfKind } from "../../protocol/workflow-names.ts";
+import { CountedMap } from "../../state/heap-meter.ts";
 import type { State } from "../../state/state.ts";
 import type { Table } from "../../state/table.ts";
 import type { OperationReader, OperationWriter } from "../operation.ts";
@@ -31,6 +32,8 @@ import { numberTaken, tooManyKinds } from "./session-errors.ts";
 
 const tableId = 9;
 const keyBytes = 4;
+/** The memory of a decoded row. */
+const kindBytes = 300;
 const flagsAt = 40;
 const flags = { closed: 1, named: 2, created: 4 } as const;
 /** Stored instead of a node id (never 0) when several nodes have named the kind. */
@@ -84,12 +87,14 @@ export function decodeKinds(operation: OperationReader): KindSettings[] {
 
 export class KindRows {
   readonly #table: Table;
-  readonly #byNumber = new Map<number, KindRow>();
+  readonly #byNumber: Map<number, KindRow>;
   /** Maps a name to the numbers of its kinds, in ascending order. */
-  readonly #numbers = new Map<string, number[]>();
+  readonly #numbers: Map<string, number[]>;
   readonly #key = Buffer.alloc(keyBytes);
 
   constructor(state: State) {
+    this.#byNumber = new CountedMap(state.heap, kindBytes);
+    this.#numbers = new CountedMap(state.heap);
     this.#table = state.addTable(tableId);
     this.#table.onChange = (before, after) => {
       if (before !== 0) this.#leave(this.#read(before));

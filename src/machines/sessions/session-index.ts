@@ -4,9 +4,10 @@
  */
 import { must } from "../../base/assert.ts";
 import type { SessionState } from "../../protocol/requests.ts";
+import { CountedMap, type HeapMeter } from "../../state/heap-meter.ts";
 import { NumberSet } from "../number-set.ts";
 import { Holdings, isDetached, isSameOwner } from "../owner.ts";
-import { SortedRows } from "../sorted-rows.ts";
+import { SortedRows, sortedRowsBytes } from "../sorted-rows.ts";
 import { type Lane, laneName } from "./lanes.ts";
 import type { SessionRows } from "./session-row.ts";
 
@@ -16,6 +17,7 @@ export interface SessionTotals {
   readonly dead: number;
 }
 
+const kindIndexBytes = 400;
 const noSessions: SessionTotals = { active: 0, stored: 0, dead: 0 };
 const states: readonly SessionState[] = ["active", "stored", "dead"];
 
@@ -29,16 +31,21 @@ interface KindIndex {
 
 export class SessionIndex {
   readonly #rows: SessionRows;
+  readonly #heap: HeapMeter;
   /** Rows of (silence deadline, session number) for active sessions. */
-  readonly silences = new SortedRows(2);
-  readonly holdings = new Holdings();
+  readonly silences: SortedRows;
+  readonly holdings: Holdings;
   readonly totals = { active: 0, stored: 0, dead: 0 };
   /** Has an entry only for kinds that have sessions. */
-  readonly #kinds = new Map<number, KindIndex>();
+  readonly #kinds: Map<number, KindIndex>;
   /** Called when a session is stored, or when a stored session's due time changes. */
   onStored: (() => void) | undefined;
 
-  constructor(rows: SessionRows) {
+  constructor(rows: SessionRows, heap: HeapMeter) {
+    this.silences = new SortedRows(2, heap);
+    this.holdings = new Holdings(heap);
+    this.#kinds = new CountedMap(heap, kindIndexBytes);
+    this.#heap = heap;
     this.#rows = rows;
     rows.onChange = (before, after) => this.#change(before, after);
   }
@@ -132,7 +139,7 @@ export class SessionIndex {
     if (state === "stored") {
       const lane = rows.lane(address);
       if (!ofKind.lanes.has(lane))
-        ofKind.lanes.set(lane, { order: new SortedRows(3), ...laneName(lane) });
+        ofKind.lanes.set(lane, { order: new SortedRows(3, this.#heap), ...laneName(lane) });
       must(ofKind.lanes.get(lane)).order.add(due, rows.epoch(address), number);
       this.onStored?.();
     }
@@ -145,10 +152,10 @@ export class SessionIndex {
     const known = this.#kinds.get(kind);
     if (known !== undefined) return known;
     const made = {
-      active: new NumberSet(),
-      stored: new NumberSet(),
-      dead: new NumberSet(),
-      lanes: new Map<number, Lane>(),
+      active: new NumberSet(this.#heap),
+      stored: new NumberSet(this.#heap),
+      dead: new NumberSet(this.#heap),
+      lanes: new CountedMap<number, Lane>(this.#heap, sortedRowsBytes),
     };
     this.#kinds.set(kind, made);
     return made;

@@ -75,7 +75,7 @@ export class SessionMachine implements TimedMachine, Holder {
   constructor(state: State, context: MachineContext) {
     this.#kinds = new KindRows(state);
     this.#rows = new SessionRows(state);
-    this.#index = new SessionIndex(this.#rows);
+    this.#index = new SessionIndex(this.#rows, state.heap);
     this.#index.onStored = () => this.onReady?.();
     this.#tables = {
       kinds: this.#kinds,

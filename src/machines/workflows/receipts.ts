@@ -35,9 +35,10 @@ export interface Receipt {
 export class Receipts {
   readonly #table: Table;
   /** Maps (expiry, operation number) to the row address. */
-  readonly #expiries = new OrderedMap();
+  readonly #expiries: OrderedMap;
 
   constructor(state: State) {
+    this.#expiries = new OrderedMap(state.heap);
     this.#table = state.addTable(tableId);
     this.#table.onChange = (before, after) => {
       this.#track(before, false);

@@ -2,21 +2,29 @@
 import { must } from "../../base/assert.ts";
 import { tagOfRun } from "../../protocol/workflow-names.ts";
 import { isOpenRun } from "../../protocol/workflow-verbs.ts";
-import { mapEntryBytes } from "../../state/ordered-map.ts";
-import { SortedRows, sortedEntryBytes } from "../sorted-rows.ts";
+import { CountedMap, type HeapMeter } from "../../state/heap-meter.ts";
+import { SortedRows } from "../sorted-rows.ts";
 import { type RunRow, groupPlaces } from "./run-row.ts";
 
 type Member = Pick<RunRow, "kind" | "id">;
 
+const groupBytes = 56;
+
 export class RunGroups {
   /** Each group owns a range of numbers from `base` on, one for each place. */
-  readonly #groups = new Map<string, { readonly base: number; count: number }>();
+  readonly #groups: Map<string, { readonly base: number; count: number }>;
   /** Rows of (base + place, run number). */
-  readonly #order = new SortedRows(2);
+  readonly #order: SortedRows;
   #lastBase = 0;
 
-  get bytes(): number {
-    return 2 * mapEntryBytes * this.#groups.size + sortedEntryBytes * this.#order.size;
+  constructor(heap: HeapMeter) {
+    this.#groups = new CountedMap(heap, groupBytes);
+    this.#order = new SortedRows(2, heap);
+  }
+
+  /** The number of groups and of their runs. */
+  get size(): number {
+    return this.#groups.size + this.#order.size;
   }
 
   enter(run: RunRow): void {

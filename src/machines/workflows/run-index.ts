@@ -1,7 +1,8 @@
 /** Indexes of runs. Only the table's change hook updates them, so a rollback restores them too. */
 import { type RunState, isOpenRun, runStates } from "../../protocol/workflow-verbs.ts";
-import { NumberSet } from "../number-set.ts";
-import { SortedRows } from "../sorted-rows.ts";
+import { CountedMap, type HeapMeter } from "../../state/heap-meter.ts";
+import { NumberSet, numberSetBytes } from "../number-set.ts";
+import { SortedRows, sortedRowsBytes } from "../sorted-rows.ts";
 import type { IndexedRun } from "./run-row.ts";
 
 /** The runs of one workflow. */
@@ -14,19 +15,28 @@ export interface RunsOfKind {
 
 export class RunIndex {
   /** Runs that have ended, by expiry and number. */
-  readonly expiries = new SortedRows(2);
+  readonly expiries: SortedRows;
   /** Open runs by deadline and number. */
-  readonly deadlines = new SortedRows(2);
+  readonly deadlines: SortedRows;
   /** Failed runs whose error was handled, by parent and number. */
-  readonly handled = new SortedRows(2);
-  readonly #kinds = new Map<number, RunsOfKind>();
+  readonly handled: SortedRows;
+  readonly #kinds: Map<number, RunsOfKind>;
+  readonly #heap: HeapMeter;
+
+  constructor(heap: HeapMeter) {
+    this.expiries = new SortedRows(2, heap);
+    this.deadlines = new SortedRows(2, heap);
+    this.handled = new SortedRows(2, heap);
+    this.#kinds = new CountedMap(heap, runStates.length * numberSetBytes + sortedRowsBytes);
+    this.#heap = heap;
+  }
 
   of(kind: number): RunsOfKind {
     let runs = this.#kinds.get(kind);
     if (runs === undefined) {
-      const sets = Object.fromEntries(runStates.map((state) => [state, new NumberSet()]));
+      const sets = Object.fromEntries(runStates.map((state) => [state, new NumberSet(this.#heap)]));
       const byState = sets as Record<RunState, NumberSet>;
-      runs = { byState, histories: new SortedRows(2), historiesBytes: 0 };
+      runs = { byState, histories: new SortedRows(2, this.#heap), historiesBytes: 0 };
       this.#kinds.set(kind, runs);
     }
     return runs;

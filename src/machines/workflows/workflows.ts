@@ -17,7 +17,6 @@ import { fenced, noSession } from "../sessions/session-errors.ts";
 import type { SessionId } from "../sessions/session-id.ts";
 import type { SessionRow } from "../sessions/session-row.ts";
 import type { SessionMachine } from "../sessions/sessions.ts";
-import { sortedEntryBytes } from "../sorted-rows.ts";
 import { readOutput } from "./output-operation.ts";
 import { Receipts } from "./receipts.ts";
 import { checkTasks } from "./run-calls.ts";
@@ -55,8 +54,8 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
 
   constructor(state: State, sessionMachine: SessionMachine) {
     const { tables: sessions, life } = sessionMachine.addLayer(this);
-    const index = new RunIndex();
-    const groups = new RunGroups();
+    const index = new RunIndex(state.heap);
+    const groups = new RunGroups(state.heap);
     const runs = new RunRows(state, (before, after) => {
       if (before !== 0) this.#index(before, "leave");
       if (after !== 0) this.#index(after, "enter");
@@ -71,11 +70,10 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
     this.receipts = new Receipts(state);
   }
 
-  /** The estimated heap memory of the indexes. */
-  get indexBytes(): number {
-    const { runs, index, groups } = this.#tables;
-    const ordered = 2 * index.expiries.size + index.deadlines.size + index.handled.size;
-    return sortedEntryBytes * (runs.count + ordered + this.receipts.count) + groups.bytes;
+  /** The number of entries in the indexes that no read lists. Replicas must agree on it. */
+  get indexedCount(): number {
+    const { index, groups } = this.#tables;
+    return index.expiries.size + index.deadlines.size + index.handled.size + groups.size;
   }
 
   /** `listener` is called during apply when a run fails, finishes or is removed. */

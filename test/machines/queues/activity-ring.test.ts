@@ -5,6 +5,7 @@ import { limits } from "../../../src/base/limits.ts";
 import { ActivityRing } from "../../../src/machines/queues/activity-ring.ts";
 import { defaultRules } from "../../../src/machines/queues/queue-rules.ts";
 import { QueueState } from "../../../src/machines/queues/queue.ts";
+import { HeapMeter } from "../../../src/state/heap-meter.ts";
 
 /** Adds `n` tasks to each queue in interval `n`, and reads the first queue's history. */
 function record({ queuesCount, intervalsCount }: { queuesCount: number; intervalsCount: number }) {
@@ -13,7 +14,7 @@ function record({ queuesCount, intervalsCount }: { queuesCount: number; interval
   const row = { name: Buffer.from("q"), createdAtMs: 0, paused: false, rules: defaultRules };
   const queues = Array.from(
     { length: queuesCount },
-    (_, number) => new QueueState({ ...row, number }),
+    (_, number) => new QueueState({ ...row, number }, new HeapMeter()),
   );
   for (let n = 0; n < intervalsCount; n++) {
     for (const queue of queues) ring.count(queue, "added", n);

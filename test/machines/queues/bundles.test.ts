@@ -47,7 +47,7 @@ const pushWith = (options: object) => (world: QueueWorld) =>
 suite("bundles of waiting tasks", () => {
   test("a long queue needs under 30 bytes for each further task, and a short one has no bundle", () => {
     const world = worldOf(new Slab());
-    const memoryBytes = () => world.replica.state.memoryBytes + world.queues.indexBytes;
+    const memoryBytes = () => world.replica.state.memoryBytes + world.replica.state.heap.bytes;
     pushPlain(world, limits.bundleAfterTasks);
     world.push({ queue, payload, priority: 1 });
     assert.equal(rowsOf(world).bundles, 0);

@@ -199,7 +199,7 @@ suite("the events of purged and expired tasks", () => {
     test(`P8: need less memory than their tasks, while a backlog is ${state}`, async () => {
       const world = worldAt(4, new Slab());
       const { replica } = world;
-      const memoryBytes = () => replica.state.memoryBytes + replica.stack.indexBytes;
+      const memoryBytes = () => replica.state.memoryBytes + replica.state.heap.bytes;
       const payloads = Array.from({ length: 1_000 }, () => Buffer.from(payload));
       for (let bulk = 0; bulk < 30; bulk++)
         world.do("queue.pushmany", { queue, payloads, ...options });

@@ -20,6 +20,7 @@ import { canonicalInt64, int64Max, int64Min } from "../../../src/protocol/int64.
 import { SingleOrder } from "../../../src/machines/queues/single-order.ts";
 import { OperationReader, OperationWriter } from "../../../src/machines/operation.ts";
 import type { Int64, QueueOrder } from "../../../src/protocol/requests.ts";
+import { HeapMeter } from "../../../src/state/heap-meter.ts";
 import { type Draws, forSeeds } from "../../state/draws.ts";
 import { edges } from "./queue-world.ts";
 import { byRound } from "../../round.ts";
@@ -102,7 +103,7 @@ suite("queue orders", () => {
 
   test("a fifo order matches a sorted array under random changes", () => {
     forSeeds(1, byRound({ short: 2, long: 8 }), (draws) =>
-      checkRandomChanges(draws, new SingleOrder(), "lowest", [0]),
+      checkRandomChanges(draws, new SingleOrder(new HeapMeter()), "lowest", [0]),
     );
   });
 
@@ -110,7 +111,7 @@ suite("queue orders", () => {
     test(`a priority order matches a sorted array under random changes, ${order} first`, () => {
       for (const priorities of [few, many])
         forSeeds(1, byRound({ short: 1, long: 4 }), (draws) =>
-          checkRandomChanges(draws, new PriorityOrder(order), order, priorities),
+          checkRandomChanges(draws, new PriorityOrder(order, new HeapMeter()), order, priorities),
         );
     });
 
@@ -121,7 +122,12 @@ suite("queue orders", () => {
           const priorities = wide
             ? [...many.filter((p) => Math.abs(Number(p)) < 451), 60_000]
             : few;
-          checkRandomChanges(draws, new RangeOrder(order, { min, max }), order, priorities);
+          checkRandomChanges(
+            draws,
+            new RangeOrder(order, { min, max }, new HeapMeter()),
+            order,
+            priorities,
+          );
         });
     });
   }

@@ -192,6 +192,7 @@ suite("task keys", () => {
     const world = newWorld({ keepMs: 60_000, keepValues: true, maxSize: 1 });
     // The queue's counter of events stays.
     const rows = world.replica.state.rows + 1;
+    const { bytes } = world.replica.state.heap;
     let startedAtMs = 0;
     for (const text of ["first", "last"]) {
       world.push({ ...keeping, payload: text });
@@ -218,6 +219,6 @@ suite("task keys", () => {
     assert.equal(world.stats(queue).done, 2);
     world.advance(61_000);
     assert.throws(() => byKey(world), { code: "NOTASK", message: /with the key "user-7"/ });
-    assert.deepEqual([world.replica.state.rows, world.queues.indexBytes], [rows, 0]);
+    assert.deepEqual([world.replica.state.rows, world.replica.state.heap.bytes], [rows, bytes]);
   });
 });

@@ -2,9 +2,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { nextLane } from "../../../src/machines/sessions/lanes.ts";
 import { SortedRows } from "../../../src/machines/sorted-rows.ts";
+import { HeapMeter } from "../../../src/state/heap-meter.ts";
 
 function laneDueAt(dueMs: number, isResumed: boolean) {
-  const order = new SortedRows(3);
+  const order = new SortedRows(3, new HeapMeter());
   order.add(dueMs, 1, 1);
   return { version: 1, isResumed, order };
 }

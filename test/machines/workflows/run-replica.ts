@@ -107,7 +107,7 @@ export class RunReplica extends BaseReplica {
       runs: this.list().map(({ id }) => this.get(id)),
       sessions: { ...sessions.totals },
       nextDue: this.stack.nextDue(),
-      indexBytes: this.stack.indexBytes,
+      indexedCount: workflows.indexedCount,
     };
   }
 
