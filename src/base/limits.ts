@@ -534,6 +534,8 @@ export const limits = {
   diskReserveBytes: 268_435_456,
   /** Maximum fraction of a small disk that `diskReserveBytes` reserves. */
   diskReserveMaxRatio: 1 / 8,
+  /** Leased tasks of one queue while the disk has no space for failures. */
+  fullDiskLeasesMaxCount: 1_024,
   /** On a disk smaller than this, the log segment size defaults to `walSegmentMinBytes`. */
   smallDiskBytes: 4_294_967_296,
   /** A node stops if it has pending writes and commits none of them for this long. */
@@ -626,6 +628,8 @@ export const limits = {
   walBatchMaxBytes: 8_388_608,
   /** How often free disk space is checked. */
   diskCheckEveryMs: 1_000,
+  /** Maximum share of a small disk for writes that are admitted, but not yet in the log. */
+  pipelineDiskRatio: 1 / 128,
   /** Log syncs move from the main thread to the thread pool if they average more than this. */
   walSyncSlowMs: 2,
   /** Log syncs move back to the main thread if they average less than this. */
@@ -682,6 +686,8 @@ export const limits = {
   memoryRuntimeBytes: 67_108_864,
   /** How often a worker retries finished work that a full disk or memory has refused. */
   fullNodeRetryMs: 500,
+  /** How long the library keeps a task whose failure a full disk has refused. */
+  refusedFailureWaitMs: 5_000,
   /** The retry delay suggested with MEMORYFULL. */
   memoryRetryAfterMs: 1_000,
 

@@ -534,6 +534,10 @@ export function isNodeFull(error: unknown): boolean {
   return code === "DISKFULL" || code === "MEMORYFULL" || code === "OVERLOADED";
 }
 
+export function isDiskFull(error: unknown): error is TrubaError {
+  return error instanceof TrubaError && error.code === "DISKFULL";
+}
+
 /** The error's code; for an atomic group, the code of the operation that failed. */
 export function refusedCode(error: TrubaError): string | undefined {
   return error.code === "EXECABORT" ? (error.cause as GroupRefusal | undefined)?.code : error.code;

@@ -113,6 +113,8 @@ export class Documents implements DocumentService, DocumentExchange {
   #failed: Error | undefined;
   #idleTimer: Timer | undefined;
   #checkpointing: Promise<boolean> | undefined;
+  /** The journal's total size when the last complete checkpoint began. */
+  #checkpointedBytes = 0;
   /** The checkpoint that is moving a document's rescued transactions into its history. */
   #absorbing: Promise<boolean> | undefined;
   /** The last journal entry written by `#restate`; 0: none yet. */
@@ -252,6 +254,11 @@ export class Documents implements DocumentService, DocumentExchange {
     }
     if (raised)
       for (const document of this.#loadedDocuments()) if (document.tentative) document.unsettle();
+  }
+
+  /** The size of the changes since the last checkpoint of all documents. */
+  get pendingBytes(): number {
+    return this.#journal.totalBytes - this.#checkpointedBytes;
   }
 
   /** Whether no change is pending or being committed. */
@@ -699,12 +706,14 @@ export class Documents implements DocumentService, DocumentExchange {
       journal.durable === this.#restated && !journal.gathered && !journal.pinsOldSegment;
     if (isTrimmed && [...this.#registry.values()].every((document) => document.isCheckpointed))
       return true;
+    const { totalBytes } = journal;
     let all = true;
     for (const document of this.#registry.values()) {
       if (journal.failed) return false;
       const done = document.isCheckpointed || (await document.checkpoint());
       if (!done) all = false;
     }
+    if (all) this.#checkpointedBytes = totalBytes;
     // A failed checkpoint is retried every second, and must not make the log grow meanwhile.
     if (!all && this.#firstIndex <= journal.first) return false;
     const closed = journal.next - 1;

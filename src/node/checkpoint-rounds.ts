@@ -100,7 +100,7 @@ export class CheckpointRounds {
   }
 
   get #isDue(): boolean {
-    if (this.isDiskFull) return this.#hasChanges || this.#freesOldestSegment;
+    if (this.isDiskFull) return this.#hasWork || this.#freesOldestSegment;
     const { liveSegments, activeSegment, damagedSegment } = this.#wal;
     if (damagedSegment !== undefined && this.#freesOldestSegment) return true;
     const dueCount = this.#dueSegmentsCount;
@@ -140,10 +140,10 @@ export class CheckpointRounds {
     return partition.position > partition.checkpointer.position;
   }
 
-  /** Whether any partition has applied entries since its last checkpoint. */
-  get #hasChanges(): boolean {
+  /** Whether any partition has applied entries since its last checkpoint, or a merge to do. */
+  get #hasWork(): boolean {
     return this.#replicas.partitions.some(
-      ({ position, checkpointer }) => position > checkpointer.position,
+      ({ position, checkpointer }) => position > checkpointer.position || checkpointer.canFreeSpace,
     );
   }
 

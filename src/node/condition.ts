@@ -35,13 +35,16 @@ export class NodeCondition {
 
   /** Why operations are rejected, or `undefined` if they are accepted. */
   get refusal(): WriteRefusal | undefined {
-    return this.#ownRefusal ?? this.#memoryFull.anywhere;
+    return stricter(this.#ownRefusal, this.#memoryFull.anywhere);
   }
 
   /** Like {@link refusal}, but for the operations of one partition. */
   refusalIn(partition: number): WriteRefusal | undefined {
     const { anywhere, byPartition } = this.#memoryFull;
-    return this.#ownRefusal ?? (byPartition === undefined ? anywhere : byPartition[partition]);
+    return stricter(
+      this.#ownRefusal,
+      byPartition === undefined ? anywhere : byPartition[partition],
+    );
   }
 
   get #ownRefusal(): WriteRefusal | undefined {
@@ -49,13 +52,7 @@ export class NodeCondition {
     if (this.#phase === "stopped") return { outcome: stopped, admits: undefined };
     const space = this.#space;
     if (space === undefined) return this.#forming;
-    const outcome = diskFull(space);
-    if (space.level === "none") return { outcome, admits: undefined };
-    // Workers can drain a queue only if their results are stored.
-    return {
-      outcome,
-      admits: space.fitsResults === true ? growthRanks.finishing : growthRanks.none,
-    };
+    return stricter(diskRefusal(space), this.#forming);
   }
 
   get diskFull(): boolean {
@@ -99,16 +96,38 @@ export class NodeCondition {
   }
 }
 
-function diskFull({ level, freeBytes, neededBytes }: DiskSpace): ErrorOutcome {
-  const stillWorking =
-    level === "short"
-      ? "reads, pops, acknowledgements and deletions still work"
-      : "free space on it, or enlarge the volume";
+/** Combines two reasons. The first is reported, unless the second admits less. */
+function stricter(first?: WriteRefusal, second?: WriteRefusal): WriteRefusal | undefined {
+  if (first === undefined || second === undefined) return first ?? second;
+  const chosen = (second.admits ?? -1) < (first.admits ?? -1) ? second : first;
+  return { ...chosen, disk: first.disk ?? second.disk };
+}
+
+function diskRefusal(space: DiskSpace): WriteRefusal {
+  const { level, leasesMaxCount, isAtEnd = false, fitsResults = false } = space;
+  const outcome = diskFull(space);
+  if (level === "none") return { outcome, admits: undefined };
+  const disk = leasesMaxCount === undefined ? undefined : { outcome, leasesMaxCount, isAtEnd };
+  if (isAtEnd) return { outcome, admits: growthRanks.none, disk };
+  // Workers can drain a queue only if they can start, and their results are stored.
+  return { outcome, admits: fitsResults ? growthRanks.finishing : growthRanks.settings, disk };
+}
+
+function remedyOf({ level, isAtEnd, leasesMaxCount }: DiskSpace): string {
+  if (level === "none") return "free space on it, or enlarge the volume";
+  if (isAtEnd === true) return "purge or delete data, or enlarge the volume";
+  const working = "reads, pops, acknowledgements and deletions still work";
+  if (leasesMaxCount === undefined) return working;
+  return `${working}, but failures are not recorded, and a queue leases at most ${leasesMaxCount} tasks`;
+}
+
+function diskFull(space: DiskSpace): ErrorOutcome {
+  const { freeBytes, neededBytes } = space;
   const free = `${freeBytes} bytes are free on the data disk`;
   let cause =
     freeBytes < neededBytes
       ? `${free}, but new data needs ${neededBytes} (see disk-reserve-bytes)`
       : `${free}, but the operating system rejects writes: a quota is exceeded or no inodes are left (see df -i)`;
   if (freeBytes === Infinity) cause = "the data disk reports no size, and has no space left";
-  return errorOutcome("DISKFULL", `${cause}; ${stillWorking}`, limits.diskCheckEveryMs);
+  return errorOutcome("DISKFULL", `${cause}; ${remedyOf(space)}`, limits.diskCheckEveryMs);
 }

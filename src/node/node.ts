@@ -58,6 +58,7 @@ import { StoreEngine } from "./store/store-engine.ts";
 import { type TurnCallbacks, TurnLoop } from "./turns.ts";
 import { WorkWatch } from "./work-watch.ts";
 import { WorkerLists } from "./worker-lists.ts";
+import { WorkingSpace } from "./working-space.ts";
 
 export type { NodeOptions } from "./node-start.ts";
 
@@ -103,6 +104,7 @@ export class Node {
   readonly #replicas: Replicas;
   readonly #turns: TurnLoop;
   readonly #rounds: CheckpointRounds;
+  readonly #workingSpace: WorkingSpace;
   readonly #messages = new MessageSender(this);
   readonly #condition: NodeCondition;
   #documents: Documents | undefined;
@@ -209,9 +211,18 @@ export class Node {
     const replicas = this.#replicas;
     const isAlone = (): boolean => !this.#replicated;
     this.#rounds = new CheckpointRounds({ replicas, wal, clock, logger, wake, isAlone, guest });
+    this.#workingSpace = new WorkingSpace({
+      wal,
+      values: this.values.files,
+      partitions: () => this.partitions,
+      documentBytes: () => this.#documents?.pendingBytes ?? 0,
+    });
     this.routing = this.#makeRouting(clock, options);
     const { run, identity, load, routes } = this;
-    const pipelineMaxBytes = this.memory.bufferBytes(limits.pipelineMaxBytes, 1 / 64);
+    const pipelineMaxBytes = Math.min(
+      this.memory.bufferBytes(limits.pipelineMaxBytes, 1 / 64),
+      (this.diskSize()?.totalBytes ?? Infinity) * limits.pipelineDiskRatio,
+    );
     const shared = {
       clock,
       random,
@@ -361,9 +372,11 @@ export class Node {
 
   /** Rejects new data while disk space is low, and all writes once the log cannot grow. */
   setDiskSpace(space: DiskSpace): void {
-    this.#condition.setDiskSpace(space);
+    // A member needs the end of its log for the entries of others, and to remove its replicas.
+    const isLogFull = space.isLogAtEnd === true && this.#replicated && this.store === undefined;
+    this.#condition.setDiskSpace(isLogFull ? { ...space, level: "none" } : space);
     this.#rounds.isDiskFull = this.#condition.diskFull;
-    this.values.files.setDiskShort(this.#condition.diskFull);
+    this.#workingSpace.setDiskSpace(space);
     this.#turns.wake();
   }
 
@@ -692,6 +705,7 @@ export class Node {
     const { membership, expected } = this.identity;
     this.#condition.setExpectedNodes(membership ? membership.roster.expected : expected);
     this.#refuseDocuments();
+    this.#workingSpace.start();
     this.routing.tick(0);
     // This must precede the first turn, and therefore the first checkpoint.
     await this.#directory.disk.removeLeftovers();
@@ -766,6 +780,7 @@ export class Node {
       turnEnded: () => {
         for (const listener of node.#turnEnded) listener();
         node.memory.turnEnded();
+        node.#workingSpace.turnEnded();
         node.requests.capacity.serve();
         node.#messages.send();
         node.routing.flush();

@@ -12,6 +12,7 @@ import { isStoreToken } from "../log/store-token.ts";
 import type { Moment } from "../machines/machine.ts";
 import type { MachineStack } from "../machines/stack.ts";
 import type { CheckpointStore } from "../state/checkpoint-store.ts";
+import type { DiskShortage } from "../state/disk-shortage.ts";
 import type { RunInfo } from "../state/run-format.ts";
 import type { RunRow } from "../state/run-merge.ts";
 import type { State } from "../state/state.ts";
@@ -43,8 +44,12 @@ export interface CheckpointerParts {
 }
 
 export class Checkpointer {
+  /** Set by the node. */
+  shortage: DiskShortage | undefined;
   readonly #parts: CheckpointerParts;
   #position = 0;
+  /** The size of the changes that the checkpoint in progress has taken. */
+  #frozenBytes = 0;
   /** The number of events that runs had added when the last durable checkpoint took its rows. */
   #eventsCount = 0;
   #running: Promise<boolean> | undefined;
@@ -77,6 +82,23 @@ export class Checkpointer {
   /** The disk space used by the partition's runs. */
   get runBytes(): number {
     return this.#parts.store.runBytes;
+  }
+
+  /** The space that the changes since the last durable checkpoint need, as a delta or in a base. */
+  get pendingBytes(): number {
+    const { changedBytes, liveBytes } = this.#parts.state;
+    return this.#frozenBytes + Math.min(changedBytes, liveBytes);
+  }
+
+  /** See `CheckpointStore.unfinishedBytes`. */
+  get unfinishedBytes(): number {
+    return this.#parts.store.unfinishedBytes;
+  }
+
+  /** Whether {@link run} would free space on a short disk, even if nothing has changed. */
+  get canFreeSpace(): boolean {
+    const { store, state } = this.#parts;
+    return !this.#stopped && store.canFreeSpace(state.liveBytes, this.shortage);
   }
 
   /** What the events of runs since the last checkpoint count towards the next, as bytes of log. */
@@ -222,15 +244,15 @@ export class Checkpointer {
     if (position === this.#position && this.#hasToken && !this.#isDamaged) {
       // Nothing changed, but entries that were kept for other replicas may be trimmable by now.
       log.trim(this.#position);
+      if (this.canFreeSpace) await this.#merge();
       return true;
     }
     const started = clock.monotonicMs();
-    // Write a full checkpoint if most rows changed: such a delta would soon need a merge, which
-    // reads and writes them all again. An export cannot do so, since it must freeze its rows
-    // immediately.
-    const isMostlyRewritten = queued === undefined && 2 * state.rewrittenBytes > state.liveBytes;
     const repairs = this.#isDamaged;
-    const isFull = repairs || isMostlyRewritten;
+    // An export must freeze its rows immediately.
+    const isFull = repairs || (queued === undefined && this.#prefersBase);
+    const { pendingBytes } = this;
+    if (this.#isFailing) this.shortage?.makeSpace(isFull ? state.liveBytes : pendingBytes);
     if (isFull) await state.touchAll(clock);
     // The log's token covers every entry that it has returned.
     for (let waiting = unapplied?.(); waiting !== undefined; waiting = unapplied?.()) {
@@ -241,6 +263,7 @@ export class Checkpointer {
     const manifest = this.manifestState();
     const frozen = state.freeze();
     values?.frozen();
+    this.#frozenBytes = pendingBytes;
     let durable = false;
     try {
       if (queued !== undefined) await queued;
@@ -259,6 +282,7 @@ export class Checkpointer {
       );
     }
     this.#isFailing = !durable;
+    this.#frozenBytes = 0;
     await state.thaw(frozen, durable, clock);
     if (!durable) return false;
     if (repairs) this.#isDamaged = false;
@@ -270,8 +294,24 @@ export class Checkpointer {
       { partition, position: manifest.position, ms: Math.round(clock.monotonicMs() - started) },
       "wrote a checkpoint",
     );
+    await this.#merge();
+    return true;
+  }
+
+  get #prefersBase(): boolean {
+    const { state, store } = this.#parts;
+    const { liveBytes } = state;
+    // After a purge, the remaining rows may fit where the deletions would not.
+    if (this.shortage !== undefined && liveBytes <= state.changedBytes) return true;
+    // A delta with most rows would soon need a merge, which reads and writes them all again. But
+    // after a base has failed, every later attempt has all rows, so it must be sure to fit.
+    return 2 * state.rewrittenBytes > liveBytes && store.hasSpaceFor(liveBytes);
+  }
+
+  async #merge(): Promise<void> {
+    const { state, store, logger, partition } = this.#parts;
     try {
-      await store.maybeMerge(state.liveBytes);
+      await store.maybeMerge(state.liveBytes, this.shortage);
     } catch (error) {
       this.#noteDamage(error);
       logger.error(
@@ -279,7 +319,6 @@ export class Checkpointer {
         "merge of checkpoint runs failed; retrying later",
       );
     }
-    return true;
   }
 
   #noteDamage(error: unknown): void {

@@ -48,6 +48,7 @@ import { Barriers } from "./barriers.ts";
 import type { BatchHeader } from "./batch.ts";
 import { Checkpointer } from "./checkpointer.ts";
 import { DigestCheck, type NotedDigest } from "./digest-check.ts";
+import { DiskAdmission } from "./disk-admission.ts";
 import { BatchBuilder, type PipelineLoad } from "./batch-builder.ts";
 import { HeldAnswers } from "./held-answers.ts";
 import { Leadership } from "./leadership.ts";
@@ -144,6 +145,7 @@ export class Partition implements ProposalTarget {
   /** Whether {@link applyCommitted} should be called: there may be work to apply or propose. */
   hasPendingWork = true;
   #refusal: WriteRefusal | undefined;
+  #disk: DiskAdmission | undefined;
   readonly #parts: PartitionParts;
   readonly #stack: MachineStack;
   readonly #moment: Moment = { timestamp: 0, position: 0, number: 0, seed: 0 };
@@ -289,7 +291,16 @@ export class Partition implements ProposalTarget {
 
   /** Only a partition with held outcomes waits, because their release wakes it. */
   get isBacklogged(): boolean {
+    if (this.#isDiskAtEnd) return true;
     return !this.#held.isEmpty && this.#parts.values?.isBacklogged === true;
+  }
+
+  get #isDiskAtEnd(): boolean {
+    return this.#refusal?.disk?.isAtEnd === true;
+  }
+
+  leasesLeft(queue: string): number {
+    return this.#disk?.leasesLeft(queue) ?? Infinity;
   }
 
   /** The reason why new operations are rejected, or `undefined` if they are accepted. */
@@ -299,6 +310,7 @@ export class Partition implements ProposalTarget {
 
   set refusal(refusal: WriteRefusal | undefined) {
     this.#refusal = refusal;
+    this.#disk = refusal?.disk && new DiskAdmission(refusal.disk, this.#stack);
     this.hasPendingWork = true;
     // Gathered operations would otherwise wait for as long as the disk is full.
     if (this.#logFull !== undefined) this.#gather.refuse(this.#logFull);
@@ -472,7 +484,9 @@ export class Partition implements ProposalTarget {
   submit(operation: Operation, sink: OutcomeSink, tag: number, requestId?: Buffer): void {
     const growth = this.#refusal === undefined ? growthRanks.data : growthOfOperation(operation);
     const refusal =
-      this.admit(growth, requestId) ?? this.whyUnsupported(levelOfOperation(operation));
+      this.admit(growth, requestId) ??
+      this.whyUnsupported(levelOfOperation(operation)) ??
+      this.#disk?.refusalOf([operation], requestId);
     if (refusal !== undefined) return sink.settle(tag, refusal);
     this.open().write(operation, requestId);
     this.enqueue(sink, tag);
@@ -480,7 +494,10 @@ export class Partition implements ProposalTarget {
 
   /** Like {@link submit}, for an operation or group that another node encoded and forwarded. */
   submitEncoded({ bytes, growth, level }: EncodedOperation, sink: OutcomeSink, tag: number): void {
-    const refusal = this.admit(growth, requestIdIn(bytes)) ?? this.whyUnsupported(level);
+    const refusal =
+      this.admit(growth, requestIdIn(bytes)) ??
+      this.whyUnsupported(level) ??
+      this.#disk?.refusalOfEncoded(bytes, requestIdIn(bytes));
     if (refusal !== undefined) return sink.settle(tag, refusal);
     this.open().bytesOf(bytes);
     this.enqueue(sink, tag);
@@ -501,7 +518,8 @@ export class Partition implements ProposalTarget {
   submitGroup(group: OperationGroup, sink: OutcomeSink, tag: number, requestId?: Buffer): void {
     const growth =
       this.#refusal === undefined ? growthRanks.data : growthOfGroup(group.operations());
-    let refusal = this.admit(growth, requestId);
+    let refusal =
+      this.admit(growth, requestId) ?? this.#disk?.refusalOf(group.operations(), requestId);
     if (this.level < maxLevel)
       for (const operation of group.operations())
         refusal ??= this.whyUnsupported(levelOfOperation(operation));
@@ -615,7 +633,8 @@ export class Partition implements ProposalTarget {
     if (this.#stopped || this.isAbsent) return;
     this.#isMember = true;
     const isDiskFull = this.#logFull !== undefined;
-    if (isDiskFull && !this.waiters.isForwarded) this.waiters.refuseAll(logBlocked);
+    if ((isDiskFull || this.#isDiskAtEnd) && !this.waiters.isForwarded)
+      this.waiters.refuseAll(logBlocked);
     const isAwaited = !this.idle || this.#barriers.isBehind;
     if (!isAwaited && this.#stall.refusal !== undefined) this.wake();
     this.#stall.tick({ isAwaited, isDiskFull });
@@ -688,7 +707,8 @@ export class Partition implements ProposalTarget {
   }
 
   mustAcceptWaiters(): void {
-    if (this.#isMember && this.#logFull !== undefined) throw errorOf(logBlocked);
+    if (this.#isMember && (this.#logFull !== undefined || this.#isDiskAtEnd))
+      throw errorOf(logBlocked);
     if (this.serves && !this.#stopped) return;
     throw errorOf(must(this.#whyRejected(), "a partition that is not serving must have a reason"));
   }

@@ -13,8 +13,10 @@ export interface ProposalTarget {
   mustAcceptWaiters(): void;
   /** Whether operations may be proposed now, and would go to the log immediately. */
   readonly mayPropose: boolean;
-  /** Whether so many values are being read that waiters should get no more work. */
+  /** Whether waiters should get no more work, because of many reads of values or a full disk. */
   readonly isBacklogged?: boolean;
+  /** How many more tasks of a queue a short disk allows to be leased. */
+  leasesLeft?(queue: string): number;
   /** This replica's estimate of log time. */
   readonly time: TimeLine;
   open(): OperationWriter;
@@ -33,9 +35,19 @@ export interface EncodedOperation {
   readonly level: number;
 }
 
+/** In force while a disk has no space for failures. See disk-admission.ts. */
+export interface DiskRestriction {
+  readonly outcome: ErrorOutcome;
+  /** The most leased tasks of one queue. */
+  readonly leasesMaxCount: number;
+  /** Whether the remaining space is only for deletions. */
+  readonly isAtEnd: boolean;
+}
+
 /** The node's reason why a partition must reject operations. */
 export interface WriteRefusal {
   readonly outcome: ErrorOutcome;
   /** Operations up to this growth are still accepted. If `undefined`, none are. */
   readonly admits: Growth | undefined;
+  readonly disk?: DiskRestriction | undefined;
 }

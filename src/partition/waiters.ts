@@ -356,6 +356,12 @@ export class Waiters implements OutcomeSink {
       return;
     }
     let available = this.#available(waitQueue, nowMs) + expected;
+    const { source, claimed } = waitQueue;
+    const leftCount = "queue" in source ? partition.leasesLeft?.(source.queue) : undefined;
+    if (leftCount !== undefined && leftCount - claimed < available) {
+      available = leftCount - claimed;
+      this.#pending.add(waitQueue);
+    }
     for (let turns = waitQueue.waiters.size; turns > 0 && available > 0; turns--) {
       // Move the waiter to the end of the wait queue, whether or not it gets work.
       const waiter = must(waitQueue.waiters.values().next().value);

@@ -9,7 +9,7 @@
  */
 import { dirname } from "node:path";
 import { assert, must } from "../base/assert.ts";
-import { TrubaError } from "../base/errors.ts";
+import { TrubaError, systemErrorCode } from "../base/errors.ts";
 import type { Clock } from "../base/time/clock.ts";
 import type { FileSystem } from "../base/files/file-system.ts";
 import type { Logger } from "../base/logger.ts";
@@ -17,11 +17,12 @@ import { CheckpointReceiver, ExportedCheckpoint } from "./checkpoint-transfer.ts
 import type { ReceivedCheckpoint } from "./checkpoint-transfer.ts";
 import { checkWholeRun } from "./checkpoint-check.ts";
 import { CurrentManifest } from "./current-manifest.ts";
+import { type DiskShortage, isWorthRewriting } from "./disk-shortage.ts";
 import { sortedJson } from "./manifest.ts";
 import type { Manifest } from "./manifest.ts";
 import { incomingName, runFileName } from "./run-format.ts";
 import type { RowSink, RowSource, RunInfo } from "./run-format.ts";
-import { type RunRow, mergeRuns, planMerge } from "./run-merge.ts";
+import { type RunRow, bounded, mergeRuns, planMerge } from "./run-merge.ts";
 import { RunReader } from "./run-reader.ts";
 import { encodeRows, RunWriter } from "./run-writer.ts";
 import { inspectCheckpointDirectory, makeDirectoryDurably } from "./store-directory.ts";
@@ -30,6 +31,8 @@ import { TimeSlice } from "./time-slice.ts";
 
 /** Free space needed per byte of a merge's output, allowing for block headers and log growth. */
 const mergeSpaceRatio = 1.25;
+/** The same for block headers alone. */
+const blocksRatio = 1.001;
 
 export interface CheckpointStoreOptions {
   readonly files: FileSystem;
@@ -58,6 +61,8 @@ export class CheckpointStore {
   readonly #exports = new Set<ExportedCheckpoint>();
   /** The open receivers, each with its checkpoint once that is complete. */
   readonly #receivers = new Map<CheckpointReceiver, ReceivedCheckpoint | undefined>();
+  /** The runs that are being written, or were until their step ends. */
+  readonly #writers = new Set<RunWriter>();
   #closed = false;
 
   private constructor(
@@ -118,6 +123,11 @@ export class CheckpointStore {
     return this.runs.reduce((bytes, run) => bytes + run.bytes, 0);
   }
 
+  /** The size of the new runs of the checkpoint or merge in progress. */
+  get unfinishedBytes(): number {
+    return [...this.#writers].reduce((sum, { bytes }) => sum + bytes, 0);
+  }
+
   /** The state stored in the manifest; `undefined` before the first checkpoint. */
   get state(): Readonly<Record<string, unknown>> | undefined {
     return this.#current.manifest?.state ?? undefined;
@@ -162,6 +172,7 @@ export class CheckpointStore {
     const copied = copyOf(state);
     this.#adding = this.#add(source, copied, isBase).finally(() => {
       this.#adding = undefined;
+      this.#writers.clear();
     });
     return this.#adding;
   }
@@ -185,22 +196,42 @@ export class CheckpointStore {
    * Does nothing during another merge, a load or an adoption, without disk space, or on `close`.
    * Throws TrubaError DATADAMAGED or system errors, in which case nothing has changed.
    */
-  maybeMerge(liveBytes: number): Promise<boolean> {
+  maybeMerge(liveBytes: number, shortage?: DiskShortage): Promise<boolean> {
     const busy = this.#merging !== undefined || this.#loading !== undefined;
     if (this.#closed || busy || this.#adopting !== undefined) return Promise.resolve(false);
-    const plan = planMerge(this.runs, liveBytes);
+    const isUrgent = this.canFreeSpace(liveBytes, shortage);
+    const plan = isUrgent ? bounded(0, this.runs.length) : planMerge(this.runs, liveBytes);
     if (plan === undefined) return Promise.resolve(false);
     const merged = this.runs.slice(plan.from, plan.to);
     const withOldest = plan.from === 0;
     const bytes = merged.reduce((sum, run) => sum + run.bytes, 0);
     // Estimate from live bytes, so that deleting data eventually allows a merge on a full disk.
     const resultBytes = withOldest ? Math.min(bytes, liveBytes) : bytes;
-    const freeBytes = this.#files.freeBytesSync(this.#directory);
-    if (freeBytes < resultBytes * mergeSpaceRatio) return Promise.resolve(false);
+    if (isUrgent) shortage?.makeSpace(resultBytes * blocksRatio);
+    else if (!this.hasSpaceFor(resultBytes)) return Promise.resolve(false);
     this.#merging = this.#merge(merged, withOldest).finally(() => {
       this.#merging = undefined;
+      this.#writers.clear();
     });
     return this.#merging;
+  }
+
+  /** Whether the disk is short, and a merge of all runs is worthwhile and fits. */
+  canFreeSpace(liveBytes: number, shortage: DiskShortage | undefined): boolean {
+    if (shortage === undefined || this.runs.length < 2) return false;
+    if (!isWorthRewriting({ bytes: this.runBytes, liveBytes }, shortage)) return false;
+    return liveBytes * blocksRatio < shortage.usableBytes();
+  }
+
+  /** Whether rows of this size fit the disk with ease. False if its space is unknown. */
+  hasSpaceFor(bytes: number): boolean {
+    try {
+      return this.#files.freeBytesSync(this.#directory) >= bytes * mergeSpaceRatio;
+    } catch (error) {
+      // The log makes the same call, and reports its error.
+      if (systemErrorCode(error) === undefined) throw error;
+      return false;
+    }
   }
 
   /**
@@ -396,6 +427,7 @@ export class CheckpointStore {
   ): Promise<RunInfo | undefined> {
     const identity = { id: this.#nextRun++, partition: this.#partition };
     const writer = new RunWriter(this.#files, this.#directory, identity);
+    this.#writers.add(writer);
     let run: RunInfo | undefined;
     try {
       if (await fill(writer, new TimeSlice(this.#clock))) run = await writer.finish(kind);

@@ -43,7 +43,7 @@ export function planMerge(runs: readonly RunInfo[], liveBytes: number): MergePla
 }
 
 /** Limits a merge to its oldest runs, in case failed merges have let many runs accumulate. */
-function bounded(from: number, to: number): MergePlan {
+export function bounded(from: number, to: number): MergePlan {
   return { from, to: Math.min(to, from + limits.mergeRunsMaxCount) };
 }
 

@@ -62,6 +62,11 @@ export class RunWriter {
     return this.#sealed >= limits.runWriteBytes;
   }
 
+  /** The size of the file, once the complete blocks are written. */
+  get bytes(): number {
+    return this.#written + this.#sealed;
+  }
+
   hasRows(): boolean {
     return this.#rows + this.#blockRows > 0;
   }

@@ -15,6 +15,9 @@ import { Table } from "./table.ts";
 import { TimeSlice } from "./time-slice.ts";
 import { UndoList } from "./undo-list.ts";
 
+/** The assumed size of a deleted row's key. Those of tasks and sessions are numbers. */
+const deletedKeyBytes = 8;
+
 export class State {
   /** Distinguishes this state from others, and determines its tables' private order. */
   readonly seed: number;
@@ -73,6 +76,18 @@ export class State {
   /** The size that all live rows would have in a run. */
   get liveBytes(): number {
     return this.#sum.liveBytes + this.rows * runRowHeaderBytes;
+  }
+
+  /** The size of the keys and bodies of the live rows. It takes constant time. */
+  get contentBytes(): number {
+    return this.#sum.liveBytes;
+  }
+
+  /** Estimates the size of a run with the changes since the last freeze. */
+  get changedBytes(): number {
+    let bytes = this.changedRows * (runRowHeaderBytes + deletedKeyBytes);
+    for (const table of this.#tables.values()) bytes += table.changedBytes;
+    return bytes;
   }
 
   get rows(): number {

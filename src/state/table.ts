@@ -47,6 +47,8 @@ export class Table {
   readonly #sum: DigestSum;
   #index = new RowIndex();
   #live = 0;
+  /** The part of {@link liveBytes} that a checkpoint has. An undo does not restore it. */
+  #unchangedBytes = 0;
   readonly #changed = new ChangedRows();
   /** The rows of the checkpoint in progress. If one is replaced, freeing it is deferred. */
   #frozen: readonly number[] | undefined;
@@ -75,6 +77,11 @@ export class Table {
   /** The number of rows that a checkpoint would write now. */
   get changedCount(): number {
     return this.#changed.count;
+  }
+
+  /** The approximate size of the keys and bodies of the changed rows, without deletions. */
+  get changedBytes(): number {
+    return this.liveBytes - Math.max(0, this.#unchangedBytes);
   }
 
   get indexBytes(): number {
@@ -243,6 +250,7 @@ export class Table {
     }
     this.#tally(before, -1);
     this.#tally(after, 1);
+    this.#unchangedBytes = this.liveBytes;
     if (before !== 0) this.slab.free(before);
   }
 
@@ -278,6 +286,7 @@ export class Table {
   freeze(): readonly number[] {
     assert(this.#frozen === undefined, "the table is already frozen");
     this.rewrittenBytes = 0;
+    this.#unchangedBytes = this.liveBytes;
     this.#frozen = this.#changed.take();
     return this.#frozen;
   }
@@ -294,6 +303,7 @@ export class Table {
       if (address <= 0 || (options.durable && !isDeleted(this.slab, address))) continue;
       if (!this.#isCurrent(address)) continue;
       if (!options.durable) {
+        this.#noteChanged(address);
         const words = this.slab.words(address);
         words[(this.slab.offset(address) >> 2) + 1] = this.#changed.add(address);
       } else {
@@ -367,6 +377,7 @@ export class Table {
         this.#changed.replaceAt(place, address);
       } else {
         place = this.#changed.add(address);
+        this.#noteChanged(before);
         this.rewrittenBytes += this.bodyEnd(address) - this.keyStart(address);
       }
     }
@@ -394,6 +405,11 @@ export class Table {
     this.liveBytes += sign * bytes;
     this.onCount?.(address, sign);
     return address;
+  }
+
+  #noteChanged(address: number): void {
+    if (!isDeleted(this.slab, address))
+      this.#unchangedBytes -= this.bodyEnd(address) - this.keyStart(address);
   }
 
   #changedPlace(address: number): number {

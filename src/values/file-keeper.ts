@@ -15,7 +15,9 @@ import { TrubaError, asError, errorText, systemErrorCode } from "../base/errors.
 import { limits } from "../base/limits.ts";
 import { nextTurn } from "../base/time/clock.ts";
 import { paced } from "../base/time/paced.ts";
+import type { RewriteRule } from "../state/disk-shortage.ts";
 import { writeSyncedFile } from "../state/replaced-file.ts";
+import { endBytesOf } from "../wal/disk-space.ts";
 import { pathOf, sizeOf } from "../wal/segment.ts";
 import type { Wal } from "../wal/wal.ts";
 import type { CatalogWriter } from "./catalog-writer.ts";
@@ -45,8 +47,12 @@ interface PlannedPack {
   readonly found: ReferenceLists<ValueFile>;
 }
 
+/** The most space that a pack and its index need for each byte of its values. */
+const indexRatio = 33 / 32;
+
 export class FileKeeper {
-  isDiskShort = false;
+  /** Set while the disk is short. */
+  shortage: RewriteRule | undefined;
   /** The bytes that passes have written. */
   copiedBytes = 0;
   /** The damaged values that they have replaced with another replica's copy. */
@@ -60,6 +66,7 @@ export class FileKeeper {
   #pass: PlannedPack[] = [];
   /** The log's active segment when that pass began. */
   #passSegment = 0;
+  #packWriter: PackWriter | undefined;
   /** The steps that have failed since the last tick. */
   readonly #failed = new Set<string>();
   #isFailing = false;
@@ -79,6 +86,11 @@ export class FileKeeper {
       files.unlinkSync(pathOf(directory, name));
     this.#isRunning = true;
     this.keepAll(this.#keepsAll);
+  }
+
+  /** The size so far of the pack that is being written. */
+  get unfinishedBytes(): number {
+    return this.#packWriter?.bytes ?? 0;
   }
 
   get keepsAll(): boolean {
@@ -252,7 +264,13 @@ export class FileKeeper {
     this.#isWoken = true;
     const planned = must(this.#pass.shift());
     const sources = planned.sources.filter(({ isListed }) => isListed);
-    if (!sources.every(isDead)) await this.#replaceByPack({ ...planned, sources });
+    if (sources.every(isDead)) return;
+    const bytes = sources.reduce((sum, file) => sum + file.total("durableBytes"), 0);
+    if (bytes > this.#packMaxBytes()) return;
+    if (this.shortage !== undefined) this.#parts.wal.makeSpace(bytes * indexRatio);
+    await this.#replaceByPack({ ...planned, sources }).finally(() => {
+      this.#packWriter = undefined;
+    });
   }
 
   #plan(count: Count): ValueFile[][] {
@@ -262,13 +280,19 @@ export class FileKeeper {
       const mustCopy = file.isRepairable;
       return { file, bytes: file.bytes, liveBytes: file.total(count), mayCopy, mustCopy };
     });
-    const plan = planPacks(uses, { segmentBytes: wal.segmentBytes, isDiskShort: this.isDiskShort });
-    if (plan.length === 0) return [];
-    // A pack must leave space for the log and the checkpoints.
-    const maxBytes = this.#freeBytes() / 2;
-    return plan
-      .filter((sources) => sources.reduce((sum, { liveBytes }) => sum + liveBytes, 0) <= maxBytes)
-      .map((sources) => sources.map(({ file }) => file));
+    const plan = planPacks(uses, {
+      segmentBytes: wal.segmentBytes,
+      maxBytes: () => this.#packMaxBytes(),
+      shortage: this.shortage,
+    });
+    return plan.map((sources) => sources.map(({ file }) => file));
+  }
+
+  /** A pack leaves space for the log and the checkpoints. A short disk gets it back with a gain. */
+  #packMaxBytes(): number {
+    if (this.shortage === undefined) return this.#freeBytes() / 2;
+    const bytes = this.#parts.wal.usableBytes();
+    return Math.max(bytes / 2, (bytes - endBytesOf(this.#parts.wal.segmentBytes)) / indexRatio);
   }
 
   /** An error must not escape into a timer. The log makes the same call, and reports it. */
@@ -283,7 +307,7 @@ export class FileKeeper {
 
   /** A pass that went on pausing could fall behind the writes, and break the bound on files. */
   get #isPassUrgent(): boolean {
-    return this.isDiskShort || this.#parts.wal.activeSegment > this.#passSegment + 1;
+    return this.shortage !== undefined || this.#parts.wal.activeSegment > this.#passSegment + 1;
   }
 
   async #replaceByPack(planned: PlannedPack): Promise<void> {
@@ -309,7 +333,7 @@ export class FileKeeper {
 
   async *#writePack(pack: ValueFile, { sources, found }: PlannedPack): AsyncIterable<void> {
     const { reader } = this.#parts;
-    const writer = new PackWriter(this.#parts, pack);
+    const writer = (this.#packWriter = new PackWriter(this.#parts, pack));
     try {
       for (const file of sources) {
         const references = found.take(file);

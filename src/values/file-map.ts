@@ -54,6 +54,11 @@ export class FileMap {
     return [...this.#released, ...this.#inLog.values()];
   }
 
+  /** The size of the live values in the log's segments. */
+  get bytesInLog(): number {
+    return [...this.#inLog.values()].reduce((sum, file) => sum + file.total("liveBytes"), 0);
+  }
+
   /** `undefined` if no file has the entry. */
   shareOf(partition: number, position: number): FileShare | undefined {
     // Released files come first: until it is reset, the log may conflict with an installed pack.

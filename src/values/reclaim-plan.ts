@@ -3,9 +3,11 @@
  *
  * The promise is that dead bytes stay below the live bytes plus a few segments. A pass begins
  * before that, because writes continue while it runs. It takes the emptiest files first, and only
- * those under half live, so it never writes more than it frees.
+ * those under half live, so it never writes more than it frees. Once a short disk has no such
+ * file left, it takes fuller ones too.
  */
 import { limits } from "../base/limits.ts";
+import { type RewriteRule, isWorthRewriting } from "../state/disk-shortage.ts";
 
 export interface FileUse {
   readonly bytes: number;
@@ -13,6 +15,13 @@ export interface FileUse {
   readonly mayCopy: boolean;
   /** Whether the copy would repair damage. */
   readonly mustCopy?: boolean;
+}
+
+interface PlanBounds {
+  readonly segmentBytes: number;
+  /** Returns the size of the largest pack that fits the disk. */
+  readonly maxBytes: () => number;
+  readonly shortage?: RewriteRule | undefined;
 }
 
 /**
@@ -31,24 +40,35 @@ const smallRatio = 1 / 4;
  */
 export function planPacks<File extends FileUse>(
   files: readonly File[],
-  { segmentBytes, isDiskShort }: { segmentBytes: number; isDiskShort: boolean },
+  bounds: PlanBounds,
 ): File[][] {
+  const { segmentBytes, shortage } = bounds;
+  const isDiskShort = shortage !== undefined;
   const repairs = files.filter(({ mayCopy, mustCopy }) => mayCopy && mustCopy === true);
   // On a short disk such a copy may not fit, and must not keep others from freeing space.
   if (repairs.length > 0 && !isDiskShort)
-    return repairs.slice(0, limits.valuePassMaxPacks).map((file) => [file]);
+    return repairs
+      .slice(0, limits.valuePassMaxPacks)
+      .flatMap((file) => (file.liveBytes <= bounds.maxBytes() ? [[file]] : []));
   const { liveBytes, deadBytes } = sumOf(files);
   if (!isDiskShort && deadBytes <= beginRatio * liveBytes + slackSegments * segmentBytes) return [];
+  const maxBytes = bounds.maxBytes();
+  const candidates = files
+    .filter((file) => file.mayCopy && file.liveBytes <= maxBytes)
+    .sort((a, b) => a.liveBytes / a.bytes - b.liveBytes / b.bytes);
   let excessBytes = isDiskShort ? deadBytes : deadBytes - endRatio * liveBytes;
   const chosen = new Set<File>();
-  for (const file of files.toSorted((a, b) => a.liveBytes / a.bytes - b.liveBytes / b.bytes)) {
+  for (const file of candidates) {
     if (excessBytes <= 0 || 2 * file.liveBytes >= file.bytes) break;
-    if (!file.mayCopy) continue;
     chosen.add(file);
     excessBytes -= file.bytes - file.liveBytes;
   }
+  if (isDiskShort && chosen.size === 0) {
+    const gaining = candidates.filter((file) => isWorthRewriting(file, shortage));
+    for (const file of gaining.slice(0, limits.valuePassMaxPacks)) chosen.add(file);
+  }
   if (chosen.size === 0) return [];
-  const packBytes = segmentBytes / 2;
+  const packBytes = Math.min(segmentBytes / 2, maxBytes);
   const packs: File[][] = [];
   let open: File[] = [];
   let freeBytes = -1;

@@ -1,6 +1,7 @@
 /** The storage of values on a node that has its own log: its segments, kept segments and packs. */
 import { assert } from "../base/assert.ts";
 import { asError } from "../base/errors.ts";
+import type { RewriteRule } from "../state/disk-shortage.ts";
 import { damaged } from "../state/run-format.ts";
 import { CatalogWriter } from "./catalog-writer.ts";
 import type { OnDoubt, OtherReplicas } from "./file-faults.ts";
@@ -204,8 +205,17 @@ export class ValueFiles implements ValueStorage {
     if (this.#diedBytes >= this.#parts.wal.segmentBytes) this.#checkpointIfUseful();
   }
 
-  setDiskShort(isShort: boolean): void {
-    this.#keeper.isDiskShort = isShort;
+  /** A short disk compacts all files that are under half live, and then those that `rule` allows. */
+  setDiskShort(isShort: boolean, rule: RewriteRule = { deadRatio: 1, deadMinBytes: 0 }): void {
+    this.#keeper.shortage = isShort ? rule : undefined;
+  }
+
+  get bytesInLog(): number {
+    return this.#map.bytesInLog;
+  }
+
+  get unfinishedBytes(): number {
+    return this.#keeper.unfinishedBytes;
   }
 
   get status() {

@@ -117,6 +117,10 @@ export class BatchWriter {
     return this.#length - this.#position;
   }
 
+  get writtenBytes(): number {
+    return this.#bytes;
+  }
+
   get statistics(): WriterStatistics {
     return {
       mode: this.#mode.current,

@@ -24,6 +24,11 @@ export class SegmentList {
     return this.#segments.reduce((sum, { length }) => sum + length, 0);
   }
 
+  /** The size of all but the active segment. */
+  get closedBytes(): number {
+    return this.bytes - (this.#segments.at(-1)?.length ?? 0);
+  }
+
   add(segment: Omit<Segment, "reader">): void {
     const opened = { ...segment, reader: this.#files.openSync(segment.path, "read") };
     this.#segments.push(opened);

@@ -15,6 +15,7 @@ import { errorText, isOutOfFiles, isOutOfSpace, TrubaError, asError } from "../b
 import type { FileHandle, FileSystem } from "../base/files/file-system.ts";
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
+import { type PendingWrites, endBytesOf, judgeSpace, nothingPending } from "./disk-space.ts";
 import { nextSpareNumber } from "./recovery.ts";
 import { listLog, pathOf, sizeOf } from "./segment.ts";
 import type { DiskSpace } from "./wal-options.ts";
@@ -30,6 +31,8 @@ export interface SegmentPoolOptions {
   readonly onSpace: (space: DiskSpace) => void;
   /** Returns the free bytes in the active segment. */
   readonly roomBytes: () => number;
+  /** Returns the size of the segments before it. */
+  readonly closedBytes: () => number;
   readonly onFailure: (error: Error) => void;
 }
 
@@ -50,10 +53,8 @@ interface Returned extends ReleasedSegment {
 const sparesMax = 2;
 /** The spares kept while disk space is short. The others are deleted to free space. */
 const sparesMaxWhenFull = 1;
-/** The fraction of the active segment reserved for staged records if no next segment fits. */
-const reservedShare = 1 / 8;
-/** The fraction of the disk reserve that results must leave to checkpoints. */
-const checkpointsShare = 1 / 2;
+/** A short disk needs this share of its reserve in addition, so that the level does not flap. */
+const resumeShare = 1 / 16;
 /**
  * The write size for zero-filling. Each write waits for the event loop, so small ones are too slow.
  */
@@ -62,6 +63,7 @@ const zeroBytes = 1_048_576;
 const trialHoleBytes = 524_288;
 
 export class SegmentPool {
+  pendingWrites = (): PendingWrites => nothingPending;
   readonly #options: SegmentPoolOptions;
   /** Names of finished spares. */
   readonly #spares: string[] = [];
@@ -72,10 +74,14 @@ export class SegmentPool {
   #busyUntilMs = -Infinity;
   #level: DiskSpace["level"] = "enough";
   #spareBytes = 0;
+  /** The size so far of the spare that is being created. */
+  #preparedBytes = 0;
   /** Whether the last attempt to create or recycle a segment ran out of space. */
   #outOfSpace = false;
   /** Whether a log write ran out of space and has not succeeded since. */
   #blocked = false;
+  /** Set from {@link ready} until {@link take}, which relies on the spare. */
+  #isPromised = false;
   #mayTry = true;
   #working: Promise<void> | undefined;
   #waiter: { resolve(): void; reject(error: Error): void } | undefined;
@@ -126,6 +132,7 @@ export class SegmentPool {
    * and must sync it. `batchBytes` is the expected size of its writes. Throws file system errors.
    */
   take(batchBytes = 0): string | undefined {
+    this.#isPromised = false;
     const name = this.#maybeCreateSparse(batchBytes) ?? this.#spares.shift();
     if (name === undefined) return undefined;
     this.#busyUntilMs = this.#options.clock.monotonicMs() + limits.walIdleAfterMs;
@@ -137,6 +144,7 @@ export class SegmentPool {
    * Waits for a spare, which may use the reserve, however long the disk is full. `stop` rejects.
    */
   ready(): Promise<void> {
+    this.#isPromised = true;
     if (this.#spares.length > 0) return Promise.resolve();
     return new Promise((resolve, reject) => {
       this.#waiter = { resolve, reject };
@@ -180,6 +188,36 @@ export class SegmentPool {
   recycle(segment: ReleasedSegment): void {
     this.#returned.push({ ...segment });
     this.#wake();
+  }
+
+  /** Checks the free space now, ahead of the periodic check. */
+  checkSpace(): void {
+    this.#guarded(() => this.#updateLevel());
+  }
+
+  /** The free space, with that of the spares. */
+  usableBytes(): number {
+    return this.#guarded(() => this.#freeBytes() + this.diskBytes) ?? 0;
+  }
+
+  /** Deletes spares, if that lets a file of this size fit. The log creates one when it needs it. */
+  makeSpace(bytes: number): void {
+    const { files, directory, segmentBytes } = this.#options;
+    if (this.#isPromised || bytes > this.usableBytes()) return;
+    this.#guarded(() => {
+      while (this.#spares.length > 0 && this.#freeBytes() < bytes + endBytesOf(segmentBytes))
+        files.unlinkSync(pathOf(directory, must(this.#spares.pop())));
+    });
+  }
+
+  /** For callers outside of the log, which must not get its errors. */
+  #guarded<T>(step: () => T): T | undefined {
+    try {
+      return this.#stopped ? undefined : step();
+    } catch (error) {
+      this.#failed(error);
+      return undefined;
+    }
   }
 
   /** Makes current and future waits fail if the disk is full. */
@@ -230,32 +268,34 @@ export class SegmentPool {
   }
 
   #space(): DiskSpace {
-    const { segmentBytes, roomBytes } = this.#options;
-    const freeBytes = this.#freeBytes();
-    const neededBytes = this.#neededBytes();
-    // A large batch may need the next segment although the active one has room.
-    const lacksSegment = this.#outOfSpace && this.#waiter !== undefined;
-    if (this.#blocked || lacksSegment) return { level: "none", freeBytes, neededBytes };
-    if (!this.#outOfSpace && freeBytes >= neededBytes)
-      return { level: "enough", freeBytes, neededBytes };
-    const hasNext = this.#spares.length > 0 || (!this.#outOfSpace && freeBytes >= segmentBytes);
-    const hasRoom = roomBytes() >= segmentBytes * reservedShare;
-    if (!hasNext && !hasRoom) return { level: "none", freeBytes, neededBytes };
-    // The next segment counts only when it is due. Otherwise workers would stop as soon as the last
-    // spare is taken, with a whole segment unused.
-    const nextBytes = hasRoom || this.#spares.length > 0 ? 0 : segmentBytes;
-    const keptBytes = this.#reserveBytes() * checkpointsShare;
-    const fitsResults = !this.#outOfSpace && freeBytes - nextBytes >= keptBytes;
-    return { level: "short", freeBytes, neededBytes, fitsResults };
+    const { segmentBytes, roomBytes, closedBytes } = this.#options;
+    const pending = this.pendingWrites();
+    const reserveBytes = this.#reserveBytes();
+    const recycled = this.#returned.filter(({ keep }) => keep === undefined);
+    return judgeSpace({
+      ...pending,
+      writtenBytes: pending.writtenBytes + this.#preparedBytes,
+      freeBytes: this.#freeBytes(),
+      reserveBytes,
+      marginBytes: this.#level === "enough" ? 0 : reserveBytes * resumeShare,
+      segmentBytes,
+      sparesCount: this.#spares.length,
+      closedBytes: recycled.reduce((sum, { length }) => sum + length, closedBytes()),
+      roomBytes: roomBytes(),
+      isRejected: this.#outOfSpace,
+      // A large batch may need the next segment although the active one has room.
+      isBlocked: this.#blocked || (this.#outOfSpace && this.#waiter !== undefined),
+    });
   }
 
   #freeBytes(): number {
     return this.#options.files.freeBytesSync(this.#options.directory);
   }
 
-  /** The free space needed for new data: the reserve, plus one segment if there is no spare. */
-  #neededBytes(): number {
-    return this.#reserveBytes() + (this.#spares.length > 0 ? 0 : this.#options.segmentBytes);
+  /** Whether new data could still use this many bytes. */
+  #hasBeyondReserve(bytes: number): boolean {
+    const { freeBytes, neededBytes } = this.#space();
+    return freeBytes >= neededBytes + bytes;
   }
 
   /** Computed on every call, because the volume may have been resized. */
@@ -308,7 +348,7 @@ export class SegmentPool {
     } else if (
       this.#spares.length === 0 &&
       !this.#blocked &&
-      (this.#waiter !== undefined || this.#freeBytes() >= this.#neededBytes())
+      (this.#waiter !== undefined || this.#hasBeyondReserve(0))
     ) {
       await this.prepare();
     } else {
@@ -354,13 +394,16 @@ export class SegmentPool {
     try {
       handle = files.openSync(`${path}.tmp`, "append");
       const zeros = Buffer.alloc(Math.min(zeroBytes, segmentBytes));
-      for (let at = 0; at < segmentBytes && !this.#stopped; at += zeros.length)
-        await handle.write(zeros.subarray(0, Math.min(zeros.length, segmentBytes - at)), at);
+      for (let at = 0; at < segmentBytes && !this.#stopped; at += zeros.length) {
+        this.#preparedBytes = Math.min(at + zeros.length, segmentBytes);
+        await handle.write(zeros.subarray(0, this.#preparedBytes - at), at);
+      }
       if (!this.#stopped) {
         await handle.syncData();
         finished = true;
       }
     } finally {
+      this.#preparedBytes = 0;
       handle?.closeSync();
       if (!finished) files.unlinkSync(`${path}.tmp`);
     }
@@ -373,8 +416,8 @@ export class SegmentPool {
   #maybeCreateSparse(batchBytes: number): string | undefined {
     const { files, directory, segmentBytes } = this.#options;
     if (this.#spares.length !== 1 || batchBytes < limits.walSparseBatchBytes) return undefined;
-    // Filling the hole must not use up the reserve.
-    if (this.#freeBytes() < this.#neededBytes() + 2 * segmentBytes) return undefined;
+    // Filling the hole must not use up the reserve, even with the checkpoints of what fills it.
+    if (!this.#hasBeyondReserve(4 * segmentBytes)) return undefined;
     const name = `${this.#newName()}.tmp`;
     const path = pathOf(directory, name);
     try {

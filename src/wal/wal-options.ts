@@ -8,14 +8,22 @@ import type { Logger } from "../base/logger.ts";
 export interface DiskSpace {
   /**
    * - `short`: too little for new data. Writes that free space continue, using the reserve.
-   * - `none`: no space for the next segment either, and the active one is nearly full.
+   * - `none`: no space for the next segment either, and the active one is full.
    */
   readonly level: "enough" | "short" | "none";
   readonly freeBytes: number;
   /** The free space required to accept new data. */
   readonly neededBytes: number;
-  /** Whether a `short` disk still has half of its reserve, so that results can be stored. */
+  /** Set if a `short` disk has no space for failures: the most leased tasks of one queue. */
+  readonly leasesMaxCount?: number | undefined;
+  /** Whether a `short` disk has space for results. */
   readonly fitsResults?: boolean;
+  /** Whether any of its reserve is left. */
+  readonly fitsBegun?: boolean;
+  /** Whether it has space only for deletions. */
+  readonly isAtEnd?: boolean;
+  /** Whether that is because the log is in the last eighth of its last segment. */
+  readonly isLogAtEnd?: boolean;
 }
 
 export interface WalOptions {
@@ -29,7 +37,7 @@ export interface WalOptions {
   /** This node's id, a safe integer. A log written by another node is rejected. */
   readonly nodeId: number;
   /**
-   * Disk space that new data must leave free, besides the next segment. Default: the limit
+   * Disk space that new data must leave free, besides the working space. Default: the limit
    * `diskReserveBytes`, capped at `diskReserveMaxRatio` of the disk.
    */
   readonly reserveBytes?: number | undefined;
@@ -48,7 +56,7 @@ export interface WalOptions {
   /** Called once if the log fails permanently. No further write is confirmed after that. */
   readonly onFailure: (error: Error) => void;
   /**
-   * Called when the level changes, and every second while it is not `enough`; possibly before
+   * Called when the level changes, and at each check while it is not `enough`; possibly before
    * `open` resolves. Records that are staged anyway become durable while segments are available,
    * and then wait.
    */

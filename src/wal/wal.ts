@@ -13,6 +13,7 @@ import { assert, must } from "../base/assert.ts";
 import { isOutOfSpace, TrubaError } from "../base/errors.ts";
 import { BatchBuffer, type BatchPlace } from "./batch-buffer.ts";
 import { BatchWriter } from "./batch-writer.ts";
+import type { PendingWrites } from "./disk-space.ts";
 import type { EntryPlaces } from "./entry-index.ts";
 import { EntryReader, type WalEntry } from "./entry-reader.ts";
 import { encodeVote, kinds, saltOf, sealPadBytes, segmentHeaderBytes } from "./format.ts";
@@ -70,7 +71,13 @@ export class Wal {
     for (const group of this.#groups.values()) group.stageFromDurable();
     const onFailure = (error: Error) => this.#fail(error);
     const roomBytes = (): number => this.#writer.roomBytes;
-    this.#pool = new SegmentPool({ ...sharedWalOptions(options), onFailure, roomBytes });
+    const closedBytes = (): number => this.#segments.closedBytes;
+    this.#pool = new SegmentPool({
+      ...sharedWalOptions(options),
+      onFailure,
+      roomBytes,
+      closedBytes,
+    });
     this.#writer = new BatchWriter({
       ...sharedWalOptions(options),
       nodeId: options.nodeId,
@@ -360,6 +367,30 @@ export class Wal {
   /** Free disk space that new data may use, at the last check. */
   get spareBytes(): number {
     return this.#pool.spareBytes;
+  }
+
+  /** The bytes that this process has appended. */
+  get writtenBytes(): number {
+    return this.#writer.writtenBytes;
+  }
+
+  /** From now on, each check of the free space sets these writes aside. */
+  setPendingWrites(pendingWrites: () => PendingWrites): void {
+    this.#pool.pendingWrites = pendingWrites;
+    this.checkSpace();
+  }
+
+  /** See {@link SegmentPool} for this method and the next two. */
+  checkSpace(): void {
+    this.#pool.checkSpace();
+  }
+
+  usableBytes(): number {
+    return this.#pool.usableBytes();
+  }
+
+  makeSpace(bytes: number): void {
+    this.#pool.makeSpace(bytes);
   }
 
   get statistics(): WalStatistics {

@@ -23,9 +23,10 @@ const at = (position: number, offset = 0, partition = 0) => ({
 });
 
 /** Plans for files of 100 bytes with these live bytes; a negative number cannot be copied. */
-function plan(lives: readonly number[], isDiskShort = false): number[][] {
+function plan(lives: readonly number[], isDiskShort = false, maxBytes = 100): number[][] {
   const files = lives.map((live) => ({ bytes: 100, liveBytes: Math.abs(live), mayCopy: live > 0 }));
-  return planPacks(files, { segmentBytes: 100, isDiskShort }).map((pack) =>
+  const shortage = isDiskShort ? { deadRatio: 1 / 16, deadMinBytes: 0 } : undefined;
+  return planPacks(files, { segmentBytes: 100, maxBytes: () => maxBytes, shortage }).map((pack) =>
     pack.map(({ liveBytes }) => liveBytes),
   );
 }
@@ -40,8 +41,13 @@ suite("the plan of a pass", () => {
     assert.deepEqual(plan([45, 40, 100, 20, 44, 15, 43, 46, 47, 48]).flat(), [15, 20, 40, 43]);
   });
 
-  test("never takes a file that is half live, or that cannot be copied", () => {
-    assert.deepEqual(plan([50, 50, -1, 50, 50], true), []);
+  test("takes a file that is half live only on a short disk, and none that cannot be copied", () => {
+    assert.deepEqual(plan([50, 50, -1, -1, -1, 50, 50]), []);
+    assert.deepEqual(plan([90, 50, -1, 99], true), [[50], [90]]);
+  });
+
+  test("makes no pack that is larger than the free space", () => {
+    assert.deepEqual(plan([20, 20, 40], true, 30), [[20], [20]]);
   });
 
   test("joins only neighbours, up to half a segment", () => {

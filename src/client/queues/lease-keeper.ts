@@ -10,7 +10,7 @@ import { limits } from "../../base/limits.ts";
 import { PlacedSet } from "../../base/placed-set.ts";
 import { reasonOf } from "../../protocol/reason.ts";
 import type { DeliveredTask, Lease, RequestOf } from "../../protocol/requests.ts";
-import { type Caller, isNodeFull, isUnstorable } from "../caller.ts";
+import { type Caller, isDiskFull, isNodeFull, isUnstorable } from "../caller.ts";
 import type { Loss, SendReclaim } from "../channel.ts";
 import { Reclaims } from "../reclaims.ts";
 import { HeldTask, type TaskHolder } from "./held-task.ts";
@@ -142,7 +142,12 @@ export class LeaseKeeper {
   nack(held: HeldTask, manner: NackFields = {}): Promise<void> {
     this.#mustBeHeld(held);
     this.release(held, "given back");
-    return this.#add(this.#batchOf({ ...manner, verb: "queue.nack" }), held);
+    const send = (): Promise<void> =>
+      this.#add(this.#batchOf({ ...manner, verb: "queue.nack" }), held);
+    return send().catch((error: unknown) => {
+      if (!isDiskFull(error)) throw error;
+      return this.#nackAfterPause(held, send);
+    });
   }
 
   /** Gives a task back uncounted, or marks it dead if its result could not be stored. */
@@ -335,6 +340,26 @@ export class LeaseKeeper {
       await this.caller.whileFull(ack, (error) => this.keepWaiting(held, error), held);
     } finally {
       this.endWait(held);
+    }
+  }
+
+  /**
+   * Keeps the lease of a task whose failure a full disk has refused, in place of its delay. If the
+   * failure is refused again, the task goes back uncounted, which needs no space.
+   */
+  async #nackAfterPause(held: HeldTask, nack: () => Promise<void>): Promise<void> {
+    const { caller } = this;
+    const leaseMs = held.leaseEndsAtMs - caller.channel.serverNowMs();
+    let leftMs = Math.min(limits.refusedFailureWaitMs, leaseMs / 2);
+    while (leftMs > 0 && !this.#isClosing && held.holder?.isClosed !== true) {
+      await caller.pause(Math.min(leftMs, limits.fullNodeRetryMs), undefined);
+      leftMs -= limits.fullNodeRetryMs;
+    }
+    try {
+      await nack();
+    } catch (error) {
+      if (isDiskFull(error)) this.refuse(held);
+      throw error;
     }
   }
 

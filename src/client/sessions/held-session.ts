@@ -14,7 +14,13 @@ import type {
   VerbOf,
   WaitingSignal,
 } from "../../protocol/requests.ts";
-import { type Caller, isUnstorable, refusedCode, type WriteOptions } from "../caller.ts";
+import {
+  type Caller,
+  isDiskFull,
+  isUnstorable,
+  refusedCode,
+  type WriteOptions,
+} from "../caller.ts";
 import type { Loss, SendReclaim } from "../channel.ts";
 import { FatalError } from "../fatal-error.ts";
 import { Reclaims } from "../reclaims.ts";
@@ -375,7 +381,14 @@ export class SessionKeeper {
 
   #leave(held: HeldSession, turn: Turn, options?: WriteOptions): Promise<unknown> {
     this.end(held, "stored");
-    return this.#write(held, "session.turn", turn, options);
+    const written = this.#write(held, "session.turn", turn, options);
+    if (turn.reason === undefined) return written;
+    return written.catch((error: unknown) => {
+      if (!isDiskFull(error) || held.fate !== "held") throw error;
+      // Without its text, a failure needs no space.
+      const { reason: _reason, stack: _stack, ...rest } = turn;
+      return this.#leave(held, rest, options);
+    });
   }
 
   /**

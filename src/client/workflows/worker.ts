@@ -13,7 +13,7 @@ import {
   type WorkflowSettings,
 } from "../../protocol/workflow-verbs.ts";
 import type { BackoffOptions } from "../backoff.ts";
-import { type CallLimits, isTriedAgain, limitNames } from "../caller.ts";
+import { type CallLimits, isDiskFull, isTriedAgain, limitNames } from "../caller.ts";
 import type { Running } from "../feed-reader.ts";
 import type { HeldSession } from "../sessions/held-session.ts";
 import { functionGiven, type NamesOf, optionsOf } from "../options.ts";
@@ -134,7 +134,10 @@ export class WorkflowWorker extends SessionPool<Failing> {
   #define(): Promise<TrubaError | undefined> {
     const { keeper, definition, settings } = this.#host;
     const request = { workflow: definition.name, ...settings, alter: true };
-    return defineWhereAvailable(keeper.caller, request);
+    return defineWhereAvailable(keeper.caller, request).catch((error: unknown) => {
+      if (isDiskFull(error)) return error;
+      throw error;
+    });
   }
 
   /** Repeats the definition until every partition has it. The others' runs execute meanwhile. */

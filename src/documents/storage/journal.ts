@@ -29,6 +29,8 @@ interface CommitWaiter {
 }
 
 export class Journal {
+  /** The size of all batches that were recovered or staged. */
+  totalBytes = 0;
   readonly #wal: Wal;
   readonly #clock: Clock;
   readonly #entryMaxBytes: number;
@@ -78,6 +80,7 @@ export class Journal {
         const where = `entry ${entry.index} of the document journal`;
         yield { index: entry.index, records: decodeBatch(entry.body, where) };
         index = entry.index + 1;
+        this.totalBytes += entry.body.length;
       }
     }
   }
@@ -144,6 +147,7 @@ export class Journal {
       this.#wal.stageEntry(documentsGroup, this.#staged, term, body);
       this.#stagedBytes.push({ index: this.#staged, bytes: body.length });
       this.#openBytes += body.length;
+      this.totalBytes += body.length;
       batch.clear();
     }
     while (this.#batches.length > 1) {

@@ -17,6 +17,7 @@ import { type Holder, type Owner, type Release, reservationFor } from "../owner.
 import type { Outcome } from "../outcome.ts";
 import type { TableSlots } from "../row-slots.ts";
 import type { ActivityRing } from "./activity-ring.ts";
+import { leased } from "./delivery-row.ts";
 import { giveBack, holderDisconnected, leaseEnded, notHandled } from "./give-back.ts";
 import { mayPrefetch, popTasks } from "./pop.ts";
 import { cancelTask, moveTask } from "./move.ts";
@@ -107,6 +108,10 @@ export class QueueMachine implements TimedMachine, Holder {
   /** Task counts across all queues, by state. */
   get totals(): QueueTotals {
     return this.#tables.totals;
+  }
+
+  leasedCount(queue: string): number {
+    return this.#tables.named(queue)?.count(leased) ?? 0;
   }
 
   /** Serves a read from the current state. Throws TrubaError for a missing queue or task. */

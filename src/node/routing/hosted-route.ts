@@ -168,7 +168,8 @@ export class HostedRoute implements OutcomeSink {
     const partition = this.replica();
     if (partition === undefined) return;
     const { position } = partition;
-    const refuses = partition.admit(growthRanks.none) !== undefined;
+    const refuses =
+      partition.admit(growthRanks.none) !== undefined || partition.refusal?.disk?.isAtEnd === true;
     if (partition !== this.#seen.partition)
       for (const interest of this.#interests.values()) this.#changed.add(interest);
     else if (position !== this.#seen.position || refuses !== this.#seen.refuses)

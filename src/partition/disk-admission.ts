@@ -1,0 +1,86 @@
+/**
+ * Restricts the operations that add no data by their rank (machines/growth.ts), and still use disk
+ * space: a failure stores its text, a delivered task needs rows, and everything fills the log.
+ *
+ * Operations are judged by their bytes, so a node of any version may have forwarded them.
+ */
+import {
+  type Operation,
+  OperationReader,
+  OperationWriter,
+  effectOfCode,
+  operationCodes,
+} from "../machines/operation.ts";
+import type { ErrorOutcome } from "../machines/outcome.ts";
+import { nackUncounted } from "../machines/queues/settle.ts";
+import { readTurn } from "../machines/sessions/turn-operation.ts";
+import type { MachineStack } from "../machines/stack.ts";
+import type { DiskRestriction } from "./proposal-target.ts";
+
+/** They begin or prolong work, and may be repeated without end. */
+const refusedAtEnd: ReadonlySet<number> = new Set([
+  operationCodes.queuePop,
+  operationCodes.queueExtend,
+  operationCodes.queueRevive,
+  operationCodes.queueReviveFound,
+  operationCodes.sessionTake,
+  operationCodes.sessionTouch,
+  operationCodes.sessionRevive,
+  operationCodes.workflowRetry,
+]);
+
+export class DiskAdmission {
+  readonly #restriction: DiskRestriction;
+  readonly #stack: MachineStack;
+  #writer: OperationWriter | undefined;
+
+  constructor(restriction: DiskRestriction, stack: MachineStack) {
+    this.#restriction = restriction;
+    this.#stack = stack;
+  }
+
+  /** How many more tasks of the queue may be delivered. */
+  leasesLeft(queue: string): number {
+    return this.#restriction.leasesMaxCount - this.#stack.queues.leasedCount(queue);
+  }
+
+  /** Judges one operation, or those of a group. */
+  refusalOf(operations: Iterable<Operation>, requestId?: Buffer): ErrorOutcome | undefined {
+    const writer = (this.#writer ??= new OperationWriter());
+    for (const operation of operations) writer.write(operation, undefined);
+    return this.refusalOfEncoded(writer.take(), requestId);
+  }
+
+  refusalOfEncoded(bytes: Buffer, requestId?: Buffer): ErrorOutcome | undefined {
+    // A repeated request changes nothing, and its client needs the original response.
+    if (requestId !== undefined && this.#stack.once.knows(requestId)) return undefined;
+    const { outcome, isAtEnd } = this.#restriction;
+    const operation = new OperationReader();
+    let onlyReads = true;
+    for (let at = 0; at < bytes.length;) {
+      at = operation.open(bytes, at);
+      if (operation.code === operationCodes.group) at = operation.bodyStart + 2;
+      else if (this.#refuses(operation)) return outcome;
+      else onlyReads &&= effectOfCode(operation.code) === "none";
+    }
+    return isAtEnd && onlyReads ? outcome : undefined;
+  }
+
+  #refuses(operation: OperationReader): boolean {
+    if (this.#restriction.isAtEnd && refusedAtEnd.has(operation.code)) return true;
+    switch (operation.code) {
+      case operationCodes.queuePop:
+        return this.leasesLeft(operation.bytes(operation.u8()).toString("latin1")) <= 0;
+      case operationCodes.queueNack:
+        // A task that returns at once is the next to be delivered, so no further task needs rows.
+        operation.skip(operation.u8());
+        return (operation.u8() & ~nackUncounted) !== 0 || operation.f64() > 0;
+      case operationCodes.sessionTurn:
+        // The session's tag, number and epoch come first.
+        operation.skip(operation.u8() + 16);
+        return readTurn(operation).reason !== "";
+      default:
+        return false;
+    }
+  }
+}

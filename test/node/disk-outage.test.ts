@@ -1,0 +1,162 @@
+/** P8: handlers fail while the disk is at its reserve, and the node still frees its space. */
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { silentLogger } from "../../src/base/logger.ts";
+import { SeededRandom } from "../../src/base/seeded-random.ts";
+import { isNodeFull } from "../../src/client/caller.ts";
+import { json, queue } from "../../src/client/definitions.ts";
+import { Truba } from "../../src/client/truba.ts";
+import { LocalChannel } from "../../src/node/local-channel.ts";
+import { ValueWorld, upTo, valueOf } from "../values/value-world.ts";
+
+const segmentBytes = 131_072;
+
+/** A disk of so many segments, with the default reserve. Level 3 has no circuit breakers. */
+async function openWorld(segments: number, maxLevel = 3): Promise<ValueWorld> {
+  const world = new ValueWorld();
+  world.files.capacityBytes = segments * segmentBytes;
+  await world.start({ walSegmentBytes: segmentBytes, maxLevel, values: undefined });
+  for (const name of ["q", "other"]) await world.call("queue.create", { queue: name });
+  return world;
+}
+
+function clientOf({ node, host }: ValueWorld): Truba {
+  const channel = new LocalChannel(node, host.process, async () => {});
+  const random = new SeededRandom(node.run % 1_000);
+  return new Truba(channel, { clock: host.process, random, logger: silentLogger });
+}
+
+function isAccepted(write: Promise<unknown>): Promise<boolean> {
+  return write.then(
+    () => true,
+    (error: unknown) => (isNodeFull(error) ? false : Promise.reject(error)),
+  );
+}
+
+/** Pushes in bursts, until none is accepted even after a rest. */
+async function fill(world: ValueWorld, bytes: number, queueOf = (_number: number) => "q") {
+  const payload = valueOf(0, bytes);
+  for (let hasRested = false; ;) {
+    const pushes = upTo(200).map((number) =>
+      isAccepted(world.host.call("queue.push", { queue: queueOf(number), payload })),
+    );
+    const isFull = !(await world.clock.drive(Promise.all(pushes))).includes(true);
+    if (isFull && hasRested) return;
+    if (isFull) await world.rest();
+    hasRested = isFull;
+  }
+}
+
+function outageError(number: number): Error {
+  const text = valueOf(number, 500).toString("hex");
+  return Object.assign(new Error(text), { stack: `Error\n    at ${text}\n    at ${text}` });
+}
+
+async function failAll(world: ValueWorld): Promise<void> {
+  const options = { concurrency: 4, backoff: { first: "2m", max: "2m" }, onError() {} } as const;
+  clientOf(world)
+    .queue("q")
+    .work(options, ({ task }) => Promise.reject(outageError(task)));
+  await world.clock.advanceSettled(30_000);
+}
+
+async function mustAcceptData(world: ValueWorld): Promise<void> {
+  await world.rest();
+  await world.push(upTo(10), "other");
+  assert.equal(world.host.fatal, undefined);
+}
+
+/** Lets another program take all free space but this much. */
+async function leave(world: ValueWorld, bytes: number): Promise<void> {
+  world.files.capacityBytes -= world.files.freeBytesSync("/data") - bytes;
+  await world.rest();
+}
+
+suite("an outage on a full disk (P8)", () => {
+  for (const [segments, bytes, level] of [
+    [4, 1_000, 3],
+    [12, 1_000, 4],
+    [8, 200, 3],
+  ] as const) {
+    const setup = `${segments} segments, tasks of ${bytes} bytes, level ${level}`;
+    test(`a purge frees the disk after a crash at its fullest (${setup})`, async () => {
+      const world = await openWorld(segments, level);
+      await fill(world, bytes);
+      await failAll(world);
+      await world.restart();
+      await world.call("queue.purge", { queue: "q" });
+      await mustAcceptData(world);
+    });
+
+    test(`a worker with results drains the backlog afterwards (${setup})`, async () => {
+      const world = await openWorld(segments, level);
+      await fill(world, bytes);
+      await failAll(world);
+      await world.restart();
+      const jobs = clientOf(world).queue(queue("q", { result: json() }));
+      jobs.work({ concurrency: 16, onError() {} }, () => "sent");
+      await world.clock.advanceSettled(150_000);
+      const { waiting, delayed, leased, dead } = await world.clock.drive(jobs.count());
+      assert.deepEqual([waiting, delayed, leased, dead], [0, 0, 0, 0]);
+      await mustAcceptData(world);
+    });
+  }
+
+  for (const bytes of [400, 2_000])
+    test(`deleting a fifth of the tasks in every file frees their space (${bytes} bytes)`, async () => {
+      const world = await openWorld(12);
+      await fill(world, bytes, (number) => (number % 5 === 0 ? "q" : "other"));
+      await world.call("queue.delete", { queue: "q" });
+      await mustAcceptData(world);
+    });
+
+  test("lease extensions leave the end of the last segment to a purge", async () => {
+    const world = await openWorld(8);
+    await fill(world, 2_000);
+    const { tasks } = await world.call("queue.pop", { queue: "q", count: 100, leaseMs: 60_000 });
+    const leases = tasks.map(({ task, lease }) => ({ task, lease }));
+    const extend = () => world.call("queue.extend", { queue: "q", leases, leaseMs: 1_000 });
+    while (await isAccepted(extend()))
+      world.files.capacityBytes -= Math.max(0, world.files.freeBytesSync("/data") - 30_000);
+    await world.restart();
+    await world.rest();
+    await world.call("queue.purge", { queue: "q" });
+    await mustAcceptData(world);
+  });
+
+  test("the spare segment makes way for the checkpoint of a purge", async () => {
+    const world = await openWorld(12);
+    await fill(world, 4_000);
+    assert.equal(world.node.wal.statistics.spareSegments, 1);
+    await leave(world, 0);
+    await world.call("queue.purge", { queue: "q" });
+    await mustAcceptData(world);
+  });
+
+  test("a client that ignores refused failures cannot lease the whole backlog", async () => {
+    const world = await openWorld(8);
+    await world.push(upTo(50));
+    await leave(world, 10_000);
+    const { tasks } = await world.call("queue.pop", { queue: "q", count: 16 });
+    const nack = { queue: "q", leases: tasks.map(({ task, lease }) => ({ task, lease })) };
+    const full = { code: "DISKFULL", message: /a queue leases at most 16 tasks/ };
+    for (const fields of [{ reason: "down" }, { delayMs: 1 }, { dead: true }])
+      await assert.rejects(world.call("queue.nack", { ...nack, ...fields }), full);
+    await assert.rejects(world.call("queue.pop", { queue: "q" }), full);
+    await world.call("queue.nack", nack);
+    assert.equal((await world.call("queue.pop", { queue: "q" })).tasks.length, 1);
+  });
+
+  test("the failure of a session is stored without its text", async () => {
+    const world = await openWorld(8);
+    const jobs = clientOf(world).sessions("job");
+    const id = await world.clock.drive(jobs.start("a"));
+    await leave(world, 10_000);
+    const backoff = { first: "1h", max: "1h" } as const;
+    jobs.handle({ backoff, onError() {} }, () => Promise.reject(new Error("service down")));
+    await world.rest();
+    const found = await world.clock.drive(jobs.get(id));
+    assert.equal(found.state, "stored");
+    assert.doesNotMatch(JSON.stringify(found), /service down/);
+  });
+});
