@@ -57,6 +57,7 @@ export function drawShape(random: Random): OutageShape {
     disksBytes: diskShares[layout].map((share) => Math.round(share * diskBytes)),
     loads: [...names].map((name) => drawLoad(random, name, resource, 1 / names.size)),
     ballastRatio: isDisk ? 0 : pick(random, [0.6, 0.75]),
+    fillMs: 2_000,
     keepMs: pick(random, [2_000, 10_000]),
     holdMs: pick(random, [2_000, 6_000]),
     phaseMaxMs: 180_000,

@@ -47,6 +47,8 @@ export interface OutagePlan {
   readonly loads: readonly LoadPlan[];
   /** The part of the memory that other data takes, so that fewer jobs fill the rest. */
   readonly ballastRatio: number;
+  /** After this time, other data helps to fill the memory. It stays until all jobs have ended. */
+  readonly fillMs: number;
   /** How long results and finished runs are kept. */
   readonly keepMs: number;
   /** How long the outage goes on at the limit before the kill. Half as much follows it. */
@@ -75,6 +77,7 @@ export class Outage {
   readonly #loads: Load[] = [];
   /** The last error of Truba that each load's workers have reported. */
   readonly #workerErrors = new Map<string, string>();
+  readonly #lateBallast: string[] = [];
   #gauges: readonly Gauges[] = [];
   #isProducing = true;
 
@@ -93,6 +96,7 @@ export class Outage {
     this.counts.deadJobs = await this.#drain("the backlog has drained");
     for (const { flow } of this.#loads) await flow.revive();
     await this.#finish("the revived jobs have ended");
+    for (const id of this.#lateBallast) await this.#site.db.workflows("ballast").remove(id);
     for (const load of this.#loads)
       await this.#until(`${load.name} accepts new jobs`, () => load.produce(1));
     await this.#finish("the new jobs have ended");
@@ -113,10 +117,16 @@ export class Outage {
     await healthy.produce(phaseMaxMs / healthyPlan.latencyMs);
     for (const plan of loads) (await this.#start(plan.flow, plan)).service.isDown = true;
     while (this.extremes.fillRatio < ballastRatio) {
-      await db.workflows("ballast").start("~".repeat(100_000), { delay: "30d" });
+      await this.#addBallast();
       await this.#measure();
     }
     return healthy;
+  }
+
+  /** Resolves with the id of a run, whose input stays in memory. */
+  async #addBallast(): Promise<string> {
+    return (await this.#site.db.workflows("ballast").start("~".repeat(100_000), { delay: "30d" }))
+      .id;
   }
 
   async #start(name: string, plan: LoadPlan): Promise<Load> {
@@ -141,15 +151,28 @@ export class Outage {
       isAccepted = await load.produce(isAccepted ? count : 1);
   }
 
-  async #outage(healthy: Load): Promise<void> {
-    const { resource, holdMs } = this.#plan;
+  async #fill(): Promise<void> {
+    const { clock } = this.#site;
+    const { resource, fillMs } = this.#plan;
     const code = resource === "memory" ? "MEMORYFULL" : "DISKFULL";
-    await this.#until(
-      `the ${resource} is full`,
-      () =>
-        this.#loads.some(({ refusals }) => refusals.has(code)) &&
-        2 * this.#gauges.filter(({ isFull }) => isFull).length > this.#gauges.length,
-    );
+    const lateMs = clock.monotonicMs() + fillMs;
+    await this.#until(`the ${resource} is full`, async () => {
+      try {
+        if (resource === "memory" && clock.monotonicMs() > lateMs)
+          this.#lateBallast.push(await this.#addBallast());
+      } catch (error) {
+        if (codeOf(error) !== code) throw error;
+      }
+      const isRefused = this.#loads.some(({ refusals }) => refusals.has(code));
+      return (
+        isRefused && 2 * this.#gauges.filter(({ isFull }) => isFull).length > this.#gauges.length
+      );
+    });
+  }
+
+  async #outage(healthy: Load): Promise<void> {
+    const { holdMs } = this.#plan;
+    await this.#fill();
     await this.#hold(holdMs, healthy);
     await this.#site.kill();
     await this.#hold(holdMs / 2, healthy);
