@@ -22,6 +22,7 @@ import { bytesOf, forged } from "../test/node/backup/backup-world.ts";
 import { instance, restoreInto } from "../test/postgres/instances.ts";
 import { PostgresServer } from "../test/postgres/postgres-server.ts";
 import { ValueWorld, upTo, valueOf } from "../test/values/value-world.ts";
+import { traceparent } from "./sample/scene-log.ts";
 
 /** Records 7 and 8 are written again, so that they lie in a kept and in an untrimmed entry. */
 async function dumpOf(backup: Buffer): Promise<Buffer> {
@@ -94,6 +95,8 @@ if (target.includes("bundles"))
         queue: "long",
         payload: valueOf(number),
         priority: -(number % 2),
+        ...(number >= 4 && { traceparent }),
+        ...(number % 4 === 3 && { expiryMs: 864_000_000 }),
       });
     await world.turnOver();
   });

@@ -175,6 +175,13 @@ export const queueScenes: Readonly<Record<string, Scene>> = {
     }
     log.pass(1);
   },
+  "bundles with expiries and trace contexts"(log) {
+    log.needLevel(3);
+    const payloads = Array.from({ length: 1_100 }, () => large);
+    for (const options of [{}, {}, {}, {}, { traceparent, expiryMs: 900 }, { expiryMs: hourMs }])
+      log.apply(log.operation("queue.pushmany", { queue, payloads, ...options }));
+    log.pass(1_000);
+  },
   bundles(log) {
     log.needLevel(3);
     const payloads = Array.from({ length: 1_000 }, () => large);

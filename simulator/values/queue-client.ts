@@ -9,6 +9,14 @@ import type { ValueHost } from "./value-host.ts";
 /** How long results and finished tasks are kept. */
 export const keepMs = 60_000;
 
+/** Each gives bundles another layout. No run lasts until the expiry. */
+const optionalParts = [
+  {},
+  {},
+  { traceparent: `00-${"1".repeat(32)}-${"2".repeat(16)}-01` },
+  { expiryMs: 864_000_000 },
+];
+
 export class QueueClient extends ValueClient {
   readonly #queue = `{${this.name}}`;
 
@@ -18,9 +26,10 @@ export class QueueClient extends ValueClient {
       const payloads = Array.from({ length: 1 + randomBelow(this.random, 2) }, () =>
         this.newValue(),
       );
+      const parts = must(optionalParts[this.values.length % optionalParts.length]);
       await this.write(
         [...this.values, ...payloads],
-        host.call("queue.pushmany", { queue, payloads }),
+        host.call("queue.pushmany", { queue, payloads, ...parts }),
       );
     } else await (chance(this.random, 0.2) ? this.#cancelDuringPop(host) : this.#handle(host));
   }

@@ -86,6 +86,8 @@ export const featureLevels = {
 
   /** Older versions refuse a directory by its `node.json`, so its owner writes no `owner.json`. */
   claimsOnly: 4,
+  /** Bundles also hold tasks with an expiry or a trace context. */
+  wideBundles: 4,
   /** The machines know how full the replicas are, and limit their own growth. */
   pressure: 4,
   /** Failures share their texts. */

@@ -15,12 +15,23 @@ const queue = "q";
 const all = upTo(96);
 const small = { bundleAfterTasks: 0, bundleMaxTasks: 8, valueCachedQueueBytes: 0 };
 
+/** The bundles have each layout in turn, and some tasks in them lack the optional parts. */
+function optionsOf(number: number): { expiryMs?: number; traceparent?: string } {
+  if (number % 8 === 3) return {};
+  const span = String(number).padStart(16, "b");
+  return {
+    ...(number % 16 < 8 && { expiryMs: 864_000_000 + number }),
+    ...(number % 32 < 16 && { traceparent: `00-${"a".repeat(32)}-${span}-01` }),
+  };
+}
+
 /** The tasks lie in several files, and so do those of some bundles. */
 function bundledTest(title: string, body: (world: ValueWorld, tasks: number[]) => Promise<void>) {
   void test(title, () =>
     withLimits(small, async () => {
       const world = await ValueWorld.open();
-      await world.push(all);
+      for (const number of all)
+        await world.call("queue.push", { queue, payload: valueOf(number), ...optionsOf(number) });
       await world.turnOver();
       assert.equal(world.node.partitions[0]?.state.table(bundleReferences.id)?.count, 12);
       const { tasks } = await world.call("queue.peek", { queue, count: all.length });
@@ -32,13 +43,14 @@ function bundledTest(title: string, body: (world: ValueWorld, tasks: number[]) =
 async function drain(world: ValueWorld, expected: readonly number[]): Promise<void> {
   const payloads = [];
   while ((await world.call("queue.count", { queue })).waiting > 0)
-    for (const { task, lease, payload } of (await world.call("queue.pop", { queue })).tasks) {
-      payloads.push(payload);
+    for (const { task, lease, payload, traceparent } of (await world.call("queue.pop", { queue }))
+      .tasks) {
+      payloads.push([payload, traceparent]);
       await world.call("queue.ack", { queue, leases: [{ task, lease }] });
     }
   assert.deepEqual(
     payloads,
-    expected.map((number) => valueOf(number)),
+    expected.map((number) => [valueOf(number), optionsOf(number).traceparent]),
   );
 }
 
@@ -105,6 +117,8 @@ suite("the payloads of bundled tasks", () => {
       restoreBackup(environmentOf({ clock: copy.clock, files: copy.files }), options),
     );
     await copy.start({ partitions: 4 });
+    const peek = { queue, count: all.length };
+    assert.deepEqual(await copy.call("queue.peek", peek), await world.call("queue.peek", peek));
     await drain(copy, all);
   });
 });

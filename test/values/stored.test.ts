@@ -92,6 +92,25 @@ test("P10: a directory with bundles opens whole", async () => {
   );
 });
 
+test("P10: a directory whose bundles have expiries and trace contexts opens whole", async () => {
+  const world = directoryOf("values-bundles-2.json.gz");
+  await world.start();
+  assert.equal(world.node.partitions[0]?.state.table(46)?.count, 2);
+  const { tasks } = await world.call("queue.peek", { queue: "long", count: 9 });
+  assert.deepEqual(
+    tasks.map((task) => [
+      task.payload,
+      task.traceparent,
+      task.expiresAtMs && task.expiresAtMs - task.pushedAtMs,
+    ]),
+    [1, 3, 5, 7, 0, 2, 4, 6].map((number) => [
+      valueOf(number),
+      number < 4 ? undefined : `00-${"1".repeat(32)}-${"2".repeat(16)}-01`,
+      number % 4 === 3 ? 864_000_000 : 0,
+    ]),
+  );
+});
+
 test("P10: a directory with value files of format 1 opens whole", async () => {
   const world = directoryOf("values-1.json.gz");
   assert.deepEqual(

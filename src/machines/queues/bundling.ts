@@ -7,10 +7,12 @@
  * an operation changes a waiting task, it calls {@link openBundle} or {@link takeOut}.
  */
 import { must } from "../../base/assert.ts";
+import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import type { Int64 } from "../../protocol/requests.ts";
+import { isTraceparent } from "../../protocol/traceparent.ts";
 import { isReference } from "../../values/reference.ts";
-import { type BundledTask, fitsBelow } from "./bundle-row.ts";
+import { type BundledTask, fitsBelow, withoutRareParts } from "./bundle-row.ts";
 import { waiting } from "./delivery-row.ts";
 import type { QueueTables } from "./queue-tables.ts";
 import type { QueueState } from "./queue.ts";
@@ -29,12 +31,13 @@ export function bundleNewest(
   if (oldest <= (bundled?.previousBelow(Infinity) ?? 0)) return;
   const newest = eligibleTask(tables, number);
   if (newest === undefined) return;
-  const tasks: BundledTask[] = [];
+  const fitting: BundledTask[] = [];
   list.each(oldest - 1, (each) => {
     const task = eligibleTask(tables, each);
-    if (task !== undefined && fitsBelow(newest, task)) tasks.push(task);
+    if (task !== undefined && fitsBelow(newest, task)) fitting.push(task);
     return true;
   });
+  const tasks = withoutRareParts(fitting);
   const head = must(tasks.shift()).number;
   if (tasks.length === 0) return;
   tables.context.values.whileMoving(() => {
@@ -75,16 +78,52 @@ export function takeOut(tables: QueueTables, queue: QueueState, number: number):
   });
 }
 
-/** A bundle can hold a waiting task that has nothing but a priority and a payload on disk. */
+/** Separates the expired ones among a head and its bundle, and returns their numbers. */
+export function takeOutExpired(tables: QueueTables, head: number, nowMs: number): number[] {
+  const { bundles } = tables;
+  const bundle = bundles.find(head);
+  const row = tables.tasks.find(head);
+  const queue = tables.queueOf(row);
+  const hasPassed = (expiresAtMs: number): boolean => expiresAtMs !== 0 && expiresAtMs <= nowMs;
+  const hasHeadExpired = hasPassed(tables.tasks.expiresAtMs(row));
+  const tasks = bundles.tasksOf(bundle);
+  const expired = tasks.filter((task) => hasPassed(task.expiresAtMs));
+  const others = tasks.filter((task) => !hasPassed(task.expiresAtMs));
+  // Most tasks expire in order. So the first bundle opens, as for a pop, and is not rewritten again.
+  const isFirst = queue.order.listOf(bundles.priorityOf(bundle))?.first === head;
+  const opened = others.splice(0, isFirst ? Infinity : Number(hasHeadExpired));
+  tables.context.values.whileMoving(() => {
+    bundles.table.removeAt(bundle);
+    for (const task of [...expired, ...opened]) putRow(tables, queue.number, task);
+    if (others.length > 0)
+      bundles.put({ head: opened[0]?.number ?? head, queue: queue.number }, others);
+  });
+  return [...(hasHeadExpired ? [head] : []), ...expired.map(({ number }) => number)];
+}
+
+/** Returns a waiting task if its payload is on disk, and a bundle can hold all else that it has. */
 function eligibleTask(tables: QueueTables, number: number): BundledTask | undefined {
   const { tasks, deliveries, notes, replies } = tables;
   const task = tasks.find(number);
-  if (!tasks.isPlain(task) || tasks.expiresAtMs(task) !== 0) return undefined;
+  const expiresAtMs = tasks.expiresAtMs(task);
+  const fits =
+    (tasks.isPlain(task) && expiresAtMs === 0) ||
+    (tasks.isPlainOrTraced(task) && supports(tables.context.level(), "wideBundles"));
+  if (!fits) return undefined;
   if (deliveries.find(number) !== 0 || notes.bytesOf(number) > 0 || replies.has(number))
     return undefined;
   const payload = tasks.payload(task);
   if (!isReference(payload)) return undefined;
-  return { number, priority: tasks.priorityOf(task), pushedAtMs: tasks.pushedAtMs(task), payload };
+  const traceparent = tasks.traceparentOf(task);
+  if (traceparent !== undefined && !isTraceparent(traceparent)) return undefined;
+  return {
+    number,
+    priority: tasks.priorityOf(task),
+    pushedAtMs: tasks.pushedAtMs(task),
+    expiresAtMs,
+    traceparent,
+    payload,
+  };
 }
 
 function putRow(tables: QueueTables, queue: number, task: BundledTask): void {
@@ -93,10 +132,11 @@ function putRow(tables: QueueTables, queue: number, task: BundledTask): void {
     queue,
     priority: task.priority,
     pushedAtMs: task.pushedAtMs,
-    expiresAtMs: 0,
+    expiresAtMs: task.expiresAtMs,
     origin: undefined,
     group: undefined,
-    traceparent: undefined,
+    traceparent:
+      task.traceparent === undefined ? undefined : Buffer.from(task.traceparent, "latin1"),
     key: undefined,
   };
   tables.tasks.put(row, task.payload);

@@ -50,6 +50,7 @@ export function popTasks(
     const task = tables.tasks.find(number);
     const expiry = tables.tasks.expiresAtMs(task);
     if (expiry !== 0 && expiry <= moment.timestamp) {
+      openBundle(tables, number);
       endTask(tables, moment, number, expired);
       dropped++;
       continue;

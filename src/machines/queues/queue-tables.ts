@@ -67,6 +67,8 @@ export class QueueTables {
   readonly wallClockDelays: SortedRows;
   /** Rows of (expiry time, task number) for waiting and delayed tasks. */
   readonly expiries: SortedRows;
+  /** Rows of (earliest expiry in a bundle, number of its head). */
+  readonly bundleExpiries: SortedRows;
   readonly holdings: Holdings;
   readonly activity: ActivityRing;
   /** The numbers of deleted queues that still have tasks. */
@@ -93,6 +95,7 @@ export class QueueTables {
     this.delays = new SortedRows(2, state.heap);
     this.wallClockDelays = new SortedRows(2, state.heap);
     this.expiries = new SortedRows(2, state.heap);
+    this.bundleExpiries = new SortedRows(2, state.heap);
     this.holdings = new Holdings(state.heap);
     this.#deleted = new NumberSet(state.heap);
     this.deadLetters = new CountedMap(state.heap, numberSetBytes);
@@ -373,6 +376,9 @@ export class QueueTables {
     list.index(bundle, sign);
     if (list.size > 0) queue.bundles.set(priority, list);
     else queue.bundles.delete(priority);
+    const expiry = bundles.firstExpiryOf(bundle);
+    if (expiry < Infinity)
+      this.bundleExpiries[sign > 0 ? "add" : "delete"](expiry, bundles.headOf(bundle));
     if (!this.#loading) this.activity.touch(queue);
     const count = sign * bundles.countOf(bundle);
     queue.counts[waiting] = queue.count(waiting) + count;

@@ -32,7 +32,7 @@ import { reviveFoundTasks, reviveTasks } from "./revive.ts";
 import { checkForRun, pushForRun } from "./run-tasks.ts";
 import { failDamagedTask, settleTasks } from "./settle.ts";
 import { dropTasksOfDeletedQueues, purgeDone, purgeTasks } from "./sweep.ts";
-import { endTask, expired } from "./task-end.ts";
+import { expireTasks, nextExpiry } from "./task-expiry.ts";
 import { statusView } from "./task-view.ts";
 
 /** What the rows and index entries of a delayed task need beyond a bundled one. */
@@ -203,20 +203,12 @@ export class QueueMachine implements TimedMachine, Holder {
   }
 
   nextDue(): number {
-    const {
-      leases,
-      delays,
-      expiries,
-      dedup,
-      rates,
-      events,
-      hasDeletedQueues: hasGone,
-    } = this.#tables;
+    const { leases, delays, dedup, rates, events, hasDeletedQueues: hasGone } = this.#tables;
     if (hasGone || this.#tables.leftovers.isDue()) return this.#moment.timestamp;
     return Math.min(
       leases.first(),
       delays.first(),
-      expiries.first(),
+      nextExpiry(this.#tables),
       dedup.deadlines.nextDue(),
       rates.deadlines.nextDue(),
       this.#tables.breakers.nextDue(this.#moment.timestamp),
@@ -233,8 +225,7 @@ export class QueueMachine implements TimedMachine, Holder {
       giveBack(tables, moment, tables.leases.first(1), leaseEnded);
     for (; rows < maxRows && tables.delays.first() <= timestamp; rows++)
       this.#endDelay(tables.delays.first(1));
-    for (; rows < maxRows && tables.expiries.first() <= timestamp; rows++)
-      endTask(tables, moment, tables.expiries.first(1), expired);
+    rows += expireTasks(tables, moment, maxRows - rows);
     rows += tables.dedup.deadlines.forget(timestamp, maxRows - rows);
     rows += tables.breakers.handleDue(timestamp, maxRows - rows);
     if (tables.context.pressure.has("refusesResults")) tables.roomChanged();

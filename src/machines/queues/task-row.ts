@@ -188,6 +188,11 @@ export class TaskRows {
     return (this.#flagsOf(address) & ~flagReference) < flagOrigin;
   }
 
+  /** Like {@link isPlain}, but allows a traceparent. */
+  isPlainOrTraced(address: number): boolean {
+    return (this.#flagsOf(address) & (flagOrigin | flagGroup | flagKey)) === 0;
+  }
+
   /** Whether the task is ordered by its group. A dead letter keeps its group only as a label. */
   isGrouped(address: number): boolean {
     return (this.#flagsOf(address) & (flagGroup | flagOrigin)) === flagGroup;

@@ -78,7 +78,7 @@ export function eventView(
 
 function bundledView(
   tables: QueueTables,
-  { number, priority, pushedAtMs, payload }: BundledTask,
+  { number, priority, pushedAtMs, expiresAtMs, traceparent, payload }: BundledTask,
   previewBytes: number | undefined,
 ): PeekedTask {
   return {
@@ -88,8 +88,9 @@ function bundledView(
     deliveries: 0,
     pushedAtMs,
     dueAtMs: 0,
-    expiresAtMs: 0,
+    expiresAtMs,
     ...payloadFields(tables, number, payload, previewBytes),
+    ...present({ traceparent }),
   };
 }
 

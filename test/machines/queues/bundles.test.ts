@@ -3,7 +3,9 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { withLimits } from "../../../simulator/cluster/small-limits.ts";
 import { must } from "../../../src/base/assert.ts";
+import { maxLevel } from "../../../src/base/feature-level.ts";
 import { limits } from "../../../src/base/limits.ts";
+import { bytesOf } from "../../../src/cluster/partition-totals.ts";
 import { levelOperation } from "../../../src/machines/members/level.ts";
 import { detached } from "../../../src/machines/owner.ts";
 import { bundleReferences } from "../../../src/machines/queues/bundle-row.ts";
@@ -21,11 +23,12 @@ import { type AnyQueueRequest, QueueWorld, type Step, ask, textOf } from "./queu
 const queue = "jobs";
 const other = "{jobs}.other";
 const payload = "on disk";
+const traceparent = `00-${"1".repeat(32)}-${"2".repeat(16)}-01`;
 const ofFour = { bundleAfterTasks: 0, bundleMaxTasks: 4 };
 
-function worldOf(slab?: Slab): QueueWorld {
+function worldOf(slab?: Slab, level: number = maxLevel): QueueWorld {
   const world = new QueueWorld(slab);
-  write(world.replica.writer, levelOperation(3));
+  write(world.replica.writer, levelOperation(level));
   write(world.replica.writer, thresholdOperation(payload.length));
   world.replica.commit();
   world.create({ queue, implementation: "priority", deadLetter: other });
@@ -47,7 +50,7 @@ const pushWith = (options: object) => (world: QueueWorld) =>
 suite("bundles of waiting tasks", () => {
   test("a long queue needs under 30 bytes for each further task, and a short one has no bundle", () => {
     const world = worldOf(new Slab());
-    const memoryBytes = () => world.replica.state.memoryBytes + world.replica.state.heap.bytes;
+    const memoryBytes = () => bytesOf(world.replica);
     pushPlain(world, limits.bundleAfterTasks);
     world.push({ queue, payload, priority: 1 });
     assert.equal(rowsOf(world).bundles, 0);
@@ -58,14 +61,83 @@ suite("bundles of waiting tasks", () => {
     assert.ok(memoryBytes() - before < 30 * 50_000, `${memoryBytes() - before} bytes`);
   });
 
+  for (const [name, options, maxBytes] of [
+    ["an expiry", { expiryMs: 60_000 }, 42],
+    ["a traceparent", { traceparent }, 60],
+    ["an expiry and a traceparent", { expiryMs: 60_000, traceparent }, 72],
+  ] as const) {
+    test(`a task with ${name} needs under ${maxBytes} bytes in a long queue`, () => {
+      const world = worldOf(new Slab());
+      const payloads = Array.from({ length: 5_000 }, () => Buffer.from(payload));
+      world.do("queue.pushmany", { queue, payloads, ...options });
+      const before = bytesOf(world.replica);
+      for (let bulk = 0; bulk < 4; bulk++)
+        world.do("queue.pushmany", { queue, payloads, ...options });
+      assert.equal(world.stats(queue).waiting, 25_000);
+      const bytes = (bytesOf(world.replica) - before) / 20_000;
+      assert.ok(bytes < maxBytes, `${bytes} bytes`);
+    });
+
+    for (const [when, level, bundleMaxTasks] of [
+      ["at feature level 3", 3, 4],
+      ["among many without", maxLevel, 9],
+    ] as const)
+      test(`a task with ${name} keeps its row ${when}`, () =>
+        withLimits({ ...ofFour, bundleMaxTasks }, async () => {
+          const world = worldOf(undefined, level);
+          pushWith(options)(world);
+          pushPlain(world, bundleMaxTasks - 1);
+          assert.deepEqual(rowsOf(world), { tasks: 2, bundles: 1 });
+        }));
+  }
+
+  test("bundled tasks and heads expire on time, and leave the others bundled", () =>
+    withLimits(ofFour, async () => {
+      const world = worldOf();
+      pushPlain(world, 4);
+      const tasks = [200, 400, 100, 300].map((expiryMs) => pushWith({ expiryMs })(world));
+      for (const [left, bundles] of [
+        [[0, 1, 3], 2],
+        [[1, 3], 2],
+        [[1], 1],
+      ] as const) {
+        world.restart();
+        assert.equal(world.replica.stack.nextDue(), world.now + 100);
+        world.advance(100);
+        assert.deepEqual(
+          pluck(world.peek(queue), "task").slice(4),
+          left.map((at) => tasks[at]),
+        );
+        assert.deepEqual(rowsOf(world), { tasks: 2, bundles });
+      }
+    }));
+
+  test("a pop skips the expired tasks of a bundle before they are removed", () =>
+    withLimits(ofFour, async () => {
+      const world = worldOf();
+      const tasks = [100, 100, 200, 100].map((expiryMs) => pushWith({ expiryMs })(world));
+      world.pass(100);
+      assert.deepEqual(pluck(world.pop(queue, 4), "task"), [tasks[2]]);
+    }));
+
+  test("a backlog that expires all at once is removed in batches, without being unpacked", () =>
+    withLimits({ ...ofFour, dueMaxRows: 30 }, async () => {
+      const world = worldOf();
+      for (let index = 0; index < 80; index++) pushWith({ expiryMs: 100 - (index % 4) })(world);
+      world.pass(100);
+      for (let left = 18; left >= 0; left -= 2) {
+        world.step({ verb: "due" });
+        assert.deepEqual(rowsOf(world), { tasks: left, bundles: left });
+      }
+    }));
+
   const unfit: Record<string, (world: QueueWorld) => number> = {
     "a small payload": pushWith({ payload: "small" }),
     "a group": pushWith({ group: "a" }),
-    "an expiry": pushWith({ expiryMs: 60_000 }),
+    "a traceparent and a key": pushWith({ traceparent, key: "a" }),
     "a key": pushWith({ key: "a" }),
     "a delay": pushWith({ delayMs: 60_000 }),
     "another priority": pushWith({ priority: 1 }),
-    "a traceparent": pushWith({ traceparent: `00-${"1".repeat(32)}-${"2".repeat(16)}-01` }),
     "a reply address"({ replica }) {
       const address = { session: "{a}0000000000000001", restarts: 0, call: "call" };
       const request = { queue, payload: Buffer.from(payload), ...address };
@@ -134,14 +206,24 @@ suite("bundles of waiting tasks", () => {
 });
 
 async function compareHistories(draws: Draws): Promise<void> {
-  const [plain, steady, restarting] = [worldOf(), worldOf(), worldOf()];
+  const [plain, steady, restarting] = [
+    worldOf(undefined, 3),
+    worldOf(undefined, 3),
+    worldOf(undefined, 3),
+  ];
+  const upgradeRound = draws.pick([0, 0, 100, 300]);
   const sweeps = { sweepMaxRows: 5 };
   const bundling = { bundleAfterTasks: draws.below(4), bundleMaxTasks: 2 + draws.below(7) };
   const leases: Lease[] = [];
   let mostBundles = 0;
   for (let round = 0; round < 400; round++) {
     const step = drawStep(draws, plain, leases);
-    for (const world of [plain, steady, restarting]) world.pass(7);
+    for (const world of [plain, steady, restarting]) {
+      world.pass(7);
+      if (round !== upgradeRound) continue;
+      write(world.replica.writer, levelOperation(maxLevel));
+      world.replica.commit();
+    }
     const outcome = await withLimits(sweeps, async () => plain.step(step));
     if (outcome.kind === "tasks") leases.push(...outcome.tasks);
     for (const world of [steady, restarting]) {
@@ -150,6 +232,7 @@ async function compareHistories(draws: Draws): Promise<void> {
     }
     if (draws.oneIn(30)) restarting.restart();
     assert.equal(restarting.replica.state.digest, steady.replica.state.digest);
+    assert.equal(restarting.replica.stack.nextDue(), plain.replica.stack.nextDue());
     mostBundles = Math.max(mostBundles, rowsOf(steady).bundles);
     if (!draws.oneIn(25)) continue;
     assert.equal(readAll(restarting), readAll(plain));
@@ -157,6 +240,9 @@ async function compareHistories(draws: Draws): Promise<void> {
   }
   assert.ok(mostBundles > 1);
   assert.equal(rowsOf(plain).bundles, 0);
+  for (const name of [queue, other]) steady.do("queue.delete", { queue: name });
+  steady.advance(60_000);
+  assert.equal(steady.replica.state.heap.bytes, 0, "the memory of an index is still counted");
 }
 
 function drawStep(draws: Draws, { replica }: QueueWorld, leases: Lease[]): Step {
@@ -181,10 +267,20 @@ function drawStep(draws: Draws, { replica }: QueueWorld, leases: Lease[]): Step 
       const manner = draws.pick([{}, { uncounted: true }, { dead: true }]);
       return draws.oneIn(2) ? ask("queue.ack", held) : ask("queue.nack", { ...held, ...manner });
     }
+    const hex = (count: number) => draws.bytes(count).toString("hex");
+    const parts = {
+      ...(draws.oneIn(2) && { expiryMs: 1 + draws.below(600) }),
+      ...(draws.oneIn(3) && { traceparent: `00-${hex(16)}-${hex(8)}-${hex(1)}` }),
+    };
     if (draws.oneIn(3))
-      return ask("queue.pushmany", { queue: name, priority, payloads: [bytes, bytes, bytes] });
-    const option = draws.pick([{}, {}, { delayMs: 50 }, { expiryMs: 500 }, { group: "a" }]);
-    return ask("queue.push", { queue: name, priority, payload: bytes, ...option });
+      return ask("queue.pushmany", {
+        queue: name,
+        priority,
+        payloads: [bytes, bytes, bytes],
+        ...parts,
+      });
+    const option = draws.pick([{}, {}, {}, { delayMs: 50 }, { group: "a" }]);
+    return ask("queue.push", { queue: name, priority, payload: bytes, ...parts, ...option });
   };
   if (draws.oneIn(10)) return { verb: "due" };
   if (!draws.oneIn(6)) return request();
