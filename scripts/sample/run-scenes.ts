@@ -1,5 +1,6 @@
 /** The scenes of workflow runs. They take the part of the worker. */
 import { must } from "../../src/base/assert.ts";
+import { fullPressure, pressureFlags, pressureOperation } from "../../src/machines/pressure.ts";
 import { checkedRuns, emitOperation } from "../../src/machines/workflows/output-operation.ts";
 import { disconnected } from "../../src/partition/own-operations.ts";
 import type { RequestOf } from "../../src/protocol/requests.ts";
@@ -60,6 +61,19 @@ export const runScenes: Readonly<Record<string, Scene>> = {
     log.call("workflow.define", { workflow, eventsBytes: 70_000, alter: true });
     log.pass(hourMs);
     log.call("workflow.delete", { workflow });
+  },
+  "runs near a limit"(log) {
+    log.needLevel(4);
+    const thrown = { name: "Error", message: "order 12345", stack: "Error\n    at pay (a.js:1:1)" };
+    const records = [event("step", "a", { event: "attempt", error: thrown })];
+    log.call("workflow.turn", { ...begin(log, "whole"), records, next: "waiting" });
+    log.apply(pressureOperation(fullPressure));
+    log.call("workflow.turn", { ...begin(log, "short"), records, next: "waiting" });
+    log.apply(pressureOperation(fullPressure | pressureFlags.refusesResults));
+    const parent = begin(log, "{p}");
+    log.call("workflow.turn", { ...begin(log, "{p}child", { parent: parent.session }), ...failed });
+    log.call("workflow.turn", { ...parent, next: "done" });
+    log.apply(pressureOperation(0));
   },
   "turns of runs"(log) {
     const run = named("r");

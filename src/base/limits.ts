@@ -192,6 +192,24 @@ export const limits = {
   historyReserveBytes: 2_097_152,
   /** Extra history records reserved for a run's failure, cancellation and undo steps. */
   historyReserveCount: 8_192,
+  /** Maximum size of a turn that a run which has begun may write on any full node. */
+  smallTurnMaxBytes: 1_024,
+  /** The length of a history up to which that holds. */
+  smallTurnMaxRecords: 64,
+  /** Maximum credit for deliveries that a kind saves up while its partition refuses results. */
+  favouredCreditMaxCount: 4,
+  /** A full partition begins another run after this long without an end. */
+  pacedPauseMs: 250,
+  /** A partition that refuses results advances another session after this long without an end. */
+  favouredPauseMinMs: 1_000,
+  /** That pause doubles each time, up to this length. */
+  favouredPauseMaxMs: 300_000,
+  /** On a full partition, the readers of a finished run have this long to fetch its events. */
+  fullEventsKeepMs: 5_000,
+  /** Maximum size of a run's record or error that is stored as changes to a shared sample. */
+  sharedErrorMaxBytes: 16_384,
+  /** Length to which a nearly full partition cuts the message of an attempt that is repeated. */
+  shortErrorMaxBytes: 120,
   /** How often a worker polls an active run for signals, in case a notification was lost. */
   runCheckMs: 10_000,
   /** Maximum number of running steps that a run names. */

@@ -22,6 +22,8 @@ export const pressureFlags = {
   refusesData: 4,
   /** The reserve of memory is used up. */
   refusesResults: 8,
+  /** Results get DISKFULL. */
+  diskRefusesResults: 16,
 } as const;
 
 /** The flags of a partition that refuses new data. */

@@ -100,7 +100,10 @@ export class NodeCondition {
 function stricter(first?: WriteRefusal, second?: WriteRefusal): WriteRefusal | undefined {
   if (first === undefined || second === undefined) return first ?? second;
   const chosen = (second.admits ?? -1) < (first.admits ?? -1) ? second : first;
-  return { ...chosen, disk: first.disk ?? second.disk };
+  const admitsBegun = [first, second].every(
+    (each) => each.admits === growthRanks.finishing || each.admitsBegun === true,
+  );
+  return { ...chosen, admitsBegun, disk: first.disk ?? second.disk };
 }
 
 function diskRefusal(space: DiskSpace): WriteRefusal {
@@ -110,7 +113,8 @@ function diskRefusal(space: DiskSpace): WriteRefusal {
   const disk = leasesMaxCount === undefined ? undefined : { outcome, leasesMaxCount, isAtEnd };
   if (isAtEnd) return { outcome, admits: growthRanks.none, disk };
   // Workers can drain a queue only if they can start, and their results are stored.
-  return { outcome, admits: fitsResults ? growthRanks.finishing : growthRanks.settings, disk };
+  const admits = fitsResults ? growthRanks.finishing : growthRanks.settings;
+  return { outcome, admits, admitsBegun: space.fitsBegun === true, disk };
 }
 
 function remedyOf({ level, isAtEnd, leasesMaxCount }: DiskSpace): string {

@@ -4,7 +4,8 @@
  *
  *     80 %    a warning is logged, and sparse slabs are compacted
  *     100 %   new data is rejected until usage falls below 95 %
- *     105 %   the reserve is used up: results and session steps are rejected too
+ *     105 %   the reserve is used up: results are rejected too
+ *     110 %   so are the steps of delivered sessions and runs (`machines/begun-work.ts`)
  *
  * Failures cannot be rejected, so the machines limit them by the flags of `machines/pressure.ts`.
  *
@@ -72,6 +73,8 @@ interface Fill {
   readonly dataBytes: number | undefined;
   readonly limitBytes: number;
   readonly ratio: number;
+  /** Delivered sessions and runs may still write. */
+  readonly fitsBegun: boolean;
 }
 
 /** The memory size of each partition's local replica, if there is one and it has caught up. */
@@ -80,6 +83,10 @@ type Sizes = readonly (number | undefined)[];
 const warnRatio = 0.8;
 const resumeRatio = 0.95;
 const reserveRatio = 1.05;
+const begunRatio = 1.1;
+/** The first rows of each size take a whole chunk of their slab, which matters in a small budget. */
+const chunksBytesPerPartition = 1_048_576;
+const chunksMaxRatio = 0.25;
 /** Failures may take this many times the memory that is free, so a backlog always has room. */
 const failuresPerFreeByte = 3;
 /** Memory is measured again once the data size has changed by this much. */
@@ -98,6 +105,7 @@ export class MemoryLimit {
   /** The growth class that each partition admits. Used only in a spread cluster. */
   #admitsIn: readonly Growth[] = [];
   #pressureIn: readonly number[] = [];
+  #fitsBegunIn = "true";
   #sizes: Sizes = [];
   /** The local sizes just before each report from another member arrived. */
   readonly #sizesAt = new WeakMap<MemoryReport, Sizes>();
@@ -190,6 +198,7 @@ export class MemoryLimit {
         dataBytes: use.dataBytes,
         limitBytes: this.budget.limitBytes,
         ratio: this.ratio,
+        fitsBegun: this.#fitsBegun(this.budget, this.ratio) && resident < this.budget.limitBytes,
       });
     }
     const before = this.#sizes;
@@ -230,7 +239,14 @@ export class MemoryLimit {
     const least = memory.isFull ? 1 : 0;
     if (!directory.forwards) {
       const ratio = Math.max(fillRatio(memory, use), least);
-      return { node, name, limitBytes, dataBytes: use.dataBytes, ratio };
+      return {
+        node,
+        name,
+        limitBytes,
+        dataBytes: use.dataBytes,
+        ratio,
+        fitsBegun: this.#fitsBegun(memory, ratio),
+      };
     }
     const before = this.#sizesAt.get(memory) ?? [];
     let grownBytes = 0;
@@ -238,7 +254,19 @@ export class MemoryLimit {
       if (directory.hasReplica(node, partition))
         grownBytes += Math.max(0, bytes - (before[partition] ?? bytes));
     const ratio = Math.max((memory.ratio ?? 0) + grownBytes / memory.dataBytes, least);
-    return { node, name, limitBytes, dataBytes: undefined, ratio };
+    return {
+      node,
+      name,
+      limitBytes,
+      dataBytes: undefined,
+      ratio,
+      fitsBegun: this.#fitsBegun(memory, ratio),
+    };
+  }
+
+  #fitsBegun({ dataBytes }: MemoryBudget, ratio: number): boolean {
+    const chunksBytes = chunksBytesPerPartition * this.#parts.node.partitions.length;
+    return ratio < begunRatio + Math.min(chunksBytes / dataBytes, chunksMaxRatio);
   }
 
   #use(): MemoryUse {
@@ -262,9 +290,14 @@ export class MemoryLimit {
     const admitsIn = causes.map((cause, at) => admitsOf(cause, this.#admitsIn[at]));
     const admits = admitsOf(fills[0], this.#admits);
     const wasRefusing = this.refuses;
-    const isSame = admits === this.#admits && admitsIn.join() === this.#admitsIn.join();
+    const fitsBegun = [fills[0], ...causes].map((fill) => fill?.fitsBegun !== false).join();
+    const isSame =
+      fitsBegun === this.#fitsBegunIn &&
+      admits === this.#admits &&
+      admitsIn.join() === this.#admitsIn.join();
     this.#fullest = fills[0];
     this.#admits = admits;
+    this.#fitsBegunIn = fitsBegun;
     this.#admitsIn = admitsIn;
     if (isSame) return;
     const anywhere = this.#refusal(fills[0], admits);
@@ -280,7 +313,11 @@ export class MemoryLimit {
     const remedy =
       "consume or delete data, or raise the limit; reads, pops and deletions still work";
     const text = `${this.#describe(cause, true)}; ${remedy}`;
-    return { outcome: errorOutcome("MEMORYFULL", text, limits.memoryRetryAfterMs), admits };
+    return {
+      outcome: errorOutcome("MEMORYFULL", text, limits.memoryRetryAfterMs),
+      admits,
+      admitsBegun: cause.fitsBegun,
+    };
   }
 
   #describe({ name, limitBytes, dataBytes, ratio }: Fill, isFull: boolean): string {

@@ -2,6 +2,7 @@
 import type { Logger } from "../base/logger.ts";
 import type { MachineStack } from "../machines/stack.ts";
 import type { Partition } from "../partition/partition.ts";
+import { workflowOfKind } from "../protocol/workflow-names.ts";
 
 interface WatchedNode {
   readonly replicas: readonly Partition[];
@@ -31,6 +32,7 @@ export class WorkWatch {
     if (stacks.length === 0) this.#logged.clear();
     const probing = new Set(stacks.flatMap(probingIn));
     const keeping = new Set(stacks.flatMap(keepingIn));
+    const held = new Set(stacks.flatMap(({ sessions }) => sessions.heldKinds.map(kindText)));
     const warnings = new Map<string, string>();
     if (probing.size > 0)
       warnings.set(
@@ -42,6 +44,11 @@ export class WorkWatch {
         "keeping",
         `memory has no room for more results; work waits until the kept results and events of ${listed(keeping)} expire. To go on now, raise max-memory, or drop them with "truba queue purge NAME --state done"`,
       );
+    if (held.size > 0)
+      warnings.set(
+        "held",
+        `memory or disk has little room for the steps of ${listed(held)}; only a few advance at a time, and the others wait uncounted. If that lasts, start any missing worker, remove finished runs or let them expire (keep), or add capacity`,
+      );
     for (const [subject, text] of warnings) {
       if (!this.#logged.has(subject)) this.#logger.warn({}, text);
       this.#logged.add(subject);
@@ -51,8 +58,14 @@ export class WorkWatch {
   }
 }
 
-function probingIn({ queues }: MachineStack): string[] {
-  return queues.dashboard.probing.map((name) => `queue "${name}"`);
+function probingIn({ queues, sessions }: MachineStack): string[] {
+  const ofQueues = queues.dashboard.probing.map((name) => `queue "${name}"`);
+  return [...ofQueues, ...sessions.probingKinds.map(kindText)];
+}
+
+function kindText(kind: string): string {
+  const workflow = workflowOfKind(kind);
+  return workflow === undefined ? `session kind "${kind}"` : `workflow "${workflow}"`;
 }
 
 function keepingIn({ queues }: MachineStack): string[] {

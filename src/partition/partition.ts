@@ -19,7 +19,7 @@ import type { Logger } from "../base/logger.ts";
 import type { Random } from "../base/random.ts";
 import { LogTime } from "../client/log-time.ts";
 import type { SharedLog } from "../log/shared-log.ts";
-import { type Growth, growthOfOperation, growthOfGroup, growthRanks } from "../machines/growth.ts";
+import { type Growth, growthRanks } from "../machines/growth.ts";
 import type { Moment } from "../machines/machine.ts";
 import { levelOperation } from "../machines/members/level.ts";
 import {
@@ -51,6 +51,7 @@ import { DigestCheck, type NotedDigest } from "./digest-check.ts";
 import { DiskAdmission } from "./disk-admission.ts";
 import { BatchBuilder, type PipelineLoad } from "./batch-builder.ts";
 import { HeldAnswers } from "./held-answers.ts";
+import { LastReserve } from "./last-reserve.ts";
 import { Leadership } from "./leadership.ts";
 import type { TimeLine } from "./log-alarm.ts";
 import type { LogClock } from "./log-clock.ts";
@@ -146,6 +147,7 @@ export class Partition implements ProposalTarget {
   hasPendingWork = true;
   #refusal: WriteRefusal | undefined;
   #disk: DiskAdmission | undefined;
+  readonly #reserve = new LastReserve(this);
   readonly #parts: PartitionParts;
   readonly #stack: MachineStack;
   readonly #moment: Moment = { timestamp: 0, position: 0, number: 0, seed: 0 };
@@ -482,7 +484,8 @@ export class Partition implements ProposalTarget {
 
   /** Submits an operation. Its outcome goes to `sink`, synchronously if it is rejected. */
   submit(operation: Operation, sink: OutcomeSink, tag: number, requestId?: Buffer): void {
-    const growth = this.#refusal === undefined ? growthRanks.data : growthOfOperation(operation);
+    const growth =
+      this.#refusal === undefined ? growthRanks.data : this.#reserve.growthOfOperation(operation);
     const refusal =
       this.admit(growth, requestId) ??
       this.whyUnsupported(levelOfOperation(operation)) ??
@@ -495,7 +498,7 @@ export class Partition implements ProposalTarget {
   /** Like {@link submit}, for an operation or group that another node encoded and forwarded. */
   submitEncoded({ bytes, growth, level }: EncodedOperation, sink: OutcomeSink, tag: number): void {
     const refusal =
-      this.admit(growth, requestIdIn(bytes)) ??
+      this.admit(this.#reserve.growthOfEncoded(bytes, growth), requestIdIn(bytes)) ??
       this.whyUnsupported(level) ??
       this.#disk?.refusalOfEncoded(bytes, requestIdIn(bytes));
     if (refusal !== undefined) return sink.settle(tag, refusal);
@@ -517,7 +520,7 @@ export class Partition implements ProposalTarget {
   /** Like {@link submit}, for an atomic group. The outcome is `group`, `aborted` or `error`. */
   submitGroup(group: OperationGroup, sink: OutcomeSink, tag: number, requestId?: Buffer): void {
     const growth =
-      this.#refusal === undefined ? growthRanks.data : growthOfGroup(group.operations());
+      this.#refusal === undefined ? growthRanks.data : this.#reserve.growthOfGroup(group);
     let refusal =
       this.admit(growth, requestId) ?? this.#disk?.refusalOf(group.operations(), requestId);
     if (this.level < maxLevel)

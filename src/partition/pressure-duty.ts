@@ -3,7 +3,8 @@
  * at once, but cleared only once a second, so that a node at a limit does not flood its log.
  */
 import { supports } from "../base/feature-level.ts";
-import { fullPressure, pressureOperation } from "../machines/pressure.ts";
+import { growthRanks } from "../machines/growth.ts";
+import { fullPressure, pressureFlags, pressureOperation } from "../machines/pressure.ts";
 import type { MachineStack } from "../machines/stack.ts";
 import type { OutcomeSink } from "./answer.ts";
 import type { ProposalTarget, WriteRefusal } from "./proposal-target.ts";
@@ -37,7 +38,11 @@ export class PressureDuty implements OutcomeSink {
 
   get #wanted(): number {
     const { partition, memoryPressure } = this.#parts;
-    return memoryPressure() | (partition.refusal?.outcome.code === "DISKFULL" ? fullPressure : 0);
+    const { refusal } = partition;
+    if (refusal?.outcome.code !== "DISKFULL") return memoryPressure();
+    const ofResults =
+      refusal.admits === growthRanks.finishing ? 0 : pressureFlags.diskRefusesResults;
+    return memoryPressure() | fullPressure | ofResults;
   }
 
   #set(flags: number): void {

@@ -50,4 +50,6 @@ export interface WriteRefusal {
   /** Operations up to this growth are still accepted. If `undefined`, none are. */
   readonly admits: Growth | undefined;
   readonly disk?: DiskRestriction | undefined;
+  /** Delivered sessions and runs may still write, although results are refused. */
+  readonly admitsBegun?: boolean;
 }

@@ -12,6 +12,7 @@ import { limits } from "../../base/limits.ts";
 import { without } from "../../base/present.ts";
 import type { TaskFailure } from "../../protocol/requests.ts";
 import type { State } from "../../state/state.ts";
+import type { Table } from "../../state/table.ts";
 import { NumberedRows } from "../numbered-rows.ts";
 import type { PressureMachine } from "../pressure.ts";
 import { type SlotByNumber, type TableSlots, inAllPartitions, slotsByKey } from "../row-slots.ts";
@@ -43,7 +44,7 @@ export class FailureRows {
   /** The estimated memory of all failures. */
   get memoryBytes(): number {
     return [this.#rows, this.#samples.rows].reduce(
-      (sum, { table }) => sum + table.liveBytes + rowOverheadBytes * table.count,
+      (sum, { table }) => sum + tableBytes(table),
       this.#samples.indexBytes,
     );
   }
@@ -118,6 +119,11 @@ export class FailureRows {
     }
     return writer.toBuffer();
   }
+}
+
+/** The estimated memory of a table's rows. */
+export function tableBytes({ liveBytes, count }: Table): number {
+  return liveBytes + rowOverheadBytes * count;
 }
 
 /** The frames are a text of their own, so messages of any shape share them. */

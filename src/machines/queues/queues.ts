@@ -190,6 +190,10 @@ export class QueueMachine implements TimedMachine, Holder {
     }
   }
 
+  isAwaitedByRun(task: number): boolean {
+    return this.#tables.replies.has(task);
+  }
+
   loaded(): void {
     this.#tables.loaded();
   }

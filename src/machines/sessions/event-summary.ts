@@ -3,10 +3,18 @@
  * no call's result, though. So only such a result may stay on disk, and the row keeps the rest of
  * its event. Every replica runs this, so a change of its results needs a feature level.
  */
+import { limits } from "../../base/limits.ts";
 
 /** `encodeEvent` writes the value last, so the value itself need not be parsed. */
 const valueMark = Buffer.from(',"value":');
+const errorMark = Buffer.from(',"error":{');
 const closingBrace = Buffer.from("}");
+
+/** Whether the record is an event with an error, as opposed to a result that contains one. */
+export function hasError(record: Buffer): boolean {
+  if (record.length > limits.sharedErrorMaxBytes) return false;
+  return record.includes(errorMark) && !record.includes(valueMark);
+}
 
 /** The event without its value, or `undefined` if the whole record must stay in its row. */
 export function eventSummary(record: Buffer): Buffer | undefined {

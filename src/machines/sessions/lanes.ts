@@ -1,12 +1,15 @@
 /**
  * The stored sessions of a kind wait in *lanes*, each in due order. From feature level 3 on, a
  * workflow has two lanes for each version: one for new runs, and one for runs that resume. All
- * other sessions are in lane 0.
+ * other sessions are in lane 0. Favoured sessions (`pacing.ts`) wait apart from the rest of their
+ * lane.
  */
 import type { Moment } from "../machine.ts";
 import type { SortedRows } from "../sorted-rows.ts";
 
 export interface Lane {
+  readonly kind: number;
+  readonly isFavoured: boolean;
   /** The lowest version of a worker that may take these sessions. */
   readonly version: number;
   readonly isResumed: boolean;
@@ -14,7 +17,7 @@ export interface Lane {
   readonly order: SortedRows;
 }
 
-type LaneName = Omit<Lane, "order">;
+type LaneName = Pick<Lane, "version" | "isResumed">;
 
 /** One delivery in this many follows the due order alone, so that new runs cannot starve. */
 const dueOrderEvery = 8;
@@ -28,7 +31,12 @@ export function laneName(lane: number): LaneName {
 }
 
 /** The lane of a take's next session, after `taken` others; `undefined` if no session is due. */
-export function nextLane(lanes: readonly Lane[], moment: Moment, taken: number): Lane | undefined {
+export function nextLane(
+  lanes: readonly Lane[],
+  moment: Moment,
+  taken: number,
+  dueAtMs: (lane: Lane) => number,
+): Lane | undefined {
   const prefersResumed = (moment.seed + moment.number + taken) % dueOrderEvery !== 0;
   const precedes = (lane: Lane, other: Lane): boolean =>
     prefersResumed && lane.isResumed !== other.isResumed
@@ -36,7 +44,7 @@ export function nextLane(lanes: readonly Lane[], moment: Moment, taken: number):
       : lane.order.isAheadOf(other.order);
   let next: Lane | undefined;
   for (const lane of lanes)
-    if (lane.order.first() <= moment.timestamp && (next === undefined || precedes(lane, next)))
+    if (dueAtMs(lane) <= moment.timestamp && (next === undefined || precedes(lane, next)))
       next = lane;
   return next;
 }

@@ -116,7 +116,7 @@ export class SessionIndex {
     const ofKind = must(this.#kinds.get(rows.kind(address)));
     ofKind[state].delete(number);
     if (state === "stored") {
-      const lane = rows.lane(address);
+      const lane = this.#laneKey(address);
       const { order } = must(ofKind.lanes.get(lane));
       order.delete(rows.dueAt(address), rows.epoch(address), number);
       if (order.size === 0) ofKind.lanes.delete(lane);
@@ -137,15 +137,24 @@ export class SessionIndex {
     const ofKind = this.#ofKind(rows.kind(address));
     ofKind[state].add(number);
     if (state === "stored") {
-      const lane = rows.lane(address);
+      const lane = this.#laneKey(address);
       if (!ofKind.lanes.has(lane))
-        ofKind.lanes.set(lane, { order: new SortedRows(3, this.#heap), ...laneName(lane) });
+        ofKind.lanes.set(lane, {
+          order: new SortedRows(3, this.#heap),
+          kind: rows.kind(address),
+          isFavoured: rows.isFavoured(address),
+          ...laneName(rows.lane(address)),
+        });
       must(ofKind.lanes.get(lane)).order.add(due, rows.epoch(address), number);
       this.onStored?.();
     }
     if (state !== "active") return;
     const owner = rows.owner(address);
     if (!isDetached(owner)) this.holdings.add(owner, number);
+  }
+
+  #laneKey(address: number): number {
+    return 2 * this.#rows.lane(address) + Number(this.#rows.isFavoured(address));
   }
 
   #ofKind(kind: number): KindIndex {

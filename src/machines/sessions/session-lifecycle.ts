@@ -31,6 +31,7 @@ export interface SessionOpening {
   readonly afterMs?: number | undefined;
   readonly traceparent?: string;
   readonly lane?: number;
+  readonly isFavoured?: boolean;
 }
 
 /** The body of a `turn` operation. */
@@ -77,6 +78,7 @@ export class SessionLifecycle {
       bytes,
       state: afterMs === undefined ? "active" : "stored",
       lane: opening.lane ?? 0,
+      isFavoured: opening.isFavoured ?? false,
       tag,
       owner,
     });
@@ -104,12 +106,14 @@ export class SessionLifecycle {
   /** Deletes a session that its owner has completed. */
   finish(session: SessionRow): SessionOutcome {
     this.#count("done", session.kind);
+    this.#succeeded(session);
     return this.delete(session);
   }
 
   /** With `keepsRecords`, the records remain, and the caller must drop them later. */
   delete(session: SessionRow, { keepsRecords = false } = {}): SessionOutcome {
-    const { records, notes, rows } = this.#tables;
+    const { records, notes, rows, pacing } = this.#tables;
+    pacing.ended(session);
     if (!keepsRecords) records.drop(session.number, 0, session.recordsCount);
     notes.dropAll(session.number);
     rows.remove(session.number);
@@ -142,7 +146,12 @@ export class SessionLifecycle {
     written = this.#withRecords(written, turn.records);
     if (turn.next === "hold") return this.#put("appended", this.#touched(written, moment));
     if (turn.next === "release") return this.release(written, moment, turn.afterMs);
-    if (turn.next !== "sleep") this.#count("failed", session.kind);
+    if (turn.next === "sleep") this.#succeeded(session);
+    else {
+      const delayMs = this.#failed(written, turn.next === "dead", moment);
+      if (delayMs !== undefined)
+        return this.release(written, moment, Math.max(delayMs, turn.afterMs));
+    }
     notes.setLastError(number, turn.reason, turn.stack);
     notes.setFailures(number, turn.next === "retry" ? notes.failures(number) + 1 : 0);
     const dueAtMs = moment.timestamp + turn.afterMs;
@@ -173,9 +182,16 @@ export class SessionLifecycle {
   /** Stores a session for its owner. `reason` replaces the last error; empty if nothing failed. */
   store(session: SessionRow, afterMs: number, reason: string, moment: Moment): SessionOutcome {
     if (afterMs === notHandled) return this.release(session, moment);
-    this.#tables.notes.setLastError(session.number, reason);
-    if (reason === "") this.#tables.notes.setFailures(session.number, 0);
-    else this.#count("failed", session.kind);
+    const { notes, kinds } = this.#tables;
+    if (reason === "") {
+      notes.setFailures(session.number, 0);
+      this.#succeeded(session);
+    } else {
+      const delayMs = this.#failed(session, false, moment);
+      const askedMs = afterMs === useKindDelay ? kinds.of(session.kind).delayMs : afterMs;
+      if (delayMs !== undefined) return this.release(session, moment, Math.max(delayMs, askedMs));
+    }
+    notes.setLastError(session.number, reason);
     return this.postponeDelivery(session, afterMs, moment);
   }
 
@@ -317,6 +333,30 @@ export class SessionLifecycle {
   #touched(session: SessionRow, moment: Moment): SessionRow {
     const { silenceMs } = this.#tables.kinds.of(session.kind);
     return { ...session, dueAtMs: moment.timestamp + silenceMs };
+  }
+
+  /** The turns of runs reach the breaker in `workflows/failed-attempts.ts`. */
+  #succeeded({ kind, number }: SessionRow): void {
+    const { breakers, kinds, notes } = this.#tables;
+    if (breakers.count > 0 && !kinds.isWorkflow(kind))
+      breakers.succeeded(kind, Number(notes.lastErrors.has(number)));
+  }
+
+  /** Returns a delay if the session is to go back uncounted, because its error would not fit. */
+  #failed(
+    { kind, number, repeats }: SessionRow,
+    isFatal: boolean,
+    moment: Moment,
+  ): number | undefined {
+    const { breakers, kinds, notes } = this.#tables;
+    if (kinds.isWorkflow(kind)) return undefined;
+    this.#count("failed", kind);
+    const { maxRepeats } = kinds.of(kind);
+    return breakers.failed(kind, moment.timestamp, {
+      cost: 1,
+      isRepeated: notes.lastErrors.has(number),
+      isFinal: isFatal || (maxRepeats > 0 && repeats >= maxRepeats),
+    });
   }
 
   #count(event: "added" | "done" | "failed", kind: number): void {

@@ -4,11 +4,14 @@ import { shown } from "../../base/shown-value.ts";
 import type { KindInfo, RequestOf, ResponseOf, SessionInfo } from "../../protocol/requests.ts";
 import { isKindName } from "../../protocol/text-formats.ts";
 import type { DeliveredRun } from "../../protocol/workflow-verbs.ts";
+import type { Breakers } from "../failures/breakers.ts";
 import type { Moment } from "../machine.ts";
 import type { MachineContext } from "../notices.ts";
 import { reworded } from "../error-wording.ts";
 import { errorOf } from "../outcome.ts";
+import type { ErrorRows } from "./error-rows.ts";
 import type { KindRows } from "./kind-rows.ts";
+import type { Pacing } from "./pacing.ts";
 import { parseSessionId, sessionIdText } from "./session-id.ts";
 import type { SessionIndex } from "./session-index.ts";
 import type { SessionNotes } from "./session-notes.ts";
@@ -25,6 +28,9 @@ export interface SessionTables {
   readonly records: SessionRecords;
   readonly notes: SessionNotes;
   readonly index: SessionIndex;
+  readonly pacing: Pacing;
+  readonly breakers: Breakers;
+  readonly errors: ErrorRows;
   readonly context: MachineContext;
   readonly runs: () => RunLayer;
 }

@@ -6,6 +6,7 @@
  *     body in the second table    summary, reference
  *
  * The summary is the part of a record that apply may need. It is empty unless the session is a run.
+ * The failed attempts of a run are in `error-rows.ts`.
  */
 import { assert, must } from "../../base/assert.ts";
 import type { State } from "../../state/state.ts";
@@ -20,6 +21,8 @@ import {
 } from "../../values/reference.ts";
 import type { MachineContext } from "../notices.ts";
 import type { SlotByNumber, TableSlots } from "../row-slots.ts";
+import type { ErrorRows } from "./error-rows.ts";
+import { hasError } from "./event-summary.ts";
 import { PlacedRows } from "./placed-rows.ts";
 import { sessionIdText } from "./session-id.ts";
 
@@ -34,6 +37,8 @@ export const sessionReferences: ReferringTable = {
 };
 
 export class SessionRecords {
+  /** Absent for pending signals. */
+  errors: ErrorRows | undefined;
   readonly #context: MachineContext;
   readonly #inline: PlacedRows;
   readonly #references: PlacedRows;
@@ -62,6 +67,8 @@ export class SessionRecords {
     summaryOf?: (record: Buffer) => Buffer | undefined,
   ): void {
     const { values } = this.#context;
+    const isEvent = summaryOf !== undefined && place > 0 && !isReference(record);
+    if (isEvent && hasError(record) && this.errors?.maybePut(session, place, record)) return;
     const needsSummary =
       summaryOf !== undefined && record.length >= values.minBytes && !isReference(record);
     const summary = needsSummary ? summaryOf(record) : noSummary;
@@ -80,7 +87,7 @@ export class SessionRecords {
   get(session: number, place: number): Value {
     const body = this.#references.get(session, place);
     return body === undefined
-      ? must(this.#inline.get(session, place), missing)
+      ? must(this.#inline.get(session, place) ?? this.errors?.get(session, place), missing)
       : referenceBefore(body, body.length);
   }
 
@@ -98,6 +105,7 @@ export class SessionRecords {
       { length: count },
       (_, place) =>
         this.#inline.get(session, place) ??
+        this.errors?.get(session, place) ??
         must(this.#references.get(session, place), missing).subarray(0, -referenceBytes),
     );
   }
@@ -106,7 +114,9 @@ export class SessionRecords {
   drop(session: number, from: number, count: number): void {
     for (let place = from; place < count; place++)
       assert(
-        this.#inline.maybeRemove(session, place) || this.#references.maybeRemove(session, place),
+        this.#inline.maybeRemove(session, place) ||
+          this.#references.maybeRemove(session, place) ||
+          this.errors?.maybeRemove(session, place) === true,
         missing,
       );
   }

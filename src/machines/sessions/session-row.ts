@@ -10,7 +10,8 @@
  *                     42      tag, [u32 lane], then the owner if it is active and not detached:
  *                             f64 node, f64 run, f64 connection
  *
- * The state has 128 added if the row has a lane other than 0 (feature level 3).
+ * The state has 128 added if the row has a lane other than 0 (feature level 3), and 64 if the
+ * session is favoured (feature level 4).
  * `due` is log time in ms: when an active session counts as hung, or a stored session is due.
  * It is 0 for a dead session.
  */
@@ -26,6 +27,7 @@ const tableId = 7;
 const keyBytes = 8;
 const tagStart = 42;
 const hasLane = 128;
+const favoured = 64;
 const laneBytes = 4;
 
 /** A state is stored as its index in this list, so the order must not change. */
@@ -46,10 +48,17 @@ export interface SessionRow {
   readonly state: SessionState;
   /** See `lanes.ts`. */
   readonly lane: number;
+  /** See `pacing.ts`. */
+  readonly isFavoured: boolean;
   /** The tag, without its braces. */
   readonly tag: string;
   /** {@link detached} unless the session is active and belongs to a connection. */
   readonly owner: Owner;
+}
+
+/** Whether the session was never delivered or stored, which would have set a new epoch. */
+export function isUndelivered({ epoch, number }: SessionRow): boolean {
+  return epoch === number;
 }
 
 export class SessionRows {
@@ -115,7 +124,13 @@ export class SessionRows {
   }
 
   state(address: number): SessionState {
-    return must(states[must(this.#buffer(address)[this.#body(address) + 40]) & ~hasLane]);
+    return must(
+      states[must(this.#buffer(address)[this.#body(address) + 40]) & ~(hasLane | favoured)],
+    );
+  }
+
+  isFavoured(address: number): boolean {
+    return (must(this.#buffer(address)[this.#body(address) + 40]) & favoured) !== 0;
   }
 
   lane(address: number): number {
@@ -153,6 +168,7 @@ export class SessionRows {
       bytes: buffer.readUInt32LE(body + 36),
       state: this.state(address),
       lane: this.lane(address),
+      isFavoured: this.isFavoured(address),
       tag: buffer.toString("utf8", tag, tag + must(buffer[tag - 1])),
       owner: this.owner(address),
     };
@@ -174,7 +190,10 @@ export class SessionRows {
     buffer.writeUInt32LE(session.repeats, body + 28);
     buffer.writeUInt32LE(session.recordsCount, body + 32);
     buffer.writeUInt32LE(session.bytes, body + 36);
-    buffer[body + 40] = states.indexOf(session.state) | (session.lane === 0 ? 0 : hasLane);
+    buffer[body + 40] =
+      states.indexOf(session.state) |
+      (session.lane === 0 ? 0 : hasLane) |
+      (session.isFavoured ? favoured : 0);
     buffer[body + 41] = tag.length;
     tag.copy(buffer, body + tagStart);
     if (session.lane !== 0) buffer.writeUInt32LE(session.lane, body + tagStart + tag.length);

@@ -17,6 +17,7 @@ import { limits } from "../../base/limits.ts";
 import type { DeliveredSession, RequestOf, ResponseOf } from "../../protocol/requests.ts";
 import { parseTakenKind } from "../../protocol/workflow-names.ts";
 import type { State } from "../../state/state.ts";
+import { Breakers } from "../failures/breakers.ts";
 import type { Moment, TimedMachine } from "../machine.ts";
 import type { MachineContext } from "../notices.ts";
 import { type OperationReader, operationCodes, type CodeOf, codesOf } from "../operation.ts";
@@ -30,9 +31,11 @@ import {
   reservationFor,
 } from "../owner.ts";
 import type { RowSlot, TableSlots } from "../row-slots.ts";
+import { ErrorRows } from "./error-rows.ts";
 import { KindRows, decodeKinds } from "./kind-rows.ts";
 import type { KindSettings } from "./kinds.ts";
 import { type Lane, nextLane } from "./lanes.ts";
+import { Pacing } from "./pacing.ts";
 import { parseSessionId, sessionIdText } from "./session-id.ts";
 import { SessionIndex, type SessionTotals } from "./session-index.ts";
 import { type SessionOpening, SessionLifecycle } from "./session-lifecycle.ts";
@@ -52,6 +55,8 @@ import { fenced, noKind, noSession, otherKind, repeatLimit } from "./session-err
 import { type SessionRow, SessionRows } from "./session-row.ts";
 import { readTurn } from "./turn-operation.ts";
 import { useKindDelay } from "./repeat-time.ts";
+
+const breakersTableId = 59;
 
 /** The session operations allowed on a run. A store or turn only releases it, uncounted. */
 const codesForRuns: ReadonlySet<number> = new Set([
@@ -83,9 +88,17 @@ export class SessionMachine implements TimedMachine, Holder {
       records: new SessionRecords(state, context),
       notes: new SessionNotes(state, context),
       index: this.#index,
+      pacing: new Pacing(state, this.#kinds, context),
+      breakers: new Breakers(state, {
+        tableId: breakersTableId,
+        pressure: context.pressure,
+        onChange: () => this.onReady?.(),
+      }),
+      errors: new ErrorRows(state, context),
       context,
       runs: () => must(this.#runs, "the session machine has no workflow layer"),
     };
+    this.#tables.records.errors = this.#tables.errors;
     this.#life = new SessionLifecycle(this.#tables);
   }
 
@@ -113,28 +126,49 @@ export class SessionMachine implements TimedMachine, Holder {
   }
 
   /**
-   * The earliest due log time among stored sessions of these kinds; Infinity if none. A run that is
+   * The log time from which a take of these kinds finds a session; Infinity if never. A run that is
    * due to resume at `resumesAtMs` counts as long overdue, so that its partition is asked first.
    */
   nextStored(kinds: readonly string[], resumesAtMs = -Infinity): number {
     let next = Infinity;
     if (this.totals.stored === 0) return next;
     for (const name of kinds)
-      for (const { order, isResumed } of this.#lanesOf(name) ?? []) {
-        const dueMs = order.first();
+      for (const lane of this.#lanesOf(name) ?? []) {
+        const dueMs = this.#dueAtMs(lane);
         next = Math.min(
           next,
-          isResumed && dueMs <= resumesAtMs ? dueMs - limits.delayMaxMs : dueMs,
+          lane.isResumed && dueMs <= resumesAtMs ? dueMs - limits.delayMaxMs : dueMs,
         );
       }
     return next;
   }
 
-  /** Counts the due sessions of all kinds with this name. Counting may stop at `enough`. */
+  /** The due sessions of all kinds with this name, even if a full partition holds them back. */
+  backlogOf(kind: string, nowMs: number): { due: number; overdueMs: number } {
+    const backlog = { due: 0, overdueMs: 0 };
+    for (const { order } of this.#lanesOf(kind) ?? []) {
+      backlog.due += order.countUpTo(nowMs);
+      backlog.overdueMs = Math.max(backlog.overdueMs, nowMs - order.first());
+    }
+    return backlog;
+  }
+
+  /** Counts the sessions that a take of this name may deliver. Counting may stop at `enough`. */
   dueCount(kind: string, nowMs: number, enough?: number): number {
     let count = 0;
-    for (const { order } of this.#lanesOf(kind) ?? []) count += order.countUpTo(nowMs, enough);
+    for (const lane of this.#lanesOf(kind) ?? [])
+      if (this.#dueAtMs(lane) <= nowMs)
+        count += Math.min(
+          lane.order.countUpTo(nowMs, enough),
+          this.#tables.pacing.allowance(lane),
+          this.#breakerAllowance(lane),
+        );
     return count;
+  }
+
+  rowOf(number: number): SessionRow | undefined {
+    const address = this.#rows.find(number);
+    return address === 0 ? undefined : this.#rows.read(address);
   }
 
   /** Opens a session that is stored and due immediately. Its number is `moment.number`. */
@@ -176,23 +210,48 @@ export class SessionMachine implements TimedMachine, Holder {
   }
 
   get failureBytes(): number {
-    return this.#tables.notes.lastErrors.memoryBytes;
+    return this.#tables.notes.lastErrors.memoryBytes + this.#tables.errors.memoryBytes;
+  }
+
+  /** The names of the kinds that deliver only probes, because their failures would not fit. */
+  get probingKinds(): string[] {
+    const open = new Set(this.#tables.breakers.open);
+    if (open.size === 0) return [];
+    return this.#kinds.all().flatMap(({ number, name }) => (open.has(number) ? name : []));
+  }
+
+  /** The names of the kinds whose stored sessions are delivered only a few at a time. */
+  get heldKinds(): string[] {
+    if (!this.#tables.pacing.holdsAll) return [];
+    return this.#kinds
+      .all()
+      .flatMap(({ number, name }) => (this.#index.totalsOf(number).stored > 0 ? name : []));
   }
 
   loaded(): void {
     this.#tables.notes.lastErrors.loaded();
+    this.#tables.errors.loaded();
+    this.#tables.breakers.loaded();
     this.#kinds.loaded();
     this.#index.loaded();
   }
 
   rowSlots(): TableSlots[] {
-    const { kinds, rows, records, notes, runs } = this.#tables;
+    const { kinds, rows, records, notes, pacing, breakers, errors, runs } = this.#tables;
     const sessions = rows.slots();
     const ofSession = (number: number): RowSlot => {
       const address = rows.find(number);
       return address === 0 ? runs().slotOf(number) : sessions.slotOf(address);
     };
-    return [kinds.slots(), sessions, ...records.slots(ofSession), ...notes.slots(ofSession)];
+    return [
+      kinds.slots(),
+      pacing.slots(),
+      breakers.slots(() => "all"),
+      ...errors.slots(ofSession),
+      sessions,
+      ...records.slots(ofSession),
+      ...notes.slots(ofSession),
+    ];
   }
 
   /** The session must exist. */
@@ -202,13 +261,13 @@ export class SessionMachine implements TimedMachine, Holder {
   }
 
   nextDue(): number {
-    return this.#index.silences.first();
+    return Math.min(this.#index.silences.first(), this.#tables.breakers.nextDue(0));
   }
 
   /** Stores the sessions whose owner has been silent for too long, so they are delivered again. */
   handleDue(moment: Moment, maxRows: number): number {
     const { silences } = this.#index;
-    let rows = 0;
+    let rows = this.#tables.breakers.handleDue(moment.timestamp, maxRows);
     for (; rows < maxRows && silences.first() <= moment.timestamp; rows++) {
       const session = this.#rows.read(this.#rows.find(silences.first(1)));
       this.#life.postponeDelivery(
@@ -397,16 +456,31 @@ export class SessionMachine implements TimedMachine, Holder {
     const sessions: DeliveredSession[] = [];
     let bytes = 0;
     while (sessions.length < count) {
-      const lane = nextLane(lanes, moment, sessions.length);
+      const lane = nextLane(lanes, moment, sessions.length, this.#dueAtMs);
       if (lane === undefined) break;
       const session = this.#rows.read(this.#rows.find(lane.order.first(2)));
       bytes += session.bytes;
       if (this.#kinds.isWorkflow(session.kind))
         bytes += this.#tables.runs().inboxBytes(session.number);
       if (sessions.length > 0 && bytes > limits.takeMaxBytes) break;
-      sessions.push(this.#life.deliver(session, owner, moment));
+      this.#tables.breakers.delivered(lane.kind, moment.timestamp);
+      const isFavoured = this.#tables.pacing.delivered(lane, moment.timestamp);
+      const paced = isFavoured === session.isFavoured ? session : { ...session, isFavoured };
+      sessions.push(this.#life.deliver(paced, owner, moment));
     }
     return { kind: "sessions", sessions };
+  }
+
+  readonly #dueAtMs = (lane: Lane): number =>
+    this.#breakerAllowance(lane) > 0
+      ? Math.max(lane.order.first(), this.#tables.pacing.opensAtMs(lane))
+      : Infinity;
+
+  #breakerAllowance({ kind }: Lane): number {
+    const { breakers } = this.#tables;
+    return breakers.count === 0
+      ? Infinity
+      : breakers.allowance(kind, this.#index.totalsOf(kind).active);
   }
 
   /** The lanes from which a take of this name delivers; `undefined` if there is no such kind. */

@@ -10,7 +10,7 @@ import type { SessionLifecycle } from "../sessions/session-lifecycle.ts";
 import type { RunName } from "./run-errors.ts";
 import type { RunRewinds } from "./run-rewinds.ts";
 import { type RunRow, extended } from "./run-row.ts";
-import { type RunTables, findRun, hasFeature, nameOf, sessionOf } from "./run-tables.ts";
+import { type RunTables, findRun, hasFeature, isFull, nameOf, sessionOf } from "./run-tables.ts";
 import type { RunWakes } from "./run-wakes.ts";
 
 /** Expiries are whole seconds, so that one operation removes many runs. */
@@ -44,7 +44,8 @@ export class RunEnds {
     moment: Moment,
   ): RunRow {
     const { notes, workflows, events, runs } = this.#tables;
-    notes.setOutcome(run, outcome);
+    if (state === "failed") notes.setError(run, outcome);
+    else notes.setOutcome(run, outcome);
     this.report(run, state, moment);
     events.report(workflows.nameOf(run.kind), state);
     if (state !== "cancelled") this.#tables.sessions.context.work.runs[state]++;
@@ -146,16 +147,22 @@ export class RunEnds {
 
   /**
    * Drops the oldest histories and events beyond `keepBytes`. Each call may drop more than the
-   * finished run added, so that a lowered limit is eventually reached too.
+   * finished run added, so that a lowered limit is eventually reached too. A full partition keeps
+   * no histories, or the end of a run would free nothing.
    */
   #dropOldHistories(finished: RunRow): void {
     const { sessions, workflows, runs, index, output } = this.#tables;
     const { keepBytes } = workflows.settings(finished.kind);
+    const maxBytes = isFull(this.#tables) ? 0 : keepBytes;
     const kept = index.of(finished.kind);
     let rows = finished.recordsCount + limits.sweepMaxRows;
     let bytes = finished.extension.outputKey === 0 ? 0 : finished.bytes;
-    while ((rows > 0 || bytes > 0) && kept.historiesBytes > keepBytes) {
+    while ((rows > 0 || bytes > 0) && kept.historiesBytes > maxBytes) {
       const oldest = must(runs.get(kept.histories.first(1)));
+      const mayHaveReaders =
+        oldest.extension.outputKey !== 0 &&
+        oldest.endedAtMs + limits.fullEventsKeepMs > finished.endedAtMs;
+      if (mayHaveReaders && kept.historiesBytes <= keepBytes) break;
       sessions.records.drop(oldest.number, 0, oldest.recordsCount);
       runs.put({ ...oldest, recordsCount: 0, bytes: 0 });
       rows -= oldest.recordsCount + output.drop(oldest);

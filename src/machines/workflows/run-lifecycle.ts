@@ -20,6 +20,7 @@ import type { ReplyAddress } from "../reply-address.ts";
 import { laneNumber } from "../sessions/lanes.ts";
 import { sessionIdText } from "../sessions/session-id.ts";
 import type { SessionLifecycle } from "../sessions/session-lifecycle.ts";
+import { isUndelivered } from "../sessions/session-row.ts";
 import { RunEnds } from "./run-ends.ts";
 import {
   inboxFull,
@@ -32,9 +33,9 @@ import {
 import { type NewSignal, dataBytes } from "./run-notes.ts";
 import { RunRewinds } from "./run-rewinds.ts";
 import { type RunRow, extended, noExtension, slotOfRun } from "./run-row.ts";
-import { type RunTables, findRun, hasFeature, nameOf, sessionOf } from "./run-tables.ts";
+import { type RunTables, findRun, hasFeature, isFull, nameOf, sessionOf } from "./run-tables.ts";
 import { RunTurns } from "./run-turns.ts";
-import { RunWakes, isUndelivered } from "./run-wakes.ts";
+import { RunWakes } from "./run-wakes.ts";
 import type { Start, StartingSignal } from "./workflow-bodies.ts";
 
 type Result = RunOutcome | ErrorOutcome;
@@ -130,7 +131,7 @@ export class RunLifecycle {
     // A deadline must hold even if the workflow has no worker. Such a run has nothing to undo.
     const isUrgent = run.parent !== 0 || run.hasTimedOut || run.extension.groupPlace === "new";
     if (
-      isUrgent &&
+      (isUrgent || isFull(this.#tables)) &&
       hasFeature(this.#tables, "promptCancel") &&
       isUndelivered(sessionOf(this.#tables, run))
     )
@@ -203,13 +204,18 @@ export class RunLifecycle {
     const { workflows, runs, sessions, groups } = this.#tables;
     const version = start.version || workflows.settings(kind).version;
     const dueAtMs = moment.timestamp + start.delayMs;
+    // A full partition paces new runs, but a child is part of a run that has begun.
+    const begun = isFull(this.#tables) ? sessions.rows.find(start.parent) : 0;
+    const isFavoured = begun !== 0 && sessions.rows.isFavoured(begun);
+    const isResumed = begun !== 0 && !isFavoured;
     const opening = {
       kind: kindOfWorkflow(start.workflow),
       tag: tagOfRun(id),
       data: Buffer.from(firstRecord(start.input)),
       afterMs: 0,
       traceparent: start.traceparent,
-      lane: hasFeature(this.#tables, "runLanes") ? laneNumber({ version, isResumed: false }) : 0,
+      lane: hasFeature(this.#tables, "runLanes") ? laneNumber({ version, isResumed }) : 0,
+      isFavoured,
     };
     const opened = this.#sessionLife.open(opening, moment);
     if (opened.kind === "error") return opened;

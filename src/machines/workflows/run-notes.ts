@@ -7,12 +7,14 @@
  *           1 + index  a signal: u8 type, f64 log time, u8 bytes of the name, name, [start], JSON
  *     a start          u32 bytes of the start, u32 version, u32 checksum of the input, input
  *
- * The type has 128 added if the signal has a start (feature level 3).
+ * The type has 128 added if the signal has a start (feature level 3). From level 4 on, the JSON of
+ * an error is in `sessions/error-rows.ts` instead.
  */
 import { must } from "../../base/assert.ts";
 import { type RunSignal, runSignalTypes } from "../../protocol/workflow-verbs.ts";
 import type { State } from "../../state/state.ts";
 import type { SlotByNumber, TableSlots } from "../row-slots.ts";
+import { type ErrorRows, firstNotePlace } from "../sessions/error-rows.ts";
 import { PlacedRows } from "../sessions/placed-rows.ts";
 import type { RunRow } from "./run-row.ts";
 
@@ -36,8 +38,10 @@ export type NewSignal = Omit<StoredSignal, "index">;
 /** Methods that change the inbox return the run with its new counts, for the caller to store. */
 export class RunNotes {
   readonly #rows: PlacedRows;
+  readonly #errors: ErrorRows;
 
-  constructor(state: State) {
+  constructor(state: State, errors: ErrorRows) {
+    this.#errors = errors;
     this.#rows = new PlacedRows(state, tableId);
   }
 
@@ -46,12 +50,19 @@ export class RunNotes {
   }
 
   outcome({ number }: RunRow): string | undefined {
-    return this.#rows.get(number, 0)?.toString();
+    return (this.#rows.get(number, 0) ?? this.#errors.get(number, firstNotePlace))?.toString();
   }
 
   setOutcome({ number }: RunRow, json: string | undefined): void {
+    this.#errors.maybeRemove(number, firstNotePlace);
     if (json === undefined) this.#rows.maybeRemove(number, 0);
     else this.#rows.put(number, 0, Buffer.from(json));
+  }
+
+  setError(run: RunRow, json: string | undefined): void {
+    if (json !== undefined && this.#errors.maybePut(run.number, firstNotePlace, Buffer.from(json)))
+      this.#rows.maybeRemove(run.number, 0);
+    else this.setOutcome(run, json);
   }
 
   /** Returns the unconsumed signals starting at index `from`, oldest first. */
@@ -67,11 +78,15 @@ export class RunNotes {
   addSignal(run: RunRow, signal: NewSignal): RunRow {
     const { type, atMs, name, data = "", start } = signal;
     const ofStart = start === undefined ? [] : [encodeStart(start)];
+    const isError = type === "failed" || (type === "task" && data.includes(',"reason":"'));
+    const isShared =
+      isError &&
+      this.#errors.maybePut(run.number, firstNotePlace + 1 + run.sent, Buffer.from(data));
     const row = Buffer.concat([
       Buffer.alloc(nameAt),
       Buffer.from(name),
       ...ofStart,
-      Buffer.from(data),
+      Buffer.from(isShared ? "" : data),
     ]);
     row[0] = runSignalTypes.indexOf(type) | (start === undefined ? 0 : hasStart);
     row.writeDoubleLE(atMs, 1);
@@ -84,13 +99,13 @@ export class RunNotes {
   removeSignal(run: RunRow, index: number): RunRow {
     const signal = index < run.sent ? this.#signal(run, index) : undefined;
     if (signal === undefined) return run;
-    this.#rows.maybeRemove(run.number, 1 + index);
+    this.#remove(run, index);
     return counted(run, signal, -1);
   }
 
   /** Removes all signals. The next signal gets index 0 again. */
   clearSignals(run: RunRow): RunRow {
-    for (let index = 0; index < run.sent; index++) this.#rows.maybeRemove(run.number, 1 + index);
+    for (let index = 0; index < run.sent; index++) this.#remove(run, index);
     return { ...run, sent: 0, signalsCount: 0, signalsBytes: 0, endsBytes: 0 };
   }
 
@@ -99,18 +114,27 @@ export class RunNotes {
     return signals.reduce((each, signal) => this.addSignal(each, signal), this.clearSignals(run));
   }
 
+  #remove({ number }: RunRow, index: number): void {
+    if (this.#rows.maybeRemove(number, 1 + index))
+      this.#errors.maybeRemove(number, firstNotePlace + 1 + index);
+  }
+
   #signal({ number }: RunRow, index: number): StoredSignal | undefined {
     const row = this.#rows.get(number, 1 + index);
     if (row === undefined) return undefined;
     const type = row.readUInt8(0);
     const nameEnd = nameAt + row.readUInt8(nameAt - 1);
     const dataAt = nameEnd + (type < hasStart ? 0 : row.readUInt32LE(nameEnd));
+    const data =
+      dataAt < row.length
+        ? row.toString("utf8", dataAt)
+        : this.#errors.get(number, firstNotePlace + 1 + index)?.toString();
     return {
       index,
       type: must(runSignalTypes[type & ~hasStart]),
       name: row.toString("utf8", nameAt, nameEnd),
       atMs: row.readDoubleLE(1),
-      ...(dataAt < row.length && { data: row.toString("utf8", dataAt) }),
+      ...(data !== undefined && { data }),
       ...(type >= hasStart && { start: decodeStart(row.subarray(nameEnd, dataAt)) }),
     };
   }

@@ -37,6 +37,11 @@ export function sessionOf({ sessions: { rows } }: RunTables, { number }: RunRow)
   return rows.read(must(rows.find(number) || undefined, "an open run has no session"));
 }
 
+/** Whether the partition refuses new data. It never says so below feature level 4. */
+export function isFull({ sessions }: RunTables): boolean {
+  return sessions.context.pressure.has("refusesData");
+}
+
 export function hasFeature({ sessions }: RunTables, feature: Feature): boolean {
   return supports(sessions.context.level(), feature);
 }

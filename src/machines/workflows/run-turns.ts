@@ -10,6 +10,7 @@ import { laneNumber } from "../sessions/lanes.ts";
 import { signalled } from "../sessions/session-errors.ts";
 import type { SessionLifecycle, Turn } from "../sessions/session-lifecycle.ts";
 import type { SessionRow } from "../sessions/session-row.ts";
+import { limitedTurn, passesFailureOn } from "./failed-attempts.ts";
 import type { RunEnds } from "./run-ends.ts";
 import { type RunRow, obstacleOf } from "./run-row.ts";
 import { type RunTables, hasFeature } from "./run-tables.ts";
@@ -46,17 +47,19 @@ export class RunTurns {
     const missesCancel = this.#mayMissCancel(before, seen);
     // A cancel was acknowledged, and must therefore take effect.
     if (endsRun(given) && missesCancel) return signalled(session, before.sent, seen);
-    const { turn, changes } = this.#keepingStartingSignals(before, given);
+    const limited = limitedTurn(this.#tables.sessions, session.kind, given, moment);
+    const { turn, changes } = this.#keepingStartingSignals(before, limited);
     const { next } = turn;
     const wakes =
       next === "restart" ||
       (next === "waiting" && before.sent > seen) ||
       (next === "blocked" && missesCancel && hasFeature(this.#tables, "promptCancel"));
-    const written = this.#write({ ...session, lane: this.#laneAfter(before, turn) }, turn, {
-      wakes,
-      moment,
-    });
+    const lane = this.#laneAfter(before, turn);
+    const makesWay = next === "restart" || passesFailureOn(turn);
+    const isFavoured = session.isFavoured && !makesWay;
+    const written = this.#write({ ...session, lane, isFavoured }, turn, { wakes, moment });
     if (written.kind === "error") return written;
+    if (makesWay) this.#tables.sessions.pacing.ended(session);
     let run = turn.used.reduce((each, index) => notes.removeSignal(each, index), before);
     if (run.signalsCount < before.signalsCount) run = { ...run, mustConsume: false };
     if (changes !== undefined) run = { ...run, ...changes };
@@ -187,8 +190,8 @@ export class RunTurns {
   /** Returns the row of a run that stays open. The caller stores it. */
   #continued(run: RunRow, { next, data, version }: RunTurn, wakes: boolean): RunRow {
     if (next === "release") return run;
-    if (next === "blocked" || run.state === "blocked")
-      this.#tables.notes.setOutcome(run, next === "blocked" ? data : undefined);
+    if (next === "blocked") this.#tables.notes.setError(run, data);
+    else if (run.state === "blocked") this.#tables.notes.setOutcome(run, undefined);
     if (next === "restart") return this.#restarted(run, version);
     const state = next === "hold" || (next === "waiting" && wakes) ? "running" : next;
     return state === run.state ? run : { ...run, state };

@@ -5,7 +5,7 @@ import type { Moment } from "../machine.ts";
 import { laneNumber } from "../sessions/lanes.ts";
 import { sessionIdText } from "../sessions/session-id.ts";
 import type { SessionLifecycle } from "../sessions/session-lifecycle.ts";
-import type { SessionRow } from "../sessions/session-row.ts";
+import { isUndelivered } from "../sessions/session-row.ts";
 import { type NewSignal, dataBytes } from "./run-notes.ts";
 import { type RunRow, extended, obstacleOf } from "./run-row.ts";
 import { type RunTables, hasFeature, sessionOf } from "./run-tables.ts";
@@ -94,9 +94,4 @@ export class RunWakes {
     this.#tables.runs.put(stored);
     return stored;
   }
-}
-
-/** Whether no worker has ever had the run. Each delivery sets a new epoch. */
-export function isUndelivered({ epoch, number }: SessionRow): boolean {
-  return epoch === number;
 }

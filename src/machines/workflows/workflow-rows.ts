@@ -80,6 +80,7 @@ export class WorkflowRows {
   /** The workflow must have no runs. */
   remove(kind: number): void {
     this.#sessions.kinds.remove(kind);
+    this.#sessions.pacing.forget(kind);
     this.#table.remove(this.#keyOf(kind), 0, keyBytes);
   }
 

@@ -61,7 +61,7 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
       if (after !== 0) this.#index(after, "enter");
     });
     const workflows = new WorkflowRows(state, sessions);
-    const notes = new RunNotes(state);
+    const notes = new RunNotes(state, sessions.errors);
     const output = new RunOutput(state, workflows);
     this.events = new RunEvents(state.undo);
     this.#tables = { sessions, workflows, runs, notes, index, groups, output, events: this.events };
@@ -160,6 +160,10 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
     const { workflows, runs, notes, output } = this.#tables;
     const ofNotes = notes.slots((number) => runs.slotOf(number));
     return [workflows.slots(), ...runs.slots(), ofNotes, ...output.slots(), this.receipts.slots()];
+  }
+
+  isChild(number: number): boolean {
+    return (this.#tables.runs.get(number)?.parent ?? 0) !== 0;
   }
 
   kindAndId(number: number): { kind: string; id: string } | undefined {

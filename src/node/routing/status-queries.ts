@@ -73,8 +73,7 @@ export function kindsIn({ stack: { sessions } }: Partition, nowMs: number): Kind
   return [...new Set(kinds.map(({ kind }) => kind))].map((kind) => {
     const { active, stored, dead } = sessions.totalsOf(kind);
     const closed = kinds.every((each) => each.kind !== kind || each.closed);
-    const due = sessions.dueCount(kind, nowMs);
-    const overdueMs = Math.max(0, nowMs - sessions.nextStored([kind]));
+    const { due, overdueMs } = sessions.backlogOf(kind, nowMs);
     return { kind, closed, active, stored, dead, due, overdueMs };
   });
 }
@@ -83,8 +82,7 @@ export function workflowsIn({ stack }: Partition, nowMs: number): WorkflowStatus
   return stack.workflows.reads.definitions().map((info) => {
     const { workflow, running, waiting, blocked, failed, done, cancelled } = info;
     const kind = kindOfWorkflow(workflow);
-    const due = stack.sessions.dueCount(kind, nowMs);
-    const overdueMs = Math.max(0, nowMs - stack.sessions.nextStored([kind]));
+    const { due, overdueMs } = stack.sessions.backlogOf(kind, nowMs);
     return { workflow, running, waiting, blocked, failed, done, cancelled, due, overdueMs };
   });
 }

@@ -7,7 +7,7 @@ import { HeapMeter } from "../../../src/state/heap-meter.ts";
 function laneDueAt(dueMs: number, isResumed: boolean) {
   const order = new SortedRows(3, new HeapMeter());
   order.add(dueMs, 1, 1);
-  return { version: 1, isResumed, order };
+  return { kind: 1, isFavoured: false, version: 1, isResumed, order };
 }
 
 test("due runs that resume get seven of eight deliveries, and older new runs the eighth", () => {
@@ -16,7 +16,9 @@ test("due runs that resume get seven of eight deliveries, and older new runs the
     Array.from(
       { length: 8 },
       (_, taken) =>
-        nextLane(lanes, { timestamp, seed: 5, number: 9, position: 1 }, taken)?.isResumed,
+        nextLane(lanes, { timestamp, seed: 5, number: 9, position: 1 }, taken, ({ order }) =>
+          order.first(),
+        )?.isResumed,
     );
   assert.deepEqual(new Set(resumedAt(9)), new Set([undefined]));
   assert.deepEqual(new Set(resumedAt(19)), new Set([false]));
