@@ -55,6 +55,7 @@ export async function valueRun(seed: number): Promise<ValueRun> {
   const small = {
     valueReadMaxBytes: 2_048,
     valueIndexCacheBytes: 1_024,
+    valueIndexPageExtents: 4,
     valuePendingMaxBytes: 1,
     valueScrubEveryMs: 5_000,
     valueCachedQueueBytes: 2_048,

@@ -584,6 +584,8 @@ export const limits = {
   valueCachedQueueBytes: 8_388_608,
   /** Memory for the indexes of value files. */
   valueIndexCacheBytes: 16_777_216,
+  /** Extents that are read together from an index that is not in that cache: 4 KiB. */
+  valueIndexPageExtents: 256,
   /** The pause before a damaged segment is searched again, or a rebuilt index is written again. */
   valueIndexRetryMs: 60_000,
   /** Reads of values that run at once. The thread pool has four threads. */
@@ -888,8 +890,10 @@ export const limits = {
   storePieceBytes: 1_048_576,
   /** Live values that a node names in one request to delete the dead ones between them. */
   storeReclaimCount: 2_048,
-  /** Largest table that a node vacuums after a checkpoint. Vacuuming delays its heartbeats. */
+  /** Largest table that a node vacuums on the connection of its heartbeats. */
   storeVacuumMaxBytes: 1_073_741_824,
+  /** Time after which the connection that vacuums a larger table counts as broken. */
+  storeVacuumMaxMs: 3_600_000,
   /** Maximum time that a checkpoint is deferred for a node that is catching up. */
   storeHoldBackMaxMs: 600_000,
   /** Polling interval when LISTEN/NOTIFY is unavailable. */

@@ -16,6 +16,7 @@
  */
 import { viewOf } from "../base/bytes.ts";
 import { checksum } from "../base/checksum.ts";
+import { limits } from "../base/limits.ts";
 import type { NodeReference } from "./reference.ts";
 
 const magicAndVersion = Buffer.from("TRUBAIDX\x01\0\0\0", "latin1");
@@ -55,9 +56,14 @@ export class FileIndex {
     return new FileIndex(encode(extentsOf(bytes)), true);
   }
 
+  /** An index of some verified pages, in ascending order. See {@link IndexOutline}. */
+  static ofPages(pages: readonly Buffer[]): FileIndex {
+    return new FileIndex(Buffer.concat([Buffer.alloc(headerBytes), ...pages]), false);
+  }
+
   /** The offset of a value in the file, unless the index lacks its entry. */
   find(reference: Place): number | undefined {
-    const count = this.#countUpTo(reference);
+    const count = countUpTo(this.#view, reference);
     const found = count > 0 ? extentAt(this.#view, count - 1) : undefined;
     if (found?.partition !== reference.partition || found.position !== reference.position)
       return undefined;
@@ -68,7 +74,7 @@ export class FileIndex {
   covers(ranges: ReadonlyMap<number, Record<"first" | "last", number>>): boolean {
     return [...ranges].every(([partition, { first, last }]) => {
       const upTo = (position: number): number =>
-        this.#countUpTo({ partition, position, offset: 0 });
+        countUpTo(this.#view, { partition, position, offset: 0 });
       return upTo(last) - upTo(first - 1) === last - first + 1;
     });
   }
@@ -94,17 +100,64 @@ export class FileIndex {
     const added = extentsOf(other.bytes).filter((extent) => this.find(extent) === undefined);
     return new FileIndex(encode([...extentsOf(this.bytes), ...added]), true, this.readError);
   }
+}
 
-  /** The number of extents that begin at or before the value. */
-  #countUpTo(reference: Place): number {
-    let from = 0;
-    for (let to = countOf(this.bytes); from < to;) {
-      const middle = (from + to) >>> 1;
-      if (compare(extentAt(this.#view, middle), reference) > 0) to = middle;
-      else from = middle + 1;
-    }
-    return from;
+/** A range of an index file. */
+interface IndexPage {
+  readonly at: number;
+  readonly length: number;
+  readonly checksum: number;
+}
+
+/**
+ * What stays in memory of an intact index that has left the cache: the place at which each page
+ * begins, and the page's checksum. A lookup then reads and verifies one page.
+ */
+export class IndexOutline {
+  /** The first extent of each page, with the page's checksum in place of its file offset. */
+  readonly #firsts: DataView;
+  readonly #indexBytes: number;
+  readonly #pageBytes = limits.valueIndexPageExtents * extentBytes;
+  /** Once as many pages have been read as the index has, loading it whole is the cheaper choice. */
+  #pagesLeft: number;
+
+  constructor({ bytes }: FileIndex) {
+    const view = viewOf(bytes);
+    const firsts: Extent[] = [];
+    for (let at = headerBytes; at + extentBytes <= bytes.length; at += this.#pageBytes)
+      firsts.push({
+        ...extentAt(view, (at - headerBytes) / extentBytes),
+        fileOffset: checksum(bytes.subarray(at, at + this.#pageBytes)),
+      });
+    this.#firsts = viewOf(encode(firsts));
+    this.#indexBytes = bytes.length;
+    this.#pagesLeft = firsts.length;
   }
+
+  /** The pages to read for these values, ascending, or `undefined` to load the whole index. */
+  takePages(references: readonly Place[]): IndexPage[] | undefined {
+    const pages = new Set(references.map((place) => countUpTo(this.#firsts, place) - 1));
+    this.#pagesLeft -= pages.size;
+    if (this.#pagesLeft < 0 || pages.has(-1)) return undefined;
+    return [...pages]
+      .sort((a, b) => a - b)
+      .map((page) => {
+        const at = headerBytes + page * this.#pageBytes;
+        const length = Math.min(this.#pageBytes, this.#indexBytes - at);
+        return { at, length, checksum: extentAt(this.#firsts, page).fileOffset };
+      });
+  }
+}
+
+/** The number of extents that begin at or before the value. */
+function countUpTo(view: DataView, reference: Place): number {
+  let from = 0;
+  for (let to = countOf(view); from < to;) {
+    const middle = (from + to) >>> 1;
+    if (compare(extentAt(view, middle), reference) > 0) to = middle;
+    else from = middle + 1;
+  }
+  return from;
 }
 
 function encode(extents: Extent[]): Buffer {
@@ -126,8 +179,8 @@ function headerOf(bytes: Buffer): Buffer {
   return header;
 }
 
-function countOf({ length }: Buffer): number {
-  return Math.max(0, Math.floor((length - headerBytes) / extentBytes));
+function countOf({ byteLength }: ArrayBufferView): number {
+  return Math.max(0, Math.floor((byteLength - headerBytes) / extentBytes));
 }
 
 function extentsOf(bytes: Buffer): Extent[] {

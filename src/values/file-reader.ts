@@ -15,7 +15,7 @@ import type { Logger } from "../base/logger.ts";
 import { type Clock, delay } from "../base/time/clock.ts";
 import { pathOf } from "../wal/segment.ts";
 import { type Failure, FileFaults, type OnDoubt, type OtherReplicas } from "./file-faults.ts";
-import { FileIndex } from "./file-index.ts";
+import { FileIndex, IndexOutline } from "./file-index.ts";
 import type { FileMap } from "./file-map.ts";
 import { RebuiltIndexes } from "./rebuilt-indexes.ts";
 import { ReadRetries } from "./read-retries.ts";
@@ -71,8 +71,10 @@ export class FileReader {
   readonly #free = Array.from({ length: limits.valueReadsMaxCount }, () => ({ buffer: noBytes }));
   readonly #waiting = new Fifo<() => void>();
   /** The least recently used index comes first. */
-  readonly #indexes = new Map<ValueFile, { loading: Promise<FileIndex>; bytes: number }>();
+  readonly #indexes = new Map<ValueFile, { loading: Promise<FileIndex>; index?: FileIndex }>();
   #indexBytes = 0;
+  /** For the files whose index was evicted from that cache. */
+  readonly #outlines = new WeakMap<ValueFile, IndexOutline>();
   readonly #indexErrors = new WeakMap<FileIndex, IndexError>();
 
   constructor(disk: ValueDisk, map: FileMap, others: OtherReplicas) {
@@ -126,21 +128,47 @@ export class FileReader {
   /** The index of a file that the log has released. */
   async indexOf(file: ValueFile): Promise<FileIndex> {
     if (file.unwrittenIndex !== undefined) return file.unwrittenIndex;
-    const entry = this.#indexes.get(file) ?? { loading: this.#loadIndex(file), bytes: 0 };
+    const entry = this.#indexes.get(file) ?? { loading: this.#loadIndex(file) };
+    this.#outlines.delete(file);
     this.#indexes.delete(file);
     this.#indexes.set(file, entry);
     const index = await entry.loading;
-    if (entry.bytes > 0 || this.#indexes.get(file) !== entry) return index;
-    this.#indexBytes += entry.bytes = index.bytes.length;
-    for (const other of this.#indexes.keys())
-      if (this.#indexBytes > limits.valueIndexCacheBytes && other !== file) this.forget(other);
+    if (entry.index !== undefined || this.#indexes.get(file) !== entry) return index;
+    entry.index = index;
+    this.#indexBytes += index.bytes.length;
+    for (const [other, { index: evicted }] of this.#indexes) {
+      if (this.#indexBytes <= limits.valueIndexCacheBytes) break;
+      if (other === file || evicted === undefined) continue;
+      this.forget(other);
+      if (!evicted.isDamaged) this.#outlines.set(other, new IndexOutline(evicted));
+    }
     return index;
   }
 
   /** Drops a file's cached index. */
   forget(file: ValueFile): void {
-    this.#indexBytes -= this.#indexes.get(file)?.bytes ?? 0;
+    this.#indexBytes -= this.#indexes.get(file)?.index?.bytes.length ?? 0;
     this.#indexes.delete(file);
+    this.#outlines.delete(file);
+  }
+
+  /** An index that finds at least these values. */
+  async #indexFor(file: ValueFile, references: readonly NodeReference[]): Promise<FileIndex> {
+    const pages = this.#outlines.get(file)?.takePages(references);
+    if (pages === undefined) return this.indexOf(file);
+    const readPages = async (handle: FileHandle): Promise<FileIndex | undefined> => {
+      const found: Buffer[] = [];
+      for (const page of pages) {
+        const bytes = Buffer.alloc(page.length);
+        await handle.read(bytes, page.at);
+        if (checksum(bytes) !== page.checksum) return undefined;
+        found.push(bytes);
+      }
+      return FileIndex.ofPages(found);
+    };
+    const got = await this.#inTurn(0, () => this.#withFile([file.indexName], readPages));
+    // A whole load deals with damage and with read errors.
+    return got instanceof FileIndex ? got : this.indexOf(file);
   }
 
   async #readAgain(file: ValueFile, references: readonly NodeReference[]): Promise<void> {
@@ -180,7 +208,7 @@ export class FileReader {
     gapBytes: number,
   ): Promise<Step[]> {
     const { file } = reading;
-    const index = this.#map.isInLog(file) ? undefined : await this.indexOf(file);
+    const index = this.#map.isInLog(file) ? undefined : await this.#indexFor(file, references);
     reading.isInDoubt = index?.isDamaged === true;
     reading.indexError = index && this.#indexErrors.get(index);
     const values: Span["values"] = [];

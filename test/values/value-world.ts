@@ -28,6 +28,7 @@ export class ValueWorld {
   readMs = 0;
   /** Those reads, except of indexes. */
   readonly reads: Operation[] = [];
+  readonly indexReads: Operation[] = [];
   readonly errors: string[] = [];
   readonly warnings: string[] = [];
   #options: Partial<HostOptions> = {
@@ -168,6 +169,8 @@ export class ValueWorld {
   }
 
   #latency(operation: Operation): number {
+    if (operation.kind === "read" && operation.path.endsWith(".idx"))
+      this.indexReads.push(operation);
     if (operation.kind !== "read" || !/\.(wal|val|pack)$/.test(operation.path)) return 0;
     this.reads.push(operation);
     return this.readMs;
