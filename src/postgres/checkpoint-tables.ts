@@ -10,16 +10,18 @@ import type { Lane } from "./lane.ts";
 import { quoted, unsynced } from "./schema.ts";
 import { type Row, jsonOf } from "./session.ts";
 import { incompleteTablesSql, refuseIncomplete } from "./schema-completeness.ts";
-import { vacuum } from "./vacuum.ts";
+import type { Vacuum } from "./vacuum.ts";
 import type { ValueTables } from "./value-tables.ts";
 
 export class CheckpointTables implements StoredCheckpoints {
   readonly #side: Lane;
   readonly #name: string;
   readonly #schema: string;
+  readonly #vacuum: Vacuum;
   readonly #values: ValueTables;
 
-  constructor(side: Lane, schema: string, values: ValueTables) {
+  constructor(side: Lane, schema: string, values: ValueTables, vacuum: Vacuum) {
+    this.#vacuum = vacuum;
     this.#values = values;
     this.#side = side;
     this.#name = schema;
@@ -73,7 +75,7 @@ export class CheckpointTables implements StoredCheckpoints {
          AND key NOT IN (SELECT f.key FROM json_to_recordset(stored.files) f(key text))`,
       [log, keys],
     );
-    await vacuum(this.#side, this.#schema, ["runs"]);
+    await this.#vacuum.run(["runs"]);
   }
 
   async commitCheckpoint(
@@ -102,7 +104,7 @@ export class CheckpointTables implements StoredCheckpoints {
       [log],
     );
     // Kept entries are vacuumed when they have been reclaimed.
-    await vacuum(this.#side, s, keepsValues ? ["runs"] : ["runs", "entries"]);
+    await this.#vacuum.run(keepsValues ? ["runs"] : ["runs", "entries"]);
     return true;
   }
 

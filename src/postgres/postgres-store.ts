@@ -1,7 +1,8 @@
 /**
  * PostgreSQL as the {@link LogStore}. A node has two connections: one for exchanges and
  * notifications, and one for heartbeats and checkpoints, so that those never delay a write. It
- * opens a third when it first reads a value that is not cached.
+ * opens a third when it first reads a value that is not cached, and another while it vacuums a
+ * large table.
  */
 import { must } from "../base/assert.ts";
 import type { Clock } from "../base/time/clock.ts";
@@ -34,6 +35,7 @@ import {
 import { ownerRemedy, quoted, unsynced, wallMsSql } from "./schema.ts";
 import type { PostgresSession } from "./session.ts";
 import { checkSchemaComplete } from "./schema-completeness.ts";
+import { Vacuum } from "./vacuum.ts";
 import { ValueTables } from "./value-tables.ts";
 
 /** Every heartbeat sends a notification. NOTIFY counts as working for this long after each one. */
@@ -52,6 +54,7 @@ export class PostgresStore implements LogStore {
   readonly #main = new Lane(() => this.#connect(true));
   readonly #side = new Lane(() => this.#connect(false));
   readonly #reads = new Lane(() => this.#connect(false));
+  readonly #background = new Lane(() => this.#connect(false));
   #clusterId: string | undefined;
   #server: string | undefined;
   /** The payload of this node's own notifications. */
@@ -61,8 +64,10 @@ export class PostgresStore implements LogStore {
 
   constructor(options: PostgresOptions, { clock, logger }: { clock: Clock; logger: Logger }) {
     this.name = `schema ${options.schema} of ${options.address.text}`;
-    this.values = new ValueTables({ reads: this.#reads, side: this.#side }, options.schema);
-    this.checkpoints = new CheckpointTables(this.#side, options.schema, this.values);
+    const lanes = { reads: this.#reads, side: this.#side, background: this.#background };
+    const vacuum = new Vacuum(lanes, options.schema, clock);
+    this.values = new ValueTables(lanes, options.schema, vacuum);
+    this.checkpoints = new CheckpointTables(this.#side, options.schema, this.values, vacuum);
     this.inbox = new InboxTable(this.#side, options.schema);
     this.#options = options;
     this.#schema = quoted(options.schema);
@@ -105,7 +110,7 @@ export class PostgresStore implements LogStore {
       const answer = exchangeAnswer(exchange, must(row), version === 1 ? "hex" : "base64");
       // After a failover, the other connections may still point to the old primary.
       if (answer.server !== (this.#server ?? answer.server))
-        for (const lane of [this.#side, this.#reads]) lane.disconnect();
+        for (const lane of [this.#side, this.#reads, this.#background]) lane.disconnect();
       this.#server = answer.server;
       return answer;
     });
@@ -145,6 +150,7 @@ export class PostgresStore implements LogStore {
     this.#main.close();
     this.#side.close();
     this.#reads.close();
+    this.#background.close();
   }
 
   async #connect(listens: boolean): Promise<PostgresSession> {

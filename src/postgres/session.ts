@@ -78,6 +78,11 @@ export class PostgresSession {
     return this.#send(text, values, bytes);
   }
 
+  /** Like {@link query}, for a command during which the server may be silent for up to `maxMs`. */
+  async slowCommand(text: string, maxMs: number): Promise<void> {
+    await this.#send(text, [], 0, maxMs);
+  }
+
   /** Closes the connection without waiting for the server. A query in progress rejects. */
   end(): void {
     if (!this.#isBroken) this.#client.end().catch(() => {});
@@ -89,16 +94,20 @@ export class PostgresSession {
     this.#client.connection.stream.destroy(cause);
   }
 
-  async #send(text: string, values: unknown[], bytes = sizeOf(values)): Promise<Row[]> {
-    const { storeAnswerMaxMs } = limits;
+  async #send(
+    text: string,
+    values: unknown[],
+    bytes = sizeOf(values),
+    maxMs: number = limits.storeAnswerMaxMs,
+  ): Promise<Row[]> {
     const clock = this.#clock;
     const sentAtMs = clock.monotonicMs() + this.#upload.allowedMs(bytes);
     const check = (): void => {
-      const leftMs = Math.max(sentAtMs, this.#heardAtMs) + storeAnswerMaxMs - clock.monotonicMs();
+      const leftMs = Math.max(sentAtMs, this.#heardAtMs) + maxMs - clock.monotonicMs();
       if (leftMs > 0) deadline = afterSilence(clock, leftMs, check);
-      else this.destroy(new Error(`${this.host} did not respond within ${storeAnswerMaxMs} ms`));
+      else this.destroy(new Error(`${this.host} did not respond within ${maxMs} ms`));
     };
-    let deadline = afterSilence(clock, storeAnswerMaxMs, check);
+    let deadline = afterSilence(clock, maxMs, check);
     const socket = this.#client.connection.stream as RefCounted;
     this.#warning = undefined;
     socket.ref?.();

@@ -13,7 +13,7 @@ import type { Lane } from "./lane.ts";
 import { incompleteTablesSql, refuseIncomplete } from "./schema-completeness.ts";
 import { quoted } from "./schema.ts";
 import type { PostgresSession, Row } from "./session.ts";
-import { vacuum } from "./vacuum.ts";
+import type { Vacuum } from "./vacuum.ts";
 import { valueInEntrySql, valuesUsableSql } from "./value-schema.ts";
 
 /** After its own connection has failed, this many reads share that of the heartbeats. */
@@ -27,9 +27,11 @@ export class ValueTables implements StoredValues {
   readonly #lanes: Readonly<Record<"reads" | "side", Lane>>;
   readonly #name: string;
   readonly #schema: string;
+  readonly #vacuum: Vacuum;
   #sharedReads = 0;
 
-  constructor(lanes: Record<"reads" | "side", Lane>, schema: string) {
+  constructor(lanes: Record<"reads" | "side", Lane>, schema: string, vacuum: Vacuum) {
+    this.#vacuum = vacuum;
     this.#lanes = lanes;
     this.#name = schema;
     this.#schema = quoted(schema);
@@ -61,7 +63,7 @@ export class ValueTables implements StoredValues {
       [log, position, mark, range.after, range.upTo, ...referenceArrays(range.references)],
     );
     if (typeof reached === "string") return Number(reached);
-    await vacuum(this.#lanes.side, this.#schema, ["entries", "pieces"]);
+    await this.#vacuum.run(["entries", "pieces"]);
     return undefined;
   }
 

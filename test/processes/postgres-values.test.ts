@@ -5,6 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { withLimits } from "../../simulator/cluster/small-limits.ts";
 import { must } from "../../src/base/assert.ts";
 import { MemoryFileSystem } from "../../src/base/files/memory-file-system.ts";
+import { queue } from "../../src/index.ts";
 import { finishUpgrade } from "../../src/node/upgrade.ts";
 import { bytesOf, restored } from "../node/backup/backup-world.ts";
 import { type Instance, type Log, freshLog, instance, restoreInto } from "../postgres/instances.ts";
@@ -83,6 +84,24 @@ describe("values in PostgreSQL", { skip: noPostgres }, () => {
         await body(first, log, await trimLog(first, log));
       }),
     );
+
+  test("P8: deleting a queue frees its kept tasks, and a large table is vacuumed", () =>
+    withLimits({ storeCheckpointBytes, storeVacuumMaxBytes: 0 }, async () => {
+      const log = freshLog(server);
+      await using first = await instance(log);
+      const scans = first.db.queue(queue("scans", { keepValues: true, keep: "7d" }));
+      await scans.create();
+      for (const number of upTo(10)) await scans.push(valueOf(number, storeCheckpointBytes));
+      for (const _ of upTo(10)) await must(await scans.pop()).ack();
+      const last = await trimLog(first, log);
+      await scans.delete();
+      await trimLog(first, log);
+      await untilEntriesAreGone(log, last);
+      await server.until(
+        `SELECT pg_stat_get_vacuum_count('${log.schema}.pieces'::regclass) > 0`,
+        "true",
+      );
+    }));
 
   withRecords("an instance with an empty folder loads only rows", async (_, log) => {
     const files = new MemoryFileSystem();
