@@ -15,6 +15,15 @@ import { referringTables } from "./threshold.ts";
 /** For example `task 17` in the group `queue "emails"`. Both are safe to print. */
 export type ValueHolder = Readonly<Record<"group" | "item", string>>;
 
+/** A done task or a result cannot be deleted on its own. */
+export const purgeAdvice =
+  'to delete the done tasks and results of a queue, run "truba queue purge QUEUE --state done"';
+
+/** Whether {@link purgeAdvice} applies to the item of a holder. */
+export function needsPurge(item: string): boolean {
+  return /^(done|result of) task/.test(item);
+}
+
 type Row = Parameters<ReferringTable["itemOf"]>[0];
 
 /** Not shortened, because a command needs the whole name. */

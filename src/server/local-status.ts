@@ -1,5 +1,6 @@
 /** A node's own status. It comes from counters in memory, so reading it never waits. */
 import { present } from "../base/present.ts";
+import { purgeAdvice } from "../machines/value-holders.ts";
 import { upgradeNotice } from "../node/upgrade.ts";
 import type { LocalStatus, Usage } from "../protocol/node-status.ts";
 import { databaseStatus } from "./database-status.ts";
@@ -52,7 +53,7 @@ function remedyOf({ store, peers }: ServerContext["node"]): string {
       ? 'with the node stopped, "truba verify" names'
       : "the errors of reads name";
   const condition = peers.repairs.exist ? " if no other replica can repair them" : "";
-  return `${source} their items, which must be deleted or written again${condition}`;
+  return `${source} their items, which must be deleted or written again${condition}; ${purgeAdvice}`;
 }
 
 export function usageOf(context: ServerContext): Usage {

@@ -137,5 +137,9 @@ suite("a backup that lacks values", () => {
     const text = lackingLines(await folder.lacking()).join("\n");
     assert.match(text, /"default": 4500 \((task \d+, ){20}…\)/);
     assert.match(text, /"kept": 2 \(done task (\d+), result of task \1\)\n.*--json/);
+    assert.match(text, /truba queue purge QUEUE --state done/);
+    await db.queue("default").purge();
+    await db.queue("kept").purge({ state: "done" });
+    await db.backup(folder.file);
   });
 });

@@ -3,6 +3,7 @@ import { existsSync } from "node:fs";
 import { namedPath, unusedSibling } from "../../base/advised-commands.ts";
 import { limits } from "../../base/limits.ts";
 import { shellWord } from "../../base/shell-word.ts";
+import { needsPurge, purgeAdvice } from "../../machines/value-holders.ts";
 import type { Recovery } from "../../node/backup/recover.ts";
 import { cellText, counted, numberColumns, tableText } from "../output.ts";
 import { type RecoverFlags, exchangeLine, recoverLine } from "./recover-command.ts";
@@ -70,6 +71,7 @@ function damageText({ damaged }: Recovery, flags: RecoverFlags): string {
       recoverLine({ ...flags, to, listDamaged: true, acceptDataLoss: false }),
     );
   }
+  if (shown.some(({ items }) => items.some(needsPurge))) lines.push(`Afterwards, ${purgeAdvice}.`);
   return `These items have lost a value. They stay damaged until you delete them or write them again:
 ${lines.join("\n")}
 `;

@@ -3,6 +3,7 @@ import { existsSync } from "node:fs";
 import { moveAsideCommand, unusedSibling } from "../../base/advised-commands.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { shellWord } from "../../base/shell-word.ts";
+import { purgeAdvice } from "../../machines/value-holders.ts";
 import type { DataDirectory } from "./data-directory.ts";
 import { recoverLine } from "./recover-command.ts";
 import type { DocumentsReport } from "./verify-documents.ts";
@@ -33,6 +34,7 @@ ${recover}`;
   if (isOnlyValues)
     return `Only these items are affected. Start the node or application as usual, and delete them or write them again:
 ${serve}
+Then, ${purgeAdvice}.
 To get their values from a backup instead, add --with FILE to:
 ${recover}`;
   return `If a file was moved or the disk has failed, repair that first. Otherwise ${hasPeers(directory) ? "stop all nodes, and " : ""}see what can be saved:

@@ -1,6 +1,11 @@
 /** Names the items whose values a backup lacks, in bounded memory. */
 import { limits } from "../../base/limits.ts";
-import { type ValueHolder, eachValueHolder } from "../../machines/value-holders.ts";
+import {
+  type ValueHolder,
+  eachValueHolder,
+  needsPurge,
+  purgeAdvice,
+} from "../../machines/value-holders.ts";
 import type { OfflinePartition } from "../../partition/offline-partition.ts";
 import { referenceKey } from "../../values/reference.ts";
 import type { StreamedValue } from "../../values/value-block.ts";
@@ -61,5 +66,6 @@ export function lackingLines(groups: readonly LackingGroup[]): string[] {
   });
   if (groups.length > max || groups.some(({ values }) => values > max))
     lines.push('the list may be shortened; "truba backup verify --json FILE" prints a longer one');
+  if (groups.some(({ items }) => items.some(needsPurge))) lines.push(purgeAdvice);
   return lines;
 }
