@@ -171,7 +171,7 @@ suite("the events of purged and expired tasks", () => {
       const [plain, bundled] = [worldAt(3), worldAt(4)];
       const expected = dropMixedTasks(plain)();
       const read = dropMixedTasks(bundled);
-      assert.ok(eventRowsOf(bundled) < eventRowsOf(plain) - 50);
+      assert.ok(eventRowsOf(bundled) < eventRowsOf(plain) - 50, "most events are bundled");
       assert.deepEqual(read(), expected);
       bundled.restart();
       assert.deepEqual(read(), expected);
@@ -212,7 +212,7 @@ suite("the events of purged and expired tasks", () => {
         // Each new size of row begins a chunk of the slab.
         assert.ok(memoryBytes() <= before + 4 * 65_536, `${memoryBytes()} after ${before} bytes`);
       }
-      assert.ok(memoryBytes() < before);
+      assert.ok(memoryBytes() < before, "memory is freed");
       assert.equal(world.queues.statusOf(queue, task)?.state, state);
     });
 });
