@@ -20,7 +20,7 @@ import { Departures } from "./departures.ts";
 import { Document, type DocumentHost } from "./document.ts";
 import { changeDocument, checkedJson, checkedPatch } from "./document-change.ts";
 import { DocumentCounters } from "./document-counters.ts";
-import { memoryOf } from "./document-memory.ts";
+import { DocumentMemory } from "./document-memory.ts";
 import { defaultDocument, directoryOf } from "./document-name.ts";
 import { viewOf } from "./document-progress.ts";
 import { recoverDocuments } from "./document-recovery.ts";
@@ -101,6 +101,7 @@ export class Documents implements DocumentService, DocumentExchange {
   readonly #known: KnownAuthors;
   readonly #reports: MemberReports;
   readonly #registry = new Map<string, Document>();
+  readonly #memory = new DocumentMemory();
   #source: Source;
   /** Documents with changes or waiters for the next batch. */
   #changed = new Set<Document>();
@@ -202,8 +203,8 @@ export class Documents implements DocumentService, DocumentExchange {
   }
 
   get memoryBytes(): number {
-    let bytes = 0;
-    for (const document of this.#registry.values()) bytes += memoryOf(document);
+    let bytes = this.requestIndex.memoryBytes;
+    for (const document of this.#registry.values()) bytes += this.#memory.of(document);
     return bytes;
   }
 

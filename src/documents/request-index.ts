@@ -23,6 +23,8 @@ import type {
 const checksumLength = 16;
 const landmarksMaxCount = 64;
 const finalPollMs = 100;
+/** The memory of a known id, with its place and checksum. */
+const entryBytes = 400;
 
 type HistoryPlace = Pick<PlacedTransaction, "source" | "id" | "position">;
 
@@ -38,12 +40,14 @@ export function replacement(value: Json): readonly Json[] {
 }
 
 export class RequestIndex {
+  /** Above this size the index is under pressure, however few entries it has. */
+  pressureBytes = Infinity;
   readonly #documents: DocumentService;
   readonly #clock: Clock;
   /** Keyed by document name and request id, oldest first. */
   readonly #known = new Map<string, HistoryPlace & { checksum: string; seenMs: number }>();
   readonly #inFlight = new Map<string, Promise<Accepted>>();
-  /** The entries of each library client, recorded only while the index is at least half full. */
+  /** The entries of each library client, recorded only while the index is under pressure. */
   readonly #clients = new Map<string, Fifo<{ entry: string; number: number }>>();
   /**
    * The last transaction of each earlier scan of a document's history. While it keeps its position,
@@ -54,6 +58,20 @@ export class RequestIndex {
   constructor(documents: DocumentService, clock: Clock) {
     this.#documents = documents;
     this.#clock = clock;
+  }
+
+  get memoryBytes(): number {
+    return entryBytes * this.#known.size;
+  }
+
+  /** Also called every second, so that a full node regains this memory without a change. */
+  forgetExpired(): void {
+    const sinceMs = this.#clock.monotonicMs() - limits.onceWindowMs;
+    for (const [entry, { seenMs }] of this.#known) {
+      if (seenMs >= sinceMs) break;
+      this.#known.delete(entry);
+      this.#clients.delete(libraryIdIn(entry)?.[1] ?? "");
+    }
   }
 
   /**
@@ -157,7 +175,9 @@ export class RequestIndex {
    */
   #forgetAnswered(entry: string): void {
     const [, client, number, pending] = libraryIdIn(entry) ?? [];
-    if (client === undefined || this.#known.size < limits.documentKeysMaxCount / 2) return;
+    const isPressed =
+      this.#known.size >= limits.documentKeysMaxCount / 2 || this.memoryBytes >= this.pressureBytes;
+    if (client === undefined || !isPressed) return;
     const entries = this.#clients.get(client) ?? new Fifo();
     this.#clients.set(client, entries);
     const floor = Number(number) - Number(pending);
@@ -169,12 +189,7 @@ export class RequestIndex {
   }
 
   #checkCapacity(): void {
-    const sinceMs = this.#clock.monotonicMs() - limits.onceWindowMs;
-    for (const [entry, { seenMs }] of this.#known) {
-      if (seenMs >= sinceMs) break;
-      this.#known.delete(entry);
-      this.#clients.delete(libraryIdIn(entry)?.[1] ?? "");
-    }
+    this.forgetExpired();
     if (this.#known.size < limits.documentKeysMaxCount) return;
     const text = `the node has reached its limit of ${limits.documentKeysMaxCount} request ids for document changes; nothing was done`;
     throw new TrubaError("OVERLOADED", text, { retryAfterMs: limits.requestIdRetryAfterMs });

@@ -48,7 +48,7 @@ interface LimitedNode {
   readonly partitions: readonly Partition[];
   readonly documents: Documents;
   readonly load: PipelineLoad;
-  readonly values: Pick<ValueStore, "cacheBytes" | "resizeCache">;
+  readonly values: Pick<ValueStore, "cacheBytes" | "resizeCache" | "files">;
   readonly cluster: ClusterView;
   readonly peers: { readonly directory: Pick<Directory, "forwards" | "hasReplica"> };
   readonly identity: { readonly nodeId: number; readonly name: string };
@@ -159,6 +159,9 @@ export class MemoryLimit {
 
   /** Called at the start and then every second. */
   tick(): void {
+    const { requestIndex } = this.#parts.node.documents;
+    requestIndex.pressureBytes = (this.budget?.dataBytes ?? Infinity) / 8;
+    requestIndex.forgetExpired();
     this.#measure();
     const { warning } = this;
     if (warning !== undefined && !this.#hasWarned) this.#parts.logger.warn({}, warning);
@@ -270,11 +273,14 @@ export class MemoryLimit {
   }
 
   #use(): MemoryUse {
-    const { partitions, documents, load, requests } = this.#parts.node;
+    const { partitions, documents, values, load, requests } = this.#parts.node;
     const sizes = partitions.map((each) => (each.isAbsent ? 0 : bytesOf(each)));
     return {
       // Operations in flight were admitted, and will be applied.
-      dataBytes: sizes.reduce((sum, bytes) => sum + bytes, documents.memoryBytes + load.bytes),
+      dataBytes: sizes.reduce(
+        (sum, bytes) => sum + bytes,
+        documents.memoryBytes + values.files.memoryBytes + load.bytes,
+      ),
       transferBytes: requests.isAlone ? 0 : Math.max(...sizes),
     };
   }

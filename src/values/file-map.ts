@@ -15,6 +15,10 @@ import type { LoadedCheckpoint } from "./value-storage.ts";
 /** A file, and the last position that it has of some partition. */
 export type FileRange = Readonly<Pick<FileShare, "file" | "last">>;
 
+/** The memory of a {@link ValueFile}, and of each of its shares. */
+const fileBytes = 1_024;
+const shareBytes = 120;
+
 export class FileMap {
   readonly #placesOf: (partition: number) => EntryPlaces;
   readonly #clock: Clock;
@@ -42,6 +46,14 @@ export class FileMap {
   /** The files that are no longer part of the log, oldest first. */
   get released(): readonly ValueFile[] {
     return this.#released;
+  }
+
+  /** The estimated memory of the released files. */
+  get memoryBytes(): number {
+    return this.#shares.reduce(
+      (sum, { length }) => sum + shareBytes * length,
+      fileBytes * this.#released.length,
+    );
   }
 
   /** The packs of unfinished transfers. No row refers to them yet. */

@@ -218,6 +218,10 @@ export class ValueFiles implements ValueStorage {
     return this.#keeper.unfinishedBytes;
   }
 
+  get memoryBytes(): number {
+    return this.#map.memoryBytes;
+  }
+
   get status() {
     const { released, incoming } = this.#map;
     return {

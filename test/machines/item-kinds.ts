@@ -1,11 +1,14 @@
-/** Every kind of item that a partition stores, and how to add and remove one. */
+/** Every kind of item that a node stores, and how to add and remove one. */
+import { randomUUID } from "node:crypto";
 import { must } from "../../src/base/assert.ts";
 import { maxLevel } from "../../src/base/feature-level.ts";
+import type { Documents } from "../../src/documents/documents.ts";
 import { levelOperation } from "../../src/machines/members/level.ts";
 import { parseSessionId, sessionIdText } from "../../src/machines/sessions/session-id.ts";
 import { thresholdOperation } from "../../src/machines/threshold.ts";
 import { checkedRuns, emitOperation } from "../../src/machines/workflows/output-operation.ts";
 import type { RequestOf } from "../../src/protocol/requests.ts";
+import { stackOf } from "../../src/protocol/stack.ts";
 import { Slab } from "../../src/state/slab.ts";
 import { start } from "./sessions/session-replica.ts";
 import { RunReplica, named } from "./workflows/run-replica.ts";
@@ -76,6 +79,37 @@ const keyed = (index: number) => ({ key: `order-${index}` });
 const ack = (replica: RunReplica) => replica.call("queue.ack", pop(replica));
 const kill = (replica: RunReplica) => replica.call("queue.nack", { ...pop(replica), dead: true });
 
+const realStack = must(stackOf(new Error("REASON")));
+
+/** The reason and the stack that a worker reports. */
+function failureOf(id: number | string) {
+  const reason = `POST /v1/orders/${id}/mail failed with status 503`;
+  return { reason, stack: realStack.replace("REASON", reason) };
+}
+
+/** Each task fails `count` times, and is then dead or delayed. */
+function failed(
+  count: 1 | 10,
+  state: "dead" | "delayed",
+  idOf: (task: number) => number | string,
+): ItemKind {
+  const kind = tasks(undefined, (replica, task) => {
+    const last =
+      state === "dead" ? { dead: true } : { delayMs: 1_000 * hourMs + 1_000 * scattered(task) };
+    for (let left = count; left > 0; left--) {
+      replica.moment.timestamp += 20_000;
+      replica.call("queue.nack", {
+        ...pop(replica),
+        ...failureOf(idOf(task)),
+        ...(left === 1 && last),
+      });
+    }
+  });
+  return { ...kind, settings: { maxDeliveries: 0 }, maxBytes: count === 1 ? 300 : 500 };
+}
+
+const anyUuid = (): string => randomUUID();
+
 function queues(settings: ItemKind["settings"], task?: PushOptions): ItemKind {
   return {
     count: 2_000,
@@ -133,6 +167,20 @@ export const itemKinds: Readonly<Record<string, ItemKind>> = {
   "tasks with a key": tasks(keyed),
   "tasks with a dedup id": tasks((index) => ({ dedup: `order-${index}` })),
   "dead letters with a key": { ...tasks(keyed, kill), settings: { deadLetter: "{q}.dead" } },
+  "tasks that failed once": failed(1, "delayed", Number),
+  "tasks that failed once, with a UUID": failed(1, "delayed", anyUuid),
+  "dead tasks after one failure": failed(1, "dead", anyUuid),
+  "dead letters after one failure": {
+    ...failed(1, "dead", anyUuid),
+    settings: { deadLetter: "{q}.dead" },
+  },
+  "dead tasks after ten failures": { ...failed(10, "dead", Number), count: 2_000 },
+  "dead tasks after ten failures, with UUIDs": failed(10, "dead", anyUuid),
+  "events of cancelled tasks": {
+    add: (replica, index) =>
+      replica.call("queue.cancel", { queue, task: push(replica, keyed(index)) }),
+    settings: { keepMs: hourMs },
+  },
   "done tasks and their events": {
     count: 5_000,
     add: tasks(keyed, ack).add,
@@ -157,6 +205,11 @@ export const itemKinds: Readonly<Record<string, ItemKind>> = {
   "stored sessions": sessions((replica, index) =>
     replica.call("session.new", { kind: "job", data: payload, afterMs: scattered(index) }),
   ),
+  "failed sessions": sessions((replica, index) => {
+    const held = replica.call("session.new", { kind: "job", data: payload });
+    replica.call("session.turn", { ...held, next: "retry", ...failureOf(index) });
+    return held;
+  }),
   "runs with their own group": {
     count: 3_000,
     add: (replica, at) =>
@@ -190,4 +243,39 @@ export const itemKinds: Readonly<Record<string, ItemKind>> = {
   "expiring records": records((index) => ({ expiryMs: hourMs + scattered(index) })),
   "request ids": requestIds((index) => `request-${index}`),
   "request ids of many clients": requestIds((index) => `~${String(index).padStart(16, "c")}~1~0`),
+};
+
+export interface DocumentKind {
+  readonly count: number;
+  readonly add: (documents: Documents, index: number) => Promise<unknown>;
+}
+
+/** Each document is also read, which caches its text. */
+function documentsOf(count: number, valueOf: (index: number) => unknown): DocumentKind {
+  return {
+    count,
+    async add(documents, index) {
+      await documents.put(`d${index}`, JSON.stringify(valueOf(index)));
+      await documents.read(`d${index}`);
+    },
+  };
+}
+
+const many = <T>(itemOf: (at: number) => T): T[] =>
+  Array.from({ length: 5_000 }, (_, at) => itemOf(at));
+
+export const documentKinds: Readonly<Record<string, DocumentKind>> = {
+  "small documents": documentsOf(300, (index) => ({ index })),
+  "documents of long texts": documentsOf(10, (index) => [`${index}`.padEnd(200_000)]),
+  "documents of small objects": documentsOf(10, () => many((at) => ({ a: [at % 10] }))),
+  "documents of many members": documentsOf(10, (index) =>
+    Object.fromEntries(
+      many((at) => [`user-${index}-${at}`, { name: `name ${index} of ${at}`, at }]),
+    ),
+  ),
+  "request ids of documents": {
+    count: 5_000,
+    add: (documents, index) =>
+      documents.put(`d${index % 50}`, `${index}`, { requestId: randomUUID() }),
+  },
 };

@@ -1,14 +1,24 @@
 /**
  * A program that fills a replica with each kind of item, and prints its counted and measured memory
- * as JSON. It needs a process of its own, in which nothing else allocates or frees memory.
+ * as JSON. It needs a process of its own, in which nothing else allocates or frees memory. An argument
+ * is a pattern that selects kinds.
  */
 import { setImmediate } from "node:timers/promises";
 import { getHeapSpaceStatistics } from "node:v8";
 import { must } from "../../src/base/assert.ts";
+import { NodeFileSystem } from "../../src/base/files/node-file-system.ts";
 import { bytesOf } from "../../src/cluster/partition-totals.ts";
+import { keepAlive, openNode, stopNode } from "../node-builder.ts";
+import { TemporaryDirectory } from "../resources.ts";
 import { Draws } from "../state/draws.ts";
 import { RestlessClock } from "../state/restless-clock.ts";
-import { type ItemKind, itemKinds, replicaFor } from "./item-kinds.ts";
+import {
+  type DocumentKind,
+  type ItemKind,
+  documentKinds,
+  itemKinds,
+  replicaFor,
+} from "./item-kinds.ts";
 
 /** The growth since the replica was empty, in bytes. */
 export interface Sample {
@@ -58,10 +68,29 @@ async function samplesOf(kind: ItemKind): Promise<Sample[]> {
   }));
 }
 
+/** Documents have no rows. Buffers are left out, because those of the log would hide the rest. */
+async function sampleOfDocuments({ count, add }: DocumentKind): Promise<Sample> {
+  using _ = keepAlive();
+  using directory = new TemporaryDirectory();
+  const node = await openNode({ files: new NodeFileSystem(), dataDirectory: directory.path });
+  const objectBytes = async () => (await heldBytes()) - process.memoryUsage().arrayBuffers;
+  try {
+    const before = await objectBytes();
+    for (let from = 0; from < count; from += 50)
+      await Promise.all(
+        Array.from({ length: Math.min(50, count) }, (__, at) => add(node.documents, from + at)),
+      );
+    await node.checkpoint();
+    return { count, counted: node.documents.memoryBytes, measured: (await objectBytes()) - before };
+  } finally {
+    await stopNode(node);
+  }
+}
+
 /** Compiles the code of a kind, and fills the caches of its libraries. */
 function warmUp(kind: ItemKind): void {
   const replica = replicaFor(kind);
-  for (let index = 0; index < 300; index++) {
+  for (let index = 0; index < 100; index++) {
     const id = Number(kind.add(replica, index));
     kind.remove?.(replica, index, id);
   }
@@ -69,7 +98,11 @@ function warmUp(kind: ItemKind): void {
 
 for (const kind of Object.values(itemKinds)) warmUp(kind);
 await samplesOf(must(itemKinds["tasks of a long queue"]));
+const wanted = new RegExp(process.argv[2] ?? "");
 const results: Record<string, Sample[]> = {};
 for (const [name, kind] of Object.entries(itemKinds))
-  if (new RegExp(process.argv[2] ?? "").test(name)) results[name] = await samplesOf(kind);
+  if (wanted.test(name)) results[name] = await samplesOf(kind);
+await sampleOfDocuments(must(documentKinds["small documents"]));
+for (const [name, kind] of Object.entries(documentKinds))
+  if (wanted.test(name)) results[name] = [await sampleOfDocuments(kind)];
 console.log(JSON.stringify(results));

@@ -1,11 +1,11 @@
-/** The memory that a replica counts towards the limit, compared with the memory that it holds. */
+/** The memory that a node counts towards the limit, compared with the memory that it holds. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { before, suite, test } from "node:test";
 import { promisify } from "node:util";
 import { must } from "../../src/base/assert.ts";
-import { itemKinds } from "./item-kinds.ts";
+import { documentKinds, itemKinds } from "./item-kinds.ts";
 import type { Sample } from "./item-measure.ts";
 
 // @inputs test/machines/item-measure.ts
@@ -24,8 +24,9 @@ suite("P8: the counted memory", () => {
     results = JSON.parse(stdout) as typeof results;
   });
 
-  for (const [name, { maxBytes = Infinity }] of Object.entries(itemKinds))
+  for (const name of Object.keys({ ...itemKinds, ...documentKinds }))
     test(`of ${name} is within 15 % of the measured memory`, () => {
+      const maxBytes = itemKinds[name]?.maxBytes ?? Infinity;
       for (const { count, counted, measured } of must(results[name])) {
         const text = `${counted} bytes counted and ${measured} measured, for ${count} items`;
         assert.ok(Math.abs(counted - measured) <= 0.15 * measured + noiseBytes, text);

@@ -1,6 +1,7 @@
 /** The memory limit: its arithmetic, the errors of a full node, and full members of a cluster. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { withLimits } from "../../simulator/cluster/small-limits.ts";
 import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
 import { detached } from "../../src/machines/owner.ts";
@@ -58,6 +59,20 @@ suite("the memory budget", () => {
 });
 
 suite("a node whose memory is full", () => {
+  test("the request ids of documents count as data until they expire, and answered ones give way", async () => {
+    await using world = await open();
+    const { documents, memory: limit } = world.node;
+    const { requestIndex } = documents;
+    assert.equal(requestIndex.pressureBytes, must(limit.budget).dataBytes / 8);
+    requestIndex.pressureBytes = 4_000;
+    for (let n = 1; n <= 50; n++)
+      await documents.put("notes", `${n}`, { requestId: `~${"c".repeat(16)}~${n}~0` });
+    assert.ok(requestIndex.memoryBytes >= 4_000 && requestIndex.memoryBytes < 5_000);
+    const before = documents.memoryBytes;
+    await withLimits({ onceWindowMs: -1 }, async () => limit.tick());
+    assert.ok(documents.memoryBytes <= before - 4_000);
+  });
+
   for (const type of [
     { implementation: "priority" },
     { implementation: "range", priorityMin: 0, priorityMax: 65_535 },
