@@ -196,8 +196,6 @@ export const limits = {
   smallTurnMaxBytes: 1_024,
   /** The length of a history up to which that holds. */
   smallTurnMaxRecords: 64,
-  /** Maximum credit for deliveries that a kind saves up while its partition refuses results. */
-  favouredCreditMaxCount: 4,
   /** A full partition begins another run after this long without an end. */
   pacedPauseMs: 250,
   /** A partition that refuses results advances another session after this long without an end. */

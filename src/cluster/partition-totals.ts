@@ -19,5 +19,6 @@ export function totalsOf({ stack, number: operations }: Partition): PartitionTot
 
 /** The memory that a replica uses. */
 export function bytesOf({ state }: Pick<Partition, "state">): number {
-  return state.memoryBytes + state.heap.bytes;
+  const untouchedBytes = state.slab.memoryBytes - state.slab.touchedBytes;
+  return state.memoryBytes - untouchedBytes + state.heap.bytes;
 }

@@ -5,7 +5,7 @@
  *     80 %    a warning is logged, and sparse slabs are compacted
  *     100 %   new data is rejected until usage falls below 95 %
  *     105 %   the reserve is used up: results are rejected too
- *     110 %   so are the steps of delivered sessions and runs (`machines/begun-work.ts`)
+ *     120 %   so are the steps of delivered sessions and runs (`machines/begun-work.ts`)
  *
  * Failures cannot be rejected, so the machines limit them by the flags of `machines/pressure.ts`.
  *
@@ -83,10 +83,9 @@ type Sizes = readonly (number | undefined)[];
 const warnRatio = 0.8;
 const resumeRatio = 0.95;
 const reserveRatio = 1.05;
-const begunRatio = 1.1;
-/** The first rows of each size take a whole chunk of their slab, which matters in a small budget. */
-const chunksBytesPerPartition = 1_048_576;
-const chunksMaxRatio = 0.25;
+const begunRatio = 1.2;
+/** The same bound for the resident memory, as a share of the limit. */
+const begunResidentRatio = 0.97;
 /** Failures may take this many times the memory that is free, so a backlog always has room. */
 const failuresPerFreeByte = 3;
 /** Memory is measured again once the data size has changed by this much. */
@@ -174,7 +173,7 @@ export class MemoryLimit {
   get #size(): number {
     const { partitions, load, documents, values } = this.#parts.node;
     let bytes = load.bytes + values.cacheBytes + documents.counters.writtenBytes;
-    for (const { state } of partitions) bytes += state.slab.memoryBytes;
+    for (const { state } of partitions) bytes += state.slab.touchedBytes;
     return bytes;
   }
 
@@ -201,7 +200,9 @@ export class MemoryLimit {
         dataBytes: use.dataBytes,
         limitBytes: this.budget.limitBytes,
         ratio: this.ratio,
-        fitsBegun: this.#fitsBegun(this.budget, this.ratio) && resident < this.budget.limitBytes,
+        fitsBegun:
+          fitsBegun(this.budget, this.ratio) &&
+          resident < begunResidentRatio * this.budget.limitBytes,
       });
     }
     const before = this.#sizes;
@@ -248,7 +249,7 @@ export class MemoryLimit {
         limitBytes,
         dataBytes: use.dataBytes,
         ratio,
-        fitsBegun: this.#fitsBegun(memory, ratio),
+        fitsBegun: fitsBegun(memory, ratio),
       };
     }
     const before = this.#sizesAt.get(memory) ?? [];
@@ -263,13 +264,8 @@ export class MemoryLimit {
       limitBytes,
       dataBytes: undefined,
       ratio,
-      fitsBegun: this.#fitsBegun(memory, ratio),
+      fitsBegun: fitsBegun(memory, ratio),
     };
-  }
-
-  #fitsBegun({ dataBytes }: MemoryBudget, ratio: number): boolean {
-    const chunksBytes = chunksBytesPerPartition * this.#parts.node.partitions.length;
-    return ratio < begunRatio + Math.min(chunksBytes / dataBytes, chunksMaxRatio);
   }
 
   #use(): MemoryUse {
@@ -296,14 +292,14 @@ export class MemoryLimit {
     const admitsIn = causes.map((cause, at) => admitsOf(cause, this.#admitsIn[at]));
     const admits = admitsOf(fills[0], this.#admits);
     const wasRefusing = this.refuses;
-    const fitsBegun = [fills[0], ...causes].map((fill) => fill?.fitsBegun !== false).join();
+    const fitsBegunIn = [fills[0], ...causes].map((fill) => fill?.fitsBegun !== false).join();
     const isSame =
-      fitsBegun === this.#fitsBegunIn &&
+      fitsBegunIn === this.#fitsBegunIn &&
       admits === this.#admits &&
       admitsIn.join() === this.#admitsIn.join();
     this.#fullest = fills[0];
     this.#admits = admits;
-    this.#fitsBegunIn = fitsBegun;
+    this.#fitsBegunIn = fitsBegunIn;
     this.#admitsIn = admitsIn;
     if (isSame) return;
     const anywhere = this.#refusal(fills[0], admits);
@@ -349,6 +345,11 @@ function failurePressure(ratio: number, share: number, before: number): number {
   };
   const { shortensTexts, limitsFailures } = pressureFlags;
   return flagFrom(shortensTexts, 1) | flagFrom(limitsFailures, failuresPerFreeByte);
+}
+
+/** Without a limit of its own, a node has less headroom above its budget. */
+function fitsBegun({ limitBytes, dataBytes }: MemoryBudget, ratio: number): boolean {
+  return ratio < Math.min(begunRatio, (reserveRatio + limitBytes / dataBytes) / 2);
 }
 
 function admitsOf(fullest: Fill | undefined, before: Growth = growthRanks.data): Growth {

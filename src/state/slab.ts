@@ -72,6 +72,15 @@ export class Slab {
   readonly #available: number[][] = classBytes.map(() => []);
   readonly #emptyNumbers: number[] = [];
   #chunkMemoryBytes = 0;
+  #touchedBytes = 0;
+
+  /**
+   * Like {@link memoryBytes}, without the ends of chunks that no block has used yet. Counting those
+   * would let a few rows of new sizes use up the reserve of a small memory limit.
+   */
+  get touchedBytes(): number {
+    return this.#touchedBytes;
+  }
 
   /** The bytes allocated from the system. */
   get memoryBytes(): number {
@@ -143,7 +152,10 @@ export class Slab {
       this.#free[chunk] = must(must(this.#words[chunk])[offset >> 2]);
     } else {
       offset = must(this.#fresh[chunk]);
-      this.#fresh[chunk] = offset + size;
+      // The last block takes the remainder of its chunk along.
+      const end = offset + 2 * size > chunkBytes ? must(this.#chunks[chunk]).length : offset + size;
+      this.#fresh[chunk] = end;
+      this.#touchedBytes += end - offset;
     }
     if (must(this.#free[chunk]) < 0 && must(this.#fresh[chunk]) + size > chunkBytes)
       this.#removeFromAvailable(chunk, available);
@@ -191,7 +203,10 @@ export class Slab {
 
   #allocateLarge(bytes: number): number {
     const chunk = this.#takeNumber(largeClass, Math.ceil(bytes / 64) * 64);
+    const { length } = must(this.#chunks[chunk]);
     this.#live[chunk] = 1;
+    this.#fresh[chunk] = length;
+    this.#touchedBytes += length;
     return chunk * wordsPerChunk;
   }
 
@@ -230,6 +245,7 @@ export class Slab {
   }
 
   #release(chunk: number): void {
+    this.#touchedBytes -= must(this.#fresh[chunk]);
     this.#chunkMemoryBytes -= must(this.#chunks[chunk]).length;
     this.#chunks[chunk] = must(this.#chunks[0]);
     this.#words[chunk] = must(this.#words[0]);

@@ -225,6 +225,13 @@ export const itemKinds: Readonly<Record<string, ItemKind>> = {
       );
     },
   },
+  "failed runs": {
+    count: 2_000,
+    add(replica, index) {
+      const data = JSON.stringify({ name: "Error", message: `order ${index} was declined` });
+      replica.turn(replica.begin(`run-${index}`), "failed", { data });
+    },
+  },
   "finished runs": {
     count: 3_000,
     add: (replica, index) => replica.turn(replica.begin(`run-${index}`), "done"),

@@ -48,7 +48,10 @@ async function samplesOf(kind: ItemKind): Promise<Sample[]> {
     await state.compact(new RestlessClock(1));
     replica.stack.notices.pending.length = 0;
     replica.writer.arenas.clear();
-    return { count: ids.length, counted: bytesOf(replica), measured: await heldBytes() };
+    // The runtime reports whole chunks, also their pages that nothing has written to.
+    const { memoryBytes, touchedBytes } = replica.state.slab;
+    const counted = bytesOf(replica) + memoryBytes - touchedBytes;
+    return { count: ids.length, counted, measured: await heldBytes() };
   };
   // The writer's first buffer is smaller than all later ones.
   replica.writer.reserve(100_000);

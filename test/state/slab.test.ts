@@ -95,6 +95,15 @@ suite("slab", () => {
     }
   });
 
+  test("a chunk counts as touched as far as its blocks have reached", () => {
+    const slab = new Slab();
+    slab.free(slab.allocate(100_000));
+    slab.free(slab.allocate(200));
+    assert.equal(slab.touchedBytes, 200);
+    while (slab.memoryBytes === chunkBytes) slab.allocate(200);
+    assert.equal(slab.touchedBytes, chunkBytes + 200);
+  });
+
   test("a large block gets its own chunk, which is released as soon as the block is freed", () => {
     const slab = new Slab();
     const address = slab.allocate(1_048_577);

@@ -11,7 +11,8 @@
  * cannot keep their children from being delivered.
  *
  *     key of a row     f64 number of the kind, u32 place of the stage
- *     body of a row    f64 credit, f64 pause in ms, f64 log time at which the pause ends
+ *     body of a row    f64 credit, f64 pause in ms, f64 log time at which the pause ends,
+ *                      f64 number of the last session that was paced
  */
 import { limits } from "../../base/limits.ts";
 import type { State } from "../../state/state.ts";
@@ -35,6 +36,7 @@ interface Pace {
   readonly credit: number;
   readonly pauseMs: number;
   readonly opensAtMs: number;
+  readonly last: number;
 }
 
 const newRuns: Stage = {
@@ -45,7 +47,7 @@ const newRuns: Stage = {
 };
 const allSessions: Stage = {
   place: 1,
-  maxCredit: limits.favouredCreditMaxCount,
+  maxCredit: 1,
   minPauseMs: limits.favouredPauseMinMs,
   maxPauseMs: limits.favouredPauseMaxMs,
 };
@@ -84,7 +86,7 @@ export class Pacing {
     return stage === undefined ? Infinity : Math.max(1, this.#read(lane.kind, stage).credit);
   }
 
-  /** Counts a delivery from an open lane. Returns whether its session is favoured from now on. */
+  /** Counts the delivery of an open lane's first session. Returns whether that is now favoured. */
   delivered(lane: Lane, nowMs: number): boolean {
     if (!this.#pressure.has("refusesData")) {
       this.forget(lane.kind);
@@ -96,17 +98,26 @@ export class Pacing {
     const pauseMs =
       before.credit > 0 ? before.pauseMs : Math.min(2 * before.pauseMs, stage.maxPauseMs);
     const credit = Math.max(0, before.credit - 1);
-    this.#put(lane.kind, stage, { credit, pauseMs, opensAtMs: nowMs + pauseMs });
+    this.#put(lane.kind, stage, {
+      credit,
+      pauseMs,
+      opensAtMs: nowMs + pauseMs,
+      last: lane.order.first(2),
+    });
     return stage === allSessions;
   }
 
   /** Called when a session is deleted, or a run restarts or passes on the failure of a call. */
-  ended({ kind, isFavoured }: SessionRow): void {
+  ended({ kind, number, isFavoured }: SessionRow): void {
     if (!this.#pressure.has("refusesData")) return;
     if (!isFavoured && !this.#kinds.isWorkflow(kind)) return;
     const stage = isFavoured ? allSessions : newRuns;
-    const credit = Math.min(this.#read(kind, stage).credit + 1, stage.maxCredit);
-    this.#put(kind, stage, { credit, pauseMs: stage.minPauseMs, opensAtMs: 0 });
+    const before = this.#read(kind, stage);
+    const credit = Math.min(before.credit + 1, stage.maxCredit);
+    // Only a session that has ended within the pause shortens it, or slow ones would pile up.
+    const pauseMs =
+      number === before.last ? Math.max(stage.minPauseMs, before.pauseMs / 2) : before.pauseMs;
+    this.#put(kind, stage, { ...before, credit, pauseMs });
   }
 
   forget(kind: number): void {
@@ -122,19 +133,21 @@ export class Pacing {
 
   #read(kind: number, { place, minPauseMs }: Stage): Pace {
     const row = this.#rows.get(kind, place);
-    if (row === undefined) return { credit: 1, pauseMs: minPauseMs, opensAtMs: 0 };
+    if (row === undefined) return { credit: 1, pauseMs: minPauseMs, opensAtMs: 0, last: 0 };
     return {
       credit: row.readDoubleLE(0),
       pauseMs: row.readDoubleLE(8),
       opensAtMs: row.readDoubleLE(16),
+      last: row.readDoubleLE(24),
     };
   }
 
-  #put(kind: number, { place }: Stage, { credit, pauseMs, opensAtMs }: Pace): void {
-    const row = Buffer.alloc(24);
+  #put(kind: number, { place }: Stage, { credit, pauseMs, opensAtMs, last }: Pace): void {
+    const row = Buffer.alloc(32);
     row.writeDoubleLE(credit, 0);
     row.writeDoubleLE(pauseMs, 8);
     row.writeDoubleLE(opensAtMs, 16);
+    row.writeDoubleLE(last, 24);
     this.#rows.put(kind, place, row);
   }
 }

@@ -66,6 +66,8 @@ suite("the pace of a full partition", () => {
       assert.deepEqual(bySecond, ["{1}", undefined, "{2}"]);
       replica.turn(again.held, "done");
       assert.equal(replica.take()?.run.id, "{3}");
+      replica.pass(2_000);
+      assert.equal(replica.take(), undefined, "a slow end does not shorten the pause");
       assert.deepEqual(replica.stack.sessions.heldKinds, ["workflow w"]);
     }
   });
