@@ -38,7 +38,7 @@ export interface BatchWriterOptions {
   readonly restate: (batch: BatchBuffer) => void;
   readonly onDurable: (batch: BatchBuffer, place: BatchPlace) => void;
   /** Called when the log continues in a new segment. */
-  readonly onRotated: (id: number, path: string) => void;
+  readonly onRotated: (id: number, path: string, length: number) => void;
   readonly onFailure: (error: Error) => void;
 }
 
@@ -153,20 +153,18 @@ export class BatchWriter {
    */
   begin(spare: string, segment: number, sequence: number): void {
     this.#sequence = sequence;
-    for (const step of this.#open(spare, segment)) {
-      if ("act" in step) {
-        step.act();
-        continue;
-      }
-      step.handle.writeSync(step.bytes, step.position);
-      step.handle.syncDataSync();
-    }
+    performSync(this.#open(spare, segment));
     // Skip the sequence number that a link batch would have used.
     if (segment > 1) this.#sequence += 1;
     const write = this.#restatement();
     write.handle.writeSync(write.bytes, write.position);
     write.handle.syncDataSync();
     this.#advance(write.bytes.length);
+  }
+
+  /** Continues in the pool's spare, which has this size. Only for a start: errors are thrown. */
+  rotateNow(length: number): void {
+    performSync(this.#rotate(length));
   }
 
   /**
@@ -240,7 +238,7 @@ export class BatchWriter {
   /**
    * Yields the steps that switch to the next segment. Each write is synced before the next step.
    */
-  *#rotate(): Generator<DiskStep, undefined> {
+  *#rotate(length?: number): Generator<DiskStep, undefined> {
     const batchBytes = this.#inSegment.bytes / Math.max(1, this.#inSegment.batches);
     const spare = must(this.#options.pool.take(batchBytes));
     this.#inSegment = { batches: 0, bytes: 0 };
@@ -248,7 +246,7 @@ export class BatchWriter {
     this.#retiring = old;
     const oldPosition = this.#position;
     const oldSegment = this.#segment;
-    yield* this.#open(spare, oldSegment + 1);
+    yield* this.#open(spare, oldSegment + 1, length);
     this.#internalBatch.clear();
     this.#internalBatch.stage(kinds.link, undefined, this.#segment, 0);
     this.#sequence += 1;
@@ -265,7 +263,7 @@ export class BatchWriter {
     yield write;
     this.#advance(write.bytes.length);
     const path = pathOf(this.#options.directory, segmentFile(this.#segment));
-    yield { act: () => this.#options.onRotated(this.#segment, path) };
+    yield { act: () => this.#options.onRotated(this.#segment, path, this.#length) };
     return undefined;
   }
 
@@ -292,8 +290,12 @@ export class BatchWriter {
   }
 
   /** Turns a spare into segment `id`: writes its header and renames it, syncing both. */
-  *#open(spare: string, id: number): Generator<DiskStep, undefined> {
-    const { files, directory, segmentBytes, nodeId } = this.#options;
+  *#open(
+    spare: string,
+    id: number,
+    length = this.#options.segmentBytes,
+  ): Generator<DiskStep, undefined> {
+    const { files, directory, nodeId } = this.#options;
     const path = pathOf(directory, segmentFile(id));
     yield {
       act: () => {
@@ -302,9 +304,9 @@ export class BatchWriter {
     };
     const handle = must(this.#handle);
     this.#segment = id;
-    this.#length = segmentBytes;
+    this.#length = length;
     this.#position = segmentHeaderBytes;
-    const header = { length: segmentBytes, id, sequence: this.#sequence, nodeId };
+    const header = { length, id, sequence: this.#sequence, nodeId };
     yield { handle, bytes: encodeSegmentHeader(header), position: 0 };
     yield { act: () => files.renameSync(spare, path), later: () => files.rename(spare, path) };
     yield {
@@ -409,5 +411,16 @@ export class BatchWriter {
     if (this.#stopped) return;
     this.#stopped = true;
     this.#options.onFailure(asError(error));
+  }
+}
+
+function performSync(steps: Iterable<DiskStep>): void {
+  for (const step of steps) {
+    if ("act" in step) {
+      step.act();
+      continue;
+    }
+    step.handle.writeSync(step.bytes, step.position);
+    step.handle.syncDataSync();
   }
 }

@@ -58,10 +58,25 @@ const freeShare = 1 / 2;
 const deletionsShare = 1 / 8;
 /** And this share is for the trims that release segments, and for restarts. */
 const trimsShare = 1 / 128;
+const pageBytes = 4_096;
 
 /** The free space that only deletions may use, for their checkpoints and the catalog. */
 export function endBytesOf(segmentBytes: number): number {
   return segmentBytes / 32;
+}
+
+/**
+ * The size of a small segment for deletions, if a start finds the log full and no whole segment
+ * fits. Version 0.6.0 leaves such logs, and so does a disk that another program has filled.
+ */
+export function rescueBytesOf({
+  freeBytes,
+  roomBytes,
+  segmentBytes,
+}: Pick<DiskFacts, "freeBytes" | "roomBytes" | "segmentBytes">): number | undefined {
+  if (roomBytes >= 2 * segmentBytes * trimsShare || freeBytes >= segmentBytes) return undefined;
+  const bytes = pageBytes * Math.floor(endBytesOf(segmentBytes) / pageBytes);
+  return bytes > 0 && freeBytes > bytes ? bytes : undefined;
 }
 
 export function judgeSpace(facts: DiskFacts): DiskSpace {

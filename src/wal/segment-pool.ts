@@ -383,9 +383,9 @@ export class SegmentPool {
     await files.syncDirectory(directory);
   }
 
-  /** Creates one spare now. Throws file system errors. */
-  async prepare(): Promise<void> {
-    const { files, directory, segmentBytes } = this.#options;
+  /** Creates one spare now. One of another size must be taken at once. Throws file system errors. */
+  async prepare(segmentBytes = this.#options.segmentBytes): Promise<void> {
+    const { files, directory } = this.#options;
     const name = this.#newName();
     const path = pathOf(directory, name);
     files.openSync(`${path}.tmp`, "create").closeSync();

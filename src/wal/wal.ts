@@ -13,7 +13,7 @@ import { assert, must } from "../base/assert.ts";
 import { isOutOfSpace, TrubaError } from "../base/errors.ts";
 import { BatchBuffer, type BatchPlace } from "./batch-buffer.ts";
 import { BatchWriter } from "./batch-writer.ts";
-import type { PendingWrites } from "./disk-space.ts";
+import { type PendingWrites, rescueBytesOf } from "./disk-space.ts";
 import type { EntryPlaces } from "./entry-index.ts";
 import { EntryReader, type WalEntry } from "./entry-reader.ts";
 import { encodeVote, kinds, saltOf, sealPadBytes, segmentHeaderBytes } from "./format.ts";
@@ -84,8 +84,8 @@ export class Wal {
       pool: this.#pool,
       restate: (batch) => this.#restate(batch),
       onDurable: (batch, place) => this.#durable(batch, place),
-      onRotated: (id, path) => {
-        this.#segments.add({ id, path, length: options.segmentBytes, canBegin: true });
+      onRotated: (id, path, length) => {
+        this.#segments.add({ id, path, length, canBegin: true });
         this.#release();
       },
       onFailure,
@@ -464,6 +464,7 @@ export class Wal {
     }
     if (newSegment === undefined) {
       this.#writer.resume({ segment: last.id, length: last.length, position, sequence });
+      if (this.#pool.spares === 0) await this.#rescueFullLog();
     } else {
       if (this.#pool.spares === 0) await this.#pool.prepare();
       this.#writer.begin(must(this.#pool.take()), newSegment, sequence);
@@ -471,6 +472,21 @@ export class Wal {
       this.#segments.add({ id: newSegment, path, length: segmentBytes, canBegin: true });
     }
     this.#release();
+  }
+
+  async #rescueFullLog(): Promise<void> {
+    const { files, directory, segmentBytes } = this.#options;
+    const freeBytes = files.freeBytesSync(directory);
+    const bytes = rescueBytesOf({ freeBytes, segmentBytes, roomBytes: this.#writer.roomBytes });
+    if (bytes === undefined) return;
+    try {
+      await this.#pool.prepare(bytes);
+    } catch (error) {
+      // The node can still serve reads.
+      if (isOutOfSpace(error)) return;
+      throw error;
+    }
+    this.#writer.rotateNow(bytes);
   }
 
   #group(id: number): GroupLog {

@@ -8,6 +8,7 @@ import { json, queue } from "../../src/client/definitions.ts";
 import { Truba } from "../../src/client/truba.ts";
 import { LocalChannel } from "../../src/node/local-channel.ts";
 import { ValueWorld, upTo, valueOf } from "../values/value-world.ts";
+import { enough, none } from "./disk-space.ts";
 
 const segmentBytes = 131_072;
 
@@ -124,6 +125,18 @@ suite("an outage on a full disk (P8)", () => {
     await mustAcceptData(world);
   });
 
+  test("a start on a log without any room adds a small segment, in which a purge works", async () => {
+    const world = await openWorld(8);
+    await fill(world, 2_000);
+    while (await isAccepted(world.call("record.delete", { key: "k".repeat(200) })))
+      world.files.capacityBytes -= Math.max(0, world.files.freeBytesSync("/data") - 10_000);
+    await world.restart();
+    await world.call("queue.purge", { queue: "q" });
+    await mustAcceptData(world);
+    await world.restart();
+    assert.equal((await world.call("queue.pop", { queue: "other", count: 20 })).tasks.length, 10);
+  });
+
   test("the spare segment makes way for the checkpoint of a purge", async () => {
     const world = await openWorld(12);
     await fill(world, 4_000);
@@ -145,6 +158,20 @@ suite("an outage on a full disk (P8)", () => {
     await assert.rejects(world.call("queue.pop", { queue: "q" }), full);
     await world.call("queue.nack", nack);
     assert.equal((await world.call("queue.pop", { queue: "q" })).tasks.length, 1);
+  });
+
+  test("a workflow's worker that starts on a full disk works once there is space", async () => {
+    const world = await openWorld(8);
+    const orders = clientOf(world).workflows("orders");
+    let runs = 0;
+    world.node.setDiskSpace(none);
+    orders.work({ onError() {} }, async () => void runs++);
+    await world.rest();
+    world.node.setDiskSpace(enough);
+    await world.rest();
+    await world.clock.drive(orders.start("a"));
+    await world.rest();
+    assert.equal(runs, 1);
   });
 
   test("the failure of a session is stored without its text", async () => {

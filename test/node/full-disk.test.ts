@@ -3,6 +3,8 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { growthOf, growthRanks } from "../../src/machines/growth.ts";
 import { operationCodes } from "../../src/machines/operation.ts";
+import { errorOutcome } from "../../src/machines/outcome.ts";
+import { NodeCondition } from "../../src/node/condition.ts";
 import { enough, none, short } from "./disk-space.ts";
 import { RequestsWorld } from "./requests-world.ts";
 
@@ -63,6 +65,16 @@ suite("a full disk (P8)", () => {
     world.node.requests.closeOwner(first);
     await world.clock.advance(100);
     assert.equal((await waiting).tasks.length, 1);
+  });
+
+  test("a short disk does not hide a stricter refusal for lack of memory", () => {
+    const condition = new NodeCondition(() => {});
+    const outcome = errorOutcome("MEMORYFULL", "full");
+    condition.setMemoryFull({ anywhere: { outcome, admits: growthRanks.settings } });
+    condition.setDiskSpace({ ...short, fitsResults: true, leasesMaxCount: 16 });
+    const refusal = condition.refusalIn(0);
+    assert.deepEqual([refusal?.outcome, refusal?.admits], [outcome, growthRanks.settings]);
+    assert.equal(refusal?.disk?.leasesMaxCount, 16);
   });
 
   test("no operation that carries client data may use the whole disk reserve", () => {
