@@ -318,6 +318,15 @@ export class Document {
     return this.index <= (this.store.head?.index ?? 0);
   }
 
+  /** The disk space for the next checkpoint, which stores the tail and the whole value. */
+  get pendingBytes(): number {
+    if (this.isCheckpointed) return 0;
+    const { bytes, length } = this.tail;
+    // A transaction has a record in the history and in the order, beside its payload.
+    const recordsBytes = 128 * length;
+    return bytes + recordsBytes + (this.isLoaded ? this.replica.weight : bytes);
+  }
+
   /** The first journal entry with a record that is not yet in the document's files, or Infinity. */
   get firstIndex(): number {
     if (this.isCheckpointed) return Infinity;

@@ -114,8 +114,6 @@ export class Documents implements DocumentService, DocumentExchange {
   #failed: Error | undefined;
   #idleTimer: Timer | undefined;
   #checkpointing: Promise<boolean> | undefined;
-  /** The journal's total size when the last complete checkpoint began. */
-  #checkpointedBytes = 0;
   /** The checkpoint that is moving a document's rescued transactions into its history. */
   #absorbing: Promise<boolean> | undefined;
   /** The last journal entry written by `#restate`; 0: none yet. */
@@ -202,6 +200,13 @@ export class Documents implements DocumentService, DocumentExchange {
     return this.stored.reduce((sum, { store }) => sum + store.bytes, 0);
   }
 
+  /** The disk space that the next checkpoint needs. */
+  get pendingBytes(): number {
+    let bytes = 0;
+    for (const document of this.#registry.values()) bytes += document.pendingBytes;
+    return bytes;
+  }
+
   get memoryBytes(): number {
     let bytes = this.requestIndex.memoryBytes;
     for (const document of this.#registry.values()) bytes += this.#memory.of(document);
@@ -255,11 +260,6 @@ export class Documents implements DocumentService, DocumentExchange {
     }
     if (raised)
       for (const document of this.#loadedDocuments()) if (document.tentative) document.unsettle();
-  }
-
-  /** The size of the changes since the last checkpoint of all documents. */
-  get pendingBytes(): number {
-    return this.#journal.totalBytes - this.#checkpointedBytes;
   }
 
   /** Whether no change is pending or being committed. */
@@ -707,14 +707,12 @@ export class Documents implements DocumentService, DocumentExchange {
       journal.durable === this.#restated && !journal.gathered && !journal.pinsOldSegment;
     if (isTrimmed && [...this.#registry.values()].every((document) => document.isCheckpointed))
       return true;
-    const { totalBytes } = journal;
     let all = true;
     for (const document of this.#registry.values()) {
       if (journal.failed) return false;
       const done = document.isCheckpointed || (await document.checkpoint());
       if (!done) all = false;
     }
-    if (all) this.#checkpointedBytes = totalBytes;
     // A failed checkpoint is retried every second, and must not make the log grow meanwhile.
     if (!all && this.#firstIndex <= journal.first) return false;
     const closed = journal.next - 1;

@@ -26,6 +26,8 @@ const retryAfterMs = 1_000;
 
 /** Another user of the log, which must also checkpoint before the log can be trimmed. */
 export interface CheckpointParticipant {
+  /** The disk space that its next checkpoint needs. */
+  readonly pendingBytes: number;
   /** Resolves with whether everything was made durable. */
   checkpoint(): Promise<boolean>;
 }
@@ -176,6 +178,8 @@ export class CheckpointRounds {
       await nextTurn(this.#clock);
     }
     if (this.#stopped) return false;
+    const guestBytes = this.isDiskFull && !this.durable ? (this.#guest()?.pendingBytes ?? 0) : 0;
+    if (guestBytes > 0) this.#wal.makeSpace(guestBytes);
     if ((await this.#guest()?.checkpoint()) === false) durable = false;
     this.durable = durable;
     this.#trimFlush = this.#wal.flushes + 1;

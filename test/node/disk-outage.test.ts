@@ -67,6 +67,11 @@ async function mustAcceptData(world: ValueWorld): Promise<void> {
   assert.equal(world.host.fatal, undefined);
 }
 
+function addToDocument({ clock, node }: ValueWorld, number: number): Promise<unknown> {
+  const patch = [{ op: "add", path: `/${number}`, value: "x".repeat(2_000) }];
+  return clock.drive(node.documents.patch(`d${number % 3}`, JSON.stringify(patch)));
+}
+
 /** Lets another program take all free space but this much. */
 async function leave(world: ValueWorld, bytes: number): Promise<void> {
   world.files.capacityBytes -= world.files.freeBytesSync("/data") - bytes;
@@ -144,6 +149,30 @@ suite("an outage on a full disk (P8)", () => {
     await leave(world, 0);
     await world.call("queue.purge", { queue: "q" });
     await mustAcceptData(world);
+  });
+
+  test("documents leave space for their own checkpoints", async () => {
+    const world = await openWorld(6);
+    await world.push(upTo(50));
+    let number = 0;
+    for (const _ of upTo(5)) {
+      while (await isAccepted(addToDocument(world, number))) number++;
+      await world.rest();
+    }
+    assert.deepEqual(world.errors, []);
+    assert.equal((await world.call("queue.pop", { queue: "q" })).tasks.length, 1);
+  });
+
+  test("a document's checkpoint that does not fit leaves no files behind", async () => {
+    const world = await openWorld(6);
+    await addToDocument(world, 0);
+    const path = /documents\/.*checkpoint/;
+    world.files.fail({ on: "write", code: "ENOSPC", path, times: 2 });
+    for (const _ of upTo(2)) assert.equal(await world.clock.drive(world.node.checkpoint()), false);
+    assert.deepEqual(world.paths(/documents\/.*\//), []);
+    assert.equal(await world.clock.drive(world.node.checkpoint()), true);
+    await world.restart();
+    await addToDocument(world, 3);
   });
 
   test("a client that ignores refused failures cannot lease the whole backlog", async () => {

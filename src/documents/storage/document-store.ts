@@ -10,7 +10,7 @@
  */
 import { must } from "../../base/assert.ts";
 import type { Clock } from "../../base/time/clock.ts";
-import { TrubaError, errorText } from "../../base/errors.ts";
+import { TrubaError, errorText, isOutOfSpace } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/files/file-system.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { ReplicaBase } from "../order/replica-base.ts";
@@ -216,6 +216,26 @@ export class DocumentStore {
    */
   async write(content: CheckpointContent): Promise<void> {
     this.#make();
+    const before = new Set(this.#files.listSync(this.directory));
+    try {
+      await this.#write(content);
+    } catch (error) {
+      if (isOutOfSpace(error)) this.#removeAttempt(before);
+      throw error;
+    }
+  }
+
+  /** Each attempt begins new files. If they stayed, the retries would take all free space. */
+  #removeAttempt(before: ReadonlySet<string>): void {
+    const names = this.#files.listSync(this.directory);
+    // A crash may bring a checkpoint into effect once it has its name.
+    if (names.includes(checkpointName(this.#number + 1))) return;
+    for (const name of names)
+      if (!before.has(name) && recordFileNumber("rescued", name) === undefined)
+        this.#files.unlinkSync(`${this.directory}/${name}`);
+  }
+
+  async #write(content: CheckpointContent): Promise<void> {
     const { giveUp, inNewFiles } = content;
     const grown = await this.history.append(content.history, this.history.segments, inNewFiles);
     const ordered = await this.order.append(

@@ -29,8 +29,6 @@ interface CommitWaiter {
 }
 
 export class Journal {
-  /** The size of all batches that were recovered or staged. */
-  totalBytes = 0;
   readonly #wal: Wal;
   readonly #clock: Clock;
   readonly #entryMaxBytes: number;
@@ -80,7 +78,6 @@ export class Journal {
         const where = `entry ${entry.index} of the document journal`;
         yield { index: entry.index, records: decodeBatch(entry.body, where) };
         index = entry.index + 1;
-        this.totalBytes += entry.body.length;
       }
     }
   }
@@ -147,7 +144,6 @@ export class Journal {
       this.#wal.stageEntry(documentsGroup, this.#staged, term, body);
       this.#stagedBytes.push({ index: this.#staged, bytes: body.length });
       this.#openBytes += body.length;
-      this.totalBytes += body.length;
       batch.clear();
     }
     while (this.#batches.length > 1) {
