@@ -390,7 +390,7 @@ export const errorKinds = {
     status: 507,
     retryable: true,
     meaning:
-      "There is not enough disk space for new data. Nothing was changed. Reads, pops and deletions still work, and so do results while half of the reserve is free.",
+      "There is not enough disk space for new data. Nothing was changed. Reads and deletions still work, and so do pops and results while the reserve lasts.",
   },
   MEMORYFULL: {
     status: 507,
