@@ -38,6 +38,7 @@ export class PartitionModel {
   #records = new Map<string, ModelRecord>();
   #once = new Map<string, Remembered>();
   #levelRows = 0;
+  #pressureRows = 0;
   /** How often an operation with this request id took effect. */
   readonly effects: Map<string, number>;
 
@@ -52,12 +53,13 @@ export class PartitionModel {
     copy.position = this.position;
     copy.#records = new Map(this.#records);
     copy.#levelRows = this.#levelRows;
+    copy.#pressureRows = this.#pressureRows;
     copy.#once = new Map(this.#once);
     return copy;
   }
 
   get rows(): number {
-    return this.#records.size + this.#once.size + this.#levelRows;
+    return this.#records.size + this.#once.size + this.#levelRows + this.#pressureRows;
   }
 
   /** Request ids that are known. */
@@ -126,6 +128,9 @@ export class PartitionModel {
         return { kind: "count", count: this.#forget(operation.upTo) };
       case "level":
         this.#levelRows = 1;
+        return { kind: "done" };
+      case "pressure":
+        this.#pressureRows = operation.flags === 0 ? 0 : 1;
         return { kind: "done" };
       case "digest":
         return { kind: "done" };

@@ -47,10 +47,11 @@ export type PlainOperation = PlainRecordOperation | PlainGroup;
 /** The node's own operations. */
 export type OwnOperation =
   | { readonly kind: "due" | "digest" | "level" }
+  | { readonly kind: "pressure"; readonly flags: number }
   | { readonly kind: "forget"; readonly upTo: number };
 
 export function isOwn(operation: PlainOperation | OwnOperation): operation is OwnOperation {
-  return ["due", "digest", "level", "forget"].includes(operation.kind);
+  return ["due", "digest", "level", "pressure", "forget"].includes(operation.kind);
 }
 
 export interface LoggedOperation {
@@ -159,6 +160,8 @@ function decodeBody(code: number, body: Buffer): PlainOperation | OwnOperation {
       return { kind: "forget", upTo: body.readDoubleLE(0) };
     case 10:
       return { kind: "level" };
+    case 163:
+      return { kind: "pressure", flags: body.readUInt8(0) };
     default:
       return decodeRecordOperation(code, body);
   }
@@ -218,6 +221,7 @@ export function textOfOperation(operation: PlainOperation | OwnOperation): strin
     case "due":
     case "digest":
     case "level":
+    case "pressure":
     case "forget":
       return operation.kind;
     default:
