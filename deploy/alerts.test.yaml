@@ -179,6 +179,19 @@ tests:
               runbook: docs/operations/runbook.md#memory-is-full
   - interval: 1m
     input_series:
+      - series: truba_open_breakers{job="truba",instance="a"}
+        values: 0x9 1x6
+    alert_rule_test:
+      - { alertname: TrubaBreakerOpen, eval_time: 14m }
+      - alertname: TrubaBreakerOpen
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: { job: truba, severity: warning }
+            exp_annotations:
+              summary: truba has no room for more failures, so work waits
+              runbook: docs/operations/runbook.md#memory-is-full
+  - interval: 1m
+    input_series:
       - series: truba_feature_level_max{job="truba",instance="a"}
         values: 2x9 2x1441
       - series: truba_feature_level{job="truba",instance="a"}

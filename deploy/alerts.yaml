@@ -123,6 +123,13 @@ groups:
         annotations:
           summary: "{{ $labels.job }} refuses new data with MEMORYFULL"
           runbook: docs/operations/runbook.md#memory-is-full
+      - alert: TrubaBreakerOpen
+        expr: max by (job) (truba_open_breakers) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }} has no room for more failures, so work waits"
+          runbook: docs/operations/runbook.md#memory-is-full
       - alert: TrubaUpgradeUnfinished
         expr: max by (job) (truba_feature_level_max - truba_feature_level) > 0
         for: 1d

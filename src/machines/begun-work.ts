@@ -17,7 +17,7 @@ export type BegunWork = "advances" | "ends" | undefined;
 /** A session's row and index entries take at least this much, beside its records. */
 const sessionBytes = 128;
 
-/** What an encoded operation or group does for a delivered session or run. */
+/** What an encoded operation or group does for a delivered task, session or run. */
 export function begunWorkOf(stack: MachineStack, bytes: Buffer): BegunWork {
   const operation = new OperationReader();
   const end = operation.open(bytes, 0);
@@ -39,10 +39,7 @@ function ofOperation(stack: MachineStack, operation: OperationReader): BegunWork
     case operationCodes.workflowFail:
       return "advances";
     case operationCodes.queueResult:
-      readName(operation);
-      // The result and the count of leases precede the task's number.
-      operation.skip(operation.u32() + 2);
-      return stack.queues.isAwaitedByRun(operation.f64()) ? "advances" : undefined;
+      return ofResult(stack, operation);
     case operationCodes.sessionTurn: {
       const session = readSession(stack, operation);
       return readTurn(operation).next === "delete" ? "ends" : ofSession(session);
@@ -55,6 +52,22 @@ function ofOperation(stack: MachineStack, operation: OperationReader): BegunWork
     default:
       return undefined;
   }
+}
+
+function ofResult({ queues, pressure }: MachineStack, operation: OperationReader): BegunWork {
+  readName(operation);
+  const resultBytes = operation.u32();
+  // The result and the count of leases precede the task's number.
+  operation.skip(resultBytes + 2);
+  const task = operation.f64();
+  const ofRun = queues.isAwaitedByRun(task) ? "advances" : undefined;
+  if (!pressure.has("refusesResults") || pressure.has("diskRefusesResults")) return ofRun;
+  const { freedBytes, keptCount } = queues.effectOfAck(task);
+  if (resultBytes < freedBytes) return "ends";
+  // Other data may have taken the reserve, and then no expiry would ever make room.
+  const isSmall =
+    resultBytes <= limits.smallTurnMaxBytes && keptCount < limits.keptEventsWhenFullCount;
+  return isSmall ? "advances" : ofRun;
 }
 
 function ofRunTurn(stack: MachineStack, operation: OperationReader): BegunWork {

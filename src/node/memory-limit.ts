@@ -88,8 +88,8 @@ const begunRatio = 1.2;
 const begunResidentRatio = 0.97;
 /** Failures may take this many times the memory that is free, so a backlog always has room. */
 const failuresPerFreeByte = 3;
-/** Memory is measured again once the data size has changed by this much. */
-const stepBytes = 262_144;
+/** Memory is measured again once the data size has changed by this much, or by 1 % of the budget. */
+const stepMaxBytes = 262_144;
 
 export class MemoryLimit {
   readonly budget: MemoryBudget | undefined;
@@ -98,6 +98,7 @@ export class MemoryLimit {
   /** This node's data size as a fraction of its budget. */
   ratio = 0;
   readonly #parts: MemoryLimitParts;
+  readonly #stepBytes: number;
   #isFull = false;
   #fullest: Fill | undefined;
   #admits: Growth = growthRanks.data;
@@ -115,6 +116,7 @@ export class MemoryLimit {
   constructor(parts: MemoryLimitParts) {
     this.#parts = parts;
     this.budget = parts.options && budgetOf(parts.options);
+    this.#stepBytes = Math.min(stepMaxBytes, (this.budget?.dataBytes ?? Infinity) / 100);
   }
 
   /** Whether new data is rejected because this node or another member is full. */
@@ -153,7 +155,7 @@ export class MemoryLimit {
 
   /** Called after each turn, so it only compares counters unless the data has grown or shrunk. */
   turnEnded(): void {
-    if (Math.abs(this.#size - this.#measuredSize) >= stepBytes) this.#measure();
+    if (Math.abs(this.#size - this.#measuredSize) >= this.#stepBytes) this.#measure();
   }
 
   /** Called at the start and then every second. */
@@ -173,7 +175,7 @@ export class MemoryLimit {
   get #size(): number {
     const { partitions, load, documents, values } = this.#parts.node;
     let bytes = load.bytes + values.cacheBytes + documents.counters.writtenBytes;
-    for (const { state } of partitions) bytes += state.slab.touchedBytes;
+    for (const { state } of partitions) bytes += state.slab.touchedBytes + state.heap.bytes;
     return bytes;
   }
 

@@ -19,7 +19,7 @@ import { SortedRows } from "../sorted-rows.ts";
 
 interface Breaker {
   readonly credit: number;
-  /** The log time at which it opened, or 0 after a success. */
+  /** The log time of the first failure that it could not pay for, or 0 after a success. */
   readonly openedAtMs: number;
   /** The log time of the next probe, or Infinity if a probe may be delivered now. */
   readonly probeAtMs: number;
@@ -62,7 +62,7 @@ export class Breakers {
   get open(): number[] {
     const sources: number[] = [];
     this.#probes.each(-1, (_, source) => sources.push(source) > 0);
-    return sources.filter((source) => must(this.#of(source)).openedAtMs > 0);
+    return sources.filter((source) => must(this.#of(source)).credit === 0);
   }
 
   loaded(): void {

@@ -10,6 +10,7 @@
 import type { FoundQueues, QueueSearch } from "../../protocol/overview.ts";
 import type { RequestOf, ResponseOf } from "../../protocol/requests.ts";
 import type { State } from "../../state/state.ts";
+import { isReference } from "../../values/reference.ts";
 import type { Moment, TimedMachine } from "../machine.ts";
 import type { MachineContext } from "../notices.ts";
 import { type OperationReader, operationCodes, type CodeOf, codesOf } from "../operation.ts";
@@ -99,6 +100,17 @@ export class QueueMachine implements TimedMachine, Holder {
   get failureBytes(): number {
     const { failures } = this.#tables.notes;
     return failures.memoryBytes + failedTaskBytes * failures.count;
+  }
+
+  /** How much of the task's payload would leave the memory, and how many events its queue keeps. */
+  effectOfAck(number: number): { freedBytes: number; keptCount: number } {
+    const { tasks, events } = this.#tables;
+    const task = tasks.find(number);
+    if (task === 0) return { freedBytes: 0, keptCount: 0 };
+    const queue = this.#tables.queueOf(task);
+    const payload = tasks.payload(task);
+    const freedBytes = queue.rules.keepValues || isReference(payload) ? 0 : payload.length;
+    return { freedBytes, keptCount: events.countOf(queue.number) };
   }
 
   pressureChanged(): void {
