@@ -566,6 +566,8 @@ export const limits = {
   bundleMaxTasks: 128,
   /** Events of purged or expired tasks that share one row. */
   bundleEventsCount: 64,
+  /** Such an event is kept at most this much longer, until the last one of its row expires. */
+  bundleEventsMaxMs: 60_000,
   /** A block of values for a peer or a backup ends with the value that reaches this size. */
   valueBlockBytes: 1_048_576,
   /** The most references that a transfer or backup sorts at once, at 24 bytes of memory each. */

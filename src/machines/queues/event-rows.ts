@@ -144,7 +144,10 @@ export class EventRows implements RowsOfQueues {
     if (number > limits.keptEventsMaxCount) this.#remove(queue, number - limits.keptEventsMaxCount);
   }
 
-  /** Bundles the newest events, once enough of them have one type and deadline, and no detail. */
+  /**
+   * Bundles the newest events, once enough of them have one type, close deadlines and no detail.
+   * The bundle has the last of those deadlines.
+   */
   bundleNewest(queue: number): void {
     const last = this.lastOf(queue);
     const first = last - limits.bundleEventsCount + 1;
@@ -324,14 +327,12 @@ export class EventRows implements RowsOfQueues {
     return count;
   }
 
-  /** Whether there is a row at `address` that can share a bundle with the row `other`. */
-  #isAlike(address: number, other: number): boolean {
-    return (
-      address !== 0 &&
-      !this.#hasFlag(address, flagDetail | flagBundle) &&
-      this.#typeAt(address) === this.#typeAt(other) &&
-      this.#table.f64(address, 22) === this.#table.f64(other, 22)
-    );
+  /** Whether there is a row at `address` that can share a bundle with the row `newest`. */
+  #isAlike(address: number, newest: number): boolean {
+    if (address === 0 || this.#hasFlag(address, flagDetail | flagBundle)) return false;
+    if (this.#typeAt(address) !== this.#typeAt(newest)) return false;
+    const longerMs = this.#table.f64(newest, 22) - this.#table.f64(address, 22);
+    return longerMs >= 0 && longerMs <= limits.bundleEventsMaxMs;
   }
 
   /** The address of the row that holds a retained event. */

@@ -166,7 +166,7 @@ suite("the events of purged and expired tasks", () => {
     });
   }
 
-  test("read the same from bundles as from rows, and expire at the same time", () =>
+  test("read the same from bundles as from rows, and never expire earlier", () =>
     withLimits({ bundleEventsCount: 4 }, async () => {
       const [plain, bundled] = [worldAt(3), worldAt(4)];
       const expected = dropMixedTasks(plain)();
@@ -177,10 +177,19 @@ suite("the events of purged and expired tasks", () => {
       assert.deepEqual(read(), expected);
       for (const ms of [hourMs - 1_000, 1_000, 1_000]) {
         for (const world of [plain, bundled]) world.advance(ms);
-        assert.deepEqual(eventsOf(bundled), eventsOf(plain));
+        const longer = eventsOf(plain).missed - eventsOf(bundled).missed;
+        assert.ok(longer >= 0 && longer < 4, `${longer} events stay longer`);
       }
       assert.equal(eventRowsOf(bundled), 1);
     }));
+
+  test("share rows even if only a few tasks expire each second", () => {
+    const world = worldAt(4);
+    for (let count = 1; count <= limits.bundleEventsCount; count++)
+      world.push({ queue, expiryMs: 500 * count });
+    for (let count = 0; count < limits.bundleEventsCount; count++) world.advance(500);
+    assert.equal(eventRowsOf(world), 3, "the counter, the bundle and the event empty");
+  });
 
   test("P8: obey the limit of kept events, and go with a purge of done tasks", () =>
     withLimits({ bundleEventsCount: 4, keptEventsMaxCount: 9 }, async () => {
