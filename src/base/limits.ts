@@ -891,7 +891,9 @@ export const limits = {
   /** Live values that a node names in one request to delete the dead ones between them. */
   storeReclaimCount: 2_048,
   /** Largest table that a node vacuums on the connection of its heartbeats. */
-  storeVacuumMaxBytes: 1_073_741_824,
+  storeVacuumMaxBytes: 134_217_728,
+  /** The same while it cannot vacuum on another connection. */
+  storeVacuumFallbackBytes: 1_073_741_824,
   /** Time after which the connection that vacuums a larger table counts as broken. */
   storeVacuumMaxMs: 3_600_000,
   /** Maximum time that a checkpoint is deferred for a node that is catching up. */

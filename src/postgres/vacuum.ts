@@ -16,6 +16,7 @@ const command = "VACUUM (SKIP_LOCKED, TRUNCATE false)";
 
 /** Each vacuum reads the whole indexes, so a pause of this many times its duration follows. */
 const pauseRatio = 4;
+const pauseMaxMs = 10_000;
 
 type Lanes = Readonly<Record<"side" | "background", Lane>>;
 
@@ -27,6 +28,8 @@ export class Vacuum {
   readonly #due = new Set<string>();
   /** Whether a background vacuum, or the pause after it, is in progress. */
   #isBusy = false;
+  /** Whether the last background vacuum failed, for example at a limit on connections. */
+  #hasFailed = false;
 
   constructor(lanes: Lanes, schema: string, clock: Clock) {
     this.#lanes = lanes;
@@ -39,8 +42,10 @@ export class Vacuum {
     const work = async (session: PostgresSession): Promise<void> => {
       for (const table of names.map((name) => `${this.#schema}.${name}`)) {
         const [[bytes] = []] = await session.query("SELECT pg_total_relation_size($1)", [table]);
-        if (Number(bytes) > limits.storeVacuumMaxBytes) this.#due.add(table);
-        else await session.query(`${command} ${table}`);
+        const isLarge = Number(bytes) > limits.storeVacuumMaxBytes;
+        if (isLarge) this.#due.add(table);
+        if (!isLarge || (this.#hasFailed && Number(bytes) <= limits.storeVacuumFallbackBytes))
+          await session.query(`${command} ${table}`);
       }
     };
     await this.#lanes.side.run(work).catch(() => {});
@@ -54,11 +59,17 @@ export class Vacuum {
     const text = `${command} ${[...this.#due].join(", ")}`;
     this.#due.clear();
     const startMs = this.#clock.monotonicMs();
-    await background
+    this.#hasFailed = await background
       .run((session) => session.slowCommand(text, limits.storeVacuumMaxMs))
-      .catch(() => {});
+      .then(
+        () => false,
+        () => true,
+      );
     background.disconnect();
     const pauseMs = pauseRatio * (this.#clock.monotonicMs() - startMs);
-    this.#clock.after(pauseMs, () => void this.#runInBackground());
+    this.#clock.after(
+      this.#hasFailed ? pauseMaxMs : Math.min(pauseMs, pauseMaxMs),
+      () => void this.#runInBackground(),
+    );
   }
 }

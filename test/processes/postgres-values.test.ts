@@ -103,6 +103,20 @@ describe("values in PostgreSQL", { skip: noPostgres }, () => {
       );
     }));
 
+  test("a role with only two connections still vacuums a table of medium size", () =>
+    withLimits({ storeVacuumMaxBytes: 0 }, async () => {
+      const { url, schema } = freshLog(server);
+      await server.sql(`CREATE ROLE ${schema} LOGIN CONNECTION LIMIT 2`);
+      await server.sql(`CREATE SCHEMA AUTHORIZATION ${schema}`);
+      const log = { url: url.replace("postgres@", `${schema}@`), schema };
+      await using first = await instance(log);
+      const isVacuumed = `SELECT pg_stat_get_vacuum_count('${schema}.runs'::regclass) > 0`;
+      await eventually(async () => {
+        await trimLog(first, log);
+        return (await server.sql(isVacuumed)) === "true";
+      });
+    }));
+
   withRecords("an instance with an empty folder loads only rows", async (_, log) => {
     const files = new MemoryFileSystem();
     await using second = await instance(log, { files });
