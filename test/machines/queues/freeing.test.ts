@@ -142,30 +142,30 @@ suite("a purge of done tasks", () => {
     }));
 });
 
-suite("the events of purged and expired tasks", () => {
-  /** Drops tasks of many kinds in many ways, and returns all that a client can then read. */
-  function dropMixedTasks(world: QueueWorld) {
-    const tasks = Array.from({ length: 120 }, (_, index) => {
-      world.replica.moment.number += index === 70 ? 2 ** 32 : 100;
-      const key = index % 7 === 0 && { key: `key ${index % 91}`, ifExists: "replace" as const };
-      const expiry = index % 3 === 0 && { expiryMs: 900 + 10 * index };
-      return world.push({ queue, payload, priority: index % 5, ...key, ...expiry });
-    });
-    for (const [index, lease] of world.pop(queue, 9).entries())
-      world.do("queue.nack", { queue, leases: [lease], dead: index > 2 });
-    world.group(...tasks.map((task) => ask("queue.cancel", { queue, task })), refused);
-    for (let step = 0; step < 30; step++) world.advance(50);
-    world.do("queue.purge", { queue, state: "dead" });
-    world.do("queue.purge", { queue });
-    return () => ({
-      pages: Array.from({ length: eventsOf(world).last }, (_, after) => eventsOf(world, after, 3)),
-      ends: tasks.flatMap((task) => [0, 1].map((by) => world.queues.statusOf(queue, task + by))),
-      keys: [0, 7, 35, 42, 84].map((key) =>
-        world.queues.read("queue.task", { queue, key: `key ${key}` }),
-      ),
-    });
-  }
+/** Drops tasks of many kinds in many ways, and returns all that a client can then read. */
+function dropMixedTasks(world: QueueWorld) {
+  const tasks = Array.from({ length: 120 }, (_, index) => {
+    world.replica.moment.number += index === 70 ? 2 ** 32 : 100;
+    const key = index % 7 === 0 && { key: `key ${index % 91}`, ifExists: "replace" as const };
+    const expiry = index % 3 === 0 && { expiryMs: 900 + 10 * index };
+    return world.push({ queue, payload, priority: index % 5, ...key, ...expiry });
+  });
+  for (const [index, lease] of world.pop(queue, 9).entries())
+    world.do("queue.nack", { queue, leases: [lease], dead: index > 2 });
+  world.group(...tasks.map((task) => ask("queue.cancel", { queue, task })), refused);
+  for (let step = 0; step < 30; step++) world.advance(50);
+  world.do("queue.purge", { queue, state: "dead" });
+  world.do("queue.purge", { queue });
+  return () => ({
+    pages: Array.from({ length: eventsOf(world).last }, (_, after) => eventsOf(world, after, 3)),
+    ends: tasks.flatMap((task) => [0, 1].map((by) => world.queues.statusOf(queue, task + by))),
+    keys: [0, 7, 35, 42, 84].map((key) =>
+      world.queues.read("queue.task", { queue, key: `key ${key}` }),
+    ),
+  });
+}
 
+suite("the events of purged and expired tasks", () => {
   test("read the same from bundles as from rows, and never expire earlier", () =>
     withLimits({ bundleEventsCount: 4 }, async () => {
       const [plain, bundled] = [worldAt(3), worldAt(4)];
