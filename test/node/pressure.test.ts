@@ -69,6 +69,7 @@ suite("the pressure of a partition", () => {
       await before.call("queue.push", { queue, payload: large });
     await before.stop();
     await using world = await RequestsWorld.open({ memory, files: before.files });
+    await world.clock.advance(1_000);
     assert.ok(world.node.memory.ratio > 1.5);
     for (let task = 0; task < 100; task++)
       await world.call("queue.ack", {
