@@ -74,7 +74,7 @@ export const slowUnitFiles = filesOf(`
   client/resp/routing client/sessions/session-signals client/workflows/inferred-types
   client/workflows/spread client/workflows/versions client/workflows/ways cluster/member-changes
   cluster/last-copy documents/documents-damage node/backup/recover-damage node/damage-table
-  machines/item-memory values/derived
+  machines/item-memory values/derived cluster/full-majority cluster/stuck-replicas
   cluster/old-copy cluster/spread cluster/upgrade delivery/attempts docs-api documents/departures
   documents/documents-crash documents/restored-member machines/queues/queue-cost node/backup/recover
   node/backup/restored-members node/backup/split node/backup/spread-backup node/crash-points

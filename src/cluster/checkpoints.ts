@@ -12,7 +12,7 @@
 import { must } from "../base/assert.ts";
 import { delay } from "../base/time/clock.ts";
 import type { Environment } from "../base/environment.ts";
-import { TrubaError, errorText } from "../base/errors.ts";
+import { TrubaError, errorText, isOutOfSpace } from "../base/errors.ts";
 import { exportedBytesOf } from "../partition/exported-partition.ts";
 import { stateOfManifest } from "../partition/manifest-state.ts";
 import { decodeMessage } from "../raft/message-codec.ts";
@@ -51,11 +51,30 @@ export class Checkpoints {
   readonly #links = new Set<Link>();
   /** When each kind of failure last happened, on the monotonic clock. */
   readonly #failedAtMs = new Map<string, number>();
+  /** By partition: the replica's position when a checkpoint for it did not fit the disk. */
+  readonly #unfitAt = new Map<number, number>();
 
   constructor(environment: Environment, node: ClusterNode, retention: LogRetention) {
     this.#environment = environment;
     this.#node = node;
     this.#retention = retention;
+  }
+
+  get isReceiving(): boolean {
+    return this.#receiving.size > 0;
+  }
+
+  /** Whether a replica still needs a checkpoint that did not fit the disk. */
+  get lacksSpace(): boolean {
+    for (const [id, position] of this.#unfitAt) {
+      const partition = must(this.#node.partitions[id]);
+      if (partition.isAbsent || partition.position !== position) this.#unfitAt.delete(id);
+    }
+    return this.#unfitAt.size > 0;
+  }
+
+  forgetLackOfSpace(): void {
+    this.#unfitAt.clear();
   }
 
   /** The fraction sent so far; `undefined` if no checkpoint is being sent to the replica. */
@@ -167,6 +186,8 @@ export class Checkpoints {
     // A checkpoint addressed to another replica id must not replace this replica's state, and two
     // transfers must not write the same partition's files at once.
     if (node.groups[partition]?.replica !== message.to || this.#receiving.has(partition)) return;
+    // The log could not record the installation.
+    if (node.isLogFull) return;
     const receiver = node.receiveCheckpoint(partition);
     this.#receiving.add(partition);
     let values: ValueReceiver | undefined;
@@ -190,6 +211,10 @@ export class Checkpoints {
         this.#environment.logger.debug({ partition }, "installed checkpoint from the leader");
       }
       link.send(sectionKinds.taken);
+    } catch (error) {
+      if (isOutOfSpace(error) || (error instanceof TrubaError && error.code === "DISKFULL"))
+        this.#unfitAt.set(partition, must(node.partitions[partition]).position);
+      throw error;
     } finally {
       await values?.end();
       await receiver.abandon();

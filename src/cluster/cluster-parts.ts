@@ -9,9 +9,12 @@ import type { Partition } from "../partition/partition.ts";
 import type { Message, ReplicaId } from "../raft/vocabulary.ts";
 import type { CheckpointReceiver, ReceivedCheckpoint } from "../state/checkpoint-transfer.ts";
 import type { ValueFiles } from "../values/value-files.ts";
+import type { DiskFacts } from "../wal/disk-space.ts";
+import type { DiskSpace } from "../wal/wal-options.ts";
 import type { MemoryReport, Placement } from "./cluster-view.ts";
 import type { Credentials } from "./hello-check.ts";
 import type { Link } from "./link.ts";
+import type { DiskShortages } from "./member-disks.ts";
 import type { Status } from "./messages.ts";
 import type { PartitionReplica, Roster } from "./roster.ts";
 import type { WorkerReport } from "./worker-report.ts";
@@ -64,6 +67,12 @@ export interface ClusterMembership {
   readonly isReplaceable: boolean;
 }
 
+/**
+ * What becomes of a removed replica's files. `discard` deletes them even if the log has no space to
+ * record the removal first, so the other voters must form a majority.
+ */
+export type Removal = "delete" | "keep" | "discard";
+
 /** These members are documented at `PartitionRoute`. */
 interface ClusterRoute {
   readonly local: Partition | undefined;
@@ -100,9 +109,14 @@ export interface ClusterNode {
   readonly memory: { readonly report: MemoryReport | undefined; readonly spareBytes: number };
   readonly workers: { report(others: readonly Status[]): WorkerReport | undefined };
   readonly backups: { serve(link: Link): void };
-  readonly values: { readonly files: Pick<ValueFiles, "incoming" | "isLoaded" | "readIntact"> };
+  readonly values: {
+    readonly files: Pick<ValueFiles, "incoming" | "isLoaded" | "readIntact" | "status">;
+  };
   readonly condition: string;
-  readonly checkpoints: { readonly segmentsCount: number };
+  readonly load: { readonly bytes: number };
+  readonly diskSpace: DiskSpace | undefined;
+  readonly isLogFull: boolean;
+  readonly checkpoints: { readonly segmentsCount: number; readonly durable: boolean };
   readonly wal: {
     readonly busy: boolean;
     readonly flushes: number;
@@ -110,6 +124,11 @@ export interface ClusterNode {
     readonly damagedSegment: number | undefined;
     readonly segmentBytes: number;
     readonly spareBytes: number;
+    readonly writtenBytes: number;
+    readonly diskFacts: DiskFacts | undefined;
+    readonly diskBytes: number;
+    takes(bytes: number): boolean;
+    group(id: number): { readonly lastIndex: number };
     segmentsFrom(group: number, index: number): number;
   };
   readonly routes: readonly ClusterRoute[];
@@ -121,7 +140,7 @@ export interface ClusterNode {
   exportCheckpoint(partition: number, minPosition: number): Promise<ExportedPartition>;
   receiveCheckpoint(partition: number): CheckpointReceiver;
   installCheckpoint(partition: number, it: ReceivedCheckpoint, message: Message): Promise<boolean>;
-  removeReplica(partition: number, files: "delete" | "keep"): Promise<void>;
+  removeReplica(partition: number, files: Removal): Promise<void>;
   deleteRetiredFiles(partition: number): Promise<void>;
   drain(): Promise<void>;
   fail(error: Error): void;
@@ -133,6 +152,8 @@ export interface ClusterParts {
   joined(): void;
   /** Reports `Roster.expected` whenever it may have changed. */
   expects(nodes: number | undefined): void;
+  /** Reports each change of what the disks of the members allow. */
+  readonly refuse: (shortages: DiskShortages) => void;
   /** Creates an empty replica on this node. `order` is its rank among the partition's holders. */
   addReplica(partition: number, seat: { replica: ReplicaId; order: number }): Promise<void>;
   /** A gateway has connected to forward requests. `run` identifies the gateway's process. */

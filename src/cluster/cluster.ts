@@ -19,6 +19,7 @@ import { decodeMessage } from "../raft/message-codec.ts";
 import type { PeerSender } from "../raft/peer-sender.ts";
 import { type Message, messageTypes } from "../raft/vocabulary.ts";
 import { AddressChecks } from "./address-checks.ts";
+import { AppendLimit } from "./append-limit.ts";
 import { Checkpoints } from "./checkpoints.ts";
 import type { ClusterNode, ClusterOptions, ClusterParts } from "./cluster-parts.ts";
 import { DamagedReplicas } from "./damaged-replicas.ts";
@@ -32,6 +33,7 @@ import { LeaderDuties } from "./leader-duties.ts";
 import type { Link } from "./link.ts";
 import { LogRetention } from "./log-retention.ts";
 import { MemberChanges } from "./member-changes.ts";
+import { MemberDisks } from "./member-disks.ts";
 import {
   type PeerRefusal,
   type Status,
@@ -49,6 +51,7 @@ import { assertRosterChange } from "./roster-invariants.ts";
 import { LocalReplicas } from "./local-replicas.ts";
 import { StatusReporter } from "./status-reporter.ts";
 import { Statuses } from "./statuses.ts";
+import { StuckReplicas } from "./stuck-replicas.ts";
 import { Surveyor } from "./surveyor.ts";
 import { ValueRepairs } from "./value-repairs.ts";
 
@@ -60,6 +63,7 @@ export class Cluster implements PeerSender, NodeWatch {
   readonly view: RosterView;
   readonly directory: Directory;
   readonly health: Health;
+  readonly disks: MemberDisks;
   readonly own: OwnMembership;
   readonly checkpoints: Checkpoints;
   readonly repairs: ValueRepairs;
@@ -80,6 +84,8 @@ export class Cluster implements PeerSender, NodeWatch {
   readonly #surveyor: Surveyor;
   readonly #addresses: AddressChecks;
   readonly #damage: DamagedReplicas;
+  readonly #stuck: StuckReplicas;
+  readonly #appends: AppendLimit;
   readonly #events: EventLog;
   #state: "new" | "started" | "stopped" = "new";
   #timer: Timer | undefined;
@@ -118,9 +124,13 @@ export class Cluster implements PeerSender, NodeWatch {
       directory,
       addresses: this.#addresses,
       isRelayed: (other) => this.isRelayed(other),
+      stuck: () => this.#stuck.report,
     });
-    const known = { node, local, statuses, directory, health: this.health };
+    this.disks = new MemberDisks({ node, local, statuses, directory, refuse: parts.refuse });
+    const known = { node, local, statuses, directory, health: this.health, disks: this.disks };
     this.#damage = new DamagedReplicas(known);
+    this.#stuck = new StuckReplicas({ ...environment, ...known, checkpoints: this.checkpoints });
+    this.#appends = new AppendLimit(node);
     const reports = new OwnReports({ ...known, checkpoints: this.checkpoints });
     this.#duties = new LeaderDuties(environment, { ...known, deadAfterMs });
     const changes = new MemberChanges({ ...known, duties: this.#duties });
@@ -226,6 +236,8 @@ export class Cluster implements PeerSender, NodeWatch {
 
   /** Called after each turn, in which entries may have been applied. */
   turnEnded(): void {
+    this.#appends.turnEnded();
+    this.disks.turnEnded();
     this.#reporter.turnEnded();
   }
 
@@ -304,7 +316,9 @@ export class Cluster implements PeerSender, NodeWatch {
     this.own.advance(tickEveryMs);
     if (this.own.isRemoved) return;
     this.health.advance(tickEveryMs);
+    this.disks.estimate();
     this.#damage.advance();
+    this.#stuck.advance(tickEveryMs);
     this.#events.advance(tickEveryMs);
     this.#disconnectOutdated();
     this.#peers.dialMissing(dialTargets(this.#local, this.#statuses.current, this.#join));
@@ -423,6 +437,7 @@ export class Cluster implements PeerSender, NodeWatch {
   #noteStatus(from: number, status: Status): void {
     const { roster } = this.#local;
     this.#statuses.note(from, status, this.view.applied);
+    this.disks.heardFrom(from);
     this.health.invalidate();
     this.#boundClock();
     if (typeof status.logMs === "number") this.#parts.heardTime(status.logMs);
@@ -437,8 +452,11 @@ export class Cluster implements PeerSender, NodeWatch {
   #step(from: number, partition: number, message: Message): void {
     if (message.type === messageTypes.propose || message.type === messageTypes.readIndex)
       this.#peers.linkTo(from)?.noteWaiting();
+    const isAppend = message.type === messageTypes.append;
+    if (isAppend && this.#stuck.report?.isDue === true) return;
+    const taken = isAppend ? this.#appends.fitting(message) : message;
     try {
-      this.#local.group(partition)?.step(message);
+      if (taken !== undefined) this.#local.group(partition)?.step(taken);
     } catch (error) {
       if (!(error instanceof TrubaError)) throw error;
       // BADCONFIG: this replica may hold the only copy of acknowledged writes, so keep it and stop.

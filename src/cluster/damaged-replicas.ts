@@ -10,17 +10,14 @@
  */
 import { must } from "../base/assert.ts";
 import { limits } from "../base/limits.ts";
-import type { ReplicaId } from "../raft/vocabulary.ts";
-import type { PlaceParts } from "./places.ts";
-
-type DamageParts = Pick<PlaceParts, "node" | "local" | "statuses" | "health">;
+import { OtherVoters, type VoterParts } from "./other-voters.ts";
 
 export class DamagedReplicas {
-  readonly #parts: DamageParts;
+  readonly #parts: VoterParts;
   /** By partition: the position of the first leader that this process has heard from. */
   readonly #awaited = new Map<number, number>();
 
-  constructor(parts: DamageParts) {
+  constructor(parts: VoterParts) {
     this.#parts = parts;
   }
 
@@ -40,15 +37,11 @@ export class DamagedReplicas {
    * have committed its last entries with this replica only.
    */
   #commitsElsewhere(partition: number): boolean {
-    const leader = this.#leaderOf(partition);
-    if (leader === undefined) return false;
-    const { statuses } = this.#parts;
-    const position = this.#awaited.get(partition) ?? leader.position;
+    const others = new OtherVoters(this.#parts, partition);
+    if (!others.haveLeader) return false;
+    const position = this.#awaited.get(partition) ?? others.position;
     this.#awaited.set(partition, position);
-    const complete = this.#othersAmong(partition, leader.voters).filter(
-      (node) => statuses.isUp(node) && (statuses.last(node)?.applied[partition] ?? 0) >= position,
-    );
-    return 2 * complete.length > leader.voters.length;
+    return others.haveApplied(position);
   }
 
   /** The roster takes a replica from a member only once other members have replaced it. */
@@ -59,28 +52,9 @@ export class DamagedReplicas {
   }
 
   #mustMakeRoom(partition: number): boolean {
-    const { node, health } = this.#parts;
+    const { node } = this.#parts;
     // A transfer fails below this.
     if (node.wal.spareBytes >= node.wal.segmentBytes + limits.valueBlockBytes) return false;
-    const others = this.#othersAmong(partition, this.#leaderOf(partition)?.voters ?? []);
-    const areHealthy = others.every((other) => health.problemOf(other, partition) === undefined);
-    return areHealthy && this.#commitsElsewhere(partition);
-  }
-
-  /** A leader names its voters only after it has committed an entry of its own term. */
-  #leaderOf(partition: number): { voters: readonly ReplicaId[]; position: number } | undefined {
-    for (const status of this.#parts.statuses.current) {
-      const voters = status.voters?.[partition];
-      if (voters) return { voters, position: status.applied[partition] ?? Infinity };
-    }
-    return undefined;
-  }
-
-  /** The other nodes that hold these replicas. */
-  #othersAmong(partition: number, replicas: readonly ReplicaId[]): number[] {
-    const { local } = this.#parts;
-    return replicas
-      .flatMap((replica) => local.holderOf(partition, replica)?.node ?? [])
-      .filter((node) => node !== local.facts.node);
+    return new OtherVoters(this.#parts, partition).areHealthy && this.#commitsElsewhere(partition);
   }
 }

@@ -68,7 +68,26 @@ export class Health {
     if (this.#parts.local.isAlone) return undefined;
     const report = this.#reports.get(node);
     if (report === undefined) return "down";
-    if (report.isDiskFull) return "disk-full";
+    if (report.isDiskFull || report.stuck !== undefined) return "disk-full";
+    return this.#replicationProblem(node, partition, report);
+  }
+
+  /** Whether the replica is healthy, except that its disk may be below the reserve. */
+  replicates(node: number, partition: number): boolean {
+    const report = this.#reports.get(node);
+    return report !== undefined && this.#replicationProblem(node, partition, report) === undefined;
+  }
+
+  /** Whether the member is too full to catch up. */
+  isStuck(node: number): boolean {
+    return this.#reports.get(node)?.stuck !== undefined;
+  }
+
+  #replicationProblem(
+    node: number,
+    partition: number,
+    report: HealthReport,
+  ): ReplicaProblem | undefined {
     if (report.isDiskStalled) return "disk-stalled";
     if (report.damaged?.includes(partition) === true) return "damaged";
     if (this.isCut(node, this.#parts.directory.leaderOf(partition) ?? 0)) return "disconnected";
@@ -90,9 +109,10 @@ export class Health {
     if (member === undefined || local.isAlone) return undefined;
     const report = this.#reports.get(node);
     if (report === undefined) return down;
-    if (report.isDiskFull) return diskFull;
-    if (report.isDiskStalled) return diskStalled;
+    if (report.isDiskStalled && !report.isDiskFull) return diskStalled;
     if (report.damaged !== undefined) return damagedIn(report.damaged);
+    if (report.stuck !== undefined) return stuckUntil(report.stuck.awaited);
+    if (report.isDiskFull) return diskFull;
     const problem =
       this.#linkProblem(member) ?? this.#addressProblem(member) ?? this.#lagProblem(member);
     return problem ?? (report.isMemoryFull ? memoryFull : undefined);
@@ -177,6 +197,14 @@ const memoryFull: MemberProblem = {
   text: "is at its memory limit",
   remedy: "delete data, or raise its --max-memory",
 };
+
+function stuckUntil(awaited: string): MemberProblem {
+  return {
+    kind: "disk-full",
+    text: `has a full disk, and will replace its replicas once ${awaited}`,
+    remedy: "purge or delete data, or enlarge the volume",
+  };
+}
 
 function damagedIn(partitions: readonly number[]): MemberProblem {
   return {

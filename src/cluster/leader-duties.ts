@@ -14,6 +14,7 @@ import type { Directory } from "./directory.ts";
 import { type AssignedReplica, isReplicaCaughtUp, nextChange } from "./reconciler.ts";
 import { type Member, isLeaving, isUniform, memberOf, targetVoterCount } from "./roster.ts";
 import type { LocalReplicas } from "./local-replicas.ts";
+import type { MemberDisks } from "./member-disks.ts";
 import type { Statuses } from "./statuses.ts";
 
 /** The minimum time between transfers, because a failing transfer blocks writes while it lasts. */
@@ -24,6 +25,7 @@ interface DutyParts {
   readonly local: LocalReplicas;
   readonly statuses: Statuses;
   readonly directory: Directory;
+  readonly disks: MemberDisks;
   readonly deadAfterMs: number;
 }
 
@@ -50,10 +52,16 @@ export class LeaderDuties {
 
   /** Whether the node is not stopping or leaving, and its disk is not full or recently stalled. */
   get mayLead(): boolean {
+    return this.couldLead && this.#parts.node.condition === "serving";
+  }
+
+  /** Like {@link mayLead}, but its disk may be below the reserve. */
+  get couldLead(): boolean {
     const isDiskHealthy = this.#awakeMs - this.#stalledAtMs > limits.walSyncWaryMs;
     const { node, local } = this.#parts;
     const stays = !this.#hasResigned && !isLeaving(local.roster, local.facts.node);
-    return isDiskHealthy && stays && node.condition === "serving";
+    const canWrite = ["serving", "diskfull"].includes(node.condition) && !node.isLogFull;
+    return isDiskHealthy && stays && canWrite;
   }
 
   /**
@@ -180,15 +188,18 @@ export class LeaderDuties {
   }
 
   #canTakeOver({ node, replicas }: Member, partition: number): boolean {
-    const { local, statuses } = this.#parts;
+    const { local, statuses, disks } = this.#parts;
     const replica = must(replicas[partition]);
     const voters = local.group(partition)?.raft.configuration.voters ?? [];
-    const isWilling = statuses.isUp(node) && statuses.last(node)?.mayLead === true;
+    const { mayLead = false, couldLead = false } = statuses.last(node) ?? {};
+    // Among members that are all below their reserve, a leader stays for as long as it can.
+    const isNeeded = !this.couldLead || disks.shouldRelieve(node);
+    const isWilling = statuses.isUp(node) && (mayLead || (couldLead && isNeeded));
     return isWilling && voters.includes(replica) && replica !== local.drainingOf(partition);
   }
 
   #maybeTransfer(partition: number, group: RaftGroup): boolean {
-    const { local, directory } = this.#parts;
+    const { local, statuses, directory } = this.#parts;
     const sinceMs = this.#awakeMs - (this.#transferAtMs.get(partition) ?? -Infinity);
     if (sinceMs < transferPauseMs) return false;
     // The successor must be a caught-up voter, because writes are blocked until it has the whole
@@ -202,7 +213,8 @@ export class LeaderDuties {
       : local.holderOf(partition, local.roster.leaders?.[partition] ?? 0);
     const stays = this.mayLead && local.drainingOf(partition) !== group.replica;
     const candidates = [chosen, ...(stays ? [] : holders)];
-    const successor = candidates.find((member) => member !== undefined && isFit(member));
+    const fit = candidates.filter((member) => member !== undefined).filter(isFit);
+    const successor = fit.find(({ node }) => statuses.last(node)?.mayLead === true) ?? fit[0];
     if (successor === undefined) return false;
     this.#transferAtMs.set(partition, this.#awakeMs);
     this.#environment.logger.debug({ partition, to: successor.name }, "transferring leadership");

@@ -43,6 +43,7 @@ export class LocalReplicas {
   readonly #logger: Logger;
   /** Partitions whose local replica is being created or deleted. */
   readonly #changing = new Set<number>();
+  #heard: Roster | undefined;
   #hasWarned = false;
   #lone: { readonly inputs: readonly unknown[]; readonly roster: Roster } | undefined;
   #lastIndex: RosterIndex | undefined;
@@ -85,6 +86,12 @@ export class LocalReplicas {
       this.#lone = { inputs, roster: { ...lone, expected, wasRestored, placement } };
     }
     return this.#lone.roster;
+  }
+
+  /** Includes a roster that a full disk could not store. No replica may be created from it. */
+  get newestRoster(): Roster {
+    const { roster } = this;
+    return this.#heard !== undefined && this.#heard.version > roster.version ? this.#heard : roster;
   }
 
   /** The local Raft group, unless it is being created or deleted. */
@@ -140,8 +147,9 @@ export class LocalReplicas {
     // delete a replica that has become a voter, or recreate a deleted one under its old id.
     if (logged !== undefined && logged.version > roster.version) roster = readRoster(logged.text);
     if (heard !== undefined && heard.version > roster.version) roster = heard;
+    if (roster.version > this.newestRoster.version) this.#heard = roster;
     // Store the roster before acting on it, or a crash would bring back the older one.
-    if (roster.version === 0 || !this.#store(roster)) return;
+    if (roster.version === 0 || this.#awaitsLog(roster) || !this.#store(roster)) return;
     const self = memberOf(roster, this.facts.node);
     // A node that is not listed is still joining or has been removed. Either way it keeps its
     // files.
@@ -154,7 +162,7 @@ export class LocalReplicas {
       // reported as lost. A lost id is not created again; the node waits for a new one.
       const files = replica === 0 ? "delete" : "keep";
       if (currentId !== 0) this.#change(partition, this.#node.removeReplica(partition, files));
-      else if (!this.#isLost({ partition, replica })) this.#add(roster, partition);
+      else if (!this.isLost({ partition, replica })) this.#add(roster, partition);
     }
   }
 
@@ -186,13 +194,34 @@ export class LocalReplicas {
     this.#change(target.partition, this.#node.removeReplica(target.partition, "keep"));
   }
 
-  /** Asks the cluster for a replacement with a new id. */
-  reportLost(target: PartitionReplica): void {
-    if (!this.#isLost(target)) this.lost.push(target);
+  /** Deletes replicas to make room for their replacements, unless some replica is changing. */
+  maybeDiscard(targets: readonly PartitionReplica[]): boolean {
+    if (this.#changing.size > 0) return false;
+    for (const target of targets) {
+      this.reportLost(target);
+      this.#change(target.partition, this.#node.removeReplica(target.partition, "discard"));
+    }
+    return true;
   }
 
-  #isLost({ partition, replica }: PartitionReplica): boolean {
+  /** Asks the cluster for a replacement with a new id. */
+  reportLost(target: PartitionReplica): void {
+    if (!this.isLost(target)) this.lost.push(target);
+  }
+
+  isLost({ partition, replica }: PartitionReplica): boolean {
     return this.lost.some((each) => each.partition === partition && each.replica === replica);
+  }
+
+  /**
+   * A start removes each replica that the stored roster has replaced, and would wait for a full log
+   * for ever. So stuck-replicas.ts must free the log first.
+   */
+  #awaitsLog(roster: Roster): boolean {
+    const { node } = this.facts;
+    const replaces = (replica: ReplicaId, partition: number): boolean =>
+      replica !== 0 && ![0, replica].includes(this.replicaOf(node, partition));
+    return this.#node.isLogFull && memberOf(roster, node)?.replicas.some(replaces) === true;
   }
 
   get #index(): RosterIndex {

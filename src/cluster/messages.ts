@@ -9,6 +9,7 @@
 import { TrubaError } from "../base/errors.ts";
 import { type Build, firstLevel, firstLevelVersion } from "../base/feature-level.ts";
 import { addressText } from "../client/addresses.ts";
+import { type DiskFacts, nothingPending } from "../wal/disk-space.ts";
 import type { MemoryReport } from "./cluster-view.ts";
 import type { PackedReport } from "./replica-report.ts";
 import { type Claim, type NodeFacts, type Roster, noAddress } from "./roster.ts";
@@ -107,6 +108,22 @@ export interface Status extends Claim {
   /** Versions before 0.6.0 neither send nor read this field and the next. */
   readonly health?: HealthReport;
   readonly workers?: WorkerReport | undefined;
+  /** Sent while its disk is nearly full. Versions before 0.7.0 lack this field and the next two. */
+  readonly disk?: DiskFacts | undefined;
+  /** Like `mayLead`, but also true below the reserve, while its log can grow. */
+  readonly couldLead?: boolean;
+  /** By partition: the disk space for a copy of its replica. Sent while some member is stuck. */
+  readonly replicaBytes?: readonly number[] | undefined;
+}
+
+/** The state of a member that is too full to catch up; see stuck-replicas.ts. */
+export interface StuckReport {
+  /** Whether it has stopped replicating. */
+  readonly isBehind: boolean;
+  /** Whether it is about to delete its replicas. */
+  readonly isDue: boolean;
+  /** The condition for that, as a clause. */
+  readonly awaited: string;
 }
 
 /** What one node observes. It does not change while the cluster is healthy, even under load. */
@@ -116,6 +133,8 @@ export interface HealthReport {
   readonly isMemoryFull: boolean;
   /** The partitions whose replica is out of service. Absent before version 0.7.0. */
   readonly damaged?: readonly number[] | undefined;
+  /** Absent before version 0.7.0. */
+  readonly stuck?: StuckReport | undefined;
   /** The members to which it has no direct link. */
   readonly unlinked: readonly number[];
   /** The members to which it has a link, but cannot open a connection. */
@@ -186,6 +205,19 @@ const healthReport: HealthReport = {
   leads: [0],
   behind: [{ node: 0, partitions: [0] }],
 };
+const stuckReport: StuckReport = { isBehind: false, isDue: false, awaited: "" };
+const diskFacts: DiskFacts = {
+  ...nothingPending,
+  freeBytes: 0,
+  reserveBytes: 0,
+  marginBytes: 0,
+  segmentBytes: 0,
+  sparesCount: 0,
+  closedBytes: 0,
+  roomBytes: 0,
+  isRejected: false,
+  isBlocked: false,
+};
 const firstStatus: Status = {
   facts,
   lost: [{ partition: 0, replica: 0 }],
@@ -214,13 +246,24 @@ export function readStatus(text: string | Buffer, previous?: Status): Status {
     lag = 0,
     health = healthReport,
     workers = sampleWorkerReport,
+    replicaBytes = [],
+    disk = diskFacts,
   } = status;
   const hasVoters = Array.isArray(voters) && voters.every((ids) => isLike(ids ?? [], [0]));
   const hasReplicas = isLike(replicas, [[[0]]]) && isLike([spareBytes, spareDiskBytes, lag], [0]);
   const hasLinks = isLike(linked, [{ node: 0, address: noAddress }]);
   const hasReports = isLike(health, healthReport) && isLike(workers, sampleWorkerReport);
-  if (hasVoters && hasReplicas && hasLinks && hasReports) return status;
+  const hasSpace =
+    hasReports && isLike(health.stuck ?? stuckReport, stuckReport) && isLike(replicaBytes, [0]);
+  if (hasVoters && hasReplicas && hasLinks && hasSpace && isDiskFacts(disk)) return status;
   throw new TrubaError("DATADAMAGED", "a peer's status has a malformed field");
+}
+
+/** Its estimates need not be whole numbers. */
+function isDiskFacts(value: unknown): boolean {
+  return Object.entries(diskFacts).every(
+    ([name, sample]) => typeof Reflect.get(Object(value) as object, name) === typeof sample,
+  );
 }
 
 /** Returns a parser for JSON in the shape of `sample`. The parser throws TrubaError DATADAMAGED. */

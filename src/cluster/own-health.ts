@@ -8,7 +8,7 @@ import type { ClusterNode } from "./cluster-parts.ts";
 import type { Directory } from "./directory.ts";
 import { FollowerLag } from "./follower-lag.ts";
 import type { LocalReplicas } from "./local-replicas.ts";
-import type { HealthReport } from "./messages.ts";
+import type { HealthReport, StuckReport } from "./messages.ts";
 
 /** A disk is stalled while one write takes this long, and for as long afterwards. */
 const diskStalledAfterMs = 5_000;
@@ -22,6 +22,7 @@ export interface OwnHealthParts {
   readonly addresses: AddressChecks;
   /** Whether the link to a member leads through another one (relay.ts). */
   isRelayed(node: number): boolean;
+  stuck(): StuckReport | undefined;
 }
 
 /** Whether the partition's last known leader found the member's replica behind. */
@@ -52,6 +53,7 @@ export class OwnHealth {
       isDiskStalled: this.#sinceStallMs < diskStalledAfterMs,
       isMemoryFull: own.memory.report?.isFull === true,
       damaged: own.damaged.size > 0 ? [...own.damaged.keys()] : undefined,
+      stuck: this.#parts.stuck(),
       unlinked: [...this.#unlinkedMs]
         .filter(([node, ms]) => ms >= unlinkedAfterMs && !this.#isLinked(node))
         .map(([node]) => node),

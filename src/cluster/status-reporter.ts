@@ -6,9 +6,11 @@ import { sectionKinds } from "./frames.ts";
 import type { Health } from "./health.ts";
 import type { LeaderDuties } from "./leader-duties.ts";
 import type { Link } from "./link.ts";
+import type { MemberDisks } from "./member-disks.ts";
 import type { Status } from "./messages.ts";
 import type { OwnMembership } from "./own-membership.ts";
 import type { OwnReports } from "./own-reports.ts";
+import { diskBytesOf } from "./partition-totals.ts";
 import type { Peers } from "./peers.ts";
 import { type ReplicaReport, caughtUpOf, packReport } from "./replica-report.ts";
 import type { RosterView } from "./roster-view.ts";
@@ -30,6 +32,7 @@ interface ReporterParts {
   readonly view: RosterView;
   readonly own: OwnMembership;
   readonly duties: LeaderDuties;
+  readonly disks: MemberDisks;
   readonly peers: Peers;
 }
 
@@ -61,6 +64,7 @@ export class StatusReporter {
 
   broadcast(): void {
     this.#reported = this.#progress;
+    this.#parts.disks.reported();
     const fields = fieldsOf(this.#status());
     for (const link of this.#parts.peers.links) this.#send(link, fields);
   }
@@ -80,6 +84,7 @@ export class StatusReporter {
 
   /** Called after each turn, in which entries may have been applied. */
   turnEnded(): void {
+    if (this.#parts.disks.isReportDue) this.broadcast();
     if (this.#awaited.size === 0) return;
     const { view, directory } = this.#parts;
     const { applied } = view;
@@ -125,6 +130,7 @@ export class StatusReporter {
       own.isDrained,
       replicas,
       health.ownReport,
+      this.#parts.disks.ownStep,
     ]);
   }
 
@@ -151,6 +157,11 @@ export class StatusReporter {
       drained: own.isDrained,
       health: this.#parts.health.ownReport,
       workers: node.workers.report(statuses.current),
+      disk: this.#parts.disks.report,
+      couldLead: duties.couldLead,
+      replicaBytes: statuses.current.some(({ health }) => health?.stuck !== undefined)
+        ? node.partitions.map(diskBytesOf)
+        : undefined,
       ...(directory.forwards && {
         replicas: reports.all().map(packReport),
         spareBytes: reports.spareBytes,

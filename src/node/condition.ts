@@ -1,5 +1,6 @@
 /** Tracks why a node rejects operations. If several reasons apply, the most severe is reported. */
 import { limits } from "../base/limits.ts";
+import type { DiskShortage, DiskShortages } from "../cluster/member-disks.ts";
 import { growthRanks } from "../machines/growth.ts";
 import { type ErrorOutcome, errorOutcome } from "../machines/outcome.ts";
 import type { WriteRefusal } from "../partition/proposal-target.ts";
@@ -22,6 +23,8 @@ export class NodeCondition {
   #phase: "serving" | "draining" | "stopped" = "serving";
   #space: DiskSpace | undefined;
   #memoryFull: MemoryRefusals = { anywhere: undefined };
+  /** By partition: what the disks of its members refuse. */
+  #membersFull: readonly (WriteRefusal | undefined)[] = [];
   #forming: WriteRefusal | undefined;
 
   /** `onChange` is called whenever the reasons for rejecting operations may have changed. */
@@ -42,7 +45,7 @@ export class NodeCondition {
   refusalIn(partition: number): WriteRefusal | undefined {
     const { anywhere, byPartition } = this.#memoryFull;
     return stricter(
-      this.#ownRefusal,
+      stricter(this.#membersFull[partition], this.#ownRefusal),
       byPartition === undefined ? anywhere : byPartition[partition],
     );
   }
@@ -55,6 +58,10 @@ export class NodeCondition {
     return stricter(diskRefusal(space), this.#forming);
   }
 
+  get space(): DiskSpace | undefined {
+    return this.#space;
+  }
+
   get diskFull(): boolean {
     return this.#space !== undefined;
   }
@@ -65,6 +72,11 @@ export class NodeCondition {
 
   setDiskSpace(space: DiskSpace): void {
     this.#space = space.level === "enough" ? undefined : space;
+    this.#onChange();
+  }
+
+  setShortages(shortages: DiskShortages): void {
+    this.#membersFull = shortages.map((each) => each && membersRefusal(each));
     this.#onChange();
   }
 
@@ -103,18 +115,26 @@ function stricter(first?: WriteRefusal, second?: WriteRefusal): WriteRefusal | u
   const admitsBegun = [first, second].every(
     (each) => each.admits === growthRanks.finishing || each.admitsBegun === true,
   );
-  return { ...chosen, admitsBegun, disk: first.disk ?? second.disk };
+  return { ...chosen, admitsBegun, disk: chosen.disk ?? first.disk ?? second.disk };
 }
 
-function diskRefusal(space: DiskSpace): WriteRefusal {
+function diskRefusal(space: DiskSpace, outcome = diskFull(space)): WriteRefusal {
   const { level, leasesMaxCount, isAtEnd = false, fitsResults = false } = space;
-  const outcome = diskFull(space);
   if (level === "none") return { outcome, admits: undefined };
   const disk = leasesMaxCount === undefined ? undefined : { outcome, leasesMaxCount, isAtEnd };
   if (isAtEnd) return { outcome, admits: growthRanks.none, disk };
   // Workers can drain a queue only if they can start, and their results are stored.
   const admits = fitsResults ? growthRanks.finishing : growthRanks.settings;
   return { outcome, admits, admitsBegun: space.fitsBegun === true, disk };
+}
+
+function membersRefusal({ space, names }: DiskShortage): WriteRefusal {
+  const isBlocked = space.level === "none";
+  const remedy = isBlocked ? "free space there, or enlarge the volumes" : remedyOf(space);
+  const text = `disk space is below the reserve on ${names}, which the cluster needs for a majority; ${remedy}`;
+  // This node's own log can grow, so it goes on serving.
+  const step: DiskSpace = isBlocked ? { ...space, level: "short", isAtEnd: true } : space;
+  return diskRefusal(step, errorOutcome("DISKFULL", text, limits.diskCheckEveryMs));
 }
 
 function remedyOf({ level, isAtEnd, leasesMaxCount }: DiskSpace): string {

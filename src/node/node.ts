@@ -15,7 +15,7 @@ import type { Build } from "../base/feature-level.ts";
 import { limits } from "../base/limits.ts";
 import { MemoryFileSystem } from "../base/files/memory-file-system.ts";
 import { randomSafeInteger } from "../base/random.ts";
-import type { ClusterOptions } from "../cluster/cluster-parts.ts";
+import type { ClusterOptions, Removal } from "../cluster/cluster-parts.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import { Cluster } from "../cluster/cluster.ts";
 import type { Documents } from "../documents/documents.ts";
@@ -352,6 +352,16 @@ export class Node {
     return this.#condition.current;
   }
 
+  /** Whether the disk has no space for more entries. */
+  get isLogFull(): boolean {
+    return this.diskSpace?.level === "none";
+  }
+
+  /** Set while the disk is below its reserve. */
+  get diskSpace(): DiskSpace | undefined {
+    return this.#condition.space;
+  }
+
   /** The size of the data disk; `undefined` for an in-memory node or if the size is unavailable. */
   diskSize(): { freeBytes: number; totalBytes: number } | undefined {
     const { files } = this.#environment;
@@ -372,8 +382,9 @@ export class Node {
 
   /** Rejects new data while disk space is low, and all writes once the log cannot grow. */
   setDiskSpace(space: DiskSpace): void {
-    // A member needs the end of its log for the entries of others, and to remove its replicas.
-    const isLogFull = space.isLogAtEnd === true && this.#replicated && this.store === undefined;
+    // A member needs the end of its log to remove its replicas.
+    const isMember = this.#replicated && this.store === undefined;
+    const isLogFull = isMember && space.isLogAtEnd === true && this.wal.entryRoomBytes <= 0;
     this.#condition.setDiskSpace(isLogFull ? { ...space, level: "none" } : space);
     this.#rounds.isDiskFull = this.#condition.diskFull;
     this.#workingSpace.setDiskSpace(space);
@@ -529,7 +540,7 @@ export class Node {
    * Permanently ends a running or damaged replica. With `keep`, it becomes one of the
    * {@link retiredFiles}. Throws TrubaError BADCHANGE if there is none.
    */
-  removeReplica(partition: number, files: "delete" | "keep" = "delete"): Promise<void> {
+  removeReplica(partition: number, files: Removal = "delete"): Promise<void> {
     if (this.peers.directory.forwards) this.routes[partition]?.useHost();
     return this.#awaitReplicaChange(this.#replicas.remove(partition, files));
   }
@@ -586,6 +597,10 @@ export class Node {
         this.#turns.beginTicks();
       },
       expects: (nodes) => this.#condition.setExpectedNodes(nodes),
+      refuse: (shortages) => {
+        this.#condition.setShortages(shortages);
+        this.#turns.wake();
+      },
       addReplica: (partition, seat) => this.addReplica(partition, memberReplica(seat)),
       hosts: (link, run) => this.routing.hosting.accept(link, run),
       boundClock: (wallMs) => logClock.bound(wallMs),
@@ -771,7 +786,7 @@ export class Node {
         node.logWatch.tick();
         node.workWatch.tick();
         node.#messages.tick();
-        if (node.wal.wasDamaged && node.peers.own.hasDocumentsOfPeers)
+        if (node.wal.wasDamaged && !node.peers.own.awaitsDocuments)
           node.#replicas.documentsCaughtUp();
         node.#rounds.tick();
         node.values.tick();

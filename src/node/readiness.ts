@@ -10,6 +10,8 @@ import type { Node } from "./node.ts";
 export function readinessError(node: Node): TrubaError | undefined {
   switch (node.condition) {
     case "diskfull": {
+      // Workers must reach some node to drain the queues, also through a load balancer.
+      if (node.peers.disks.isShortageShared) break;
       const refusal = node.partitions[0]?.refusal;
       return refusal && errorOf(refusal.outcome);
     }

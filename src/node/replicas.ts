@@ -8,6 +8,7 @@
 import { must } from "../base/assert.ts";
 import { delay } from "../base/time/clock.ts";
 import { TrubaError } from "../base/errors.ts";
+import type { Removal } from "../cluster/cluster-parts.ts";
 import { decodeToken } from "../log/log-token.ts";
 import type { RaftGroup } from "../log/raft-group.ts";
 import type { RaftLog } from "../log/raft-log.ts";
@@ -158,7 +159,7 @@ export class Replicas {
   }
 
   /** See `Node.removeReplica`. */
-  async remove(id: number, files: "delete" | "keep"): Promise<void> {
+  async remove(id: number, files: Removal): Promise<void> {
     if (
       this.#changing.has(id) ||
       (this.groups[id] ?? this.#parts.disk.damaged.get(id)) === undefined
@@ -167,7 +168,7 @@ export class Replicas {
     await this.#change(id, () => this.#remove(id, files));
   }
 
-  /** Called while this node has the documents of its connected peers. */
+  /** Called once this node no longer waits for the documents of its peers. */
   documentsCaughtUp(): void {
     if (!this.#awaitsDocuments) return;
     this.#awaitsDocuments = false;
@@ -261,7 +262,7 @@ export class Replicas {
     this.#put(partition);
   }
 
-  async #remove(id: number, files: "delete" | "keep"): Promise<void> {
+  async #remove(id: number, files: Removal): Promise<void> {
     const { plans, logs, wal, disk, shared } = this.#parts;
     const before = must(this.partitions[id]);
     const damaged = disk.damaged.get(id);
@@ -279,12 +280,16 @@ export class Replicas {
       logs.remove(id);
       stageMark(wal, id, replica);
     } else stageRetired(wal, id, replica);
-    await this.#durable(() => wal.group(id).reset !== reset);
+    const isRecorded = (): boolean => wal.group(id).reset !== reset;
+    // A blocked log needs the space first. After a crash, the replica then either replays a whole
+    // log, or lacks its checkpoint and stays out of service. So that goes before its values.
+    await this.#durable(() => isRecorded() || (files === "discard" && wal.statistics.waits));
     await before.checkpointer.settled();
+    await disk.drop(id, files === "keep" ? "keep" : "delete");
     this.#parts.values.files.drop(id);
-    await disk.drop(id, files);
     if (disk.damaged.delete(id)) shared.logger.warn({ ...damaged }, "retired a replica");
     this.#pinSharedFiles();
+    await this.#durable(isRecorded);
     // Recreate the placeholder, so that it uses the new, empty checkpoint store.
     this.#put(this.#make(id));
   }

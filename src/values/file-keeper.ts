@@ -26,6 +26,7 @@ import { type DurableRows, isInterruption, referencesInto } from "./durable-refe
 import type { FileMap } from "./file-map.ts";
 import type { FileReader, ValueDisk } from "./file-reader.ts";
 import { PackWriter } from "./pack-writer.ts";
+import { ReadablePages } from "./readable-pages.ts";
 import { planPacks } from "./reclaim-plan.ts";
 import type { ReferenceLists } from "./reference-lists.ts";
 import type { Count, ValueFile } from "./value-file.ts";
@@ -57,6 +58,8 @@ export class FileKeeper {
   copiedBytes = 0;
   /** The damaged values that they have replaced with another replica's copy. */
   repairedCount = 0;
+  /** The size of the files that a crash has left, while they are kept. */
+  leftoverBytes = 0;
   readonly #parts: KeeperParts;
   /** The segments that the log has released and that are not handled yet, oldest first. */
   readonly #arrived: ValueFile[] = [];
@@ -74,6 +77,8 @@ export class FileKeeper {
   #isWoken = false;
   #isRunning = false;
   #keepsAll = false;
+  /** The files that a crash has left, until reclaiming begins. */
+  #leftovers: string[] = [];
 
   constructor(parts: KeeperParts) {
     this.#parts = parts;
@@ -81,9 +86,13 @@ export class FileKeeper {
 
   /** Call it once all partitions are loaded. Until then every file appears to be dead. */
   start(): void {
-    const { files, directory, catalog } = this.#parts;
-    for (const name of this.#keepsAll ? [] : catalog.leftovers)
-      files.unlinkSync(pathOf(directory, name));
+    // A transfer may reuse the name of an index meanwhile, so those wait for the next start.
+    this.#leftovers = this.#parts.catalog.leftovers.filter(
+      (name) => !this.#keepsAll || !name.endsWith(".idx"),
+    );
+    const { files, directory } = this.#parts;
+    for (const name of this.#keepsAll ? this.#leftovers : [])
+      this.leftoverBytes += ReadablePages.sizeOf(files, pathOf(directory, name)) ?? 0;
     this.#isRunning = true;
     this.keepAll(this.#keepsAll);
   }
@@ -102,9 +111,12 @@ export class FileKeeper {
    * so any segment or value file may hold the last copy of its data.
    */
   keepAll(keepsAll: boolean): void {
-    const { wal, map } = this.#parts;
+    const { wal, map, files, directory } = this.#parts;
     this.#keepsAll = keepsAll;
     if (keepsAll || !this.#isRunning) return wal.releaseTo(undefined);
+    for (const path of this.#leftovers.splice(0).map((name) => pathOf(directory, name)))
+      if (files.existsSync(path)) files.unlinkSync(path);
+    this.leftoverBytes = 0;
     wal.releaseTo(({ id, length }) => {
       this.#arrived.push(map.release(id, length));
       this.#passOn();

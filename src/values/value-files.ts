@@ -230,7 +230,8 @@ export class ValueFiles implements ValueStorage {
         Math.max(0, file.bytes - file.total("liveBytes")),
       ),
       files: released.length + incoming.length,
-      fileBytes: sumOf([...released, ...incoming], ({ bytes }) => bytes),
+      fileBytes:
+        sumOf([...released, ...incoming], ({ bytes }) => bytes) + this.#keeper.leftoverBytes,
       copiedBytes: this.#keeper.copiedBytes,
       receivedBytes: this.incoming.receivedBytes,
       scrubbedBytes: this.#scrub.checkedBytes,

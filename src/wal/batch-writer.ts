@@ -112,6 +112,11 @@ export class BatchWriter {
     return this.#position;
   }
 
+  /** The size of the active segment. */
+  get length(): number {
+    return this.#length;
+  }
+
   /** The free bytes in the active segment. */
   get roomBytes(): number {
     return this.#length - this.#position;

@@ -15,7 +15,13 @@ import { errorText, isOutOfFiles, isOutOfSpace, TrubaError, asError } from "../b
 import type { FileHandle, FileSystem } from "../base/files/file-system.ts";
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
-import { type PendingWrites, endBytesOf, judgeSpace, nothingPending } from "./disk-space.ts";
+import {
+  type DiskFacts,
+  type PendingWrites,
+  endBytesOf,
+  judgeSpace,
+  nothingPending,
+} from "./disk-space.ts";
 import { nextSpareNumber } from "./recovery.ts";
 import { listLog, pathOf, sizeOf } from "./segment.ts";
 import type { DiskSpace } from "./wal-options.ts";
@@ -64,6 +70,8 @@ const trialHoleBytes = 524_288;
 
 export class SegmentPool {
   pendingWrites = (): PendingWrites => nothingPending;
+  /** Those of the last check. */
+  facts: DiskFacts | undefined;
   readonly #options: SegmentPoolOptions;
   /** Names of finished spares. */
   readonly #spares: string[] = [];
@@ -82,6 +90,8 @@ export class SegmentPool {
   #blocked = false;
   /** Set from {@link ready} until {@link take}, which relies on the spare. */
   #isPromised = false;
+  /** Whether entries were turned away for lack of a spare. */
+  #isDemanded = false;
   #mayTry = true;
   #working: Promise<void> | undefined;
   #waiter: { resolve(): void; reject(error: Error): void } | undefined;
@@ -151,6 +161,18 @@ export class SegmentPool {
       if (this.#stopped || (this.#outOfSpace && !this.#waitsForSpace)) this.#rejectWaiter();
       else this.#wake();
     });
+  }
+
+  /** Whether a next segment is certain. If not, one is created as for {@link ready}. */
+  demand(): boolean {
+    if (this.#spares.length > 0 || this.#level === "enough") return true;
+    this.#isDemanded = true;
+    this.#wake();
+    return false;
+  }
+
+  get cannotMeetDemand(): boolean {
+    return this.#isDemanded && this.#outOfSpace;
   }
 
   /** Whether a write is waiting for a spare, disk space or a file descriptor. */
@@ -272,7 +294,7 @@ export class SegmentPool {
     const pending = this.pendingWrites();
     const reserveBytes = this.#reserveBytes();
     const recycled = this.#returned.filter(({ keep }) => keep === undefined);
-    return judgeSpace({
+    this.facts = {
       ...pending,
       writtenBytes: pending.writtenBytes + this.#preparedBytes,
       freeBytes: this.#freeBytes(),
@@ -284,8 +306,13 @@ export class SegmentPool {
       roomBytes: roomBytes(),
       isRejected: this.#outOfSpace,
       // A large batch may need the next segment although the active one has room.
-      isBlocked: this.#blocked || (this.#outOfSpace && this.#waiter !== undefined),
-    });
+      isBlocked: this.#blocked || (this.#outOfSpace && this.#needsSpare),
+    };
+    return judgeSpace(this.facts);
+  }
+
+  get #needsSpare(): boolean {
+    return this.#waiter !== undefined || this.#isDemanded;
   }
 
   #freeBytes(): number {
@@ -348,8 +375,11 @@ export class SegmentPool {
     } else if (
       this.#spares.length === 0 &&
       !this.#blocked &&
-      (this.#waiter !== undefined || this.#hasBeyondReserve(0))
+      (this.#needsSpare || this.#hasBeyondReserve(0))
     ) {
+      // Another attempt would take the last bytes from the files whose writing frees space.
+      this.#mayTry = !this.#outOfSpace || this.#freeBytes() >= this.#options.segmentBytes;
+      if (!this.#mayTry) return false;
       await this.prepare();
     } else {
       this.#updateLevel();
@@ -452,6 +482,7 @@ export class SegmentPool {
   }
 
   #offer(name: string): void {
+    this.#isDemanded = false;
     this.#spares.push(name);
     const waiter = this.#waiter;
     this.#waiter = undefined;

@@ -13,7 +13,7 @@ import { assert, must } from "../base/assert.ts";
 import { isOutOfSpace, TrubaError } from "../base/errors.ts";
 import { BatchBuffer, type BatchPlace } from "./batch-buffer.ts";
 import { BatchWriter } from "./batch-writer.ts";
-import { type PendingWrites, rescueBytesOf } from "./disk-space.ts";
+import { type DiskFacts, type PendingWrites, rescueBytesOf } from "./disk-space.ts";
 import type { EntryPlaces } from "./entry-index.ts";
 import { EntryReader, type WalEntry } from "./entry-reader.ts";
 import { encodeVote, kinds, saltOf, sealPadBytes, segmentHeaderBytes } from "./format.ts";
@@ -29,6 +29,9 @@ import { type WalOptions, type WalStatistics, sharedWalOptions } from "./wal-opt
 
 export type { StoredHardState, WalEntry, WalGroup };
 export type { DiskSpace, WalOptions, WalStatistics } from "./wal-options.ts";
+
+/** The share of its last segment that a member keeps for votes, trims and removals. */
+const removalsShare = 1 / 16;
 
 export class Wal {
   readonly #options: WalOptions;
@@ -48,6 +51,8 @@ export class Wal {
   /** Whether the last batch has records and no later batch proves that it was synced. */
   #unsealed: boolean;
   #flushes = 0;
+  /** The value of {@link writtenBytes} once the last flush is done. */
+  #flushEndBytes = 0;
   #failed: Error | undefined;
   #closing: Promise<void> | undefined;
   /** Called when a write has completed or failed. */
@@ -263,6 +268,7 @@ export class Wal {
     }
     this.#unsealed = true;
     this.#flushes++;
+    this.#flushEndBytes = this.writtenBytes + this.stagedBytes;
     this.#write(this.#staged.take(), done);
   }
 
@@ -372,6 +378,29 @@ export class Wal {
   /** The bytes that this process has appended. */
   get writtenBytes(): number {
     return this.#writer.writtenBytes;
+  }
+
+  /** What the last check of the free space has found. */
+  get diskFacts(): DiskFacts | undefined {
+    return this.#pool.facts;
+  }
+
+  /** What a member's entries may use of the active segment, if no other follows. */
+  get entryRoomBytes(): number {
+    return this.#writer.roomBytes - this.#writer.length * removalsShare;
+  }
+
+  /**
+   * Whether a member can stage this many bytes without making a flush wait for disk space. Asks for
+   * the next segment if they need it. The level is `none` while that does not fit.
+   */
+  takes(bytes: number): boolean {
+    if (this.#pool.cannotMeetDemand) return false;
+    const flushingBytes = Math.max(0, this.#flushEndBytes - this.writtenBytes);
+    const neededBytes = flushingBytes + this.stagedBytes + bytes;
+    if (bytes === 0 || neededBytes <= this.entryRoomBytes) return true;
+    const nextBytes = this.segmentBytes * (1 - removalsShare) + Math.max(0, this.spareBytes);
+    return this.#pool.demand() && neededBytes <= nextBytes;
   }
 
   /** From now on, each check of the free space sets these writes aside. */

@@ -211,7 +211,7 @@ suite("cluster: full disks", () => {
   test("a log counts as full when a large batch waits for the next segment", async () => {
     const { world, a, c } = await threeNodes();
     c.files.capacityBytes = 0;
-    while (!c.node.wal.statistics.waits) await a.set("key", "x".repeat(25_000));
+    for (let count = 0; count < 12; count++) await a.set("key", "x".repeat(25_000));
     await world.pass(1_000);
     const read = begin(c, "record.get", { key: "key" });
     await world.pass(3_000);
@@ -223,8 +223,9 @@ suite("cluster: full disks", () => {
     for (const { files } of [b, c]) fill(files);
     const sent = must(burst(a, "key", 1)[0]);
     await world.within(9_000, () => sent.code === "UNKNOWNOUTCOME");
-    await assert.rejects(a.set("key", "refused"), { code: "NOQUORUM" });
+    await assert.rejects(a.set("key", "refused"), { code: "DISKFULL" });
     assert.equal(await a.get("key"), "first");
+    b.files.capacityBytes = 2 ** 40;
     b.files.clearFaults();
     await world.pass(2_000);
     await a.set("key", "accepted");
