@@ -142,7 +142,7 @@ function remedyOf({ level, isAtEnd, leasesMaxCount }: DiskSpace): string {
   if (isAtEnd === true) return "purge or delete data, or enlarge the volume";
   const working = "reads, pops, acknowledgements and deletions still work";
   if (leasesMaxCount === undefined) return working;
-  return `${working}, but failures are not recorded, and a queue leases at most ${leasesMaxCount} tasks`;
+  return `${working}, but failures are limited, and a queue leases at most ${leasesMaxCount} tasks`;
 }
 
 function diskFull(space: DiskSpace): ErrorOutcome {

@@ -4,6 +4,7 @@
  *
  * Operations are judged by their bytes, so a node of any version may have forwarded them.
  */
+import { supports } from "../base/feature-level.ts";
 import {
   type Operation,
   OperationReader,
@@ -12,7 +13,7 @@ import {
   operationCodes,
 } from "../machines/operation.ts";
 import type { ErrorOutcome } from "../machines/outcome.ts";
-import { nackUncounted } from "../machines/queues/settle.ts";
+import { nackDead, nackUncounted } from "../machines/queues/settle.ts";
 import { readTurn } from "../machines/sessions/turn-operation.ts";
 import type { MachineStack } from "../machines/stack.ts";
 import type { DiskRestriction } from "./proposal-target.ts";
@@ -67,20 +68,24 @@ export class DiskAdmission {
   }
 
   #refuses(operation: OperationReader): boolean {
-    if (this.#restriction.isAtEnd && refusedAtEnd.has(operation.code)) return true;
-    switch (operation.code) {
-      case operationCodes.queuePop:
-        return this.leasesLeft(operation.bytes(operation.u8()).toString("latin1")) <= 0;
-      case operationCodes.queueNack:
-        // A task that returns at once is the next to be delivered, so no further task needs rows.
-        operation.skip(operation.u8());
-        return (operation.u8() & ~nackUncounted) !== 0 || operation.f64() > 0;
-      case operationCodes.sessionTurn:
-        // The session's tag, number and epoch come first.
-        operation.skip(operation.u8() + 16);
-        return readTurn(operation).reason !== "";
-      default:
-        return false;
-    }
+    const { isAtEnd } = this.#restriction;
+    if (isAtEnd && refusedAtEnd.has(operation.code)) return true;
+    if (operation.code === operationCodes.queuePop)
+      return this.leasesLeft(operation.bytes(operation.u8()).toString("latin1")) <= 0;
+    const hasBreakers = supports(this.#stack.level.current, "pressure");
+    return (isAtEnd || !hasBreakers) && isCostlyFailure(operation);
   }
+}
+
+function isCostlyFailure(operation: OperationReader): boolean {
+  if (operation.code === operationCodes.queueNack) {
+    // A task that returns at once is the next to be delivered, so no further task needs rows.
+    // A death is always stored, because its task must not run again.
+    operation.skip(operation.u8());
+    return (operation.u8() & ~(nackUncounted | nackDead)) !== 0 || operation.f64() > 0;
+  }
+  if (operation.code !== operationCodes.sessionTurn) return false;
+  // The session's tag, number and epoch come first.
+  operation.skip(operation.u8() + 16);
+  return readTurn(operation).reason !== "";
 }

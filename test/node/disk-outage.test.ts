@@ -1,10 +1,12 @@
 /** P8: handlers fail while the disk is at its reserve, and the node still frees its space. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { withLimits } from "../../simulator/cluster/small-limits.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { isNodeFull } from "../../src/client/caller.ts";
 import { json, queue } from "../../src/client/definitions.ts";
+import { FatalError } from "../../src/client/fatal-error.ts";
 import { Truba } from "../../src/client/truba.ts";
 import { LocalChannel } from "../../src/node/local-channel.ts";
 import { ValueWorld, upTo, valueOf } from "../values/value-world.ts";
@@ -96,9 +98,12 @@ suite("an outage on a full disk (P8)", () => {
 
     test(`a worker with results drains the backlog afterwards (${setup})`, async () => {
       const world = await openWorld(segments, level);
-      await fill(world, bytes);
-      await failAll(world);
-      await world.restart();
+      // The breaker's credit is scaled down with the disk.
+      await withLimits({ failureCredit: 8, failureDelayMaxMs: 10_000 }, async () => {
+        await fill(world, bytes);
+        await failAll(world);
+        await world.restart();
+      });
       const jobs = clientOf(world).queue(queue("q", { result: json() }));
       jobs.work({ concurrency: 16, onError() {} }, () => "sent");
       await world.clock.advanceSettled(150_000);
@@ -182,7 +187,7 @@ suite("an outage on a full disk (P8)", () => {
     const { tasks } = await world.call("queue.pop", { queue: "q", count: 16 });
     const nack = { queue: "q", leases: tasks.map(({ task, lease }) => ({ task, lease })) };
     const full = { code: "DISKFULL", message: /a queue leases at most 16 tasks/ };
-    for (const fields of [{ reason: "down" }, { delayMs: 1 }, { dead: true }])
+    for (const fields of [{ reason: "down" }, { delayMs: 1 }])
       await assert.rejects(world.call("queue.nack", { ...nack, ...fields }), full);
     await assert.rejects(world.call("queue.pop", { queue: "q" }), full);
     await world.call("queue.nack", nack);
@@ -201,6 +206,26 @@ suite("an outage on a full disk (P8)", () => {
     await world.clock.drive(orders.start("a"));
     await world.rest();
     assert.equal(runs, 1);
+  });
+
+  test("a task whose FatalError does not fit is dead, and does not run again", async () => {
+    const world = await openWorld(8);
+    await world.push([1]);
+    await leave(world, 10_000);
+    const jobs = clientOf(world).queue("q");
+    let runs = 0;
+    jobs.work({ onError() {} }, () => Promise.reject(new FatalError(`run ${++runs}`)));
+    await world.clock.advanceSettled(12_000);
+    assert.deepEqual([runs, (await world.clock.drive(jobs.count())).dead], [1, 1]);
+  });
+
+  test("at level 4 a nack is admitted beyond the reserve, and left to the breaker", async () => {
+    const world = await openWorld(8, 4);
+    await world.push([1]);
+    await leave(world, 10_000);
+    const { tasks } = await world.call("queue.pop", { queue: "q" });
+    const leases = tasks.map(({ task, lease }) => ({ task, lease }));
+    await world.call("queue.nack", { queue: "q", leases, reason: "down", delayMs: 1_000 });
   });
 
   test("the failure of a session is stored without its text", async () => {

@@ -39,6 +39,7 @@ interface SettlementBatch {
 }
 
 const acknowledge: Manner = { verb: "queue.ack" };
+const bareDeath: Manner = { verb: "queue.nack", dead: true };
 const checkMinMs = 10;
 
 export class LeaseKeeper {
@@ -145,7 +146,7 @@ export class LeaseKeeper {
     const send = (): Promise<void> =>
       this.#add(this.#batchOf({ ...manner, verb: "queue.nack" }), held);
     return send().catch((error: unknown) => {
-      if (!isDiskFull(error)) throw error;
+      if (!isDiskFull(error) || manner.dead === true) throw error;
       return this.#nackAfterPause(held, send);
     });
   }
@@ -462,7 +463,10 @@ export class LeaseKeeper {
     const isLost = error instanceof TrubaError && error.code === "LEASELOST";
     for (const { held, resolve, reject } of batch) {
       if (isLost && meansLoss(manner, held)) this.lose(held, error);
-      if (!mustWait || held.waitsForSpace) reject(error);
+      // A dead task must not run again, so only its reason is given up.
+      if (manner.dead === true && !sameManner(manner, bareDeath) && isDiskFull(error))
+        this.#add(this.#batchOf(bareDeath), held).then(resolve, reject);
+      else if (!mustWait || held.waitsForSpace) reject(error);
       else this.#ackWhenAccepted(held, manner, error).then(resolve, reject);
     }
   }
