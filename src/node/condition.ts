@@ -119,9 +119,18 @@ function stricter(first?: WriteRefusal, second?: WriteRefusal): WriteRefusal | u
 }
 
 function diskRefusal(space: DiskSpace, outcome = diskFull(space)): WriteRefusal {
-  const { level, leasesMaxCount, isAtEnd = false, fitsResults = false } = space;
+  const {
+    level,
+    leasesMaxCount,
+    isAtEnd = false,
+    refusesFailures = false,
+    fitsResults = false,
+  } = space;
   if (level === "none") return { outcome, admits: undefined };
-  const disk = leasesMaxCount === undefined ? undefined : { outcome, leasesMaxCount, isAtEnd };
+  const disk =
+    leasesMaxCount === undefined
+      ? undefined
+      : { outcome, leasesMaxCount, refusesFailures, isAtEnd };
   if (isAtEnd) return { outcome, admits: growthRanks.none, disk };
   // Workers can drain a queue only if they can start, and their results are stored.
   const admits = fitsResults ? growthRanks.finishing : growthRanks.settings;

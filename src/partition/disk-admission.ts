@@ -68,12 +68,12 @@ export class DiskAdmission {
   }
 
   #refuses(operation: OperationReader): boolean {
-    const { isAtEnd } = this.#restriction;
+    const { isAtEnd, refusesFailures } = this.#restriction;
     if (isAtEnd && refusedAtEnd.has(operation.code)) return true;
     if (operation.code === operationCodes.queuePop)
       return this.leasesLeft(operation.bytes(operation.u8()).toString("latin1")) <= 0;
     const hasBreakers = supports(this.#stack.level.current, "pressure");
-    return (isAtEnd || !hasBreakers) && isCostlyFailure(operation);
+    return (refusesFailures || !hasBreakers) && isCostlyFailure(operation);
   }
 }
 

@@ -40,6 +40,8 @@ export interface DiskRestriction {
   readonly outcome: ErrorOutcome;
   /** The most leased tasks of one queue. */
   readonly leasesMaxCount: number;
+  /** Whether failures are refused even where circuit breakers limit them. */
+  readonly refusesFailures: boolean;
   /** Whether the remaining space is only for deletions. */
   readonly isAtEnd: boolean;
 }

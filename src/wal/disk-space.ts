@@ -52,6 +52,8 @@ export interface DiskFacts extends PendingWrites {
 /** The shares of the reserve that failures and results must leave. */
 const failuresLeaveShare = 3 / 4;
 const resultsLeaveShare = 1 / 4;
+/** Each circuit breaker allows some failures, so many of them need a common bound. */
+const breakersLeaveShare = 1 / 2;
 /** Results also leave this share free, however little working space is needed. */
 const freeShare = 1 / 2;
 /** Without a next segment, this share of the active one is only for deletions. */
@@ -117,6 +119,7 @@ export function judgeSpace(facts: DiskFacts): DiskSpace {
     level: "short",
     ...sizes,
     leasesMaxCount: fitsFailures ? undefined : leasesMaxCountOf(reserveBytes),
+    refusesFailures: isAtEnd || leftBytes < reserveBytes * breakersLeaveShare,
     fitsResults,
     fitsBegun: mayGrow && leftForResults >= 0,
     isAtEnd,

@@ -16,6 +16,8 @@ export interface DiskSpace {
   readonly neededBytes: number;
   /** Set if a `short` disk has no space for failures: the most leased tasks of one queue. */
   readonly leasesMaxCount?: number | undefined;
+  /** Whether failures are refused even where circuit breakers limit them. */
+  readonly refusesFailures?: boolean;
   /** Whether a `short` disk has space for results. */
   readonly fitsResults?: boolean;
   /** Whether any of its reserve is left. */

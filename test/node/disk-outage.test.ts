@@ -1,7 +1,6 @@
 /** P8: handlers fail while the disk is at its reserve, and the node still frees its space. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { withLimits } from "../../simulator/cluster/small-limits.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { isNodeFull } from "../../src/client/caller.ts";
@@ -98,12 +97,9 @@ suite("an outage on a full disk (P8)", () => {
 
     test(`a worker with results drains the backlog afterwards (${setup})`, async () => {
       const world = await openWorld(segments, level);
-      // The breaker's credit is scaled down with the disk.
-      await withLimits({ failureCredit: 8, failureDelayMaxMs: 10_000 }, async () => {
-        await fill(world, bytes);
-        await failAll(world);
-        await world.restart();
-      });
+      await fill(world, bytes);
+      await failAll(world);
+      await world.restart();
       const jobs = clientOf(world).queue(queue("q", { result: json() }));
       jobs.work({ concurrency: 16, onError() {} }, () => "sent");
       await world.clock.advanceSettled(150_000);
@@ -219,10 +215,11 @@ suite("an outage on a full disk (P8)", () => {
     assert.deepEqual([runs, (await world.clock.drive(jobs.count())).dead], [1, 1]);
   });
 
-  test("at level 4 a nack is admitted beyond the reserve, and left to the breaker", async () => {
+  test("at level 4 a nack is left to the breaker while half of the reserve is free", async () => {
     const world = await openWorld(8, 4);
     await world.push([1]);
-    await leave(world, 10_000);
+    await leave(world, 25_000);
+    assert.ok(world.node.partitions[0]?.refusal?.disk);
     const { tasks } = await world.call("queue.pop", { queue: "q" });
     const leases = tasks.map(({ task, lease }) => ({ task, lease }));
     await world.call("queue.nack", { queue: "q", leases, reason: "down", delayMs: 1_000 });
