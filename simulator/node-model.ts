@@ -126,9 +126,6 @@ export class PartitionModel {
         return { kind: "done" };
       case "forget":
         return { kind: "count", count: this.#forget(operation.upTo) };
-      case "pressure":
-        this.#pressureRows = Math.sign(operation.flags);
-        return { kind: "done" };
       case "level":
         this.#levelRows = 1;
         return { kind: "done" };

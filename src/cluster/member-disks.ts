@@ -184,5 +184,7 @@ function stepOf(space: DiskSpace = plenty): number {
 }
 
 function keyOf(shortages: DiskShortages): string {
-  return shortages.map((each) => each && `${stepOf(each.space)} ${each.names}`).join();
+  return shortages
+    .map((each) => each && `${stepOf(each.space)} ${each.space.refusesFailures} ${each.names}`)
+    .join();
 }

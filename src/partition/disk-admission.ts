@@ -13,6 +13,7 @@ import {
   operationCodes,
 } from "../machines/operation.ts";
 import type { ErrorOutcome } from "../machines/outcome.ts";
+import { nameText, readName } from "../machines/queues/queue-admin.ts";
 import { nackDead, nackUncounted } from "../machines/queues/settle.ts";
 import { readTurn } from "../machines/sessions/turn-operation.ts";
 import type { MachineStack } from "../machines/stack.ts";
@@ -71,17 +72,17 @@ export class DiskAdmission {
     const { isAtEnd, refusesFailures } = this.#restriction;
     if (isAtEnd && refusedAtEnd.has(operation.code)) return true;
     if (operation.code === operationCodes.queuePop)
-      return this.leasesLeft(operation.bytes(operation.u8()).toString("latin1")) <= 0;
+      return this.leasesLeft(nameText(readName(operation))) <= 0;
     const hasBreakers = supports(this.#stack.level.current, "pressure");
-    return (refusesFailures || !hasBreakers) && isCostlyFailure(operation);
+    return (refusesFailures || !hasBreakers) && isCostlyFailure(this.#stack, operation);
   }
 }
 
-function isCostlyFailure(operation: OperationReader): boolean {
+function isCostlyFailure({ queues }: MachineStack, operation: OperationReader): boolean {
   if (operation.code === operationCodes.queueNack) {
     // A task that returns at once is the next to be delivered, so no further task needs rows.
     // A death is always stored, because its task must not run again.
-    operation.skip(operation.u8());
+    if (queues.deliversOnce(nameText(readName(operation)))) return false;
     return (operation.u8() & ~(nackUncounted | nackDead)) !== 0 || operation.f64() > 0;
   }
   if (operation.code !== operationCodes.sessionTurn) return false;

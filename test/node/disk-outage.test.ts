@@ -204,16 +204,21 @@ suite("an outage on a full disk (P8)", () => {
     assert.equal(runs, 1);
   });
 
-  test("a task whose FatalError does not fit is dead, and does not run again", async () => {
-    const world = await openWorld(8);
-    await world.push([1]);
-    await leave(world, 10_000);
-    const jobs = clientOf(world).queue("q");
-    let runs = 0;
-    jobs.work({ onError() {} }, () => Promise.reject(new FatalError(`run ${++runs}`)));
-    await world.clock.advanceSettled(12_000);
-    assert.deepEqual([runs, (await world.clock.drive(jobs.count())).dead], [1, 1]);
-  });
+  for (const [name, Failure, maxDeliveries] of [
+    ["FatalError", FatalError, 20],
+    ["only failure", Error, 1],
+  ] as const)
+    test(`a task whose ${name} does not fit is dead, and does not run again`, async () => {
+      const world = await openWorld(8);
+      await world.call("queue.alter", { queue: "q", maxDeliveries });
+      await world.push([1]);
+      await leave(world, 10_000);
+      const jobs = clientOf(world).queue("q");
+      let runs = 0;
+      jobs.work({ onError() {} }, () => Promise.reject(new Failure(`run ${++runs}`)));
+      await world.clock.advanceSettled(12_000);
+      assert.deepEqual([runs, (await world.clock.drive(jobs.count())).dead], [1, 1]);
+    });
 
   test("at level 4 a nack is left to the breaker while half of the reserve is free", async () => {
     const world = await openWorld(8, 4);

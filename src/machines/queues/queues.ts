@@ -122,6 +122,10 @@ export class QueueMachine implements TimedMachine, Holder {
     return this.#tables.totals;
   }
 
+  deliversOnce(queue: string): boolean {
+    return this.#tables.named(queue)?.rules.maxDeliveries === 1;
+  }
+
   leasedCount(queue: string): number {
     return this.#tables.named(queue)?.count(leased) ?? 0;
   }
@@ -188,7 +192,6 @@ export class QueueMachine implements TimedMachine, Holder {
       case operationCodes.queuePause:
         return pauseQueue(tables, operation, moment);
       case operationCodes.queuePurge:
-        if (tables.context.pressure.has("refusesResults")) tables.roomChanged();
         return purgeTasks(tables, operation, moment);
       case operationCodes.queuePurgeDone:
         if (tables.context.pressure.has("refusesResults")) tables.roomChanged();
