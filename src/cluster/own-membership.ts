@@ -87,16 +87,9 @@ export class OwnMembership {
     return this.#state === "removed";
   }
 
-  /**
-   * Whether the documents of the peers have yet to arrive. A full disk refuses them, so then it is
-   * enough that all members are up.
-   */
-  get awaitsDocuments(): boolean {
-    const { node, local, statuses } = this.#parts;
-    const peersCount = statuses.current.length;
-    if (peersCount === 0) return true;
-    const areAllUp = peersCount + 1 >= local.roster.members.length;
-    return !(this.documents.isCaughtUp() || (areAllUp && node.condition === "diskfull"));
+  /** False while no other member is connected. */
+  get hasDocumentsOfPeers(): boolean {
+    return this.#parts.statuses.current.length > 0 && this.documents.isCaughtUp();
   }
 
   get isDrained(): boolean {
@@ -201,8 +194,6 @@ export class OwnMembership {
       roster.members.some((member) => member.name === self.name && isLeaving(roster, member.node))
     )
       return "the removal of the member that it replaces";
-    // A full disk refuses them, and workers need the node to free it.
-    if (this.#parts.node.condition === "diskfull") return undefined;
     return this.documents.isCaughtUp() ? undefined : "its documents to catch up";
   }
 

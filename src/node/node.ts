@@ -786,7 +786,7 @@ export class Node {
         node.logWatch.tick();
         node.workWatch.tick();
         node.#messages.tick();
-        if (node.wal.wasDamaged && !node.peers.own.awaitsDocuments)
+        if (node.wal.wasDamaged && node.peers.own.hasDocumentsOfPeers)
           node.#replicas.documentsCaughtUp();
         node.#rounds.tick();
         node.values.tick();

@@ -168,7 +168,7 @@ export class Replicas {
     await this.#change(id, () => this.#remove(id, files));
   }
 
-  /** Called once this node no longer waits for the documents of its peers. */
+  /** Called while this node has the documents of its connected peers. */
   documentsCaughtUp(): void {
     if (!this.#awaitsDocuments) return;
     this.#awaitsDocuments = false;

@@ -95,7 +95,7 @@ suite("P7: a member that is too full to catch up", () => {
       await world.push(a, 60);
       await world.checkpoint();
       c.end("kill");
-      c.files.loseFile(must(fileKinds.run(imageOf(c.files)).at(-1)));
+      for (const path of fileKinds.run(imageOf(c.files))) c.files.loseFile(path);
       leaveFree(c, 0);
       await world.call(a, "queue.purge", { queue });
       world.start([c]);
