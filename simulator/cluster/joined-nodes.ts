@@ -10,6 +10,7 @@ import { type Random, chance, randomBelow } from "../../src/base/random.ts";
 import { type Roster, memberOf, votersWanted } from "../../src/cluster/roster.ts";
 import type { RaftGroup } from "../../src/log/raft-group.ts";
 import type { Node } from "../../src/node/node.ts";
+import { onSafeDiscard } from "./checkers/discards.ts";
 import type { Directory } from "./directory.ts";
 import type { Host } from "./host.ts";
 import type { Paths } from "./network/paths.ts";
@@ -76,6 +77,9 @@ export class JoinedNodes {
   opened(host: Host, node: Node): void {
     this.#places.set(node.identity.nodeId, { host, disk: host.disks });
     this.#watchSilence(node);
+    onSafeDiscard(node, this.#world.machines, ({ partition, replica }) => {
+      must(this.#world.directory.copy(partition, replica)).state = "lost";
+    });
   }
 
   /** Checks a node after it may have changed. Throws Violation. */

@@ -2,13 +2,14 @@
  * The rules of moves, checked after each step:
  *
  *     voters    a partition's voters never decrease, unless the target does
- *     release   a voter stays in the roster, and on the disk of its node
+ *     release   a voter stays in the roster, and on the disk of its node, unless that is too full
  */
 import { must } from "../../src/base/assert.ts";
 import { type Roster, stayingMembers } from "../../src/cluster/roster.ts";
 import type { Node } from "../../src/node/node.ts";
 import { type Configuration, type ReplicaId, roles } from "../../src/raft/vocabulary.ts";
 import { textOfConfiguration } from "../cluster/checkers/checks.ts";
+import { onSafeDiscard } from "../cluster/checkers/discards.ts";
 import { Violation } from "../cluster/violation.ts";
 import type { MemberHost } from "../members/member-host.ts";
 import type { Scene } from "./placement-shape.ts";
@@ -27,6 +28,8 @@ export class PlacementChecks {
   /** Per partition, the newest configuration applied by any replica. */
   readonly #configurations: { index: number; configuration: Configuration }[] = [];
   readonly #seen = new WeakMap<Node, Seen[]>();
+  /** As "partition replica". */
+  readonly #discarded = new Set<string>();
 
   constructor(scene: Scene) {
     this.#scene = scene;
@@ -37,6 +40,12 @@ export class PlacementChecks {
   votersOf(partition: number): readonly ReplicaId[] {
     const { voters = [], outgoing = [] } = this.#configurations[partition]?.configuration ?? {};
     return [...new Set([...voters, ...outgoing])];
+  }
+
+  #mustStay(partition: number, replica: ReplicaId): boolean {
+    return (
+      this.votersOf(partition).includes(replica) && !this.#discarded.has(`${partition} ${replica}`)
+    );
   }
 
   #check(): void {
@@ -74,6 +83,10 @@ export class PlacementChecks {
 
   #checkReplicas({ name }: MemberHost, node: Node): void {
     const { counts, world, tags } = this.#scene;
+    if (!this.#seen.has(node))
+      onSafeDiscard(node, world.hosts, ({ partition, replica }) =>
+        this.#discarded.add(`${partition} ${replica}`),
+      );
     const all =
       this.#seen.get(node) ??
       tags.map((): Seen => ({ replica: 0, isLocal: undefined, leads: false }));
@@ -83,7 +96,7 @@ export class PlacementChecks {
       const group = node.groups[partition];
       const replica = group?.replica ?? 0;
       if (seen.replica !== replica) say(`has replica ${replica}`);
-      if (seen.replica !== replica && this.votersOf(partition).includes(seen.replica))
+      if (seen.replica !== replica && this.#mustStay(partition, seen.replica))
         throw new Violation(
           partition,
           `Placement: ${name} has deleted replica ${seen.replica} of partition ${partition}, a voter`,
@@ -108,7 +121,7 @@ export class PlacementChecks {
       for (const [partition, replica] of replicas.entries()) {
         if (replica === 0 || kept?.[partition] === replica) continue;
         counts[runs ? "moves" : "rebuilds"]++;
-        if (this.votersOf(partition).includes(replica))
+        if (this.#mustStay(partition, replica))
           throw new Violation(
             partition,
             `Placement: roster ${version} releases replica ${replica} of partition ${partition} on ${name}, a voter`,

@@ -108,7 +108,8 @@ export class PartialFailure {
       if (2 * left.length <= all.length) return false;
       if (!victims.includes(member)) return true;
       // Forwarding needs no disk.
-      return fault !== "lost majority" && member.node?.partitions[partition]?.isAbsent === true;
+      if (member.node?.peers.directory.forwards !== true) return false;
+      return fault !== "lost majority" && member.node.partitions[partition]?.isAbsent === true;
     };
   }
 
