@@ -14,7 +14,6 @@ import type { DiskSpace } from "../wal/wal-options.ts";
 import type { MemoryReport, Placement } from "./cluster-view.ts";
 import type { Credentials } from "./hello-check.ts";
 import type { Link } from "./link.ts";
-import type { DiskShortages } from "./member-disks.ts";
 import type { Status } from "./messages.ts";
 import type { PartitionReplica, Roster } from "./roster.ts";
 import type { WorkerReport } from "./worker-report.ts";
@@ -146,6 +145,17 @@ export interface ClusterNode {
   fail(error: Error): void;
 }
 
+/** Why a partition refuses writes. */
+export interface MemberShortage {
+  /** The fullest disk that the partition must respect. */
+  readonly space: DiskSpace;
+  /** Its members that are below their reserve. */
+  readonly names: string;
+}
+
+/** By partition. */
+export type MemberShortages = readonly (MemberShortage | undefined)[];
+
 export interface ClusterParts {
   readonly node: ClusterNode;
   /** The node now has peers, so its replicas need Raft ticks and its reads need barriers. */
@@ -153,7 +163,7 @@ export interface ClusterParts {
   /** Reports `Roster.expected` whenever it may have changed. */
   expects(nodes: number | undefined): void;
   /** Reports each change of what the disks of the members allow. */
-  readonly refuse: (shortages: DiskShortages) => void;
+  readonly refuse: (shortages: MemberShortages) => void;
   /** Creates an empty replica on this node. `order` is its rank among the partition's holders. */
   addReplica(partition: number, seat: { replica: ReplicaId; order: number }): Promise<void>;
   /** A gateway has connected to forward requests. `run` identifies the gateway's process. */

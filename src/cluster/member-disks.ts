@@ -7,23 +7,13 @@
  */
 import { type DiskFacts, judgeSpace } from "../wal/disk-space.ts";
 import type { DiskSpace } from "../wal/wal-options.ts";
+import type { MemberShortages } from "./cluster-parts.ts";
 import { namesText } from "./list-text.ts";
 import type { PlaceParts } from "./places.ts";
 import type { Member } from "./roster.ts";
 
-/** Why a partition refuses writes. */
-export interface DiskShortage {
-  /** The fullest disk that the partition must respect. */
-  readonly space: DiskSpace;
-  /** Its members that are below their reserve. */
-  readonly names: string;
-}
-
-/** By partition. */
-export type DiskShortages = readonly (DiskShortage | undefined)[];
-
 interface DiskParts extends Pick<PlaceParts, "node" | "local" | "statuses" | "directory"> {
-  readonly refuse: (shortages: DiskShortages) => void;
+  readonly refuse: (shortages: MemberShortages) => void;
 }
 
 /** A disk with space for more segments than this is not reported. */
@@ -54,7 +44,7 @@ export class MemberDisks {
   /** By node: what the local log had written when its last status arrived. */
   readonly #writtenAt = new Map<number, number>();
   #spaces = new Map<number, DiskSpace>();
-  #shortages: DiskShortages = [];
+  #shortages: MemberShortages = [];
   #estimateAtBytes = Infinity;
   #reportAtBytes = Infinity;
 
@@ -143,7 +133,7 @@ export class MemberDisks {
    * A member that one partition needs restricts all of its partitions, because they fill the same
    * disk. That ends with its log, when there is nothing left to protect.
    */
-  #findShortages(): DiskShortages {
+  #findShortages(): MemberShortages {
     const { node, local } = this.#parts;
     const majorities = node.partitions.map(({ id }) => this.#emptiestMajority(id));
     const needed = new Set(majorities.flat().filter((each) => this.#stepOf(each) < steps.all));
@@ -183,7 +173,7 @@ function stepOf(space: DiskSpace = plenty): number {
   return space.leasesMaxCount === undefined ? steps.data : steps.failures;
 }
 
-function keyOf(shortages: DiskShortages): string {
+function keyOf(shortages: MemberShortages): string {
   return shortages
     .map((each) => each && `${stepOf(each.space)} ${each.space.refusesFailures} ${each.names}`)
     .join();

@@ -1,6 +1,6 @@
 /** Tracks why a node rejects operations. If several reasons apply, the most severe is reported. */
 import { limits } from "../base/limits.ts";
-import type { DiskShortage, DiskShortages } from "../cluster/member-disks.ts";
+import type { MemberShortage, MemberShortages } from "../cluster/cluster-parts.ts";
 import { growthRanks } from "../machines/growth.ts";
 import { type ErrorOutcome, errorOutcome } from "../machines/outcome.ts";
 import type { WriteRefusal } from "../partition/proposal-target.ts";
@@ -75,7 +75,7 @@ export class NodeCondition {
     this.#onChange();
   }
 
-  setShortages(shortages: DiskShortages): void {
+  setShortages(shortages: MemberShortages): void {
     this.#membersFull = shortages.map((each) => each && membersRefusal(each));
     this.#onChange();
   }
@@ -137,7 +137,7 @@ function diskRefusal(space: DiskSpace, outcome = diskFull(space)): WriteRefusal 
   return { outcome, admits, admitsBegun: space.fitsBegun === true, disk };
 }
 
-function membersRefusal({ space, names }: DiskShortage): WriteRefusal {
+function membersRefusal({ space, names }: MemberShortage): WriteRefusal {
   const isBlocked = space.level === "none";
   const remedy = isBlocked ? "free space there, or enlarge the volumes" : remedyOf(space);
   const text = `disk space is below the reserve on ${names}, which the cluster needs for a majority; ${remedy}`;

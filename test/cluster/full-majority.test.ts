@@ -7,6 +7,7 @@ import { must } from "../../src/base/assert.ts";
 import { growthRanks } from "../../src/machines/growth.ts";
 import { type Scene, leaveFree, nodeOf, queue, reserveBytes, withCluster } from "./full-world.ts";
 
+const holds = (host: MemberHost, id: number) => nodeOf(host).groups[id] !== undefined;
 const termsOf = (host: MemberHost) => nodeOf(host).groups.map((group) => group?.raft.term);
 
 async function shrink(world: Scene["world"], hosts: readonly MemberHost[], bytes = 400_000) {
@@ -109,7 +110,6 @@ suite("P8: a majority with small disks", () => {
   test("other partitions of a spread cluster do not fill a member that one partition needs", () =>
     withCluster(
       async ({ world }) => {
-        const holds = (host: MemberHost, id: number) => nodeOf(host).groups[id] !== undefined;
         const holders = (id: number) => world.hosts.filter((host) => holds(host, id));
         await world.until(
           "it is balanced",
