@@ -18,11 +18,12 @@ export function spendCredit(
   const counted = tables.deliveries.deliveriesAt(tables.deliveries.find(number));
   const isLast = dead || (!uncounted && maxDeliveries > 0 && counted >= maxDeliveries);
   const hasFailed = tables.notes.failures.has(number);
-  // A bare nack records nothing but the count. A death adds a reason, and an event if those are kept.
-  const isBareRetry = counted > 1 && asked.reason === undefined && keepMs === null;
+  // A bare nack records nothing but the count, unless the task dies.
+  const isBareRetry = counted > 1 && asked.reason === undefined && !isLast;
   const leastDelayMs = tables.breakers.failed(queue.number, moment.timestamp, {
     cost: failureCostIn(queue),
-    isRepeated: isLast ? hasFailed && keepMs === null : hasFailed || isBareRetry,
+    // A kept event needs memory at every failure.
+    isRepeated: keepMs === null && (hasFailed || isBareRetry),
     isFinal: dead || (isLast && counted === 1),
   });
   return leastDelayMs && Math.max(delayMs, leastDelayMs);

@@ -80,8 +80,7 @@ export function giveBack(
     tables.notes.setFailures(number, withFailure(earlier.slice(mustNotGrow ? 1 : 0), failure));
   }
   const detail = reason === undefined ? undefined : Buffer.from(reason, "utf8");
-  if (!options.uncounted && !mustNotGrow)
-    announce(tables, moment, queue, number, { type: "failed", detail });
+  if (!options.uncounted) announce(tables, moment, queue, number, { type: "failed", detail });
   const key = tables.tasks.uniqueKeyOf(task);
   if (dies) {
     announceEnd(tables, moment, number, task, { type: "dead", detail });

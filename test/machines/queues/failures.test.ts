@@ -239,6 +239,15 @@ suite("failures in a nearly full partition", () => {
     assert.deepEqual(new Set(pluck(dead, "deliveries")), new Set([20]));
   });
 
+  test("every failure that counts has its event, and those of an outage stay few", () => {
+    const world = fullWorld(20, { keepMs: 3_600_000 });
+    world.work(600, throws);
+    const tasks = world.peek(queue, { state: "any", count: 20 });
+    const { events } = world.queues.read("queue.events", { queue, after: 0, count: 1_000 });
+    const counted = tasks.reduce((sum, { deliveries }) => sum + deliveries, 0);
+    assert.deepEqual([events.length, counted], [limits.failureCredit, limits.failureCredit]);
+  });
+
   test("a queue whose retries succeed is not held up", () => {
     const world = fullWorld(3_000);
     world.work(2, (task) =>
