@@ -37,6 +37,10 @@ async function heldBytes(): Promise<number> {
     .reduce((sum, space) => sum + space.space_used_size, process.memoryUsage().arrayBuffers);
 }
 
+async function objectBytes(): Promise<number> {
+  return (await heldBytes()) - process.memoryUsage().arrayBuffers;
+}
+
 /** Samples the full replica, and again after three of four items were removed at random. */
 async function samplesOf(kind: ItemKind): Promise<Sample[]> {
   const { count = 10_000, add, remove } = kind;
@@ -76,7 +80,6 @@ async function sampleOfDocuments({ count, add }: DocumentKind): Promise<Sample> 
   using _ = keepAlive();
   using directory = new TemporaryDirectory();
   const node = await openNode({ files: new NodeFileSystem(), dataDirectory: directory.path });
-  const objectBytes = async () => (await heldBytes()) - process.memoryUsage().arrayBuffers;
   try {
     const before = await objectBytes();
     for (let from = 0; from < count; from += 50)
