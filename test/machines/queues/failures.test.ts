@@ -75,6 +75,7 @@ const textsOf = (reason: string) => ({ reason, stack: `Error: ${reason}${frames}
 const requestOf = ({ lease }: Lease) => `${10_000_000 + lease}-9c1d-4e2f-8a3b-0123456789ab`;
 const outageOf = (task: Lease) =>
   textsOf(`POST /orders/${task.task} got 503 (request ${requestOf(task)})`);
+const longReasonOf = ({ task, lease }: Lease) => `no token ${`${task}x${lease}`.repeat(20)}`;
 const throws = (task: Lease) => ({ ...outageOf(task), delayMs: 1_000 });
 const succeeds = () => undefined;
 
@@ -133,10 +134,9 @@ suite("the texts of failures", () => {
   test("among many failed tasks, earlier failures lose their long words, and the last does not", async () => {
     await withLimits({ failuresWholeMaxItems: 0 }, async () => {
       const world = new World(2);
-      const reasonOf = ({ task, lease }: Lease) => `no token ${`${task}x${lease}`.repeat(20)}`;
-      const last = must(world.work(1, (task) => textsOf(reasonOf(task))).at(-1));
+      const last = must(world.work(1, (task) => textsOf(longReasonOf(task))).at(-1));
       const reasons = pluck(world.failuresOf(last.task), "reason");
-      assert.deepEqual([reasons[0], reasons[9]], ["no token …", reasonOf(last)]);
+      assert.deepEqual([reasons[0], reasons[9]], ["no token …", longReasonOf(last)]);
     });
   });
 
