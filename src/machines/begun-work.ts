@@ -5,14 +5,18 @@
  */
 import { limits } from "../base/limits.ts";
 import { OperationReader, operationCodes } from "./operation.ts";
+import { pushMany } from "./queues/push.ts";
 import { readName } from "./queues/queue-admin.ts";
 import { type SessionRow, isUndelivered } from "./sessions/session-row.ts";
 import { readTurn } from "./sessions/turn-operation.ts";
 import type { MachineStack } from "./stack.ts";
 import { readRunTurn } from "./workflows/workflow-bodies.ts";
 
-/** An operation that `ends` frees more than it adds, or is a small step towards that. */
-export type BegunWork = "advances" | "ends" | undefined;
+/**
+ * An operation that `ends` frees at least what it adds, and a `small` one is a step towards that.
+ * `grows` is the number of a session that gets large records and stays with its worker.
+ */
+export type BegunWork = "ends" | "small" | "advances" | { readonly grows: number } | undefined;
 
 /** A session's row and index entries take at least this much, beside its records. */
 const sessionBytes = 128;
@@ -23,11 +27,42 @@ export function begunWorkOf(stack: MachineStack, bytes: Buffer): BegunWork {
   const end = operation.open(bytes, 0);
   if (operation.code !== operationCodes.group) return ofOperation(stack, operation);
   // A group's operations follow its count.
-  for (let at = operation.at + 2; at < end;) {
+  const group = bytes.subarray(operation.at + 2, end);
+  for (const each of operationsIn(group))
+    if (ofOperation(stack, each) !== undefined) return "advances";
+  return passesTasksOn(stack, group) ? "ends" : undefined;
+}
+
+function* operationsIn(bytes: Buffer): Generator<OperationReader> {
+  const operation = new OperationReader();
+  for (let at = 0; at < bytes.length;) {
     at = operation.open(bytes, at);
-    if (ofOperation(stack, operation) !== undefined) return "advances";
+    yield operation;
   }
-  return undefined;
+}
+
+/** Whether a group only replaces the tasks that it acknowledges by ones that need no more memory. */
+function passesTasksOn({ queues, pressure, values }: MachineStack, group: Buffer): boolean {
+  if (!pressure.has("refusesResults") || pressure.has("diskRefusesResults")) return false;
+  const added = { count: 0, bytes: 0 };
+  for (const operation of operationsIn(group)) {
+    const { code } = operation;
+    if (code === operationCodes.queuePushTraced) operation.skip(operation.u8());
+    else if (code !== operationCodes.queuePush && code !== operationCodes.queueAck) return false;
+    readName(operation);
+    if (code === operationCodes.queueAck) {
+      if (operation.u16() === 0) return false;
+      added.count--;
+      added.bytes -= queues.effectOfAck(operation.f64()).freedBytes;
+    } else {
+      const flags = operation.u8();
+      if ((flags & pushMany) !== 0) return false;
+      const bytes = operation.end - operation.at;
+      added.count++;
+      if (flags !== 0 || bytes < values.minBytes) added.bytes += bytes;
+    }
+  }
+  return added.count <= 0 && added.bytes <= 0;
 }
 
 function ofOperation(stack: MachineStack, operation: OperationReader): BegunWork {
@@ -42,9 +77,12 @@ function ofOperation(stack: MachineStack, operation: OperationReader): BegunWork
       return ofResult(stack, operation);
     case operationCodes.sessionTurn: {
       const session = readSession(stack, operation);
-      return readTurn(operation).next === "delete" ? "ends" : ofSession(session);
+      const { next, replaces } = readTurn(operation);
+      if (next === "delete") return "ends";
+      return ofSession(session, next === "hold" && !replaces && isLarge(operation));
     }
     case operationCodes.sessionAppend:
+      return ofSession(readSession(stack, operation), isLarge(operation));
     case operationCodes.sessionReplace:
     case operationCodes.sessionStore:
     case operationCodes.sessionDelete:
@@ -76,15 +114,21 @@ function ofRunTurn(stack: MachineStack, operation: OperationReader): BegunWork {
   if (session === undefined) return "ends";
   if (turn.next === "done" || turn.next === "cancelled") {
     // A full partition drops the history at once, unless the run has events.
-    const frees = Buffer.byteLength(turn.data ?? "") <= sessionBytes + session.bytes;
+    const historyBytes =
+      stack.pressure.has("diskRefusesResults") && !stack.pressure.has("refusesResults")
+        ? session.bytes
+        : stack.sessions.memoryOfRecords(session);
+    const frees = Buffer.byteLength(turn.data ?? "") <= sessionBytes + historyBytes;
     if (frees && turn.output === undefined) return "ends";
   }
+  if (isLarge(operation)) return turn.next === "hold" ? { grows: number } : "advances";
   // Large fan-outs may have taken all of the reserve. No further run can begin by this rule.
-  const isSmall =
-    operation.end - operation.bodyStart <= limits.smallTurnMaxBytes &&
-    session.recordsCount < limits.smallTurnMaxRecords;
   const hasBegun = session.recordsCount > 1 || stack.workflows.isChild(number);
-  return isSmall && hasBegun ? "ends" : "advances";
+  return hasBegun && session.recordsCount < limits.smallTurnMaxRecords ? "small" : "advances";
+}
+
+function isLarge({ bodyStart, end }: OperationReader): boolean {
+  return end - bodyStart > limits.smallTurnMaxBytes;
 }
 
 /** Reads a session's id and epoch. */
@@ -96,6 +140,7 @@ function readSession(stack: MachineStack, operation: OperationReader): SessionRo
 }
 
 /** Nothing paces the sessions that are still held by the client that has opened them. */
-function ofSession(session: SessionRow | undefined): BegunWork {
-  return session === undefined || isUndelivered(session) ? undefined : "advances";
+function ofSession(session: SessionRow | undefined, grows = false): BegunWork {
+  if (session === undefined || isUndelivered(session)) return undefined;
+  return grows ? { grows: session.number } : "advances";
 }

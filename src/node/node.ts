@@ -29,6 +29,7 @@ import type { PipelineLoad } from "../partition/batch-builder.ts";
 import type { ExportedPartition } from "../partition/exported-partition.ts";
 import { LogClock } from "../partition/log-clock.ts";
 import type { Partition } from "../partition/partition.ts";
+import { SharedReserve } from "../partition/shared-reserve.ts";
 import { RequestIdBudget } from "../partition/request-id-budget.ts";
 import { RunCounters } from "../partition/run-counters.ts";
 import type { Message } from "../raft/vocabulary.ts";
@@ -181,6 +182,11 @@ export class Node {
         run: this.run,
         kinds: options.kinds,
         memoryPressure: (partition) => this.memory.pressureIn(partition),
+        reserve: new SharedReserve({
+          clock,
+          replicas: () => this.replicas,
+          dataBytes: () => this.memory.dataBytes,
+        }),
         targetLevel: () => this.cluster.level,
         nameOf: (id) => {
           // The cluster's view needs open replicas, but the log is already applied at the start.

@@ -47,7 +47,7 @@ export class WorkWatch {
     if (held.size > 0)
       warnings.set(
         "held",
-        `memory or disk has little room for the steps of ${listed(held)}; only a few advance at a time, and the others wait uncounted. If that lasts, start any missing worker, remove finished runs or let them expire (keep), or add capacity`,
+        `memory or disk has little room for the steps of ${listed(held)}; only a few advance at a time, and the others wait uncounted. If that lasts, start any missing worker, remove sessions or runs, let finished runs expire (keep), or add capacity`,
       );
     for (const [subject, text] of warnings) {
       if (!this.#logged.has(subject)) this.#logger.warn({}, text);

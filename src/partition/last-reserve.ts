@@ -1,6 +1,6 @@
 /** Ranks a write for admission. Once results are refused, begun work ranks lower than its code. */
 import { supports } from "../base/feature-level.ts";
-import { begunWorkOf } from "../machines/begun-work.ts";
+import { type BegunWork, begunWorkOf } from "../machines/begun-work.ts";
 import { type Growth, growthOfGroup, growthOfOperation, growthRanks } from "../machines/growth.ts";
 import {
   type Operation,
@@ -10,16 +10,20 @@ import {
 } from "../machines/operation.ts";
 import type { MachineStack } from "../machines/stack.ts";
 import type { WriteRefusal } from "./proposal-target.ts";
+import type { SharedReserve } from "./shared-reserve.ts";
 
 interface Admitting {
+  readonly id: number;
   readonly stack: MachineStack;
   readonly refusal: WriteRefusal | undefined;
 }
 
 export class LastReserve {
   readonly #partition: Admitting;
+  readonly #shared: SharedReserve | undefined;
 
-  constructor(partition: Admitting) {
+  constructor(partition: Admitting, shared: SharedReserve | undefined) {
+    this.#shared = shared;
     this.#partition = partition;
   }
 
@@ -41,11 +45,20 @@ export class LastReserve {
 
   growthOfEncoded(bytes: Buffer, growth: Growth): Growth {
     if (!this.#isRefusedResult(growth)) return growth;
-    const { stack, refusal } = this.#partition;
-    const work = begunWorkOf(stack, bytes);
-    const isAdmitted = work === "ends" || (work === "advances" && refusal?.admitsBegun === true);
     // The end of a disk, which is only for deletions, refuses this rank too.
-    return isAdmitted ? growthRanks.settings : growth;
+    return this.#admits(begunWorkOf(this.#partition.stack, bytes)) ? growthRanks.settings : growth;
+  }
+
+  #admits(work: BegunWork): boolean {
+    const { id, stack, refusal } = this.#partition;
+    if (work === undefined) return false;
+    if (work === "ends") return true;
+    if (refusal?.admitsBegun !== true)
+      return (
+        work === "small" && !(stack.pressure.has("refusesResults") && this.#shared?.isFullOfResults)
+      );
+    if (typeof work === "string") return true;
+    return this.#shared?.maybeClaim({ partition: id, session: work.grows }) ?? true;
   }
 
   /** Below feature level 4 nothing paces the deliveries, so no write may be an exception. */

@@ -64,6 +64,7 @@ import {
   writerLeft,
 } from "./own-operations.ts";
 import type { EncodedOperation, ProposalTarget, WriteRefusal } from "./proposal-target.ts";
+import type { SharedReserve } from "./shared-reserve.ts";
 import type { RequestIdBudget } from "./request-id-budget.ts";
 import type { RunCounters } from "./run-counters.ts";
 import { type NodeWatch, FailureDetector } from "./failure-detector.ts";
@@ -105,6 +106,7 @@ export interface PartitionParts {
   readonly targetLevel?: () => number;
   /** The flags of `machines/pressure.ts` that the memory of the replicas calls for. */
   readonly memoryPressure?: (partition: number) => number;
+  readonly reserve?: SharedReserve;
   /** Called when this node is declared dead (`isDone`) or soon will be: clients lose their work. */
   readonly onCutOff?: (partition: number, isDone: boolean) => void;
   /** Delivers a notice for a holder on any node. Called after the outcomes of the same entry. */
@@ -147,7 +149,7 @@ export class Partition implements ProposalTarget {
   hasPendingWork = true;
   #refusal: WriteRefusal | undefined;
   #disk: DiskAdmission | undefined;
-  readonly #reserve = new LastReserve(this);
+  readonly #reserve: LastReserve;
   readonly #parts: PartitionParts;
   readonly #stack: MachineStack;
   readonly #moment: Moment = { timestamp: 0, position: 0, number: 0, seed: 0 };
@@ -198,6 +200,7 @@ export class Partition implements ProposalTarget {
     this.id = parts.id;
     this.log = parts.log;
     this.#parts = parts;
+    this.#reserve = new LastReserve(this, parts.reserve);
     this.isAbsent = parts.log instanceof AbsentLog;
     this.#stall = new StallCheck(parts.id);
     this.state = new State(parts.random.u32());

@@ -44,6 +44,10 @@ export class PlacedRows {
     return table.slab.buffer(address).subarray(start, table.bodyEnd(address));
   }
 
+  placeAt(address: number): number {
+    return this.table.slab.buffer(address).readUInt32LE(this.table.keyStart(address) + 8);
+  }
+
   maybeRemove(session: number, place: number): boolean {
     return this.count > 0 && this.table.remove(this.#keyOf(session, place), 0, keyBytes);
   }

@@ -171,6 +171,12 @@ export class SessionMachine implements TimedMachine, Holder {
     return address === 0 ? undefined : this.#rows.read(address);
   }
 
+  /** The size of a session's records, without their values on disk. */
+  memoryOfRecords({ number, recordsCount }: SessionRow): number {
+    const summaries = this.#tables.records.summaries(number, recordsCount);
+    return summaries.reduce((sum, { length }) => sum + length, 0);
+  }
+
   /** Opens a session that is stored and due immediately. Its number is `moment.number`. */
   start(opening: Pick<SessionOpening, "kind" | "tag" | "data">, moment: Moment): Outcome {
     return this.#life.open({ ...opening, afterMs: 0 }, moment);
@@ -220,12 +226,13 @@ export class SessionMachine implements TimedMachine, Holder {
     return this.#kinds.all().flatMap(({ number, name }) => (open.has(number) ? name : []));
   }
 
-  /** The names of the kinds whose stored sessions are delivered only a few at a time. */
+  /** The names of the kinds whose sessions advance only a few at a time. */
   get heldKinds(): string[] {
     if (!this.#tables.pacing.holdsAll) return [];
-    return this.#kinds
-      .all()
-      .flatMap(({ number, name }) => (this.#index.totalsOf(number).stored > 0 ? name : []));
+    return this.#kinds.all().flatMap(({ number, name }) => {
+      const { active, stored } = this.#index.totalsOf(number);
+      return active + stored > 0 ? name : [];
+    });
   }
 
   loaded(): void {

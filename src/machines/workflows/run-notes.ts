@@ -37,12 +37,21 @@ export type NewSignal = Omit<StoredSignal, "index">;
 
 /** Methods that change the inbox return the run with its new counts, for the caller to store. */
 export class RunNotes {
+  /** The size of all results, and of the errors that share no text. */
+  outcomesBytes = 0;
   readonly #rows: PlacedRows;
   readonly #errors: ErrorRows;
 
   constructor(state: State, errors: ErrorRows) {
     this.#errors = errors;
     this.#rows = new PlacedRows(state, tableId);
+    this.#rows.table.onChange = (before, after) => {
+      this.outcomesBytes += this.#outcomeBytesAt(after) - this.#outcomeBytesAt(before);
+    };
+  }
+
+  loaded(): void {
+    this.#rows.table.each((address) => this.#rows.table.onChange?.(0, address));
   }
 
   slots(ofRun: SlotByNumber): TableSlots {
@@ -112,6 +121,11 @@ export class RunNotes {
   /** Replaces all signals. No worker may hold the run, because their indexes change. */
   replaceSignals(run: RunRow, signals: readonly NewSignal[]): RunRow {
     return signals.reduce((each, signal) => this.addSignal(each, signal), this.clearSignals(run));
+  }
+
+  #outcomeBytesAt(address: number): number {
+    if (address === 0 || this.#rows.placeAt(address) !== 0) return 0;
+    return this.#rows.table.bodyEnd(address) - this.#rows.table.bodyStart(address);
   }
 
   #remove({ number }: RunRow, index: number): void {

@@ -153,6 +153,7 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
 
   loaded(): void {
     this.#tables.runs.each((address) => this.#index(address, "enter"));
+    this.#tables.notes.loaded();
     this.receipts.loaded();
   }
 
@@ -160,6 +161,10 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
     const { workflows, runs, notes, output } = this.#tables;
     const ofNotes = notes.slots((number) => runs.slotOf(number));
     return [workflows.slots(), ...runs.slots(), ofNotes, ...output.slots(), this.receipts.slots()];
+  }
+
+  get outcomesBytes(): number {
+    return this.#tables.notes.outcomesBytes;
   }
 
   isChild(number: number): boolean {

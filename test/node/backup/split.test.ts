@@ -19,14 +19,16 @@ import { RequestsWorld, codeOf } from "../requests-world.ts";
 import { bytesOf, environmentOf, filledWorld, restored } from "./backup-world.ts";
 
 const tableIds = Array.from({ length: 255 }, (_, at) => at + 1);
-/** The tables of request ids (three forms), session kinds, level, workflows and threshold. */
-const copiedTables = [2, 9, 10, 11, 12, 31, 36, 43];
+/** Request ids (three forms), session kinds, level, workflows, threshold, and samples of failures. */
+const copiedTables = [2, 9, 10, 11, 12, 31, 36, 43, 52, 54, 58];
 /**
  * The outcomes of version 0.3.0, and the tables that a restore clears: roster and inbox errors.
  * Messages are delivered as soon as a node starts; `workflows/restore.test.ts` splits them.
  * A restore also releases every session, which makes records of its pending signals (45).
+ * Only a full node has pressure, breakers and paces; `last-reserve.test.ts` splits one.
  */
-const emptyTables = [2, 30, 32, 39, 45];
+const emptyTables = [2, 30, 32, 39, 45, 50, 55, 56, 59];
+const traceparent = `00-${"1".repeat(32)}-${"2".repeat(16)}-01`;
 const queueCounter = "3 00 ";
 
 /** Data of every kind under random names, and the requests that wrote it. */
@@ -126,7 +128,7 @@ class Sample {
     const { session, epoch } = await this.#write("session.new", { kind: "job", data, ...tag });
     await this.#write("session.store", { session, epoch, afterMs: 0, reason: "later" });
     await this.#write("session.signal", { session, data });
-    const held = await this.#world.call("session.new", { kind: "other", data });
+    const held = await this.#world.call("session.new", { kind: "other", data, traceparent });
     await this.#write("session.signal", { session: held.session, data });
     this.sessions.push(held.session);
     const schedule = this.#name();
