@@ -50,7 +50,11 @@ function attemptOf(record: Buffer): Attempt | undefined {
   try {
     const event = JSON.parse(record.toString()) as CallEvent;
     if (event.event !== "attempt" || event.type === "task") return undefined;
-    return typeof event.error.message === "string" ? event : undefined;
+    // Encoding a deeply nested value again would overflow the call stack.
+    const { error, ...fields } = event;
+    const values = [...Object.values(fields), ...Object.values(error)] as unknown[];
+    const isFlat = values.every((value) => typeof value !== "object");
+    return isFlat && typeof error.message === "string" ? event : undefined;
   } catch {
     // Any client may write a turn, so a record may contain arbitrary data.
     return undefined;

@@ -128,6 +128,14 @@ suite("the failures of runs and sessions", () => {
     assert.ok(replica.take());
   });
 
+  test("an attempt that is nested too deeply to be encoded again is stored as it is", () => {
+    const replica = withRuns(1, shortensTexts);
+    const nested = `${"[".repeat(8_000)}${"]".repeat(8_000)}`;
+    const record = Buffer.from(`{"event":"attempt","error":{"message":"","cause":${nested}}}`);
+    replica.turn(must(replica.take()).held, "release", { records: [record] });
+    assert.deepEqual(replica.take()?.records[1], record);
+  });
+
   test("P8: a session whose failure does not fit goes back uncounted, unless it was its last", () => {
     for (const maxRepeats of [1, 5]) {
       const replica = withRuns(0, shortensTexts | limitsFailures);
