@@ -17,7 +17,7 @@ export function spendCredit(
   const { maxDeliveries, keepMs } = queue.rules;
   const counted = tables.deliveries.deliveriesAt(tables.deliveries.find(number));
   const isLast = dead || (!uncounted && maxDeliveries > 0 && counted >= maxDeliveries);
-  const hasFailed = tables.notes.failures.has(number);
+  const hasFailed = tables.notes.hasFailures(number);
   // A bare nack records nothing but the count, unless the task dies.
   const isBareRetry = counted > 1 && asked.reason === undefined && !isLast;
   const leastDelayMs = tables.breakers.failed(queue.number, moment.timestamp, {

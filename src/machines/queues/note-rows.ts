@@ -40,6 +40,10 @@ export class NoteRows {
     return failures === undefined ? notes : { failures, ...notes };
   }
 
+  hasFailures(number: number): boolean {
+    return this.failures.has(number) || this.#read(number)?.failures !== undefined;
+  }
+
   slots(ofTask: SlotByNumber): TableSlots[] {
     return [slotsByKey(this.#rows.table, ofTask), ...this.failures.slots(ofTask)];
   }

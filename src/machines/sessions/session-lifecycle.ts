@@ -354,7 +354,7 @@ export class SessionLifecycle {
     const { maxRepeats } = kinds.of(kind);
     return breakers.failed(kind, moment.timestamp, {
       cost: 1,
-      isRepeated: notes.lastErrors.has(number),
+      isRepeated: notes.text(number, "reason") !== undefined,
       isFinal: isFatal || (maxRepeats > 0 && repeats >= maxRepeats),
     });
   }

@@ -151,6 +151,16 @@ suite("the texts of failures", () => {
     assert.equal(world.peek(queue)[0]?.progress, "half");
   });
 
+  test("a failure that replaces one from before the upgrade counts, since it frees memory", () => {
+    const world = new World(400, {}, 3);
+    world.work(0.5, throws);
+    const { liveBytes } = world.replica.state;
+    world.set(levelOperation(4));
+    world.set(pressureOperation(fullPressure));
+    assert.equal(world.work(5, (task) => ({ ...throws(task), delayMs: 60_000 })).length, 400);
+    assert.ok(world.replica.state.liveBytes < liveBytes / 2);
+  });
+
   test("a group that fails restores the samples and the credit", () => {
     const world = fullWorld(2);
     world.fail(world.popOne(queue), textsOf("one shape"));
