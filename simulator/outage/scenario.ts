@@ -164,9 +164,9 @@ export class Outage {
         if (codeOf(error) !== code) throw error;
       }
       const isRefused = this.#loads.some(({ refusals }) => refusals.has(code));
-      return (
-        isRefused && 2 * this.#gauges.filter(({ isFull }) => isFull).length > this.#gauges.length
-      );
+      const fullCount = this.#gauges.filter(({ isFull }) => isFull).length;
+      // Two nodes are the majority of a partition.
+      return isRefused && fullCount >= Math.min(2, this.#gauges.length);
     });
   }
 
