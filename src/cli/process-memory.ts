@@ -13,6 +13,8 @@ interface GarbageBound {
 
 /** V8 collects buffers by itself before they reach this size, so a larger bound needs no timer. */
 const watchedMaxBytes = 268_435_456;
+/** Below this memory limit, the young generation keeps the size that it has at the start. */
+const smallLimitBytes = 402_653_184;
 /** The interval between checks of the garbage, and the interval while it grows quickly. */
 const idleCheckMs = 50;
 const busyCheckMs = 2;
@@ -21,8 +23,10 @@ const busyBytes = 524_288;
 const busyChecksCount = 50;
 
 /** `undefined` on Bun and Deno, which lack V8's flags. Only the data counts there. */
-export function processMemory(): OwnProcess | undefined {
-  return "bun" in process.versions || "deno" in process.versions ? undefined : new ProcessMemory();
+export function processMemory(limitBytes: number | undefined): OwnProcess | undefined {
+  return "bun" in process.versions || "deno" in process.versions
+    ? undefined
+    : new ProcessMemory(limitBytes);
 }
 
 export class ProcessMemory implements OwnProcess {
@@ -40,9 +44,11 @@ export class ProcessMemory implements OwnProcess {
    * buffers count against that allowance, so under load V8 would run five full collections a
    * second.
    */
-  constructor() {
+  constructor(limitBytes = Infinity) {
     if (!process.execArgv.some((flag) => /^--heap.growing.percent/.test(flag)))
       setFlagsFromString("--heap-growing-percent=100");
+    // The young generation would grow to 32 MiB or more, although it is collected every few MiB.
+    if (limitBytes < smallLimitBytes) setFlagsFromString("--semi-space-growth-factor=1");
   }
 
   /**

@@ -58,7 +58,12 @@ export function fillRatio(budget: MemoryBudget, { dataBytes, transferBytes }: Me
 export function cacheBytesOf(options: MemoryOptions | undefined, dataBytes: number): number {
   if (options === undefined) return limits.valueCacheDefaultBytes;
   const budget = budgetOf(options);
-  const minBytes = Math.min(limits.valueCacheMinBytes, budget.limitBytes / 16);
+  // The minimum lies outside the budget, and the runtime takes most of a small server's limit.
+  const minBytes = Math.min(
+    limits.valueCacheMinBytes,
+    budget.limitBytes / 16,
+    budget.dataBytes / 10,
+  );
   const maxBytes = options.maxBytes ?? limits.valueCacheDefaultBytes;
   return Math.min(Math.max((budget.dataBytes - dataBytes) / 2, minBytes), maxBytes);
 }

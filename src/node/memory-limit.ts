@@ -191,7 +191,8 @@ export class MemoryLimit {
       const own = options?.ownProcess;
       const heldBytes = use.dataBytes + node.values.cacheBytes;
       const spareBytes = Math.max(0, this.budget.dataBytes - heldBytes);
-      const maxBytes = this.budget.limitBytes / 16 + spareBytes / 4;
+      // A nearly full node also needs memory for its frequent checkpoints.
+      const maxBytes = this.budget.limitBytes / (ratio < warnRatio ? 16 : 32) + spareBytes / 4;
       own?.boundGarbage({ dataBytes: heldBytes, maxBytes });
       const resident = 2 * ratio < warnRatio ? 0 : (own?.residentBytes() ?? 0);
       this.ratio = withResident(ratio, this.budget, resident);

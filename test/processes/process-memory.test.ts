@@ -37,6 +37,18 @@ suite("the memory of a server's process", () => {
     assert.ok(peak < 16 * mib, `${peak} bytes of garbage`);
   });
 
+  test("the young generation does not grow under a small limit", async () => {
+    const { before = NaN, after = NaN } = await measured(`
+      const { getHeapSpaceStatistics } = await import("node:v8");
+      const size = () => getHeapSpaceStatistics().find((each) => each.space_name === "new_space").space_size;
+      new ProcessMemory(${256 * mib});
+      gc({ type: "minor" });
+      const before = size();
+      const kept = Array.from({ length: 1_500_000 }, (_, at) => ({ at }));
+      console.log(JSON.stringify({ before, after: size(), kept: kept.length }));`);
+    assert.ok(after <= before, `it has grown from ${before} to ${after} bytes`);
+  });
+
   test("memory that is free inside the allocator does not count as resident", async () => {
     const { before = NaN, after = NaN } = await measured(`
       const before = memory.residentBytes();

@@ -204,6 +204,12 @@ suite("the cache of values", () => {
     assert.deepEqual(sizes.map(Math.round), [300, 16, 2, 256]);
   });
 
+  test("leaves the headroom of a small server to its runtime", () => {
+    const ownProcess = { residentBytes: () => 0, boundGarbage() {} };
+    const bytes = cacheBytesOf({ maxBytes: 2 ** 28, machineBytes: 2 ** 32, ownProcess }, 2 ** 26);
+    assert.equal(Math.round(bytes / 2 ** 20), 6);
+  });
+
   test("gives an unfilled buffer only to a caller that can wait", async () => {
     const answers = new AnswerValues((await ValueWorld.open()).node.values.newState(0));
     assert.notEqual(answers.collect(() => answers.copy(at(1), "task", 1)).reads, undefined);

@@ -126,7 +126,7 @@ export async function runServe({ flags, unplaced, version }: ServeArguments): Pr
       memory: {
         maxBytes: values.maxMemory,
         machineBytes: machineBytes(),
-        ownProcess: processMemory(),
+        ownProcess: processMemory(values.maxMemory),
       },
       cluster: clusterOptions(values, credentials, { version, showWaiting: () => notice.show() }),
       log: loaded.postgres && {
