@@ -3,7 +3,6 @@ import { must } from "../../src/base/assert.ts";
 import type { Environment } from "../../src/base/environment.ts";
 import { limits } from "../../src/base/limits.ts";
 import { silentLogger } from "../../src/base/logger.ts";
-import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { type Clock, delay } from "../../src/base/time/clock.ts";
 import * as library from "../../src/client/public-names.ts";
 import { RespChannel } from "../../src/client/resp/resp-channel.ts";
@@ -35,7 +34,7 @@ export async function runOutageSeed(
   seed: number,
   { onLine }: Pick<RunOptions, "onLine"> = {},
 ): Promise<OutageReport> {
-  const shape = drawShape(new SeededRandom(seed ^ 0x07a6e));
+  const shape = drawShape(seed);
   const world = new OutageWorld(seed, shape, onLine);
   const outage = new Outage(world, shape);
   const play = (): Promise<void> => withFixedStacks(() => world.play(outage));

@@ -1,6 +1,7 @@
 /** What a seed chooses for an outage: the scarce resource, the nodes and the mix of work. */
 import { limits } from "../../src/base/limits.ts";
 import { type Random, chance } from "../../src/base/random.ts";
+import { SeededRandom } from "../../src/base/seeded-random.ts";
 import type { DrawnLimits } from "../cluster/small-limits.ts";
 import { pick } from "../cluster/swarm.ts";
 import { type FlowName, flows, isOfRuns } from "./flows.ts";
@@ -36,7 +37,8 @@ const scaledLimits = [
   "deltaLargeBytes",
 ] as const;
 
-export function drawShape(random: Random): OutageShape {
+export function drawShape(seed: number): OutageShape {
+  const random = new SeededRandom(seed ^ 0x07a6e);
   const resource = pick(random, ["memory", "disk"] as const);
   const isDisk = resource === "disk";
   const layout = pick(random, [

@@ -147,8 +147,11 @@ export class Outage {
   /** After a refusal, a producer tries a single job. */
   async #keepProducing(load: Load): Promise<void> {
     const count = Math.ceil((load.plan.jobsPerSecond * stepMs) / 1_000);
-    for (let isAccepted = true; this.#isProducing; await delay(this.#site.clock, stepMs))
+    let isAccepted = true;
+    while (this.#isProducing) {
       isAccepted = await load.produce(isAccepted ? count : 1);
+      await delay(this.#site.clock, stepMs);
+    }
   }
 
   async #fill(): Promise<void> {
