@@ -7,7 +7,7 @@
  * A source with full credit has no row. All rows go when failures are no longer limited.
  *
  *     key    f64 number of the source
- *     body   {@link Breaker}, as three f64
+ *     body   {@link Breaker}, as three f64 and a u8
  */
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
@@ -23,6 +23,8 @@ interface Breaker {
   readonly openedAtMs: number;
   /** The log time of the next probe, or Infinity if a probe may be delivered now. */
   readonly probeAtMs: number;
+  /** It has been open for so long that its probes have begun to repeat. */
+  readonly isExhausted: boolean;
 }
 
 export interface Failing {
@@ -80,6 +82,16 @@ export class Breakers {
     return Math.max(breaker.credit - heldCount, breaker.probeAtMs === Infinity ? 1 : 0);
   }
 
+  /**
+   * Whether to deliver the newest item instead of the next. The probes cycle through the first few
+   * hundred items, which may always fail. So for half of the time, the other end earns their cost.
+   */
+  triesNewest(source: number, nowMs: number, cost: number): boolean {
+    const breaker = this.#of(source);
+    if (breaker?.isExhausted !== true || breaker.credit >= cost) return false;
+    return Math.floor(nowMs / limits.failureDelayMaxMs) % 2 === 1;
+  }
+
   delivered(source: number, nowMs: number): void {
     const breaker = this.#of(source);
     if (breaker?.probeAtMs === Infinity)
@@ -109,6 +121,7 @@ export class Breakers {
       credit: Math.max(cost, Math.floor(share * limits.failureCredit)),
       openedAtMs: 0,
       probeAtMs: Infinity,
+      isExhausted: false,
     };
     if (breaker.credit >= cost) {
       this.#put(source, { ...breaker, credit: breaker.credit - cost });
@@ -120,7 +133,8 @@ export class Breakers {
     // Retries are ahead of all other items, so they must pass quickly even if they always fail.
     if (isRepeated) pauseMs = limits.failureRetryProbeMs;
     else if (isFinal) pauseMs += openMs;
-    this.#put(source, { credit: 0, openedAtMs, probeAtMs: nowMs + pauseMs });
+    const isExhausted = breaker.isExhausted || openMs === limits.failureDelayMaxMs;
+    this.#put(source, { credit: 0, openedAtMs, probeAtMs: nowMs + pauseMs, isExhausted });
     return isRepeated || isFinal ? undefined : 2 * pauseMs + Math.floor(share * openMs);
   }
 
@@ -145,11 +159,12 @@ export class Breakers {
     return body && decode(body);
   }
 
-  #put(source: number, { credit, openedAtMs, probeAtMs }: Breaker): void {
-    const body = Buffer.allocUnsafe(24);
+  #put(source: number, { credit, openedAtMs, probeAtMs, isExhausted }: Breaker): void {
+    const body = Buffer.allocUnsafe(25);
     body.writeDoubleLE(credit, 0);
     body.writeDoubleLE(openedAtMs, 8);
     body.writeDoubleLE(probeAtMs, 16);
+    body.writeUInt8(Number(isExhausted), 24);
     this.#rows.put(source, body);
   }
 }
@@ -159,5 +174,6 @@ function decode(body: Buffer): Breaker {
     credit: body.readDoubleLE(0),
     openedAtMs: body.readDoubleLE(8),
     probeAtMs: body.readDoubleLE(16),
+    isExhausted: body.readUInt8(24) === 1,
   };
 }

@@ -35,6 +35,13 @@ export function earnCredit(tables: QueueTables, queue: QueueState, number: numbe
   tables.breakers.succeeded(queue.number, hasFailed ? failureCostIn(queue) : 0);
 }
 
+/** The task to deliver next, or 0. Tasks of groups always keep their order. */
+export function nextTask({ breakers }: QueueTables, queue: QueueState, nowMs: number): number {
+  const triesNewest =
+    breakers.count > 0 && breakers.triesNewest(queue.number, nowMs, failureCostIn(queue));
+  return (triesNewest && queue.order.numbers.previousBelow(Infinity)) || queue.next();
+}
+
 /** A task that leaves its bundle and fails needs the memory of eight bundled ones. */
 function failureCostIn(queue: QueueState): number {
   return queue.bundles.size > 0 ? 8 : 1;

@@ -7,6 +7,7 @@ import type { OperationReader } from "../operation.ts";
 import { type Owner, readOwner } from "../owner.ts";
 import type { ErrorOutcome, TasksOutcome } from "../outcome.ts";
 import { openBundle } from "./bundling.ts";
+import { nextTask } from "./failure-credit.ts";
 import { queueFor, readName } from "./queue-admin.ts";
 import type { QueueTables } from "./queue-tables.ts";
 import type { QueueState } from "./queue.ts";
@@ -45,7 +46,7 @@ export function popTasks(
   let bytes = 0;
   let dropped = 0;
   while (tasks.length < count && dropped < limits.sweepMaxRows) {
-    const number = queue.next();
+    const number = nextTask(tables, queue, moment.timestamp);
     if (number === 0) break;
     const task = tables.tasks.find(number);
     const expiry = tables.tasks.expiresAtMs(task);

@@ -19,6 +19,7 @@ import type { Outcome } from "../outcome.ts";
 import type { TableSlots } from "../row-slots.ts";
 import type { ActivityRing } from "./activity-ring.ts";
 import { leased } from "./delivery-row.ts";
+import { nextTask } from "./failure-credit.ts";
 import { giveBack, holderDisconnected, leaseEnded, notHandled } from "./give-back.ts";
 import { mayPrefetch, popTasks } from "./pop.ts";
 import { cancelTask, moveTask } from "./move.ts";
@@ -85,7 +86,10 @@ export class QueueMachine implements TimedMachine, Holder {
   /** Whether the queue's next task may go to a consumer that cannot start it immediately. */
   mayPrefetchNext(queue: string): boolean {
     const found = this.#tables.named(queue);
-    return found !== undefined && mayPrefetch(this.#tables, found, found.next());
+    return (
+      found !== undefined &&
+      mayPrefetch(this.#tables, found, nextTask(this.#tables, found, this.#moment.timestamp))
+    );
   }
 
   has(queue: string): boolean {

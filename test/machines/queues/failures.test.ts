@@ -204,7 +204,7 @@ suite("failures in a nearly full partition", () => {
   for (const [name, handle] of Object.entries(outages))
     test(`with ${name} nothing grows, other queues go on, and one probe ends the outage`, () => {
       const world = fullWorld(6_000);
-      world.work(900, handle);
+      world.work(1_200, handle);
       const { rows } = world.replica.state;
       world.restart();
       const probes = world.work(600, handle);
@@ -247,6 +247,13 @@ suite("failures in a nearly full partition", () => {
     const dead = world.peek(queue, { state: "dead", count: 1_000 });
     assert.deepEqual(world.counts(queue), [0, 0, 0, dead.length]);
     assert.deepEqual(new Set(pluck(dead, "deliveries")), new Set([20]));
+  });
+
+  test("healthy tasks run behind more failing ones than the probes cycle through", () => {
+    const world = fullWorld(6_000, { maxDeliveries: 2 });
+    const last = must(world.peek(queue)[0]).task + 699;
+    world.work(3_600, (task) => (task.task <= last ? throws(task) : undefined));
+    assert.equal(world.replica.stack.work.tasks.done, 5_300);
   });
 
   test("every failure that counts has its event, and those of an outage stay few", () => {
