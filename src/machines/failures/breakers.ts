@@ -138,6 +138,11 @@ export class Breakers {
     return isRepeated || isFinal ? undefined : 2 * pauseMs + Math.floor(share * openMs);
   }
 
+  /** Called when the source is deleted. */
+  forget(source: number): void {
+    this.#rows.maybeRemove(source);
+  }
+
   nextDue(nowMs: number): number {
     if (this.count === 0) return Infinity;
     return this.#pressure.has("limitsFailures") ? this.#probes.first() : nowMs;

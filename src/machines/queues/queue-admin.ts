@@ -126,6 +126,7 @@ export function deleteQueue(tables: QueueTables, operation: OperationReader): Qu
   if (queue === undefined) return unchanged;
   tables.queues.remove(queue.nameBytes);
   tables.events.removeCounter(queue.number);
+  tables.breakers.forget(queue.number);
   return changed;
 }
 

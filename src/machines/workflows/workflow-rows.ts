@@ -81,6 +81,7 @@ export class WorkflowRows {
   remove(kind: number): void {
     this.#sessions.kinds.remove(kind);
     this.#sessions.pacing.forget(kind);
+    this.#sessions.breakers.forget(kind);
     this.#table.remove(this.#keyOf(kind), 0, keyBytes);
   }
 

@@ -293,6 +293,16 @@ suite("failures in a nearly full partition", () => {
     assert.ok(world.queues.failureBytes < 2_000 * 250, `${world.queues.failureBytes} bytes`);
   });
 
+  test("a deleted queue leaves no breaker and no sample behind", () => {
+    const world = fullWorld(0);
+    const { rows } = world.replica.state;
+    world.fill("gone", 10);
+    world.work(1, throws, "gone");
+    world.do("queue.delete", { queue: "gone" });
+    world.due();
+    assert.equal(world.replica.state.rows, rows);
+  });
+
   test("once there is room, waiting workers are woken and failures count again", () => {
     const world = fullWorld(6_000);
     world.work(60.5, throws);
