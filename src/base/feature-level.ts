@@ -97,6 +97,10 @@ export const featureLevels = {
   purgeDone: 4,
   /** Deleting a queue also removes its events, kept tasks, dedup ids and rate windows. */
   wholeQueueDeletion: 4,
+  /** Rules 3 of histories, and the delivery of such runs only to workers that know them. */
+  runRules3: 4,
+  /** A retry keeps the calls that it need not repeat: `only`, dry runs, and unreceived failures. */
+  exactRetry: 4,
 } as const satisfies Record<string, Level>;
 
 export type Feature = keyof typeof featureLevels;

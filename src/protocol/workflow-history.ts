@@ -86,8 +86,8 @@ export interface TaskReply {
 /** Times are log time in ms. */
 interface EventFacts {
   readonly atMs: number;
-  /** Absent if a worker of version 0.5.0 has written the event. */
-  readonly rules?: 2;
+  /** Absent if a worker of version 0.5.0 has written the event. Rules 3 hold from the first 3 on. */
+  readonly rules?: 2 | 3;
   /** The history was more than half full with this event. */
   readonly isLong?: true;
 }

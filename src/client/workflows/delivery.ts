@@ -81,7 +81,7 @@ export class RunDelivery {
       replay,
       turns,
       maxBytes: host.settings.maxBytes,
-      logger: caller.logger,
+      caller,
       of,
     });
     this.#host = host;

@@ -1,7 +1,6 @@
 /** Adds events to a run's history within its limits, and gives them to the code. */
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
-import type { Logger } from "../../base/logger.ts";
 import { without } from "../../base/present.ts";
 import {
   type CallEvent,
@@ -11,10 +10,12 @@ import {
   type HistoryEvent,
   type RunEvent,
 } from "../../protocol/workflow-history.ts";
+import type { Caller } from "../caller.ts";
 import { pooledBytes } from "../values.ts";
 import { type Call, hasUndo } from "./call-tree.ts";
 import { callText } from "./calls.ts";
 import type { Replay } from "./replay.ts";
+import { needsRules3 } from "./rules.ts";
 import type { Turns } from "./turns.ts";
 import type { Unwritten } from "./unwritten.ts";
 
@@ -35,7 +36,7 @@ interface WriterParts {
   readonly replay: Replay;
   readonly turns: Turns;
   readonly maxBytes: number;
-  readonly logger: Logger;
+  readonly caller: Pick<Caller, "logger" | "supports">;
   /** Names the run in the log. */
   readonly of: string;
 }
@@ -128,17 +129,19 @@ export class HistoryWriter {
 
   /** Warns once, unless the code reads `ctx.isLong`. */
   #maybeWarn(): void {
-    const { replay, turns, logger, of } = this.#parts;
+    const { replay, turns, caller, of } = this.#parts;
     if (replay.values.isLong || replay.values.watchesLength) return;
-    logger.warn(
+    caller.logger.warn(
       { recordsCount: turns.records.length, bytes: turns.bytes },
       `the history of ${of} is half full, and each wake replays all of it; use ctx.isLong and ctx.restart in long loops`,
     );
   }
 
   /** The event carries `isLong`, so that a replay does not depend on the limits of its day. */
-  #encoded(event: HistoryEvent, value?: string): Entry {
-    const { turns, maxBytes } = this.#parts;
+  #encoded(given: HistoryEvent, value?: string): Entry {
+    const { replay, caller, turns, maxBytes } = this.#parts;
+    const hasRules3 = replay.rules === 3 || (needsRules3(given) && caller.supports("runRules3"));
+    const event: HistoryEvent = hasRules3 ? { ...given, rules: 3 } : given;
     const entry = entryOf(event, value);
     const isLong =
       2 * (turns.records.length + 1) > limits.historyRecordsMaxCount ||

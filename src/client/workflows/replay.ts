@@ -77,7 +77,8 @@ export class Replay implements ContextHost {
   /** By the key of a call: see `run-keys.ts`. */
   readonly renewals = new Map<string, number>();
   end: End | undefined;
-  hasNewRules = true;
+  /** The rules of the event that is being applied. Version 0.5.0 has rules 1. */
+  rules: 1 | 2 | 3 = 2;
   /** The total length of the stacks in the history. */
   stacksLength = 0;
   /** Called when `ctx` is used outside the workflow's own code, which no replay would repeat. */
@@ -108,14 +109,13 @@ export class Replay implements ContextHost {
     const skipped = skippedPlaces(events);
     for (const place of skips) skipped.add(place);
     const lastOld = events.findLastIndex(({ rules }) => rules === undefined);
-    this.hasNewRules = lastOld < 0;
+    if (lastOld >= 0) this.rules = 1;
     await this.#start(history);
     for (const [place, event] of events.entries()) {
-      this.hasNewRules = place > lastOld;
       if (skipped.has(place)) this.#observe(event);
       else await this.apply(event);
+      if (place === lastOld) this.rules = 2;
     }
-    this.hasNewRules = true;
     return events;
   }
 
@@ -142,7 +142,7 @@ export class Replay implements ContextHost {
       stopperOf(call)?.stop?.places.push(place);
     } else if (call.inner !== undefined) await this.#applyToScope(call.inner, event);
     else if (event.event === "error")
-      await this.#enter(() => this.#reject(call, thrownError(event.error, this.hasNewRules)));
+      await this.#enter(() => this.#reject(call, thrownError(event.error, this.rules > 1)));
     else if (event.event !== "ignored") {
       const value = event.event === "done" ? await this.#valueOf(call, event) : undefined;
       await this.#enter(() => this.#resolve(call, value));
@@ -216,6 +216,7 @@ export class Replay implements ContextHost {
 
   #observe(event: HistoryEvent): void {
     this.calls.place++;
+    if (event.rules === 3) this.rules = 3;
     this.values.observe(event);
     this.undos.observe(event);
     if (event.event === "rewind") for (const key of event.renews) this.#renew(key);
@@ -259,7 +260,7 @@ export class Replay implements ContextHost {
   }
 
   #undoAndEnd(): void {
-    this.scopes.rollback(this.calls.root, this.hasNewRules).then(
+    this.scopes.rollback(this.calls.root, this.rules > 1).then(
       () => (this.end = { next: "cancelled" }),
       (error: unknown) => this.overrule(error),
     );
@@ -268,7 +269,7 @@ export class Replay implements ContextHost {
   async #applyStop(event: Extract<HistoryEvent, { event: "stop" }>): Promise<void> {
     const { root, open } = this.calls;
     const scope = event.scope === undefined ? root : open.get(event.scope)?.inner;
-    if (!this.hasNewRules) return;
+    if (this.rules === 1) return;
     if (scope?.stop === undefined)
       throw this.#mismatch(scope === root ? "a rollback" : "the stop of a scope");
     await this.#enter(() =>

@@ -32,7 +32,7 @@ export interface ContextHost {
   readonly calls: CallTree;
   readonly scopes: Scopes;
   readonly values: RunValues;
-  readonly hasNewRules: boolean;
+  readonly rules: number;
   /** False outside the workflow's code, which also fails the run, and after the code's end. */
   admitsCall(): boolean;
   fail(error: unknown): void;
@@ -80,7 +80,7 @@ export function contextOf(host: ContextHost, scope: Scope): WorkflowContext {
       }),
     rollback: () =>
       guarded(host, () => {
-        const rollback = scopes.rollback(scope, host.hasNewRules);
+        const rollback = scopes.rollback(scope, host.rules > 1);
         // Avoid an unhandled rejection: the code may await the promise later, or never.
         rollback.catch(() => {});
         return rollback;

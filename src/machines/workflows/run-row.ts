@@ -14,7 +14,8 @@
  *                              4 has a deadline, 8 timed out, 16 must consume, 32 handled,
  *                              64 has an extension)
  *                      78      id, [extension], [f64 deadline]
- *     an extension      0  u8  flags (1 has gone back, 2 awaited)
+ *     an extension      0  u8  flags (1 has gone back, 2 awaited; from feature level 4 on:
+ *                              4 needs rules 3, 8 replaceable)
  *                       1  u8  place in its group     18  u32 children awaited before going back
  *                       2  f64 end of its delay       22  u32 place to go back to
  *                      10  f64 key of its events
@@ -61,6 +62,10 @@ export interface RunExtension {
   /** Its parent counts it in `awaitedCount`. */
   readonly isAwaited: boolean;
   readonly hasGoneBack: boolean;
+  /** Its history has an event of rules 3, so only workers that know them may take it. */
+  readonly needsRules3: boolean;
+  /** Its parent has gone back past its start, and may start it again with another input. */
+  readonly isReplaceable: boolean;
 }
 
 export const noExtension: RunExtension = {
@@ -71,6 +76,8 @@ export const noExtension: RunExtension = {
   rewindPlace: 0,
   isAwaited: false,
   hasGoneBack: false,
+  needsRules3: false,
+  isReplaceable: false,
 };
 
 export interface RunRow {
@@ -335,7 +342,11 @@ export function slotOfRun(id: string): number {
 }
 
 function writeExtension(buffer: Buffer, at: number, extension: RunExtension): void {
-  buffer[at] = (extension.hasGoneBack ? 1 : 0) | (extension.isAwaited ? 2 : 0);
+  buffer[at] =
+    (extension.hasGoneBack ? 1 : 0) |
+    (extension.isAwaited ? 2 : 0) |
+    (extension.needsRules3 ? 4 : 0) |
+    (extension.isReplaceable ? 8 : 0);
   buffer[at + 1] = groupPlaces.indexOf(extension.groupPlace);
   buffer.writeDoubleLE(extension.delayEndsAtMs, at + 2);
   buffer.writeDoubleLE(extension.outputKey, at + 10);
@@ -352,6 +363,8 @@ function readExtension(buffer: Buffer, at: number): RunExtension {
     rewindPlace: buffer.readUInt32LE(at + 22),
     isAwaited: (buffer.readUInt8(at) & 2) !== 0,
     hasGoneBack: (buffer.readUInt8(at) & 1) !== 0,
+    needsRules3: (buffer.readUInt8(at) & 4) !== 0,
+    isReplaceable: (buffer.readUInt8(at) & 8) !== 0,
   };
 }
 
