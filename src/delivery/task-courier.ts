@@ -52,7 +52,8 @@ export class TaskCourier implements Courier<DeliveredTask> {
   async #settle(held: HeldTask, delivered: DeliveredTask): Promise<void> {
     const { queue } = this.#keeper;
     const { task, lease, deliveries: attempt, pushedAtMs, group, key, traceparent } = delivered;
-    const data = { queue, task, attempt, lease, group, key, payload: jsonBytes(delivered.payload) };
+    const labels = { group, key, idempotencyKey: delivered.idempotencyKey };
+    const data = { queue, task, attempt, lease, ...labels, payload: jsonBytes(delivered.payload) };
     // The lease is left out, so every attempt has the same id and the handler can deduplicate.
     const identity = [queue, task, pushedAtMs];
     const event = { type: "task.due", identity, atMs: pushedAtMs, data, traceparent } as const;

@@ -238,6 +238,9 @@ export const deliveredTask = object({
   // Optional, because nodes before version 0.4 do not send it.
   leaseMs: leaseMs.with({ help: "initial duration of the lease" }).optional(),
   ...labels,
+  idempotencyKey: text(
+    "for the task of a workflow run: the key by which another service recognizes a repeat",
+  ).optional(),
 });
 
 export const peekedTask = object({

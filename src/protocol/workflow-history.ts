@@ -73,6 +73,12 @@ export interface PushedTask {
   readonly call: string;
 }
 
+/** Pushes that must have one effect differ only in a suffix `+N` of their `call`. */
+export function idempotencyKeyOfPush(call: string): string {
+  const end = call.indexOf("+");
+  return end < 0 ? call : call.slice(0, end);
+}
+
 /** How a run's task has ended. It is `lost` if a restored backup lacks both task and reply. */
 export interface TaskReply {
   readonly state: "done" | "dead" | "expired" | "cancelled" | "lost";

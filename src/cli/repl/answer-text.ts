@@ -189,6 +189,7 @@ const minorFields = new Set([
   "expiresAtMs",
   "endedAtMs",
   "traceparent",
+  "idempotencyKey",
   "implementation",
   "order",
   "payloadBytes",

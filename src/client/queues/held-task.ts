@@ -29,6 +29,8 @@ export class HeldTask implements Placed {
   readonly payload: Uint8Array;
   readonly group: string | undefined;
   readonly key: string | undefined;
+  /** Set if a workflow run waits for the task. */
+  readonly idempotencyKey: string | undefined;
   readonly traceparent: string | undefined;
   /** The original duration of the lease. */
   readonly leaseMs: number;
@@ -69,6 +71,7 @@ export class HeldTask implements Placed {
     this.payload = delivered.payload;
     this.group = delivered.group;
     this.key = delivered.key;
+    this.idempotencyKey = delivered.idempotencyKey;
     this.traceparent = delivered.traceparent;
     this.leaseEndsAtMs = delivered.leaseEndsAtMs;
     this.leaseMs = leaseMs;

@@ -141,6 +141,14 @@ export class Task<Out> implements AsyncDisposable {
     return this.#held.key;
   }
 
+  /**
+   * For a task of `ctx.task`: the key to pass to other services, like the `key` of a step. It is the
+   * same in every delivery, and after a retry of the run.
+   */
+  get idempotencyKey(): string | undefined {
+    return this.#held.idempotencyKey;
+  }
+
   /** The W3C trace context of its push. */
   get traceparent(): string | undefined {
     return this.#held.traceparent;

@@ -117,6 +117,7 @@ function leaseTask(
     // This field stays after the older ones, because RESP2 returns fields as an ordered list.
     leaseMs,
   };
-  if (tables.tasks.isPlain(task)) return delivered;
-  return Object.assign(delivered, tables.tasks.labelsOf(task));
+  if (!tables.tasks.isPlain(task)) Object.assign(delivered, tables.tasks.labelsOf(task));
+  if (!tables.replies.has(number)) return delivered;
+  return Object.assign(delivered, { idempotencyKey: tables.replies.idempotencyKeyOf(number) });
 }

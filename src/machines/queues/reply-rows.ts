@@ -7,7 +7,7 @@
  */
 import { isUtf8 } from "node:buffer";
 import { must } from "../../base/assert.ts";
-import type { TaskReply } from "../../protocol/workflow-history.ts";
+import { type TaskReply, idempotencyKeyOfPush } from "../../protocol/workflow-history.ts";
 import { CountedMap } from "../../state/heap-meter.ts";
 import type { State } from "../../state/state.ts";
 import type { Table } from "../../state/table.ts";
@@ -53,6 +53,10 @@ export class ReplyRows {
     return row === 0 ? 0 : this.#table.f64(row, 0);
   }
 
+  idempotencyKeyOf(task: number): string {
+    return idempotencyKeyOfPush(this.#addressAt(must(this.#byTask.get(task))).call);
+  }
+
   add(task: number, { call, bytes }: ReplyAddress): void {
     const table = this.#table;
     const key = Buffer.from(call);
@@ -63,11 +67,9 @@ export class ReplyRows {
   }
 
   end(task: number, reply: TaskReply, result?: Buffer): void {
-    const table = this.#table;
     const row = must(this.#byTask.get(task));
-    const address = replyAddressAt(table.slab.buffer(row), table.bodyStart(row) + 8);
-    this.send(address, { task, ...reply, ...(result && asText(result)) });
-    table.removeAt(row);
+    this.send(this.#addressAt(row), { task, ...reply, ...(result && asText(result)) });
+    this.#table.removeAt(row);
   }
 
   send({ call, slot, queueSlot, bytes }: ReplyAddress, reply: TaskReply): void {
@@ -79,6 +81,10 @@ export class ReplyRows {
       to: slot,
       body,
     });
+  }
+
+  #addressAt(row: number): ReplyAddress {
+    return replyAddressAt(this.#table.slab.buffer(row), this.#table.bodyStart(row) + 8);
   }
 
   #index(row: number): void {

@@ -69,6 +69,17 @@ suite("the tasks of a run", () => {
       assert.equal((await w.after()).result, "second");
     });
 
+  test("each task has its own idempotency key, which is the same in every delivery", async () => {
+    await using w = await withQueue();
+    await w.deploy(askThree);
+    await w.start();
+    await w.tasks.push("of no run", { priority: 4 });
+    const first = await w.pop();
+    await first.nack();
+    const keys = (await w.tasks.popMany(4)).map((task) => task.idempotencyKey);
+    assert.deepEqual([new Set(keys).size, keys[0], keys[3]], [4, first.idempotencyKey, undefined]);
+  });
+
   test("a moved task still replies, and a cancel finds it in its new queue", async () => {
     await using w = await withQueue();
     const other = w.db.queue("{m}other");
