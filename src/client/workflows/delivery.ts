@@ -212,7 +212,8 @@ export class RunDelivery {
     if (unrecordable !== undefined) this.#replay.fail(unrecordable);
     // A step whose outcome cannot be recorded must not start again, even after the code has ended.
     if (unrecordable !== undefined || !(await this.#history.add(call, happened, commit))) {
-      call.unrecordable = happened.event === "done" ? "result" : "attempt";
+      if (happened.event === "done") call.loseResult();
+      else call.loseAttempt();
       if (succeeds) output?.discard();
     }
   }
@@ -239,14 +240,12 @@ export class RunDelivery {
     if (end?.isAbrupt) return [];
     const isCancelling = this.#turns.cancelRequest !== undefined;
     return [...calls.open.values()].filter((call) => {
-      if (!isWork(call) || call.unrecordable || this.#steps.running.has(call)) return false;
+      if (!isWork(call) || call.state !== "active" || this.#steps.running.has(call)) return false;
       const hasFailed = end?.next === "failed";
       // A failed run undoes nothing, but a scope that has begun to stop completes that.
       if (call.type === "undo")
-        return !hasFailed || call.scope.path.some(({ state }) => state === "stopping");
-      return (
-        !hasFailed && !isCancelling && call.isDeferred !== true && stopperOf(call) === undefined
-      );
+        return !hasFailed || call.scope.path.some(({ isEnding }) => isEnding);
+      return !hasFailed && !isCancelling && stopperOf(call) === undefined;
     });
   }
 
@@ -306,7 +305,7 @@ export class RunDelivery {
       if ((call.type !== "step" && call.type !== "undo") || this.#mustAnnounce(call)) continue;
       // Reserve history space for the outcome, or the step would run without being recorded.
       if (this.#history.reserve(call, this.#steps.running.size + 1, 0)) this.#steps.start(call);
-      else call.unrecordable = "attempt";
+      else call.loseAttempt();
     }
     const atomic = starting.find(isAtomic);
     if (atomic !== undefined && this.#replay.end?.next !== "failed")
@@ -340,7 +339,7 @@ export class RunDelivery {
       isRecorded = await this.#history.add(call, happened);
     }
     this.#applying = [];
-    if (!isRecorded) this.#replay.calls.open.delete(call.key);
+    if (!isRecorded) this.#replay.calls.close(call);
   }
 
   /** Releases the idle run. Returns false if new signals must be processed first. */

@@ -132,13 +132,9 @@ export class Replay implements ContextHost {
     this.#causes[place] = call.cause;
     if ("error" in event) this.stacksLength += event.error.stack?.length ?? 0;
     if (event.event === "begun") this.#begin(call, event);
-    else if (event.event === "attempt" && call.begun !== undefined) {
-      // A stop has cancelled the task. If a retry reopens its scope, it is pushed again.
-      call.begun = undefined;
-      call.untilMs = 0;
-    } else if (event.event === "attempt") {
-      call.attempts++;
-      call.untilMs = event.untilMs;
+    else if (event.event === "attempt" && call.begun !== undefined) call.withdraw();
+    else if (event.event === "attempt") {
+      call.failAttempt(event.untilMs);
       stopperOf(call)?.stop?.places.push(place);
     } else if (call.inner !== undefined) await this.#applyToScope(call.inner, event);
     else if (event.event === "error")
@@ -177,7 +173,7 @@ export class Replay implements ContextHost {
 
   /** As {@link fail}, even if the code has ended in another way. */
   overrule(error: unknown): void {
-    this.scopes.isCodeOver = true;
+    this.scopes.endCode();
     this.end = { next: "failed", value: error, isAbrupt: true };
   }
 
@@ -247,7 +243,7 @@ export class Replay implements ContextHost {
 
   #endCode(end: End, from = this.calls.root): void {
     if (this.scopes.isCodeOver) return;
-    this.scopes.isCodeOver = true;
+    this.scopes.endCode();
     if (this.#isCancelled) return this.#undoAndEnd();
     this.end = end;
     if (end.next !== "failed") this.scopes.endAll(from);
@@ -282,7 +278,7 @@ export class Replay implements ContextHost {
       const error = new TimeoutError(`${callText(event)} took longer than its timeout`);
       return this.#enter(() => this.scopes.end(scope, { error }));
     }
-    if (!scope.isSettled || event.event !== (scope.hasReturned ? "done" : "error"))
+    if (scope.state !== "settled" || event.event !== (scope.hasReturned ? "done" : "error"))
       throw this.#mismatch(
         `the ${event.event === "done" ? "result" : event.event} of ${callText(event)}`,
       );
@@ -301,8 +297,7 @@ export class Replay implements ContextHost {
   #begin(call: Call, event: Extract<CallEvent, { event: "begun" }>): void {
     if (call.type === "child" && call.definition.name !== event.child?.workflow)
       throw this.#mismatch(`${callText(event)} of workflow "${event.child?.workflow}"`);
-    call.begun = event;
-    call.untilMs = event.untilMs ?? Infinity;
+    call.begin(event);
   }
 
   async #valueOf(call: Call, event: Extract<CallEvent, { event: "done" }>): Promise<unknown> {
@@ -326,13 +321,13 @@ export class Replay implements ContextHost {
   #resolve(call: Call, value: unknown): void {
     this.undos.succeeded(call, value);
     // Its branch must not go on with a result that is about to be undone.
-    if (stopperOf(call) !== undefined) return void (call.hasFinished = true);
-    this.calls.open.delete(call.key);
+    if (stopperOf(call) !== undefined) return call.finishWhileStopped();
+    this.calls.close(call);
     call.resolve(value);
   }
 
   #reject(call: Call, error: Error): void {
-    this.calls.open.delete(call.key);
+    this.calls.close(call);
     this.undos.abandoned(call);
     this.failures.add({ call, places: call.places, isFinal: false }, error);
     if (call.type === "child") this.calls.failedChildren.add(call);

@@ -9,25 +9,16 @@
  *
  * An outer stop takes over from the scopes inside it, so that their undos keep one order.
  */
-import { must } from "../../base/assert.ts";
-import {
-  type Call,
-  type CallTree,
-  isWork,
-  Scope,
-  type ScopeOutcome,
-  type Stop,
-} from "./call-tree.ts";
+import { assert, must } from "../../base/assert.ts";
+import { type Call, type CallTree, isWork, type Scope, type ScopeOutcome } from "./call-tree.ts";
 import { type Ask, callText, type ChildAsk, type ScopeAsk } from "./calls.ts";
 import { Cancelled } from "./errors.ts";
 import type { Failures } from "./failures.ts";
 import type { Undo, Undos } from "./undos.ts";
 
 export class Scopes {
-  /** False while the run has had no scope, rollback or cancel. */
-  isUsed = false;
-  /** The run's code has ended or was dropped, and gets no further errors. */
-  isCodeOver = false;
+  #isUsed = false;
+  #isCodeOver = false;
   readonly #calls: CallTree;
   readonly #undos: Undos;
   readonly #failures: Failures;
@@ -38,6 +29,16 @@ export class Scopes {
     this.#failures = failures;
   }
 
+  /** False while the run has had no scope, rollback or cancel. */
+  get isUsed(): boolean {
+    return this.#isUsed;
+  }
+
+  /** The run's code has ended or was dropped, and gets no further errors. */
+  get isCodeOver(): boolean {
+    return this.#isCodeOver;
+  }
+
   /**
    * The scopes that wait for a `stop` event, or for the record of their outcome. Outer ones first.
    */
@@ -45,14 +46,16 @@ export class Scopes {
     if (!this.isUsed) return [];
     const { root, open } = this.#calls;
     const inner = [...open.values()].flatMap((call) => call.inner ?? []);
-    return [root, ...inner].filter(({ stop, isSettled }) => stop !== undefined || isSettled);
+    return [root, ...inner].filter(({ stop, state }) => stop !== undefined || state === "settled");
+  }
+
+  endCode(): void {
+    this.#isCodeOver = true;
   }
 
   open(ask: Ask & ScopeAsk, outer: Scope): Scope {
-    this.isUsed = true;
-    const call = this.#calls.add(ask, outer);
-    call.inner = new Scope(ask, call);
-    return call.inner;
+    this.#isUsed = true;
+    return this.#calls.add(ask, outer).openScope(ask);
   }
 
   /** Begins to end a scope. With a value, the finished steps of the `returning` scopes are kept. */
@@ -60,23 +63,21 @@ export class Scopes {
     if (scope.state !== "open") return;
     const isKept = (undo: Undo): boolean => returning.includes(ownerOf(undo));
     const kept = new Set("value" in outcome ? this.#undos.stack.filter(isKept) : []);
-    scope.state = "stopping";
-    scope.outcome = outcome;
-    const stop = this.endedBy(scope).length > 0 ? this.#stop(scope) : scope.stop;
+    scope.end(outcome);
+    const stop = this.endedBy(scope).length > 0 ? scope.beginStop() : scope.stop;
     const undoAll = async (): Promise<void> => {
       const childError = await stop?.ended;
       for (let undo; (undo = this.#nextUndo(scope, kept));) {
-        scope.hasUndone = true;
+        scope.noteUndo();
         await undo.promise;
       }
       if (childError !== undefined) throw childError;
     };
-    void this.#afterRollbacks(scope, undoAll)
-      .catch((error: unknown) => {
-        scope.outcome = { error };
-        scope.hasUndoFailed = true;
-      })
-      .then(() => (scope.isSettled = true));
+    let failedUndo: { readonly error: unknown } | undefined;
+    void scope
+      .afterRollbacks(undoAll)
+      .catch((error: unknown) => (failedUndo = { error }))
+      .then(() => scope.state === "closed" || scope.settle(failedUndo));
   }
 
   /** Ends the scopes that are open when the code returns, or restarts in the scope `from`. */
@@ -95,14 +96,16 @@ export class Scopes {
 
   /** Gives a settled scope's outcome to the code. */
   close(scope: Scope): void {
+    assert(scope.state === "settled", "the code gets the outcome of a scope that has not settled");
+    const { hasUndoFailed } = scope;
     const call = must(scope.call);
     const outcome = must(scope.outcome);
-    scope.state = "closed";
-    this.#calls.open.delete(call.key);
+    this.#calls.close(call);
+    scope.close();
     if ("value" in outcome) return call.resolve(outcome.value);
     const cause = this.#failures.of(outcome.error);
     // A retry resumes at a failed undo. Otherwise it reopens the scope, with a new deadline.
-    const resumes = scope.hasUndoFailed && cause !== undefined;
+    const resumes = hasUndoFailed && cause !== undefined;
     const places = [...(cause?.places ?? []), ...(resumes ? call.places.slice(-1) : call.places)];
     const isFinal = !resumes && (scope.hasUndone || cause?.isFinal === true);
     this.#failures.add({ call: cause?.call, places, isFinal }, outcome.error);
@@ -112,12 +115,12 @@ export class Scopes {
   /** Version 0.5.0 stopped nothing. Without a stop, the order of microtasks must stay as it was. */
   rollback(scope: Scope, hasNewRules: boolean): Promise<void> {
     const cause = this.#calls.place;
-    this.isUsed = true;
-    return this.#afterRollbacks(scope, async () => {
-      if (hasNewRules && scope.state === "open") scope.rollbackCause = cause;
+    this.#isUsed = true;
+    return scope.afterRollbacks(async () => {
+      if (hasNewRules && scope.state === "open") scope.beginRollback(cause);
       try {
         const childError = this.#rollbackMustWait(scope)
-          ? await this.#stop(scope).ended
+          ? await scope.beginStop().ended
           : undefined;
         for (let undo; (undo = this.#nextUndo(scope));) {
           this.#failures.hasRolledBack ||= scope.state === "open";
@@ -125,7 +128,7 @@ export class Scopes {
         }
         if (childError !== undefined) throw childError;
       } finally {
-        scope.rollbackCause = undefined;
+        scope.endRollback();
       }
     });
   }
@@ -149,18 +152,19 @@ export class Scopes {
     const isFinal = ended.some(({ type, begun }) => type === "child" && begun !== undefined);
     if (scope.state === "open") this.#failures.add({ places, isFinal });
     else must(scope.call).places.push(...places);
-    scope.hasUndone ||= isFinal;
+    if (isFinal) scope.noteUndo();
     for (const call of ended) this.#drop(call, scope, !scope.hasReturned);
-    endStop(scope, childError);
+    scope.endStop(childError);
   }
 
   /** Applies a `cancel` event. */
   cancelled(): void {
     const { root } = this.#calls;
-    this.isUsed = true;
-    root.state = "stopping";
+    this.#isUsed = true;
+    const { stop } = root;
+    root.cancel();
     for (const call of this.endedBy(root)) this.#drop(call, root, true);
-    endStop(root);
+    stop?.end();
   }
 
   /** Drops the calls that the code has made in a stopped scope. Returns whether there were any. */
@@ -180,9 +184,9 @@ export class Scopes {
   releaseDeferred(): void {
     if (!this.isUsed) return;
     for (const call of this.#calls.open.values()) {
-      if (call.isDeferred !== true) continue;
-      if (this.isCodeOver) this.#calls.open.delete(call.key);
-      else call.isDeferred = call.scope.rollbackCause !== undefined;
+      if (call.state !== "deferred") continue;
+      if (this.isCodeOver) this.#calls.close(call);
+      else if (call.scope.rollbackCause === undefined) call.release();
     }
   }
 
@@ -192,40 +196,23 @@ export class Scopes {
     return this.#calls.within(scope).some((call) => scope.ends(call) || isBesideRollback(call));
   }
 
-  #afterRollbacks(scope: Scope, undoAll: () => Promise<void>): Promise<void> {
-    const rollback = scope.lastRollback.then(undoAll, undoAll);
-    scope.lastRollback = rollback;
-    return rollback;
-  }
-
   /** The undos of a closed scope belong to the scope around it. */
   #nextUndo(scope: Scope, kept?: ReadonlySet<Undo>): Call | undefined {
     return scope.state === "closed" ? undefined : this.#undos.next(scope, kept);
   }
 
-  #stop(scope: Scope): Stop {
-    let end: Stop["end"] | undefined;
-    const ended = new Promise<Error | undefined>((resolve) => {
-      end = resolve;
-    });
-    return (scope.stop ??= { ended, end: must(end), places: [] });
-  }
-
   #drop(call: Call, by: Scope, throws: boolean): void {
     if (this.#calls.failedChildren.delete(call as Call<ChildAsk>)) return;
-    this.#calls.open.delete(call.key);
-    if (call.hasFinished !== true) this.#undos.abandoned(call);
-    if (call.inner !== undefined) {
-      call.inner.state = "closed";
-      endStop(call.inner);
-    }
+    if (!call.hasFinished) this.#undos.abandoned(call);
+    this.#calls.close(call);
+    call.inner?.close();
     if (throws && !this.isCodeOver) call.reject(cancellationBy(by));
   }
 }
 
 /** Whether a rollback waits for this call without stopping it. */
 export function isBesideRollback(call: Call): boolean {
-  return isWork(call) && call.type !== "undo" && call.isDeferred !== true;
+  return isWork(call) && call.type !== "undo" && call.state !== "deferred";
 }
 
 export function cancellationBy({ state, call }: Scope): Cancelled {
@@ -236,9 +223,4 @@ export function cancellationBy({ state, call }: Scope): Cancelled {
 /** The innermost scope around it that has not closed. */
 function ownerOf({ scope }: { readonly scope: Scope }): Scope {
   return must(scope.path.find(({ state }) => state !== "closed"));
-}
-
-function endStop(scope: Scope, childError?: Error): void {
-  scope.stop?.end(childError);
-  scope.stop = undefined;
 }

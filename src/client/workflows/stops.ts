@@ -79,7 +79,7 @@ export class Stops {
     }
     for (const scope of scopes.ending) {
       if (scope.call !== undefined && stopperOf(scope.call) !== undefined) continue;
-      if (await (scope.isSettled ? this.#close(scope) : this.#stop(scope))) return true;
+      if (await (scope.state === "settled" ? this.#close(scope) : this.#stop(scope))) return true;
     }
     return false;
   }
@@ -91,7 +91,7 @@ export class Stops {
     if (progress === "changed") return true;
     if (this.#waitsForOthers(scope) || progress === "waiting") return false;
     const isDropped = ({ key, places, hasFinished }: Call): boolean =>
-      places.length > 0 && hasFinished !== true && replay.calls.open.has(key);
+      places.length > 0 && !hasFinished && replay.calls.open.has(key);
     const dropped = calls.filter(isDropped).map(({ key }) => key);
     const failed = calls
       .map((call) => this.#answers.get(call))
@@ -114,14 +114,14 @@ export class Stops {
       "error" in outcome
         ? ({ event: "error", error: recordedError(outcome.error) } as const)
         : ({ event: "done" } as const);
-    if (!(await history.add(call, happened))) replay.calls.open.delete(call.key);
+    if (!(await history.add(call, happened))) replay.calls.close(call);
     return true;
   }
 
   /** An undo needs the result of its call, unless it is also meant for unfinished steps. */
   #reportLostUndos(calls: readonly Call[]): void {
     for (const call of calls) {
-      if (call.unrecordable !== "result" || !hasUndo(call)) continue;
+      if (call.state !== "resultLost" || !hasUndo(call)) continue;
       if (call.type === "step" && call.undoesUnfinished) continue;
       const text = `${callText(call)} is not undone, because its result cannot be recorded; its effect may remain`;
       this.#parts.report(new Error(text), call);
@@ -151,7 +151,7 @@ export class Stops {
     for (const call of calls)
       if (call.type === "step") steps.abort(call, reason, call.graceMs ?? graceMs);
     const children = calls.filter(
-      (call): call is Call<ChildAsk> => call.type === "child" && call.hasFinished !== true,
+      (call): call is Call<ChildAsk> => call.type === "child" && !call.hasFinished,
     );
     const ofTasks = await this.#cancelTasks(calls);
     if (ofTasks === "changed") return ofTasks;
@@ -164,9 +164,7 @@ export class Stops {
   async #cancelTasks(calls: readonly Call[]): Promise<Progress> {
     const { caller, turns, keys } = this.#parts;
     const pushed = calls.flatMap((call) =>
-      call.begun?.task === undefined || call.hasFinished === true
-        ? []
-        : { call, task: call.begun.task },
+      call.begun?.task === undefined || call.hasFinished ? [] : { call, task: call.begun.task },
     );
     const unasked = pushed.filter(
       ({ task }) => !turns.ends.has(task.call) && !this.#cancelledTasks.has(task.call),
@@ -202,7 +200,8 @@ export class Stops {
         return this.#recordEnd(call, end);
       // An oversized end may also be a failure. Only the answer to the cancel shows which it is.
       const isDone = answer !== undefined && (answer.state ?? "done") === "done";
-      if (end?.type === "oversized" && isDone && hasUndo(call)) return this.#recordEnd(call, end);
+      if (end?.type === "oversized" && isDone && hasUndo(call) && call.state !== "closed")
+        return this.#recordEnd(call, end);
       if (end?.type === "cancelled") this.#answers.delete(call);
       else if (answer === undefined || answer.end !== end) unasked.push(call);
       else isWaiting ||= answer.state !== undefined && isOpenRun(answer.state);
@@ -227,10 +226,7 @@ export class Stops {
   }
 
   async #recordEnd(call: Call, signal: RunSignal): Promise<Progress> {
-    if (!(await this.#parts.waits.end({ call, signal, atMs: signal.atMs }))) {
-      call.hasFinished = true;
-      call.unrecordable = "result";
-    }
+    if (!(await this.#parts.waits.end({ call, signal, atMs: signal.atMs }))) call.loseResult();
     return "changed";
   }
 }

@@ -118,7 +118,7 @@ export class Waits {
     const hasEnded = turns.ends.has(id);
     const begun = { event: "begun", child: { workflow: request.workflow, id } } as const;
     if (!(await history.add(call, begun, { child: hasEnded ? undefined : start })))
-      replay.calls.open.delete(call.key);
+      replay.calls.close(call);
   }
 
   async #outcomeOf(call: Call, signal: RunSignal): Promise<CallOutcome> {
@@ -150,7 +150,7 @@ export class Waits {
     const outcome = await outcomeOfReply(call, reply);
     if (outcome.event === "done" || (cancelRequest ?? stopperOf(call)) === undefined)
       return outcome;
-    if (outcome.error.code !== "TASKFAILED") call.unrecordable = "result";
+    if (outcome.error.code !== "TASKFAILED") call.loseResult();
     return { ...outcome, event: "attempt", startedAtMs: must(call.begun).atMs, untilMs: nowMs };
   }
 }
