@@ -186,6 +186,8 @@ export const limits = {
   reasonMaxBytes: 1_024,
   /** Maximum length of a failure's stack. Longer stacks are truncated. */
   stackMaxBytes: 2_048,
+  /** Maximum size of the class and the members that an error keeps in a workflow, as JSON. */
+  errorTraitsMaxBytes: 1_024,
 
   // Workflows (internal)
   /** Extra history space reserved for recording a run's failure, cancellation and undo steps. */

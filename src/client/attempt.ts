@@ -2,6 +2,7 @@
 import { offAbort, onAbort } from "../base/abort.ts";
 import type { Clock, Timer } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
+import { TimeoutError } from "./workflows/errors.ts";
 
 /** The second argument of a handler. */
 export interface HandlerContext {
@@ -15,9 +16,7 @@ export interface Abortable {
 }
 
 /** The abort reason for a handler that took too long. */
-export class HandlerTimeout extends Error {
-  override readonly name = "TimeoutError";
-
+export class HandlerTimeout extends TimeoutError {
   constructor(timeoutMs: number) {
     super(`the handler took longer than ${timeoutMs} ms`);
   }

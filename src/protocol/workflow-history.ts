@@ -44,6 +44,8 @@ export interface RecordedError {
   readonly hasNumericCode?: true;
   /** Its stack frames, and those of its causes. */
   readonly stack?: string;
+  /** Its class and its small members, which the code receives under rules 3. */
+  readonly traitsJson?: string;
 }
 
 /** The error of a failed run, with what decides whether a retry can help. */

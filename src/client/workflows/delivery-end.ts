@@ -12,14 +12,13 @@ import {
 import { runText } from "../../protocol/workflow-names.ts";
 import { isOpenRun, type WorkflowSettings } from "../../protocol/workflow-verbs.ts";
 import type { Abortable, Attempt } from "../attempt.ts";
-import { FatalError } from "../fatal-error.ts";
 import { refusalOf } from "../group.ts";
 import type { HeldSession, SessionKeeper } from "../sessions/held-session.ts";
 import { Unstored } from "../sessions/next-operation.ts";
 import type { WorkflowFunction } from "./context.ts";
 import type { WorkflowDefinition } from "./definition.ts";
 import type { HistoryWriter } from "./history-writer.ts";
-import { recordedError } from "./recorded-error.ts";
+import { isOwnFatalError, recordedError } from "./recorded-error.ts";
 import { awaitOutsideStep, Blocked, type End, NewerRun, type Replay } from "./replay.ts";
 import type { RunKeys } from "./run-keys.ts";
 import type { SharedOutput } from "./shared-output.ts";
@@ -120,7 +119,7 @@ export class DeliveryEnd {
     const { host, id, replay, turns, history } = this.#parts;
     const skips = await replay.retrySkips(turns.records);
     // Any other error may come from the worker's surroundings, so it gets one retry.
-    const isDeliberate = !isAbrupt && (replay.failures.hasAny || error instanceof FatalError);
+    const isDeliberate = !isAbrupt && (replay.failures.hasAny || isOwnFatalError(error));
     const isFutile = skips?.length === 0 && (isDeliberate || isFruitlessRetry);
     const needsNewCode = (isFutile && host.keeper.caller.supports("retryCheck")) || undefined;
     const child = replay.failures.of(error)?.call?.begun?.child;

@@ -10,7 +10,7 @@ export class Cancelled extends Error {
   }
 }
 
-/** Thrown by `ctx.scope` after its timeout, once its work is stopped and undone. */
+/** Thrown after the timeout of a step's last attempt, or of a scope once its work is undone. */
 export class TimeoutError extends Error {
   override readonly name = "TimeoutError";
 }

@@ -95,7 +95,7 @@ export class HistoryWriter {
       ...(scope.call && { scope: scope.call.key }),
       ...(hasUndo(call) && !("error" in happened) && { hasUndo: true }),
     };
-    const entry = this.#encoded(this.#withFittingStack(event), value);
+    const entry = this.#encoded(this.#withFittingStack(this.#withUsefulTraits(event)), value);
     // A scope that has begun must be able to end.
     const isReserved = type === "scope" && call.begun !== undefined;
     return isReserved || this.reserve(event, 1, entry.record.length) ? entry : undefined;
@@ -147,6 +147,14 @@ export class HistoryWriter {
       2 * (turns.records.length + 1) > limits.historyRecordsMaxCount ||
       2 * (turns.bytes + entry.record.length) > maxBytes;
     return isLong ? entryOf({ ...event, isLong }, value) : entry;
+  }
+
+  /** Only an error that the code receives from its record needs its class and members. */
+  #withUsefulTraits(event: CallEvent): CallEvent {
+    if (!("error" in event) || event.error.traitsJson === undefined) return event;
+    const isReceived = event.event === "error" && event.type !== "scope";
+    if (isReceived && this.#parts.caller.supports("runRules3")) return event;
+    return { ...event, error: without(event.error, "traitsJson") };
   }
 
   /**

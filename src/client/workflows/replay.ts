@@ -138,7 +138,7 @@ export class Replay implements ContextHost {
       stopperOf(call)?.stop?.places.push(place);
     } else if (call.inner !== undefined) await this.#applyToScope(call.inner, event);
     else if (event.event === "error")
-      await this.#enter(() => this.#reject(call, thrownError(event.error, this.rules > 1)));
+      await this.#enter(() => this.#reject(call, thrownError(event.error, this.rules)));
     else if (event.event !== "ignored") {
       const value = event.event === "done" ? await this.#valueOf(call, event) : undefined;
       await this.#enter(() => this.#resolve(call, value));
@@ -269,7 +269,7 @@ export class Replay implements ContextHost {
     if (scope?.stop === undefined)
       throw this.#mismatch(scope === root ? "a rollback" : "the stop of a scope");
     await this.#enter(() =>
-      this.scopes.stopped(scope, event.error && thrownError(event.error, true)),
+      this.scopes.stopped(scope, event.error && thrownError(event.error, this.rules)),
     );
   }
 

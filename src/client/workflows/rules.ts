@@ -3,8 +3,12 @@
  * know those rules. Until then it replays alike under rules 2, so workers of version 0.6.0 share it.
  */
 import type { HistoryEvent } from "../../protocol/workflow-history.ts";
+import { hasTraits } from "./error-traits.ts";
 
 /** Whether a worker of version 0.6.0 would continue differently after this event. */
-export function needsRules3({ event }: HistoryEvent): boolean {
-  return event === "error" || event === "stop" || event === "cancel";
+export function needsRules3(event: HistoryEvent): boolean {
+  if (event.event === "stop" || event.event === "cancel") return true;
+  // A scope throws the error of its own code, and not the recorded one.
+  if (event.event !== "error" || event.type === "scope") return false;
+  return event.type === "task" || hasTraits(event.error);
 }
