@@ -2,6 +2,7 @@
 import { sizeText } from "../src/base/size.ts";
 import type { NodeStatus } from "../src/protocol/node-status.ts";
 import type { FoundQueues } from "../src/protocol/overview.ts";
+import { newerWorkerAdvice } from "../src/protocol/workflow-names.ts";
 import { href, scheduleHref } from "./address.ts";
 import { capitalized, counted, spanText } from "./text.ts";
 
@@ -65,13 +66,19 @@ function ofQueues({ dead, unattended }: TroubledQueues): Maybe[] {
 }
 
 function ofWork({ workflows, kinds }: NodeStatus): Maybe[] {
-  const ofRuns = workflows.flatMap(({ workflow, failed, blocked, due, overdueMs }): Maybe[] => {
+  const ofRuns = workflows.flatMap((runs): Maybe[] => {
+    const { workflow, failed, blocked, due, overdueMs, needNewerWorker = 0 } = runs;
     const to = (state?: string): string => href(["workflows", workflow], { state });
     const late = `${counted(due, "run")} of ${workflow} waiting for a worker`;
     return [
       failed > 0 && bad(to("failed"), `${counted(failed, "failed run")} of ${workflow}`),
       blocked > 0 && bad(to("blocked"), `${counted(blocked, "blocked run")} of ${workflow}`),
       overdueMs >= overdueMinMs && mild(to(), `${late}, for up to ${spanText(overdueMs)}`),
+      needNewerWorker > 0 &&
+        mild(
+          to(),
+          `${counted(needNewerWorker, "run")} of ${workflow} waiting for ${newerWorkerAdvice}`,
+        ),
     ];
   });
   const ofSessions = kinds.flatMap(({ kind, dead, due, overdueMs }): Maybe[] => {

@@ -62,6 +62,14 @@ export const runScenes: Readonly<Record<string, Scene>> = {
     log.pass(hourMs);
     log.call("workflow.delete", { workflow });
   },
+  "runs that need rules 3"(log) {
+    const records = [event("step", "pay", { rules: 3 })];
+    log.call("workflow.turn", { ...begin(log, "r"), records, rules: 3, ...failed });
+    log.call("workflow.retry", named("r"));
+    log.call("session.take", { kinds: [takenKind(workflow, 1)] });
+    log.call("workflow.turn", { ...take(log, "r", takenKind(workflow, 1, true)), next: "restart" });
+    take(log, "r");
+  },
   "runs near a limit"(log) {
     log.needLevel(4);
     const thrown = { name: "Error", message: "order 12345", stack: "Error\n    at pay (a.js:1:1)" };

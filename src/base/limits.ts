@@ -212,6 +212,10 @@ export const limits = {
   shortErrorMaxBytes: 120,
   /** How often a worker polls an active run for signals, in case a notification was lost. */
   runCheckMs: 10_000,
+  /** How often a workflow's worker checks whether a pending upgrade has been finished. */
+  levelCheckMs: 1_000,
+  /** A run that older workers cannot take is reported once it is overdue by this long. */
+  newerWorkerWarningMs: 5_000,
   /** Maximum number of running steps that a run names. */
   runningStepsMaxCount: 8,
   /** Time after which a step that no write preceded is reported as running. */

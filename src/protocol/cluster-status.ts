@@ -132,6 +132,7 @@ const workflowStatus = {
   ...runCounts,
   due: count("due runs that no worker has taken"),
   overdueMs,
+  needNewerWorker: count("overdue runs that workers before version 0.7.0 cannot take").optional(),
 };
 
 const { schedule, queue, kind, workflow, error } = scheduleVerbs["schedule.get"].response;

@@ -17,16 +17,28 @@ export function workflowOfKind(kind: string): string | undefined {
   return kind.startsWith(kindPrefix) ? kind.slice(kindPrefix.length) : undefined;
 }
 
-/** The name by which a worker takes only the runs up to its version. Needs feature level 3. */
-export function takenKind(workflow: string, version: number): string {
-  return `${kindOfWorkflow(workflow)} ${version}`;
+/**
+ * The name by which a worker takes only the runs up to its version. It needs feature level 3, or
+ * level 4 if it announces rules 3.
+ */
+export function takenKind(workflow: string, version: number, hasRules3 = false): string {
+  return `${kindOfWorkflow(workflow)} ${version}${hasRules3 ? " rules3" : ""}`;
 }
 
-/** The inverse of {@link takenKind}. Any other name takes all versions. */
-export function parseTakenKind(name: string): { kind: string; version: number } {
-  const [, kind = name, version = Infinity] = /^(workflow \S+) ([1-9]\d{0,9})$/.exec(name) ?? [];
-  return { kind, version: Number(version) };
+/** The inverse of {@link takenKind}. Any other name takes all versions, without rules 3. */
+export function parseTakenKind(name: string): {
+  kind: string;
+  version: number;
+  hasRules3: boolean;
+} {
+  const [, kind = name, version = Infinity, rules] =
+    /^(workflow \S+) ([1-9]\d{0,9})( rules3)?$/.exec(name) ?? [];
+  return { kind, version: Number(version), hasRules3: rules !== undefined };
 }
+
+/** The cause and the remedy, for overdue runs that need rules 3. */
+export const newerWorkerAdvice =
+  "a worker with Truba 0.7.0 or newer; if none is running, update the library of your workers";
 
 /** Workers take runs as sessions, so a take may name a workflow's kind. Throws BADVALUE. */
 export function checkTakeableKindName(field: string, name: string): void {

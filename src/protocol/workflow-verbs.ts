@@ -338,6 +338,7 @@ export const workflowVerbs = defineVerbs(group, {
       ),
       droppedSignals: count("number of signals that a finished run has not consumed").optional(),
       lastEvent,
+      warning: text("present if the run is overdue, and older workers cannot take it").optional(),
     },
     errors: ["NORUN", "DATAVERSION"],
   },
@@ -505,6 +506,10 @@ export const workflowVerbs = defineVerbs(group, {
       output: json(
         "events to add, as JSON: [number of those before them in this delivery, [type, call, attempt, value], …]",
       ).featureOption("runEvents", "OUTPUT"),
+      rules: count(
+        "the rules that these records rely on; only workers that announce them get the run",
+        { min: 3, max: 3, example: 3 },
+      ).featureOption("runRules3", "RULES"),
     },
     response: { ...inbox, signals: inbox.signals.with({ help: "new signals" }).optional() },
     errors: ["NOSESSION", "FENCED", "SIGNALLED", "SESSIONTOOLONG"],

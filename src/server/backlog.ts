@@ -66,6 +66,8 @@ function summedWorkflows(parts: readonly WorkflowStatus[]): readonly WorkflowSta
     const before = sums.get(part.workflow);
     const sum = { ...part, overdueMs: Math.max(part.overdueMs, before?.overdueMs ?? 0) };
     for (const name of [...runStates, "due"] as const) sum[name] += before?.[name] ?? 0;
+    if (before?.needNewerWorker !== undefined)
+      sum.needNewerWorker = before.needNewerWorker + (part.needNewerWorker ?? 0);
     sums.set(part.workflow, sum);
   }
   return [...sums.values()];

@@ -64,6 +64,7 @@ function Details({ run }: { run: RunDetails }) {
             " — The run continues when a worker has code that matches its history."}
         </Notice>
       )}
+      {run.warning !== undefined && <Notice>Overdue: {run.warning}.</Notice>}
       {error?.stack !== undefined && (
         <Card>
           <StackTrace stack={error.stack} isOpen />

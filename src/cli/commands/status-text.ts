@@ -10,6 +10,7 @@ import type {
 } from "../../protocol/cluster-status.ts";
 import type { ClusterMemberStatus, Heartbeat } from "../../protocol/heartbeat.ts";
 import type { HandlerStatus, InboxStatus } from "../../protocol/node-status.ts";
+import { newerWorkerAdvice } from "../../protocol/workflow-names.ts";
 import { downVotersWarning } from "../../server/voter-warnings.ts";
 import { cellText, counted, numberColumns, pairsText, tableText } from "../output.ts";
 import type { Local } from "./status-info.ts";
@@ -122,6 +123,8 @@ function runsText(runs: WorkflowStatus): string | undefined {
   if (runs.failed > 0) parts.push(`${runs.failed} failed`);
   if (runs.blocked > 0) parts.push(`${runs.blocked} blocked`);
   if (runs.due > 0) parts.push(`${runs.due} not taken, ${oldestText(runs.overdueMs)}`);
+  if (runs.needNewerWorker !== undefined)
+    parts.push(`${runs.needNewerWorker} waiting for ${newerWorkerAdvice}`);
   return parts.length === 0 ? undefined : `workflow ${runs.workflow}: ${parts.join(", ")}`;
 }
 

@@ -31,6 +31,7 @@ export function runDetailsText(run: ResponseOf<"workflow.get">): string {
     ]),
     ...waits.map((step): Pair => ["waits for", waitText(step)]),
     ["waits for", run.waitsFor && obstacleTexts[run.waitsFor]],
+    ["warning", run.warning],
     ["due at", waits.length === 0 ? timeText(run.dueAtMs) : undefined],
     ["times out at", isOpenRun(run.state) ? timeText(run.deadlineAtMs) : undefined],
     ["version", String(run.version)],

@@ -54,6 +54,7 @@ export class HistoryWriter {
     if (entry === undefined) return false;
     this.#parts.turns.add({
       record: entry.record,
+      needsRules3: entry.needsRules3,
       used: more?.used,
       child: more?.child,
       output: more?.output,
@@ -172,5 +173,5 @@ export class HistoryWriter {
 
 function entryOf(event: HistoryEvent, value?: string): Entry {
   const text = encodeEvent(event, value);
-  return { text, record: pooledBytes(text) };
+  return { text, record: pooledBytes(text), needsRules3: event.rules === 3 };
 }

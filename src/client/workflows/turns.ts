@@ -190,6 +190,7 @@ export class Turns {
       epoch,
       seen: this.seen,
       ...(records.length > 0 && { records }),
+      ...(entries.some((entry) => entry.needsRules3) && { rules: 3 }),
       ...(output !== undefined && { output }),
       ...(used.length > 0 && { used: JSON.stringify(used) }),
       ...(namesSteps && { running: JSON.stringify(this.running) }),

@@ -10,6 +10,8 @@ import type { RunSignal } from "../../protocol/workflow-verbs.ts";
 /** A record, with what must be written in the same operation. */
 export interface Unwritten {
   readonly record: Uint8Array;
+  /** The record relies on rules 3, so older workers must no longer get the run. */
+  readonly needsRules3?: boolean | undefined;
   readonly used?: RunSignal | undefined;
   readonly child?: RequestOf<"workflow.start"> | undefined;
   /** An event for the run's readers, as JSON. */

@@ -2,7 +2,7 @@
 import { must } from "../../base/assert.ts";
 import { errorText, TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
-import type { Timer } from "../../base/time/clock.ts";
+import { type Timer, checkAfter } from "../../base/time/clock.ts";
 import type { DeliveredSession } from "../../protocol/requests.ts";
 import { labelOfCall } from "../../protocol/workflow-history.ts";
 import { kindOfWorkflow, takenKind } from "../../protocol/workflow-names.ts";
@@ -74,6 +74,7 @@ export class WorkflowWorker extends SessionPool<Failing> {
   readonly #followIsolation = (): void => this.pause(this.#isolation.isPaused);
   readonly #deliveries = new Set<RunDelivery>();
   #defineTimer: Timer | undefined;
+  #levelTimer: Timer | undefined;
 
   constructor(parts: WorkerParts, options: WorkflowWorkOptions) {
     const { definition } = parts;
@@ -110,6 +111,7 @@ export class WorkflowWorker extends SessionPool<Failing> {
 
   protected override unsubscribe(): void {
     this.#defineTimer?.cancel();
+    this.#levelTimer?.cancel();
     this.#isolation.listeners.delete(this.#followIsolation);
     super.unsubscribe();
   }
@@ -120,9 +122,25 @@ export class WorkflowWorker extends SessionPool<Failing> {
 
   protected override takenKind(): string {
     const { keeper, definition, settings } = this.#host;
+    const hasRules3 = keeper.caller.supports("runRules3");
+    this.#levelTimer?.cancel();
+    if (!hasRules3) this.#awaitUpgrade();
     return keeper.caller.supports("runLanes")
-      ? takenKind(definition.name, settings.version)
+      ? takenKind(definition.name, settings.version, hasRules3)
       : super.takenKind();
+  }
+
+  /** Subscribes again once the level lets it announce rules 3. The runs in progress stay. */
+  #awaitUpgrade(): void {
+    const { caller } = this.#host.keeper;
+    if (!this.isTaking) return;
+    this.#levelTimer = checkAfter(caller.clock, limits.levelCheckMs, () => {
+      // Over HTTP, only reading the time refreshes the level.
+      caller.channel.serverNowMs();
+      if (!caller.supports("runRules3")) return this.#awaitUpgrade();
+      this.pause(true);
+      this.#followIsolation();
+    });
   }
 
   /** A partition was unavailable for the definition, or the workflow was deleted since. */

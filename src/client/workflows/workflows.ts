@@ -91,7 +91,9 @@ export interface SeenStep extends Omit<RunStep, "output"> {
 
 /** A run with its history. Values are returned as stored, without schema validation. */
 export interface SeenRun
-  extends RunInfo, Pick<ResponseOf<"workflow.get">, "signals" | "droppedSignals" | "lastEvent"> {
+  extends
+    RunInfo,
+    Pick<ResponseOf<"workflow.get">, "signals" | "droppedSignals" | "lastEvent" | "warning"> {
   readonly input: unknown;
   /** The result, if the run is done. */
   readonly result: unknown;

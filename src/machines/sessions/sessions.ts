@@ -144,12 +144,18 @@ export class SessionMachine implements TimedMachine, Holder {
   }
 
   /** The due sessions of all kinds with this name, even if a full partition holds them back. */
-  backlogOf(kind: string, nowMs: number): { due: number; overdueMs: number } {
-    const backlog = { due: 0, overdueMs: 0 };
-    for (const { order } of this.#lanesOf(kind) ?? []) {
-      backlog.due += order.countUpTo(nowMs);
-      backlog.overdueMs = Math.max(backlog.overdueMs, nowMs - order.first());
-    }
+  backlogOf(
+    kind: string,
+    nowMs: number,
+  ): { due: number; overdueMs: number; needNewerWorker: number } {
+    const backlog = { due: 0, overdueMs: 0, needNewerWorker: 0 };
+    for (const number of this.#kinds.numbersOf(kind))
+      for (const { order, needsRules3 } of this.#index.lanesOf(number)) {
+        backlog.due += order.countUpTo(nowMs);
+        backlog.overdueMs = Math.max(backlog.overdueMs, nowMs - order.first());
+        if (needsRules3)
+          backlog.needNewerWorker += order.countUpTo(nowMs - limits.newerWorkerWarningMs);
+      }
     return backlog;
   }
 
@@ -492,14 +498,15 @@ export class SessionMachine implements TimedMachine, Holder {
 
   /** The lanes from which a take of this name delivers; `undefined` if there is no such kind. */
   #lanesOf(name: string): Lane[] | undefined {
-    const { kind, version } = parseTakenKind(name);
+    const { kind, version, hasRules3 } = parseTakenKind(name);
     const numbers = this.#kinds.numbersOf(
-      supports(this.#tables.context.level(), "runLanes") ? kind : name,
+      supports(this.#tables.context.level(), hasRules3 ? "runRules3" : "runLanes") ? kind : name,
     );
     if (numbers.length === 0) return undefined;
     const lanes: Lane[] = [];
     for (const number of numbers)
-      for (const lane of this.#index.lanesOf(number)) if (lane.version <= version) lanes.push(lane);
+      for (const lane of this.#index.lanesOf(number))
+        if (lane.version <= version && (hasRules3 || !lane.needsRules3)) lanes.push(lane);
     return lanes;
   }
 

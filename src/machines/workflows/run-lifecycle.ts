@@ -214,7 +214,9 @@ export class RunLifecycle {
       data: Buffer.from(firstRecord(start.input)),
       afterMs: 0,
       traceparent: start.traceparent,
-      lane: hasFeature(this.#tables, "runLanes") ? laneNumber({ version, isResumed }) : 0,
+      lane: hasFeature(this.#tables, "runLanes")
+        ? laneNumber({ version, isResumed, needsRules3: false })
+        : 0,
       isFavoured,
     };
     const opened = this.#sessionLife.open(opening, moment);

@@ -6,7 +6,7 @@ import { present, without } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
 import type { AnyRequest, RequestOf, ResponseOf, VerbOf } from "../../protocol/requests.ts";
 import { type RecordedError, decodeHistory } from "../../protocol/workflow-history.ts";
-import { tagOfRun } from "../../protocol/workflow-names.ts";
+import { newerWorkerAdvice, tagOfRun } from "../../protocol/workflow-names.ts";
 import {
   type RunInfo,
   type RunState,
@@ -52,10 +52,11 @@ export class RunReads {
     this.#turns = turns;
   }
 
-  read(asked: WorkflowRead): ResponseOf<ReadVerb> {
+  /** Without `nowMs`, no run counts as overdue. */
+  read(asked: WorkflowRead, nowMs = 0): ResponseOf<ReadVerb> {
     switch (asked.verb) {
       case "workflow.get":
-        return this.#get(this.#run(asked.request));
+        return this.#get(this.#run(asked.request), nowMs);
       case "workflow.result":
         return this.result(asked.request);
       case "workflow.events":
@@ -106,7 +107,7 @@ export class RunReads {
     return run;
   }
 
-  #get(run: RunRow): ResponseOf<"workflow.get"> {
+  #get(run: RunRow, nowMs: number): ResponseOf<"workflow.get"> {
     const records = this.#records(run);
     const { answers } = this.#tables.sessions.context;
     const known = answers.mustWait
@@ -125,6 +126,7 @@ export class RunReads {
       signals: unused.map(({ name, atMs }) => ({ name, atMs })),
       ...(isFinished(run) && run.signalsCount > 0 && { droppedSignals: run.signalsCount }),
       ...present({ lastEvent: this.#tables.output.countsOf(run)?.last }),
+      ...present({ warning: this.#warning(run, nowMs) }),
     };
     if (answers.mustWait)
       answers.afterReads((damageOf) => {
@@ -134,6 +136,14 @@ export class RunReads {
         response.steps = stepsOf(decodeHistory(records).events, isFinished(run));
       });
     return response;
+  }
+
+  /** A partition does not know which workers wait at other nodes, so the delay must show it. */
+  #warning(run: RunRow, nowMs: number): string | undefined {
+    if (!run.extension.needsRules3 || isFinished(run)) return undefined;
+    const { state, dueAtMs } = sessionOf(this.#tables, run);
+    if (state !== "stored" || dueAtMs > nowMs - limits.newerWorkerWarningMs) return undefined;
+    return `the run waits for ${newerWorkerAdvice}`;
   }
 
   #list({ workflow, state, after, count = 100 }: RequestOf<"workflow.list">): RunInfo[] {

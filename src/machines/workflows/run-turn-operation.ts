@@ -1,6 +1,7 @@
 /** Converts a worker's turn to an operation, and checks the JSON in its fields. */
 import { asBuffer } from "../../base/bytes.ts";
 import { TrubaError } from "../../base/errors.ts";
+import { levelOfFeatures } from "../../base/feature-level.ts";
 import type { Json } from "../../base/json.ts";
 import { limits } from "../../base/limits.ts";
 import { parseJson } from "../../patch/json-text.ts";
@@ -41,6 +42,7 @@ export function turnOperation(request: RequestOf<"workflow.turn">): Operation {
     data,
     version,
     isFinal: request.final === true,
+    needsRules3: request.rules === 3,
     running: checkedRunning(request.running),
     handled: checkedHandled(request.handled),
     output:
@@ -52,8 +54,12 @@ export function turnOperation(request: RequestOf<"workflow.turn">): Operation {
     code: operationCodes.workflowTurn,
     slot: slotOf(tag),
     growth: records.length === 0 && data === undefined && turn.output === undefined ? 0 : undefined,
-    level:
-      turn.running === "" && turn.handled.length === 0 && turn.output === undefined ? undefined : 3,
+    level: levelOfFeatures(
+      turn.running !== "" && "runningSteps",
+      turn.handled.length > 0 && "handledChildren",
+      turn.output !== undefined && "runEvents",
+      turn.needsRules3 && "runRules3",
+    ),
     encode: (writer) => writeRunTurn(writer, { number, tag, epoch, turn }),
   };
 }

@@ -12,8 +12,9 @@ import type { SessionLifecycle, Turn } from "../sessions/session-lifecycle.ts";
 import type { SessionRow } from "../sessions/session-row.ts";
 import { limitedTurn, passesFailureOn } from "./failed-attempts.ts";
 import type { RunEnds } from "./run-ends.ts";
-import { type RunRow, obstacleOf } from "./run-row.ts";
+import { type RunRow, extended, obstacleOf } from "./run-row.ts";
 import { type RunTables, hasFeature } from "./run-tables.ts";
+import { resumingLane } from "./run-wakes.ts";
 import type { RunTurn } from "./workflow-bodies.ts";
 
 /** The session state for each way a run's turn can end. A finished run's session is deleted. */
@@ -54,13 +55,14 @@ export class RunTurns {
       next === "restart" ||
       (next === "waiting" && before.sent > seen) ||
       (next === "blocked" && missesCancel && hasFeature(this.#tables, "promptCancel"));
-    const lane = this.#laneAfter(before, turn);
+    const marked = withRulesAfter(before, turn);
+    const lane = this.#laneAfter(marked, turn);
     const makesWay = next === "restart" || passesFailureOn(turn);
     const isFavoured = session.isFavoured && !makesWay;
     const written = this.#write({ ...session, lane, isFavoured }, turn, { wakes, moment });
     if (written.kind === "error") return written;
     if (makesWay) this.#tables.sessions.pacing.ended(session);
-    let run = turn.used.reduce((each, index) => notes.removeSignal(each, index), before);
+    let run = turn.used.reduce((each, index) => notes.removeSignal(each, index), marked);
     if (run.signalsCount < before.signalsCount) run = { ...run, mustConsume: false };
     if (changes !== undefined) run = { ...run, ...changes };
     if (turn.output !== undefined) {
@@ -156,10 +158,11 @@ export class RunTurns {
   /** A run that restarts without signals queues like a new one, so a loop cannot keep a worker. */
   #laneAfter(run: RunRow, { next, version, used }: RunTurn): number {
     if (!hasFeature(this.#tables, "runLanes")) return 0;
-    if (next !== "restart") return laneNumber({ version: run.version, isResumed: true });
+    if (next !== "restart") return resumingLane(run);
     return laneNumber({
       version: version || run.version,
       isResumed: run.signalsCount > used.length,
+      needsRules3: false,
     });
   }
 
@@ -208,6 +211,12 @@ export class RunTurns {
       restarts: (run.restarts + 1) >>> 0,
     };
   }
+}
+
+/** A run needs rules 3 from its first such event until a restart empties its history. */
+function withRulesAfter(run: RunRow, turn: RunTurn): RunRow {
+  const needsRules3 = turn.next !== "restart" && (turn.needsRules3 || run.extension.needsRules3);
+  return needsRules3 === run.extension.needsRules3 ? run : extended(run, { needsRules3 });
 }
 
 function endsRun({ next }: RunTurn): boolean {

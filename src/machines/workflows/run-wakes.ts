@@ -47,11 +47,7 @@ export class RunWakes {
     } else if (session.state === "stored" && hasFeature(this.#tables, "wakeKeepsRepeats")) {
       // The repeats stay, or signals would keep alive a run that crashes every worker.
       const dueAtMs = Math.min(session.dueAtMs, moment.timestamp);
-      rows.put({
-        ...session,
-        dueAtMs,
-        lane: laneNumber({ version: run.version, isResumed: true }),
-      });
+      rows.put({ ...session, dueAtMs, lane: resumingLane(run) });
       notes.setFailures(run.number, 0);
     } else if (session.state === "stored") this.#sessionLife.signal(session, undefined, moment);
     return this.#put(run, run.state === "waiting" ? "running" : run.state);
@@ -92,6 +88,17 @@ export class RunWakes {
   #put(run: RunRow, state: RunState): RunRow {
     const stored = { ...run, state };
     this.#tables.runs.put(stored);
+    // A retry may have added the history's first event of rules 3.
+    if (run.extension.needsRules3) {
+      const session = sessionOf(this.#tables, run);
+      const lane = resumingLane(run);
+      if (session.lane !== lane) this.#tables.sessions.rows.put({ ...session, lane });
+    }
     return stored;
   }
+}
+
+/** The lane of a run that has begun. */
+export function resumingLane({ version, extension: { needsRules3 } }: RunRow): number {
+  return laneNumber({ version, isResumed: true, needsRules3 });
 }

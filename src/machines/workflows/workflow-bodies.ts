@@ -18,7 +18,8 @@
  *                      JSON
  *     turn             text tag, f64 number, f64 epoch, f64 signals seen, u8 next,
  *                      u8 flags (1 final, 2 has running steps, 4 has handled children,
- *                      8 has output), u32 version, f64 until, u16 used signals, each f64 index,
+ *                      8 has output; from feature level 4 on: 16 needs rules 3),
+ *                      u32 version, f64 until, u16 used signals, each f64 index,
  *                      u16 records, each u32 bytes and record, [u16 bytes, running steps],
  *                      [u16 children, each text workflow and text id],
  *                      [output (see output-operation.ts)], JSON
@@ -43,6 +44,7 @@ const turnFinal = 1;
 const turnRunning = 2;
 const turnHandled = 4;
 const turnOutput = 8;
+const turnRules3 = 16;
 const startCreates = 1;
 const startTimed = 2;
 const startGrouped = 4;
@@ -81,6 +83,8 @@ export interface RunTurn {
   /** 0 keeps the current version. */
   readonly version: number;
   readonly isFinal: boolean;
+  /** One of the records relies on rules 3. */
+  readonly needsRules3: boolean;
   /** The running steps as JSON, or empty. */
   readonly running: string;
   /** The failed children whose errors the code has received. */
@@ -242,6 +246,7 @@ export function writeRunTurn(writer: OperationWriter, held: HeldTurn): void {
   writer.u8(runTurnEnds.indexOf(turn.next));
   writer.u8(
     (turn.isFinal ? turnFinal : 0) |
+      (turn.needsRules3 ? turnRules3 : 0) |
       (turn.running === "" ? 0 : turnRunning) |
       (turn.handled.length === 0 ? 0 : turnHandled) |
       (turn.output === undefined ? 0 : turnOutput),
@@ -281,6 +286,7 @@ export function readRunTurn(operation: OperationReader): HeldTurn {
       seen,
       next,
       isFinal: (flags & turnFinal) !== 0,
+      needsRules3: (flags & turnRules3) !== 0,
       version: operation.u32(),
       untilMs: operation.f64(),
       used: readList(operation, () => operation.f64()),

@@ -49,7 +49,8 @@ export const queries = {
     if ("workflow" in asked.request) mustSupport(partition, "workflow.start");
     if (isRequestOf("schedule.", asked)) return readSchedules(asked, stack.schedules.table);
     if (isRequestOf("session.", asked)) return stack.sessions.read(asked.verb, asked.request);
-    if (isRequestOf("workflow.", asked)) return stack.workflows.reads.read(asked);
+    if (isRequestOf("workflow.", asked))
+      return stack.workflows.reads.read(asked, partition.time.now());
     return stack.queues.read(asked.verb, asked.request);
   },
 

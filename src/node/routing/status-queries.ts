@@ -82,8 +82,19 @@ export function workflowsIn({ stack }: Partition, nowMs: number): WorkflowStatus
   return stack.workflows.reads.definitions().map((info) => {
     const { workflow, running, waiting, blocked, failed, done, cancelled } = info;
     const kind = kindOfWorkflow(workflow);
-    const { due, overdueMs } = stack.sessions.backlogOf(kind, nowMs);
-    return { workflow, running, waiting, blocked, failed, done, cancelled, due, overdueMs };
+    const { due, overdueMs, needNewerWorker } = stack.sessions.backlogOf(kind, nowMs);
+    return {
+      workflow,
+      running,
+      waiting,
+      blocked,
+      failed,
+      done,
+      cancelled,
+      due,
+      overdueMs,
+      ...(needNewerWorker > 0 && { needNewerWorker }),
+    };
   });
 }
 

@@ -7,7 +7,7 @@ import { HeapMeter } from "../../../src/state/heap-meter.ts";
 function laneDueAt(dueMs: number, isResumed: boolean) {
   const order = new SortedRows(3, new HeapMeter());
   order.add(dueMs, 1, 1);
-  return { kind: 1, isFavoured: false, version: 1, isResumed, order };
+  return { kind: 1, isFavoured: false, needsRules3: false, version: 1, isResumed, order };
 }
 
 test("due runs that resume get seven of eight deliveries, and older new runs the eighth", () => {

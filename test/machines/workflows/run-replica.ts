@@ -62,8 +62,8 @@ export class RunReplica extends BaseReplica {
   }
 
   /** Takes the run that has been due longest. */
-  take() {
-    const [taken] = this.call("session.take", { kinds: ["workflow w"], count: 1 }).sessions;
+  take(kind = "workflow w") {
+    const [taken] = this.call("session.take", { kinds: [kind], count: 1 }).sessions;
     if (taken === undefined) return undefined;
     const run = must(taken.run);
     const held: Held = { session: taken.session, epoch: taken.epoch, seen: run.sent };
