@@ -1,0 +1,260 @@
+/** Starts a program, retries and cancels its runs at random, and sees all of them to their end. */
+import { must } from "../../src/base/assert.ts";
+import { TrubaError } from "../../src/base/errors.ts";
+import { present } from "../../src/base/present.ts";
+import { chance, type Random, randomBelow } from "../../src/base/random.ts";
+import { SeededRandom } from "../../src/base/seeded-random.ts";
+import { type Clock, delay } from "../../src/base/time/clock.ts";
+import type { Truba } from "../../src/client/truba.ts";
+import type { SeenRun, Workflows } from "../../src/client/workflows/workflows.ts";
+import { isFinished, isOpenRun } from "../../src/protocol/workflow-verbs.ts";
+import type { Evidence, ListedCall, RetryRequest, Snapshot } from "./evidence.ts";
+import type { Ledger } from "./ledger.ts";
+import { type Input, payroll } from "./program-code.ts";
+import { pick } from "./program.ts";
+import { judgeFailure, judgeRetries } from "./retry-judge.ts";
+import { judgeStops } from "./stop-judge.ts";
+
+export interface Desk {
+  readonly db: Truba;
+  readonly clock: Clock;
+  /**
+   * Requests take no time, so nothing happens between a dry run and its retry. Otherwise the
+   * operator retries only while no run of the program is open.
+   */
+  readonly isInstant: boolean;
+  /** Repeats a request until its outcome is known. Every write has a request id. */
+  persist<T>(request: () => Promise<T>): Promise<T>;
+}
+
+/** After this many requests, the operator only brings the runs to an end. */
+const choicesMaxCount = 8;
+const requestsMaxCount = 200;
+/** Longer than the default attempts of several undos. */
+const patienceMs = 3 * 3_600_000;
+/** Longer than any request to the ledger. */
+const settleMs = 300;
+
+export class Operator {
+  readonly #desk: Desk;
+  readonly #evidence: Evidence;
+  readonly #ledger: Ledger;
+  readonly #random: Random;
+  readonly #workflows: Workflows;
+  readonly #bounded = new Set<string>();
+  #runs: Snapshot = new Map();
+  #requestsCount = 0;
+
+  constructor(desk: Desk, evidence: Evidence, ledger: Ledger) {
+    this.#desk = desk;
+    this.#evidence = evidence;
+    this.#ledger = ledger;
+    this.#random = new SeededRandom(evidence.plan.seed + 1);
+    this.#workflows = desk.db.workflows(payroll) as Workflows;
+  }
+
+  async play(): Promise<void> {
+    const evidence = this.#evidence;
+    const {
+      id,
+      plan: { program, timeout },
+    } = evidence;
+    await this.#write((options) =>
+      this.#workflows.start(
+        { ...this.#input(), program },
+        { id, ...present({ timeout }), ...options },
+      ),
+    );
+    let reports: string[] = [];
+    // Each run is judged before the operator attends to the children that it has left behind.
+    for (let next: string | undefined = id; next !== undefined;) {
+      if (!(await this.#finish(next))) break;
+      await delay(this.#desk.clock, settleMs);
+      await this.#look();
+      reports = judgeStops(evidence, this.#ledger, this.#runs);
+      next = [...this.#runs.values()].find((run) => !isFinished(run))?.id;
+    }
+    judgeRetries(evidence, this.#ledger);
+    if (evidence.nextRun === "acknowledged")
+      evidence.violate("a signal after a cancel is dropped", id);
+    for (const report of reports) evidence.count(`effects reported as ${report}`);
+    for (const { state } of this.#runs.values()) evidence.count(`runs ${state}`);
+  }
+
+  /** Returns false if the run does not end. */
+  async #finish(id: string): Promise<boolean> {
+    const meddles = pick(this.#random, [0, 0, 0.1, 0.3]);
+    for (let idleMs = 0; idleMs < patienceMs && this.#requestsCount < requestsMaxCount;) {
+      const pauseMs = 1 + randomBelow(this.#random, 120) + Math.floor(idleMs / 2);
+      await delay(this.#desk.clock, pauseMs);
+      await this.#look();
+      const run = this.#runs.get(id);
+      if (run === undefined || isFinished(run)) return true;
+      const count = this.#requestsCount;
+      if (run.state === "failed" && chance(this.#random, 0.6)) await this.#repair(run);
+      else if (count < choicesMaxCount && chance(this.#random, meddles)) await this.#meddle(run);
+      else if (idleMs > 2_000 && this.#needsGrace(run)) await this.#cancel(id, 50);
+      else await this.#signal();
+      idleMs = count === this.#requestsCount ? idleMs + pauseMs : 0;
+    }
+    this.#evidence.violate("a run does not end", `${id} is ${this.#runs.get(id)?.state}`);
+    return false;
+  }
+
+  async #look(): Promise<void> {
+    const runs = new Map<string, SeenRun>();
+    const ids = new Set(this.#evidence.runs.keys());
+    for (const id of ids) {
+      const run = await this.#ask(() => this.#workflows.get(id));
+      if (run instanceof TrubaError) continue;
+      runs.set(id, run);
+      for (const { child } of run.steps ?? []) if (child !== undefined) ids.add(child.id);
+      const text = `${id} is ${run.state}${run.error === undefined ? "" : `: ${run.error.message}`}`;
+      if (run.state === "blocked") this.#evidence.violate("a run is blocked", text);
+      if (!isOpenRun(run.state) && run.endedAtMs !== this.#runs.get(id)?.endedAtMs)
+        this.#evidence.note(text);
+    }
+    this.#runs = runs;
+  }
+
+  /** Only a call that hangs justifies a grace, and only in a run without a timeout. */
+  #needsGrace({ id }: SeenRun): boolean {
+    const hasTimeout = id === this.#evidence.id && this.#evidence.plan.timeout !== undefined;
+    return this.#ledger.hanging.length > 0 && !hasTimeout && !this.#bounded.has(id);
+  }
+
+  async #repair(run: SeenRun): Promise<void> {
+    const { id, cancelRequested } = run;
+    judgeFailure(this.#evidence, id, this.#runs);
+    if (chance(this.#random, 0.8)) this.#ledger.repairsCount++;
+    if (cancelRequested) await this.#retry(id, {});
+    else if (this.#requestsCount >= choicesMaxCount || chance(this.#random, 0.15))
+      await this.#cancel(id);
+    else if (this.#desk.isInstant || this.#isAtRest()) await this.#retrySomehow(run);
+  }
+
+  #isAtRest(): boolean {
+    return [...this.#runs.values()].every(({ state }) => !isOpenRun(state));
+  }
+
+  async #meddle(outermost: SeenRun): Promise<void> {
+    const unfinished = [...this.#runs.values()].filter((run) => !isFinished(run));
+    const run = chance(this.#random, 0.7) ? outermost : pick(this.#random, unfinished);
+    if (this.#desk.isInstant && run.state !== "running" && chance(this.#random, 0.6))
+      await this.#retrySomehow(run);
+    else await this.#cancel(run.id, chance(this.#random, 0.2) ? 50 : undefined);
+  }
+
+  async #retrySomehow(run: SeenRun): Promise<void> {
+    const refusal = await this.#retry(run.id, this.#randomRequest(run));
+    const advice = refusal === undefined ? undefined : adviceIn(refusal);
+    if (advice === undefined || chance(this.#random, 0.2)) return;
+    this.#evidence.count("advice followed");
+    const again = await this.#retry(advice.id, advice.request);
+    if (again !== undefined && this.#desk.isInstant)
+      this.#evidence.violate("advice is refused", again);
+  }
+
+  #randomRequest({ steps = [], state }: SeenRun): RetryRequest {
+    const random = this.#random;
+    const calls = steps.filter((step) => step.type !== "undo" && step.state !== "skipped");
+    const failed = calls.filter((step) => step.state === "failed");
+    const any = (): string =>
+      pick(random, failed.length > 0 && chance(random, 0.4) ? failed : calls).name;
+    const roll = randomBelow(random, 20);
+    if (calls.length === 0) return {};
+    if (roll < 6 || state !== "failed") return { from: any() };
+    if (roll < 8) return { only: [...new Set([any(), any()])] };
+    if (roll < 10) return { only: [...new Set([any(), ...failed.map(({ name }) => name)])] };
+    return roll === 10 ? { force: true } : {};
+  }
+
+  /** Returns the message of a refusal. */
+  async #retry(id: string, request: RetryRequest): Promise<string | undefined> {
+    const evidence = this.#evidence;
+    const dryRun = { ...request, dryRun: true };
+    const plan = await this.#ask(
+      () => this.#workflows.retry(id, dryRun) as unknown as Promise<{ calls: ListedCall[] }>,
+    );
+    const listed = plan instanceof TrubaError ? [] : plan.calls;
+    const lines = listed.map((call) => `\n    ${Object.values(call).slice(1).join(" ")}`);
+    const at = evidence.note(`RETRY ${id} ${JSON.stringify(request)}${lines.join("")}`);
+    evidence.retries.push({ ...request, id, at, before: this.#runs, listed });
+    const answer =
+      plan instanceof TrubaError && !this.#desk.isInstant
+        ? (this.#requestsCount++, plan)
+        : await this.#write((options) => this.#workflows.retry(id, { ...request, ...options }));
+    const [expected, refusal] = [plan, answer].map((each) =>
+      each instanceof TrubaError ? each.message : undefined,
+    );
+    if (expected !== refusal && this.#desk.isInstant)
+      evidence.violate("a dry run and its retry disagree", `${expected} / ${refusal}`);
+    evidence.count(
+      `retries ${refusal === undefined ? "accepted" : "refused"}: ${Object.keys(request)[0] ?? "plain"}`,
+    );
+    if (refusal === undefined) return undefined;
+    evidence.retries.pop();
+    evidence.note(`refused: ${refusal}`);
+    return refusal;
+  }
+
+  async #cancel(id: string, grace?: number): Promise<void> {
+    const evidence = this.#evidence;
+    evidence.note(`CANCEL ${id}${grace === undefined ? "" : " with a grace"}`);
+    evidence.count("cancels");
+    if (grace !== undefined) this.#bounded.add(id);
+    const answer = await this.#write((options) =>
+      this.#workflows.cancel(id, { ...options, ...present({ grace }) }),
+    );
+    // The next run takes over the id, and hides how this one has ended. So this is rare.
+    if (answer !== true || id !== evidence.id || !chance(this.#random, 0.05)) return;
+    evidence.note("SIGNAL with start");
+    evidence.count("signals after a cancel");
+    evidence.nextRun = "acknowledged";
+    this.#requestsCount += choicesMaxCount;
+    await this.#write((options) =>
+      this.#workflows.signal(id, "next", true, { start: this.#input(), ...options }),
+    );
+  }
+
+  /** Sends no second signal, so that a run which misses one does not end. */
+  async #signal(): Promise<void> {
+    for (const { id, state: runState, steps = [], signals } of this.#runs.values()) {
+      const waits = steps.filter(({ type, state }) => type === "waitFor" && state === "waiting");
+      for (const name of new Set(waits.map((wait) => wait.name.replace(/#.*/, "")))) {
+        if (!isOpenRun(runState) || name === "next" || signals.some((each) => each.name === name))
+          continue;
+        this.#evidence.note(`SIGNAL ${id} ${name}`);
+        await this.#write((options) => this.#workflows.signal(id, name, true, options));
+      }
+    }
+  }
+
+  #input(): Input {
+    return { root: this.#evidence.id, item: "", person: "", path: [], hasUndo: false };
+  }
+
+  #write<T>(request: (options: { requestId: string }) => Promise<T>): Promise<T | TrubaError> {
+    const requestId = `${this.#evidence.id}-${++this.#requestsCount}`;
+    return this.#ask(() => request({ requestId }));
+  }
+
+  #ask<T>(request: () => Promise<T>): Promise<T | TrubaError> {
+    return this.#desk.persist(() =>
+      request().catch((error: unknown) => {
+        if (error instanceof TrubaError && ["RUNSTATE", "NORUN", "BADVALUE"].includes(error.code))
+          return error;
+        throw error;
+      }),
+    );
+  }
+}
+
+/** The request that a refusal spells out, for the run that it names last before that. */
+function adviceIn(refusal: string): { id: string; request: RetryRequest } | undefined {
+  const [, id, option, value] =
+    /.*run "([^"]+)".*; .*\b(only|from) (\[".*?"\]|"[^"]+")/.exec(refusal) ?? [];
+  return id === undefined
+    ? undefined
+    : { id, request: { [must(option)]: JSON.parse(must(value)) as unknown } };
+}

@@ -1,0 +1,279 @@
+/** Runs a program as workflow code, and checks each result and error that the code receives. */
+import { present } from "../../src/base/present.ts";
+import {
+  FatalError,
+  json,
+  queue,
+  type StepContext,
+  workflow,
+  type WorkflowContext,
+} from "../../src/index.ts";
+import { type CallId, callText, type Evidence } from "./evidence.ts";
+import { declinedStatus, type Ledger, type Order, type Receipt, type Sender } from "./ledger.ts";
+import {
+  type Child,
+  type Loop,
+  type Payment,
+  people,
+  type Program,
+  type Scope,
+  type Work,
+} from "./program.ts";
+
+export interface Input {
+  /** The id of the outermost run. */
+  readonly root: string;
+  /** Absent in the run that a signal starts after a cancel. */
+  readonly program?: Program;
+  readonly item: string;
+  readonly person: string;
+  readonly path: readonly CallId[];
+  readonly hasUndo: boolean;
+}
+
+export interface Output {
+  readonly id: string;
+  readonly item: string;
+  readonly receipts: readonly Receipt[];
+}
+
+type Sent = Order & { readonly root: string };
+
+export const payroll = workflow("ledger", {
+  input: json<Input>(),
+  result: json<Output>(),
+  keep: "1d",
+});
+export const payments = queue("ledger-payments", {
+  schema: json<Sent>(),
+  result: json<Receipt>(),
+  maxDeliveries: 2,
+});
+export const bookings = queue("ledger-bookings", { schema: json<Sent>() });
+
+/** Where in the program a part runs. */
+interface Place {
+  readonly ctx: WorkflowContext;
+  readonly path: readonly CallId[];
+  readonly person: string;
+  readonly namesPerson: boolean;
+  readonly undoUnfinished: boolean;
+  /** The receipts of this scope's own calls. */
+  readonly held: Receipt[];
+}
+
+type Receipts = Promise<readonly Receipt[]>;
+
+/** One execution or replay of a run's code. */
+export class ProgramCode {
+  readonly #evidence: Evidence;
+  readonly #ledger: Ledger;
+  readonly #sender: Sender;
+  readonly #occurrences = new Map<string, number>();
+
+  constructor(evidence: Evidence, ledger: Ledger, sender: Sender) {
+    this.#evidence = evidence;
+    this.#ledger = ledger;
+    this.#sender = sender;
+  }
+
+  async run(
+    ctx: WorkflowContext,
+    { program, item, person, path, hasUndo }: Input,
+  ): Promise<Output> {
+    this.#evidence.runs.set(ctx.id, { path, hasUndo });
+    if (program === undefined) {
+      await ctx.waitFor("next");
+      this.#evidence.nextRun = "started";
+      return { id: ctx.id, item, receipts: [] };
+    }
+    const place = { ctx, path, person, namesPerson: false, undoUnfinished: false, held: [] };
+    return { id: ctx.id, item, receipts: await this.#part(program, place) };
+  }
+
+  async #part(program: Program, place: Place): Receipts {
+    const { ctx } = place;
+    switch (program.is) {
+      case "step":
+      case "task":
+        return this.#pay(program, place);
+      case "child":
+        return this.#child(program, place);
+      case "scope":
+        return this.#scope(program, place);
+      case "loop":
+        return this.#loop(program, place);
+      case "sequence":
+      case "all":
+      case "allSettled":
+      case "race":
+        return joined(
+          program.is,
+          program.of.map((each) => () => this.#part(each, place)),
+        );
+      case "catch":
+      case "rethrow":
+        return this.#part(program.body, place).catch(async (error: unknown) => {
+          const receipts = await this.#part(program.handler, place);
+          if (program.is === "rethrow") throw error;
+          return receipts;
+        });
+      case "atomic": {
+        const { name, order } = this.#call(program, place);
+        await ctx.atomic(name, (group) => void group.queue(bookings).push(order));
+        return [];
+      }
+      case "sleep":
+        await ctx.sleep(program.duration);
+        return [];
+      case "waitFor": {
+        const { name, timeout } = program;
+        await (timeout === undefined ? ctx.waitFor(name) : ctx.waitFor(name, { timeout }));
+        return [];
+      }
+      case "rollback": {
+        const held = [...place.held];
+        await ctx.rollback();
+        for (const { number } of held) this.#evidence.rolledBack.add(number);
+        return [];
+      }
+    }
+  }
+
+  async #pay(payment: Payment, place: Place): Receipts {
+    const { is, ms, fault, heedsAbort, undo, undoUnfinished } = payment;
+    const { name, order } = this.#call(payment, place);
+    const isAlways = undoUnfinished ?? (is === "step" && place.undoUnfinished);
+    const undoes: Order["undoes"] =
+      undo === undefined ? "never" : isAlways ? "always" : "if finished";
+    const sent = { ...order, undoes, ...present({ ms, fault, heedsAbort }) };
+    const options: object = present({ undo: undo && this.#undo(order, undo), undoUnfinished });
+    const pay = (step: StepContext) => this.#ledger.pay(sent, step, this.#sender);
+    const called =
+      is === "task"
+        ? place.ctx.task(name, payments, sent, options)
+        : place.ctx.step(name, pay, { attempts: 2, backoff: { first: 20 }, ...options });
+    if (payment.reusesValue === true) sent.item += " (overwritten)";
+    const receipt = await this.#outcome(order, called);
+    this.#evidence.received.add(receipt.number);
+    place.held.push(receipt);
+    return [receipt];
+  }
+
+  async #child(child: Child, place: Place): Receipts {
+    const { name, order } = this.#call(child, place);
+    const { root, item, person, path, call } = order;
+    const undo = child.undo && this.#undo(order, child.undo);
+    const input = {
+      root,
+      program: child.body,
+      item,
+      person,
+      path: [...path, call],
+      hasUndo: undo !== undefined,
+    };
+    const options = undo && { undo: ({ id }: Output, step: StepContext) => undo(id, step) };
+    const called = place.ctx.child(name, payroll, input, options);
+    if (child.reusesValue === true) input.item += " (overwritten)";
+    return (await this.#outcome(order, called)).receipts;
+  }
+
+  #scope(scope: Scope, place: Place): Receipts {
+    const { timeout, grace, undoUnfinished } = scope;
+    const { name, order } = this.#call(scope, place);
+    const inner = { path: [...place.path, order.call], held: [], ...present({ undoUnfinished }) };
+    return place.ctx.scope(name, present({ timeout, grace, undoUnfinished }), (ctx) =>
+      this.#part(scope.body, { ...place, ...inner, ctx }),
+    );
+  }
+
+  async #loop(loop: Loop, place: Place): Receipts {
+    const load = (): string[] => {
+      const first = loop.list === "changing" ? this.#evidence.retries.length % people.length : 0;
+      return [...people, ...people].slice(first, first + loop.count);
+    };
+    const list = loop.list === undefined ? load() : await place.ctx.step(loop.name, load);
+    const limited = limiter(loop.limit ?? Infinity);
+    const namesPerson = loop.sharesNames !== true;
+    const run = (person: string) => this.#part(loop.body, { ...place, person, namesPerson });
+    return joined(
+      loop.join ?? "sequence",
+      list.map((person) => () => limited(() => run(person))),
+    );
+  }
+
+  #call(part: { is: string; name: string }, place: Place): { name: string; order: Sent } {
+    const { ctx, person, path } = place;
+    const item = person === "" ? part.name : `${part.name}-${person}`;
+    const name = place.namesPerson ? item : part.name;
+    const occurrence = (this.#occurrences.get(name) ?? 0) + 1;
+    this.#occurrences.set(name, occurrence);
+    const call = {
+      id: ctx.id,
+      type: part.is,
+      name: occurrence === 1 ? name : `${name}#${occurrence}`,
+    };
+    return { name, order: { root: this.#evidence.id, item, person, call, path, undoes: "never" } };
+  }
+
+  #undo(order: Order, work: Work) {
+    return (result: Receipt | string | undefined, step: StepContext) =>
+      this.#ledger.refund({ ...order, ...work }, result ?? step.key, step, this.#sender);
+  }
+
+  async #outcome<T extends { item: string }>(
+    { item, call }: Order,
+    called: Promise<T>,
+  ): Promise<T> {
+    const evidence = this.#evidence;
+    try {
+      const result = await called;
+      if (result.item !== item)
+        evidence.violate("an item gets another's result", `${item} gets ${result.item}`);
+      return result;
+    } catch (error) {
+      const { message, status } = error as Error & { status?: number };
+      const isIntact = error instanceof FatalError && status === declinedStatus;
+      if (call.type === "step" && message.endsWith("declines") && !isIntact)
+        evidence.violate("an error loses its class or status", callText(call));
+      throw error;
+    } finally {
+      evidence.settled.add(callText(call));
+    }
+  }
+}
+
+async function joined(
+  how: "sequence" | "all" | "allSettled" | "race",
+  parts: readonly (() => Receipts)[],
+): Receipts {
+  if (how === "sequence") {
+    const receipts: Receipt[] = [];
+    for (const part of parts) receipts.push(...(await part()));
+    return receipts;
+  }
+  const started = parts.map((part) => part());
+  if (how === "race") return Promise.race(started);
+  if (how === "all") return (await Promise.all(started)).flat();
+  const outcomes = await Promise.allSettled(started);
+  const errors = outcomes.flatMap((each) =>
+    each.status === "rejected" ? (each.reason as Error) : [],
+  );
+  if (errors.length > 0) throw new Error(errors.map(({ message }) => message).join("; "));
+  return outcomes.flatMap((each) => (each.status === "fulfilled" ? each.value : []));
+}
+
+/** Like p-limit: the end of one item, even by an error, starts the next. */
+function limiter(limit: number): (work: () => Receipts) => Receipts {
+  const waiting: (() => void)[] = [];
+  let count = 0;
+  return async (work) => {
+    if (++count > limit) await new Promise<void>((resolve) => void waiting.push(resolve));
+    try {
+      return await work();
+    } finally {
+      count--;
+      waiting.shift()?.();
+    }
+  };
+}

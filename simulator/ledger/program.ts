@@ -1,0 +1,187 @@
+/** Random workflows that pay into a ledger, as data. `program-code.ts` runs them. */
+import { must } from "../../src/base/assert.ts";
+import { present } from "../../src/base/present.ts";
+import { chance, type Random, randomBelow } from "../../src/base/random.ts";
+import { SeededRandom } from "../../src/base/seeded-random.ts";
+
+export const people = ["ann", "bob", "cy", "di"] as const;
+
+export interface Fault {
+  /** The first two have no effect. The others pay, and then throw or never answer. */
+  readonly how: "declines" | "is down" | "loses the answer" | "hangs";
+  /** It lasts for this many repairs by the operator. With 0, only the first request fails. */
+  readonly repairs: number;
+  /** In a loop, it affects only this person. */
+  readonly person?: string;
+}
+
+export interface Work {
+  readonly ms?: number;
+  readonly fault?: Fault;
+  readonly heedsAbort?: boolean;
+}
+
+interface Undoable {
+  readonly name: string;
+  readonly undo?: Work;
+  /** The code overwrites the value right after it has passed it to a task or child. */
+  readonly reusesValue?: boolean;
+}
+
+export interface Payment extends Work, Undoable {
+  readonly is: "step" | "task";
+  readonly undoUnfinished?: boolean;
+}
+
+export interface Child extends Undoable {
+  readonly is: "child";
+  readonly body: Program;
+}
+
+export interface Scope {
+  readonly is: "scope";
+  readonly name: string;
+  readonly body: Program;
+  readonly timeout?: number;
+  readonly grace?: number;
+  readonly undoUnfinished?: boolean;
+}
+
+export interface Loop {
+  readonly is: "loop";
+  readonly name: string;
+  readonly body: Program;
+  readonly count: number;
+  /** Without it, the items run one after another. */
+  readonly join?: "all" | "allSettled";
+  readonly limit?: number;
+  readonly sharesNames?: boolean;
+  /** A step loads the list. */
+  readonly list?: "stable" | "changing";
+}
+
+export type Program =
+  | Payment
+  | Child
+  | Scope
+  | Loop
+  | { readonly is: "atomic"; readonly name: string }
+  | { readonly is: "waitFor"; readonly name: string; readonly timeout?: number }
+  | { readonly is: "sleep"; readonly duration: number }
+  | { readonly is: "rollback" }
+  | { readonly is: "sequence" | "all" | "allSettled" | "race"; readonly of: readonly Program[] }
+  | { readonly is: "catch" | "rethrow"; readonly body: Program; readonly handler: Program };
+
+export interface Plan {
+  /** Decides what the operator does. */
+  readonly seed: number;
+  readonly program: Program;
+  /** The timeout of the outermost run. */
+  readonly timeout?: number;
+}
+
+export function pick<T>(random: Random, choices: readonly T[]): T {
+  return must(choices[randomBelow(random, choices.length)]);
+}
+
+export function randomPlan(seed: number): Plan {
+  const random = new SeededRandom(seed);
+  const oneOf = <const T>(...choices: T[]): T => pick(random, choices);
+  const maybe = <const T>(share: number, value: T) => (chance(random, share) ? value : undefined);
+  const faultShare = oneOf(0.15, 0.3, 0.6);
+  // Undone work rules out most retries, so some programs stop nothing by themselves.
+  const hasStops = chance(random, 0.55);
+  let namesCount = 0;
+  const name = (word: string): string => `${word}${++namesCount}`;
+  const ms = (): number => oneOf(0, 10, 30, 70, 150);
+
+  const fault = (how: Fault["how"]): Fault => ({
+    how,
+    repairs: how === "hangs" ? 0 : oneOf(0, 1, 1, 1, 2),
+    ...present({ person: maybe(0.6, oneOf("ann", "bob")) }),
+  });
+  const failure = () => oneOf("declines", "is down", "loses the answer", "loses the answer");
+  const undo = (): Work => present({ ms: oneOf(0, 20), fault: maybe(0.1, fault(failure())) });
+
+  const payment = (is: Payment["is"]): Payment => ({
+    is,
+    name: name("pay"),
+    ...present({
+      ms: ms(),
+      fault: maybe(faultShare, fault(maybe(0.06, "hangs") ?? failure())),
+      heedsAbort: maybe(0.3, true),
+      reusesValue: maybe(is === "task" ? 0.1 : 0, true),
+    }),
+    ...maybe(0.7, present({ undo: undo(), undoUnfinished: maybe(0.35, true) })),
+  });
+
+  const leaf = (): Program => {
+    const roll = randomBelow(random, 20);
+    if (roll === 0) return { is: "sleep", duration: ms() };
+    if (roll === 1) return { is: "atomic", name: name("book") };
+    if (roll === 2)
+      return { is: "waitFor", name: name("go"), ...maybe(0.5, { timeout: 20 + ms() }) };
+    if (roll === 3 && hasStops) return { is: "rollback" };
+    return payment(roll < 16 ? "step" : "task");
+  };
+
+  const tree = (size: number, isInLoop: boolean): Program => {
+    if (size <= 1 && chance(random, 0.75)) return leaf();
+    const is = oneOf(
+      ...(["sequence", "sequence", "child", "child", "rethrow", "catch"] as const),
+      ...(["all", oneOf("all", "allSettled"), oneOf("allSettled", "race")] as const),
+      ...(hasStops ? (["scope", "scope", "scope"] as const) : []),
+      ...(isInLoop ? [] : (["loop", "loop", "loop"] as const)),
+    );
+    const body = (): Program => tree(size - 1, isInLoop);
+    switch (is) {
+      case "child": {
+        const options = present({ undo: maybe(0.5, undo()), reusesValue: maybe(0.1, true) });
+        return { is, name: name("child"), ...options, body: body() };
+      }
+      case "scope": {
+        const options = present({
+          timeout: maybe(0.5, 5 + 2 * ms()),
+          grace: maybe(0.25, 40),
+          undoUnfinished: maybe(0.3, true),
+        });
+        return { is, name: name("scope"), ...options, body: body() };
+      }
+      case "loop": {
+        const options = present({
+          sharesNames: maybe(0.5, true),
+          list: maybe(0.5, oneOf("stable", "changing", "changing")),
+          ...maybe(0.7, { join: oneOf("all", "allSettled"), limit: maybe(0.4, oneOf(1, 2)) }),
+        });
+        const count = oneOf(2, 3, 4);
+        return { is, name: name("load"), count, ...options, body: tree(size / 2, true) };
+      }
+      case "catch":
+        return { is, body: body(), handler: leaf() };
+      case "rethrow": {
+        const handler = maybe(hasStops ? 0.25 : 0, { is: "rollback" });
+        return { is, body: body(), handler: handler ?? { is: "step", name: name("alert") } };
+      }
+      case "sequence":
+      case "all":
+      case "allSettled":
+      case "race": {
+        const length = oneOf(2, 2, 3);
+        return { is, of: Array.from({ length }, () => tree(size / length, isInLoop)) };
+      }
+    }
+  };
+
+  const of = [tree(oneOf(1, 2, 4), false), tree(oneOf(1, 3, 6), false)];
+  const timeout = maybe(0.2, oneOf(50, 200, 1_000, 5_000));
+  return { seed, program: { is: "sequence", of }, ...present({ timeout }) };
+}
+
+/** The program and all its parts. */
+export function partsOf(program: Program): Program[] {
+  const inner = "of" in program ? program.of : "body" in program ? [program.body] : [];
+  return [
+    program,
+    ...[...inner, ...("handler" in program ? [program.handler] : [])].flatMap(partsOf),
+  ];
+}

@@ -1,0 +1,122 @@
+/** Judges retries: what the ledger saw must be what the operator asked for and the dry run listed. */
+import {
+  type CallId,
+  callText,
+  type Evidence,
+  isSameCall,
+  type ListedCall,
+  type Retry,
+  type Snapshot,
+  stepOf,
+} from "./evidence.ts";
+import type { Ledger, Order, Request } from "./ledger.ts";
+
+export function judgeRetries(evidence: Evidence, ledger: Ledger): void {
+  judgeKeys(evidence, ledger);
+  judgePayments(evidence, ledger);
+  judgeBookings(evidence, ledger);
+  judgeDryRuns(evidence, ledger);
+}
+
+/** After a plain retry, a run must not fail with the old error of a child that it had not heard. */
+export function judgeFailure(evidence: Evidence, id: string, runs: Snapshot): void {
+  const retry = evidence.retries.at(-1);
+  const { error, cancelRequested } = runs.get(id) ?? {};
+  if (retry?.id !== id || (retry.only ?? retry.from) !== undefined || cancelRequested) return;
+  for (const { state, child, name } of retry.before.get(id)?.steps ?? []) {
+    const old = retry.before.get(child?.id ?? "");
+    if (state !== "waiting" || old?.state !== "failed") continue;
+    if (old.error?.message === error?.message && error?.message.startsWith("request"))
+      evidence.violate("a retry leaves a failure", `child "${name}" of ${id}`);
+  }
+}
+
+function judgeKeys(evidence: Evidence, { requests, refunds }: Ledger): void {
+  for (const request of requests) {
+    const { key, order } = request;
+    const other = requests.find((each) => each.key === key && each.order.item !== order.item);
+    if (other !== undefined)
+      evidence.violate("a key has two items", `${key}: ${order.item} and ${other.order.item}`);
+    const refund = refunds.get(key);
+    if (refund !== undefined && retriesBetween(evidence, refund, request).length > 0)
+      evidence.violate("a refunded key is used again", `${key} for ${order.item}`);
+  }
+}
+
+function judgePayments(evidence: Evidence, ledger: Ledger): void {
+  const latest = new Map<string, Request>();
+  for (const effect of [...ledger.effects.values()].toSorted((a, b) => a.at - b.at)) {
+    const { item } = effect.order;
+    const first = latest.get(item);
+    latest.set(item, effect);
+    if (first === undefined) continue;
+    const isRefunded = ledger.refunds.has(first.key);
+    const allows = (retry: Retry): boolean =>
+      entriesFor(retry, first.order).some(({ key }) => key !== "same") &&
+      (isRefunded || asksFor(evidence, retry, first.order));
+    if (retriesBetween(evidence, first, effect).some(allows))
+      evidence.count(isRefunded ? "paid again after a refund" : "paid again on request");
+    else evidence.violate("an item is paid twice", `${item}, by a ${first.order.call.type}`);
+  }
+}
+
+/** A booking reaches the ledger through a queue, so only the number of repeats is known. */
+function judgeBookings(evidence: Evidence, ledger: Ledger): void {
+  const orders = [...ledger.bookings.values()];
+  for (const { item } of orders) {
+    const same = orders.filter((order) => order.item === item);
+    const repeats = evidence.retries.filter((retry) =>
+      same.some((order) => entriesFor(retry, order).length > 0),
+    );
+    if (same.length > 1 + repeats.length) evidence.violate("an item is booked twice", item);
+  }
+}
+
+function judgeDryRuns(evidence: Evidence, { requests, refunds }: Ledger): void {
+  const latest = new Map<string, Request>();
+  for (const request of requests) {
+    const { call, item } = request.order;
+    const first = latest.get(callText(call));
+    latest.set(callText(call), request);
+    if (first?.order.item !== item) continue;
+    const retries = retriesBetween(evidence, first, request);
+    const keys = retries.flatMap((retry) => entriesFor(retry, first.order)).map(({ key }) => key);
+    const hasEnded = retries.some(({ before }) => stepOf(before, call)?.state === "done");
+    if (hasEnded && keys.length === 0) evidence.violate("a dry run omits a repeat", callText(call));
+    const isWrong =
+      first.key === request.key
+        ? keys.includes("new")
+        : keys.every((key) => key === "same") && !refunds.has(first.key);
+    if (isWrong) evidence.violate("a dry run is wrong about a key", callText(call));
+    if (keys.length > 0)
+      evidence.count(`repeats with ${first.key === request.key ? "the same" : "a new"} key`);
+  }
+}
+
+function retriesBetween({ retries }: Evidence, first: Request, second: Request): Retry[] {
+  return retries.filter(({ at }) => first.at < at && at < second.at);
+}
+
+/** The entries of a dry run which say that the call runs again, alone or with its whole run. */
+function entriesFor({ listed }: Retry, { call, path }: Order): ListedCall[] {
+  const calls = [call, ...path.filter(({ type }) => type === "child")];
+  return listed.filter(
+    (entry) => entry.effect.startsWith("repeat") && calls.some((each) => isSameCall(each, entry)),
+  );
+}
+
+/** Whether the request itself, whatever its dry run says, asks to pay the order again. */
+function asksFor(evidence: Evidence, retry: Retry, order: Order): boolean {
+  const { id, only, from, before } = retry;
+  const calls = [...order.path, order.call].filter((call) => call.id === id);
+  const isNamed = ({ type, name }: Omit<CallId, "id">): boolean =>
+    (only ?? [from]).some((each) => each === name || each === `${type}:${name}`);
+  const named = (before.get(id)?.steps ?? []).filter(
+    (step) => step.state !== "skipped" && isNamed(step),
+  );
+  if (from === undefined) return calls.some(isNamed) && named.some(({ state }) => state === "done");
+  // After an earlier retry, the times in `get` no longer give the order of the calls.
+  if (calls.some(isNamed) || evidence.retries[0] !== retry) return true;
+  const startedAtMs = stepOf(before, calls.at(-1) ?? order.call)?.startedAtMs ?? Infinity;
+  return named.some(({ endedAtMs = Infinity }) => startedAtMs >= endedAtMs);
+}

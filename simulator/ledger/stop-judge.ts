@@ -1,0 +1,109 @@
+/** Judges stops: each effect with an undo is undone or reported, and nothing else is undone. */
+import { isFinished } from "../../src/protocol/workflow-verbs.ts";
+import {
+  type CallId,
+  callText,
+  type Evidence,
+  isSameCall,
+  type Snapshot,
+  stepOf,
+} from "./evidence.ts";
+import type { Effect, Ledger, Receipt } from "./ledger.ts";
+import type { Output } from "./program-code.ts";
+import { partsOf } from "./program.ts";
+
+/** A payment or a finished child that a stop must undo. */
+interface Debt {
+  readonly what: string;
+  readonly at: number;
+  /** Its call, and then the scopes and child calls around it. */
+  readonly calls: readonly CallId[];
+}
+
+interface Stop {
+  readonly what: string;
+  readonly error: string | undefined;
+}
+
+/** Returns why effects were allowed to remain. Only the stops of finished runs are judged. */
+export function judgeStops(evidence: Evidence, ledger: Ledger, runs: Snapshot): string[] {
+  judgeResult(evidence, ledger, runs);
+  return debtsOf(evidence, ledger, runs).flatMap((debt) =>
+    stopsAround(evidence, debt, runs).flatMap((stop) => {
+      const report = reportOf(evidence, debt, stop, runs);
+      if (report === undefined)
+        evidence.violate(
+          "an effect is neither undone nor reported",
+          `${debt.what}, after ${stop.what}`,
+        );
+      return report ?? [];
+    }),
+  );
+}
+
+function judgeResult(evidence: Evidence, ledger: Ledger, runs: Snapshot): void {
+  if (partsOf(evidence.plan.program).some(({ is }) => is === "rollback")) return;
+  for (const receipt of (runs.get(evidence.id)?.result as Output | undefined)?.receipts ?? [])
+    if (ledger.refunds.has(ledger.effectOf(receipt)?.key ?? ""))
+      evidence.violate("a run returns a refunded receipt", receipt.item);
+}
+
+function debtsOf(evidence: Evidence, { effects, refunds }: Ledger, runs: Snapshot): Debt[] {
+  const isAnswered = ({ at, answers, order }: Effect): boolean =>
+    evidence.received.has(at) ||
+    (stepOf(runs, order.call)?.result as Receipt | undefined)?.number === at ||
+    answers.some(({ sender, atMs }) => !sender.mayHaveLost(atMs));
+  const debts: Debt[] = [];
+  for (const effect of effects.values()) {
+    const { undoes, item, call, path } = effect.order;
+    if (undoes === "never" || refunds.has(effect.key)) continue;
+    const what = `${isAnswered(effect) ? "finished" : "unfinished"} ${call.type} ${item} of ${call.id}`;
+    if (undoes === "always" || isAnswered(effect))
+      debts.push({ what, at: effect.at, calls: [call, ...path.toReversed()] });
+  }
+  for (const [id, { path, hasUndo }] of evidence.runs)
+    if (hasUndo && runs.get(id)?.state === "done" && !refunds.has(id))
+      debts.push({ what: `child ${id}`, at: 0, calls: path.toReversed() });
+  return debts;
+}
+
+function stopsAround(evidence: Evidence, { at, calls }: Debt, runs: Snapshot): Stop[] {
+  const stops: Stop[] = [];
+  for (const id of new Set(calls.map((call) => call.id))) {
+    const run = runs.get(id);
+    if (run === undefined || !isFinished(run)) continue;
+    const own = calls.filter((call) => call.id === id);
+    const isOpen = own.every((call) => !evidence.settled.has(callText(call)));
+    for (const scope of own.filter(({ type }) => type === "scope")) {
+      const { state, errors } = stepOf(runs, scope) ?? {};
+      if (state === "failed" || state === "timeout" || (state === "done" && isOpen))
+        stops.push({ what: `the end of ${callText(scope)}`, error: errors?.at(-1)?.message });
+    }
+    if (run.state === "cancelled")
+      stops.push({ what: `the cancel of ${id}`, error: run.error?.message });
+    if (id === calls[0]?.id && own.length === 1 && evidence.rolledBack.has(at))
+      stops.push({ what: "a rollback", error: undefined });
+    // From here on, the undo of the child stands for its calls.
+    if (run.state === "done") break;
+  }
+  return stops;
+}
+
+function reportOf(
+  evidence: Evidence,
+  { at, calls }: Debt,
+  stop: Stop,
+  runs: Snapshot,
+): string | undefined {
+  if (stop.error?.includes("the refund of")) return "a failed undo";
+  const isGivenUp = ({ id, name }: CallId): boolean =>
+    evidence.reports.some(
+      (each) => each.id === id && each.step === name && each.message.includes("given up"),
+    );
+  if (calls.some(isGivenUp)) return "given up";
+  const announced = evidence.retries.flatMap((retry) => (retry.at > at ? retry.listed : []));
+  const isLost = (call: CallId): boolean =>
+    (runs.get(call.id) as { lostUndos?: string[] } | undefined)?.lostUndos?.includes(call.name) ===
+      true && announced.some((entry) => entry.losesUndo === true && isSameCall(entry, call));
+  return calls.some(isLost) ? "a lost undo" : undefined;
+}
