@@ -5,7 +5,9 @@
  *     node --import tsx scripts/store-histories.ts test/stored/histories-VERSION.json [RUN…]
  */
 import { writeFileSync } from "node:fs";
+import { delay } from "../src/base/time/clock.ts";
 import { FatalError } from "../src/index.ts";
+import { bookingCode, correctedIds } from "../test/client/workflows/stored-corrections.ts";
 import {
   type StoredRun,
   questions,
@@ -50,6 +52,16 @@ await runs.retry("retried");
 await runs.retry("rewound", { from: "quote" });
 await runs.signal("rewound", "dated", { at: 7 });
 await world.clock.advance("1m");
+
+db.workflows("booking").work({ onError() {} }, bookingCode);
+await db.queue("slow").create();
+db.queue("slow").work({ onError() {} }, () => delay(world.clock, 2_000));
+for (const id of correctedIds) await runs.start({ sku: "pear" }, { id });
+await world.clock.advance("1m");
+await runs.cancel("failed-child");
+await runs.retry("gone-back", { from: "pay#2" });
+await world.clock.advance("1m");
+ids.push(...correctedIds);
 
 // The signal arrives while there is no worker, so the code receives it late.
 await worker.stop();

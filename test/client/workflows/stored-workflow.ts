@@ -6,6 +6,7 @@ import { Truba } from "../../../src/client/truba.ts";
 import { FatalError, queue, workflow, type WorkflowFunction } from "../../../src/index.ts";
 import { LocalChannel } from "../../../src/node/local-channel.ts";
 import { RequestsWorld } from "../../node/requests-world.ts";
+import { correctedCode, correctedIds } from "./stored-corrections.ts";
 
 export const sample = workflow("sample", {
   signals: {
@@ -89,6 +90,8 @@ export function sampleCode(ran: string[]): WorkflowFunction {
     return [...seen, ctx.isLong, await ctx.rollback().catch(String)];
   };
   return async (ctx, input) => {
+    const corrected = correctedIds.find((id) => id === ctx.id);
+    if (corrected !== undefined) return correctedCode(ran)[corrected](ctx, input);
     if (ctx.id === "rare") return rare(ctx, input);
     if (ctx.id === "rewound") return queued(ctx, input);
     if (ctx.id === "scoped") return scoped(ctx, input);
