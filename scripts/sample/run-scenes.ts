@@ -118,6 +118,20 @@ export const runScenes: Readonly<Record<string, Scene>> = {
     log.call("workflow.cancel", { ...named("bug"), graceMs: 5_000 });
     take(log, "bug");
   },
+  "graces, and a signal after a cancel"(log) {
+    if (log.level < 4) return;
+    const run = named("r");
+    const held = begin(log, "r", { timeoutMs: 1_000 });
+    const signal = { ...run, name: "go", start: json };
+    log.pass(1_000);
+    log.call("workflow.signal", signal);
+    log.call("workflow.cancel", run);
+    log.call("workflow.signal", signal);
+    log.call("workflow.cancel", { ...run, graceMs: 5_000, defaultGraceMs: 2_000 });
+    log.call("workflow.turn", { ...held, used: "[0]" });
+    log.call("workflow.turn", { ...held, next: "cancelled" });
+    take(log, "r");
+  },
   children(log) {
     const held = begin(log, "p");
     const child = (id: string) => begin(log, `{p}${id}`, { parent: held.session });

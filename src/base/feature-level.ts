@@ -101,6 +101,10 @@ export const featureLevels = {
   runRules3: 4,
   /** A retry keeps the calls that it need not repeat: `only`, dry runs, and unreceived failures. */
   exactRetry: 4,
+  /** A cancel keeps the run's deadline, and its grace limits all steps, also as a second cancel. */
+  boundedCancel: 4,
+  /** A signal with a start that follows a cancel starts the next run. */
+  signalAfterCancel: 4,
 } as const satisfies Record<string, Level>;
 
 export type Feature = keyof typeof featureLevels;

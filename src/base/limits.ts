@@ -218,6 +218,8 @@ export const limits = {
   newerWorkerWarningMs: 5_000,
   /** Maximum number of running steps that a run names. */
   runningStepsMaxCount: 8,
+  /** Maximum number of descendants that are searched for the calls that a cancel waits for. */
+  cancelSearchMaxCount: 32,
   /** Time after which a step that no write preceded is reported as running. */
   stepReportMs: 1_000,
   /** The share of a history's maximum size that the stacks of errors may use. */

@@ -101,6 +101,7 @@ export { Cancelled, TimeoutError } from "./workflows/errors.ts";
 export type { GroupWorkflows } from "./workflows/group-workflows.ts";
 export type { BlockedRun, WorkflowWorker, WorkflowWorkOptions } from "./workflows/worker.ts";
 export type {
+  CancelOptions,
   RetryOptions,
   RunListOptions,
   RunOptions,

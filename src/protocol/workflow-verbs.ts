@@ -136,6 +136,14 @@ export const runningSteps = list(
 
 export type RunningStep = (typeof runningSteps)["value"][number];
 
+const awaitedCall = {
+  ...named,
+  type: choice(callTypes, "the method of ctx that was called"),
+  name: text("name of the call, as in steps"),
+};
+
+export type AwaitedCall = ValuesOf<typeof awaitedCall>;
+
 export const handledChildren = list(object(named)).with({ max: limits.historyRecordsMaxCount });
 
 const info = {
@@ -338,6 +346,10 @@ export const workflowVerbs = defineVerbs(group, {
       ),
       droppedSignals: count("number of signals that a finished run has not consumed").optional(),
       lastEvent,
+      cancelWaitsFor: list(
+        object(awaitedCall),
+        `the calls of the run or its descendants that its cancel waits for, at most ${limits.runningStepsMaxCount}`,
+      ).optional(),
       warning: text("present if the run is overdue, and older workers cannot take it").optional(),
     },
     errors: ["NORUN", "DATAVERSION"],
@@ -347,7 +359,14 @@ export const workflowVerbs = defineVerbs(group, {
     traits: { partition: "id", effect: "none", waits: true, traced: false, level: 2 },
     help: "Show the result of a run. With WAIT, block until the run is done, failed or cancelled.",
     request: { ...named, waitMs },
-    response: { state, output, error },
+    response: {
+      state,
+      output,
+      error,
+      hasNextRun: flag(
+        "present if a signal sent before this request starts a new run after the cancel",
+      ).optional(),
+    },
     errors: ["NORUN"],
   },
   "workflow.events": {
@@ -397,11 +416,14 @@ export const workflowVerbs = defineVerbs(group, {
     request: {
       ...named,
       graceMs: duration(
-        "for workers: how long to wait for a step that ignores its signal (default: no limit)",
+        "longest wait for steps that ignore their signal, also in children (default: no limit)",
       ).featureOption("scopes", "GRACE"),
+      defaultGraceMs: duration(
+        "for workers: the grace of steps that have none of their own",
+      ).featureOption("boundedCancel", "DEFAULTGRACE"),
     },
     response: {
-      cancelled: flag("false if the run has finished, or cancellation was already requested"),
+      cancelled: flag("false if the run has finished, or a repeated cancel changes nothing"),
       state,
     },
     errors: ["NORUN"],

@@ -22,7 +22,7 @@ import { isOwnFatalError, recordedError } from "./recorded-error.ts";
 import { awaitOutsideStep, Blocked, type End, NewerRun, type Replay } from "./replay.ts";
 import type { RunKeys } from "./run-keys.ts";
 import type { SharedOutput } from "./shared-output.ts";
-import { cancelRun } from "./stops.ts";
+import { cancelRun, graceFields } from "./stops.ts";
 import { checkTask } from "./tasks.ts";
 import type { TurnEnd, Turns } from "./turns.ts";
 import { checkValueSize } from "./value-size.ts";
@@ -176,7 +176,10 @@ export class DeliveryEnd {
     if (unmatched.some(mayNeedUndo))
       return "for code that can undo its steps; remove deletes the run without them";
     const children = unmatched.flatMap((event) => (event.event === "begun" && event.child) || []);
-    const states = await Promise.all(children.map((child) => cancelRun(host.keeper.caller, child)));
+    const grace = graceFields(host.keeper.caller, turns.cancelGraces);
+    const states = await Promise.all(
+      children.map((child) => cancelRun(host.keeper.caller, { ...child, ...grace })),
+    );
     if (states.some((state) => state !== undefined && isOpenRun(state))) return "for its children";
     const tasks = unmatched.flatMap((event) => (event.event === "begun" && event.task) || []);
     await Promise.all(

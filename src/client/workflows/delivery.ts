@@ -207,6 +207,8 @@ export class RunDelivery {
     this.isDraining ||= this.isIsolated;
     const succeeds = happened?.event === "done" && unrecordable === undefined;
     if (!succeeds) output?.discard();
+    // No record causes a write, but `get` must not name this step as one that a cancel waits for.
+    if (happened === undefined && this.#steps.isWorking) this.#turns.isStale = true;
     if (happened === undefined) return;
     const commit = succeeds && output !== undefined ? { output: output.commit() } : undefined;
     if (unrecordable !== undefined) this.#replay.fail(unrecordable);
@@ -299,6 +301,8 @@ export class RunDelivery {
     }
     // The write may have brought a cancel, and the worker may have stopped meanwhile.
     const starting = writes && due.length > 0 ? this.#due() : due;
+    // It has then named steps that do not start.
+    if (starting.length < due.length && this.#steps.isWorking) turns.isStale = true;
     if (!this.#mayStart) return writes;
     if (starting.length > 0) this.#followsFailure = false;
     for (const call of starting) {

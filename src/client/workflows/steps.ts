@@ -50,6 +50,8 @@ interface RunningAttempt {
   hasEnded: boolean;
   output?: AttemptOutput;
   graceTimer?: Timer;
+  /** When that timer fires, by the monotonic clock. */
+  graceEndsAtMs?: number;
 }
 
 export class Steps {
@@ -119,7 +121,13 @@ export class Steps {
     if (!running.wasAborted) running.controller.abort(reason());
     running.wasAborted = true;
     if (graceMs === undefined) return;
-    running.graceTimer ??= this.#parts.caller.clock.after(graceMs, () => {
+    const { clock } = this.#parts.caller;
+    const endsAtMs = clock.monotonicMs() + graceMs;
+    // Of several stops, the earliest limit holds.
+    if (endsAtMs >= (running.graceEndsAtMs ?? Infinity)) return;
+    running.graceEndsAtMs = endsAtMs;
+    running.graceTimer?.cancel();
+    running.graceTimer = clock.after(graceMs, () => {
       const error = new Error(
         `${callText(call)} was given up: it has ignored its abort signal for ${graceMs} ms (grace)`,
       );

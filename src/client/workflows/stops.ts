@@ -7,6 +7,7 @@ import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
+import { graceOf, type Graces } from "../../protocol/graces.ts";
 import type { RequestOf } from "../../protocol/requests.ts";
 import { isOpenRun, type RunSignal, type RunState } from "../../protocol/workflow-verbs.ts";
 import type { Caller } from "../caller.ts";
@@ -43,8 +44,11 @@ export class Stops {
   /** When a rollback stops waiting for the steps beside it. */
   untilMs = Infinity;
   readonly #parts: StopsParts;
-  /** The answers to the cancels of children. Each holds until the child reports another end. */
-  readonly #answers = new Map<Call, { state: RunState | undefined; end: RunSignal | undefined }>();
+  /** The answers to the cancels of children. Each holds until another end or grace arrives. */
+  readonly #answers = new Map<
+    Call,
+    { state: RunState | undefined; end: RunSignal | undefined; graces: Graces }
+  >();
   readonly #cancelledTasks = new Set<string>();
   readonly #sinceMs = new Map<Stop, number>();
 
@@ -55,10 +59,8 @@ export class Stops {
   /** Works on the run's cancel. Returns whether anything has changed. */
   async cancel(request: RunSignal): Promise<boolean> {
     const { replay, history } = this.#parts;
-    // A plain cancel waits for steps outside scopes, so that none of them escapes its undo.
-    const graceMs = request.data === undefined ? undefined : Number(request.data);
     const calls = replay.scopes.endedBy(replay.calls.root, true);
-    const progress = await this.#stopCalls(calls, () => new Cancelled(), graceMs);
+    const progress = await this.#stopCalls(calls, () => new Cancelled());
     if (progress !== "ended") return progress === "changed";
     this.#reportLostUndos(calls);
     await history.addOfRun({ event: "cancel" }, request);
@@ -142,20 +144,18 @@ export class Stops {
     );
   }
 
-  async #stopCalls(
-    calls: readonly Call[],
-    reason: () => Error,
-    graceMs?: number,
-  ): Promise<Progress> {
-    const { steps } = this.#parts;
+  async #stopCalls(calls: readonly Call[], reason: () => Error): Promise<Progress> {
+    const { steps, turns } = this.#parts;
+    // A plain cancel waits for steps outside scopes, so that none of them escapes its undo.
     for (const call of calls)
-      if (call.type === "step") steps.abort(call, reason, call.graceMs ?? graceMs);
+      if (call.type === "step")
+        steps.abort(call, reason, graceOf(call.graceMs, turns.cancelGraces));
     const children = calls.filter(
       (call): call is Call<ChildAsk> => call.type === "child" && !call.hasFinished,
     );
     const ofTasks = await this.#cancelTasks(calls);
     if (ofTasks === "changed") return ofTasks;
-    const progress = await this.#cancelChildren(children, graceMs);
+    const progress = await this.#cancelChildren(children);
     if (progress !== "ended") return progress;
     return calls.some((call) => steps.running.has(call)) ? "waiting" : ofTasks;
   }
@@ -185,10 +185,7 @@ export class Stops {
     return pushed.length === 0 ? "ended" : "waiting";
   }
 
-  async #cancelChildren(
-    children: readonly Call<ChildAsk>[],
-    graceMs: number | undefined,
-  ): Promise<Progress> {
+  async #cancelChildren(children: readonly Call<ChildAsk>[]): Promise<Progress> {
     const { caller, replay, turns, keys } = this.#parts;
     if (children.length === 0) return "ended";
     const unasked: Call<ChildAsk>[] = [];
@@ -203,7 +200,8 @@ export class Stops {
       if (end?.type === "oversized" && isDone && hasUndo(call) && call.state !== "closed")
         return this.#recordEnd(call, end);
       if (end?.type === "cancelled") this.#answers.delete(call);
-      else if (answer === undefined || answer.end !== end) unasked.push(call);
+      else if (answer === undefined || answer.end !== end || answer.graces !== turns.cancelGraces)
+        unasked.push(call);
       else isWaiting ||= answer.state !== undefined && isOpenRun(answer.state);
     }
     if (unasked.length === 0) return isWaiting ? "waiting" : "ended";
@@ -213,10 +211,10 @@ export class Stops {
       // A failed child of a failed parent exists, although the replay has skipped its start.
       const id = keys.ofChild(call);
       const end = turns.ends.get(id);
-      const grace =
-        caller.supports("scopes") && present({ graceMs: call.scope.rules.graceMs ?? graceMs });
+      const graces = turns.cancelGraces;
+      const grace = graceFields(caller, graces, call.scope.rules.graceMs);
       const state = await cancelRun(caller, { workflow: call.definition.name, id, ...grace });
-      this.#answers.set(call, { state, end });
+      this.#answers.set(call, { state, end, graces });
     };
     await Promise.all(unasked.map(ask));
     // A child may have finished before its cancel. Its result must be known, for its undo.
@@ -229,6 +227,17 @@ export class Stops {
     if (!(await this.#parts.waits.end({ call, signal, atMs: signal.atMs }))) call.loseResult();
     return "changed";
   }
+}
+
+/** Passes a run's graces on to a child, which may be in a scope with the grace `scopeMs`. */
+export function graceFields(
+  caller: Caller,
+  graces: Graces,
+  scopeMs?: number,
+): Pick<RequestOf<"workflow.cancel">, "graceMs" | "defaultGraceMs"> {
+  if (caller.supports("boundedCancel"))
+    return present({ graceMs: graces.maxMs, defaultGraceMs: scopeMs ?? graces.defaultMs });
+  return caller.supports("scopes") ? present({ graceMs: graceOf(scopeMs, graces) }) : {};
 }
 
 /** Returns the run's state after the cancel, or `undefined` if there is no such run. */

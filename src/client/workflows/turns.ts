@@ -5,6 +5,7 @@
  */
 import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
+import { type Graces, withGrace } from "../../protocol/graces.ts";
 import type {
   AnyRequest,
   DeliveredSession,
@@ -32,6 +33,8 @@ export class Turns {
   /** Of those, the latest end of each child by its id, and the first reply of each task. */
   readonly ends = new Map<string, RunSignal>();
   cancelRequest: RunSignal | undefined;
+  /** The graces of the cancel. A further cancel may shorten them. */
+  cancelGraces: Graces = {};
   /** The log time up to which all signals are known. Deadlines are compared only with this time. */
   knownAtMs: number;
   /** When ownership was last confirmed, by {@link nowMs}. It lasts for one silence timeout. */
@@ -52,6 +55,7 @@ export class Turns {
   readonly #caller: Caller;
   readonly #held: HeldSession;
   readonly #onFull: (error: unknown, tries: number) => void;
+  #hasSeenCancel = false;
   #inFlight: Promise<unknown> | undefined;
 
   /** `onFull` is called each time a full node refuses a write, and may throw to give up. */
@@ -155,10 +159,17 @@ export class Turns {
   #receive(signals: readonly RunSignal[]): void {
     for (const signal of signals) {
       this.signals.add(signal);
-      if (signal.type === "cancel") this.cancelRequest = signal;
+      if (signal.type === "cancel") this.#receiveCancel(signal);
       else if (signal.type === "task" ? !this.ends.has(signal.name) : signal.type !== "signal")
         this.ends.set(signal.name, signal);
     }
+  }
+
+  #receiveCancel(request: RunSignal): void {
+    this.cancelGraces = withGrace(this.cancelGraces, request);
+    // The record of the first request answers the later ones too, even while it is unwritten.
+    if (!this.#hasSeenCancel) this.cancelRequest = request;
+    this.#hasSeenCancel = true;
   }
 
   #count({ record, used }: Unwritten): void {

@@ -13,6 +13,7 @@ import {
   writeNames,
   type WriteOptions,
 } from "../caller.ts";
+import { type Duration, optionalMs } from "../duration.ts";
 import type { Running } from "../feed-reader.ts";
 import type { SessionKeeper } from "../sessions/held-session.ts";
 import { handlerGiven, nameGiven, optionsOf } from "../options.ts";
@@ -52,6 +53,15 @@ import {
 
 /** Options of `start`. */
 export interface RunOptions extends WriteOptions, NewRunOptions {}
+
+/** Options of `cancel`. */
+export interface CancelOptions extends WriteOptions {
+  /**
+   * The longest wait for steps that ignore their signal, also in children. They are then given up,
+   * and count as unfinished. It also shortens an earlier cancel. Default: each step's own `grace`.
+   */
+  readonly grace?: Duration;
+}
 
 /** Options of `retry`. */
 export interface RetryOptions extends WriteOptions {
@@ -93,7 +103,10 @@ export interface SeenStep extends Omit<RunStep, "output"> {
 export interface SeenRun
   extends
     RunInfo,
-    Pick<ResponseOf<"workflow.get">, "signals" | "droppedSignals" | "lastEvent" | "warning"> {
+    Pick<
+      ResponseOf<"workflow.get">,
+      "signals" | "droppedSignals" | "lastEvent" | "cancelWaitsFor" | "warning"
+    > {
   readonly input: unknown;
   /** The result, if the run is done. */
   readonly result: unknown;
@@ -193,8 +206,8 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
   }
 
   /**
-   * Sends a signal, and starts the run if it is missing or finished. Only a cancel, a timeout or
-   * `remove` can drop such a signal.
+   * Sends a signal, and starts the run if it is missing, finished or being cancelled. Only a later
+   * cancel, timeout or `remove` can drop such a signal.
    * @example await orders.signal("order-9", "approved", { by: "ann" }, { start: { sku: "pear" } });
    */
   signal<Name extends keyof Types["signals"] & string>(
@@ -239,13 +252,19 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
   async result(id: string, options?: CallLimits): Promise<Types["result"]["out"]> {
     const given = optionsOf(options, limitNames, "result");
     const request = { waitMs, ...runRequest(this.#definition, id) };
+    // A call that follows the signal for the next run waits for that run.
+    let awaitsNext: boolean | undefined;
     for (;;) {
-      const { output, ...cause } = await readWithRetry(
-        this.#caller,
-        "workflow.result",
-        request,
-        given,
-      );
+      const {
+        output,
+        hasNextRun = false,
+        ...cause
+      } = await readWithRetry(this.#caller, "workflow.result", request, given);
+      awaitsNext ??= hasNextRun;
+      if (cause.state === "cancelled" && awaitsNext) {
+        awaitsNext = false;
+        continue;
+      }
       if (cause.state === "done") return this.#definition.result.check(parsed(output));
       if (cause.state !== "failed" && cause.state !== "cancelled") continue;
       const end = cause.state === "failed" ? "failed" : "was cancelled";
@@ -293,12 +312,15 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
   }
 
   /**
-   * Asks a run, even a failed one, to stop and undo its completed steps. False if it has finished
-   * or was already cancelled. `result` rejects once the undos are done.
+   * Asks a run, even a failed one, to stop and undo its completed steps. False if it has finished,
+   * or a repeated cancel changes nothing. `result` rejects once the undos are done.
    * @example await orders.cancel("order-7");
    */
-  async cancel(id: string, options?: WriteOptions): Promise<boolean> {
-    return (await this.#ask("cancel", id, options, writeNames)).cancelled;
+  async cancel(id: string, options?: CancelOptions): Promise<boolean> {
+    const { grace, ...given } = optionsOf(options, { grace: true, ...writeNames }, "cancel");
+    const graceMs = optionalMs(grace, "grace of cancel");
+    const request = { ...runRequest(this.#definition, id), ...present({ graceMs }) };
+    return (await this.#caller.call("workflow.cancel", request, given)).cancelled;
   }
 
   /**
@@ -345,7 +367,7 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
     return checkRuns({ ...parts, code }, options);
   }
 
-  #ask<Method extends "get" | "cancel" | "remove">(
+  #ask<Method extends "get" | "remove">(
     method: Method,
     id: string,
     options: CallLimits | undefined,

@@ -135,6 +135,7 @@ export class RunEnds {
       ...notes.clearSignals(run),
       signalsCount: hasFeature(this.#tables, "droppedSignals") ? run.signalsCount : 0,
       expiresAtMs: this.#expiryOf(run, moment),
+      deadlineAtMs: run.cancelRequested ? 0 : run.deadlineAtMs,
       recordsCount: session.recordsCount,
       bytes: session.bytes + (output.countsOf(run)?.bytes ?? 0),
     };

@@ -9,7 +9,7 @@
  */
 import { assert, must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
-import { present } from "../../base/present.ts";
+import type { Graces } from "../../protocol/graces.ts";
 import { type RunError, firstRecord } from "../../protocol/workflow-history.ts";
 import { kindOfWorkflow, tagOfRun } from "../../protocol/workflow-names.ts";
 import { isFinished, isOpenRun, workflowDefaults } from "../../protocol/workflow-verbs.ts";
@@ -20,9 +20,10 @@ import type { ReplyAddress } from "../reply-address.ts";
 import { laneNumber } from "../sessions/lanes.ts";
 import { sessionIdText } from "../sessions/session-id.ts";
 import type { SessionLifecycle } from "../sessions/session-lifecycle.ts";
-import { isUndelivered } from "../sessions/session-row.ts";
+import { RunCancels, defaultGraces, isOverdue } from "./run-cancels.ts";
 import { RunEnds } from "./run-ends.ts";
 import {
+  type RunName,
   inboxFull,
   noWorkflow,
   notFailed,
@@ -30,11 +31,11 @@ import {
   notSignallable,
   otherInput,
 } from "./run-errors.ts";
-import { type NewSignal, dataBytes } from "./run-notes.ts";
+import { type NewSignal, type SignalStart, dataBytes } from "./run-notes.ts";
 import { RunRewinds } from "./run-rewinds.ts";
 import { type RunRow, extended, noExtension, slotOfRun } from "./run-row.ts";
 import { type RunTables, findRun, hasFeature, isFull, nameOf, sessionOf } from "./run-tables.ts";
-import { RunTurns } from "./run-turns.ts";
+import { RunTurns, type StartNext } from "./run-turns.ts";
 import { RunWakes } from "./run-wakes.ts";
 import type { Start, StartingSignal } from "./workflow-bodies.ts";
 
@@ -42,6 +43,7 @@ type Result = RunOutcome | ErrorOutcome;
 
 export class RunLifecycle {
   readonly ends: RunEnds;
+  readonly cancels: RunCancels;
   readonly turns: RunTurns;
   readonly #rewinds: RunRewinds;
   readonly #tables: RunTables;
@@ -54,7 +56,8 @@ export class RunLifecycle {
     this.#wakes = new RunWakes(tables, sessionLife);
     this.#rewinds = new RunRewinds(tables, sessionLife, this.#wakes);
     this.ends = new RunEnds(tables, sessionLife, this.#wakes, this.#rewinds);
-    this.turns = new RunTurns(tables, sessionLife, this.ends);
+    this.turns = new RunTurns(tables, sessionLife, this.ends, this.#startNext);
+    this.cancels = new RunCancels(tables, this.#wakes, this.ends);
   }
 
   start(start: Start, moment: Moment): Result {
@@ -85,21 +88,51 @@ export class RunLifecycle {
   }
 
   /** Starts the run first if it is missing or finished. */
-  signalOrStart(starting: StartingSignal, moment: Moment): Result {
-    const known = findRun(this.#tables, starting.name);
+  signalOrStart({ name, creates, signal }: StartingSignal, moment: Moment): Result {
+    const found = findRun(this.#tables, name);
+    const known = found && this.#settleStop(found, moment);
     const lastEvent = known && this.#tables.output.countsOf(known)?.last;
     const outcome =
       known === undefined || isFinished(known)
-        ? this.#startBySignal(starting, known, moment)
-        : this.signal(known, starting.signal, moment);
+        ? this.#startBySignals({ ...name, ...signal.start, creates }, [signal], known, moment)
+        : this.signal(known, { ...signal, startsNextRun: this.#isStopping(known, moment) }, moment);
     return outcome.kind === "error" || lastEvent === undefined
       ? outcome
       : { ...outcome, lastEvent };
   }
 
+  /** A failed run whose deadline has passed is cancelled when it is retried. */
+  #isStopping(run: RunRow, moment: Moment): boolean {
+    return (
+      hasFeature(this.#tables, "signalAfterCancel") &&
+      (run.cancelRequested || isOverdue(run, moment))
+    );
+  }
+
+  /**
+   * Ends a stopping run now if that needs no worker. So only a turn ends a run that has a next one,
+   * and never the handling of deadlines, which has no operation number for each new run.
+   */
+  #settleStop(known: RunRow, moment: Moment): RunRow {
+    if (!isOpenRun(known.state) || !this.#isStopping(known, moment)) return known;
+    const run = this.cancels.maybeTimeOut(known.number, moment);
+    if (!isFinished(run)) this.cancels.maybeEndAtOnce(run, moment);
+    return must(this.#tables.runs.get(run.number));
+  }
+
+  readonly #startNext: StartNext = (cancelled, signals, moment) => {
+    const start = {
+      ...nameOf(this.#tables, cancelled),
+      ...must(signals[0]?.start),
+      creates: false,
+    };
+    this.#startBySignals(start, signals, cancelled, moment);
+  };
+
   /** The new run takes over the events of the finished one, whose readers may still be behind. */
-  #startBySignal(
-    { name, creates, signal }: StartingSignal,
+  #startBySignals(
+    start: RunName & SignalStart & Pick<Start, "creates">,
+    signals: readonly NewSignal[],
     finished: RunRow | undefined,
     moment: Moment,
   ): Result {
@@ -113,41 +146,20 @@ export class RunLifecycle {
       timeoutMs: 0,
       isGrouped: false,
     };
-    const started = this.start({ ...name, ...signal.start, ...plain, creates }, moment);
+    const started = this.start({ ...start, ...plain }, moment);
     assert(started.kind !== "error" || finished === undefined, "a finished run was not replaced");
     if (started.kind === "error") return started;
-    const opened = { ...must(findRun(this.#tables, name)), mustConsume: true };
-    const run = outputKey === 0 ? opened : extended(opened, { outputKey });
-    return { ...outcomeOf(this.#wakes.send(run, signal, moment), true), created: true };
+    let run = { ...must(findRun(this.#tables, start)), mustConsume: true };
+    if (outputKey !== 0) run = extended(run, { outputKey });
+    if (finished?.state === "cancelled" && hasFeature(this.#tables, "signalAfterCancel"))
+      run = extended(run, { followsCancel: true, followsTimeout: finished.hasTimedOut });
+    for (const signal of signals) run = this.#wakes.send(run, signal, moment);
+    return { ...outcomeOf(run, true), created: true };
   }
 
-  /** Requests cancellation, since only a worker knows what to undo. Ignores the inbox limits. */
-  cancel(run: RunRow, graceMs: number | undefined, moment: Moment): Result {
-    if (isFinished(run) || run.cancelRequested) return outcomeOf(run, false);
-    const open = run.state === "failed" ? this.#wakes.revive(run, moment) : run;
-    // A cancel overrides going back.
-    const kept = open.extension.awaitedCount === 0 ? open : extended(open, { awaitedCount: 0 });
-    const cancelled = { ...kept, cancelRequested: true, deadlineAtMs: 0 };
-    // A deadline must hold even if the workflow has no worker. Such a run has nothing to undo.
-    const isUrgent = run.parent !== 0 || run.hasTimedOut || run.extension.groupPlace === "new";
-    if (
-      (isUrgent || isFull(this.#tables)) &&
-      hasFeature(this.#tables, "promptCancel") &&
-      isUndelivered(sessionOf(this.#tables, run))
-    )
-      return outcomeOf(this.ends.end(cancelled, "cancelled", undefined, moment), true);
-    const grace = present({ data: graceMs?.toString() });
-    const request = { type: "cancel", name: "", atMs: moment.timestamp, ...grace } as const;
-    return outcomeOf(this.#wakes.send(cancelled, request, moment), true);
-  }
-
-  /** Cancels an open run whose deadline has passed. Returns the run's row. */
-  maybeTimeOut(number: number, moment: Moment): RunRow {
-    const { runs } = this.#tables;
-    const run = must(runs.get(number));
-    if (run.deadlineAtMs === 0 || run.deadlineAtMs > moment.timestamp) return run;
-    this.cancel({ ...run, hasTimedOut: true }, limits.stepGraceDefaultMs, moment);
-    return must(runs.get(number));
+  cancel(run: RunRow, graces: Graces, moment: Moment): Result {
+    const changed = this.cancels.cancel(run, graces, moment);
+    return outcomeOf(changed ?? run, changed !== undefined);
   }
 
   retry(run: RunRow, isForced: boolean, moment: Moment): Result {
@@ -164,7 +176,7 @@ export class RunLifecycle {
   rewind(run: RunRow, from: string, moment: Moment): Result {
     const children = this.#rewinds.begin(run, from, moment);
     if ("kind" in children) return children;
-    for (const child of children) this.cancel(child, limits.stepGraceDefaultMs, moment);
+    for (const child of children) this.cancel(child, defaultGraces, moment);
     return outcomeOf(must(this.#tables.runs.get(run.number)), true);
   }
 

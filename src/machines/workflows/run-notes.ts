@@ -7,8 +7,8 @@
  *           1 + index  a signal: u8 type, f64 log time, u8 bytes of the name, name, [start], JSON
  *     a start          u32 bytes of the start, u32 version, u32 checksum of the input, input
  *
- * The type has 128 added if the signal has a start (feature level 3). From level 4 on, the JSON of
- * an error is in `sessions/error-rows.ts` instead.
+ * The type has 128 added if the signal has a start (feature level 3). From level 4 on, it has
+ * 64 more if it starts the next run, and the JSON of an error is in `sessions/error-rows.ts`.
  */
 import { must } from "../../base/assert.ts";
 import { type RunSignal, runSignalTypes } from "../../protocol/workflow-verbs.ts";
@@ -21,6 +21,7 @@ import type { RunRow } from "./run-row.ts";
 const tableId = 35;
 const nameAt = 10;
 const hasStart = 128;
+const startsNext = 64;
 const inputAt = 12;
 
 /** How a signal starts its run, if that is missing or ends without consuming it. */
@@ -32,7 +33,11 @@ export interface SignalStart {
   readonly inputChecksum: number;
 }
 
-export type StoredSignal = RunSignal & { readonly start?: SignalStart };
+export type StoredSignal = RunSignal & {
+  readonly start?: SignalStart;
+  /** It has arrived after a cancel, which therefore does not drop it. */
+  readonly startsNextRun?: boolean;
+};
 export type NewSignal = Omit<StoredSignal, "index">;
 
 /** Methods that change the inbox return the run with its new counts, for the caller to store. */
@@ -78,10 +83,33 @@ export class RunNotes {
   signals(run: RunRow, from = 0): StoredSignal[] {
     const signals: StoredSignal[] = [];
     for (let index = from; index < run.sent; index++) {
-      const signal = this.#signal(run, index);
+      const signal = this.signal(run, index);
       if (signal !== undefined) signals.push(signal);
     }
     return signals;
+  }
+
+  /** The cancel requests that no worker has recorded yet. */
+  cancels(run: RunRow): StoredSignal[] {
+    return this.signals(run).filter(({ type }) => type === "cancel");
+  }
+
+  /** The inbox of the next run: the signal that starts it, and all later ones. */
+  signalsOfNextRun(run: RunRow): NewSignal[] {
+    const signals = this.#sentByUsers(run);
+    const first = signals.findIndex(({ startsNextRun }) => startsNextRun);
+    return first < 0 ? [] : signals.slice(first).map((each) => ({ ...each, startsNextRun: false }));
+  }
+
+  /** Leaves the signals of the next run to this one. Returns whether there were any. */
+  maybeDropNextRun(run: RunRow): boolean {
+    const starting = this.#sentByUsers(run).filter(({ startsNextRun }) => startsNextRun);
+    for (const { index } of starting) {
+      const row = Buffer.from(must(this.#rows.get(run.number, 1 + index)));
+      row[0] = row.readUInt8(0) & ~startsNext;
+      this.#rows.put(run.number, 1 + index, row);
+    }
+    return starting.length > 0;
   }
 
   addSignal(run: RunRow, signal: NewSignal): RunRow {
@@ -97,7 +125,10 @@ export class RunNotes {
       ...ofStart,
       Buffer.from(isShared ? "" : data),
     ]);
-    row[0] = runSignalTypes.indexOf(type) | (start === undefined ? 0 : hasStart);
+    row[0] =
+      runSignalTypes.indexOf(type) |
+      (start === undefined ? 0 : hasStart) |
+      (signal.startsNextRun === true ? startsNext : 0);
     row.writeDoubleLE(atMs, 1);
     row[nameAt - 1] = Buffer.byteLength(name);
     this.#rows.put(run.number, 1 + run.sent, row);
@@ -106,7 +137,7 @@ export class RunNotes {
 
   /** Does nothing if there is no signal at this index. */
   removeSignal(run: RunRow, index: number): RunRow {
-    const signal = index < run.sent ? this.#signal(run, index) : undefined;
+    const signal = index < run.sent ? this.signal(run, index) : undefined;
     if (signal === undefined) return run;
     this.#remove(run, index);
     return counted(run, signal, -1);
@@ -123,6 +154,10 @@ export class RunNotes {
     return signals.reduce((each, signal) => this.addSignal(each, signal), this.clearSignals(run));
   }
 
+  #sentByUsers(run: RunRow): StoredSignal[] {
+    return run.signalsCount === 0 ? [] : this.signals(run).filter(({ type }) => type === "signal");
+  }
+
   #outcomeBytesAt(address: number): number {
     if (address === 0 || this.#rows.placeAt(address) !== 0) return 0;
     return this.#rows.table.bodyEnd(address) - this.#rows.table.bodyStart(address);
@@ -133,7 +168,7 @@ export class RunNotes {
       this.#errors.maybeRemove(number, firstNotePlace + 1 + index);
   }
 
-  #signal({ number }: RunRow, index: number): StoredSignal | undefined {
+  signal({ number }: RunRow, index: number): StoredSignal | undefined {
     const row = this.#rows.get(number, 1 + index);
     if (row === undefined) return undefined;
     const type = row.readUInt8(0);
@@ -145,11 +180,12 @@ export class RunNotes {
         : this.#errors.get(number, firstNotePlace + 1 + index)?.toString();
     return {
       index,
-      type: must(runSignalTypes[type & ~hasStart]),
+      type: must(runSignalTypes[type & ~(hasStart | startsNext)]),
       name: row.toString("utf8", nameAt, nameEnd),
       atMs: row.readDoubleLE(1),
       ...(data !== undefined && { data }),
       ...(type >= hasStart && { start: decodeStart(row.subarray(nameEnd, dataAt)) }),
+      ...((type & startsNext) !== 0 && { startsNextRun: true }),
     };
   }
 }

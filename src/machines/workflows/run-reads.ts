@@ -12,10 +12,12 @@ import {
   type RunState,
   type WorkflowInfo,
   isFinished,
+  isOpenRun,
   runStates,
 } from "../../protocol/workflow-verbs.ts";
 import { errorOf } from "../outcome.ts";
 import { parseSessionId, sessionIdText } from "../sessions/session-id.ts";
+import { callsAwaitedByCancel } from "./cancel-waits.ts";
 import { type RunName, noRun } from "./run-errors.ts";
 import { type RunRow, obstacleOf } from "./run-row.ts";
 import { stepsOf } from "./run-steps.ts";
@@ -24,6 +26,14 @@ import type { RunTurns } from "./run-turns.ts";
 
 type ReadVerb = VerbOf<"workflow", "read">;
 type WorkflowRead = Extract<AnyRequest, { verb: ReadVerb }>;
+
+/** The run that a wait for a result has found at its beginning. */
+export interface AwaitedRun {
+  number?: number;
+  hasNextRun?: true | undefined;
+}
+
+const timedOut = { name: "TimeoutError", message: "the run took longer than its timeout" };
 
 /** Throws TrubaError BADVALUE unless the cursor comes from a list in the same order. */
 export function checkRunCursor({ newest, after }: RequestOf<"workflow.list">): void {
@@ -77,9 +87,23 @@ export class RunReads {
     }
   }
 
-  result(name: RunName): ResponseOf<"workflow.result"> {
+  /** A wait passes the same `awaited` each time, since a cancelled run may be replaced at once. */
+  result(name: RunName, awaited: AwaitedRun = {}): ResponseOf<"workflow.result"> {
     const run = this.#run(name);
-    return { state: run.state, ...present({ output: this.#output(run), error: this.#error(run) }) };
+    if (awaited.number === undefined) {
+      awaited.number = run.number;
+      if (run.cancelRequested && this.#tables.notes.signalsOfNextRun(run).length > 0)
+        awaited.hasNextRun = true;
+    }
+    const { number, hasNextRun } = awaited;
+    if (run.number !== number && run.extension.followsCancel) {
+      const error = run.extension.followsTimeout ? { ...timedOut } : undefined;
+      return { state: "cancelled", ...present({ error, hasNextRun }) };
+    }
+    return {
+      state: run.state,
+      ...present({ output: this.#output(run), error: this.#error(run), hasNextRun }),
+    };
   }
 
   /** `found` receives the run's number, by which the next read finds it faster. */
@@ -126,6 +150,10 @@ export class RunReads {
       signals: unused.map(({ name, atMs }) => ({ name, atMs })),
       ...(isFinished(run) && run.signalsCount > 0 && { droppedSignals: run.signalsCount }),
       ...present({ lastEvent: this.#tables.output.countsOf(run)?.last }),
+      ...(run.cancelRequested &&
+        isOpenRun(run.state) && {
+          cancelWaitsFor: callsAwaitedByCancel(this.#tables, this.#turns, run),
+        }),
       ...present({ warning: this.#warning(run, nowMs) }),
     };
     if (answers.mustWait)
@@ -226,8 +254,7 @@ export class RunReads {
   }
 
   #error(run: RunRow): RecordedError | undefined {
-    if (run.state === "cancelled" && run.hasTimedOut)
-      return { name: "TimeoutError", message: "the run took longer than its timeout" };
+    if (run.state === "cancelled" && run.hasTimedOut) return { ...timedOut };
     if (run.state !== "failed" && run.state !== "blocked") return undefined;
     const { name, message, code, stack } = JSON.parse(
       must(this.#tables.notes.outcome(run)),

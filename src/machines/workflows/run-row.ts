@@ -15,7 +15,8 @@
  *                              64 has an extension)
  *                      78      id, [extension], [f64 deadline]
  *     an extension      0  u8  flags (1 has gone back, 2 awaited; from feature level 4 on:
- *                              4 needs rules 3, 8 replaceable)
+ *                              4 needs rules 3, 8 replaceable, 16 follows a cancel,
+ *                              32 follows a timeout)
  *                       1  u8  place in its group     18  u32 children awaited before going back
  *                       2  f64 end of its delay       22  u32 place to go back to
  *                      10  f64 key of its events
@@ -66,6 +67,10 @@ export interface RunExtension {
   readonly needsRules3: boolean;
   /** Its parent has gone back past its start, and may start it again with another input. */
   readonly isReplaceable: boolean;
+  /** It has replaced a cancelled run, whose end a waiting client may not have read yet. */
+  readonly followsCancel: boolean;
+  /** That run had timed out. */
+  readonly followsTimeout: boolean;
 }
 
 export const noExtension: RunExtension = {
@@ -78,6 +83,8 @@ export const noExtension: RunExtension = {
   hasGoneBack: false,
   needsRules3: false,
   isReplaceable: false,
+  followsCancel: false,
+  followsTimeout: false,
 };
 
 export interface RunRow {
@@ -346,7 +353,9 @@ function writeExtension(buffer: Buffer, at: number, extension: RunExtension): vo
     (extension.hasGoneBack ? 1 : 0) |
     (extension.isAwaited ? 2 : 0) |
     (extension.needsRules3 ? 4 : 0) |
-    (extension.isReplaceable ? 8 : 0);
+    (extension.isReplaceable ? 8 : 0) |
+    (extension.followsCancel ? 16 : 0) |
+    (extension.followsTimeout ? 32 : 0);
   buffer[at + 1] = groupPlaces.indexOf(extension.groupPlace);
   buffer.writeDoubleLE(extension.delayEndsAtMs, at + 2);
   buffer.writeDoubleLE(extension.outputKey, at + 10);
@@ -365,6 +374,8 @@ function readExtension(buffer: Buffer, at: number): RunExtension {
     hasGoneBack: (buffer.readUInt8(at) & 1) !== 0,
     needsRules3: (buffer.readUInt8(at) & 4) !== 0,
     isReplaceable: (buffer.readUInt8(at) & 8) !== 0,
+    followsCancel: (buffer.readUInt8(at) & 16) !== 0,
+    followsTimeout: (buffer.readUInt8(at) & 32) !== 0,
   };
 }
 

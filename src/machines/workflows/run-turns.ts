@@ -1,7 +1,6 @@
 /** What workers do to a run: their turns, and the failures that end a delivery without one. */
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
-import { without } from "../../base/present.ts";
 import { firstRecord } from "../../protocol/workflow-history.ts";
 import type { RunInbox, RunningStep } from "../../protocol/workflow-verbs.ts";
 import type { Moment } from "../machine.ts";
@@ -12,6 +11,7 @@ import type { SessionLifecycle, Turn } from "../sessions/session-lifecycle.ts";
 import type { SessionRow } from "../sessions/session-row.ts";
 import { limitedTurn, passesFailureOn } from "./failed-attempts.ts";
 import type { RunEnds } from "./run-ends.ts";
+import type { NewSignal } from "./run-notes.ts";
 import { type RunRow, extended, obstacleOf } from "./run-row.ts";
 import { type RunTables, hasFeature } from "./run-tables.ts";
 import { resumingLane } from "./run-wakes.ts";
@@ -29,15 +29,25 @@ const sessionEnds: Readonly<Record<RunTurn["next"], Turn["next"]>> = {
   restart: "sleep",
 };
 
+/** Replaces a cancelled run by the one that the first of `signals` starts. */
+export type StartNext = (cancelled: RunRow, signals: readonly NewSignal[], moment: Moment) => void;
+
 export class RunTurns {
   readonly #tables: RunTables;
   readonly #sessionLife: SessionLifecycle;
   readonly #ends: RunEnds;
+  readonly #startNext: StartNext;
 
-  constructor(tables: RunTables, sessionLife: SessionLifecycle, ends: RunEnds) {
+  constructor(
+    tables: RunTables,
+    sessionLife: SessionLifecycle,
+    ends: RunEnds,
+    startNext: StartNext,
+  ) {
     this.#tables = tables;
     this.#sessionLife = sessionLife;
     this.#ends = ends;
+    this.#startNext = startNext;
   }
 
   /** Adds all records or none. The caller has checked the epoch. */
@@ -62,7 +72,10 @@ export class RunTurns {
     const written = this.#write({ ...session, lane, isFavoured }, turn, { wakes, moment });
     if (written.kind === "error") return written;
     if (makesWay) this.#tables.sessions.pacing.ended(session);
-    let run = turn.used.reduce((each, index) => notes.removeSignal(each, index), marked);
+    let run = this.#usedBy(before, turn).reduce(
+      (each, index) => notes.removeSignal(each, index),
+      marked,
+    );
     if (run.signalsCount < before.signalsCount) run = { ...run, mustConsume: false };
     if (changes !== undefined) run = { ...run, ...changes };
     if (turn.output !== undefined) {
@@ -78,7 +91,7 @@ export class RunTurns {
     );
     this.#ends.markHandled(run, turn.handled, next === "restart" ? moment : undefined);
     if (next === "failed" || next === "done" || next === "cancelled")
-      run = this.#ends.end({ ...run, isFinal: turn.isFinal }, next, turn.data, moment);
+      run = this.#end({ ...run, isFinal: turn.isFinal }, next, turn.data, moment);
     else {
       run = this.#continued(run, turn, wakes);
       if (run !== before) runs.put(run);
@@ -119,8 +132,34 @@ export class RunTurns {
   }
 
   inbox(run: RunRow, from: number, { timestamp }: Moment): RunInbox {
-    const signals = this.#tables.notes.signals(run, from).map((each) => without(each, "start"));
+    const signals = this.#tables.notes
+      .signals(run, from)
+      .map(({ start: _, startsNextRun: __, ...signal }) => signal);
     return { atMs: timestamp, sent: run.sent, signals };
+  }
+
+  /** One `cancel` event answers all requests, even if the one that it names has been replaced. */
+  #usedBy(run: RunRow, { used }: RunTurn): readonly number[] {
+    if (!run.cancelRequested || used.length === 0 || !hasFeature(this.#tables, "boundedCancel"))
+      return used;
+    const { notes } = this.#tables;
+    const isCancel = (index: number): boolean =>
+      (notes.signal(run, index)?.type ?? "cancel") === "cancel";
+    return used.some(isCancel) ? [...used, ...notes.cancels(run).map(({ index }) => index)] : used;
+  }
+
+  #end(
+    run: RunRow,
+    state: "failed" | "done" | "cancelled",
+    data: string | undefined,
+    moment: Moment,
+  ): RunRow {
+    const { notes, runs } = this.#tables;
+    const signals = state === "cancelled" ? notes.signalsOfNextRun(run) : [];
+    const ended = this.#ends.end(run, state, data, moment);
+    // Its end may have dropped its history, so the row is read again.
+    if (signals.length > 0) this.#startNext(must(runs.get(run.number)), signals, moment);
+    return ended;
   }
 
   /** Below feature level 3 any unseen signal counts, so a stream of them can keep a run open. */

@@ -9,7 +9,7 @@
  *                      u32 checksum of the input, f64 parent, [f64 delay ms, f64 timeout ms], JSON
  *     delete           text workflow
  *     remove           text workflow, text id
- *     cancel           text workflow, text id, [f64 grace ms]
+ *     cancel           text workflow, text id, [f64 grace ms or Infinity, [f64 default grace ms]]
  *     retry            text workflow, text id, [u8 1 to force]
  *     rewind           text workflow, text id, text step
  *     reply            reply address (see reply-address.ts), JSON
@@ -29,6 +29,7 @@
  * The parts in brackets need feature level 3.
  * The traceparent comes first in `start`, where `once` skips it: a retry may have another trace.
  */
+import type { Graces } from "../../protocol/graces.ts";
 import { must } from "../../base/assert.ts";
 import { present } from "../../base/present.ts";
 import { type WorkflowSettings, runTurnEnds } from "../../protocol/workflow-verbs.ts";
@@ -184,6 +185,17 @@ export function readStart(operation: OperationReader): Start {
 /** Reads the name of a workflow or step. */
 export function readName(operation: OperationReader): string {
   return text(operation);
+}
+
+export function writeGraces(writer: OperationWriter, { maxMs, defaultMs }: Graces): void {
+  if ((maxMs ?? defaultMs) !== undefined) writer.f64(maxMs ?? Infinity);
+  if (defaultMs !== undefined) writer.f64(defaultMs);
+}
+
+export function readGraces(reader: OperationReader): Graces {
+  const maxMs = reader.at < reader.end ? reader.f64() : Infinity;
+  const defaultMs = reader.at < reader.end ? reader.f64() : undefined;
+  return { maxMs: maxMs === Infinity ? undefined : maxMs, defaultMs };
 }
 
 export function writeRunName(writer: OperationWriter, { workflow, id }: RunName): void {

@@ -23,6 +23,7 @@ import {
   type Start,
   isTimed,
   writeDefinition,
+  writeGraces,
   writeReceipt,
   writeRunName,
   writeSignal,
@@ -33,7 +34,6 @@ import {
 type WorkflowVerb = VerbOf<"workflow">;
 
 const namedCodes = {
-  "workflow.cancel": operationCodes.workflowCancel,
   "workflow.retry": operationCodes.workflowRetry,
   "workflow.remove": operationCodes.workflowRemove,
 } as const;
@@ -59,18 +59,17 @@ export function workflowOperation(
     case "workflow.signal":
       return signalOperation(asked.request);
     case "workflow.cancel":
+      return cancelOperation(asked.request);
     case "workflow.retry":
     case "workflow.remove": {
       const name = asked.request;
       if ("from" in name && name.from !== undefined) return rewindOperation(name, name.from);
       const isForced = "force" in name && name.force;
-      const graceMs = "graceMs" in name ? name.graceMs : undefined;
       const encode = (writer: OperationWriter): void => {
         writeRunName(writer, name);
         if (isForced) writer.u8(1);
-        if (graceMs !== undefined) writer.f64(graceMs);
       };
-      const level = levelOfFeatures(isForced && "retryCheck", graceMs !== undefined && "scopes");
+      const level = levelOfFeatures(isForced && "retryCheck");
       return { code: namedCodes[asked.verb], slot: slotOfRun(name.id), level, encode };
     }
     case "workflow.fail":
@@ -174,6 +173,19 @@ export function checkedStart(request: RequestOf<"workflow.start">, tag: string):
 function checksumOfInput(field: string, input: string | undefined): number {
   const value = checkedJson(field, input);
   return value === undefined ? 0 : checksum(Buffer.from(canonicalText(value)));
+}
+
+function cancelOperation(request: RequestOf<"workflow.cancel">): Operation {
+  const { graceMs: maxMs, defaultGraceMs: defaultMs } = request;
+  const encode = (writer: OperationWriter): void => {
+    writeRunName(writer, request);
+    writeGraces(writer, { maxMs, defaultMs });
+  };
+  const level = levelOfFeatures(
+    maxMs !== undefined && "scopes",
+    defaultMs !== undefined && "boundedCancel",
+  );
+  return { code: operationCodes.workflowCancel, slot: slotOfRun(request.id), level, encode };
 }
 
 function signalOperation(request: RequestOf<"workflow.signal">): Operation {

@@ -33,6 +33,7 @@ import { type RunTables, findRun, hasFeature } from "./run-tables.ts";
 import {
   type Start,
   readDefinition,
+  readGraces,
   readLateFailure,
   readName,
   readReceipt,
@@ -185,7 +186,7 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
     const { runs, index } = this.#tables;
     let rows = this.receipts.handleDue(moment, maxRows);
     for (; rows < maxRows && index.deadlines.first() <= moment.timestamp; rows++)
-      this.#life.maybeTimeOut(index.deadlines.first(1), moment);
+      this.#life.cancels.maybeTimeOut(index.deadlines.first(1), moment);
     while (rows < maxRows && index.expiries.first() <= moment.timestamp)
       rows += this.#life.ends.remove(must(runs.get(index.expiries.first(1))), moment);
     return rows;
@@ -198,7 +199,7 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
 
   delivered(number: number, moment: Moment): DeliveredRun {
     // After an outage or a retry, a take may come before the deadline is handled.
-    const run = this.#life.maybeTimeOut(number, moment);
+    const run = this.#life.cancels.maybeTimeOut(number, moment);
     this.#tables.output.discardOpen(run);
     // A blocked run remains blocked until its replay has succeeded.
     const state = run.state === "waiting" ? "running" : run.state;
@@ -277,7 +278,7 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
     if (run === undefined) return noRun(name);
     const hasOption = operation.at < operation.end;
     if (operation.code === operationCodes.workflowCancel)
-      return this.#life.cancel(run, hasOption ? operation.f64() : undefined, moment);
+      return this.#life.cancel(run, readGraces(operation), moment);
     if (operation.code === operationCodes.workflowRetry)
       return this.#life.retry(run, hasOption, moment);
     if (operation.code === operationCodes.workflowRewind)

@@ -9,6 +9,7 @@ import { markDamaged } from "../../machines/damaged-items.ts";
 import { errorOf } from "../../machines/outcome.ts";
 import { recordKey } from "../../machines/records/record-request.ts";
 import { readSchedules } from "../../machines/schedules/schedule-read.ts";
+import type { AwaitedRun } from "../../machines/workflows/run-reads.ts";
 import type { Partition } from "../../partition/partition.ts";
 import { outputSubject, subjectOfRun } from "../../partition/watchers.ts";
 import { type WorkSource, missingIn } from "../../partition/work-view.ts";
@@ -109,9 +110,10 @@ export const queries = {
     until: Until,
   ): Promise<ResponseOf<"workflow.result">> {
     mustSupport(partition, "workflow.result");
+    const awaited: AwaitedRun = {};
     return until({
       subject: subjectOfRun(request),
-      read: ({ stack }) => stack.workflows.reads.result(request),
+      read: ({ stack }) => stack.workflows.reads.result(request, awaited),
       isAnswer: ({ state }) => !isOpenRun(state),
     });
   },

@@ -39,6 +39,13 @@ function randomOperation(
       ...pick({}, { untilMs }),
       ...(level >= 3 && pick({}, { handled: JSON.stringify([run, named("{a}2")]), version: 2 })),
     });
+  if (level >= 4 && pick(true, false, false, false))
+    return pick(
+      operation("workflow.cancel", { ...run, graceMs: pick(0, 9_000) }),
+      operation("workflow.cancel", { ...run, defaultGraceMs: pick(0, 9_000) }),
+      operation("workflow.signal", { ...run, name: "starts", start: '"é"' }),
+      operation("workflow.turn", { ...holder, seen: 99, next: "cancelled" }),
+    );
   if (level >= 3 && pick(true, false, false))
     return pick(
       operation("workflow.start", {
@@ -109,7 +116,7 @@ function play(seed: number, level: number): void {
 }
 
 for (const seed of byRound({ short: [1], long: [1, 2, 3] }))
-  for (const level of [2, 3])
+  for (const level of [2, 3, 4])
     test(`random operations keep runs, sessions and indexes consistent, level ${level}, seed ${seed}`, () =>
       play(seed, level));
 

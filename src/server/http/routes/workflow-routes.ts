@@ -29,7 +29,7 @@ export function workflowRoutes(requests: Requests): readonly Route[] {
     }),
     runEventsRoute(requests, `${run}/events`),
     route("workflow.signal", `POST ${run}/signal`),
-    route("workflow.cancel", `POST ${run}/cancel`, undefined, { without: ["graceMs"] }),
+    route("workflow.cancel", `POST ${run}/cancel`, undefined, { without: ["defaultGraceMs"] }),
     route("workflow.retry", `POST ${run}/retry`),
     route("workflow.remove", `DELETE ${run}`, undefined, {
       errors: ["NORUN"],

@@ -1,0 +1,36 @@
+/** Finds the calls that keep a cancelled run from ending, in it and in its descendants. */
+import { limits } from "../../base/limits.ts";
+import { labelOfCall } from "../../protocol/workflow-history.ts";
+import { type AwaitedCall, isOpenRun } from "../../protocol/workflow-verbs.ts";
+import { openTasks } from "./rewind-plan.ts";
+import { callsOf } from "./run-calls.ts";
+import type { RunRow } from "./run-row.ts";
+import { type RunTables, findRun, nameOf, sessionOf } from "./run-tables.ts";
+import type { RunTurns } from "./run-turns.ts";
+
+/** A child is named itself if none of its calls is, as when it has no worker. */
+export function callsAwaitedByCancel(
+  tables: RunTables,
+  turns: RunTurns,
+  root: RunRow,
+): AwaitedCall[] {
+  const found: AwaitedCall[] = [];
+  let visitsCount = 0;
+  const visit = (run: RunRow): void => {
+    const of = nameOf(tables, run);
+    const isHeld = sessionOf(tables, run).state === "active";
+    for (const { type, name } of (isHeld && turns.runningSteps(run.number)) || [])
+      found.push({ ...of, type, name });
+    for (const call of callsOf(tables, run)?.calls ?? []) {
+      const count = found.length;
+      if (count >= limits.runningStepsMaxCount) return;
+      const child = call.child && findRun(tables, call.child);
+      const isOpen = child?.parent === run.number && isOpenRun(child.state);
+      if (isOpen && ++visitsCount <= limits.cancelSearchMaxCount) visit(child);
+      if (found.length === count && (isOpen || openTasks([call]).length > 0))
+        found.push({ ...of, type: isOpen ? "child" : "task", name: labelOfCall(call) });
+    }
+  };
+  visit(root);
+  return found.slice(0, limits.runningStepsMaxCount);
+}

@@ -1,0 +1,118 @@
+/**
+ * Cancels and timeouts. They only add a request to the inbox, whatever its limits, since only a
+ * worker knows what to undo. From feature level 4 on, a cancel keeps the run's deadline, and a
+ * further one may shorten the wait for running steps.
+ */
+import { must } from "../../base/assert.ts";
+import { limits } from "../../base/limits.ts";
+import { type Graces, graceNames } from "../../protocol/graces.ts";
+import { isFinished, isOpenRun } from "../../protocol/workflow-verbs.ts";
+import type { Moment } from "../machine.ts";
+import { isUndelivered } from "../sessions/session-row.ts";
+import type { RunEnds } from "./run-ends.ts";
+import type { NewSignal } from "./run-notes.ts";
+import { type RunRow, extended } from "./run-row.ts";
+import { type RunTables, hasFeature, isFull, sessionOf } from "./run-tables.ts";
+import type { RunWakes } from "./run-wakes.ts";
+
+/** The graces of a cancel that the node makes itself. */
+export const defaultGraces: Graces = { defaultMs: limits.stepGraceDefaultMs };
+
+export class RunCancels {
+  readonly #tables: RunTables;
+  readonly #wakes: RunWakes;
+  readonly #ends: RunEnds;
+
+  constructor(tables: RunTables, wakes: RunWakes, ends: RunEnds) {
+    this.#tables = tables;
+    this.#wakes = wakes;
+    this.#ends = ends;
+  }
+
+  /** Returns the run's new row, or `undefined` if the cancel changes nothing. */
+  cancel(run: RunRow, graces: Graces, moment: Moment): RunRow | undefined {
+    if (isFinished(run)) return undefined;
+    if (!hasFeature(this.#tables, "boundedCancel")) {
+      if (run.cancelRequested) return undefined;
+      const defaultMs = graces.maxMs ?? graces.defaultMs;
+      return this.#request({ ...run, deadlineAtMs: 0 }, { defaultMs }, moment);
+    }
+    if (!run.cancelRequested) {
+      this.#tables.notes.maybeDropNextRun(run);
+      return this.#request(run, graces, moment);
+    }
+    if (!isOpenRun(run.state)) return undefined;
+    // An operator who ends a stuck cancel must not drop the messages that wait for that.
+    if ((graces.maxMs ?? graces.defaultMs) !== undefined) return this.#shorten(run, graces, moment);
+    return this.#tables.notes.maybeDropNextRun(run) ? run : undefined;
+  }
+
+  /** Cancels an open run whose deadline has passed. Returns the run's row. */
+  maybeTimeOut(number: number, moment: Moment): RunRow {
+    const { runs } = this.#tables;
+    const run = must(runs.get(number));
+    if (!isOverdue(run, moment)) return run;
+    const late = { ...run, deadlineAtMs: 0 };
+    if (!run.cancelRequested) this.#request({ ...late, hasTimedOut: true }, defaultGraces, moment);
+    else if (this.#shorten(late, defaultGraces, moment) === undefined) runs.put(late);
+    return must(runs.get(number));
+  }
+
+  /** Ends a cancelled run that no worker has ever taken, and so has nothing to undo. */
+  maybeEndAtOnce(run: RunRow, moment: Moment): RunRow | undefined {
+    return hasFeature(this.#tables, "promptCancel") && isUndelivered(sessionOf(this.#tables, run))
+      ? this.#ends.end(run, "cancelled", undefined, moment)
+      : undefined;
+  }
+
+  #request(run: RunRow, graces: Graces, moment: Moment): RunRow {
+    const open = run.state === "failed" ? this.#wakes.revive(run, moment) : run;
+    // A cancel overrides going back.
+    const kept = open.extension.awaitedCount === 0 ? open : extended(open, { awaitedCount: 0 });
+    const cancelled = { ...kept, cancelRequested: true };
+    // A limit must hold even if the workflow has no worker.
+    const isUrgent =
+      run.parent !== 0 ||
+      run.hasTimedOut ||
+      graces.maxMs !== undefined ||
+      run.extension.groupPlace === "new" ||
+      isFull(this.#tables);
+    const ended = isUrgent ? this.maybeEndAtOnce(cancelled, moment) : undefined;
+    if (ended !== undefined) return ended;
+    const requests = requestsOf(graces, moment);
+    if (requests.length === 0) requests.push({ type: "cancel", name: "", atMs: moment.timestamp });
+    return requests.reduce((each, request) => this.#wakes.send(each, request, moment), cancelled);
+  }
+
+  /** Replaces the requests whose limits are later. Once the undos have begun, there are none. */
+  #shorten(run: RunRow, graces: Graces, moment: Moment): RunRow | undefined {
+    const { notes } = this.#tables;
+    const ended = this.maybeEndAtOnce(run, moment);
+    if (ended !== undefined) return ended;
+    const known = notes.cancels(run);
+    if (known.length === 0) return undefined;
+    let changed = run;
+    for (const request of requestsOf(graces, moment)) {
+      const former = known.find(({ name }) => name === request.name);
+      if (former !== undefined && limitOf(former) <= limitOf(request)) continue;
+      if (former !== undefined) changed = notes.removeSignal(changed, former.index);
+      changed = this.#wakes.send(changed, request, moment);
+    }
+    return changed === run ? undefined : changed;
+  }
+}
+
+export function isOverdue({ deadlineAtMs }: RunRow, { timestamp }: Moment): boolean {
+  return deadlineAtMs !== 0 && deadlineAtMs <= timestamp;
+}
+
+function requestsOf(graces: Graces, { timestamp: atMs }: Moment): NewSignal[] {
+  return (["defaultMs", "maxMs"] as const).flatMap((grace) => {
+    const data = graces[grace]?.toString();
+    return data === undefined ? [] : { type: "cancel", name: graceNames[grace], atMs, data };
+  });
+}
+
+function limitOf({ atMs, data }: NewSignal): number {
+  return atMs + Number(data ?? Infinity);
+}
