@@ -113,7 +113,7 @@ export class Group {
    * @example group.nack(task, { delay: "1m" });
    */
   nack(task: Task<unknown>, options?: NackOptions): void {
-    const manner = nackFields(Task.partsOf(task).keeper.caller, options);
+    const manner = nackFields(Task.partsOf(task), options);
     this.#settle(task, "queue.nack", { ...leasesOf(task), ...manner });
   }
 

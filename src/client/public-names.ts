@@ -81,6 +81,7 @@ export type {
   StepContext,
   StepOptions,
   UnfinishedStepOptions,
+  UnfinishedTaskOptions,
   TaskCallOptions,
   WaitOptions,
   WorkflowContext,

@@ -109,7 +109,7 @@ export class Truba implements AsyncDisposable {
       if (loss.failure !== undefined) this.#caller.retryNow();
     });
     channel.onNotice?.((notice) => {
-      if (notice.type === "cancelled") this.#leaseKeepers.get(notice.queue)?.cancelled(notice);
+      if ("queue" in notice) this.#leaseKeepers.get(notice.queue)?.noticed(notice);
       else this.#sessionKeeper.noticed(notice);
     });
   }

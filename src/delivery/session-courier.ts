@@ -34,7 +34,7 @@ export class SessionCourier implements Courier<DeliveredSession> {
     this.#touchEveryMs = silenceMs / heartbeatsPerSilence;
     caller.channel.onLoss?.((loss) => this.#keeper.disconnected(loss));
     caller.channel.onNotice?.((notice) => {
-      if (notice.type !== "cancelled") this.#keeper.noticed(notice);
+      if ("session" in notice) this.#keeper.noticed(notice);
     });
   }
 

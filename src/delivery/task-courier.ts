@@ -14,15 +14,17 @@ export class TaskCourier implements Courier<DeliveredTask> {
   readonly #caller: Caller;
   readonly #keeper: LeaseKeeper;
   readonly #handler: RemoteHandler;
+  readonly #stopped = new WeakSet<HeldTask>();
 
   constructor(caller: Caller, handler: RemoteHandler) {
     this.#caller = caller;
     this.#keeper = new LeaseKeeper(caller, handler.settings.name);
     this.#handler = handler;
+    // An aborted request would lose the answer that the run waits for.
+    this.#keeper.onStop = (held) => this.#stopped.add(held);
     caller.channel.onLoss?.((loss) => this.#keeper.disconnected(loss));
     caller.channel.onNotice?.((notice) => {
-      if (notice.type === "cancelled" && notice.queue === this.#keeper.queue)
-        this.#keeper.cancelled(notice);
+      if ("queue" in notice && notice.queue === this.#keeper.queue) this.#keeper.noticed(notice);
     });
   }
 
@@ -38,7 +40,7 @@ export class TaskCourier implements Courier<DeliveredTask> {
       if (held.fate === "held") keeper.refuse(held);
     };
     const deliver = async (): Promise<void> => {
-      if (keeper.hasEnded(held)) release();
+      if (keeper.hasEnded(held) || this.#stopped.has(held)) release();
       // If the ack or nack fails, the task is redelivered when its lease expires.
       else await this.#settle(held, delivered).catch(() => {});
     };

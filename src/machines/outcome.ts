@@ -100,6 +100,8 @@ export interface SettledOutcome {
   readonly lost: readonly number[];
   /** The new end of extended leases, as log time in ms. For other operations, 0. */
   readonly leaseEndsAtMs: number;
+  /** The leased tasks that their runs are stopping. A request id does not store them. */
+  readonly stopping?: readonly number[];
 }
 
 /** The number of rows affected, for example dropped or revived. */

@@ -33,7 +33,7 @@ export function replyAddressOf(run: ReplyingRun, { queue, call }: PushedTask): R
 }
 
 export function replyAddressAt(buffer: Buffer, at: number): ReplyAddress {
-  const bytes = buffer.subarray(at, at + callAt + buffer.readUInt8(at + callAt - 1));
+  const bytes = buffer.subarray(at, replyAddressEnd(buffer, at));
   return {
     number: bytes.readDoubleLE(),
     restarts: bytes.readUInt32LE(8),
@@ -42,6 +42,10 @@ export function replyAddressAt(buffer: Buffer, at: number): ReplyAddress {
     call: bytes.toString("utf8", callAt),
     bytes,
   };
+}
+
+export function replyAddressEnd(buffer: Buffer, at: number): number {
+  return at + callAt + buffer.readUInt8(at + callAt - 1);
 }
 
 export function readReplyAddress(operation: OperationReader): ReplyAddress {

@@ -3,6 +3,8 @@ import type { Lease, SessionHandle, WaitingSignal } from "./requests.ts";
 
 export type Notice =
   | ({ readonly type: "cancelled"; readonly queue: string } & Lease)
+  /** The task's run asks its handler to end. The lease holds, so that a result still counts. */
+  | ({ readonly type: "stopping"; readonly queue: string } & Lease)
   | ({ readonly type: "removed" } & SessionHandle)
   /** The workflow run behind this session has received a new signal. */
   | ({ readonly type: "nudged" } & SessionHandle)

@@ -304,3 +304,8 @@ export const settled = {
   settled: count("number of leases that were still valid", { example: 1 }),
   lost: list(task, "tasks whose lease had been lost"),
 };
+
+export const stopping = list(
+  task,
+  "tasks that their workflow runs are stopping: finish or abandon each, and then settle it",
+).optional();

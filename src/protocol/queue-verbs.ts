@@ -40,6 +40,7 @@ import {
   key,
   listedStates,
   stackOption,
+  stopping,
 } from "./queue-fields.ts";
 import { textUpTo, unicodeUpTo } from "./text-formats.ts";
 import { defineVerbs } from "./verb-facts.ts";
@@ -203,6 +204,9 @@ export const queueVerbs = defineVerbs(group, {
       ),
       dead: flag("mark the task as dead instead of redelivering it").option("DEAD"),
       stack: stackOption,
+      traits: text("For workers: class and members of the error as JSON, for the task's run", {
+        format: textUpTo(limits.errorTraitsMaxBytes),
+      }).featureOption("taskStops", "TRAITS"),
     },
     response: settled,
     errors: ["NOQUEUE", "LEASELOST"],
@@ -212,7 +216,7 @@ export const queueVerbs = defineVerbs(group, {
     traits: { partition: "queue", effect: "drains", waits: false, traced: false, level: 1 },
     help: "Renew leases, starting from the current time.",
     request: { queue, leases, leaseMs: leaseOption },
-    response: { ...settled, leaseEndsAtMs: moment("when the leases end") },
+    response: { ...settled, leaseEndsAtMs: moment("when the leases end"), stopping },
     errors: ["NOQUEUE", "LEASELOST"],
   },
   "queue.reclaim": {
@@ -221,7 +225,7 @@ export const queueVerbs = defineVerbs(group, {
     since: "0.6.0",
     help: "For workers: after reconnecting, make this connection the holder of leased tasks. Their leases and delivery counts do not change.",
     request: { queue, leases },
-    response: settled,
+    response: { ...settled, stopping },
     errors: ["NOQUEUE", "LEASELOST", "NOTSUPPORTED"],
   },
   "queue.check": {
@@ -238,7 +242,7 @@ export const queueVerbs = defineVerbs(group, {
     since,
     help: "Report the progress of a leased task. This does not extend the lease.",
     request: { queue, task, lease, progress },
-    response: settled,
+    response: { ...settled, stopping },
     errors: ["NOQUEUE", "LEASELOST"],
   },
   "queue.cancel": {

@@ -1,6 +1,9 @@
 /** Failure reasons. A long reason is truncated, not rejected, so the failure is still recorded. */
 import { limits } from "../base/limits.ts";
 
+/** Begins the reason of a task that is dead although its handler has finished. Rows depend on it. */
+export const unstoredResult = "its result cannot be stored";
+
 /** Causes nested deeper than this are omitted, which also guards against cycles. */
 const causesMaxDepth = 4;
 

@@ -89,6 +89,14 @@ export interface TaskReply {
   readonly stack?: string;
   readonly result?: string;
   readonly encoding?: "utf8" | "base64";
+  /** Those of the handler's last error, as in {@link RecordedError}. */
+  readonly traitsJson?: string;
+  /** It was never delivered, or its only handler has declined it. */
+  readonly hadNoEffect?: true;
+  /** Its run has asked for this end. */
+  readonly wasStopped?: true;
+  /** Its handler was still running at the end of this grace. */
+  readonly givenUpAfterMs?: number;
 }
 
 /** Times are log time in ms. */
@@ -120,6 +128,8 @@ export type CallEvent = CallFacts &
         readonly untilMs?: number;
         readonly child?: { readonly workflow: string; readonly id: string };
         readonly task?: PushedTask;
+        /** The grace of a task, for a cancel that cannot replay the code. */
+        readonly graceMs?: number;
       }
     | {
         /** An attempt has failed or a stop has cancelled its task. The next is due at `untilMs`. */

@@ -574,8 +574,20 @@ export const workflowVerbs = defineVerbs(group, {
     since: "0.6.0",
     traits: { partition: "queue", effect: "drains", waits: false, traced: false, level: 3 },
     help: "For workers: ensure that a run gets a reply for its task, even if the task is lost.",
-    request: { queue, ...replyAddress, cancel: flag("cancel the task").option("CANCEL") },
-    response: { pending: flag("false if the task had ended or is lost") },
+    request: {
+      queue,
+      ...replyAddress,
+      cancel: flag("cancel the task").option("CANCEL"),
+      stop: flag("cancel the task, but let a consumer that holds it settle it first").featureOption(
+        "taskStops",
+        "STOP",
+      ),
+      graceMs: duration("how long STOP waits for that consumer (default: no limit)").featureOption(
+        "taskStops",
+        "GRACE",
+      ),
+    },
+    response: { pending: flag("false if the task had ended or is lost, or if STOP has ended it") },
   },
   "workflow.receipt": {
     kind: "write",

@@ -20,6 +20,9 @@ export interface TaskHolder {
   mayStart(): void;
 }
 
+/** Handlers know a cancel by the code LEASELOST, so a stop has that code too. */
+class TaskStopped extends TrubaError {}
+
 export class HeldTask implements Placed {
   readonly task: number;
   readonly lease: number;
@@ -99,6 +102,18 @@ export class HeldTask implements Placed {
     if (this.#isGone) return;
     this.#isGone = true;
     this.holder?.gone(this);
+  }
+
+  /** Whether its signal was aborted while it was still held. */
+  get wasStopped(): boolean {
+    const signal = this.#controller?.signal;
+    return signal?.aborted === true && signal.reason instanceof TaskStopped;
+  }
+
+  /** Aborts the signal for the task's run. The task can still be settled. */
+  stop(queue: string): void {
+    const text = `task ${this.task} of queue "${queue}": it was cancelled by its workflow run`;
+    (this.#controller ??= new AbortController()).abort(new TaskStopped("LEASELOST", text));
   }
 
   /** Marks the lease as lost; another consumer may receive the task. */

@@ -8,7 +8,8 @@ import type { Timer } from "../../base/time/clock.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { PlacedSet } from "../../base/placed-set.ts";
-import { reasonOf } from "../../protocol/reason.ts";
+import type { Notice } from "../../protocol/notice.ts";
+import { reasonOf, unstoredResult } from "../../protocol/reason.ts";
 import type { DeliveredTask, Lease, RequestOf } from "../../protocol/requests.ts";
 import { type Caller, isDiskFull, isNodeFull, isUnstorable } from "../caller.ts";
 import type { Loss, SendReclaim } from "../channel.ts";
@@ -46,6 +47,8 @@ export class LeaseKeeper {
   readonly queue: string;
   readonly ends: TaskEnds;
   readonly caller: Caller;
+  /** Called when a workflow run stops a held task, perhaps more than once. */
+  onStop = (held: HeldTask): unknown => (held.buffered ? this.refuse(held) : held.stop(this.queue));
   readonly #held = new PlacedSet<HeldTask>();
   readonly #reclaims: Reclaims<HeldTask>;
   /** The last loss of the connection that holds all tasks. */
@@ -211,9 +214,10 @@ export class LeaseKeeper {
     held.holder?.waitsChanged(-1);
   }
 
-  cancelled({ task, lease }: Lease): void {
+  noticed({ type, task, lease }: Extract<Notice, Lease>): void {
     for (const held of this.#held) {
       if (held.task !== task || held.lease !== lease) continue;
+      if (type === "stopping") return this.#stop([task]);
       return this.lose(held, leaseLost(this.queue, held, "it was cancelled"));
     }
   }
@@ -229,7 +233,8 @@ export class LeaseKeeper {
     this.#mustBeHeld(held);
     const { task, lease } = held;
     try {
-      await this.caller.call("queue.progress", { queue: this.queue, task, lease, progress });
+      const request = { queue: this.queue, task, lease, progress };
+      this.#stop((await this.caller.call("queue.progress", request)).stopping);
     } catch (error) {
       // A progress report that was not awaited may arrive after the settlement.
       if (held.fate === "acknowledged" || held.fate === "given back") return;
@@ -278,6 +283,13 @@ export class LeaseKeeper {
     return new Promise((resolve) => void this.#idle.push(resolve));
   }
 
+  #stop(tasks: readonly number[] | undefined): void {
+    if (tasks === undefined) return;
+    for (const held of this.#held)
+      if ((held.fate === "held" || held.fate === "grouped") && tasks.includes(held.task))
+        this.onStop(held);
+  }
+
   #drop(held: HeldTask, manner: NackFields): void {
     this.release(held, "given back");
     if (this.isReclaiming(held)) return this.#nackLater([held], manner);
@@ -309,7 +321,8 @@ export class LeaseKeeper {
       this.#reclaims.start({
         items,
         send: (options) => send("queue.reclaim", { queue, leases: items.map(leaseOf) }, options),
-        answered: ({ lost }) => {
+        answered: ({ lost, stopping }) => {
+          this.#stop(stopping);
           const gone = unsettled().filter(({ task }) => lost.includes(task));
           end(gone, "it was taken back or cancelled while the connection was lost");
         },
@@ -428,6 +441,7 @@ export class LeaseKeeper {
       const response = await this.caller.call(verb, request);
       const endsAtMs = "leaseEndsAtMs" in response ? response.leaseEndsAtMs : 0;
       this.#answer(manner, batch, response.lost, endsAtMs);
+      if ("leaseEndsAtMs" in response) this.#stop(response.stopping);
       if (leaseMs !== undefined && endsAtMs > 0) {
         for (const { held } of batch) held.extendedBy(leaseMs);
         this.#stamped(endsAtMs - leaseMs, leaseMs);
@@ -545,7 +559,7 @@ function leaseOf({ task, lease }: HeldTask): Lease {
 }
 
 function deadBy(error: unknown): NackFields {
-  return { dead: true, reason: `its result cannot be stored: ${reasonOf(error)}` };
+  return { dead: true, reason: `${unstoredResult}: ${reasonOf(error)}` };
 }
 
 /** The extension of a waiting task may follow its acknowledgement, and then finds no lease. */
@@ -570,6 +584,7 @@ function sameManner(a: Manner, b: Manner): boolean {
     a.uncounted === b.uncounted &&
     a.reason === b.reason &&
     a.stack === b.stack &&
+    a.traits === b.traits &&
     a.dead === b.dead &&
     a.leaseMs === b.leaseMs
   );

@@ -4,7 +4,6 @@ import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
 import type { Int64 } from "../../protocol/requests.ts";
-import type { Caller } from "../caller.ts";
 import { type Duration, optionalDelayMs, optionalMs } from "../duration.ts";
 import { givenRequest } from "../given-request.ts";
 import type { HeldTask } from "./held-task.ts";
@@ -12,6 +11,7 @@ import { jsonText } from "../json-value.ts";
 import { type NamesOf, optionsOf } from "../options.ts";
 import type { NackFields, LeaseKeeper } from "./lease-keeper.ts";
 import { jsonOf, rawValues, textOf, type ValueCodec } from "../values.ts";
+import { traitsOf } from "../workflows/error-traits.ts";
 
 /** Options of `nack`. */
 export interface NackOptions {
@@ -168,7 +168,10 @@ export class Task<Out> implements AsyncDisposable {
     return new Date(this.#held.leaseEndsAtMs);
   }
 
-  /** Aborted with TrubaError LEASELOST when the task is cancelled or the lease is lost. */
+  /**
+   * Aborted with TrubaError LEASELOST when the task is cancelled or the lease is lost. If its workflow
+   * run has stopped it, you still hold the task: `ack` it if the work is done, or else `nack` it.
+   */
   get signal(): AbortSignal {
     return this.#held.signal;
   }
@@ -199,7 +202,7 @@ export class Task<Out> implements AsyncDisposable {
    * @example await task.nack({ delay: "1m", reason: "the mailbox is full" });
    */
   async nack(options?: NackOptions): Promise<void> {
-    const fields = nackFields(this.#keeper.caller, options);
+    const fields = nackFields(Task.partsOf(this), options);
     const leases = [{ task: this.task, lease: this.lease }];
     // The keeper lets go of the task before it sends, so a bad option must fail first.
     givenRequest("queue.nack", { queue: this.#keeper.queue, leases, ...fields });
@@ -234,12 +237,17 @@ export class Task<Out> implements AsyncDisposable {
 }
 
 /** The options of a nack as fields of its request. */
-export function nackFields(caller: Caller, options: NackOptions | undefined): NackFields {
+export function nackFields(
+  { held, keeper: { caller } }: TaskParts,
+  options: NackOptions | undefined,
+): NackFields {
   const { delay, reason, dead, uncounted } = optionsOf(options, nackNames, "nack");
   const delayMs = optionalDelayMs(delay, "delay");
+  const isOfRun = held.idempotencyKey !== undefined && caller.supports("taskStops");
   return present({
     delayMs,
     ...(reason === undefined ? undefined : caller.failureOf(reason)),
+    traits: isOfRun ? traitsOf(reason) : undefined,
     dead,
     uncounted,
   });

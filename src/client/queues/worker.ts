@@ -1,4 +1,5 @@
 /** Runs a handler for each task of a queue. */
+import { TrubaError } from "../../base/errors.ts";
 import type { HandlerContext } from "../attempt.ts";
 import type { BackoffOptions } from "../backoff.ts";
 import { FatalError } from "../fatal-error.ts";
@@ -142,13 +143,16 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
         attempt.run(() => {
           // A value that does not fit the schema fails before the handler runs.
           void task.value;
+          // A stop may have come while the schema was checking the value.
+          if (held.wasStopped) throw held.signal.reason;
           return this.#handler(task, attempt);
         }),
       );
       const hasResult = results !== undefined && returned !== undefined && !task.settled;
       const result = hasResult ? await Task.encodeResult(task, returned) : undefined;
-      // The lease was lost, so the task will be delivered again.
-      if (held.lostBy !== undefined) throw held.lostBy;
+      // The lease was lost, so the task will be delivered again, unless it was cancelled.
+      if (held.lostBy !== undefined)
+        throw held.wasStopped ? lateSuccess(held, keeper.queue) : held.lostBy;
       if (!task.settled) this.#settle(task, keeper.ack(held, result));
     } catch (error) {
       if (!task.settled) this.#settle(task, this.#retryLater(held, error), this.isClosed);
@@ -169,9 +173,9 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
     // A handler that was interrupted by shutdown does not count as failed.
     if (isDone || this.isClosed) return this.#parts.keeper.giveBack(held);
     const delay = this.backoff.delayMs(held.deliveries, reason);
-    const { caller, keeper } = this.#parts;
+    const { keeper } = this.#parts;
     const next = reason instanceof FatalError ? { dead: true } : { delay };
-    return keeper.nack(held, nackFields(caller, { ...next, reason }));
+    return keeper.nack(held, nackFields({ held, keeper }, { ...next, reason }));
   }
 
   /** `stop` and `finished` wait for the settlement; the next handler does not. */
@@ -191,4 +195,9 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
   #reportFailure(error: unknown, task: Task<unknown>): void {
     this.report(error, task, { task: task.task, deliveries: task.deliveries });
   }
+}
+
+function lateSuccess({ task, lostBy }: HeldTask, queue: string): TrubaError {
+  const text = `task ${task} of queue "${queue}" has finished after its run gave it up, so its result is discarded; its effect may remain`;
+  return new TrubaError("LEASELOST", text, { cause: lostBy });
 }

@@ -6,6 +6,7 @@
 import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
+import { present } from "../../base/present.ts";
 import type { AnyRequest } from "../../protocol/requests.ts";
 import type { CallEvent } from "../../protocol/workflow-history.ts";
 import { isNodeFull, isTriedAgain } from "../caller.ts";
@@ -100,9 +101,10 @@ export class AtomicSteps {
   }
 
   #outcomeOf(call: AtomicCall): CallOutcome {
-    const { turns, keys } = this.#parts;
+    const { keeper, turns, keys } = this.#parts;
     if (call.type === "atomic") return { event: "done", startedAtMs: turns.nowMs };
-    return { event: "begun", task: { queue: call.push.queue, call: keys.ofCall(call) } };
+    const grace = keeper.caller.supports("taskStops") && present({ graceMs: call.graceMs });
+    return { event: "begun", ...grace, task: { queue: call.push.queue, call: keys.ofCall(call) } };
   }
 
   /** A restored backup may have the receipt of a task whose reply it lacks. */

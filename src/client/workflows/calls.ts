@@ -20,8 +20,8 @@ import type {
   ScopeOptions,
   StepContext,
   StepOptions,
-  TaskCallOptions,
   UnfinishedStepOptions,
+  UnfinishedTaskOptions,
   WaitOptions,
 } from "./context.ts";
 import { type WorkflowDefinition, workflowGiven } from "./definition.ts";
@@ -49,8 +49,8 @@ export interface StepAsk extends Retries, StopRules {
   readonly undo: UndoAsk | undefined;
   /** The async context of the `ctx.step` call. */
   readonly inContext: InContext;
-  /** For the undo of an unfinished step: that step, whose key it gets. */
-  readonly keyed?: CallName | undefined;
+  /** For the undo of an unfinished step: that step, whose key it gets. For a task: its key. */
+  readonly keyed?: CallName | string | undefined;
 }
 
 export interface AtomicAsk extends Retries {
@@ -59,8 +59,9 @@ export interface AtomicAsk extends Retries {
 }
 
 /** Its attempts are those of the push. */
-export interface TaskAsk extends Retries {
+export interface TaskAsk extends Retries, StopRules {
   readonly type: "task";
+  readonly hasOwnGrace: boolean;
   readonly definition: QueueDefinition<unknown, unknown>;
   readonly value: unknown;
   readonly push: Omit<RequestOf<"queue.push">, "payload">;
@@ -138,13 +139,15 @@ export function atomicAsk(name: string, record: AtomicAsk["record"], random: Ran
   return { type: "atomic", name, record: bound, ...retriesOf({}, of, random) };
 }
 
-const taskNames: NamesOf<TaskCallOptions<unknown>> = {
+const taskNames: NamesOf<UnfinishedTaskOptions<unknown>> = {
   priority: true,
   group: true,
   delay: true,
   at: true,
   expiry: true,
   undo: true,
+  grace: true,
+  undoUnfinished: true,
 };
 
 export function taskAsk(
@@ -154,11 +157,17 @@ export function taskAsk(
   {
     options,
     random,
-  }: { readonly options: TaskCallOptions<unknown> | undefined; readonly random: Random },
+    inherited,
+  }: {
+    readonly options: Partial<UnfinishedTaskOptions<unknown>> | undefined;
+    readonly inherited: StopRules;
+    readonly random: Random;
+  },
 ): Ask {
   const of = `task "${checkedName("a task", name)}"`;
   const definition = definitionOf<TaskAsk["definition"]>(target, queue);
   const given = optionsOf(options, taskNames, of);
+  if (given.undoUnfinished === true) functionGiven(given.undo, `undo of ${of}`);
   const retries = retriesOf({}, of, random);
   const push = pushFields({ queue: definition.name }, given);
   return {
@@ -167,6 +176,9 @@ export function taskAsk(
     definition,
     value,
     push,
+    hasOwnGrace: given.grace !== undefined,
+    // The undos of tasks in existing scopes expect a result.
+    ...stopRulesOf(given, of, { graceMs: inherited.graceMs, undoesUnfinished: false }),
     undo: undoAsk(given.undo, of, retries),
     ...retries,
   };

@@ -79,13 +79,24 @@ export interface TaskCallOptions<Result> extends Pick<
 > {
   /** Compensates for the finished task. It runs as a step of the run. */
   readonly undo?: (result: Result, step: StepContext) => unknown;
+  /** How long a stop waits for a handler that ignores its signal. Default: as for a step. */
+  readonly grace?: Duration;
+}
+
+/** Options of a task whose undo can do without its result. */
+export interface UnfinishedTaskOptions<Result> extends TaskCallOptions<Result | undefined> {
+  /**
+   * Also undoes a task that was delivered, unless its only attempt threw a `FatalError`. Its undo
+   * then gets `undefined`, and the task's `idempotencyKey` as `key`. Default false, in any scope.
+   */
+  readonly undoUnfinished: boolean;
 }
 
 /** Options of `ctx.scope`. Inner scopes inherit `grace` and `undoUnfinished`. */
 export interface ScopeOptions {
   /** After this time, or at this date, the scope stops and throws `TimeoutError`. Default: none. */
   readonly timeout?: Duration | Date;
-  /** How long a stop waits for a step that ignores its signal. Default 30 s. */
+  /** How long a stop waits for a step or task that ignores its signal. Default 30 s. */
   readonly grace?: Duration;
   /**
    * Sets `undoUnfinished` for its steps, whose undos must then accept `undefined`. Default false.
@@ -212,13 +223,33 @@ export interface WorkflowContext<Types extends WorkflowTypes = WorkflowTypes> {
     name: string,
     queue: QueueDefinition<In, unknown, Result>,
     value: In,
-    options?: TaskCallOptions<Result>,
+    options?: TaskCallOptions<Result> & { readonly undoUnfinished?: false },
   ): Promise<Result>;
   task(
     name: string,
     queue: string,
     value: RawIn,
-    options?: TaskCallOptions<Uint8Array>,
+    options?: TaskCallOptions<Uint8Array> & { readonly undoUnfinished?: false },
+  ): Promise<Uint8Array>;
+  /**
+   * Runs a task that is undone even if it has not finished.
+   * @example
+   * await ctx.task("mail", emailQueue, { to: "ann" }, {
+   *   undoUnfinished: true,
+   *   undo: (_, { key }) => console.log("recalling", key),
+   * });
+   */
+  task<In, Result>(
+    name: string,
+    queue: QueueDefinition<In, unknown, Result>,
+    value: In,
+    options: UnfinishedTaskOptions<Result>,
+  ): Promise<Result>;
+  task(
+    name: string,
+    queue: string,
+    value: RawIn,
+    options: UnfinishedTaskOptions<Uint8Array>,
   ): Promise<Uint8Array>;
   /**
    * Applies an atomic group exactly once, on any one partition. If the group is rejected, throws

@@ -15,15 +15,17 @@ import type { Abortable, Attempt } from "../attempt.ts";
 import { refusalOf } from "../group.ts";
 import type { HeldSession, SessionKeeper } from "../sessions/held-session.ts";
 import { Unstored } from "../sessions/next-operation.ts";
+import { callText } from "./calls.ts";
 import type { WorkflowFunction } from "./context.ts";
 import type { WorkflowDefinition } from "./definition.ts";
+import { graceOf } from "../../protocol/graces.ts";
 import type { HistoryWriter } from "./history-writer.ts";
 import { isOwnFatalError, recordedError } from "./recorded-error.ts";
 import { awaitOutsideStep, Blocked, type End, NewerRun, type Replay } from "./replay.ts";
 import type { RunKeys } from "./run-keys.ts";
 import type { SharedOutput } from "./shared-output.ts";
 import { cancelRun, graceFields } from "./stops.ts";
-import { checkTask } from "./tasks.ts";
+import { stopTask } from "./tasks.ts";
 import type { TurnEnd, Turns } from "./turns.ts";
 import { checkValueSize } from "./value-size.ts";
 
@@ -162,7 +164,7 @@ export class DeliveryEnd {
    * Returns what prevents that, if anything does.
    */
   async #skipToCancel(): Promise<string | undefined> {
-    const { host, turns, replay, history, keys } = this.#parts;
+    const { host, turns, replay, history } = this.#parts;
     const { events } = decodeHistory(turns.records);
     const skipped = skippedPlaces(events);
     const skips = [...events.keys()].filter(
@@ -173,20 +175,33 @@ export class DeliveryEnd {
     const unmatched = events.filter(
       (_, place) => place >= replay.calls.place && !rewound.has(place),
     );
-    if (unmatched.some(mayNeedUndo))
-      return "for code that can undo its steps; remove deletes the run without them";
+    const needsCode = unmatched.some(mayNeedUndo);
+    // Below feature level 4, a stop would lose the result that the undo needs.
+    const mayStop = !needsCode || host.keeper.caller.supports("taskStops");
+    const running = mayStop ? await this.#stopTasks(unmatched) : undefined;
+    if (needsCode) return "for code that can undo its steps; remove deletes the run without them";
     const children = unmatched.flatMap((event) => (event.event === "begun" && event.child) || []);
     const grace = graceFields(host.keeper.caller, turns.cancelGraces);
     const states = await Promise.all(
       children.map((child) => cancelRun(host.keeper.caller, { ...child, ...grace })),
     );
     if (states.some((state) => state !== undefined && isOpenRun(state))) return "for its children";
-    const tasks = unmatched.flatMap((event) => (event.event === "begun" && event.task) || []);
-    await Promise.all(
-      tasks.map((task) => checkTask(host.keeper.caller, keys, { ...task, cancel: true })),
-    );
+    if (running !== undefined) return `for the handler of ${callText(running)}`;
     await turns.leave({ next: "release" }, history.entryOfRun({ event: "failed", skips }));
     return undefined;
+  }
+
+  /** Returns a task whose handler is still running, if there is one. */
+  async #stopTasks(events: readonly HistoryEvent[]): Promise<CallName | undefined> {
+    const { host, turns, keys } = this.#parts;
+    const stops = events.map(async (event) => {
+      // A further stop of an ended task would send another reply, which would wake the run.
+      if (event.event !== "begun" || !event.task || turns.ends.has(event.task.call))
+        return undefined;
+      const graceMs = graceOf(event.graceMs, turns.cancelGraces);
+      return (await stopTask(host.keeper.caller, keys, event.task, graceMs)) ? event : undefined;
+    });
+    return (await Promise.all(stops)).find(Boolean);
   }
 
   #handled(): Pick<TurnEnd, "handled"> | undefined {

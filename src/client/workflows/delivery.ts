@@ -13,7 +13,6 @@ import type { DeliveredSession } from "../../protocol/requests.ts";
 import type { CallName } from "../../protocol/workflow-history.ts";
 import { runText } from "../../protocol/workflow-names.ts";
 import type { DeliveredRun } from "../../protocol/workflow-verbs.ts";
-import { notSupported } from "../older-server.ts";
 import type { HeldSession } from "../sessions/held-session.ts";
 import { inStepSpan } from "../traced-caller.ts";
 import { type AtomicCall, AtomicSteps, GroupFailure, isAtomic } from "./atomic-step.ts";
@@ -26,6 +25,8 @@ import { RunKeys } from "./run-keys.ts";
 import { OutputWriter } from "./step-output.ts";
 import { type EndedAttempt, failedAttempt, Steps } from "./steps.ts";
 import { Stops } from "./stops.ts";
+import { TaskStops } from "./task-stops.ts";
+import { unsupportedTask } from "./tasks.ts";
 import { Turns } from "./turns.ts";
 import { Waits } from "./waits.ts";
 
@@ -44,6 +45,7 @@ export class RunDelivery {
   readonly #output: OutputWriter;
   readonly #steps: Steps;
   readonly #waits: Waits;
+  readonly #tasks: TaskStops;
   readonly #stops: Stops;
   readonly #atomics: AtomicSteps;
   readonly #end: DeliveryEnd;
@@ -116,6 +118,7 @@ export class RunDelivery {
       report,
     });
     this.#waits = new Waits({ caller, definition, replay, turns, history, keys, report });
+    this.#tasks = new TaskStops({ caller, replay, turns, keys, waits: this.#waits });
     const due = (): Call[] => this.#due();
     this.#stops = new Stops({
       caller,
@@ -124,6 +127,7 @@ export class RunDelivery {
       history,
       keys,
       steps: this.#steps,
+      tasks: this.#tasks,
       waits: this.#waits,
       due,
       report,
@@ -257,7 +261,9 @@ export class RunDelivery {
     const isLate = ({ type, scope }: Call): boolean =>
       type !== "undo" &&
       scope.path.some(({ call }) => call !== undefined && call.untilMs <= knownAtMs);
-    return this.#pending().filter((call) => call.untilMs <= knownAtMs && !isLate(call));
+    return this.#pending().filter(
+      (call) => call.untilMs <= knownAtMs && !isLate(call) && !this.#tasks.isHeldBack(call),
+    );
   }
 
   #deadlineMs(): number {
@@ -318,8 +324,11 @@ export class RunDelivery {
   }
 
   async #applyAtomic(call: AtomicCall): Promise<void> {
-    if (call.type === "task" && !this.#host.keeper.caller.supports("runTasks"))
-      return this.#replay.overrule(notSupported("runTasks", "ctx.task"));
+    if (call.type === "task") {
+      const refusal = unsupportedTask(this.#host.keeper.caller, call);
+      if (refusal !== undefined) return this.#replay.overrule(refusal);
+      if (await this.#tasks.maybeHoldBack(call)) return;
+    }
     const { id } = this.#run;
     const startedAtMs = this.#turns.nowMs;
     const facts = { operation: call.type, destination: call.name, id, attempt: call.attempts + 1 };

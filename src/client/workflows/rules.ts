@@ -8,6 +8,8 @@ import { hasTraits } from "./error-traits.ts";
 /** Whether a worker of version 0.6.0 would continue differently after this event. */
 export function needsRules3(event: HistoryEvent): boolean {
   if (event.event === "stop" || event.event === "cancel") return true;
+  // The next push of a stopped task has the same idempotency key.
+  if (event.event === "attempt") return event.type === "task" && event.error.code === "TASKFAILED";
   // A scope throws the error of its own code, and not the recorded one.
   if (event.event !== "error" || event.type === "scope") return false;
   return event.type === "task" || hasTraits(event.error);

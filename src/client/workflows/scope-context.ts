@@ -66,7 +66,7 @@ export function contextOf(host: ContextHost, scope: Scope): WorkflowContext {
     child: (name, child, ...[input, options]) =>
       call(() => childAsk(name, child, input, { options, random })),
     task: (name: string, queue: TaskAsk["definition"] | string, value: unknown, options?: object) =>
-      call(() => taskAsk(name, queue, value, { options, random })),
+      call(() => taskAsk(name, queue, value, { options, random, inherited: scope.rules })),
     atomic: (name, record) => call(() => atomicAsk(name, record, random)),
     scope: (name: string, first: ScopeOptions | ScopeWork, second?: ScopeWork) =>
       guarded(host, () => {

@@ -203,7 +203,7 @@ export class Scopes {
 
   #drop(call: Call, by: Scope, throws: boolean): void {
     if (this.#calls.failedChildren.delete(call as Call<ChildAsk>)) return;
-    if (!call.hasFinished) this.#undos.abandoned(call);
+    if (call.state !== "finished") this.#undos.abandoned(call);
     this.#calls.close(call);
     call.inner?.close();
     if (throws && !this.isCodeOver) call.reject(cancellationBy(by));

@@ -167,7 +167,8 @@ export class Steps {
       running.hasEnded || !this.running.has(call)
         ? Promise.resolve()
         : (running.output ??= new AttemptOutput(parts.output, call)).emit(value);
-    const members = { emit, attempt: call.attempts + 1, key: parts.keyOf(call.keyed ?? call) };
+    const key = typeof call.keyed === "string" ? call.keyed : parts.keyOf(call.keyed ?? call);
+    const members = { emit, attempt: call.attempts + 1, key };
     const context = withGetter(members, "signal", () => attempt.signal);
     const facts = {
       operation: call.type,

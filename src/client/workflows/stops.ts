@@ -20,7 +20,7 @@ import type { Replay } from "./replay.ts";
 import type { RunKeys } from "./run-keys.ts";
 import { cancellationBy, isBesideRollback } from "./scopes.ts";
 import type { Steps } from "./steps.ts";
-import { checkTask } from "./tasks.ts";
+import type { TaskStops } from "./task-stops.ts";
 import type { Turns } from "./turns.ts";
 import { childError, type Waits } from "./waits.ts";
 
@@ -31,6 +31,7 @@ interface StopsParts {
   readonly history: HistoryWriter;
   readonly keys: RunKeys;
   readonly steps: Steps;
+  readonly tasks: TaskStops;
   readonly waits: Waits;
   /** The work that could start now. */
   due(): readonly Call[];
@@ -49,7 +50,6 @@ export class Stops {
     Call,
     { state: RunState | undefined; end: RunSignal | undefined; graces: Graces }
   >();
-  readonly #cancelledTasks = new Set<string>();
   readonly #sinceMs = new Map<Stop, number>();
 
   constructor(parts: StopsParts) {
@@ -124,7 +124,7 @@ export class Stops {
   #reportLostUndos(calls: readonly Call[]): void {
     for (const call of calls) {
       if (call.state !== "resultLost" || !hasUndo(call)) continue;
-      if (call.type === "step" && call.undoesUnfinished) continue;
+      if ("undoesUnfinished" in call && call.undoesUnfinished) continue;
       const text = `${callText(call)} is not undone, because its result cannot be recorded; its effect may remain`;
       this.#parts.report(new Error(text), call);
     }
@@ -153,36 +153,11 @@ export class Stops {
     const children = calls.filter(
       (call): call is Call<ChildAsk> => call.type === "child" && !call.hasFinished,
     );
-    const ofTasks = await this.#cancelTasks(calls);
+    const ofTasks = await this.#parts.tasks.stop(calls);
     if (ofTasks === "changed") return ofTasks;
     const progress = await this.#cancelChildren(children);
     if (progress !== "ended") return progress;
     return calls.some((call) => steps.running.has(call)) ? "waiting" : ofTasks;
-  }
-
-  /** Awaits the replies: a task may have finished before its cancel, and must then be undone. */
-  async #cancelTasks(calls: readonly Call[]): Promise<Progress> {
-    const { caller, turns, keys } = this.#parts;
-    const pushed = calls.flatMap((call) =>
-      call.begun?.task === undefined || call.hasFinished ? [] : { call, task: call.begun.task },
-    );
-    const unasked = pushed.filter(
-      ({ task }) => !turns.ends.has(task.call) && !this.#cancelledTasks.has(task.call),
-    );
-    if (unasked.length > 0) {
-      // The reason for the stop must be durable, or the next worker would see a failed task.
-      if (turns.hasUnwritten) await turns.flush();
-      for (const { task } of unasked) this.#cancelledTasks.add(task.call);
-      await Promise.all(
-        unasked.map(({ task }) => checkTask(caller, keys, { ...task, cancel: true })),
-      );
-      return "changed";
-    }
-    for (const { call, task } of pushed) {
-      const signal = turns.ends.get(task.call);
-      if (signal !== undefined) return this.#recordEnd(call, signal);
-    }
-    return pushed.length === 0 ? "ended" : "waiting";
   }
 
   async #cancelChildren(children: readonly Call<ChildAsk>[]): Promise<Progress> {

@@ -2,6 +2,7 @@
 import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { present, without } from "../../base/present.ts";
+import { unstoredResult } from "../../protocol/reason.ts";
 import type { RequestOf } from "../../protocol/requests.ts";
 import type {
   CallEvent,
@@ -10,7 +11,9 @@ import type {
   SchemaChange,
   TaskReply,
 } from "../../protocol/workflow-history.ts";
+import type { RunSignal } from "../../protocol/workflow-verbs.ts";
 import type { Caller } from "../caller.ts";
+import { notSupported } from "../older-server.ts";
 import { jsonOf } from "../values.ts";
 import type { Call } from "./call-tree.ts";
 import { callText, type TaskAsk } from "./calls.ts";
@@ -22,13 +25,22 @@ import { checkValueSize, spaceBeside } from "./value-size.ts";
 type Done = Extract<CallEvent, { event: "done" }>;
 
 type TaskOutcome =
-  | { readonly event: "error"; readonly error: RecordedError }
+  | { readonly event: "error"; readonly error: RecordedError; readonly isUnfinished?: true }
   | {
       readonly event: "done";
       readonly value: string | undefined;
       readonly encoding?: "utf8" | "base64";
       readonly change?: SchemaChange;
     };
+
+/** The error for a call that the feature level does not allow. */
+export function unsupportedTask(caller: Caller, call: Call<TaskAsk>): TrubaError | undefined {
+  if (caller.supports("taskStops")) return undefined;
+  if (call.undoesUnfinished)
+    return notSupported("taskStops", `undoUnfinished of ${callText(call)}`);
+  if (call.hasOwnGrace) return notSupported("taskStops", `grace of ${callText(call)}`);
+  return caller.supports("runTasks") ? undefined : notSupported("runTasks", "ctx.task");
+}
 
 /** Rejects with TrubaError BADVALUE. */
 export async function pushRequestOf(
@@ -44,20 +56,40 @@ export async function pushRequestOf(
 export async function checkTask(
   caller: Caller,
   { session, restarts }: RunKeys,
-  task: PushedTask & { readonly cancel?: true },
+  task: PushedTask,
 ): Promise<void> {
   await caller.call("workflow.checktask", { session, restarts, ...task });
 }
 
+/** Like {@link checkTask}. Returns whether the reply waits for the task's handler. */
+export async function stopTask(
+  caller: Caller,
+  { session, restarts }: RunKeys,
+  task: PushedTask,
+  graceMs: number | undefined,
+): Promise<boolean> {
+  const waits = caller.supports("taskStops");
+  const manner = waits ? { stop: true, ...present({ graceMs }) } : { cancel: true };
+  const request = { session, restarts, ...task, ...manner };
+  return (await caller.call("workflow.checktask", request)).pending && waits;
+}
+
+export function replyIn({ data }: RunSignal): TaskReply {
+  return JSON.parse(must(data)) as TaskReply;
+}
+
+/** Whether the handler has finished, even if its result was refused. */
+export function hasHandlerFinished({ state, reason = "" }: TaskReply): boolean {
+  return state === "done" || reason.startsWith(unstoredResult);
+}
+
 /** An unusable result is the task's error: its handler is at fault, and a retry pushes it again. */
-export async function outcomeOfReply(call: Call<TaskAsk>, json: string): Promise<TaskOutcome> {
-  const reply = JSON.parse(json) as TaskReply;
-  const { state, result, encoding = "utf8", stack } = reply;
+export async function outcomeOfReply(call: Call<TaskAsk>, reply: TaskReply): Promise<TaskOutcome> {
+  const { state, result, encoding = "utf8", stack, traitsJson, hadNoEffect } = reply;
   const of = `the result of ${callText(call)}`;
   const schema = schemaOf(call);
   try {
-    if (state !== "done")
-      throw new TrubaError("TASKFAILED", failureText(reply, must(call.begun?.task)));
+    if (state !== "done") throw new TrubaError("TASKFAILED", failureText(reply, call));
     const stored = !schema.hasSchema
       ? result
       : result === undefined
@@ -74,7 +106,8 @@ export async function outcomeOfReply(call: Call<TaskAsk>, json: string): Promise
   } catch (error) {
     return {
       event: "error",
-      error: { ...without(recordedError(error), "stack"), ...present({ stack }) },
+      error: { ...without(recordedError(error), "stack"), ...present({ stack, traitsJson }) },
+      ...(call.undoesUnfinished && !hadNoEffect && { isUnfinished: true }),
     };
   }
 }
@@ -99,7 +132,10 @@ function schemaOf({ definition: { results } }: TaskAsk): Schema {
   return { hasSchema: results !== undefined, check: async (value) => results?.check?.(value) };
 }
 
-function failureText({ state, task, reason }: TaskReply, { queue }: PushedTask): string {
+function failureText({ state, task, reason, givenUpAfterMs }: TaskReply, call: Call): string {
+  const { queue } = must(call.begun?.task);
+  if (givenUpAfterMs !== undefined)
+    return `${callText(call)} was given up: its handler has ignored its abort signal for ${givenUpAfterMs} ms (grace)`;
   if (state === "lost")
     return `a task of queue "${queue}" is lost: the restored backup has neither the task nor its result`;
   return `task ${task} of queue "${queue}" is ${state}${reason === undefined ? "" : `: ${reason}`}`;

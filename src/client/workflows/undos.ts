@@ -3,6 +3,7 @@ import { type HistoryEvent, keyOfCall, undoOfCall } from "../../protocol/workflo
 import type { Call, CallTree, Scope } from "./call-tree.ts";
 import type { Ask } from "./calls.ts";
 import type { StepContext } from "./context.ts";
+import { TaskPushes } from "./task-pushes.ts";
 
 export interface Undo {
   readonly ask: Ask;
@@ -15,6 +16,7 @@ export interface Undo {
 export class Undos {
   /** In the order in which their calls ended. An undo stays here until it is done. */
   readonly stack: Undo[] = [];
+  readonly pushes = new TaskPushes();
   readonly #calls: CallTree;
   /** The keys of steps whose last attempt has started and has no outcome. */
   readonly #started = new Set<string>();
@@ -27,6 +29,7 @@ export class Undos {
 
   /** Also gets the events that a retry skips, since their attempts did happen. */
   observe(event: HistoryEvent): void {
+    this.pushes.observe(event);
     if (event.event === "started")
       (this.#started.has(event.call) ? this.#unfinished : this.#started).add(event.call);
     else if (event.event === "attempt" || event.event === "error") {
@@ -57,9 +60,12 @@ export class Undos {
   abandoned(call: Call): void {
     if (call.type === "undo")
       for (const undo of this.stack) if (undo.call === call) undo.call = undefined;
-    const mayHaveActed = this.#started.has(call.key) || this.#unfinished.has(call.key);
-    if (call.type === "step" && call.undoesUnfinished && mayHaveActed)
-      this.#push(call, undefined, call);
+    const mayHaveActed =
+      this.#started.has(call.key) ||
+      this.#unfinished.has(call.key) ||
+      this.pushes.of(call.key).length > 0;
+    if ((call.type === "step" || call.type === "task") && call.undoesUnfinished && mayHaveActed)
+      this.#push(call, undefined, this.pushes.idempotencyKeyOf(call.key) ?? call);
   }
 
   /** The call of a scope's next undo: one that is already open, or else a new one for the last. */
@@ -72,7 +78,7 @@ export class Undos {
     return last.call;
   }
 
-  #push(call: Call, result: unknown, keyed?: Call): void {
+  #push(call: Call, result: unknown, keyed?: Call | string): void {
     if (!("undo" in call) || call.undo === undefined) return;
     const { undo, occurrence, scope } = call;
     const { work: compensate } = undo;

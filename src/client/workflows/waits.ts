@@ -2,10 +2,14 @@
  * Starts the sleeps, signal waits, children and scopes of one run, and finds the one that ends
  * next. Log time decides the order, so the outcome does not depend on when the worker runs.
  */
-import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { present, without } from "../../base/present.ts";
-import type { CallName, RecordedError, RunError } from "../../protocol/workflow-history.ts";
+import type {
+  CallName,
+  RecordedError,
+  RunError,
+  TaskReply,
+} from "../../protocol/workflow-history.ts";
 import type { RunSignal } from "../../protocol/workflow-verbs.ts";
 import type { Caller } from "../caller.ts";
 import { notSupported } from "../older-server.ts";
@@ -17,7 +21,7 @@ import { recordedError } from "./recorded-error.ts";
 import type { Replay } from "./replay.ts";
 import type { RunKeys } from "./run-keys.ts";
 import { changeBySchema } from "./schema-change.ts";
-import { outcomeOfReply } from "./tasks.ts";
+import { hasHandlerFinished, outcomeOfReply, replyIn } from "./tasks.ts";
 import type { Turns } from "./turns.ts";
 import { checkValueSize, spaceBeside } from "./value-size.ts";
 
@@ -123,7 +127,7 @@ export class Waits {
 
   async #outcomeOf(call: Call, signal: RunSignal): Promise<CallOutcome> {
     const { type, name, data: value } = signal;
-    if (call.type === "task") return this.#outcomeOfTask(call, must(value));
+    if (call.type === "task") return this.#outcomeOfTask(call, replyIn(signal));
     const changeBy = (schema: WorkflowValue) =>
       changeBySchema(schema, parsed(value), spaceBeside(value));
     if (call.type === "child" && type === "done") {
@@ -145,13 +149,16 @@ export class Waits {
   }
 
   /** A task that is being stopped has not failed, and only the stop ends its call. */
-  async #outcomeOfTask(call: Call<TaskAsk>, reply: string): Promise<CallOutcome> {
+  async #outcomeOfTask(call: Call<TaskAsk>, reply: TaskReply): Promise<CallOutcome> {
     const { cancelRequest, nowMs } = this.#parts.turns;
     const outcome = await outcomeOfReply(call, reply);
-    if (outcome.event === "done" || (cancelRequest ?? stopperOf(call)) === undefined)
-      return outcome;
-    if (outcome.error.code !== "TASKFAILED") call.loseResult();
-    return { ...outcome, event: "attempt", startedAtMs: must(call.begun).atMs, untilMs: nowMs };
+    // Going back may have taken back the stop. The task is then pushed again.
+    const isStopping = (cancelRequest ?? stopperOf(call)) !== undefined;
+    if (outcome.event === "done" || !(isStopping || reply.wasStopped)) return outcome;
+    if (isStopping && hasHandlerFinished(reply)) call.loseResult();
+    if (reply.givenUpAfterMs !== undefined)
+      this.#parts.report(new Error(outcome.error.message), call);
+    return { ...outcome, event: "attempt", startedAtMs: call.begun?.atMs ?? nowMs, untilMs: nowMs };
   }
 }
 

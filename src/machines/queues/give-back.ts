@@ -3,8 +3,10 @@ import { assert } from "../../base/assert.ts";
 import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import { present, without } from "../../base/present.ts";
+import { unstoredResult } from "../../protocol/reason.ts";
 import type { TaskFailure } from "../../protocol/requests.ts";
 import { haveSameFrames } from "../../protocol/stack.ts";
+import type { TaskReply } from "../../protocol/workflow-history.ts";
 import { ownedValue } from "../../values/reference.ts";
 import type { Moment } from "../machine.ts";
 import { spendCredit } from "./failure-credit.ts";
@@ -26,6 +28,8 @@ export interface GiveBackOptions {
   /** The failure reason reported by the holder. */
   readonly reason?: string | undefined;
   readonly stack?: string | undefined;
+  /** Of the holder's error. Only the task's run gets them, and only if the task ends now. */
+  readonly traits?: string | undefined;
   /** The node's own reason. Recorded if the task has notes or dies, or its queue keeps events. */
   readonly cause?: string;
 }
@@ -55,6 +59,15 @@ export function giveBack(
     endTask(tables, moment, number, cancelled);
     return;
   }
+  const { replies } = tables;
+  const isOfRun = replies.has(number) && supports(tables.context.level(), "taskStops");
+  const reply = isOfRun ? replyOf(asked) : undefined;
+  if (isOfRun && replies.stopOf(number) !== undefined) {
+    const why = present({ reason: asked.reason ?? asked.cause });
+    return endTask(tables, moment, number, { ...cancelled, reply: { ...why, ...reply } });
+  }
+  // The count of deliveries omits uncounted ones, and a move resets it.
+  if (isOfRun && reply?.hadNoEffect !== true) replies.markActed(number);
   const counted = tables.deliveries.deliveriesAt(tables.deliveries.find(number));
   const { maxDeliveries } = queue.rules;
   if (!asked.uncounted) {
@@ -83,7 +96,7 @@ export function giveBack(
   if (!options.uncounted) announce(tables, moment, queue, number, { type: "failed", detail });
   const key = tables.tasks.uniqueKeyOf(task);
   if (dies) {
-    announceEnd(tables, moment, number, task, { type: "dead", detail });
+    announceEnd(tables, moment, number, task, { type: "dead", detail, reply });
     const name = options.stays === true ? null : queue.rules.deadLetter;
     deadLetterTask(tables, moment, { number, task, queue, deliveries, name });
   } else if (expiry !== 0 && expiry <= moment.timestamp) endTask(tables, moment, number, expired);
@@ -92,6 +105,12 @@ export function giveBack(
   else if (options.delayMs > 0)
     tables.deliveries.putDelayed(number, deliveries, moment.timestamp + options.delayMs);
   else tables.deliveries.putWaiting(number, deliveries);
+}
+
+/** A death without a reason may be that of a finished task, on a full disk. */
+function replyOf({ dead, reason, traits }: GiveBackOptions): Partial<TaskReply> {
+  const wasDeclined = dead === true && reason?.startsWith(unstoredResult) === false;
+  return { ...present({ traitsJson: traits }), ...(wasDeclined && { hadNoEffect: true }) };
 }
 
 /** Most tasks fail in the same place each time, so only the last copy of a stack is kept. */

@@ -14,7 +14,7 @@ import { checkedAt, pushOperation, writeLabel } from "./push-operation.ts";
 import { pushAt, pushDelay, pushPriority } from "./push.ts";
 import { encodeRules, policyNames, rulesOf } from "./queue-rules.ts";
 import { checkDeadLetter, checkedRules } from "./queue-settings-check.ts";
-import { nackDead, nackReason, nackUncounted, nackStack } from "./settle.ts";
+import { nackDead, nackReason, nackUncounted, nackStack, nackTraits } from "./settle.ts";
 
 export type QueueVerb = VerbOf<"queue">;
 
@@ -250,7 +250,7 @@ function progressOperation(request: RequestOf<"queue.progress">): Operation {
 }
 
 function nackOperation(request: RequestOf<"queue.nack">): Operation {
-  const { uncounted, dead, delayMs = 0 } = request;
+  const { uncounted, dead, delayMs = 0, traits } = request;
   const reason =
     request.reason === undefined ? undefined : Buffer.from(truncateReason(request.reason));
   const stack = checkedStack(request);
@@ -259,11 +259,14 @@ function nackOperation(request: RequestOf<"queue.nack">): Operation {
       (uncounted === true ? nackUncounted : 0) |
         (dead === true ? nackDead : 0) |
         (reason === undefined ? 0 : nackReason) |
-        (stack === "" ? 0 : nackStack),
+        (stack === "" ? 0 : nackStack) |
+        (traits === undefined ? 0 : nackTraits),
     );
     writer.f64(delayMs);
     if (reason !== undefined) writeDetail(writer, reason);
     if (stack !== "") writeDetail(writer, Buffer.from(stack));
+    if (traits !== undefined) writeDetail(writer, Buffer.from(traits));
   });
+  if (traits !== undefined) return { ...operation, level: featureLevels.taskStops };
   return needingIf(stack !== "", "errorStacks", operation);
 }

@@ -12,8 +12,9 @@ export function queueResponse(verb: QueueVerb, outcome: Outcome): ResponseOf<Que
   if (outcome.kind === "tasks") return { tasks: outcome.tasks };
   if (outcome.kind === "count") return { count: outcome.count };
   if (outcome.kind !== "settled") throw new Error(`unexpected outcome ${outcome.kind} for ${verb}`);
-  const { settled, lost, leaseEndsAtMs } = outcome;
-  return verb === "queue.extend" ? { settled, lost, leaseEndsAtMs } : { settled, lost };
+  const { settled, lost, leaseEndsAtMs, stopping } = outcome;
+  const response = verb === "queue.extend" ? { settled, lost, leaseEndsAtMs } : { settled, lost };
+  return stopping === undefined ? response : { ...response, stopping };
 }
 
 /** The response is the one flag of the verb's row, such as `created`. */

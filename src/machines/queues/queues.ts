@@ -31,7 +31,7 @@ import { type QueueRanking, isUnattended, rankQueues } from "./queue-search.ts";
 import { queueRowSlots } from "./queue-slots.ts";
 import { type QueueTotals, QueueTables } from "./queue-tables.ts";
 import { reviveFoundTasks, reviveTasks } from "./revive.ts";
-import { checkForRun, pushForRun } from "./run-tasks.ts";
+import { checkForRun, giveUpTask, pushForRun, stopForRun } from "./run-tasks.ts";
 import { failDamagedTask, settleTasks } from "./settle.ts";
 import { dropTasksOfDeletedQueues, purgeDone, purgeTasks } from "./sweep.ts";
 import { expireTasks, nextExpiry } from "./task-expiry.ts";
@@ -181,6 +181,8 @@ export class QueueMachine implements TimedMachine, Holder {
       case operationCodes.queueCheckForRun:
       case operationCodes.queueCancelForRun:
         return checkForRun(tables, operation, moment);
+      case operationCodes.queueStopForRun:
+        return stopForRun(tables, operation, moment);
       case operationCodes.queueDamaged:
         return failDamagedTask(tables, operation, moment);
       case operationCodes.queueCancel:
@@ -230,6 +232,7 @@ export class QueueMachine implements TimedMachine, Holder {
     if (hasGone || this.#tables.leftovers.isDue()) return this.#moment.timestamp;
     return Math.min(
       leases.first(),
+      this.#tables.replies.stopDeadlines.first(),
       delays.first(),
       nextExpiry(this.#tables),
       dedup.deadlines.nextDue(),
@@ -239,11 +242,14 @@ export class QueueMachine implements TimedMachine, Holder {
     );
   }
 
-  /** Handles leases, then delays, expiries, dedup ids, rate windows, events and deleted queues. */
+  /** Handles stops, leases, delays, expiries, dedup ids, rate windows, events and deleted queues. */
   handleDue(moment: Moment, maxRows: number): number {
     const tables = this.#tables;
     const { timestamp } = moment;
     let rows = 0;
+    const { stopDeadlines } = tables.replies;
+    for (; rows < maxRows && stopDeadlines.first() <= timestamp; rows++)
+      giveUpTask(tables, moment, stopDeadlines.first(1));
     for (; rows < maxRows && tables.leases.first() <= timestamp; rows++)
       giveBack(tables, moment, tables.leases.first(1), leaseEnded);
     for (; rows < maxRows && tables.delays.first() <= timestamp; rows++)

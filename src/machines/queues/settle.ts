@@ -20,11 +20,13 @@ export const nackUncounted = 1;
 export const nackDead = 2;
 export const nackReason = 4;
 export const nackStack = 8;
+export const nackTraits = 16;
 
 /**
  * Body: name, then
  *
- *     nack      u8 flags as above, f64 delay ms, [u32 bytes, reason], [u32 bytes, stack]
+ *     nack      u8 flags as above, f64 delay ms, [u32 bytes, reason], [u32 bytes, stack],
+ *               [u32 bytes, traits]
  *     result    u32 bytes, result (for an ack with a result)
  *     progress  u32 bytes, progress
  *     extend    f64 lease ms, 0 = the queue's default
@@ -54,6 +56,9 @@ export function settleTasks(
     tables.breakers.count > 0 &&
     (code === operationCodes.queueAck || code === operationCodes.queueResult);
   const lost: number[] = [];
+  // A notice does not reach a holder that has no connection.
+  const reportsStops = tables.replies.stopDeadlines.size > 0 && code !== operationCodes.queueCheck;
+  let stopping: number[] | undefined;
   for (let i = 0; i < count; i++) {
     const number = operation.f64();
     const lease = operation.f64();
@@ -73,10 +78,13 @@ export function settleTasks(
       tables.notes.set(number, { progress: detail.toString("utf8") });
       announce(tables, moment, must(queue), number, { type: "progress", detail });
     }
+    if (reportsStops && delivery !== 0 && tables.replies.stopOf(number))
+      (stopping ??= []).push(number);
   }
   if (count === 1 && lost.length === 1)
     return errorOutcome("LEASELOST", `the lease of task ${must(lost[0])} does not hold`);
-  return { kind: "settled", settled: count - lost.length, lost, leaseEndsAtMs };
+  const outcome = { kind: "settled", settled: count - lost.length, lost, leaseEndsAtMs } as const;
+  return stopping === undefined ? outcome : { ...outcome, stopping };
 }
 
 /** See `damaged-items.ts`. No consumer of a dead-letter queue could read the task either. */
@@ -109,6 +117,7 @@ function readNack(operation: OperationReader): GiveBackOptions {
     delayMs: operation.f64(),
     reason: text(nackReason),
     stack: text(nackStack),
+    traits: text(nackTraits),
   };
 }
 

@@ -3,6 +3,7 @@ import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
 import type { QueueEvent } from "../../protocol/requests.ts";
+import type { TaskReply } from "../../protocol/workflow-history.ts";
 import type { Moment } from "../machine.ts";
 import { dead, leased, waiting } from "./delivery-row.ts";
 import type { QueueTables } from "./queue-tables.ts";
@@ -12,6 +13,8 @@ import type { QueueState } from "./queue.ts";
 export interface TaskEventDetails {
   readonly type: QueueEvent["type"];
   readonly detail?: Buffer | undefined;
+  /** For the task's run. `hadNoEffect` refers only to the delivery that ends now. */
+  readonly reply?: Partial<TaskReply> | undefined;
 }
 
 export const done: TaskEventDetails = { type: "done" };
@@ -28,7 +31,7 @@ export function endTask(
   end: TaskEventDetails,
   task = tables.tasks.find(number),
 ): void {
-  if (end === cancelled) notifyHolder(tables, number, task);
+  if (end === cancelled) notifyHolder(tables, "cancelled", number);
   else if (end.type === "done") {
     tables.context.work.tasks.done++;
     tables.activity.count(tables.queueOf(task), "done");
@@ -40,13 +43,17 @@ export function endTask(
   tables.removeTask(number, task);
 }
 
-function notifyHolder(tables: QueueTables, number: number, task: number): void {
+export function notifyHolder(
+  tables: QueueTables,
+  type: "cancelled" | "stopping",
+  number: number,
+): void {
   const { deliveries, context } = tables;
   const delivery = deliveries.find(number);
   if (delivery === 0 || !deliveries.isHeld(delivery)) return;
   const lease = deliveries.leaseAt(delivery);
-  const notice = { queue: tables.queueOf(task).name, task: number, lease };
-  context.notices.add(deliveries.ownerAt(delivery), { type: "cancelled", ...notice });
+  const notice = { queue: tables.queueOf(tables.tasks.find(number)).name, task: number, lease };
+  context.notices.add(deliveries.ownerAt(delivery), { type, ...notice });
 }
 
 /**
@@ -84,19 +91,36 @@ export function announceEnd(
 
 /** A move is not an end for the run. */
 function replyToRun(
-  { replies, notes }: QueueTables,
+  tables: QueueTables,
   queue: QueueState,
   number: number,
-  { type: state, detail }: TaskEventDetails,
+  { type: state, detail, reply = {} }: TaskEventDetails,
 ): void {
-  if (state === "done") replies.end(number, { state }, detail);
-  else if (queue.wasDeleted)
-    replies.end(number, { state: "cancelled", reason: "its queue was deleted" });
-  else if (state === "expired" || state === "cancelled") replies.end(number, { state });
+  const { replies, notes } = tables;
+  if (state === "done") return replies.end(number, { state }, detail);
+  const facts =
+    supports(tables.context.level(), "taskStops") && failureFacts(tables, number, reply);
+  if (queue.wasDeleted)
+    replies.end(number, { state: "cancelled", reason: "its queue was deleted", ...facts });
+  else if (state === "expired" || state === "cancelled") replies.end(number, { state, ...facts });
   else if (state === "dead") {
     const { reason, stack } = notes.of(number)?.failures?.at(-1) ?? {};
-    replies.end(number, { state, ...present({ reason, stack }) });
+    replies.end(number, { state, ...present({ reason, stack }), ...facts });
   }
+}
+
+function failureFacts(
+  { replies, deliveries }: QueueTables,
+  number: number,
+  { hadNoEffect: wasDeclined, ...facts }: Partial<TaskReply>,
+): Partial<TaskReply> {
+  const count = deliveries.deliveriesAt(deliveries.find(number));
+  const mayHaveActed = replies.mayHaveActed(number) || count > (wasDeclined ? 1 : 0);
+  return {
+    ...facts,
+    ...(!mayHaveActed && { hadNoEffect: true }),
+    ...(replies.stopOf(number) && { wasStopped: true }),
+  };
 }
 
 /** Reports an event, and stores it if the queue keeps events, or if it has a value to keep. */

@@ -5,7 +5,7 @@ import { operationCodes } from "../operation.ts";
 import { replyAddressOf } from "../reply-address.ts";
 import { RecordedCalls, openTasks } from "./rewind-plan.ts";
 import { type RunRow, slotOfRun } from "./run-row.ts";
-import { type RunTables, sessionOf } from "./run-tables.ts";
+import { type RunTables, hasFeature, sessionOf } from "./run-tables.ts";
 
 /** `undefined` if the history cannot be read. */
 export function callsOf(tables: RunTables, run: RunRow): RecordedCalls | undefined {
@@ -14,7 +14,8 @@ export function callsOf(tables: RunTables, run: RunRow): RecordedCalls | undefin
 }
 
 export function cancelTasks(tables: RunTables, run: RunRow, tasks: readonly PushedTask[]): void {
-  for (const task of tasks) send(tables, run, task, operationCodes.queueCancelForRun);
+  const code = hasFeature(tables, "taskStops") ? "queueStopForRun" : "queueCancelForRun";
+  for (const task of tasks) send(tables, run, task, operationCodes[code]);
 }
 
 /** A backup holds each partition as of its own moment, so it may lack a task and its reply. */

@@ -80,12 +80,8 @@ export function workflowOperation(
     }
     case "workflow.pushtask":
       return pushTaskOperation(asked.request);
-    case "workflow.checktask": {
-      const { bytes, queueSlot } = addressIn(asked.request);
-      const code =
-        operationCodes[asked.request.cancel === true ? "queueCancelForRun" : "queueCheckForRun"];
-      return { code, slot: queueSlot, encode: (writer) => writer.bytesOf(bytes) };
-    }
+    case "workflow.checktask":
+      return checkTaskOperation(asked.request);
     case "workflow.receipt":
       return receiptOperation(asked.request);
     case "workflow.define":
@@ -230,6 +226,20 @@ function pushTaskOperation(request: RequestOf<"workflow.pushtask">): Operation {
     push.encode(writer);
   };
   return { code: operationCodes.queuePushForRun, slot: push.slot, encode };
+}
+
+function checkTaskOperation(request: RequestOf<"workflow.checktask">): Operation {
+  const { bytes, queueSlot: slot } = addressIn(request);
+  const { cancel = false, stop = false, graceMs = Infinity } = request;
+  if (!stop) {
+    const code = operationCodes[cancel ? "queueCancelForRun" : "queueCheckForRun"];
+    return { code, slot, encode: (writer) => writer.bytesOf(bytes) };
+  }
+  const encode = (writer: OperationWriter): void => {
+    writer.bytesOf(bytes);
+    writer.f64(graceMs);
+  };
+  return { code: operationCodes.queueStopForRun, slot, encode };
 }
 
 function addressIn(request: RequestOf<"workflow.checktask">): ReplyAddress {

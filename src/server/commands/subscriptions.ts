@@ -164,7 +164,7 @@ const notices: ControlCommand = {
   arity: 1,
   usage: "",
   arguments: [],
-  help: "Enable notifications about the tasks and sessions that this connection holds: `>2 truba.notice notice`, of type cancelled, removed or signalled. At shutdown the node finally pushes `>1 truba.closing` if it executed none of the unanswered requests. RESP3 only.",
+  help: "Enable notifications about the tasks and sessions that this connection holds: `>2 truba.notice notice`, of type cancelled, stopping, removed or signalled. At shutdown the node finally pushes `>1 truba.closing` if it executed none of the unanswered requests. RESP3 only.",
   keys: [0, 0, 0],
   control(_call, client) {
     client.getsNotices = true;

@@ -9,6 +9,8 @@ import {
   queue,
   RetryLater,
   session,
+  TimeoutError,
+  TrubaError,
   type WorkflowFunction,
 } from "../../../src/index.ts";
 import { workshop } from "./workshop.ts";
@@ -93,8 +95,9 @@ suite("the tasks of a run", () => {
     assert.equal((await w.after()).state, "waiting");
     const [first, second] = await other.popMany(2);
     await Promise.all([first?.ack({ result: '"a"' }), w.runs.cancel("r")]);
-    assert.equal((await w.after()).state, "cancelled");
-    assert.deepEqual([w.ran, second?.signal.aborted], [["undo a"], true]);
+    assert.deepEqual([(await w.after()).state, second?.signal.aborted], ["waiting", true]);
+    await second?.nack();
+    assert.deepEqual([(await w.after()).state, w.ran], ["cancelled", ["undo a"]]);
   });
 
   test("a scope's timeout cancels its task, and a retry pushes it again", async () => {
@@ -183,6 +186,31 @@ suite("the tasks of a run", () => {
     await w.start("old");
     w.tasks.work(({ value }) => (w.ran.push(value), value));
     assert.deepEqual([(await w.after()).result, w.ran], ["new", ["old", "new"]]);
+  });
+
+  test("a caught error has the class and the members of the handler's error", async () => {
+    await using w = await withQueue();
+    await w.tasks.alter({ maxDeliveries: 1 });
+    w.tasks.work({ onError() {}, timeout: "1s" }, async ({ value }) => {
+      if (value === "slow") await w.pause(2_000);
+      const error = value === "fatal" ? new FatalError("no") : new Error("no");
+      throw Object.assign(error, { status: 402, code: "OWN" });
+    });
+    const factsOf = (error: Error & { code: string; status?: number }) => [
+      [FatalError, TimeoutError, TrubaError].findIndex((type) => error instanceof type),
+      `${error.code} ${error.status} ${error.message.replace(/^task \d+ of queue "{m}calls" /, "")}`,
+    ];
+    await w.deploy((ctx) =>
+      Promise.all(
+        ["fatal", "slow", "plain"].map((name) => ctx.task(name, calls, name).catch(factsOf)),
+      ),
+    );
+    await w.start();
+    assert.deepEqual((await w.after("5s")).result, [
+      [0, "TASKFAILED 402 is dead: no"],
+      [1, "TASKFAILED undefined is dead: the handler took longer than 1000 ms"],
+      [2, "TASKFAILED 402 is dead: no"],
+    ]);
   });
 
   test("the error of a dead task has its handler's stack", async () => {

@@ -39,7 +39,7 @@ const reserve = flag(
 const stream = (what: string): string =>
   [
     `The first event is \`subscription\` {id}. Each \`${what}\` event contains an array. The last event, \`ended\`, contains problem details.`,
-    "The event `notice` says that a held task was cancelled, or a held session removed or signalled.",
+    "The event `notice` says that a held task was cancelled or is being stopped, or a held session removed or signalled.",
     "Add credit with POST /v1/subscriptions/{id}/credit.",
     "Unfinished items are released when the connection closes. After DELETE /v1/subscriptions/{id}, they do not count as delivered.",
   ].join(" ");
