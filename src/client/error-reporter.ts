@@ -59,9 +59,9 @@ export class ErrorReporter<Subject> {
   }
 
   /** Logs at most one line per period for each topic. */
-  warnRarely(topic: string, text: string): void {
+  warnRarely(topic: string, text: string, pauseMs = quietMs): void {
     const nowMs = this.#caller.clock.monotonicMs();
-    if (nowMs < (this.#warnedAtMs.get(topic) ?? -Infinity) + quietMs) return;
+    if (nowMs - (this.#warnedAtMs.get(topic) ?? -Infinity) < pauseMs) return;
     this.#warnedAtMs.set(topic, nowMs);
     this.#caller.logger.warn({}, text);
   }

@@ -132,8 +132,8 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
     this.#reporter.unconfirmed(error, subject);
   }
 
-  protected warnRarely(topic: string, text: string): void {
-    this.#reporter.warnRarely(topic, text);
+  protected warnRarely(topic: string, text: string, pauseMs?: number): void {
+    this.#reporter.warnRarely(topic, text, pauseMs);
   }
 
   /** Reports, once, that the queue or kind does not exist yet. */

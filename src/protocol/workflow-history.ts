@@ -114,7 +114,7 @@ interface CallFacts extends CallName, EventFacts {
   /** When the code received the outcome, if that was after `atMs`. */
   readonly receivedAtMs?: number;
   readonly hasUndo?: true;
-  /** The attempt timed out or was aborted, so it may have had its effect. */
+  /** The attempt has failed in a way that leaves open whether it had its effect. */
   readonly isUnfinished?: true;
   /** For an atomic group or a push on another partition: the slot of its receipt. */
   readonly slot?: number;
@@ -164,24 +164,35 @@ export interface FixedValues {
   readonly seed?: string;
 }
 
+/** Why a call may have an effect that has no result in the history. */
+export type Loss = "givenUp" | "result";
+
+interface StopFacts {
+  /** The keys of the children that have failed to undo their steps. Each gets an undo call. */
+  readonly failedChildren?: readonly string[];
+}
+
 export type Note =
   | ({ readonly event: "values" } & FixedValues)
-  /** An attempt of a step with `undoUnfinished` is about to start. `call` is the step's key. */
-  | { readonly event: "started"; readonly call: string }
-  | {
+  /**
+   * An attempt of a step with `undoUnfinished` is about to start. `call` is the step's key. With
+   * `lost`, a call without that option has started, and its outcome cannot be recorded.
+   */
+  | { readonly event: "started"; readonly call: string; readonly lost?: Loss }
+  | (StopFacts & {
       /** The steps and children that a scope or a rollback was stopping have all ended. */
       readonly event: "stop";
       readonly scope?: string;
       /** For display: the keys of the recorded calls that get no outcome. */
       readonly dropped: readonly string[];
-      /** A child has failed to undo its steps. */
+      /** Before rules 3: a child has failed to undo its steps. */
       readonly error?: RecordedError;
-    };
+    });
 
 export type RunEvent =
   | Note
   /** The run was cancelled. Calls after this event throw `Cancelled`. */
-  | { readonly event: "cancel" }
+  | ({ readonly event: "cancel" } & StopFacts)
   /** The run failed. A later replay skips the records at `skips`, so their calls run again. */
   | { readonly event: "failed"; readonly skips: readonly number[] }
   | {

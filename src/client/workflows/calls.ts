@@ -85,6 +85,15 @@ export interface ChildAsk {
   readonly undo: UndoAsk | undefined;
 }
 
+/** Completes the undos of a child that has failed during its cancel (child-undos.ts). */
+export interface ChildUndoAsk {
+  readonly type: "undo";
+  readonly workflow: string;
+  readonly child: CallName;
+  /** `Undos.round` when the child was cancelled. */
+  readonly round: number;
+}
+
 export interface ScopeAsk extends StopRules {
   readonly type: "scope";
   readonly deadline: WaitAsk["deadline"];
@@ -96,6 +105,7 @@ export type Ask = { readonly name: string } & (
   | TaskAsk
   | WaitAsk
   | ChildAsk
+  | ChildUndoAsk
   | ScopeAsk
 );
 

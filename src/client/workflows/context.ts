@@ -60,8 +60,9 @@ export interface StepOptions<Result> {
 /** Options of a step whose undo can do without its result. */
 export interface UnfinishedStepOptions<Result> extends StepOptions<Result | undefined> {
   /**
-   * Also undoes the step if an attempt timed out, was aborted or lost its worker. Its undo then
-   * gets `undefined` and the step's own `key`. Default: as in its scope, or false.
+   * Also undoes the step if an attempt threw anything but `FatalError`, timed out, was aborted or
+   * lost its worker. Its undo then gets `undefined` and the step's own `key`. Default: as in its
+   * scope, or false.
    */
   readonly undoUnfinished: boolean;
 }

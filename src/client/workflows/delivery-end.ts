@@ -1,7 +1,10 @@
 /** The ways in which a delivery ends: the run waits, finishes, fails, or is blocked. */
+import { assert } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
+import { graceOf } from "../../protocol/graces.ts";
+import { reasonOf } from "../../protocol/reason.ts";
 import {
   type CallName,
   decodeHistory,
@@ -18,8 +21,8 @@ import { Unstored } from "../sessions/next-operation.ts";
 import { callText } from "./calls.ts";
 import type { WorkflowFunction } from "./context.ts";
 import type { WorkflowDefinition } from "./definition.ts";
-import { graceOf } from "../../protocol/graces.ts";
 import type { HistoryWriter } from "./history-writer.ts";
+import { withLeftovers } from "./leftovers.ts";
 import { isOwnFatalError, recordedError } from "./recorded-error.ts";
 import { awaitOutsideStep, Blocked, type End, NewerRun, type Replay } from "./replay.ts";
 import type { RunKeys } from "./run-keys.ts";
@@ -44,7 +47,7 @@ export interface DeliveryHost {
   blockedDelayMs(times: number): number;
   report(error: unknown, id: string, call?: CallName): void;
   reportUnconfirmed(error: unknown, id: string): void;
-  warnRarely(topic: string, text: string): void;
+  warnRarely(topic: string, text: string, pauseMs?: number): void;
 }
 
 interface EndParts {
@@ -84,7 +87,7 @@ export class DeliveryEnd {
     const { host, replay, turns } = this.#parts;
     const { next, value } = end;
     if (next === "failed") return this.#fail(end, isFruitlessRetry);
-    if (next === "cancelled") return turns.leave({ next, ...this.#handled() });
+    if (next === "cancelled") return this.#cancelled();
     const { definition } = host;
     let data: string | undefined;
     try {
@@ -99,6 +102,8 @@ export class DeliveryEnd {
       return false;
     // The node still counts signals if it has kept them, to restart the run for one of them.
     if (next === "done" && turns.seen === 0) this.#warnOfDroppedSignals();
+    if (next === "restart") this.#warnOfDroppedUndos();
+    if (replay.scopes.isUsed && replay.undos.owed.length > 0) this.#reportOwedUndos();
     return true;
   }
 
@@ -117,6 +122,21 @@ export class DeliveryEnd {
     keeper.lose(held, cause as Error);
   }
 
+  #cancelled(): Promise<boolean> {
+    const { host, replay, turns } = this.#parts;
+    assert(replay.undos.stack.length === 0, "a run is cancelled with an undo left");
+    const message = this.#withLeftovers("its stop is incomplete", "manual");
+    const hasError = message !== undefined && host.keeper.caller.supports("runRules3");
+    const data = hasError ? JSON.stringify({ name: "Cancelled", message }) : undefined;
+    return turns.leave({ next: "cancelled", ...present({ data }) });
+  }
+
+  #withLeftovers(message: string, request: "retry" | "cancel" | "manual"): string | undefined {
+    const { replay, turns } = this.#parts;
+    if (!replay.scopes.isUsed) return undefined;
+    return withLeftovers(message, replay, turns.ends.values(), request);
+  }
+
   async #fail({ value: error, isAbrupt }: End, isFruitlessRetry: boolean): Promise<boolean> {
     const { host, id, replay, turns, history } = this.#parts;
     const skips = await replay.retrySkips(turns.records);
@@ -125,7 +145,10 @@ export class DeliveryEnd {
     const isFutile = skips?.length === 0 && (isDeliberate || isFruitlessRetry);
     const needsNewCode = (isFutile && host.keeper.caller.supports("retryCheck")) || undefined;
     const child = replay.failures.of(error)?.call?.begun?.child;
-    const data = errorJson(error, present({ needsNewCode, child }));
+    const resumes = skips !== undefined && replay.failures.of(error)?.call?.type === "undo";
+    const request = resumes || replay.calls.root.isEnding ? "retry" : "cancel";
+    const message = this.#withLeftovers(reasonOf(error), request);
+    const data = errorJson(error, present({ message, needsNewCode, child }));
     const end: TurnEnd = { next: "failed", data, final: skips === undefined, ...this.#handled() };
     const last =
       skips === undefined || isFutile ? undefined : history.entryOfRun({ event: "failed", skips });
@@ -187,6 +210,8 @@ export class DeliveryEnd {
     );
     if (states.some((state) => state !== undefined && isOpenRun(state))) return "for its children";
     if (running !== undefined) return `for the handler of ${callText(running)}`;
+    const failed = children[states.indexOf("failed")];
+    if (failed !== undefined) return `for a retry of ${runText(failed)}, whose undo has failed`;
     await turns.leave({ next: "release" }, history.entryOfRun({ event: "failed", skips }));
     return undefined;
   }
@@ -214,6 +239,24 @@ export class DeliveryEnd {
       : undefined;
   }
 
+  /** The code has caught the error of an undo, and a run that has not failed has no error. */
+  #reportOwedUndos(): void {
+    const { host, id } = this.#parts;
+    const text = this.#withLeftovers("the run has gone on after an incomplete stop", "manual");
+    host.report(new Error(text), id);
+  }
+
+  #warnOfDroppedUndos(): void {
+    const { host, id, replay } = this.#parts;
+    const last = replay.undos.stack.at(-1)?.of ?? [...replay.calls.failedChildren].at(-1);
+    if (last === undefined) return;
+    host.warnRarely(
+      "undos",
+      `${runText({ workflow: host.definition.name, id })} has restarted, so no cancel or rollback can undo ${callText(last)} or earlier calls; call ctx.rollback first, or pass what must be undone in the input of ctx.restart`,
+      Infinity,
+    );
+  }
+
   #warnOfDroppedSignals(): void {
     const { host, id, turns } = this.#parts;
     const names = [...turns.signals].flatMap(({ type, name }) => (type === "signal" ? name : []));
@@ -227,7 +270,7 @@ export class DeliveryEnd {
 
 /** Version 0.5.0 did not record whether a step has an undo. */
 function mayNeedUndo(event: HistoryEvent): boolean {
-  if (!("type" in event)) return event.event === "started";
+  if (!("type" in event)) return event.event === "started" && event.lost === undefined;
   if (event.type === "undo" || event.hasUndo) return true;
   return event.rules === undefined && event.type === "step" && event.event === "done";
 }

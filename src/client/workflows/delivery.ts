@@ -10,7 +10,7 @@ import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { microtasksDone } from "../../base/time/microtasks.ts";
 import type { DeliveredSession } from "../../protocol/requests.ts";
-import type { CallName } from "../../protocol/workflow-history.ts";
+import type { CallName, Loss } from "../../protocol/workflow-history.ts";
 import { runText } from "../../protocol/workflow-names.ts";
 import type { DeliveredRun } from "../../protocol/workflow-verbs.ts";
 import type { HeldSession } from "../sessions/held-session.ts";
@@ -20,6 +20,7 @@ import { type Call, isWork, stopperOf } from "./call-tree.ts";
 import { callText } from "./calls.ts";
 import { DeliveryEnd, type DeliveryHost } from "./delivery-end.ts";
 import { type CallOutcome, HistoryWriter } from "./history-writer.ts";
+import { noteLoss } from "./leftovers.ts";
 import { Replay } from "./replay.ts";
 import { RunKeys } from "./run-keys.ts";
 import { OutputWriter } from "./step-output.ts";
@@ -213,6 +214,7 @@ export class RunDelivery {
     if (!succeeds) output?.discard();
     // No record causes a write, but `get` must not name this step as one that a cancel waits for.
     if (happened === undefined && this.#steps.isWorking) this.#turns.isStale = true;
+    if (ended.wasGivenUp) await this.#noteLoss(call, "givenUp");
     if (happened === undefined) return;
     const commit = succeeds && output !== undefined ? { output: output.commit() } : undefined;
     if (unrecordable !== undefined) this.#replay.fail(unrecordable);
@@ -221,7 +223,12 @@ export class RunDelivery {
       if (happened.event === "done") call.loseResult();
       else call.loseAttempt();
       if (succeeds) output?.discard();
+      if (happened.event === "done") await this.#noteLoss(call, "result");
     }
+  }
+
+  #noteLoss(call: Call, lost: Loss): Promise<void> {
+    return noteLoss({ replay: this.#replay, history: this.#history }, call, lost);
   }
 
   /** An attempt that was aborted from outside has not failed, and never ends its call. */
@@ -312,7 +319,7 @@ export class RunDelivery {
     if (!this.#mayStart) return writes;
     if (starting.length > 0) this.#followsFailure = false;
     for (const call of starting) {
-      if ((call.type !== "step" && call.type !== "undo") || this.#mustAnnounce(call)) continue;
+      if (!("work" in call) || this.#mustAnnounce(call)) continue;
       // Reserve history space for the outcome, or the step would run without being recorded.
       if (this.#history.reserve(call, this.#steps.running.size + 1, 0)) this.#steps.start(call);
       else call.loseAttempt();
@@ -357,11 +364,11 @@ export class RunDelivery {
 
   /** Releases the idle run. Returns false if new signals must be processed first. */
   async #leave(): Promise<boolean> {
-    const { end, scopes } = this.#replay;
+    const { end } = this.#replay;
     const turns = this.#turns;
     if (this.#due().length > 0) return turns.leave({ next: "release" });
     const isStopping =
-      turns.cancelRequest !== undefined || (!end?.isAbrupt && scopes.ending.length > 0);
+      turns.cancelRequest !== undefined || (!end?.isAbrupt && this.#stops.isWaiting);
     if (end === undefined || isStopping || this.#pending().length > 0)
       return this.#end.wait(this.#deadlineMs());
     return this.#end.finish(

@@ -122,7 +122,7 @@ export class Replay implements ContextHost {
   /** Applies the next event of the history. Rejects with {@link Blocked}. */
   async apply(event: HistoryEvent): Promise<void> {
     this.#observe(event);
-    if (event.event === "cancel") return this.#enter(() => this.#cancel());
+    if (event.event === "cancel") return this.#enter(() => this.#cancel(event.failedChildren));
     if (event.event === "stop") return this.#applyStop(event);
     if (!("type" in event)) return;
     const { open, place } = this.calls;
@@ -249,14 +249,14 @@ export class Replay implements ContextHost {
     if (end.next !== "failed") this.scopes.endAll(from);
   }
 
-  #cancel(): void {
+  #cancel(failedChildren: readonly string[] | undefined): void {
     this.end = undefined;
-    this.scopes.cancelled();
+    this.scopes.cancelled(failedChildren);
     if (this.scopes.isCodeOver) this.#undoAndEnd();
   }
 
   #undoAndEnd(): void {
-    this.scopes.rollback(this.calls.root, this.rules > 1).then(
+    this.scopes.rollback(this.calls.root, this.rules).then(
       () => (this.end = { next: "cancelled" }),
       (error: unknown) => this.overrule(error),
     );
@@ -269,7 +269,11 @@ export class Replay implements ContextHost {
     if (scope?.stop === undefined)
       throw this.#mismatch(scope === root ? "a rollback" : "the stop of a scope");
     await this.#enter(() =>
-      this.scopes.stopped(scope, event.error && thrownError(event.error, this.rules)),
+      this.scopes.stopped(
+        scope,
+        event.error && thrownError(event.error, this.rules),
+        event.failedChildren,
+      ),
     );
   }
 
@@ -328,7 +332,7 @@ export class Replay implements ContextHost {
 
   #reject(call: Call, error: Error): void {
     this.calls.close(call);
-    this.undos.abandoned(call);
+    this.undos.failed(call, error);
     this.failures.add({ call, places: call.places, isFinal: false }, error);
     if (call.type === "child") this.calls.failedChildren.add(call);
     if (call.type === "undo" || !this.scopes.isCodeOver) call.reject(error);

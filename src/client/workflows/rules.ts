@@ -7,7 +7,12 @@ import { hasTraits } from "./error-traits.ts";
 
 /** Whether a worker of version 0.6.0 would continue differently after this event. */
 export function needsRules3(event: HistoryEvent): boolean {
-  if (event.event === "stop" || event.event === "cancel") return true;
+  // An older worker would end the run without saying what is not undone.
+  if (event.event === "cancel") return true;
+  if (event.event === "started") return event.lost !== undefined;
+  if (event.event === "stop") return event.failedChildren !== undefined;
+  // A rollback cancels a failed child.
+  if (event.event === "error" && event.type === "child") return true;
   // The next push of a stopped task has the same idempotency key.
   if (event.event === "attempt") return event.type === "task" && event.error.code === "TASKFAILED";
   // A scope throws the error of its own code, and not the recorded one.

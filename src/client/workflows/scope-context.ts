@@ -80,7 +80,7 @@ export function contextOf(host: ContextHost, scope: Scope): WorkflowContext {
       }),
     rollback: () =>
       guarded(host, () => {
-        const rollback = scopes.rollback(scope, host.rules > 1);
+        const rollback = scopes.rollback(scope, host.rules);
         // Avoid an unhandled rejection: the code may await the promise later, or never.
         rollback.catch(() => {});
         return rollback;

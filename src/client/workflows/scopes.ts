@@ -22,6 +22,8 @@ export class Scopes {
   readonly #calls: CallTree;
   readonly #undos: Undos;
   readonly #failures: Failures;
+  /** The scopes with a rollback that began under rules 3, and so cancels failed children. */
+  readonly #rollingBackChildren = new Set<Scope>();
 
   constructor(calls: CallTree, undos: Undos, failures: Failures) {
     this.#calls = calls;
@@ -113,11 +115,14 @@ export class Scopes {
   }
 
   /** Version 0.5.0 stopped nothing. Without a stop, the order of microtasks must stay as it was. */
-  rollback(scope: Scope, hasNewRules: boolean): Promise<void> {
+  rollback(scope: Scope, rules: number): Promise<void> {
     const cause = this.#calls.place;
     this.#isUsed = true;
     return scope.afterRollbacks(async () => {
-      if (hasNewRules && scope.state === "open") scope.beginRollback(cause);
+      if (rules > 1 && scope.state === "open") {
+        scope.beginRollback(cause);
+        if (rules >= 3) this.#rollingBackChildren.add(scope);
+      }
       try {
         const childError = this.#rollbackMustWait(scope)
           ? await scope.beginStop().ended
@@ -129,25 +134,29 @@ export class Scopes {
         if (childError !== undefined) throw childError;
       } finally {
         scope.endRollback();
+        this.#rollingBackChildren.delete(scope);
       }
     });
   }
 
   /** The open calls that a stop ends, and the failed children that it cancels. */
   endedBy(scope: Scope, isCancel = false): Call[] {
-    const { root, failedChildren } = this.#calls;
+    const { failedChildren } = this.#calls;
     const open = this.#calls
       .within(scope)
       .filter((call) => (isCancel ? call.type !== "undo" : scope.ends(call)));
-    const isThrowing = scope !== root && scope.state !== "open" && !scope.hasReturned;
+    const undoesAll = isCancel || (scope.state !== "open" && !scope.hasReturned);
+    const isRolledBack = (child: Call): boolean =>
+      this.#rollingBackChildren.has(scope) && scope.ends(child);
     const isUndone = (child: Call): boolean =>
-      scope.contains(child) && (isThrowing || ownerOf(child) !== scope);
+      scope.contains(child) && (undoesAll || isRolledBack(child) || ownerOf(child) !== scope);
     return [...open, ...[...failedChildren].filter(isUndone)];
   }
 
   /** Applies a `stop` event. */
-  stopped(scope: Scope, childError: Error | undefined): void {
+  stopped(scope: Scope, childError: Error | undefined, failedChildren?: readonly string[]): void {
     const ended = this.endedBy(scope);
+    this.#addChildUndos(ended, failedChildren);
     const places = [...must(scope.stop).places, this.#calls.place];
     const isFinal = ended.some(({ type, begun }) => type === "child" && begun !== undefined);
     if (scope.state === "open") this.#failures.add({ places, isFinal });
@@ -158,12 +167,14 @@ export class Scopes {
   }
 
   /** Applies a `cancel` event. */
-  cancelled(): void {
+  cancelled(failedChildren?: readonly string[]): void {
     const { root } = this.#calls;
     this.#isUsed = true;
     const { stop } = root;
     root.cancel();
-    for (const call of this.endedBy(root)) this.#drop(call, root, true);
+    const ended = this.endedBy(root);
+    this.#addChildUndos(ended, failedChildren);
+    for (const call of ended) this.#drop(call, root, true);
     stop?.end();
   }
 
@@ -193,7 +204,13 @@ export class Scopes {
   /** It also waits for other steps, whose branches may be about to make a call with an undo. */
   #rollbackMustWait(scope: Scope): boolean {
     if (scope.rollbackCause === undefined) return scope.stop !== undefined;
-    return this.#calls.within(scope).some((call) => scope.ends(call) || isBesideRollback(call));
+    return this.endedBy(scope).length > 0 || this.#calls.within(scope).some(isBesideRollback);
+  }
+
+  #addChildUndos(ended: readonly Call[], keys: readonly string[] = []): void {
+    for (const call of ended)
+      if (call.type === "child" && !call.hasFinished && keys.includes(call.key))
+        this.#undos.childFailed(call);
   }
 
   /** The undos of a closed scope belong to the scope around it. */

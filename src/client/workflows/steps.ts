@@ -38,6 +38,7 @@ export interface EndedAttempt {
   /** The step is done, but its result cannot be recorded. */
   readonly unrecordable?: TrubaError;
   readonly wasAborted?: boolean;
+  readonly wasGivenUp?: true;
   /** Set if it has called `emit`. */
   readonly output?: AttemptOutput | undefined;
 }
@@ -133,7 +134,12 @@ export class Steps {
       );
       const times = { startedAtMs: running.startedAtMs, atMs: this.#parts.nowMs() };
       this.#parts.report(error, call);
-      this.#end(running, { call, error, happened: failedAttempt(call, error, times) });
+      this.#end(running, {
+        call,
+        error,
+        happened: failedAttempt(call, error, times),
+        wasGivenUp: true,
+      });
     });
   }
 
@@ -216,10 +222,16 @@ export function failedAttempt(
   const error = recordedError(thrown);
   const attempts = call.attempts + 1;
   const wasDeclined = thrown instanceof FatalError || error.name === "FatalError";
+  // The service may have acted, and only its answer was lost.
+  const doubt =
+    call.type === "step" &&
+    call.undoesUnfinished &&
+    !wasDeclined &&
+    ({ isUnfinished: true } as const);
   if (isFatal || wasDeclined || attempts >= call.maxAttempts)
-    return { event: "error", ...times, error };
+    return { event: "error", ...times, error, ...doubt };
   const untilMs = times.atMs + call.backoff.delayMs(attempts, thrown);
-  return { event: "attempt", ...times, error, untilMs };
+  return { event: "attempt", ...times, error, untilMs, ...doubt };
 }
 
 function done(call: Call<StepAsk>, result: unknown, times: Times): EndedAttempt {

@@ -13,8 +13,10 @@ import { isOpenRun, type RunSignal, type RunState } from "../../protocol/workflo
 import type { Caller } from "../caller.ts";
 import { type Call, hasUndo, type Scope, type Stop, stopperOf } from "./call-tree.ts";
 import { callText, type ChildAsk } from "./calls.ts";
+import { ChildUndos } from "./child-undos.ts";
 import { Cancelled } from "./errors.ts";
 import type { HistoryWriter } from "./history-writer.ts";
+import { noteLoss } from "./leftovers.ts";
 import { recordedError } from "./recorded-error.ts";
 import type { Replay } from "./replay.ts";
 import type { RunKeys } from "./run-keys.ts";
@@ -51,9 +53,15 @@ export class Stops {
     { state: RunState | undefined; end: RunSignal | undefined; graces: Graces }
   >();
   readonly #sinceMs = new Map<Stop, number>();
+  #childUndos: ChildUndos | undefined;
 
   constructor(parts: StopsParts) {
     this.#parts = parts;
+  }
+
+  /** Whether a stop or an undo waits for something, so that the run must not end yet. */
+  get isWaiting(): boolean {
+    return this.#parts.replay.scopes.ending.length > 0 || this.#childUndos?.isWaiting === true;
   }
 
   /** Works on the run's cancel. Returns whether anything has changed. */
@@ -63,7 +71,7 @@ export class Stops {
     const progress = await this.#stopCalls(calls, () => new Cancelled());
     if (progress !== "ended") return progress === "changed";
     this.#reportLostUndos(calls);
-    await history.addOfRun({ event: "cancel" }, request);
+    await history.addOfRun({ event: "cancel", ...this.#failedChildren(calls) }, request);
     return true;
   }
 
@@ -83,7 +91,7 @@ export class Stops {
       if (scope.call !== undefined && stopperOf(scope.call) !== undefined) continue;
       if (await (scope.state === "settled" ? this.#close(scope) : this.#stop(scope))) return true;
     }
-    return false;
+    return (this.#childUndos ??= new ChildUndos(this.#parts)).advance();
   }
 
   async #stop(scope: Scope): Promise<boolean> {
@@ -103,9 +111,17 @@ export class Stops {
     await history.addOfRun({
       event: "stop",
       dropped,
-      ...present({ scope: scope.call?.key, error }),
+      ...present({ scope: scope.call?.key }),
+      ...(this.#failedChildren(calls) ?? present({ error })),
     });
     return true;
+  }
+
+  /** The children that have failed to undo their steps, if the history may name them. */
+  #failedChildren(calls: readonly Call[]): { failedChildren: string[] } | undefined {
+    const failed = calls.filter((call) => this.#answers.get(call)?.state === "failed");
+    if (failed.length === 0 || !this.#parts.caller.supports("runRules3")) return undefined;
+    return { failedChildren: failed.map(({ key }) => key) };
   }
 
   async #close(scope: Scope): Promise<boolean> {
@@ -174,6 +190,9 @@ export class Stops {
       const isDone = answer !== undefined && (answer.state ?? "done") === "done";
       if (end?.type === "oversized" && isDone && hasUndo(call) && call.state !== "closed")
         return this.#recordEnd(call, end);
+      // Somebody has retried the child after the code received its error.
+      if (answer?.state === "done" && call.state === "closed")
+        await noteLoss(this.#parts, call, "result");
       if (end?.type === "cancelled") this.#answers.delete(call);
       else if (answer === undefined || answer.end !== end || answer.graces !== turns.cancelGraces)
         unasked.push(call);
@@ -200,6 +219,7 @@ export class Stops {
 
   async #recordEnd(call: Call, signal: RunSignal): Promise<Progress> {
     if (!(await this.#parts.waits.end({ call, signal, atMs: signal.atMs }))) call.loseResult();
+    if (call.state === "resultLost") await noteLoss(this.#parts, call, "result");
     return "changed";
   }
 }

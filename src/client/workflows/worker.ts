@@ -89,7 +89,7 @@ export class WorkflowWorker extends SessionPool<Failing> {
       isClosed: () => this.isClosed,
       attempt: (holders, timeoutMs) => this.attempt(holders, timeoutMs),
       blockedDelayMs: (times) => this.backoff.delayMs(times),
-      warnRarely: (topic, text) => this.warnRarely(topic, text),
+      warnRarely: (topic, text, pauseMs) => this.warnRarely(topic, text, pauseMs),
       reportUnconfirmed: (error, id) => this.reportUnconfirmed(error, { id }),
       report: (error, id, call) => {
         const run = call === undefined ? { id } : { id, step: labelOfCall(call) };

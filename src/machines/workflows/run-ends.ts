@@ -115,7 +115,9 @@ export class RunEnds {
     const { runs, notes } = this.#tables;
     this.onEnd?.(nameOf(this.#tables, run), run.number);
     if (run.parent === 0) return;
-    const data = end === "done" || end === "failed" ? notes.outcome(run) : undefined;
+    // The error of a cancelled run says what it has not undone.
+    const hasData = end === "cancelled" ? hasFeature(this.#tables, "runRules3") : end !== "removed";
+    const data = hasData ? notes.outcome(run) : undefined;
     const report = { type: end, name: run.id, atMs: moment.timestamp, ...present({ data }) };
     this.#wakes.sendEnd(runs.get(run.parent), run.parentRestarts, report, moment);
   }

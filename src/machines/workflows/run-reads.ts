@@ -254,12 +254,23 @@ export class RunReads {
   }
 
   #error(run: RunRow): RecordedError | undefined {
-    if (run.state === "cancelled" && run.hasTimedOut) return { ...timedOut };
+    if (run.state === "cancelled") return this.#errorOfCancelled(run);
     if (run.state !== "failed" && run.state !== "blocked") return undefined;
     const { name, message, code, stack } = JSON.parse(
       must(this.#tables.notes.outcome(run)),
     ) as RecordedError;
     return { name, message, ...present({ code }), ...(typeof stack === "string" && { stack }) };
+  }
+
+  /** Its worker stores an error if something is not undone. Any client may have written it. */
+  #errorOfCancelled(run: RunRow): RecordedError | undefined {
+    const stored = JSON.parse(this.#tables.notes.outcome(run) ?? "null") as RecordedError | null;
+    const parts = [
+      ...(run.hasTimedOut ? [timedOut.message] : []),
+      ...(typeof stored?.message === "string" ? [stored.message] : []),
+    ];
+    if (parts.length === 0) return undefined;
+    return { name: run.hasTimedOut ? timedOut.name : "Cancelled", message: parts.join(", and ") };
   }
 }
 

@@ -161,7 +161,10 @@ describe("cancel", () => {
     await w.start();
     await w.runs.cancel("r");
     const { state, error, steps = [] } = await w.after("1m");
-    assert.deepEqual([state, error?.message, w.ran], ["failed", "down", ["a"]]);
+    assert.deepEqual(
+      [state, error?.message, w.ran],
+      ["failed", 'down; not undone: step "b", step "a"; retry the run to complete the undo', ["a"]],
+    );
     assert.deepEqual(pluck(steps, "state"), ["done", "done", "dropped", "failed"]);
     isDown = false;
     await w.runs.retry("r");

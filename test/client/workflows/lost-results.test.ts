@@ -45,6 +45,7 @@ suite("a result that cannot be recorded", () => {
       await w.deploy((ctx) => ask(ctx, w));
       assert.deepEqual([(await w.after()).state, w.errors.length], ["cancelled", 1]);
       assert.match(w.errors.join(), notUndone);
+      assert.match(String((await w.after()).error?.message), /not undone: \w+ "a" \(its result/);
     });
 
   test("a scope that cannot undo its child fails the run, and ends as usual without an undo", async () => {

@@ -41,6 +41,7 @@ interface ModelScope {
   hasUndoFailed?: boolean;
   isClosed?: boolean;
   rollbackAt?: number | undefined;
+  rollsBackChildren?: boolean;
   rollbacks: Promise<unknown>;
   /** Those who wait for its `stop` event. */
   readonly stops: ((error?: Error) => void)[];
@@ -70,6 +71,7 @@ export class Model {
   readonly #unfinished = new Map<string, number>();
   eventsCount = 0;
   #hasReturned = false;
+  #hasRules3 = false;
 
   async start(input: Input): Promise<void> {
     runProgram(input, this.#callsOf(this.#run)).then(
@@ -84,7 +86,8 @@ export class Model {
     const add = (key: string, count: number) =>
       this.#unfinished.set(key, (this.#unfinished.get(key) ?? 0) + count);
     this.eventsCount++;
-    if (event.event === "started") add(event.call, 1);
+    this.#hasRules3 ||= event.rules === 3;
+    if (event.event === "started" && event.lost === undefined) add(event.call, 1);
     if (event.event === "rewind") for (const key of event.renews) this.#unfinished.delete(key);
     if (event.event !== "attempt" && event.event !== "error") return;
     const key = `${event.type} ${event.occurrence} ${event.name}`;
@@ -93,6 +96,8 @@ export class Model {
 
   /** Returns the call that the event belongs to. */
   async give(event: HistoryEvent): Promise<ModelCall | undefined> {
+    for (const key of ("failedChildren" in event && event.failedChildren) || [])
+      this.#undoable.unshift(must(this.calls.find((call) => call.key === key)));
     if (event.event === "cancel") {
       this.#run.end = { error: new Error() };
       this.end = undefined;
@@ -262,18 +267,23 @@ export class Model {
 
   #rollback(scope: ModelScope): Promise<void> {
     const at = this.eventsCount;
+    const hasRules3 = this.#hasRules3;
     const undone = async (): Promise<void> => {
       if (scope.end === undefined && !scope.isClosed) scope.rollbackAt = at;
+      scope.rollsBackChildren = hasRules3 && scope.rollbackAt !== undefined;
       const isAwaited = (call: ModelCall): boolean =>
         this.#stops(scope, call) || (call.scope === scope && isWork(call) && !call.isDeferred);
       const waits =
-        scope.rollbackAt === undefined ? scope.stops.length > 0 : [...this.open].some(isAwaited);
+        scope.rollbackAt === undefined
+          ? scope.stops.length > 0
+          : [...this.open].some(isAwaited) || this.#childrenToCancel(scope).length > 0;
       try {
         const error = waits ? await untilStop(scope) : undefined;
         for (let undo; (undo = this.#nextUndo(scope, []));) await undo.promise;
         if (error !== undefined) throw error;
       } finally {
         scope.rollbackAt = undefined;
+        scope.rollsBackChildren = false;
       }
     };
     const rollback = scope.rollbacks.then(undone, undone);
@@ -310,9 +320,13 @@ export class Model {
   }
 
   #childrenToCancel(scope: ModelScope): ModelCall[] {
-    const throws = scope !== this.#run && "error" in (scope.end ?? {});
+    const throws = "error" in (scope.end ?? {});
     return this.#failedChildren.filter(
-      (call) => call.path.startsWith(scope.prefix) && (throws || this.#ownerOf(call) !== scope),
+      (call) =>
+        call.path.startsWith(scope.prefix) &&
+        (throws ||
+          (scope.rollsBackChildren && this.#stops(scope, call)) ||
+          this.#ownerOf(call) !== scope),
     );
   }
 

@@ -195,7 +195,11 @@ async function checkPass(
       checkUndone(`${call.path}.`, model, life, runs);
   }
   if (end.next === "rewind") return model.calls;
-  assert.deepEqual(end, model.end, "the outcome is not the one that the history implies");
+  assert.deepEqual(
+    withoutLeftovers(end),
+    model.end && withoutLeftovers(model.end),
+    "the outcome is not the one that the history implies",
+  );
   if (end.next === "cancelled") checkUndone("p", model, life, runs);
   if (wasCancelled)
     assert.ok(
@@ -208,6 +212,11 @@ async function checkPass(
     assert.ok(mayBeOpen, `the run has ended without ${type} ${path}`);
   }
   return model.calls;
+}
+
+/** The model does not word what a failed run has not undone. */
+function withoutLeftovers(end: { next: string; data?: string }): object {
+  return end.next === "failed" ? { ...end, data: end.data?.split("; not undone: ")[0] } : end;
 }
 
 const isDone = ({ events }: ModelCall): boolean => events.at(-1)?.event === "done";
@@ -249,7 +258,13 @@ function checkUndone(
         start.at > lastRewind(life, model.eventsCount) &&
         start.at < model.eventsCount,
     );
-    const maybe = scope.undoesUnfinished && type === "step" ? Math.min(undos.length, 1) : 0;
+    const hasFailedToUndo = life.events.some(
+      (each) => "failedChildren" in each && each.failedChildren.includes(call.key),
+    );
+    const maybe =
+      (scope.undoesUnfinished && type === "step") || hasFailedToUndo
+        ? Math.min(undos.length, 1)
+        : 0;
     assert.equal(
       undos.length,
       isDone(call) || (scope.undoesUnfinished && hasActed) ? 1 : maybe,

@@ -1,6 +1,11 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
-import { type StepContext, TimeoutError, type WorkflowFunction } from "../../../src/index.ts";
+import {
+  FatalError,
+  type StepContext,
+  TimeoutError,
+  type WorkflowFunction,
+} from "../../../src/index.ts";
 import { pluck } from "../../checks.ts";
 import { failing, hanging, undoable, workshop } from "./workshop.ts";
 
@@ -131,7 +136,10 @@ describe("a scope", () => {
         await ctx.step("c", failing("declined"), once);
       }),
     );
-    assert.deepEqual([(await w.start()).error?.message, w.ran], ["down", ["a"]]);
+    assert.deepEqual(
+      [(await w.start()).error?.message, w.ran],
+      ['down; not undone: step "b", step "a"; retry the run to complete the undo', ["a"]],
+    );
     isDown = false;
     await w.runs.retry("r");
     assert.deepEqual([(await w.after()).error?.message, w.ran], ["declined", ["a", "undo a"]]);
@@ -194,7 +202,11 @@ describe("a scope", () => {
       run.scope("s", { timeout: "1s" }, (ctx) => ctx.child("kid", "kid")).catch(String),
     );
     await w.start();
-    assert.equal((await w.after("1s")).result, "Error: still booked");
+    assert.match(
+      String((await w.after("1s")).result),
+      /^Error: still booked; not undone: step "a"/,
+    );
+    assert.match(w.errors.join(), /incomplete stop; not undone: child "kid" \(still booked/);
   });
 
   test("a scope ends on time although its child has no worker, or its code ignores Cancelled", async () => {
@@ -228,7 +240,8 @@ describe("undoUnfinished", () => {
     ["was aborted", hanging, {}, true],
     ["was given up", deaf, {}, true],
     ["lost its worker", deaf, {}, true],
-    ["threw by itself", failing("declined"), {}, false],
+    ["lost its answer", failing("socket hang up"), {}, true],
+    ["threw FatalError", () => Promise.reject(new FatalError("declined")), {}, false],
   ] as const)
     test(`a step that ${what} is ${isUndone ? "undone with its own key" : "not undone"}`, async () => {
       await using w = await workshop();
