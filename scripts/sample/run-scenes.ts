@@ -202,6 +202,31 @@ export const runScenes: Readonly<Record<string, Scene>> = {
     log.call("workflow.turn", { ...again, next: "done" });
     log.call("workflow.signal", { ...named("r"), name: "go", start: "null" });
   },
+  "stopped tasks of runs"(log) {
+    log.needLevel(4);
+    const { session } = begin(log, "r");
+    const address = (call: string) => ({ queue: "q", session, restarts: 0, call });
+    const stopped = (call: string) => {
+      log.call("workflow.pushtask", { ...address(call), payload: large });
+      log.call("queue.nack", pop(log, { queue: "q" }));
+      const leased = pop(log, { queue: "q" });
+      log.call("workflow.checktask", { ...address(call), stop: true });
+      return leased;
+    };
+    log.call("queue.ack", stopped("done+2"));
+    log.call("queue.nack", {
+      ...stopped("failed"),
+      reason: "no",
+      traits: '{"class":"FatalError"}',
+    });
+    log.call("queue.extend", stopped("given up"));
+    log.call("workflow.checktask", { ...address("given up"), cancel: true });
+    log.call("workflow.pushtask", { ...address("waiting"), payload: large });
+    for (const call of ["given up", "waiting", "lost"])
+      log.call("workflow.checktask", { ...address(call), stop: true, graceMs: 500 });
+    log.pass(1_000);
+    deliverMessages(log);
+  },
   "tasks of runs"(log) {
     const held = begin(log, "r");
     const queue = "asked";

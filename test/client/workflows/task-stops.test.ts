@@ -12,6 +12,7 @@ import {
   type WorkflowFunction,
 } from "../../../src/index.ts";
 import { Gate, refusal, until } from "../../checks.ts";
+import { deliveryWorld } from "../../delivery/delivery-world.ts";
 import { nameOn, SpreadWorld } from "../spread-world.ts";
 import { TestNode } from "../test-node.ts";
 import { clientOf, ways, world } from "../ways.ts";
@@ -111,6 +112,20 @@ suite("the stop of a running task", () => {
     assert.deepEqual([w.ran, Object.values(await w.tasks.count())], [["start"], [0, 0, 0, 0]]);
   });
 
+  test("a plain cancel names the task that it waits for, and a second one bounds the wait", async () => {
+    await using w = await shop();
+    w.shipIn(60_000);
+    await w.deploy((ctx) => Promise.all([w.ship(ctx), w.ship(ctx)]));
+    await w.start();
+    await w.cancel();
+    assert.deepEqual((await w.after("40s")).cancelWaitsFor, [
+      { workflow: "w", id: "r", type: "task", name: "ship" },
+    ]);
+    await w.runs.cancel("r", { grace: "1s" });
+    assert.equal((await w.after("1s")).state, "cancelled");
+    await w.after("1m");
+  });
+
   test("a lost lease ends the wait", async () => {
     await using w = await shop();
     await w.deploy((ctx) => w.ship(ctx));
@@ -199,6 +214,28 @@ suite("the stop of a running task", () => {
       assert.deepEqual((await refusal(runs.result(id))).cause, { state: "cancelled" });
       assert.match([...ran].join(" "), /^402( \S+\.task\.[ab]\.1){2}$/);
     });
+
+  test("the request to an HTTP handler has the key, and its answer is awaited", async () => {
+    await using here = await deliveryWorld({ queue: { concurrency: 1 } });
+    const mails = here.db.queue("mails");
+    await mails.create();
+    const undone: string[] = [];
+    const runs = here.db.workflows("w");
+    runs.work(quiet, (ctx) =>
+      Promise.all(
+        ["a", "b"].map((name) => ctx.task(name, "mails", name, { undo: () => undone.push(name) })),
+      ),
+    );
+    const { id } = await runs.start();
+    const request = await here.next();
+    assert.match(String(request.data["idempotencyKey"]), /\.task\.a\.1$/);
+    await until(async () => (await mails.count()).waiting === 1);
+    await runs.cancel(id);
+    await until(async () => (await mails.count()).waiting === 0);
+    request.answer({});
+    await refusal(runs.result(id));
+    assert.deepEqual(undone, ["a"]);
+  });
 
   test("a stop on another partition survives the loss of the queue's leader", () =>
     SpreadWorld.run("abcd", async (cluster) => {
