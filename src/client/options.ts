@@ -25,7 +25,10 @@ export function optionsOf<Options extends object>(
   if (given === undefined) return {};
   if (typeof given !== "object" || given === null)
     throw new TrubaError(code, `the options of ${of} are ${shown(given)}; they must be an object`);
-  let options: Partial<Options> = given;
+  // The caller may change its object before the call has read it.
+  // Only a plain object is copied, since another may inherit options.
+  const isPlain = Object.getPrototypeOf(given) === Object.prototype;
+  let options: Partial<Options> = isPlain ? { ...given } : given;
   for (const name in given) {
     const value: unknown = given[name];
     if (value === undefined) continue;

@@ -10,11 +10,12 @@ import { present } from "../../base/present.ts";
 import type { AnyRequest } from "../../protocol/requests.ts";
 import type { CallEvent } from "../../protocol/workflow-history.ts";
 import { isNodeFull, isTriedAgain } from "../caller.ts";
-import { Group, refusalOf } from "../group.ts";
+import { refusalOf } from "../group.ts";
 import { withLibraryAdvice } from "../library-advice.ts";
 import { isSessionLoss, type SessionKeeper } from "../sessions/held-session.ts";
 import { Unstored } from "../sessions/next-operation.ts";
 import { placeOfGroup } from "../resp/request-place.ts";
+import { requestsOfAtomic } from "./call-inputs.ts";
 import type { Call } from "./call-tree.ts";
 import type { AtomicAsk, TaskAsk } from "./calls.ts";
 import type { CallOutcome, HistoryWriter } from "./history-writer.ts";
@@ -147,9 +148,7 @@ async function requestsOf(call: AtomicCall, { keeper, keys }: AtomicParts): Prom
   try {
     if (call.type === "task")
       return [{ verb: "workflow.pushtask", request: await pushRequestOf(call, keys) }];
-    const group = new Group(keeper);
-    Group.record(group, call.record);
-    return await Group.requestsOf(group);
+    return await requestsOfAtomic(call, keeper);
   } catch (cause) {
     throw new GroupFailure("", { cause });
   }

@@ -5,7 +5,7 @@ import { limits } from "../../base/limits.ts";
 import type { Random } from "../../base/random.ts";
 import { isDate } from "../../base/realm.ts";
 import { shown } from "../../base/shown-value.ts";
-import type { RequestOf } from "../../protocol/requests.ts";
+import type { AnyRequest, RequestOf } from "../../protocol/requests.ts";
 import { checkKindName } from "../../protocol/text-formats.ts";
 import { type CallName, labelOfCall } from "../../protocol/workflow-history.ts";
 import { checkedLabel } from "../../protocol/workflow-names.ts";
@@ -53,13 +53,18 @@ export interface StepAsk extends Retries, StopRules {
   readonly keyed?: CallName | string | undefined;
 }
 
-export interface AtomicAsk extends Retries {
+interface Encodes<Input> {
+  /** Set by `call-inputs.ts`. */
+  encoded?: Promise<Input> | undefined;
+}
+
+export interface AtomicAsk extends Encodes<AnyRequest[]>, Retries {
   readonly type: "atomic";
   readonly record: (group: Group) => unknown;
 }
 
 /** Its attempts are those of the push. */
-export interface TaskAsk extends Retries, StopRules {
+export interface TaskAsk extends Encodes<Uint8Array>, Retries, StopRules {
   readonly type: "task";
   readonly hasOwnGrace: boolean;
   readonly definition: QueueDefinition<unknown, unknown>;
@@ -78,7 +83,7 @@ export interface WaitAsk {
   readonly isList: boolean;
 }
 
-export interface ChildAsk {
+export interface ChildAsk extends Encodes<RequestOf<"workflow.start">> {
   readonly type: "child";
   readonly definition: WorkflowDefinition;
   readonly input: unknown;

@@ -254,7 +254,8 @@ export interface WorkflowContext<Types extends WorkflowTypes = WorkflowTypes> {
   ): Promise<Uint8Array>;
   /**
    * Applies an atomic group exactly once, on any one partition. If the group is rejected, throws
-   * an Error with the failed operation's code; only QUEUEFULL is retried, like a step.
+   * a TrubaError with the failed operation's code; only QUEUEFULL is retried, like a step. `record`
+   * runs at once, unless the call is being replayed.
    * @example await ctx.atomic("mail", (group) => group.queue(emailQueue).push({ to: "ann" }));
    */
   atomic<T>(name: string, record: ((group: Group) => T) & Synchronous<T>): Promise<void>;

@@ -250,14 +250,18 @@ export async function signalRequest(
   { id, name, start }: { readonly id: string; readonly name: string; readonly start: unknown },
   value: unknown,
 ): Promise<RequestOf<"workflow.signal">> {
-  const data = await definition.signal(nameGiven(name, "the name of a signal")).encode(value);
+  const encoded = definition.signal(nameGiven(name, "the name of a signal")).encode(value);
+  const [data, input] =
+    start === undefined
+      ? [await encoded]
+      : await Promise.all([encoded, definition.input.encode(start)]);
   const request = { ...runRequest(definition, id), name, ...present({ data }) };
   if (start === undefined) return request;
   const { version } = definition.settings;
   return {
     ...request,
     create: true,
-    ...present({ version, start: await definition.input.encode(start) }),
+    ...present({ version, start: input }),
   };
 }
 

@@ -85,13 +85,12 @@ export class DeliveryEnd {
   /** `isFruitlessRetry` means that the run has done nothing since its last failure. */
   async finish(end: End, isFruitlessRetry: boolean): Promise<boolean> {
     const { host, replay, turns } = this.#parts;
-    const { next, value } = end;
+    const { next } = end;
     if (next === "failed") return this.#fail(end, isFruitlessRetry);
     if (next === "cancelled") return this.#cancelled();
-    const { definition } = host;
     let data: string | undefined;
     try {
-      data = await (next === "done" ? definition.result : definition.input).encode(value, true);
+      data = await end.encoded;
       checkValueSize(data, next === "done" ? "the result of the run" : "the input of restart");
     } catch (error) {
       replay.overrule(error);

@@ -16,6 +16,7 @@ import type { DeliveredRun } from "../../protocol/workflow-verbs.ts";
 import type { HeldSession } from "../sessions/held-session.ts";
 import { inStepSpan } from "../traced-caller.ts";
 import { type AtomicCall, AtomicSteps, GroupFailure, isAtomic } from "./atomic-step.ts";
+import { encodeInput } from "./call-inputs.ts";
 import { type Call, isWork, stopperOf } from "./call-tree.ts";
 import { callText } from "./calls.ts";
 import { DeliveryEnd, type DeliveryHost } from "./delivery-end.ts";
@@ -137,6 +138,7 @@ export class RunDelivery {
     this.#end = new DeliveryEnd({ host, held, id, blockedCount, replay, turns, history, keys });
     this.#atomics = new AtomicSteps({ keeper, turns, history, keys });
     held.onNudge = this.#askNode;
+    replay.encodeInput = (call) => encodeInput(call, keeper);
     replay.onStrayCall = () => this.#strayCall();
   }
 

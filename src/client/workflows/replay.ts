@@ -22,6 +22,7 @@ import {
   keyOfCall,
   skippedPlaces,
 } from "../../protocol/workflow-history.ts";
+import { callsWithSentInput, hasInput, type InputAsk } from "./call-inputs.ts";
 import { type Call, CallTree, type Scope, stopperOf } from "./call-tree.ts";
 import { callText } from "./calls.ts";
 import type { WorkflowFunction } from "./context.ts";
@@ -52,6 +53,8 @@ export interface ReplayParts {
 export interface End {
   readonly next: "done" | "failed" | "restart" | "cancelled";
   readonly value?: unknown;
+  /** The result or the input as JSON. Steps that are still running may change `value`. */
+  readonly encoded?: Promise<string | undefined>;
   /** The run has failed by a misuse or a limit, and not by an error that its code threw. */
   readonly isAbrupt?: true;
 }
@@ -85,6 +88,9 @@ export class Replay implements ContextHost {
   onStrayCall: (() => void) | undefined;
   /** Called when the code ends after an await outside a step. */
   onStrayEnd: (() => void) | undefined;
+  /** Absent in a replay that starts no calls. */
+  encodeInput: ((call: InputAsk) => void) | undefined;
+  #sentInputs: ReadonlySet<string> | undefined;
   /** For each event of a call, by its place: the `cause` of that call. */
   readonly #causes: number[] = [];
   /** Whether the code may be running: an outcome was settled, and microtasks are left. */
@@ -110,6 +116,7 @@ export class Replay implements ContextHost {
     for (const place of skips) skipped.add(place);
     const lastOld = events.findLastIndex(({ rules }) => rules === undefined);
     if (lastOld >= 0) this.rules = 1;
+    if (events.length > 0) this.#sentInputs = callsWithSentInput(events, skipped);
     await this.#start(history);
     for (const [place, event] of events.entries()) {
       if (skipped.has(place)) this.#observe(event);
@@ -178,7 +185,21 @@ export class Replay implements ContextHost {
   }
 
   restart(input: unknown, from: Scope): void {
-    this.#endCode({ next: "restart", value: input }, from);
+    this.#endCode(this.#endWith("restart", input), from);
+  }
+
+  readInput(call: Call): void {
+    if (!hasInput(call) || this.#sentInputs?.has(call.key)) return;
+    const { onStrayCall } = this;
+    let hasStrayed = false;
+    // No replay repeats the callback of a group. If it uses `ctx`, it runs again when the call
+    // starts, which fails the run.
+    this.onStrayCall = () => (hasStrayed = true);
+    this.#isInCode = false;
+    this.encodeInput?.(call);
+    this.#isInCode = true;
+    this.onStrayCall = onStrayCall;
+    if (hasStrayed) call.encoded = undefined;
   }
 
   admitsCall(): boolean {
@@ -201,7 +222,7 @@ export class Replay implements ContextHost {
       const input = await this.values.load(history, definition.input);
       await this.#enter(() => {
         new Promise((resolve) => resolve(code(contextOf(this, this.calls.root), input))).then(
-          (value) => ended({ next: "done", value }),
+          (value) => ended(this.#endWith("done", value)),
           (value: unknown) => ended({ next: "failed", value }),
         );
       });
@@ -239,6 +260,14 @@ export class Replay implements ContextHost {
       await microtasksDone();
     }
     this.#isInCode = false;
+  }
+
+  #endWith(next: "done" | "restart", value: unknown): End {
+    const { result, input } = this.parts.definition;
+    const encoded = (next === "done" ? result : input).encode(value, true);
+    // The delivery reports an invalid value, unless a cancel comes first.
+    encoded.catch(() => {});
+    return { next, value, encoded };
   }
 
   #endCode(end: End, from = this.calls.root): void {

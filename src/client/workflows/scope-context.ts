@@ -2,7 +2,7 @@
 import { must } from "../../base/assert.ts";
 import type { Random } from "../../base/random.ts";
 import { functionGiven } from "../options.ts";
-import type { CallTree, Scope, ScopeOutcome } from "./call-tree.ts";
+import type { Call, CallTree, Scope, ScopeOutcome } from "./call-tree.ts";
 import {
   type Ask,
   atomicAsk,
@@ -35,6 +35,8 @@ export interface ContextHost {
   readonly rules: number;
   /** False outside the workflow's code, which also fails the run, and after the code's end. */
   admitsCall(): boolean;
+  /** Encodes the input of a new call, if it has one that is still to be sent. */
+  readInput(call: Call): void;
   fail(error: unknown): void;
   restart(input: unknown, from: Scope): void;
 }
@@ -46,7 +48,11 @@ export function contextOf(host: ContextHost, scope: Scope): WorkflowContext {
   const { id, version, definition, random } = host.parts;
   const { calls, scopes, values } = host;
   const call = (ask: () => Ask): Promise<never> =>
-    guarded(host, () => calls.add(ask(), scope).promise);
+    guarded(host, () => {
+      const added = calls.add(ask(), scope);
+      host.readInput(added);
+      return added.promise;
+    });
   const members: Omit<WorkflowContext, "isLong"> = {
     id,
     version,

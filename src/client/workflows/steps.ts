@@ -182,15 +182,18 @@ export class Steps {
       id: parts.id,
       attempt: context.attempt,
     };
+    let ended: EndedAttempt | undefined;
+    const work = (): unknown => {
+      const result = call.work(context);
+      // The next step may start, and change the result, before any microtask runs.
+      if (!isThenable(result)) ended = done(call, result, { startedAtMs, atMs: parts.nowMs() });
+      return result;
+    };
     try {
-      const result = await inStepSpan(parts.caller, facts, () =>
-        attempt.run(() => call.work(context)),
-      );
+      const result = await inStepSpan(parts.caller, facts, () => attempt.run(work));
+      ended ??= done(call, result, { startedAtMs, atMs: parts.nowMs() });
       if (running.output?.checking !== undefined) await running.output.checking;
-      return done(call, call.type === "undo" ? undefined : result, {
-        startedAtMs,
-        atMs: parts.nowMs(),
-      });
+      return ended;
     } catch (error) {
       if (error instanceof HandlerTimeout && attempt.timedOut)
         error.message = `${callText(call)} took longer than its timeout of ${call.timeoutMs} ms`;
@@ -234,9 +237,13 @@ export function failedAttempt(
   return { event: "attempt", ...times, error, untilMs, ...doubt };
 }
 
+function isThenable(value: unknown): boolean {
+  return typeof (value as Partial<PromiseLike<unknown>> | undefined)?.then === "function";
+}
+
 function done(call: Call<StepAsk>, result: unknown, times: Times): EndedAttempt {
   const happened = { event: "done", ...times } as const;
-  if (result === undefined) return { call, happened };
+  if (result === undefined || call.type === "undo") return { call, happened };
   try {
     const of = `the result of ${callText(call)}`;
     const value = jsonText(result, of, true);

@@ -15,6 +15,7 @@ import type { RunSignal } from "../../protocol/workflow-verbs.ts";
 import type { Caller } from "../caller.ts";
 import { notSupported } from "../older-server.ts";
 import { jsonOf } from "../values.ts";
+import { payloadOfTask } from "./call-inputs.ts";
 import type { Call } from "./call-tree.ts";
 import { callText, type TaskAsk } from "./calls.ts";
 import { recordedError } from "./recorded-error.ts";
@@ -48,7 +49,7 @@ export async function pushRequestOf(
   keys: RunKeys,
 ): Promise<RequestOf<"workflow.pushtask">> {
   const { session, restarts } = keys;
-  const payload = await call.definition.values.encode(call.value);
+  const payload = await payloadOfTask(call);
   return { payload, session, restarts, call: keys.ofCall(call), ...call.push };
 }
 

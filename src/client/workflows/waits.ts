@@ -13,9 +13,10 @@ import type {
 import type { RunSignal } from "../../protocol/workflow-verbs.ts";
 import type { Caller } from "../caller.ts";
 import { notSupported } from "../older-server.ts";
+import { startOfChild } from "./call-inputs.ts";
 import { type Call, isWork, stopperOf } from "./call-tree.ts";
 import { callText, type ChildAsk, type TaskAsk } from "./calls.ts";
-import { parsed, startRequest, type WorkflowDefinition, type WorkflowValue } from "./definition.ts";
+import { parsed, type WorkflowDefinition, type WorkflowValue } from "./definition.ts";
 import type { CallOutcome, HistoryWriter } from "./history-writer.ts";
 import { recordedError } from "./recorded-error.ts";
 import type { Replay } from "./replay.ts";
@@ -108,13 +109,14 @@ export class Waits {
     const id = keys.ofChild(call);
     let request;
     try {
-      request = await startRequest(call.definition, call.input, { id });
+      request = await startOfChild(call);
       checkValueSize(request.input, `the input of ${callText(call)}`);
     } catch (error) {
       return replay.overrule(error);
     }
     const start = {
       ...request,
+      id,
       parent: keys.session,
       ...present({ traceparent: keys.traceparent }),
     };

@@ -2,6 +2,8 @@ import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import type { WorkflowContext } from "../../../src/index.ts";
 import { pluck } from "../../checks.ts";
+import { TestNode } from "../test-node.ts";
+import { clientOf, ways } from "../ways.ts";
 import { hanging, undoable, workshop } from "./workshop.ts";
 
 type Workshop = Awaited<ReturnType<typeof workshop>>;
@@ -54,6 +56,23 @@ describe("the limits of a cancel", () => {
     await w.runs.cancel("r", { grace: "1h" });
     await assertEndsAfter(w, 290);
   });
+
+  for (const way of ways)
+    test(`a second cancel ends the wait, and the next run starts, ${way}`, async () => {
+      await using node = await TestNode.start();
+      await using db = await clientOf(node, way);
+      const runs = db.workflows("w");
+      await runs.start(null, { id: "r" });
+      await new Promise<void>((begun) => {
+        runs.work({ onError() {} }, (ctx, input) =>
+          input === null ? ctx.step("fetch", () => (begun(), deaf())) : ctx.waitFor("say"),
+        );
+      });
+      await runs.cancel("r");
+      await runs.signal("r", "say", "again", { start: 1 });
+      const answers = await Promise.all([runs.result("r"), runs.cancel("r", { grace: 20 })]);
+      assert.deepEqual(answers, ["again", true]);
+    });
 
   test("a grace of zero gives the step up at once", async () => {
     await using w = await stuck(1);
