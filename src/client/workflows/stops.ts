@@ -218,8 +218,7 @@ export class Stops {
   }
 
   async #recordEnd(call: Call, signal: RunSignal): Promise<Progress> {
-    if (!(await this.#parts.waits.end({ call, signal, atMs: signal.atMs }))) call.loseResult();
-    if (call.state === "resultLost") await noteLoss(this.#parts, call, "result");
+    await this.#parts.waits.endStopped(call, signal);
     return "changed";
   }
 }

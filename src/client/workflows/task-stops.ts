@@ -41,7 +41,7 @@ export class TaskStops {
     for (const call of tasks) {
       const signal = this.#endOf(call);
       if (signal === undefined) continue;
-      if (!(await this.#parts.waits.end({ call, signal, atMs: signal.atMs }))) call.loseResult();
+      await this.#parts.waits.endStopped(call, signal);
       return "changed";
     }
     return tasks.some((call) => this.#unanswered(call).length > 0) ? "waiting" : "ended";

@@ -18,6 +18,7 @@ import { type Call, isWork, stopperOf } from "./call-tree.ts";
 import { callText, type ChildAsk, type TaskAsk } from "./calls.ts";
 import { parsed, type WorkflowDefinition, type WorkflowValue } from "./definition.ts";
 import type { CallOutcome, HistoryWriter } from "./history-writer.ts";
+import { noteLoss } from "./leftovers.ts";
 import { recordedError } from "./recorded-error.ts";
 import type { Replay } from "./replay.ts";
 import type { RunKeys } from "./run-keys.ts";
@@ -71,6 +72,13 @@ export class Waits {
     const ended = firstEndedWait(this.active, turns.signals, turns.knownAtMs);
     if (ended !== undefined) await this.end(ended);
     return ended !== undefined;
+  }
+
+  /** Records the end of a child or task that is being stopped, or else that its result is lost. */
+  async endStopped(call: Call, signal: RunSignal): Promise<void> {
+    if (await this.end({ call, signal, atMs: signal.atMs })) return;
+    call.loseResult();
+    await noteLoss(this.#parts, call, "result");
   }
 
   /** Records the outcome. False if the history is full. */
@@ -154,6 +162,9 @@ export class Waits {
   async #outcomeOfTask(call: Call<TaskAsk>, reply: TaskReply): Promise<CallOutcome> {
     const { cancelRequest, nowMs } = this.#parts.turns;
     const outcome = await outcomeOfReply(call, reply);
+    if (reply.givenUpAfterMs !== undefined) await noteLoss(this.#parts, call, "givenUp");
+    else if (outcome.event !== "done" && hasHandlerFinished(reply))
+      await noteLoss(this.#parts, call, "result");
     // Going back may have taken back the stop. The task is then pushed again.
     const isStopping = (cancelRequest ?? stopperOf(call)) !== undefined;
     if (outcome.event === "done" || !(isStopping || reply.wasStopped)) return outcome;
