@@ -146,6 +146,8 @@ export const limits = {
   workflowVersionMax: 1_000_000_000,
   /** Maximum JSON size of a run's input, its result, a signal, a step result or an event. */
   runValueMaxBytes: 1_000_000,
+  /** Maximum calls that the dry run of a retry lists. */
+  dryRunCallsMaxCount: 10_000,
   /** Maximum records in a run's history. */
   historyRecordsMaxCount: 4_096,
   /** Default limit on the size of a run's history. */

@@ -103,6 +103,7 @@ export type { GroupWorkflows } from "./workflows/group-workflows.ts";
 export type { BlockedRun, WorkflowWorker, WorkflowWorkOptions } from "./workflows/worker.ts";
 export type {
   CancelOptions,
+  DryRun,
   RetryOptions,
   RunListOptions,
   RunOptions,
@@ -112,7 +113,7 @@ export type {
   Started,
   Workflows,
 } from "./workflows/workflows.ts";
-export type { RunInfo, RunState } from "../protocol/workflow-verbs.ts";
+export type { RetriedCall, RunInfo, RunState } from "../protocol/workflow-verbs.ts";
 export type { Json, JsonArray, JsonObject } from "../base/json.ts";
 export type {
   Accepted,

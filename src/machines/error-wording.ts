@@ -56,7 +56,38 @@ const refusals = {
   finalRun: {
     code: "RUNSTATE",
     text: (workflow: string, id: string) =>
-      `${runText({ workflow, id })} cannot be retried: its code caught the error and made further calls, or a scope has undone its work; retry it from a step, or cancel or remove it`,
+      `${runText({ workflow, id })} cannot be retried: its code caught the error and made further calls, or a scope has undone its work; cancel or remove it, or retry its failed calls with only, which needs feature level 4`,
+  },
+  needsOnly: {
+    code: "RUNSTATE",
+    text: (workflow: string, id: string, failed: Listed, later: Listed, isFinal: boolean) =>
+      `${runText({ workflow, id })} ${isFinal ? "cannot be retried as a whole" : "would fail again"}: its code has gone on after the failure of ${listText(failed)}${later.count > 0 ? `, with ${listText(later)}` : ""}; unless that has made up for the failure, keep all other results and retry it with only ${JSON.stringify(failed.names)}${failed.count > failed.names.length ? `, or with all ${failed.count} that get lists as failedCalls` : ""}`,
+  },
+  /** Adds to another refusal, in its stored form. */
+  orNewCode: {
+    code: "RUNSTATE",
+    text: (refusal: string): string =>
+      `${rewordedText(refusal)}; if the code is at fault instead, deploy a correction first, or retry with force`,
+  },
+  onlyUndone: {
+    code: "RUNSTATE",
+    text: (workflow: string, id: string, call: string, from: string) =>
+      `${runText({ workflow, id })} cannot be retried: a scope or a rollback has undone ${JSON.stringify(call)}; cancel it${from === "" ? ", since going back may repeat finished calls, which a dry run lists" : `, or do the undone work again by a retry with from ${JSON.stringify(from)}, after a dry run`}`,
+  },
+  onlySharedName: {
+    code: "RUNSTATE",
+    text: (workflow: string, id: string, name: string) =>
+      `${runText({ workflow, id })} cannot be retried: its code has gone on with one of several calls named ${JSON.stringify(name)}, which could get the result of another; cancel it, and name such calls by their items, as in ${JSON.stringify(`${name} 42`)}`,
+  },
+  onlyRunning: {
+    code: "RUNSTATE",
+    text: (workflow: string, id: string, call: string) =>
+      `${runText({ workflow, id })} cannot repeat ${JSON.stringify(call)}, which is still running; wait until it ends, or leave it out`,
+  },
+  onlyChildInput: {
+    code: "RUNSTATE",
+    text: (workflow: string, id: string, call: string) =>
+      `${runText({ workflow, id })} cannot repeat a finished call together with the later child ${JSON.stringify(call)}, which would resume with its old input; name the child alone, or go back to the finished call`,
   },
   needsNewCode: {
     code: "RUNSTATE",
@@ -75,13 +106,25 @@ const refusals = {
   },
   rewindUnknown: {
     code: "BADVALUE",
-    text: (workflow: string, id: string, from: string, steps: readonly string[]) =>
-      `from is ${JSON.stringify(from)}, but ${runText({ workflow, id })} has no such step; ${steps.length === 0 ? "it has none yet" : `its last steps are ${steps.join(", ")}`}`,
+    text: (
+      workflow: string,
+      id: string,
+      from: string,
+      steps: readonly string[],
+      field: string = "from",
+    ) =>
+      `${field} is ${JSON.stringify(from)}, but ${runText({ workflow, id })} has no such step; ${steps.length === 0 ? "it has none yet" : `its last steps are ${steps.join(", ")}`}`,
   },
   rewindAmbiguous: {
     code: "BADVALUE",
-    text: (workflow: string, id: string, from: string, calls: readonly string[]) =>
-      `from is ${JSON.stringify(from)}, which names several calls of ${runText({ workflow, id })}; it must be ${calls.join(" or ")}`,
+    text: (
+      workflow: string,
+      id: string,
+      from: string,
+      calls: readonly string[],
+      field: string = "from",
+    ) =>
+      `${field} is ${JSON.stringify(from)}, which names several calls of ${runText({ workflow, id })}; it must be ${calls.join(" or ")}`,
   },
   rewindUndone: {
     code: "RUNSTATE",
@@ -99,6 +142,17 @@ const refusals = {
       `${runText({ workflow, id })} cannot go back: its history would have ${count} records of ${bytes} bytes; the limits are ${limits.historyRecordsMaxCount} and ${maxBytes} (maxBytes)`,
   },
 } as const;
+
+/** The first names of some calls, and the number of all. */
+interface Listed {
+  readonly names: readonly string[];
+  readonly count: number;
+}
+
+function listText({ names, count }: Listed): string {
+  const text = names.map((name) => JSON.stringify(name)).join(", ");
+  return count > names.length ? `${text} and ${count - names.length} more` : text;
+}
 
 type Refusal = keyof typeof refusals;
 

@@ -120,6 +120,7 @@ export const operationCodes = {
   queueDamaged: define(161, { effect: "drains", level: 3 }),
   sessionDamaged: define(162, { effect: "drains", level: 3 }),
   pressureSet: define(163, { effect: "drains", level: 4 }),
+  workflowRetryOnly: define(164, { effect: "configures", level: 4 }),
   queueStopForRun: define(165, { effect: "drains", level: 4 }),
   queuePurgeDone: define(168, { effect: "drains", level: 4 }),
 } as const;

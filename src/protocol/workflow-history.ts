@@ -4,7 +4,7 @@
  *     first record    {"format":1,"input":…}
  *     then            one {@link HistoryEvent} each, in the order in which the code saw them
  *
- * Workers write and replay the events; reads display them. Of all operations, only going back
+ * Workers write and replay the events; reads display them. Of all operations, only a retry
  * parses them.
  *
  * Version 0.5.0 ignores unknown fields, but cannot read a history with an unknown event. So a
@@ -111,6 +111,8 @@ interface EventFacts {
 interface CallFacts extends CallName, EventFacts {
   /** The key of the call's scope, unless that is the whole run. */
   readonly scope?: string;
+  /** In a call's first event: the place of the event after which the code made it, or -1. */
+  readonly cause?: number;
   /** When the code received the outcome, if that was after `atMs`. */
   readonly receivedAtMs?: number;
   readonly hasUndo?: true;
@@ -172,6 +174,13 @@ interface StopFacts {
   readonly failedChildren?: readonly string[];
 }
 
+interface Renewal {
+  /** The keys of the calls that get new idempotency keys or child ids. */
+  readonly renews: readonly string[];
+  /** For display: the keys of the repeated calls whose earlier effects are left without an undo. */
+  readonly lostUndos?: readonly string[];
+}
+
 export type Note =
   | ({ readonly event: "values" } & FixedValues)
   /**
@@ -179,6 +188,18 @@ export type Note =
    * `lost`, a call without that option has started, and its outcome cannot be recorded.
    */
   | { readonly event: "started"; readonly call: string; readonly lost?: Loss }
+  /** The code has received these kept events. `causes` has the new `cause` of each one's call. */
+  | {
+      readonly event: "reuse";
+      readonly places: readonly number[];
+      readonly causes: readonly number[];
+    }
+  /** The steps that were open without a record before a retry, as causes by key. They may have acted. */
+  | { readonly event: "unrecorded"; readonly causes: Readonly<Record<string, number>> }
+  /** These failed calls may now be about something else, so they get new keys. */
+  | ({ readonly event: "renew" } & Renewal)
+  /** A cancel takes over these calls, which the code had made before the retry at `place`. */
+  | { readonly event: "adopt"; readonly place: number; readonly calls: readonly string[] }
   | (StopFacts & {
       /** The steps and children that a scope or a rollback was stopping have all ended. */
       readonly event: "stop";
@@ -195,18 +216,30 @@ export type RunEvent =
   | ({ readonly event: "cancel" } & StopFacts)
   /** The run failed. A later replay skips the records at `skips`, so their calls run again. */
   | { readonly event: "failed"; readonly skips: readonly number[] }
-  | {
+  | (Renewal & {
       /** The run has gone back to before the event at `place`. The node writes this. */
       readonly event: "rewind";
       readonly place: number;
       readonly skips: readonly number[];
-      /** The keys of the calls that get new idempotency keys or child ids. */
-      readonly renews: readonly string[];
-    };
+      /** See `history-order.ts`. */
+      readonly keeps?: readonly number[];
+      /** The keys of the calls that the request has named. */
+      readonly named?: readonly string[];
+      /** The request had `only`, and not `from`. */
+      readonly isOnly?: true;
+    });
 
 export type HistoryEvent = CallEvent | (RunEvent & EventFacts);
 
-const notes: readonly HistoryEvent["event"][] = ["values", "started", "stop"];
+const notes: readonly HistoryEvent["event"][] = [
+  "values",
+  "started",
+  "stop",
+  "reuse",
+  "unrecorded",
+  "renew",
+  "adopt",
+];
 const events: readonly HistoryEvent["event"][] = [
   "begun",
   "attempt",
@@ -231,11 +264,14 @@ export function firstRecord(input: string | undefined): string {
   return `{"format":${format}${input === undefined ? "" : `,"input":${input}`}}`;
 }
 
+export function isNote(event: HistoryEvent): event is Note & EventFacts {
+  return notes.includes(event.event);
+}
+
 /** `value` is JSON text. */
 export function encodeEvent(event: HistoryEvent, value?: string): string {
-  const isNote = notes.includes(event.event);
   const text = JSON.stringify(
-    isNote ? { ...event, event: "failed", skips: [], note: event.event } : event,
+    isNote(event) ? { ...event, event: "failed", skips: [], note: event.event } : event,
   );
   return value === undefined ? text : `${text.slice(0, -1)},"value":${value}}`;
 }

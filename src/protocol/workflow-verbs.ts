@@ -55,6 +55,9 @@ export const runSignalTypes = [
   "task",
 ] as const;
 
+/** The data of the entry `cancelled`, if going back has cancelled the child to replace it. */
+export const replacedChild = '"replaced"';
+
 /** The types of a run's events. A type is stored as its index here. */
 export const outputTypes = ["value", "commit", "discard"] as const;
 
@@ -173,7 +176,7 @@ const step = {
   type: choice(callTypes, "the method of ctx that was called"),
   name: text("name of the call, with the suffix #2 for the second call of that name"),
   state: choice(
-    ["waiting", "done", "timeout", "failed", "dropped", "skipped"],
+    ["waiting", "done", "timeout", "failed", "dropped", "skipped", "setAside"],
     "state of the call",
   ),
   attempts: count("number of completed attempts"),
@@ -192,6 +195,51 @@ const step = {
   ),
   scope: text("name of the scope that the call belongs to").optional(),
   queue: queue.with({ help: "queue of a task" }).optional(),
+};
+
+const retryRequest = {
+  ...named,
+  force: flag("retry even if the run would fail again with unchanged code").featureOption(
+    "retryCheck",
+    "FORCE",
+  ),
+  from: text(
+    "run this call again, and all that were made after it ended, such as charge, charge#2 or step:charge",
+    {
+      format: (field, label) => checkedLabel(field, label, 2 * limits.callNameMaxBytes),
+    },
+  ).featureOption("goingBack", "FROM"),
+  only: json("repeat exactly these calls, as a JSON array of their names").featureOption(
+    "exactRetry",
+    "ONLY",
+  ),
+};
+const retryErrors = [
+  "NORUN",
+  "RUNSTATE",
+  "TOOMANY",
+  "SESSIONTOOLONG",
+  "DATAVERSION",
+  "BADJSON",
+  "TOOLARGE",
+] as const;
+
+const retriedCall = {
+  ...named,
+  type: step.type,
+  name: step.name,
+  state: choice(["done", "failed", "open"], "state of the call now"),
+  effect: choice(
+    ["repeat", "resume", "repeatIfChanged", "keepOrSetAside"],
+    "the call runs again; a failed child goes on; it runs again if its run is replaced; or it keeps its outcome if the code makes it again, and is set aside otherwise",
+  ),
+  key: choice(
+    ["same", "new", "newIfChanged"],
+    "its idempotency key; newIfChanged depends on the results and the order of the repeated calls before it",
+  ).optional(),
+  losesUndo: flag(
+    "present if a new key leaves the call's earlier effect without its undo",
+  ).optional(),
 };
 
 const settings = {
@@ -232,6 +280,8 @@ const definition = { workflow, ...settings, ...runCounts };
 export type RunInfo = ValuesOf<typeof info>;
 /** One call of `ctx`, as its history shows it. */
 export type RunStep = ValuesOf<typeof step>;
+/** What a retry would do to one call of a run, or of one of its children. */
+export type RetriedCall = ValuesOf<typeof retriedCall>;
 export type OutputEvent = ValuesOf<typeof outputEvent>;
 export type DeliveredRun = (typeof deliveredRun)["value"];
 export type RunInbox = ValuesOf<typeof inbox>;
@@ -351,6 +401,14 @@ export const workflowVerbs = defineVerbs(group, {
         `the calls of the run or its descendants that its cancel waits for, at most ${limits.runningStepsMaxCount}`,
       ).optional(),
       warning: text("present if the run is overdue, and older workers cannot take it").optional(),
+      failedCalls: list(
+        step.name,
+        "for a failed run: the calls to name in ONLY of a retry",
+      ).optional(),
+      lostUndos: list(
+        step.name,
+        "calls whose undo can no longer run, because of a retry",
+      ).optional(),
     },
     errors: ["NORUN", "DATAVERSION"],
   },
@@ -431,22 +489,22 @@ export const workflowVerbs = defineVerbs(group, {
   "workflow.retry": {
     kind: "write",
     traits: { partition: "id", effect: "drains", waits: false, traced: true, level: 2 },
-    help: "Resume a failed run at its failed step, or retry a blocked run immediately. With FROM, a failed, blocked or waiting run goes back to that step.",
-    request: {
-      ...named,
-      force: flag("retry even if the run would fail again with unchanged code").featureOption(
-        "retryCheck",
-        "FORCE",
-      ),
-      from: text(
-        "run this step and all later ones again, such as charge, charge#2 or step:charge",
-        {
-          format: (field, label) => checkedLabel(field, label, 2 * limits.callNameMaxBytes),
-        },
-      ).featureOption("goingBack", "FROM"),
-    },
+    help: "Repeat the failed calls of a failed run, or retry a blocked run immediately. With ONLY, a failed, blocked or waiting run repeats the named calls; with FROM, it goes back to a call.",
+    request: retryRequest,
     response: { state },
-    errors: ["NORUN", "RUNSTATE", "TOOMANY", "SESSIONTOOLONG", "DATAVERSION"],
+    errors: retryErrors,
+  },
+  "workflow.dryrun": {
+    kind: "read",
+    since: "0.7.0",
+    traits: { partition: "id", effect: "none", waits: false, traced: false, level: 4 },
+    help: "List the calls that a retry with the same options would repeat or set aside, without changing anything.",
+    request: retryRequest,
+    response: {
+      calls: list(object(retriedCall), "the calls of the run, and then those of its children"),
+      omitted: count(`number of calls beyond the first ${limits.dryRunCallsMaxCount}`),
+    },
+    errors: retryErrors,
   },
   "workflow.remove": {
     kind: "write",

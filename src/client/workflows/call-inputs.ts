@@ -21,12 +21,15 @@ export function hasInput<Call extends Pick<Ask, "type">>(
 /** The keys of the calls whose inputs a replay no longer needs. */
 export function callsWithSentInput(
   events: readonly HistoryEvent[],
-  skipped: ReadonlySet<number>,
+  applied: ReadonlyMap<number, number>,
 ): Set<string> {
   const keys = new Set<string>();
+  const hasGoneBack = events.some(({ event }) => event === "rewind");
   for (const [place, event] of events.entries()) {
-    if (!("type" in event) || !hasInput(event) || skipped.has(place)) continue;
-    if (event.event === "attempt") keys.delete(keyOfCall(event));
+    if (!("type" in event) || !hasInput(event) || !applied.has(place)) continue;
+    // A child that going back replaces is started a second time.
+    const mayStartAgain = hasGoneBack && event.type === "child" && event.event === "begun";
+    if (event.event === "attempt" || mayStartAgain) keys.delete(keyOfCall(event));
     else keys.add(keyOfCall(event));
   }
   return keys;

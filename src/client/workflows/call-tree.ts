@@ -5,7 +5,7 @@
  * event before it applies it, and the transitions for events accept every open call.
  */
 import { assert, must } from "../../base/assert.ts";
-import { type CallEvent, keyOfCall } from "../../protocol/workflow-history.ts";
+import { type CallEvent, type CallName, keyOfCall } from "../../protocol/workflow-history.ts";
 import type { Ask, ChildAsk, StopRules } from "./calls.ts";
 
 /** What the code has asked for, and how far that has come. */
@@ -110,7 +110,7 @@ class CallProgress {
     this.#untilMs = event.untilMs ?? Infinity;
   }
 
-  /** A stop has cancelled the task. If a retry reopens its scope, it is pushed again. */
+  /** The task or child was cancelled. It begins again unless a stop ends the call. */
   withdraw(): void {
     assert(this.#begun !== undefined, "a call is withdrawn that has not begun");
     this.#begun = undefined;
@@ -330,6 +330,7 @@ export class CallTree {
   place = -1;
   /** Counts the calls made so far. */
   count = 0;
+  onAdd: ((call: Call, ask: Ask) => void) | undefined;
   readonly #occurrences = new Map<string, number>();
 
   /** Whether the code has no call whose outcome could let it go on. */
@@ -343,7 +344,19 @@ export class CallTree {
     this.#open.set(call.key, call);
     for (const each of scope.path) if (each !== this.root) each.calls.push(call);
     this.count++;
+    this.onAdd?.(call, ask);
     return call;
+  }
+
+  /** Opens a call of an earlier replay, which no code awaits. No later call gets its name. */
+  adopt(ask: Ask, occurrence: number): void {
+    if (!this.hasMade({ ...ask, occurrence }))
+      this.#occurrences.set(`${ask.type} ${ask.name}`, occurrence);
+    this.add(ask, this.root, occurrence);
+  }
+
+  hasMade({ type, name, occurrence }: CallName): boolean {
+    return occurrence <= (this.#occurrences.get(`${type} ${name}`) ?? 0);
   }
 
   /** The call gets no further events. Its promise can be settled afterwards. */

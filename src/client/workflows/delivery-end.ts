@@ -1,10 +1,11 @@
 /** The ways in which a delivery ends: the run waits, finishes, fails, or is blocked. */
-import { assert } from "../../base/assert.ts";
+import { assert, must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
 import { graceOf } from "../../protocol/graces.ts";
 import { reasonOf } from "../../protocol/reason.ts";
+import { HistoryOrder } from "../../protocol/history-order.ts";
 import {
   type CallName,
   decodeHistory,
@@ -188,14 +189,16 @@ export class DeliveryEnd {
   async #skipToCancel(): Promise<string | undefined> {
     const { host, turns, replay, history } = this.#parts;
     const { events } = decodeHistory(turns.records);
-    const skipped = skippedPlaces(events);
-    const skips = [...events.keys()].filter(
-      (place) => place >= replay.calls.place && !skipped.has(place),
-    );
+    const { applied, kept } = new HistoryOrder(events);
+    const order = [...applied.keys()];
+    const mismatch = order.indexOf(replay.calls.place);
+    const skips = [...(mismatch < 0 ? [] : order.slice(mismatch)), ...kept.keys()];
     // The steps that the run has gone back past are never undone.
     const rewound = skippedPlaces(events.filter(({ event }) => event === "rewind"));
-    const unmatched = events.filter(
-      (_, place) => place >= replay.calls.place && !rewound.has(place),
+    const wasRetried = (place: number): boolean =>
+      place >= replay.calls.place && !applied.has(place) && !rewound.has(place);
+    const unmatched = [...skips, ...[...events.keys()].filter(wasRetried)].map((place) =>
+      must(events[place]),
     );
     const needsCode = unmatched.some(mayNeedUndo);
     // Below feature level 4, a stop would lose the result that the undo needs.

@@ -22,6 +22,7 @@ import { callText } from "./calls.ts";
 import { DeliveryEnd, type DeliveryHost } from "./delivery-end.ts";
 import { type CallOutcome, HistoryWriter } from "./history-writer.ts";
 import { noteLoss } from "./leftovers.ts";
+import { Repeats } from "./repeats.ts";
 import { Replay } from "./replay.ts";
 import { RunKeys } from "./run-keys.ts";
 import { OutputWriter } from "./step-output.ts";
@@ -55,6 +56,8 @@ export class RunDelivery {
   readonly #announced = new Set<Call>();
   /** The history ends with a failure, and no step has started since. */
   #followsFailure = false;
+  /** Set if the run has been retried. */
+  #repeats: Repeats | undefined;
   /** The atomic group that is being applied, if any. */
   #applying: Call[] = [];
   #wake: (() => void) | undefined;
@@ -119,7 +122,16 @@ export class RunDelivery {
       },
       report,
     });
-    this.#waits = new Waits({ caller, definition, replay, turns, history, keys, report });
+    this.#waits = new Waits({
+      caller,
+      definition,
+      replay,
+      turns,
+      history,
+      keys,
+      report,
+      mayBegin: (call) => this.#mayBegin(call),
+    });
     this.#tasks = new TaskStops({ caller, replay, turns, keys, waits: this.#waits });
     const due = (): Call[] => this.#due();
     this.#stops = new Stops({
@@ -132,6 +144,7 @@ export class RunDelivery {
       tasks: this.#tasks,
       waits: this.#waits,
       due,
+      maybeAdopt: async () => (await this.#repeats?.maybeAdopt()) ?? false,
       report,
     });
     const blockedCount = delivered.failures ?? 0;
@@ -170,10 +183,14 @@ export class RunDelivery {
   }
 
   async #work(): Promise<void> {
-    const last = (await this.#replay.run(this.#delivered.records)).at(-1);
+    const events = await this.#replay.run(this.#delivered.records);
+    const last = events.at(-1);
     if (last !== undefined && "slot" in last) await this.#atomics.expireLastReceipt(last);
     this.#followsFailure = last?.event === "failed";
+    if (events.some(({ event }) => event === "failed" || event === "rewind"))
+      await this.#followRetry(last?.event === "rewind");
     for (const call of [...this.#replay.calls.open.values()].filter(isAtomic)) {
+      if (this.#replay.order.keptOf(call.key).length > 0) continue;
       await this.#history.addValues();
       if (this.#turns.hasUnwritten) await this.#turns.flush();
       this.#applying = [call];
@@ -194,9 +211,29 @@ export class RunDelivery {
     }
   }
 
+  async #followRetry(hasGoneBack: boolean): Promise<void> {
+    if (this.#replay.rules < 3 && !this.#host.keeper.caller.supports("exactRetry")) return;
+    const advanceStops = async (): Promise<boolean> =>
+      this.#turns.cancelRequest === undefined && this.#stops.advance();
+    this.#repeats = new Repeats({
+      replay: this.#replay,
+      turns: this.#turns,
+      history: this.#history,
+      advanceStops,
+    });
+    if (hasGoneBack) await this.#repeats.noteUnrecorded();
+  }
+
+  #mayBegin(call: Call): boolean {
+    const { end } = this.#replay;
+    if (this.#repeats?.isHeld(call)) return false;
+    return end?.next !== "failed" || (!end.isAbrupt && this.#repeats?.isNamed(call) === true);
+  }
+
   /** Passes the next outcome to the code, if there is one. */
   async #advance(): Promise<boolean> {
     if (this.#replay.values.unrecorded !== undefined) await this.#history.addValues();
+    if (this.#repeats !== undefined && (await this.#repeats.advance())) return true;
     const ended = this.#steps.takeEnded();
     if (ended !== undefined) {
       await this.#record(ended);
@@ -260,7 +297,7 @@ export class RunDelivery {
       // A failed run undoes nothing, but a scope that has begun to stop completes that.
       if (call.type === "undo")
         return !hasFailed || call.scope.path.some(({ isEnding }) => isEnding);
-      return !hasFailed && !isCancelling && stopperOf(call) === undefined;
+      return this.#mayBegin(call) && !isCancelling && stopperOf(call) === undefined;
     });
   }
 
@@ -327,8 +364,7 @@ export class RunDelivery {
       else call.loseAttempt();
     }
     const atomic = starting.find(isAtomic);
-    if (atomic !== undefined && this.#replay.end?.next !== "failed")
-      await this.#applyAtomic(atomic);
+    if (atomic !== undefined && this.#mayBegin(atomic)) await this.#applyAtomic(atomic);
     return writes || starting.length > 0;
   }
 

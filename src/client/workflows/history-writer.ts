@@ -92,6 +92,7 @@ export class HistoryWriter {
       occurrence,
       atMs,
       rules: 2,
+      ...(call.places.length === 0 && { cause: call.cause }),
       ...happened,
       ...(scope.call && { scope: scope.call.key }),
       ...(hasUndo(call) && !("error" in happened) && { hasUndo: true }),

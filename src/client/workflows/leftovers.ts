@@ -5,7 +5,7 @@
 import { limits } from "../../base/limits.ts";
 import { truncated } from "../../protocol/reason.ts";
 import { callOfKey, type Loss, type RecordedError } from "../../protocol/workflow-history.ts";
-import type { RunSignal } from "../../protocol/workflow-verbs.ts";
+import { type RunSignal, replacedChild } from "../../protocol/workflow-verbs.ts";
 import { type Call, hasUndo } from "./call-tree.ts";
 import { callText } from "./calls.ts";
 import { parsed } from "./definition.ts";
@@ -58,7 +58,7 @@ export function withLeftovers(
 
 /** A stop does not consume the ends of the children that it cancels. */
 function leftByChild({ type, name, data }: RunSignal): string[] {
-  if (type !== "cancelled" || data === undefined) return [];
+  if (type !== "cancelled" || data === undefined || data === replacedChild) return [];
   // Any client may have written the error.
   const { message } = Object(parsed(data)) as Partial<RecordedError>;
   const [, left] = String(message).split(heading);

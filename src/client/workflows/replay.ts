@@ -13,6 +13,7 @@ import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { microtasksDone } from "../../base/time/microtasks.ts";
 import type { Random } from "../../base/random.ts";
+import { HistoryOrder } from "../../protocol/history-order.ts";
 import { reasonOf } from "../../protocol/reason.ts";
 import {
   type CallEvent,
@@ -20,16 +21,16 @@ import {
   type History,
   type HistoryEvent,
   keyOfCall,
-  skippedPlaces,
 } from "../../protocol/workflow-history.ts";
 import { callsWithSentInput, hasInput, type InputAsk } from "./call-inputs.ts";
 import { type Call, CallTree, type Scope, stopperOf } from "./call-tree.ts";
-import { callText } from "./calls.ts";
+import { type Ask, callText } from "./calls.ts";
 import type { WorkflowFunction } from "./context.ts";
 import type { WorkflowDefinition } from "./definition.ts";
 import { Cancelled, TimeoutError } from "./errors.ts";
 import { Failures } from "./failures.ts";
 import { thrownError } from "./recorded-error.ts";
+import { Renewals } from "./renewals.ts";
 import { RunValues } from "./run-values.ts";
 import { acceptedOutput } from "./schema-change.ts";
 import { type ContextHost, contextOf } from "./scope-context.ts";
@@ -77,8 +78,9 @@ export class Replay implements ContextHost {
   readonly failures = new Failures(this.calls);
   readonly scopes = new Scopes(this.calls, this.undos, this.failures);
   readonly values: RunValues;
-  /** By the key of a call: see `run-keys.ts`. */
-  readonly renewals = new Map<string, number>();
+  readonly renewals = new Renewals();
+  /** As of the last event that was applied. */
+  readonly order = new HistoryOrder([]);
   end: End | undefined;
   /** The rules of the event that is being applied. Version 0.5.0 has rules 1. */
   rules: 1 | 2 | 3 = 2;
@@ -95,6 +97,7 @@ export class Replay implements ContextHost {
   readonly #causes: number[] = [];
   /** Whether the code may be running: an outcome was settled, and microtasks are left. */
   #isInCode = false;
+  #records: readonly Uint8Array[] = [];
 
   constructor(parts: ReplayParts) {
     this.parts = parts;
@@ -112,23 +115,51 @@ export class Replay implements ContextHost {
       throw new NewerRun(`the run has version ${version}, and this code only version ${own}`);
     const history = decoded(records);
     const { events } = history;
-    const skipped = skippedPlaces(events);
-    for (const place of skips) skipped.add(place);
+    const final = new HistoryOrder(events);
+    final.skip(skips);
+    this.#records = records;
     const lastOld = events.findLastIndex(({ rules }) => rules === undefined);
     if (lastOld >= 0) this.rules = 1;
-    if (events.length > 0) this.#sentInputs = callsWithSentInput(events, skipped);
+    if (events.length > 0) this.#sentInputs = callsWithSentInput(events, final.applied);
     await this.#start(history);
     for (const [place, event] of events.entries()) {
-      if (skipped.has(place)) this.#observe(event);
-      else await this.apply(event);
+      if (event.event === "reuse")
+        for (const each of event.places)
+          if (final.applied.get(each) === place) await this.reuse(each);
+      if (final.applied.get(place) === place) await this.apply(event);
+      else this.#observe(event);
       if (place === lastOld) this.rules = 2;
     }
     return events;
   }
 
   /** Applies the next event of the history. Rejects with {@link Blocked}. */
-  async apply(event: HistoryEvent): Promise<void> {
+  apply(event: HistoryEvent): Promise<void> {
     this.#observe(event);
+    return this.#give(event);
+  }
+
+  /** Applies a kept event. The next event must be the note of that. Rejects with {@link Blocked}. */
+  reuse(place: number): Promise<void> {
+    this.order.reuse(place);
+    this.calls.place = place;
+    this.values.reuse(place);
+    return this.#give(must(this.order.events[place]));
+  }
+
+  /** The calls that the code had made before the event at `place`, as far as it still makes them. */
+  async callsBefore(place: number): Promise<Map<Call, Ask>> {
+    const former = new Replay(this.parts);
+    const calls = new Map<Call, Ask>();
+    former.calls.onAdd = (call, ask) => calls.set(call, ask);
+    await former.run(this.#records.slice(0, place + 1)).catch((error: unknown) => {
+      if (!(error instanceof Blocked)) throw error;
+    });
+    return calls;
+  }
+
+  async #give(event: HistoryEvent): Promise<void> {
+    if (event.event === "adopt") return this.#adopt(event.place, new Set(event.calls));
     if (event.event === "cancel") return this.#enter(() => this.#cancel(event.failedChildren));
     if (event.event === "stop") return this.#applyStop(event);
     if (!("type" in event)) return;
@@ -167,10 +198,15 @@ export class Replay implements ContextHost {
       if (error instanceof Blocked) return undefined;
       throw error;
     }
-    // A record must not pass to another call that has the same name.
-    return trial.#causes.every((cause, place) => cause === this.#causes[place])
-      ? plan.skips
-      : undefined;
+    // Neither a record nor a key must pass to another call that has the same name.
+    const skips = new Set(plan.skips);
+    const mayPassKey = (place: number): boolean => {
+      const event = must(this.order.events[place]);
+      const hasKey = "type" in event && ["step", "task", "child"].includes(event.type);
+      return hasKey && event.occurrence > 1 && skips.has(must(this.#causes[place]));
+    };
+    const isSame = trial.#causes.every((cause, place) => cause === this.#causes[place]);
+    return isSame && !plan.skips.some(mayPassKey) ? plan.skips : undefined;
   }
 
   /** Ends the code with an error that it cannot catch: a `catch` would start compensating. */
@@ -232,22 +268,24 @@ export class Replay implements ContextHost {
   }
 
   #observe(event: HistoryEvent): void {
-    this.calls.place++;
+    this.calls.place = this.order.events.length;
+    this.order.add(event);
     if (event.rules === 3) this.rules = 3;
     this.values.observe(event);
     this.undos.observe(event);
-    if (event.event === "rewind") for (const key of event.renews) this.#renew(key);
-    else if (event.event === "begun" && event.type === "task") this.#renew(keyOfCall(event));
+    this.renewals.observe(event, this.calls.place);
   }
 
-  #renew(key: string): void {
-    this.renewals.set(key, (this.renewals.get(key) ?? 0) + 1);
+  async #adopt(place: number, keys: ReadonlySet<string>): Promise<void> {
+    for (const [{ key, occurrence }, ask] of await this.callsBefore(place))
+      if (keys.has(key) && !this.calls.open.has(key)) this.calls.adopt(ask, occurrence);
   }
 
   /** Lets the code run until it needs another outcome. */
   async #enter(settle: () => void): Promise<void> {
     const { scopes, calls } = this;
     this.#isInCode = true;
+    this.values.noteReceived();
     settle();
     await microtasksDone();
     for (let count = 1; scopes.dropLateCalls(count < callsAfterCancelMaxCount); count++) {

@@ -13,8 +13,10 @@ export function needsRules3(event: HistoryEvent): boolean {
   if (event.event === "stop") return event.failedChildren !== undefined;
   // A rollback cancels a failed child.
   if (event.event === "error" && event.type === "child") return true;
+  if (event.event === "unrecorded" || event.event === "renew" || event.event === "adopt")
+    return true;
   // The next push of a stopped task has the same idempotency key.
-  if (event.event === "attempt") return event.type === "task" && event.error.code === "TASKFAILED";
+  if (event.event === "attempt") return event.type === "task" && event.error.code !== "QUEUEFULL";
   // A scope throws the error of its own code, and not the recorded one.
   if (event.event !== "error" || event.type === "scope") return false;
   return event.type === "task" || hasTraits(event.error);

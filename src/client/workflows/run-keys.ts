@@ -5,15 +5,16 @@
  */
 import { slotOfName } from "../../placement/slots.ts";
 import type { DeliveredSession } from "../../protocol/requests.ts";
-import { type CallName, keyOfCall } from "../../protocol/workflow-history.ts";
+import type { CallName } from "../../protocol/workflow-history.ts";
 import { tagOfRun } from "../../protocol/workflow-names.ts";
 import type { DeliveredRun } from "../../protocol/workflow-verbs.ts";
+import type { Renewals } from "./renewals.ts";
 
 export class RunKeys {
   readonly session: string;
   readonly traceparent: string | undefined;
   readonly restarts: number;
-  readonly #renewals: ReadonlyMap<string, number>;
+  readonly #renewals: Renewals;
   readonly #tag: string;
   /** Unique in its partition. */
   readonly #incarnation: string;
@@ -23,7 +24,7 @@ export class RunKeys {
   constructor(
     { session, createdAtMs, traceparent }: DeliveredSession,
     run: DeliveredRun,
-    renewals: ReadonlyMap<string, number>,
+    renewals: Renewals,
   ) {
     this.#renewals = renewals;
     this.restarts = run.restarts;
@@ -39,16 +40,14 @@ export class RunKeys {
     const { type, name, occurrence } = call;
     const isPlain = /^[\w-]+$/.test(name);
     const label = isPlain ? name : `~${Buffer.from(name).toString("base64url")}`;
-    return `${this.#run}.${type}.${label}.${occurrence}${this.#suffixOf(call)}`;
+    return (
+      this.#renewals.repeatedPushOf(call) ??
+      `${this.#run}.${type}.${label}.${occurrence}${this.#renewals.suffixOf(call)}`
+    );
   }
 
   /** The tag puts a child on its parent's partition. */
   ofChild(call: CallName): string {
-    return `{${this.#tag}}${call.name}.${call.occurrence}.${this.#incarnation}${this.#suffixOf(call)}`;
-  }
-
-  #suffixOf(call: CallName): string {
-    const count = this.#renewals.size === 0 ? undefined : this.#renewals.get(keyOfCall(call));
-    return count === undefined ? "" : `-${count}`;
+    return `{${this.#tag}}${call.name}.${call.occurrence}.${this.#incarnation}${this.#renewals.suffixOf(call)}`;
   }
 }

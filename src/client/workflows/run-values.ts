@@ -18,8 +18,15 @@ export class RunValues {
   #startMs: number;
   #lastEventMs: number | undefined;
   /** UUIDs count from the last event, so those of skipped or changed code do not shift the rest. */
-  #eventsCount = 0;
+  #place = -1;
   #uuidsCount = 0;
+  readonly #placesWithUuids = new Set<number>();
+  /** For a kept event: the last `from` that has kept it. The calls after it act anew, with new UUIDs. */
+  readonly #salts = new Map<number, string>();
+  /** By place: the time that the code reads after the event. */
+  readonly #timesMs: number[] = [];
+  /** The time of the last outcome that the code has received. */
+  #receivedMs = 0;
 
   constructor(random: Random, nowMs: number) {
     this.#random = random;
@@ -45,10 +52,29 @@ export class RunValues {
   /** Also gets the events that a retry skips, so that the values after them stay the same. */
   observe(event: HistoryEvent): void {
     const atMs = ("receivedAtMs" in event ? event.receivedAtMs : undefined) ?? event.atMs;
-    this.#lastEventMs = Math.max(this.#lastEventMs ?? 0, atMs);
+    this.#lastEventMs = Math.max(this.#timesMs.at(-1) ?? 0, atMs);
     this.isLong ||= event.isLong === true;
-    this.#eventsCount++;
+    this.#place = this.#timesMs.push(this.#lastEventMs) - 1;
     this.#uuidsCount = 0;
+    if (event.event === "rewind" && event.isOnly === undefined)
+      for (const place of event.keeps ?? []) this.#salts.set(place, `.${this.#place}`);
+  }
+
+  /** The code receives the last event. */
+  noteReceived(): void {
+    this.#receivedMs = this.#lastEventMs ?? 0;
+  }
+
+  /** After a kept event the code gets its former values, unless its time would run backwards. */
+  reuse(place: number): void {
+    this.#lastEventMs = Math.max(this.#receivedMs, this.#timesMs[place] ?? 0);
+    this.#place = place;
+    this.#uuidsCount = 0;
+  }
+
+  /** Whether the code has made a UUID right after the event at this place. */
+  hasUuidsAfter(place: number): boolean {
+    return this.#placesWithUuids.has(place);
   }
 
   now(): number {
@@ -60,7 +86,9 @@ export class RunValues {
 
   uuid(): string {
     const seed = this.#fixed.seed ?? this.#fix({ seed: randomHex(this.#random, 16) }).seed;
-    return uuidOfHex(sha256Hex(`${seed} ${this.#eventsCount} ${this.#uuidsCount++}`).slice(0, 32));
+    const source = `${this.#place + 1}${this.#salts.get(this.#place) ?? ""}`;
+    this.#placesWithUuids.add(this.#place);
+    return uuidOfHex(sha256Hex(`${seed} ${source} ${this.#uuidsCount++}`).slice(0, 32));
   }
 
   #fix<Values extends FixedValues>(values: Values): Values {

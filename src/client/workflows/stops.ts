@@ -37,6 +37,8 @@ interface StopsParts {
   readonly waits: Waits;
   /** The work that could start now. */
   due(): readonly Call[];
+  /** Opens the calls that a retry has set aside. False if there are none. */
+  maybeAdopt(): Promise<boolean>;
   report(error: unknown, call: Call): void;
 }
 
@@ -70,6 +72,7 @@ export class Stops {
     const calls = replay.scopes.endedBy(replay.calls.root, true);
     const progress = await this.#stopCalls(calls, () => new Cancelled());
     if (progress !== "ended") return progress === "changed";
+    if (await this.#parts.maybeAdopt()) return true;
     this.#reportLostUndos(calls);
     await history.addOfRun({ event: "cancel", ...this.#failedChildren(calls) }, request);
     return true;

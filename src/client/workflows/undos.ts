@@ -69,7 +69,7 @@ export class Undos {
     else if (event.event === "attempt" || event.event === "error") {
       this.#started.delete(keyOfCall(event));
       if (event.isUnfinished) this.#unfinished.add(keyOfCall(event));
-    } else if (event.event === "rewind")
+    } else if (event.event === "rewind" || event.event === "renew")
       for (const key of event.renews) {
         this.#started.delete(key);
         this.#unfinished.delete(key);

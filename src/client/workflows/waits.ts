@@ -2,6 +2,7 @@
  * Starts the sleeps, signal waits, children and scopes of one run, and finds the one that ends
  * next. Log time decides the order, so the outcome does not depend on when the worker runs.
  */
+import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { present, without } from "../../base/present.ts";
 import type {
@@ -10,7 +11,7 @@ import type {
   RunError,
   TaskReply,
 } from "../../protocol/workflow-history.ts";
-import type { RunSignal } from "../../protocol/workflow-verbs.ts";
+import { type RunSignal, replacedChild } from "../../protocol/workflow-verbs.ts";
 import type { Caller } from "../caller.ts";
 import { notSupported } from "../older-server.ts";
 import { startOfChild } from "./call-inputs.ts";
@@ -35,6 +36,8 @@ interface WaitsParts {
   readonly history: HistoryWriter;
   readonly keys: RunKeys;
   readonly report: (error: unknown, call: CallName) => void;
+  /** False for most calls once the code has failed. */
+  readonly mayBegin: (call: Call) => boolean;
 }
 
 /** A wait that can end: by `signal`, or else by its deadline. */
@@ -106,7 +109,7 @@ export class Waits {
     if (call.type === "scope" && !caller.supports("scopes"))
       return replay.overrule(notSupported("scopes", "ctx.scope"));
     // A child that the code has not awaited still starts; other waits are dropped at its end.
-    if (call.type === "child" && replay.end?.next !== "failed") await this.#beginChild(call);
+    if (call.type === "child" && this.#parts.mayBegin(call)) await this.#beginChild(call);
     if (!("deadline" in call) || replay.end !== undefined) return;
     const untilMs = call.deadline(turns.nowMs);
     await history.add(call, { event: "begun", ...(untilMs < Infinity && { untilMs }) });
@@ -146,6 +149,13 @@ export class Waits {
         () => ({ computed: true }) as const,
       );
       return { event: "done", value, ...present({ change }) };
+    }
+    if (type === "cancelled" && value === replacedChild && this.#parts.replay.rules === 3) {
+      const error = {
+        name: "Cancelled",
+        message: "the child was cancelled, and a new run replaces it",
+      };
+      return { event: "attempt", startedAtMs: must(call.begun).atMs, untilMs: signal.atMs, error };
     }
     if (type !== "signal") return { event: "error", error: childError(signal) };
     try {

@@ -2,9 +2,10 @@
 import { TrubaError } from "../../base/errors.ts";
 import { present } from "../../base/present.ts";
 import { randomUuid } from "../../base/random.ts";
+import { shown } from "../../base/shown-value.ts";
 import type { ResponseOf } from "../../protocol/requests.ts";
 import { checkTag } from "../../protocol/text-formats.ts";
-import type { RunInfo, RunState, RunStep } from "../../protocol/workflow-verbs.ts";
+import type { RetriedCall, RunInfo, RunState, RunStep } from "../../protocol/workflow-verbs.ts";
 import {
   type Caller,
   type CallLimits,
@@ -15,6 +16,7 @@ import {
 } from "../caller.ts";
 import { type Duration, optionalMs } from "../duration.ts";
 import type { Running } from "../feed-reader.ts";
+import { jsonText } from "../json-value.ts";
 import type { SessionKeeper } from "../sessions/held-session.ts";
 import { handlerGiven, nameGiven, optionsOf } from "../options.ts";
 import { readWithRetry, waitMs } from "../queues/queue-events.ts";
@@ -68,10 +70,25 @@ export interface RetryOptions extends WriteOptions {
   /** Retries even if the run would fail again with unchanged code. Default false. */
   readonly force?: boolean;
   /**
-   * Goes back to this step, as `get` names it, and runs it and all later ones again. Nothing is
-   * undone. If two types of call share the name, put the type first, as in `step:charge`.
+   * Repeats exactly these calls, as `get` names them. All others keep their outcomes. If two types
+   * of call share a name, put the type first, as in `step:charge`.
+   */
+  readonly only?: readonly string[];
+  /**
+   * Goes back to this call. It runs again, and so do all calls that were made after it ended, even
+   * those that have succeeded. Nothing is undone.
    */
   readonly from?: string;
+  /** Lists what the retry would do, instead of doing it. Default false. */
+  readonly dryRun?: boolean;
+}
+
+/** The result of `retry` with `dryRun`. */
+export interface DryRun {
+  /** Each started call that would run again or may be set aside, those of children included. */
+  readonly calls: readonly RetriedCall[];
+  /** The number of calls beyond the limit of that list. */
+  readonly omitted: number;
 }
 
 /** The result of `start`. `created` is false if a run with this id and input existed. */
@@ -105,7 +122,13 @@ export interface SeenRun
     RunInfo,
     Pick<
       ResponseOf<"workflow.get">,
-      "signals" | "droppedSignals" | "lastEvent" | "cancelWaitsFor" | "warning"
+      | "signals"
+      | "droppedSignals"
+      | "lastEvent"
+      | "cancelWaitsFor"
+      | "failedCalls"
+      | "lostUndos"
+      | "warning"
     > {
   readonly input: unknown;
   /** The result, if the run is done. */
@@ -114,6 +137,7 @@ export interface SeenRun
   readonly steps: readonly SeenStep[] | undefined;
 }
 
+const retryNames = { force: true, only: true, from: true, dryRun: true, ...writeNames } as const;
 const startNames = { ...newRunNames, ...writeNames, ...transactionNames };
 
 /** The runs of one workflow. Methods that name a missing run reject with NORUN. */
@@ -324,19 +348,27 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
   }
 
   /**
-   * Resumes a failed run at its failed step or child, with fresh attempts, or retries a blocked run
-   * now. With `from`, a waiting run can go back too. Rejects with RUNSTATE in other states, or if a
-   * retry cannot help.
-   * @example for (const { id } of await orders.list({ state: "failed" })) await orders.retry(id);
+   * Lists what a retry with these options would do, and changes nothing. Rejects as that retry would.
+   * @example const { calls } = await orders.retry("order-7", { from: "price", dryRun: true });
    */
-  async retry(id: string, options?: RetryOptions): Promise<void> {
-    const { force, from, ...given } = optionsOf(
-      options,
-      { force: true, from: true, ...writeNames },
-      "retry",
-    );
-    const request = { ...runRequest(this.#definition, id), ...present({ force, from }) };
-    await this.#caller.call("workflow.retry", request, given);
+  retry(id: string, options: RetryOptions & { readonly dryRun: true }): Promise<DryRun>;
+  /**
+   * Repeats the failed calls of a failed run with fresh attempts, or retries a blocked run now. With
+   * `only` or `from`, the run may also be waiting. Rejects with RUNSTATE in other states, or if a
+   * retry cannot help; the message then names the remedy.
+   * @example await orders.retry("order-7", { only: ["charge"] });
+   */
+  retry(id: string, options?: RetryOptions): Promise<void>;
+  async retry(id: string, options?: RetryOptions): Promise<DryRun | void> {
+    const { force, from, only, dryRun = false, ...given } = optionsOf(options, retryNames, "retry");
+    if (typeof dryRun !== "boolean")
+      throw new TrubaError("BADVALUE", `dryRun is ${shown(dryRun)}; it must be true or false`);
+    const request = {
+      ...runRequest(this.#definition, id),
+      ...present({ force, from, only: only === undefined ? only : jsonText(only, "only") }),
+    };
+    if (dryRun) return this.#caller.call("workflow.dryrun", request, { signal: given.signal });
+    return void (await this.#caller.call("workflow.retry", request, given));
   }
 
   /**

@@ -2,8 +2,7 @@
 import { limits } from "../../base/limits.ts";
 import { labelOfCall } from "../../protocol/workflow-history.ts";
 import { type AwaitedCall, isOpenRun } from "../../protocol/workflow-verbs.ts";
-import { openTasks } from "./rewind-plan.ts";
-import { callsOf } from "./run-calls.ts";
+import { callsOf, openTasks } from "./run-calls.ts";
 import type { RunRow } from "./run-row.ts";
 import { type RunTables, findRun, nameOf, sessionOf } from "./run-tables.ts";
 import type { RunTurns } from "./run-turns.ts";
@@ -21,7 +20,7 @@ export function callsAwaitedByCancel(
     const isHeld = sessionOf(tables, run).state === "active";
     for (const { type, name } of (isHeld && turns.runningSteps(run.number)) || [])
       found.push({ ...of, type, name });
-    for (const call of callsOf(tables, run)?.calls ?? []) {
+    for (const call of callsOf(tables, run)) {
       const count = found.length;
       if (count >= limits.runningStepsMaxCount) return;
       const child = call.child && findRun(tables, call.child);

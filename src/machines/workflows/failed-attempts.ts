@@ -49,7 +49,8 @@ function attemptOf(record: Buffer): Attempt | undefined {
   if (!hasError(record)) return undefined;
   try {
     const event = JSON.parse(record.toString()) as CallEvent;
-    if (event.event !== "attempt" || event.type === "task") return undefined;
+    if (event.event !== "attempt" || event.type === "task" || event.type === "child")
+      return undefined;
     // Encoding a deeply nested value again would overflow the call stack.
     const { error, ...fields } = event;
     const values = [...Object.values(fields), ...Object.values(error)] as unknown[];

@@ -1,30 +1,26 @@
 /**
- * Decides from a history alone what going back skips. Every replica runs this while it applies the
- * log, so a change of its results needs a feature level.
+ * Decides what going back skips at feature level 3; `retry-plan.ts` has the later rules. Every
+ * replica runs this while it applies the log, so its results must not change.
  *
  * The history is cut before the first event of the named call. The events before that are a history
  * that the run once had, so they replay. A call with events on both sides begins anew: its earlier
  * events gave nothing to the code, and are skipped too.
  */
-import { limits } from "../../base/limits.ts";
-import { parseJson } from "../../patch/json-text.ts";
 import {
   type CallEvent,
   type CallName,
   type HistoryEvent,
-  type PushedTask,
   callOfKey,
-  callTypes,
-  decodeHistory,
   keyOfCall,
   labelOfCall,
   undoOfCall,
 } from "../../protocol/workflow-history.ts";
 import { type RunState, isOpenRun } from "../../protocol/workflow-verbs.ts";
+import { keysIn, qualifiedLabel } from "./recorded-events.ts";
 import type { RunName } from "./run-errors.ts";
 
 /** A call, with its events since the run last went back past it. */
-export interface RecordedCall extends CallName {
+interface RecordedCall extends CallName {
   readonly key: string;
   readonly first: number;
   /** The place of its last event, or of the stop that dropped it. */
@@ -52,22 +48,7 @@ export class RecordedCalls {
   /** The places that no earlier going back has skipped. */
   readonly #places: number[] = [];
 
-  /**
-   * Any client may write a turn, so this returns `undefined` unless all records are well formed.
-   */
-  static of(records: readonly Buffer[]): RecordedCalls | undefined {
-    try {
-      const { events } = decodeHistory(records);
-      // The parser limits the depth, so that a signal's value can be encoded on every replica.
-      for (const [place, event] of events.entries())
-        if ("signal" in event) parseJson(String(records[place + 1]), "a record");
-      return events.every(isWellFormed) ? new RecordedCalls(events) : undefined;
-    } catch {
-      return undefined;
-    }
-  }
-
-  private constructor(events: readonly HistoryEvent[]) {
+  constructor(events: readonly HistoryEvent[]) {
     // A scope around an earlier cut has only got a new deadline, and still begins where it did.
     const skipped = new Set(
       events.flatMap((each) =>
@@ -152,16 +133,6 @@ export class RecordedCalls {
   }
 }
 
-/** `step:charge#2` */
-export function qualifiedLabel(call: CallName): string {
-  return `${call.type}:${labelOfCall(call)}`;
-}
-
-/** The tasks whose replies these calls still wait for. */
-export function openTasks(calls: readonly RecordedCall[]): PushedTask[] {
-  return calls.flatMap(({ latest }) => (latest?.event === "begun" && latest.task) || []);
-}
-
 /** A task gets a new key with each push anyway. */
 function hasKey({ type }: CallName): boolean {
   return type === "step" || type === "undo" || type === "atomic" || type === "child";
@@ -177,36 +148,4 @@ function timeoutOf({ events }: RecordedCall): number {
 
 function isOfScope(event: HistoryEvent | undefined): boolean {
   return event !== undefined && "type" in event && event.type === "scope";
-}
-
-function keysIn(event: HistoryEvent): readonly string[] {
-  if ("type" in event) return [keyOfCall(event)];
-  if (event.event === "started") return [event.call];
-  return event.event === "stop" ? event.dropped : [];
-}
-
-/** Checks the fields that going back reads. May throw instead of returning false. */
-function isWellFormed(event: HistoryEvent): boolean {
-  if (event.event === "rewind")
-    return !("type" in event) && [event.place, ...event.skips].every(Number.isInteger);
-  if (!("type" in event))
-    return (
-      Array.isArray(keysIn(event)) &&
-      keysIn(event).every(
-        (key) => typeof key === "string" && callTypes.includes(callOfKey(key).type),
-      )
-    );
-  const { type, name, occurrence, atMs } = event;
-  const { child, task } = event.event === "begun" ? event : {};
-  const names: unknown[] = "signal" in event ? [event.signal] : [];
-  if (child !== undefined) names.push(child.workflow, child.id);
-  if (task !== undefined) names.push(task.queue, task.call);
-  return (
-    callTypes.includes(type) &&
-    typeof name === "string" &&
-    [occurrence, atMs].every(Number.isFinite) &&
-    names.every(
-      (each) => typeof each === "string" && Buffer.byteLength(each) <= limits.receiptMaxBytes,
-    )
-  );
 }

@@ -1,16 +1,44 @@
 /** The calls of an open run, as the node reads them without a worker, and its messages to tasks. */
-import type { PushedTask } from "../../protocol/workflow-history.ts";
+import type { CallName, HistoryEvent, PushedTask } from "../../protocol/workflow-history.ts";
 import { isFinished } from "../../protocol/workflow-verbs.ts";
 import { operationCodes } from "../operation.ts";
 import { replyAddressOf } from "../reply-address.ts";
-import { RecordedCalls, openTasks } from "./rewind-plan.ts";
+import { CallGraph, type GraphCall } from "./call-graph.ts";
+import { recordedEvents } from "./recorded-events.ts";
+import { RecordedCalls } from "./rewind-plan.ts";
+import type { RunName } from "./run-errors.ts";
 import { type RunRow, slotOfRun } from "./run-row.ts";
-import { type RunTables, hasFeature, sessionOf } from "./run-tables.ts";
+import { type RunTables, findRun, hasFeature, sessionOf } from "./run-tables.ts";
 
-/** `undefined` if the history cannot be read. */
-export function callsOf(tables: RunTables, run: RunRow): RecordedCalls | undefined {
-  const { recordsCount } = sessionOf(tables, run);
-  return RecordedCalls.of(tables.sessions.records.summaries(run.number, recordsCount));
+/** `undefined` if the history cannot be read. Large results are left out. */
+export function eventsOf(
+  tables: RunTables,
+  run: RunRow,
+  isForGraph = hasFeature(tables, "exactRetry"),
+): readonly HistoryEvent[] | undefined {
+  const { recordsCount } = isFinished(run) ? run : sessionOf(tables, run);
+  const records = tables.sessions.records.summaries(run.number, recordsCount);
+  return recordedEvents(records, isForGraph);
+}
+
+/** The calls that no retry has repeated. Empty if the history cannot be read. */
+export function callsOf(
+  tables: RunTables,
+  run: RunRow,
+): readonly (CallName & Pick<GraphCall, "child" | "latest">)[] {
+  const events = eventsOf(tables, run) ?? [];
+  return (hasFeature(tables, "exactRetry") ? new CallGraph(events) : new RecordedCalls(events))
+    .calls;
+}
+
+export function childOf(tables: RunTables, parent: RunRow, name: RunName): RunRow | undefined {
+  const child = findRun(tables, name);
+  return child?.parent === parent.number ? child : undefined;
+}
+
+/** The tasks whose replies these calls still wait for. */
+export function openTasks(calls: readonly Pick<GraphCall, "latest">[]): PushedTask[] {
+  return calls.flatMap(({ latest }) => (latest?.event === "begun" && latest.task) || []);
 }
 
 export function cancelTasks(tables: RunTables, run: RunRow, tasks: readonly PushedTask[]): void {
@@ -21,7 +49,7 @@ export function cancelTasks(tables: RunTables, run: RunRow, tasks: readonly Push
 /** A backup holds each partition as of its own moment, so it may lack a task and its reply. */
 export function checkTasks(tables: RunTables, run: RunRow): void {
   if (isFinished(run)) return;
-  for (const task of openTasks(callsOf(tables, run)?.calls ?? []))
+  for (const task of openTasks(callsOf(tables, run)))
     send(tables, run, task, operationCodes.queueCheckForRun);
 }
 

@@ -2,7 +2,7 @@
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
-import { isFinished } from "../../protocol/workflow-verbs.ts";
+import { isFinished, replacedChild } from "../../protocol/workflow-verbs.ts";
 import { storedRefusal } from "../error-wording.ts";
 import type { Moment } from "../machine.ts";
 import type { Outcome } from "../outcome.ts";
@@ -117,7 +117,9 @@ export class RunEnds {
     if (run.parent === 0) return;
     // The error of a cancelled run says what it has not undone.
     const hasData = end === "cancelled" ? hasFeature(this.#tables, "runRules3") : end !== "removed";
-    const data = hasData ? notes.outcome(run) : undefined;
+    const outcome = hasData ? notes.outcome(run) : undefined;
+    const data =
+      outcome ?? (end === "cancelled" && run.extension.isReplaceable ? replacedChild : undefined);
     const report = { type: end, name: run.id, atMs: moment.timestamp, ...present({ data }) };
     this.#wakes.sendEnd(runs.get(run.parent), run.parentRestarts, report, moment);
   }

@@ -10,27 +10,19 @@
 import { assert, must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import type { Graces } from "../../protocol/graces.ts";
-import { type RunError, firstRecord } from "../../protocol/workflow-history.ts";
+import { firstRecord } from "../../protocol/workflow-history.ts";
 import { kindOfWorkflow, tagOfRun } from "../../protocol/workflow-names.ts";
 import { isFinished, isOpenRun, workflowDefaults } from "../../protocol/workflow-verbs.ts";
-import { storedRefusal } from "../error-wording.ts";
 import type { Moment } from "../machine.ts";
 import type { ErrorOutcome, RunOutcome } from "../outcome.ts";
 import type { ReplyAddress } from "../reply-address.ts";
 import { laneNumber } from "../sessions/lanes.ts";
 import { sessionIdText } from "../sessions/session-id.ts";
 import type { SessionLifecycle } from "../sessions/session-lifecycle.ts";
+import { type NamingRetry, refusalOfPlainRetry } from "./retry-check.ts";
 import { RunCancels, defaultGraces, isOverdue } from "./run-cancels.ts";
 import { RunEnds } from "./run-ends.ts";
-import {
-  type RunName,
-  inboxFull,
-  noWorkflow,
-  notFailed,
-  notRetryable,
-  notSignallable,
-  otherInput,
-} from "./run-errors.ts";
+import { type RunName, inboxFull, noWorkflow, notSignallable, otherInput } from "./run-errors.ts";
 import { type NewSignal, type SignalStart, dataBytes } from "./run-notes.ts";
 import { RunRewinds } from "./run-rewinds.ts";
 import { type RunRow, extended, noExtension, slotOfRun } from "./run-row.ts";
@@ -163,18 +155,15 @@ export class RunLifecycle {
   }
 
   retry(run: RunRow, isForced: boolean, moment: Moment): Result {
-    const name = nameOf(this.#tables, run);
     if (run.state === "blocked") return outcomeOf(this.#wakes.wake(run, moment), true);
-    if (run.state !== "failed") return notFailed(name, run.state);
-    if (hasFeature(this.#tables, "retryCheck")) {
-      const refusal = isForced && !run.isFinal ? undefined : this.#refusalOfRetry(run);
-      if (refusal !== undefined) return refusal;
-    } else if (run.isFinal) return notRetryable(name);
-    return outcomeOf(this.#wakes.revive(run, moment), true);
+    return (
+      refusalOfPlainRetry(this.#tables, run, isForced) ??
+      outcomeOf(this.#rewinds.resume(run, moment), true)
+    );
   }
 
-  rewind(run: RunRow, from: string, moment: Moment): Result {
-    const children = this.#rewinds.begin(run, from, moment);
+  rewind(run: RunRow, retry: NamingRetry, moment: Moment): Result {
+    const children = this.#rewinds.begin(run, retry, moment);
     if ("kind" in children) return children;
     for (const child of children) this.cancel(child, defaultGraces, moment);
     return outcomeOf(must(this.#tables.runs.get(run.number)), true);
@@ -190,26 +179,6 @@ export class RunLifecycle {
       { type: "task", name: call, atMs: moment.timestamp, data },
       moment,
     );
-  }
-
-  /** Follows a failure down to the child that caused it. New code may help at any depth. */
-  #refusalOfRetry(failed: RunRow): ErrorOutcome | undefined {
-    const { notes, workflows } = this.#tables;
-    for (let run = failed; ;) {
-      const { workflow, id } = nameOf(this.#tables, run);
-      if (run.isFinal) return storedRefusal("finalRun", workflow, id);
-      // A dead session's epoch is the number of the operation that failed the run.
-      if (workflows.alteredBy(run.kind) > sessionOf(this.#tables, run).epoch) return undefined;
-      const { needsNewCode, child } = JSON.parse(must(notes.outcome(run))) as RunError;
-      if (needsNewCode === true) return storedRefusal("needsNewCode", workflow, id);
-      // Any client may have written the error.
-      const cause =
-        typeof child?.workflow === "string" && typeof child.id === "string"
-          ? findRun(this.#tables, child)
-          : undefined;
-      if (cause?.parent !== run.number || cause.state !== "failed") return undefined;
-      run = cause;
-    }
   }
 
   #open(start: Start, { kind, id }: Pick<RunRow, "kind" | "id">, moment: Moment): Result {
@@ -273,20 +242,29 @@ export class RunLifecycle {
   }
 
   /** A parent restarts a child only after its own retry, and then needs the child's end again. */
-  #startChildAgain(child: RunRow, start: Start, moment: Moment): Result {
+  #startChildAgain(known: RunRow, start: Start, moment: Moment): Result {
+    const { runs } = this.#tables;
+    const { hasGoneBack, needsRules3 } = runs.get(known.parent)?.extension ?? noExtension;
+    const { isReplaceable } = known.extension;
     // Going back may have corrected the input, and is the way past a failure that is final.
     const isOutdated =
-      !isOpenRun(child.state) && (child.isFinal || child.inputChecksum !== start.inputChecksum);
-    if (
-      child.state === "cancelled" ||
-      (isOutdated && this.#tables.runs.get(child.parent)?.extension.hasGoneBack)
-    ) {
+      (isReplaceable || hasGoneBack) &&
+      (known.isFinal || known.inputChecksum !== start.inputChecksum);
+    // It undoes its steps first. Its end then makes the parent's worker start it once more.
+    if (isOutdated && needsRules3 && !isFinished(known)) {
+      if (known.cancelRequested && known.state === "failed")
+        return outcomeOf(this.#wakes.revive(known, moment), false);
+      return this.cancel(extended(known, { isReplaceable: true }), defaultGraces, moment);
+    }
+    const child = isReplaceable ? extended(known, { isReplaceable: false }) : known;
+    if (isReplaceable) runs.put(child);
+    if (child.state === "cancelled" || (isOutdated && !isOpenRun(child.state))) {
       // The parent must not take this removal for the end of the new child.
       this.ends.remove({ ...child, parent: 0 }, moment);
       return this.#open(start, child, moment);
     }
     if (child.state === "failed" && !child.isFinal)
-      return outcomeOf(this.#wakes.revive(child, moment), false);
+      return outcomeOf(this.#rewinds.resume(child, moment), false);
     if (child.state === "failed" || child.state === "done")
       this.ends.report(child, child.state, moment);
     return outcomeOf(child, false);

@@ -5,8 +5,12 @@ import { limits } from "../../base/limits.ts";
 import { present, without } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
 import type { AnyRequest, RequestOf, ResponseOf, VerbOf } from "../../protocol/requests.ts";
-import { type RecordedError, decodeHistory } from "../../protocol/workflow-history.ts";
 import { newerWorkerAdvice, tagOfRun } from "../../protocol/workflow-names.ts";
+import {
+  type HistoryEvent,
+  type RecordedError,
+  decodeHistory,
+} from "../../protocol/workflow-history.ts";
 import {
   type RunInfo,
   type RunState,
@@ -18,10 +22,15 @@ import {
 import { errorOf } from "../outcome.ts";
 import { parseSessionId, sessionIdText } from "../sessions/session-id.ts";
 import { callsAwaitedByCancel } from "./cancel-waits.ts";
+import { RunCallStates } from "./call-states.ts";
+import { dryRun } from "./dry-run.ts";
+import { lostUndosOf } from "./lost-undos.ts";
+import { failedCallsOf } from "./retry-check.ts";
+import { eventsOf } from "./run-calls.ts";
 import { type RunName, noRun } from "./run-errors.ts";
 import { type RunRow, obstacleOf } from "./run-row.ts";
 import { stepsOf } from "./run-steps.ts";
-import { type RunTables, findRun, nameOf, sessionOf } from "./run-tables.ts";
+import { type RunTables, findRun, hasFeature, nameOf, sessionOf } from "./run-tables.ts";
 import type { RunTurns } from "./run-turns.ts";
 
 type ReadVerb = VerbOf<"workflow", "read">;
@@ -75,6 +84,8 @@ export class RunReads {
         const run = this.#run(asked.request);
         return { state: run.state, version: run.version, records: this.#records(run) };
       }
+      case "workflow.dryrun":
+        return dryRun(this.#tables, this.#run(asked.request), asked.request);
       case "workflow.list":
         return {
           runs:
@@ -147,6 +158,7 @@ export class RunReads {
         error: this.#error(run),
         steps: history && stepsOf(history.events, isFinished(run)),
       }),
+      ...this.#remedies(run, history?.events ?? []),
       signals: unused.map(({ name, atMs }) => ({ name, atMs })),
       ...(isFinished(run) && run.signalsCount > 0 && { droppedSignals: run.signalsCount }),
       ...present({ lastEvent: this.#tables.output.countsOf(run)?.last }),
@@ -172,6 +184,27 @@ export class RunReads {
     const { state, dueAtMs } = sessionOf(this.#tables, run);
     if (state !== "stored" || dueAtMs > nowMs - limits.newerWorkerWarningMs) return undefined;
     return `the run waits for ${newerWorkerAdvice}`;
+  }
+
+  #remedies(
+    run: RunRow,
+    events: readonly HistoryEvent[],
+  ): Pick<ResponseOf<"workflow.get">, "failedCalls" | "lostUndos"> {
+    const tables = this.#tables;
+    const states =
+      run.state === "failed" && hasFeature(tables, "exactRetry")
+        ? RunCallStates.of(tables, run)
+        : undefined;
+    const failedCalls = states
+      ? failedCallsOf(tables, states).map((call) => states.graph.labelOf(call))
+      : [];
+    const lostUndos = events.some(({ event }) => event === "rewind")
+      ? lostUndosOf(eventsOf(tables, run, true) ?? [], isFinished(run))
+      : [];
+    return {
+      ...(failedCalls.length > 0 && { failedCalls }),
+      ...(lostUndos.length > 0 && { lostUndos }),
+    };
   }
 
   #list({ workflow, state, after, count = 100 }: RequestOf<"workflow.list">): RunInfo[] {

@@ -1,27 +1,22 @@
 /**
- * Takes a run back to one of its calls, as `rewind-plan.ts` decides. It needs no worker. If open
- * children are skipped, the run is suspended until they have undone their steps. Its history stays
- * as it is until then, so that a cancel can still undo everything.
+ * Applies a retry to a run's history and inbox. It needs no worker. If going back skips open
+ * children, the run is suspended until they have undone their steps. Its history stays as it is
+ * until then, so that a cancel can still undo everything.
  */
-import { must } from "../../base/assert.ts";
-import { limits } from "../../base/limits.ts";
-import { present } from "../../base/present.ts";
-import { encodeEvent, labelOfCall } from "../../protocol/workflow-history.ts";
-import { isFinished, isOpenRun } from "../../protocol/workflow-verbs.ts";
-import { storedRefusal } from "../error-wording.ts";
+import { encodeEvent } from "../../protocol/workflow-history.ts";
+import { isOpenRun } from "../../protocol/workflow-verbs.ts";
 import type { Moment } from "../machine.ts";
 import type { ErrorOutcome } from "../outcome.ts";
 import type { SessionLifecycle } from "../sessions/session-lifecycle.ts";
-import { type RewindPlan, openTasks, qualifiedLabel } from "./rewind-plan.ts";
-import { callsOf, cancelTasks } from "./run-calls.ts";
-import type { RunName } from "./run-errors.ts";
-import { type NewSignal, dataBytes } from "./run-notes.ts";
+import { RunCallStates, endNameOf, isFailure } from "./call-states.ts";
+import type { NamingRetry } from "./retry-check.ts";
+import { isUnreceivedFailure, planPlain } from "./retry-plan.ts";
+import { type Rewind, checkedRewind, recordOf, resumedRewind } from "./rewind.ts";
+import { cancelTasks, childOf, openTasks } from "./run-calls.ts";
+import type { NewSignal } from "./run-notes.ts";
 import { type RunRow, extended } from "./run-row.ts";
-import { type RunTables, findRun, nameOf, sessionOf } from "./run-tables.ts";
+import { type RunTables, hasFeature, sessionOf } from "./run-tables.ts";
 import type { RunWakes } from "./run-wakes.ts";
-
-/** How many steps a refusal lists. */
-const listedCount = 8;
 
 export class RunRewinds {
   readonly #tables: RunTables;
@@ -34,42 +29,50 @@ export class RunRewinds {
     this.#wakes = wakes;
   }
 
-  /** Returns the children that the caller must cancel. A refusal has changed nothing. */
-  begin(run: RunRow, from: string, moment: Moment): RunRow[] | ErrorOutcome {
-    const { workflow, id } = nameOf(this.#tables, run);
-    const state = stateThatRefuses(run);
-    if (state !== undefined) return storedRefusal("rewindState", workflow, id, state);
-    const recorded = callsOf(this.#tables, run);
-    if (recorded === undefined) return storedRefusal("rewindUnreadable", workflow, id);
-    const [target, ...others] = recorded.named(from);
-    if (target === undefined) {
-      const labels = recorded.targets
-        .slice(-listedCount)
-        .map((call) => labelOfCall(call).slice(0, limits.callNameMaxBytes));
-      return storedRefusal("rewindUnknown", workflow, id, from, labels);
-    }
-    if (others.length > 0)
-      return storedRefusal(
-        "rewindAmbiguous",
-        workflow,
-        id,
-        from,
-        [target, ...others].slice(0, listedCount).map(qualifiedLabel),
-      );
-    const plan = recorded.plan(recorded.cutBefore(target), (name) => this.#childOf(run, name));
-    const refusal = this.#refusalOf(run, from, plan, moment);
-    if (refusal !== undefined) return refusal;
+  /** A plain retry. The children and tasks whose failures wait in the inbox begin again too. */
+  resume(run: RunRow, moment: Moment): RunRow {
+    const { notes } = this.#tables;
+    const failures =
+      hasFeature(this.#tables, "exactRetry") && !run.cancelRequested
+        ? notes.signals(run).filter(isFailure)
+        : [];
+    const states = failures.length > 0 ? RunCallStates.of(this.#tables, run) : undefined;
+    if (states === undefined) return this.#wakes.revive(run, moment);
+    const { repeated } = planPlain(states.graph, states);
+    const names = new Set(repeated.map(endNameOf));
+    const cleared = failures
+      .filter(({ name }) => names.has(name))
+      .reduce((each, { index }) => notes.removeSignal(each, index), run);
+    const unreceived = repeated.filter((call) => isUnreceivedFailure(call, states));
+    const skips = unreceived.flatMap((call) => states.graph.placesOf(call));
+    // Only rules 3 push a task again with its key. Older workers may be all there are, though.
+    const needsRules3 =
+      run.extension.needsRules3 ||
+      unreceived.some(({ type, cause }) => type === "task" && cause !== undefined);
+    const event = {
+      event: "failed",
+      atMs: moment.timestamp,
+      rules: needsRules3 ? 3 : 2,
+      skips,
+    } as const;
+    if (skips.length > 0) this.#append(run, Buffer.from(encodeEvent(event)));
+    return this.#wakes.revive(needsRules3 ? extended(cleared, { needsRules3 }) : cleared, moment);
+  }
 
-    const children = this.#awaitChildren(run, plan);
+  /** Returns the children that the caller must cancel. A refusal has changed nothing. */
+  begin(run: RunRow, retry: NamingRetry, moment: Moment): RunRow[] | ErrorOutcome {
+    const rewind = checkedRewind(this.#tables, run, retry, moment.timestamp);
+    if ("kind" in rewind) return rewind;
+    const children = "from" in retry ? this.#awaitChildren(run, rewind) : [];
     const open = run.state === "failed" ? this.#wakes.revive(run, moment) : run;
     this.#tables.notes.setOutcome(run, undefined);
     // A worker may be replaying a blocked run. The new epoch fences it.
     this.#sessionLife.release({ ...sessionOf(this.#tables, run), repeats: 0 }, moment);
-    cancelTasks(this.#tables, run, openTasks(plan.calls));
+    cancelTasks(this.#tables, run, openTasks(rewind.repeated));
     const suspended = this.#wakes.suspend(
-      extended(open, { awaitedCount: children.length, rewindPlace: plan.cut }),
+      extended(open, { awaitedCount: children.length, rewindPlace: rewind.bookmark }),
     );
-    if (children.length === 0) this.#finish(suspended, plan, moment);
+    if (children.length === 0) this.#finish(suspended, rewind, moment);
     return children;
   }
 
@@ -78,46 +81,15 @@ export class RunRewinds {
     const { runs } = this.#tables;
     const parent = runs.get(child.parent);
     if (parent === undefined || parent.extension.awaitedCount === 0) return;
-    const { awaitedCount, rewindPlace } = parent.extension;
+    const { awaitedCount } = parent.extension;
     const run = extended(parent, { awaitedCount: awaitedCount - 1 });
-    if (awaitedCount > 1) return runs.put(run);
-    const plan = must(callsOf(this.#tables, run)).plan(rewindPlace, (name) =>
-      this.#childOf(run, name),
-    );
-    this.#finish(run, plan, moment);
+    if (awaitedCount > 1) runs.put(run);
+    else this.#finish(run, resumedRewind(this.#tables, run), moment);
   }
 
-  #refusalOf(
-    run: RunRow,
-    from: string,
-    plan: RewindPlan,
-    moment: Moment,
-  ): ErrorOutcome | undefined {
-    const { workflow, id } = nameOf(this.#tables, run);
-    if (plan.undone !== undefined)
-      return storedRefusal(
-        "rewindUndone",
-        workflow,
-        id,
-        from,
-        labelOfCall(plan.undone).slice(0, 2 * limits.callNameMaxBytes),
-      );
-    const signals = consumedSignals(plan);
-    const signalsCount = run.signalsCount + signals.length;
-    const signalsBytes = signals.reduce((sum, each) => sum + dataBytes(each), run.signalsBytes);
-    if (signalsCount > limits.runSignalsMaxCount || signalsBytes > limits.runSignalsMaxBytes)
-      return storedRefusal("rewindSignals", workflow, id, signalsCount, signalsBytes);
-    const session = sessionOf(this.#tables, run);
-    const { maxBytes } = this.#tables.workflows.settings(run.kind);
-    const count = session.recordsCount + 1;
-    const bytes = session.bytes + recordOf(plan, moment).length;
-    if (count < limits.historyRecordsMaxCount && bytes < maxBytes) return undefined;
-    return storedRefusal("rewindFull", workflow, id, count, bytes, maxBytes);
-  }
-
-  #awaitChildren(run: RunRow, { calls }: RewindPlan): RunRow[] {
-    return calls.flatMap((call) => {
-      const child = call.child && this.#childOf(run, call.child);
+  #awaitChildren(run: RunRow, { repeated }: Rewind): RunRow[] {
+    return repeated.flatMap((call) => {
+      const child = call.child && childOf(this.#tables, run, call.child);
       if (child === undefined || !isOpenRun(child.state) || child.extension.isAwaited) return [];
       const awaited = extended(child, { isAwaited: true });
       this.#tables.runs.put(awaited);
@@ -125,61 +97,47 @@ export class RunRewinds {
     });
   }
 
-  #finish(run: RunRow, plan: RewindPlan, moment: Moment): void {
-    const { notes, output, sessions } = this.#tables;
+  #finish(run: RunRow, rewind: Rewind, moment: Moment): void {
+    const { notes, output } = this.#tables;
+    const { event, repeated, signals, plan } = rewind;
     // The request was checked against the limits, which may have been lowered since.
+    this.#append(run, recordOf(rewind, moment.timestamp));
+    output.discardCommitted(run, new Set(repeated.map(({ key }) => key)));
+    if (plan?.mode === "from") this.#markReplaceable(run, rewind);
+    const ends = new Set([
+      ...repeated.map(({ child }) => child?.id),
+      ...openTasks(repeated).map(({ call }) => call),
+    ]);
+    // A failed child may have been retried before its parent, and may have expired since.
+    const stays = ({ type, name }: NewSignal): boolean =>
+      type === "signal" || !ends.has(name) || (type === "done" && plan?.mode === "only");
+    const inbox = inOrderOfTime([...signals, ...notes.signals(run).filter(stays)]);
+    const flags = {
+      hasGoneBack: plan === undefined,
+      ...(event.rules === 3 && { needsRules3: true }),
+    };
+    this.#wakes.wake(extended(notes.replaceSignals(run, inbox), flags), moment);
+  }
+
+  #markReplaceable(run: RunRow, { repeated, event }: Rewind): void {
+    const renewed = new Set(event.renews);
+    for (const call of repeated) {
+      const child = call.child && childOf(this.#tables, run, call.child);
+      if (child !== undefined && !renewed.has(call.key))
+        this.#tables.runs.put(extended(child, { isReplaceable: true }));
+    }
+  }
+
+  #append(run: RunRow, record: Buffer): void {
+    const { records, rows } = this.#tables.sessions;
     const session = sessionOf(this.#tables, run);
-    const record = recordOf(plan, moment);
-    sessions.records.put(run.number, session.recordsCount, record);
-    sessions.rows.put({
+    records.put(run.number, session.recordsCount, record);
+    rows.put({
       ...session,
       recordsCount: session.recordsCount + 1,
       bytes: session.bytes + record.length,
     });
-    output.discardCommitted(run, new Set(plan.calls.map(({ key }) => key)));
-    const ends = new Set([
-      ...plan.calls.map(({ child }) => child?.id),
-      ...openTasks(plan.calls).map(({ call }) => call),
-    ]);
-    const kept = notes
-      .signals(run)
-      .filter(({ type, name }) => type === "signal" || !ends.has(name));
-    const inbox = inOrderOfTime([...consumedSignals(plan), ...kept]);
-    this.#wakes.wake(extended(notes.replaceSignals(run, inbox), { hasGoneBack: true }), moment);
   }
-
-  #childOf(run: RunRow, name: RunName): RunRow | undefined {
-    const child = findRun(this.#tables, name);
-    return child?.parent === run.number ? child : undefined;
-  }
-}
-
-function stateThatRefuses(run: RunRow): string | undefined {
-  if (run.cancelRequested && !isFinished(run)) return "being cancelled";
-  if (run.extension.awaitedCount > 0) return "already going back";
-  return run.state === "running" || isFinished(run) ? run.state : undefined;
-}
-
-function recordOf({ cut, skips, renews }: RewindPlan, { timestamp }: Moment): Buffer {
-  return Buffer.from(
-    encodeEvent({ event: "rewind", atMs: timestamp, rules: 2, place: cut, skips, renews }),
-  );
-}
-
-/** The signals that the skipped waits have received, in that order. */
-function consumedSignals({ calls }: RewindPlan): NewSignal[] {
-  return calls
-    .toSorted((a, b) => a.last - b.last)
-    .flatMap(({ latest }) => {
-      if (latest?.event !== "done" || latest.signal === undefined) return [];
-      const data = JSON.stringify(latest.value) as string | undefined;
-      return {
-        type: "signal",
-        name: latest.signal,
-        atMs: latest.atMs,
-        ...present({ data }),
-      } as const;
-    });
 }
 
 /** A record has the time at which its wait ended, which may be after a later signal was sent. */

@@ -57,11 +57,12 @@ export interface RunExtension {
   readonly delayEndsAtMs: number;
   /** The key of its rows in `run-output.ts`, or 0. A run inherits it from the one it replaces. */
   readonly outputKey: number;
-  /** The run goes back to `rewindPlace` when this many cancelled children have ended. */
+  /** The run goes back to `rewindPlace` (`rewind.ts`) when this many cancelled children have ended. */
   readonly awaitedCount: number;
   readonly rewindPlace: number;
   /** Its parent counts it in `awaitedCount`. */
   readonly isAwaited: boolean;
+  /** It has gone back at feature level 3, which makes all its children replaceable. */
   readonly hasGoneBack: boolean;
   /** Its history has an event of rules 3, so only workers that know them may take it. */
   readonly needsRules3: boolean;

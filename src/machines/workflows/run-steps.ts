@@ -2,10 +2,12 @@
 import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { present, without } from "../../base/present.ts";
+import { HistoryOrder } from "../../protocol/history-order.ts";
 import {
   type CallEvent,
   type HistoryEvent,
   callTypes,
+  isNote,
   keyOfCall,
   labelOfCall,
   type RecordedError,
@@ -16,6 +18,7 @@ import type { RunStep } from "../../protocol/workflow-verbs.ts";
 export function stepsOf(events: readonly HistoryEvent[], isFinished: boolean): RunStep[] {
   let steps = new Map<string, RunStep>();
   const begunAt = new Map<string, number>();
+  const order = new HistoryOrder([]);
   const drop = (keys: Iterable<string>): void => {
     for (const key of keys) {
       const step = steps.get(key);
@@ -25,17 +28,15 @@ export function stepsOf(events: readonly HistoryEvent[], isFinished: boolean): R
   };
   for (const [index, event] of events.entries()) {
     try {
+      order.add(event);
       if (event.event === "cancel") drop(steps.keys());
-      else if (event.event === "rewind") steps = withSkipped(steps, events, { index, begunAt });
+      else if (event.event === "rewind")
+        steps = withSkipped(steps, events, { index, begunAt, order });
       else if (event.event === "stop") {
         drop(event.dropped);
         for (const key of event.dropped)
           steps.set(key, checked({ ...must(steps.get(key)), endedAtMs: event.atMs }));
-      } else if (
-        event.event !== "failed" &&
-        event.event !== "values" &&
-        event.event !== "started"
-      ) {
+      } else if (event.event !== "failed" && !isNote(event)) {
         const key = keyOfCall(event);
         const scope = steps.get(event.scope ?? "")?.name;
         if (!steps.has(key)) begunAt.set(key, index);
@@ -49,7 +50,9 @@ export function stepsOf(events: readonly HistoryEvent[], isFinished: boolean): R
     }
   }
   if (isFinished) drop(steps.keys());
-  return [...steps.values()];
+  return [...steps].map(([key, step]) =>
+    order.keptOf(key).length > 0 ? { ...step, state: "setAside" } : step,
+  );
 }
 
 /**
@@ -58,7 +61,11 @@ export function stepsOf(events: readonly HistoryEvent[], isFinished: boolean): R
 function withSkipped(
   steps: ReadonlyMap<string, RunStep>,
   events: readonly HistoryEvent[],
-  { index, begunAt }: { index: number; begunAt: ReadonlyMap<string, number> },
+  {
+    index,
+    begunAt,
+    order,
+  }: { index: number; order: HistoryOrder; begunAt: ReadonlyMap<string, number> },
 ): Map<string, RunStep> {
   const { skips, place, atMs } = events[index] as Extract<HistoryEvent, { event: "rewind" }>;
   const skipped = new Set(
@@ -68,7 +75,7 @@ function withSkipped(
   );
   return new Map(
     [...steps].map(([key, step]): [string, RunStep] => {
-      if (!skipped.has(key)) return [key, step];
+      if (!skipped.has(key) || order.keptOf(key).length > 0) return [key, step];
       const { untilMs: _, endedAtMs = atMs, ...facts } = step;
       // A scope that began earlier goes on, and keeps its other calls.
       if (step.type === "scope" && must(begunAt.get(key)) < place)

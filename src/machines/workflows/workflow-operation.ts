@@ -16,7 +16,7 @@ import type { Outcome } from "../outcome.ts";
 import { pushOperation } from "../queues/push-operation.ts";
 import { type ReplyAddress, replyAddressOf } from "../reply-address.ts";
 import { parseSessionId } from "../sessions/session-id.ts";
-import type { RunName } from "./run-errors.ts";
+import { namingRetryOf, namingRetryOperation } from "./retry-operation.ts";
 import { slotOfRun } from "./run-row.ts";
 import { checkedJson, failOperation, turnOperation } from "./run-turn-operation.ts";
 import {
@@ -63,7 +63,8 @@ export function workflowOperation(
     case "workflow.retry":
     case "workflow.remove": {
       const name = asked.request;
-      if ("from" in name && name.from !== undefined) return rewindOperation(name, name.from);
+      const retry = asked.verb === "workflow.retry" ? namingRetryOf(asked.request) : undefined;
+      if (retry !== undefined) return namingRetryOperation(name, retry);
       const isForced = "force" in name && name.force;
       const encode = (writer: OperationWriter): void => {
         writeRunName(writer, name);
@@ -93,6 +94,7 @@ export function workflowOperation(
     case "workflow.events":
     case "workflow.list":
     case "workflow.history":
+    case "workflow.dryrun":
     case "workflow.definitions":
       throw new TrubaError(
         "NOTSUPPORTED",
@@ -202,14 +204,6 @@ function startingSignalOperation(request: RequestOf<"workflow.signal">, input: s
   const encode = (writer: OperationWriter): void =>
     writeStartingSignal(writer, { name: request, creates, signal: { ...request, start } });
   return { code: operationCodes.workflowSignalOrStart, slot: slotOfRun(request.id), encode };
-}
-
-function rewindOperation(name: RunName, from: string): Operation {
-  const encode = (writer: OperationWriter): void => {
-    writeRunName(writer, name);
-    writer.shortText(from);
-  };
-  return { code: operationCodes.workflowRewind, slot: slotOfRun(name.id), encode };
 }
 
 /** The layout is in `queues/run-tasks.ts`. */

@@ -19,6 +19,7 @@ import type { SessionRow } from "../sessions/session-row.ts";
 import type { SessionMachine } from "../sessions/sessions.ts";
 import { readOutput } from "./output-operation.ts";
 import { Receipts } from "./receipts.ts";
+import { readRetryOnly } from "./retry-operation.ts";
 import { checkTasks } from "./run-calls.ts";
 import { RunEvents } from "./run-events.ts";
 import { RunGroups } from "./run-groups.ts";
@@ -142,6 +143,7 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
         return done;
       }
       case operationCodes.workflowRewind:
+      case operationCodes.workflowRetryOnly:
       case operationCodes.workflowRemove:
       case operationCodes.workflowCancel:
       case operationCodes.workflowRetry:
@@ -282,7 +284,9 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
     if (operation.code === operationCodes.workflowRetry)
       return this.#life.retry(run, hasOption, moment);
     if (operation.code === operationCodes.workflowRewind)
-      return this.#life.rewind(run, readName(operation), moment);
+      return this.#life.rewind(run, { from: readName(operation) }, moment);
+    if (operation.code === operationCodes.workflowRetryOnly)
+      return this.#life.rewind(run, readRetryOnly(operation), moment);
     return this.#life.signal(run, readSignal(operation, moment), moment);
   }
 }

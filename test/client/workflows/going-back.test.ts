@@ -22,7 +22,7 @@ suite("going back to a step", () => {
     const noted = ({ key }: StepContext) => keys.push(key);
     await w.deploy(async (ctx) => {
       await undoable(ctx, w.ran, "kept");
-      const price = await undoable(ctx, w.ran, "price", noted);
+      const price = await undoable(ctx, w.ran, "price", (step) => (noted(step), 5));
       await ctx.atomic("mail", (group) => group.queue("mails").push(String(price)));
       try {
         await ctx.step("charge", (step) => noted(step) > 4 || failing("no")(), { attempts: 1 });
@@ -31,7 +31,7 @@ suite("going back to a step", () => {
       }
     });
     await w.start();
-    await assert.rejects(w.runs.retry("r"), /retry it from a step/);
+    await assert.rejects(w.runs.retry("r"), /retry it with only \["charge"\]/);
     await w.runs.retry("r", { from: "price" });
     assert.equal(
       timeline(await w.after()),

@@ -88,7 +88,8 @@ export class Model {
     this.eventsCount++;
     this.#hasRules3 ||= event.rules === 3;
     if (event.event === "started" && event.lost === undefined) add(event.call, 1);
-    if (event.event === "rewind") for (const key of event.renews) this.#unfinished.delete(key);
+    if (event.event === "rewind" || event.event === "renew")
+      for (const key of event.renews) this.#unfinished.delete(key);
     if (event.event !== "attempt" && event.event !== "error") return;
     const key = `${event.type} ${event.occurrence} ${event.name}`;
     add(key, event.isUnfinished || (this.#unfinished.get(key) ?? 0) > 1 ? Infinity : -1);
@@ -111,6 +112,15 @@ export class Model {
     const call = "type" in event ? this.#giveToCall(event) : undefined;
     await this.#rest();
     return call;
+  }
+
+  /** A cancel takes over a call of an earlier pass. */
+  adopt({ type, key, leaf, path, scope: { undoesUnfinished } }: ModelCall): void {
+    this.#ask(
+      type,
+      { leaf, path, scope: { ...this.#run, undoesUnfinished } },
+      Number(key.split(" ")[1]),
+    );
   }
 
   /** Whether a scope or a rollback has begun to stop this call. */

@@ -82,9 +82,10 @@ export async function checkRuns(
         keys.add(key);
       }
       const calls = new Map<HistoryEvent, ModelCall>();
+      const former = new Map<string, ModelCall>();
       const counts = new Map<string, number | undefined>();
       for (const ends of life.ends.keys()) {
-        for (const { type, path, events } of await checkPass(life, ends, calls, runs)) {
+        for (const { type, path, events } of await checkPass(life, ends, { calls, former }, runs)) {
           const outcome = events.at(-1)?.event;
           const count = outcome === undefined ? undefined : Number(outcome === "done");
           if (type === "atomic") counts.set(path, count);
@@ -127,7 +128,11 @@ export async function checkRuns(
 export function rewoundPlaces({ events }: Life, length = Infinity): number[] {
   return [
     ...new Set(
-      events.slice(0, length).flatMap((event) => (event.event === "rewind" ? event.skips : [])),
+      events
+        .slice(0, length)
+        .flatMap((event) =>
+          event.event === "rewind" ? event.skips.filter((at) => !event.keeps?.includes(at)) : [],
+        ),
     ),
   ];
 }
@@ -136,7 +141,7 @@ function lastRewind({ events }: Life, before: number): number {
   return events.slice(0, before).findLastIndex(({ event }) => event === "rewind");
 }
 
-/** A key is never used after its result is recorded, and only a result or an undo renews it. */
+/** A key is never used after its result is recorded, and only a result, an undo or a note renews it. */
 function checkKeysAfterRewinds({ starts, recorded, events }: Life): void {
   const last = new Map<string, Start>();
   for (const start of starts.filter(({ type }) => type === "step")) {
@@ -151,8 +156,17 @@ function checkKeysAfterRewinds({ starts, recorded, events }: Life): void {
         (each) =>
           "type" in each && each.type === "undo" && `${each.name}.${each.occurrence}` === call,
       );
+    const wasRenewed = events
+      .slice(before.at, at)
+      .some(
+        (each) =>
+          each.event === "renew" && each.renews.includes(`step ${call.slice(2)} ${call[0]}`),
+      );
     assert.ok(!isSpent(key), `${path} has the key of a step that has succeeded`);
-    assert.ok(key === before.key || isSpent(before.key) || wasUndone, `${path} has lost its key`);
+    assert.ok(
+      key === before.key || isSpent(before.key) || wasUndone || wasRenewed,
+      `${path} has lost its key`,
+    );
     last.set(call, start);
   }
 }
@@ -161,13 +175,15 @@ function checkKeysAfterRewinds({ starts, recorded, events }: Life): void {
 async function checkPass(
   life: Life,
   ends: number,
-  calls: Map<HistoryEvent, ModelCall>,
+  { calls, former }: { calls: Map<HistoryEvent, ModelCall>; former: Map<string, ModelCall> },
   runs: ReadonlyMap<string, Run>,
 ): Promise<ModelCall[]> {
   const { at: length, wasCancelled, ...end } = must(life.ends[ends]);
   const events = life.events.slice(0, length);
-  const skips = events.flatMap((event) => (event.event === "failed" ? event.skips : []));
-  const rewound = rewoundPlaces(life, length);
+  const isSkippedAfter = (place: number, at: number, by: string): boolean =>
+    events
+      .slice(at)
+      .some((each) => each.event === by && "skips" in each && each.skips.includes(place));
   const model = new Model();
   await model.start(life.input);
   for (let at = 0; at <= length; at++) {
@@ -176,14 +192,25 @@ async function checkPass(
     const event = events[at];
     if (event === undefined) break;
     model.note(event);
-    if (rewound.includes(at)) continue;
-    if (skips.includes(at)) {
+    for (const place of event.event === "reuse" ? event.places : [])
+      if (!isSkippedAfter(place, at, "rewind") && !isSkippedAfter(place, at, "failed")) {
+        const kept = must(events[place]);
+        assert.equal(
+          (await model.give(kept))?.path,
+          calls.get(kept)?.path,
+          "a call has the kept event of another",
+        );
+      }
+    for (const key of event.event === "adopt" ? event.calls : [])
+      model.adopt(must(former.get(key)));
+    if (isSkippedAfter(at, at, "rewind")) continue;
+    if (isSkippedAfter(at, at, "failed")) {
       const call = calls.get(event);
       const wasStopped =
         event.event === "stop" ||
         life.events.some((each) => each.event === "stop" && each.dropped.includes(must(call).key));
       assert.ok(
-        call?.events.at(-1)?.event === "error" || wasStopped,
+        call?.events.at(-1)?.event === "error" || wasStopped || hasFailedUnseen(call, runs),
         "a retry repeats a call that has not failed",
       );
       assert.notEqual(event.event, "done", "a retry repeats a finished call");
@@ -194,6 +221,7 @@ async function checkPass(
     if (call?.inner?.isClosed && event.event === "error" && !call.inner.hasUndoFailed)
       checkUndone(`${call.path}.`, model, life, runs);
   }
+  for (const call of model.calls) former.set(call.key, call);
   if (end.next === "rewind") return model.calls;
   assert.deepEqual(
     withoutLeftovers(end),
@@ -217,6 +245,17 @@ async function checkPass(
 /** The model does not word what a failed run has not undone. */
 function withoutLeftovers(end: { next: string; data?: string }): object {
   return end.next === "failed" ? { ...end, data: end.data?.split("; not undone: ")[0] } : end;
+}
+
+function hasFailedUnseen(call: ModelCall | undefined, runs: ReadonlyMap<string, Run>): boolean {
+  const last = call?.events.at(-1);
+  if (last?.event !== "begun") return false;
+  if (call?.leaf.is === "task") return call.leaf.fails > 0;
+  return [...runs.values()].some(
+    ({ id, lives }) =>
+      id === last.child?.id &&
+      lives.some(({ ends }) => ends.some(({ next }) => /failed|cancelled/.test(next))),
+  );
 }
 
 const isDone = ({ events }: ModelCall): boolean => events.at(-1)?.event === "done";

@@ -325,8 +325,13 @@ export class Play {
     });
     // Only the node writes these events.
     for (const event of events.slice(life.events.length)) {
-      if (event.event !== "rewind") break;
-      life.ends.push({ at: life.events.length, next: "rewind", wasCancelled: false });
+      const isOfRetry =
+        event.event === "failed" &&
+        event.skips.length > 0 &&
+        event.skips.every((at) => events[at]?.event === "begun");
+      if (event.event !== "rewind" && !isOfRetry) break;
+      if (event.event === "rewind")
+        life.ends.push({ at: life.events.length, next: "rewind", wasCancelled: false });
       life.events.push(event);
       life.writtenMs.push(event.atMs);
     }

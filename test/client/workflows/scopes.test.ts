@@ -143,7 +143,7 @@ describe("a scope", () => {
     isDown = false;
     await w.runs.retry("r");
     assert.deepEqual([(await w.after()).error?.message, w.ran], ["declined", ["a", "undo a"]]);
-    await assert.rejects(w.runs.retry("r"), /a scope has undone its work/);
+    await assert.rejects(w.runs.retry("r"), /has undone "a"/);
   });
 
   for (const where of ["the run", "another scope"])

@@ -176,7 +176,10 @@ describe("a failed run", () => {
         }),
       );
       await w.start();
-      assert.match((await refusal(w.runs.retry("r"))).message, /caught the error and made further/);
+      assert.match(
+        (await refusal(w.runs.retry("r"))).message,
+        /gone on after the failure of "a", with "tell"/,
+      );
     });
 
   test("a run cannot be retried after a rollback, even if it then threw another error", async () => {
@@ -271,7 +274,7 @@ describe("retry", () => {
     );
     await w.start();
     await w.after("1s");
-    assert.match((await refusal(w.runs.retry("r"))).message, /caught the error/);
+    assert.match((await refusal(w.runs.retry("r"))).message, /several calls named "mail"/);
   });
 
   for (const [what, retries, code] of [

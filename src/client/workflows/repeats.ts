@@ -1,0 +1,248 @@
+/**
+ * The worker's part of a retry that has named calls (`machines/workflows/retry-plan.ts`). It gives
+ * kept events back to the calls that the code makes again, and renews the key of a failed call that
+ * may now be about something else. Each decision is recorded as a note, which replays follow.
+ */
+import { must } from "../../base/assert.ts";
+import { TrubaError } from "../../base/errors.ts";
+import {
+  type CallName,
+  callOfKey,
+  keyOfCall,
+  undoOfCall,
+} from "../../protocol/workflow-history.ts";
+import { type Call, stopperOf } from "./call-tree.ts";
+import { callText } from "./calls.ts";
+import type { HistoryWriter } from "./history-writer.ts";
+import { type PastCall, PastCalls } from "./past-calls.ts";
+import type { Replay } from "./replay.ts";
+import type { Turns } from "./turns.ts";
+
+interface RepeatsParts {
+  readonly replay: Replay;
+  readonly turns: Turns;
+  readonly history: HistoryWriter;
+  /** Works on the scopes that end. Returns whether anything has changed. */
+  advanceStops(): Promise<boolean>;
+}
+
+/** A sleep's deadline and its record read the clock one after the other. */
+const sleepToleranceMs = 100;
+
+export class Repeats {
+  readonly #parts: RepeatsParts;
+  readonly #past = new PastCalls();
+  /** The calls whose keys are certain. */
+  readonly #decided = new WeakSet<Call>();
+  readonly #held = new Set<Call>();
+
+  constructor(parts: RepeatsParts) {
+    this.#parts = parts;
+  }
+
+  /** A call that the retry has named runs even if another failure has ended the code. */
+  isNamed({ key }: Call): boolean {
+    return this.#past.named.has(key);
+  }
+
+  /** Whether the call must not start yet, since its key may belong to a call that is still to come. */
+  isHeld(call: Call): boolean {
+    return this.#held.has(call);
+  }
+
+  /** Call it before any call starts or begins. Returns whether anything has changed. */
+  async advance(): Promise<boolean> {
+    const { replay, turns } = this.#parts;
+    this.#past.follow(turns.records);
+    if (replay.end?.isAbrupt && turns.cancelRequest === undefined) return false;
+    return (await this.#reuse()) || this.#renew();
+  }
+
+  /** A step may have acted without a record, if its worker was lost or its result did not fit. */
+  async noteUnrecorded(): Promise<void> {
+    const { replay, turns, history } = this.#parts;
+    this.#past.follow(turns.records);
+    const before = await replay.callsBefore(replay.order.events.length - 1);
+    const steps = [...before.keys()].filter(
+      ({ type, state, key }) =>
+        type === "step" &&
+        state !== "closed" &&
+        !replay.calls.open.has(key) &&
+        this.#past.byKey.get(key)?.isUnsettled !== true,
+    );
+    const causes = Object.fromEntries(steps.map(({ key, cause }) => [key, cause]));
+    if (steps.length > 0) await history.addOfRun({ event: "unrecorded", causes });
+  }
+
+  /** For a cancel: opens the calls that a retry has left without code. False if there are none. */
+  async maybeAdopt(): Promise<boolean> {
+    const { replay, turns, history } = this.#parts;
+    const { calls, order, undos } = replay;
+    const past = this.#past;
+    past.follow(turns.records);
+    const owned = new Set(undos.stack.map(({ of }) => keyOfCall(undoOfCall(of))));
+    const orphans = [...past.byKey].flatMap(([key, { last, needsStop, isUnsettled }]) => {
+      const name = callOfKey(key);
+      const undo = keyOfCall(undoOfCall(name));
+      const isLeft =
+        order.keptOf(key).length > 0 ? !calls.open.has(key) : isUnsettled && !calls.hasMade(name);
+      const isUndone = owned.has(undo) || (past.byKey.get(undo)?.last ?? -1) > last;
+      const place = past.retries.find((at) => at > last);
+      return needsStop && isLeft && !isUndone && place !== undefined ? { key, place } : [];
+    });
+    for (const place of new Set(orphans.map((each) => each.place))) {
+      const keys = orphans.filter((each) => each.place === place).map(({ key }) => key);
+      await history.addOfRun({ event: "adopt", place, calls: keys });
+    }
+    return orphans.length > 0;
+  }
+
+  async #reuse(): Promise<boolean> {
+    const { replay, history } = this.#parts;
+    const note = { places: [] as number[], causes: [] as number[] };
+    const passed = new Set<Call>();
+    for (let next; this.#checkNewCalls() && (next = this.#nextKept(passed));) {
+      const { call, place } = next;
+      if (call.inner?.stop === undefined) {
+        note.places.push(place);
+        note.causes.push(call.cause);
+        must(this.#past.byKey.get(call.key)).cause = call.cause;
+        await replay.reuse(place);
+      } else if (note.places.length > 0) break;
+      // The scope ended before the later events, so its stop goes first if it can.
+      else if (await this.#parts.advanceStops()) return true;
+      else passed.add(call);
+    }
+    if (note.places.length > 0) await history.addOfRun({ event: "reuse", ...note });
+    return note.places.length > 0;
+  }
+
+  /** The former order gives races their former winners. */
+  #nextKept(passed: ReadonlySet<Call>): { call: Call; place: number } | undefined {
+    const { calls, order } = this.#parts.replay;
+    if (order.kept.size === 0) return undefined;
+    let next: { call: Call; place: number; position: number } | undefined;
+    for (const call of calls.open.values()) {
+      const [place = -1] = order.keptOf(call.key);
+      const position = order.kept.get(place) ?? Infinity;
+      if (position < (next?.position ?? Infinity) && !passed.has(call) && this.#fits(call, place))
+        next = { call, place, position };
+    }
+    return next;
+  }
+
+  #fits(call: Call, place: number): boolean {
+    const event = must(this.#parts.replay.order.events[place]);
+    const { inner } = call;
+    if (!("deadline" in call)) return true;
+    if (stopperOf(call) !== undefined) return false;
+    // All sleeps have one name.
+    if (call.type === "sleep" && event.event === "begun")
+      return Math.abs(call.deadline(event.atMs) - must(event.untilMs)) <= sleepToleranceMs;
+    if (inner === undefined) return true;
+    if (event.event === "begun" || event.event === "timeout") return inner.state === "open";
+    return (
+      inner.stop !== undefined ||
+      (inner.state === "settled" && inner.hasReturned === (event.event === "done"))
+    );
+  }
+
+  /** Fails the run before a call that could be taken for another. False if it has done so. */
+  #checkNewCalls(): boolean {
+    const { replay, turns } = this.#parts;
+    if (turns.cancelRequest !== undefined) return true;
+    for (const call of replay.calls.open.values()) {
+      if (call.places.length > 0 || this.#decided.has(call) || !hasOwnName(call)) continue;
+      const text = this.#doubtAbout(call);
+      if (text === undefined) continue;
+      replay.overrule(new TrubaError("RUNSTATE", text));
+      return false;
+    }
+    return true;
+  }
+
+  #doubtAbout(call: Call): string | undefined {
+    const { order, values } = this.#parts.replay;
+    if (call.occurrence === 2 && this.#wasMatchedByName(keyOfCall(nth(call, 1))))
+      return `a retry has matched ${call.type} "${call.name}" by its name, but the code now makes a second call of that name, so one may have got the other's outcome or key; cancel the run, and name such calls by their items`;
+    if (!this.#past.isOnly || !values.hasUuidsAfter(call.cause)) return undefined;
+    const past = this.#past.byKey.get(call.key);
+    const isKnown = order.keptOf(call.key).length > 0 || past?.isUnsettled === true;
+    if (!isKnown || (past?.cause ?? call.cause) === call.cause) return undefined;
+    return `after the retry, ctx.uuid() before ${callText(call)} gives another UUID than that call has used; deploy code that uses the step's key or makes the UUID inside the step, and retry the run`;
+  }
+
+  #wasMatchedByName(key: string): boolean {
+    const past = this.#past.byKey.get(key);
+    const call = this.#parts.replay.calls.open.get(key);
+    if (past?.kept === undefined)
+      return this.#past.isOnly && call !== undefined && this.#isDisplaced(call);
+    const cause = call?.cause ?? past.cause ?? -1;
+    return (
+      this.#madeAt(cause) > past.kept.place && (this.#past.isOnly || cause !== past.kept.cause)
+    );
+  }
+
+  async #renew(): Promise<boolean> {
+    const { replay, turns, history } = this.#parts;
+    const renewed: Call[] = [];
+    this.#held.clear();
+    if (turns.cancelRequest !== undefined || replay.end?.isAbrupt) return false;
+    for (const call of replay.calls.open.values()) {
+      const mayStart =
+        stopperOf(call) === undefined && (replay.end?.next !== "failed" || this.isNamed(call));
+      if (this.#decided.has(call) || !mayStart) continue;
+      const key = this.#keyFor(call);
+      (key === "unknown" ? this.#held : this.#decided).add(call);
+      if (key === "new") renewed.push(call);
+    }
+    if (renewed.length === 0) return false;
+    const renews = renewed.map(({ key }) => key);
+    const lostUndos = renewed
+      .filter((call) => "undoesUnfinished" in call && call.undoesUnfinished)
+      .map(({ key }) => key);
+    await history.addOfRun({ event: "renew", renews, lostUndos });
+    return true;
+  }
+
+  #keyFor(call: Call): "same" | "new" | "unknown" {
+    const { calls, end } = this.#parts.replay;
+    const past = this.#unsettledPastOf(call);
+    if (past === undefined) return "same";
+    if (this.#past.followsChange(past, this.#madeAt(call.cause))) return "new";
+    if (!this.#isDisplaced(call)) return "same";
+    if (this.#past.sharesName(call.key) || calls.hasMade(nth(call, 2))) return "new";
+    // Either a limiter has made this call early, or another branch has reached a call of its name
+    // first. That shows when the calls before its former cause have ended again.
+    const wasEarlier = (other: Call): boolean =>
+      other !== call &&
+      !("deadline" in other) &&
+      !this.#held.has(other) &&
+      (this.#past.byKey.get(other.key)?.endedAt ?? Infinity) <= must(past.cause);
+    return end === undefined && [...calls.open.values()].some(wasEarlier) ? "unknown" : "same";
+  }
+
+  /** Whether the code has made a failed call again, after the outcome of another call than before. */
+  #isDisplaced(call: Call): boolean {
+    return this.#past.areApart(call.cause, this.#unsettledPastOf(call)?.cause);
+  }
+
+  /** The past of a step or task that the code has made again, and whose key may have acted. */
+  #unsettledPastOf({ type, key, cause }: Call): PastCall | undefined {
+    const past = type === "step" || type === "task" ? this.#past.byKey.get(key) : undefined;
+    return past?.isUnsettled && past.last < this.#madeAt(cause) ? past : undefined;
+  }
+
+  /** The place of the record that has given this event to the code. */
+  #madeAt(cause: number): number {
+    return this.#parts.replay.order.applied.get(cause) ?? -1;
+  }
+}
+
+function nth({ type, name }: CallName, occurrence: number): CallName {
+  return { type, name, occurrence };
+}
+
+function hasOwnName({ type }: Call): boolean {
+  return type !== "sleep" && type !== "scope" && type !== "undo";
+}

@@ -1,0 +1,210 @@
+/**
+ * Turns the request of a retry into its plan, or into a refusal. It changes nothing, so a dry run
+ * uses it too. A refusal advises only what would be accepted, and would repeat no finished work.
+ */
+import { must } from "../../base/assert.ts";
+import { limits } from "../../base/limits.ts";
+import { type CallName, type RunError, labelOfCall } from "../../protocol/workflow-history.ts";
+import { isFinished } from "../../protocol/workflow-verbs.ts";
+import { storedRefusal } from "../error-wording.ts";
+import type { ErrorOutcome } from "../outcome.ts";
+import { type GraphCall, lowest } from "./call-graph.ts";
+import { RunCallStates } from "./call-states.ts";
+import { qualifiedLabel } from "./recorded-events.ts";
+import { type Obstacle, type RetryPlan, hasEffect, planFrom, planOnly } from "./retry-plan.ts";
+import { childOf } from "./run-calls.ts";
+import { type RunName, notFailed, notRetryable } from "./run-errors.ts";
+import type { RunRow } from "./run-row.ts";
+import { type RunTables, hasFeature, nameOf, sessionOf } from "./run-tables.ts";
+
+/** A retry with `from` or `only`. */
+export type NamingRetry =
+  | { readonly from: string }
+  | { readonly only: readonly string[]; readonly isForced: boolean };
+
+/** How many calls a refusal lists. */
+const listedCount = 8;
+
+export function refusalOfPlainRetry(
+  tables: RunTables,
+  run: RunRow,
+  isForced: boolean,
+): ErrorOutcome | undefined {
+  if (run.state === "blocked") return undefined;
+  if (run.state !== "failed") return notFailed(nameOf(tables, run), run.state);
+  if (!hasFeature(tables, "retryCheck"))
+    return run.isFinal ? notRetryable(nameOf(tables, run)) : undefined;
+  const stuck = isForced && !run.isFinal ? undefined : stuckRunOf(tables, run);
+  if (stuck === undefined) return undefined;
+  const { workflow, id } = nameOf(tables, stuck);
+  const states = hasFeature(tables, "exactRetry") ? RunCallStates.of(tables, stuck) : undefined;
+  const advice = states && adviceFor(tables, states);
+  if (advice === undefined)
+    return storedRefusal(stuck.isFinal ? "finalRun" : "needsNewCode", workflow, id);
+  return stuck.isFinal ? advice : storedRefusal("orNewCode", advice.text);
+}
+
+/** The run's state does not allow `from` or `only`. */
+export function refusalByState(tables: RunTables, run: RunRow): ErrorOutcome | undefined {
+  const { workflow, id } = nameOf(tables, run);
+  const refusal = (state: string) => storedRefusal("rewindState", workflow, id, state);
+  if (run.cancelRequested && !isFinished(run)) return refusal("being cancelled");
+  if (run.extension.awaitedCount > 0) return refusal("already going back");
+  return run.state === "running" || isFinished(run) ? refusal(run.state) : undefined;
+}
+
+export function checkedPlan(
+  tables: RunTables,
+  states: RunCallStates,
+  retry: NamingRetry,
+): RetryPlan | ErrorOutcome {
+  const { graph, run } = states;
+  const name = nameOf(tables, run);
+  if ("from" in retry) {
+    const target = namedCall(graph, name, { label: retry.from });
+    if ("kind" in target) return target;
+    const plan = planFrom(graph, states, target);
+    if ("mode" in plan) return plan;
+    return storedRefusal(
+      "rewindUndone",
+      name.workflow,
+      name.id,
+      retry.from,
+      shortLabel(states, plan.call),
+    );
+  }
+  const named = new Set<GraphCall>();
+  for (const label of retry.only) {
+    const call = namedCall(graph, name, { label, isOfOnly: true });
+    if ("kind" in call) return call;
+    named.add(call);
+  }
+  const plan = planOnly(graph, states, named);
+  if ("obstacle" in plan) return refusalOfOnly(name, states, plan);
+  for (const call of plan.named) {
+    const child = states.childOf(call);
+    const refusal = child?.state === "failed" && refusalOfPlainRetry(tables, child, retry.isForced);
+    if (refusal) return refusal;
+  }
+  return plan;
+}
+
+/** The one call that has this label. */
+export function namedCall<Call extends CallName>(
+  calls: { readonly targets: readonly Call[]; named(label: string): readonly Call[] },
+  { workflow, id }: RunName,
+  { label, isOfOnly = false }: { readonly label: string; readonly isOfOnly?: boolean },
+): Call | ErrorOutcome {
+  const found = calls.named(label);
+  if (found.length === 1) return must(found[0]);
+  const field: [string?] = isOfOnly ? ["a name in only"] : [];
+  if (found.length > 1) {
+    const labels = found.slice(0, listedCount).map(qualifiedLabel);
+    return storedRefusal("rewindAmbiguous", workflow, id, label, labels, ...field);
+  }
+  const labels = calls.targets
+    .slice(-listedCount)
+    .map((call) => labelOfCall(call).slice(0, limits.callNameMaxBytes));
+  return storedRefusal("rewindUnknown", workflow, id, label, labels, ...field);
+}
+
+/**
+ * The failed calls of a failed run that are worth repeating. If its error is that of a call, the
+ * failures that the code had received before it made that call were handled, and do not count.
+ */
+export function failedCallsOf({ notes }: RunTables, states: RunCallStates): GraphCall[] {
+  const { graph, run } = states;
+  if (run.cancelRequested) return [];
+  const { message } = JSON.parse(must(notes.outcome(run))) as RunError;
+  const failed = graph.targets.filter(
+    (call) =>
+      states.stateOf(call) === "failed" &&
+      !call.isDropped &&
+      (hasEffect(call) || graph.timeoutOf(call) !== undefined),
+  );
+  const origins = failed.filter(
+    ({ latest }) => latest?.event === "error" && message.includes(latest.error.message),
+  );
+  const since = origins.length === 0 ? -1 : lowest(origins.map(({ causeRank }) => causeRank));
+  return failed.filter(
+    ({ latest, lastRank }) =>
+      latest?.event === "begun" || lastRank === Infinity || lastRank > since,
+  );
+}
+
+/** Follows a failure down to the child that caused it. New code may help at any depth. */
+function stuckRunOf(tables: RunTables, failed: RunRow): RunRow | undefined {
+  for (let run: RunRow | undefined = failed; run?.state === "failed";) {
+    if (run.isFinal) return run;
+    const { needsNewCode, child } = JSON.parse(must(tables.notes.outcome(run))) as RunError;
+    // A dead session's epoch is the number of the operation that failed the run.
+    if (tables.workflows.alteredBy(run.kind) > sessionOf(tables, run).epoch) return undefined;
+    if (needsNewCode === true) return run;
+    // Any client may have written the error.
+    if (typeof child?.workflow !== "string" || typeof child.id !== "string") return undefined;
+    run = childOf(tables, run, child);
+  }
+  return undefined;
+}
+
+function adviceFor(tables: RunTables, states: RunCallStates): ErrorOutcome | undefined {
+  const { graph, run } = states;
+  const name = nameOf(tables, run);
+  const failed = failedCallsOf(tables, states);
+  // A scope may have failed by an error of its own function.
+  const scopes = graph.calls.filter(
+    ({ type, latest }) => type === "scope" && latest?.event === "error",
+  );
+  const plan = planOnly(graph, states, new Set(failed.length > 0 ? failed : scopes.slice(-1)));
+  if ("obstacle" in plan)
+    return run.isFinal || failed.length > 0 ? refusalOfOnly(name, states, plan) : undefined;
+  if (failed.length === 0) return undefined;
+  const listed = (calls: readonly GraphCall[]) => ({
+    names: calls.slice(0, listedCount).map((call) => shortLabel(states, call)),
+    count: calls.length,
+  });
+  const later = plan.kept.filter(({ causeRank }) => causeRank >= plan.cut);
+  return storedRefusal(
+    "needsOnly",
+    name.workflow,
+    name.id,
+    listed(failed),
+    listed(later),
+    run.isFinal,
+  );
+}
+
+function refusalOfOnly(
+  { workflow, id }: RunName,
+  states: RunCallStates,
+  { obstacle, call }: Obstacle,
+): ErrorOutcome {
+  const label = shortLabel(states, call);
+  if (obstacle === "running") return storedRefusal("onlyRunning", workflow, id, label);
+  if (obstacle === "childInput") return storedRefusal("onlyChildInput", workflow, id, label);
+  if (obstacle === "sharedName")
+    return storedRefusal(
+      "onlySharedName",
+      workflow,
+      id,
+      call.name.slice(0, limits.callNameMaxBytes),
+    );
+  const candidates = [call, ...states.graph.scopesOf(call)].slice(0, listedCount);
+  const target = candidates.find((each) => isHarmlessTarget(states, each));
+  return storedRefusal("onlyUndone", workflow, id, label, target ? shortLabel(states, target) : "");
+}
+
+/** Whether going back to this call would repeat only what has failed or was undone. */
+function isHarmlessTarget(states: RunCallStates, target: GraphCall): boolean {
+  const plan = planFrom(states.graph, states, target);
+  const isHarmless = (call: GraphCall): boolean =>
+    !hasEffect(call) ||
+    states.graph.undoOf(call)?.latest?.event === "done" ||
+    (call !== target && call.type !== "child" && states.stateOf(call) !== "done");
+  return "mode" in plan && plan.repeated.every(isHarmless);
+}
+
+/** Any client may write a turn, so a name may have any length. */
+function shortLabel({ graph }: RunCallStates, call: GraphCall): string {
+  return graph.labelOf(call).slice(0, 2 * limits.callNameMaxBytes);
+}
