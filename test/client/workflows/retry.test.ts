@@ -242,13 +242,13 @@ suite("a plain retry", () => {
         .queue("q")
         .work(
           { onError() {} },
-          ({ text, idempotencyKey = "" }) => void w.bank.transfer(Number(text), idempotencyKey),
+          ({ value, idempotencyKey = "" }) => void w.bank.transfer(Number(Buffer.from(value).toString()), idempotencyKey),
         );
       await w.deploy((ctx, input) =>
         typeof input === "number"
           ? w.bank.pay(ctx, input)
           : payrolls.all((n) =>
-              type === "child" ? ctx.child("c", "w", n) : ctx.task("c", "q", String(n)),
+              type === "child" ? ctx.child("c", "w", n) : ctx.task("c", "q", String(n)).then(String),
             ),
       );
       await w.start();
