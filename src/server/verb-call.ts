@@ -4,6 +4,7 @@
  */
 import { assert } from "../base/assert.ts";
 import { type ErrorCode, TrubaError } from "../base/errors.ts";
+import { isDryRunOption } from "../protocol/dry-run-option.ts";
 import { timeMsOf } from "../protocol/moment.ts";
 import type { VerbField } from "../protocol/verb-facts.ts";
 import { type Call, bytesOf, integerOf, isWord, quoted, textOf } from "./call.ts";
@@ -107,7 +108,9 @@ export class VerbParser {
   #unknown(call: Call, at: number): TrubaError {
     const words = this.#options.map(({ label }) => label).join(", ");
     const known = words === "" ? "it has none" : `it has ${words}`;
-    return new TrubaError("ERR", `${this.#name} has no option ${quoted(call, at)}; ${known}`);
+    const isDryRun = this.#name === "WORKFLOW.RETRY" && isDryRunOption(textOf(call, at));
+    const hint = isDryRun ? "send WORKFLOW.DRYRUN with the same arguments" : known;
+    return new TrubaError("ERR", `${this.#name} has no option ${quoted(call, at)}; ${hint}`);
   }
 
   /** Reads a count followed by that many payloads. Returns the next index. */

@@ -49,7 +49,7 @@ export function checkBodyHeaders(
     return;
   }
   const wanted = route.raw === undefined ? "application/json" : route.mediaType;
-  if (wanted !== undefined && !isMediaType(type, wanted))
+  if (wanted !== undefined && !route.ignoredWithout && !isMediaType(type, wanted))
     throw new Refusal(
       "BADCONTENTTYPE",
       `the content type is ${type === undefined ? "missing" : JSON.stringify(type)}; it must be ${wanted}`,

@@ -1,9 +1,10 @@
 /** Checks a request against its route. The functions throw TrubaError. */
 import { TrubaError } from "../../base/errors.ts";
 import { requestIdProblem } from "../../machines/once/request-id.ts";
+import { isDryRunOption } from "../../protocol/dry-run-option.ts";
 import { isMediaType, parseJson } from "./bodies.ts";
 import type { HttpCall, Route } from "./route.ts";
-import { type Values, fromQuery, fromWire } from "./wire.ts";
+import { type Values, dryRunHint, fromQuery, fromWire } from "./wire.ts";
 
 /** Checks what arrives before the body. */
 export function checkedHead(
@@ -11,6 +12,7 @@ export function checkedHead(
   headers: HttpCall["headers"],
   given: Values,
 ): Pick<HttpCall, "query" | "requestId"> {
+  if (route.role !== "read") refuseIgnoredLimits(route, headers, given);
   const query = fromQuery(route, given);
   const key = headers["idempotency-key"];
   const requestId = route.once === true ? requestIdOf(key) : undefined;
@@ -28,6 +30,7 @@ export function checkedBody(
 ): Pick<HttpCall, "json" | "bytes"> {
   if (body === undefined) return { json: undefined, bytes: undefined };
   const bytes = given ?? Buffer.alloc(0);
+  if (body.ignoredWithout?.test(String(bytes)) === false) return { json: {}, bytes: undefined };
   const isJson = isMediaType(headers["content-type"], "application/json");
   if (body.json === undefined || (body.raw !== undefined && !isJson))
     return { json: undefined, bytes };
@@ -40,6 +43,20 @@ export function checkedBody(
     json: fromWire(body.json, bytes.length === 0 ? {} : parseJson(bytes)),
     bytes: undefined,
   };
+}
+
+/** Many writes ignore their query. They must not ignore a request to do less, or nothing. */
+function refuseIgnoredLimits(route: Route, headers: HttpCall["headers"], query: Values): void {
+  const { method, path, body } = route;
+  let isDryRun = (headers["dry-run"] ?? headers["x-dry-run"]) !== undefined;
+  for (const name in query) isDryRun ||= isDryRunOption(name);
+  if (isDryRun)
+    throw new TrubaError(
+      "BADVALUE",
+      `${method} ${path} has no dry-run option, and nothing was changed; ${dryRunHint}`,
+    );
+  if (body?.json?.["only"] !== undefined && (query["only"] ?? query["only[]"]) !== undefined)
+    throw new TrubaError("BADVALUE", "only belongs in the JSON body; nothing was changed");
 }
 
 /** Other routes without `Idempotency-Key` are safe to retry: undelivered items are released. */

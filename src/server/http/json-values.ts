@@ -1,12 +1,21 @@
 /** Verbs carry JSON as text. Routes with `jsonAsValues` accept and return the values instead. */
 import { TrubaError } from "../../base/errors.ts";
 import { copiedJson } from "../../patch/json-value.ts";
-import { Field, type FieldFacts, type Fields } from "../../protocol/field.ts";
+import { Field, type FieldFacts, type Fields, list, text } from "../../protocol/field.ts";
+
+/** A retry's `only` is the one JSON field that has a fixed form, and holds no user's value. */
+const callNames = list(
+  text("name of a call, as in steps"),
+  "repeat exactly these calls, and keep the outcomes of all others",
+).optional();
 
 /** The fields as such a route has them: those of type `json` are any value, at any depth. */
 export function jsonValueFields(fields: Fields): Fields {
   return Object.fromEntries(
-    Object.entries(fields).map(([name, { facts }]) => [name, new Field(asValue(facts))]),
+    Object.entries(fields).map(([name, { facts }]) => [
+      name,
+      name === "only" ? callNames : new Field(asValue(facts)),
+    ]),
   );
 }
 
@@ -33,7 +42,7 @@ export function withJsonTexts(fields: Fields, request: object): Record<string, u
 }
 
 export function withJsonValues(fields: Fields, response: object): object {
-  return converted(fields, response, (text) => JSON.parse(text as string));
+  return converted(fields, response, (json) => JSON.parse(json as string));
 }
 
 /** A copy in which every field of type `json` is converted, at any depth. */

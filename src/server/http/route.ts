@@ -36,6 +36,8 @@ export interface RouteBody {
   readonly json?: Fields;
   /** Whether a request without a body counts as `{}`. */
   readonly optional?: boolean;
+  /** Set if a release has ignored this route's body. It still does, unless the text matches. */
+  readonly ignoredWithout?: RegExp;
   /** Describes a raw body of any content type. If `json` is also set, JSON bodies use that. */
   readonly raw?: string;
   /** The only media type allowed for a raw body, which must be UTF-8. */

@@ -64,7 +64,8 @@ function verbRoute<V extends PartitionVerb>(
     ...(inQuery ? { query: rest } : {}),
     ...(kind === "read" && {
       query: { ...(inQuery && rest), ...consistencyQuery },
-      ignoresUnknownQuery: !inQuery,
+      // A dry run that ignored `?from=` would describe another retry.
+      ignoresUnknownQuery: !inQuery && verb !== "workflow.dryrun",
     }),
     ...(!inQuery && Object.keys(rest).length > 0 && { body: jsonBody(rest) }),
     ...(takesTrace(verb) && { headers: [traceHeader] }),

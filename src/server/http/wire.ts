@@ -9,6 +9,7 @@ import { isBytes } from "../../base/realm.ts";
 import { shown } from "../../base/shown-value.ts";
 import { suggestion } from "../../base/suggestion.ts";
 import { durationExamples, durationSuggestion, readDuration } from "../../base/time/duration.ts";
+import { isDryRunOption } from "../../protocol/dry-run-option.ts";
 import { type FieldFacts, type Fields, isAnyJson } from "../../protocol/field.ts";
 import { canonicalInt64, int64Max, int64Min } from "../../protocol/int64.ts";
 import { timeMsOf } from "../../protocol/moment.ts";
@@ -19,6 +20,9 @@ import type { Route } from "./route.ts";
 export type Values = Readonly<Record<string, unknown>>;
 
 export const int64Pattern = /^-?(0|[1-9]\d{0,18})$/;
+
+export const dryRunHint =
+  "for the dry run of a retry, use POST /v1/workflows/{workflow}/runs/{id}/dryrun or /v1/workflow.dryrun";
 
 const checks = new WeakMap<Fields, FieldsCheck>();
 
@@ -83,6 +87,7 @@ function isObject(json: unknown): json is Values {
 
 /** Suggests the closest field name, or lists all fields. */
 function fieldHint(given: string, names: readonly string[]): string {
+  if (isDryRunOption(given)) return `; ${dryRunHint}`;
   if (names.length === 0) return "; it has none";
   return suggestion(given, names) || `; its fields are ${names.join(", ")}`;
 }

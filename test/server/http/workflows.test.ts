@@ -60,6 +60,56 @@ suite("HTTP: workflow runs as resources", () => {
     ]);
   });
 
+  test("a retry accepts only as an array, and no spelling of a dry run performs it", async () => {
+    const run = `${runs}/dry`;
+    const request = { workflow: "order", id: "dry" };
+    const batch = (more = {}) => ({
+      requests: [{ verb: "workflow.retry", request: { ...request, ...more } }],
+    });
+    await check(start("dry"), 201);
+    await turn(world(), failure, [charged]);
+    for (const name of ["dryRun", "dryrun", "dry_run", "dry-run"])
+      for (const misplaced of [
+        post(`${run}/retry?${name}`),
+        post(`${run}/retry`, { [name]: true }),
+        post(`${run}/cancel`, { [name]: true }),
+        post(`/v1/workflow.retry?${name}=true`, request),
+        post(`/v1/batch?${name}=1`, batch()),
+        post("/v1/batch", batch({ [name]: true })),
+        del(`${run}?${name}=true`),
+      ])
+        await check(misplaced, "400 BADVALUE", /use POST .*\/dryrun/);
+    await check({ ...post(`${run}/retry`), headers: { "x-dry-run": "1" } }, "400 BADVALUE");
+    await check(post(`${run}/retry?only=charge`), "400 BADVALUE", /JSON body/);
+    await check(post(`${run}/dryrun?from=charge`), "400 BADVALUE");
+    for (const only of ["charge", [], [7]])
+      await check(post(`${run}/retry`, { only }), "400 BADVALUE", /only/);
+    const calls = [{ name: "charge", state: "done", effect: "repeat", key: "new" }];
+    await play([
+      [post(`${run}/dryrun`, { only: ["charge"] }), 200, { calls, omitted: 0 }],
+      [post(`${run}/dryrun`, { only: null }), 200, { omitted: 0 }],
+      [get(run), 200, { state: "failed" }],
+      [post(`${run}/retry`, { only: ["charge"] }), 200, { state: "running" }],
+      [del(run), 200],
+    ]);
+  });
+
+  test("a cancel accepts a grace, and ignores any other body as 0.6.0 did", async () => {
+    const cancel = `${runs}/slow/cancel`;
+    await check(start("slow"), 201);
+    await check(post(cancel, { grace: "5s" }), "400 BADVALUE", /graceMs/);
+    await play([
+      [post(cancel, { reason: "no grace" }), 200, { cancelled: true }],
+      [
+        { ...post(cancel, {}), headers: { "content-type": "text/plain" } },
+        200,
+        { cancelled: false },
+      ],
+      [post(cancel, { graceMs: "5s" }), 200, { cancelled: true }],
+      [del(`${runs}/slow`), 200],
+    ]);
+  });
+
   test("reading a run fails with DATAVERSION if its history contains an invalid event", async () => {
     const error = { name: "Error", message: "no" };
     const garbage = [

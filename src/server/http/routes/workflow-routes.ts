@@ -1,4 +1,5 @@
 /** `/v1/workflows`. Workers have no routes here: the library uses `POST /v1/workflow.*`. */
+import { must } from "../../../base/assert.ts";
 import { TrubaError } from "../../../base/errors.ts";
 import type { Requests } from "../../../node/requests.ts";
 import { runText } from "../../../protocol/workflow-names.ts";
@@ -10,6 +11,9 @@ export function workflowRoutes(requests: Requests): readonly Route[] {
   const route = routeMaker(requests, { jsonAsValues: true });
   const runs = "/v1/workflows/{workflow}/runs";
   const run = `${runs}/{id}` as const;
+  const cancel = route("workflow.cancel", `POST ${run}/cancel`, undefined, {
+    without: ["defaultGraceMs"],
+  });
   return [
     route("workflow.definitions", "GET /v1/workflows"),
     route("workflow.delete", "DELETE /v1/workflows/{workflow}", undefined, {
@@ -29,8 +33,9 @@ export function workflowRoutes(requests: Requests): readonly Route[] {
     }),
     runEventsRoute(requests, `${run}/events`),
     route("workflow.signal", `POST ${run}/signal`),
-    route("workflow.cancel", `POST ${run}/cancel`, undefined, { without: ["defaultGraceMs"] }),
+    { ...cancel, body: { ...must(cancel.body), ignoredWithout: /"(grace|dry)[\w-]*"\s*:/i } },
     route("workflow.retry", `POST ${run}/retry`),
+    route("workflow.dryrun", `POST ${run}/dryrun`),
     route("workflow.remove", `DELETE ${run}`, undefined, {
       errors: ["NORUN"],
       refuse: ({ removed }, name) =>
