@@ -7,6 +7,12 @@ import {
   withConnectionFlags,
 } from "./connection-flags.ts";
 
+const local = "127.0.0.1:8765";
+
+export function defaultAddress(): string {
+  return process.env[addressVariable] || local;
+}
+
 /** Adds the flags to a command that uses one node: the first listed address that responds. */
 export function withNodeFlags<Args extends unknown[], Options extends OptionValues>(
   command: Command<Args, Options>,
@@ -23,10 +29,9 @@ export function withNodeFlags<Args extends unknown[], Options extends OptionValu
 export function withClusterFlags<Args extends unknown[], Options extends OptionValues>(
   command: Command<Args, Options>,
 ) {
-  const local = "127.0.0.1:8765";
   const address = new Option(
     "-a, --address <HOST:PORT>",
     "client address of a node, or a comma-separated list",
-  ).default(process.env[addressVariable] || local, `${addressVariable}, or ${local}`);
+  ).default(defaultAddress(), `${addressVariable}, or ${local}`);
   return withConnectionFlags(command.optionsGroup(connectionHeading).addOption(address));
 }

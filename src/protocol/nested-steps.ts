@@ -27,6 +27,13 @@ export const obstacleTexts = {
   children: "its cancelled children, before it goes back",
 } as const;
 
+/** What ends a cancel's wait for a call of this type. `grace` is how a user gives that option. */
+export function cancelRemedy(type: RunStep["type"], grace: string): string {
+  if (type === "child") return "the child run needs a worker of its workflow";
+  if (type === "undo") return "an undo runs until it succeeds or has used all its attempts";
+  return `to limit the wait, cancel again with ${grace}`;
+}
+
 /** Whether the run waits for this call. Of an open scope, it awaits only the deadline. */
 export function isAwaited({ state, type, untilMs }: RunStep): boolean {
   return state === "waiting" && (type !== "scope" || untilMs !== undefined);

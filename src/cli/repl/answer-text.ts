@@ -13,6 +13,7 @@ import { placeText } from "../commands/node-commands.ts";
 import { cellText, momentText, pairsText, tableText, type Column } from "../output.ts";
 import { failureText } from "./failure-text.ts";
 import { fieldsOf, type ReplyFields } from "./reply-fields.ts";
+import { dryRunText } from "./retry-text.ts";
 import {
   truncateCell,
   runDetailsText,
@@ -20,7 +21,7 @@ import {
   runListText,
   runResultText,
 } from "./run-text.ts";
-import type { TypedRequest } from "./typed-line.ts";
+import { type TypedRequest, runOf } from "./typed-line.ts";
 
 export interface PrintedAnswer {
   /** The output without its final line break. A Buffer if it must reach a pipe unchanged. */
@@ -45,6 +46,8 @@ export function errorAnswer(text: string): PrintedAnswer {
 export function answerOf(request: TypedRequest, reply: RespReply, screen: Screen): PrintedAnswer {
   if (reply instanceof RespError) return errorAnswer(reply.text === "" ? reply.code : reply.text);
   if (request.verb === "WHERE") return { text: placeText(reply), succeeded: true };
+  if (request.verb === "workflow.dryrun")
+    return { text: dryRunText(responseIn(reply) as never, runOf(request)), succeeded: true };
   const runText = runTexts[request.verb];
   if (runText !== undefined) return { text: runText(responseIn(reply) as never), succeeded: true };
   const fields = fieldsOf(reply);

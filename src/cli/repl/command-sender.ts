@@ -5,6 +5,7 @@
  * cluster, record and queue commands go to the leader of their partition.
  */
 import type { TrubaError } from "../../base/errors.ts";
+import { type Feature, supports } from "../../base/feature-level.ts";
 import { pause } from "../../client/backoff.ts";
 import { isTriedAgain } from "../../client/caller.ts";
 import { Failover, type FailoverOptions } from "../../client/resp/failover.ts";
@@ -88,6 +89,8 @@ export class CommandSender {
   #triedAll = false;
   /** The error text, if a node of another cluster responded in the last such round. */
   #foreignClusterError: string | undefined;
+  /** The feature level of the last heartbeat. It stays known during a failover. */
+  #level: number | undefined;
 
   constructor(options: SenderOptions, news: ClusterMessages) {
     this.#options = options;
@@ -100,11 +103,13 @@ export class CommandSender {
       connected: (link) => {
         this.#triedAll = false;
         this.#foreignClusterError = undefined;
+        this.#level = link.heartbeat?.level;
         news.connected(link);
         this.#leaders.follow(link);
         settle(link.heartbeatError);
       },
       beat: (link) => {
+        this.#level = link.heartbeat?.level;
         news.beat(link);
         this.#leaders.follow(link);
       },
@@ -122,6 +127,10 @@ export class CommandSender {
       changed: () => this.#wake?.(),
       lost: (link) => this.#hangUp(link),
     });
+  }
+
+  supports(feature: Feature): boolean {
+    return supports(this.#level, feature);
   }
 
   /** Runs a command on any reachable node, one at a time. Rejects with {@link NoReplyError}. */

@@ -64,6 +64,13 @@ export class GatedInput extends Readable {
     void this.#pump();
   }
 
+  /** Takes the buffered input away. The returned function puts it back, before any newer input. */
+  setAside(): () => void {
+    const earlier = this.#buffered;
+    this.#buffered = "";
+    return () => void (this.#buffered = earlier + this.#buffered);
+  }
+
   override _read(): void {}
 
   override _destroy(error: Error | null, callback: (error?: Error | null) => void): void {

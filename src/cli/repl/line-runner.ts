@@ -1,11 +1,13 @@
 /** Runs one typed line and returns its output. Shared by the terminal, the pipe and `-c`. */
 import { unreachable } from "../../base/assert.ts";
-import { RespError } from "../../protocol/resp-reply.ts";
+import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
 import { cellText } from "../output.ts";
 import { answerOf, errorAnswer, type PrintedAnswer, type Screen } from "./answer-text.ts";
 import { type CommandSender, NoReplyError } from "./command-sender.ts";
 import { helpAnswer } from "./help-text.ts";
+import type { Operator } from "./retry-review.ts";
 import { readTypedLine, type TypedRequest } from "./typed-line.ts";
+import { advisedLine, sendReviewed } from "./typed-retry.ts";
 
 /** `unreachable` means that no known node responded; `nothing` is an empty line or a comment. */
 export type LineResult =
@@ -16,9 +18,12 @@ export type LineResult =
 export class LineRunner {
   readonly #client: CommandSender;
   readonly #screen: Screen;
+  readonly #operator: Operator | undefined;
   #running: AbortController | undefined;
 
-  constructor(client: CommandSender, screen: Screen) {
+  /** Without an `operator`, a retry is sent without a review. */
+  constructor(client: CommandSender, screen: Screen, operator?: Operator) {
+    this.#operator = operator;
     this.#client = client;
     this.#screen = screen;
   }
@@ -41,12 +46,12 @@ export class LineRunner {
         return answered({ text: "OK", succeeded: true });
       case "request":
         return this.#attempt(typed, async (signal) => {
-          const reply = await this.#client.call(typed, signal);
+          const reply = await this.#send(typed, signal);
           const complete = typed.writes
             ? await this.#client.withAllReplicas(reply)
             : this.#client.withLocalHint(reply, localReadsText);
           const answer = answerOf(typed, complete, this.#screen);
-          const note = this.#screen.isTerminal ? noteOf(typed) : undefined;
+          const note = this.#screen.isTerminal ? await this.#note(typed, reply) : undefined;
           return note === undefined
             ? answer
             : { ...answer, text: `${String(answer.text)}\n${note}` };
@@ -59,6 +64,19 @@ export class LineRunner {
   /** Aborts the running command. */
   interrupt(): void {
     this.#running?.abort();
+  }
+
+  #send(typed: TypedRequest, signal: AbortSignal): Promise<RespReply> {
+    return typed.verb === "workflow.retry" && this.#operator && this.#client.supports("exactRetry")
+      ? sendReviewed(this.#client, typed, this.#operator, signal)
+      : this.#client.call(typed, signal);
+  }
+
+  async #note(typed: TypedRequest, reply: RespReply): Promise<string | undefined> {
+    const isRetry = typed.verb === "workflow.retry" || typed.verb === "workflow.dryrun";
+    return isRetry && reply instanceof RespError
+      ? advisedLine(this.#client, typed, reply)
+      : noteOf(typed);
   }
 
   async #authenticate(secret: Uint8Array, signal: AbortSignal): Promise<PrintedAnswer> {

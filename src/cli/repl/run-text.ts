@@ -1,6 +1,12 @@
 /** Formats the responses of `workflow get`, `list`, `events` and `result` for people. */
-import { isAwaited, nestedSteps, obstacleTexts } from "../../protocol/nested-steps.ts";
+import {
+  cancelRemedy,
+  isAwaited,
+  nestedSteps,
+  obstacleTexts,
+} from "../../protocol/nested-steps.ts";
 import type { ResponseOf } from "../../protocol/requests.ts";
+import { isSameRun } from "../../protocol/retry-preview.ts";
 import { haveSameFrames } from "../../protocol/stack.ts";
 import type { RecordedError } from "../../protocol/workflow-history.ts";
 import { runText } from "../../protocol/workflow-names.ts";
@@ -12,7 +18,7 @@ import { failureText } from "./failure-text.ts";
 const cellMaxLength = 80;
 
 /** Formats the run's details, followed by tables of its steps and their errors. */
-export function runDetailsText(run: ResponseOf<"workflow.get">): string {
+export function runDetailsText(run: ResponseOf<"workflow.get">, graceOption = "GRACE"): string {
   const { steps = [], runningSteps = [], parent } = run;
   const isRunning = (step: RunStep) =>
     runningSteps.some(({ type, name }) => type === step.type && name === step.name);
@@ -25,6 +31,7 @@ export function runDetailsText(run: ResponseOf<"workflow.get">): string {
     ["id", run.id],
     ["state", `${run.state}${isCancelling ? ", cancel requested" : ""}`],
     ["error", errorText(run.error)],
+    ...remedyPairs(run, graceOption),
     ...runningSteps.map(({ type, name, attempt, startedAtMs }): Pair => [
       "running",
       `${type} ${name}, attempt ${attempt}, since ${momentText(startedAtMs)}`,
@@ -129,6 +136,25 @@ function givenPairs(pairs: readonly Pair[]): string {
   return pairsText(pairs.flatMap(([name, value]) => (value === undefined ? [] : [[name, value]])));
 }
 
+/** The calls that need an operator. Lists are JSON, which a retry's `only` accepts. */
+function remedyPairs(run: ResponseOf<"workflow.get">, graceOption: string): Pair[] {
+  const { steps = [], failedCalls = [], lostUndos = [], cancelWaitsFor = [] } = run;
+  const setAside = steps.filter(({ state }) => state === "setAside").map(({ name }) => name);
+  const listed = (names: readonly string[], note = ""): string | undefined =>
+    names.length === 0 ? undefined : JSON.stringify(names) + note;
+  const remedies = cancelWaitsFor.map(({ type }) => cancelRemedy(type, `${graceOption} 30s`));
+  return [
+    ["failed calls", listed(failedCalls)],
+    ["set aside", listed(setAside)],
+    ["lost undos", listed(lostUndos, "; even a cancel leaves their earlier effects in place")],
+    ...cancelWaitsFor.map((call): Pair => [
+      "cancel waits for",
+      `${call.type} ${call.name}${isSameRun(call, run) ? "" : `, in ${runText(call)}`}`,
+    ]),
+    ...Array.from(new Set(remedies), (remedy): Pair => ["hint", remedy]),
+  ];
+}
+
 function waitText({ type, name, attempts, untilMs, child, queue }: RunStep): string {
   if (queue !== undefined && untilMs === undefined) return `task ${name}, in queue ${queue}`;
   if (child !== undefined) return runText(child);
@@ -152,7 +178,7 @@ function stepsText(steps: readonly RunStep[]): string {
       ({ name, depth, type, state, startedAtMs, endedAtMs, attempts, output }) => [
         "  ".repeat(depth) + name,
         type,
-        state,
+        state === "setAside" ? "set aside" : state,
         momentText(startedAtMs),
         endedAtMs === undefined ? "-" : `${((endedAtMs - startedAtMs) / 1_000).toFixed(3)} s`,
         attempts || "-",

@@ -63,7 +63,6 @@ async function atTerminal(client: CommandSender, news: ClusterMessages): Promise
   // An empty NO_COLOR must be ignored (https://no-color.org), but Node treats it as set.
   const { NO_COLOR: noColor, ...environment } = process.env;
   const hasColors = (noColor ?? "") === "" && process.stdout.hasColors(environment);
-  const runner = new LineRunner(client, { isTerminal: true, hasColors });
   const terminal: Terminal = new Terminal({
     input: process.stdin,
     output: process.stdout,
@@ -76,6 +75,7 @@ async function atTerminal(client: CommandSender, news: ClusterMessages): Promise
       else if (result.kind !== "nothing") terminal.print(String(result.answer.text));
     },
   });
+  const runner = new LineRunner(client, { isTerminal: true, hasColors }, terminal);
   news.print = (text) => terminal.print(text);
   terminal.print(news.greeting);
   terminal.prompt();

@@ -30,6 +30,8 @@ export class Terminal {
   readonly #lines: string[];
   /** While Ctrl-R is repeated: the matching lines that were not shown yet. */
   #matches: string[] | undefined;
+  /** Receives the next line while a question is open. */
+  #answer: ((line: string) => void) | undefined;
   #isPrompting = false;
   #isClosed = false;
 
@@ -63,6 +65,8 @@ export class Terminal {
         this.#isClosed = true;
         this.#input.destroy();
         if (this.#isPrompting) this.#output.write("\n");
+        this.#isPrompting = false;
+        this.#answer?.("");
         resolve();
       });
     });
@@ -73,7 +77,7 @@ export class Terminal {
     });
     this.#editor.on("SIGINT", () => this.#clear());
     this.#editor.on("history", (lines: string[]) => {
-      if (lines[0] !== undefined && !isKept(lines[0])) lines.shift();
+      if (lines[0] !== undefined && (this.#answer || !isKept(lines[0]))) lines.shift();
     });
   }
 
@@ -83,6 +87,24 @@ export class Terminal {
     this.#isPrompting = true;
     this.#editor.prompt();
     this.#input.release();
+  }
+
+  /**
+   * Asks a question while a line is running. Lines that were pasted after that one do not answer
+   * it, and run later. The answer is empty after Ctrl-C or Ctrl-D.
+   */
+  async ask(question: string): Promise<string> {
+    if (this.#isClosed) return "";
+    const putBack = this.#input.setAside();
+    const answer = await new Promise<string>((resolve) => {
+      this.#answer = resolve;
+      this.#editor.setPrompt(question);
+      this.prompt();
+    });
+    this.#answer = undefined;
+    this.#editor.setPrompt(prompt);
+    putBack();
+    return answer;
   }
 
   /** Prints lines above the one that is being typed. */
@@ -108,6 +130,7 @@ export class Terminal {
   async #take(line: string): Promise<void> {
     this.#isPrompting = false;
     this.#input.hold();
+    if (this.#answer !== undefined) return this.#answer(line);
     this.#history.add(line);
     await this.#onLine(line);
     this.prompt();
@@ -117,7 +140,8 @@ export class Terminal {
   #clear(): void {
     const isEmpty = this.#editor.line === "";
     this.#erase();
-    if (isEmpty) this.print(hint);
+    if (this.#answer !== undefined) this.#editor.write(null, { name: "return" });
+    else if (isEmpty) this.print(hint);
   }
 
   /** Handles Ctrl-R: shows the latest line with the typed text, and older ones when repeated. */

@@ -6,9 +6,12 @@
 import { shown } from "../../base/shown-value.ts";
 import { suggestion } from "../../base/suggestion.ts";
 import { RecordKeyParser } from "../../machines/records/record-key.ts";
+import { isDryRunOption } from "../../protocol/dry-run-option.ts";
 import { LineRequest } from "../../protocol/line-request.ts";
+import type { NamedRun } from "../../protocol/retry-preview.ts";
 import type { VerbFacts } from "../../protocol/verb-facts.ts";
 import { type Consistency, consistencies } from "../consistency-flag.ts";
+import { callNamesJson } from "./call-names.ts";
 import {
   type CounterCommand,
   type RecordCommand,
@@ -193,10 +196,18 @@ function verbRequest(verb: TypedVerb, given: readonly Buffer[]): TypedLine {
     at += count;
   }
   let hasId = false;
+  const callNames: string[] = [];
   while (at < given.length) {
     const word = given[at]?.toString("utf8") ?? "";
     const field = wordField(facts, word);
     const isId = takesRequestId(facts) && word.toUpperCase() === "REQUEST";
+    if (verb === "workflow.retry" && isDryRunOption(word))
+      return verbRequest("workflow.dryrun", given.toSpliced(at, 1));
+    if (field?.name === "only" && at + 1 < given.length) {
+      callNames.push(String(given[at + 1]));
+      at += 2;
+      continue;
+    }
     if (field === undefined && !isId) return refused(`unknown option ${shown(word)}; ${usage}`);
     sent.push(word.toUpperCase());
     at++;
@@ -210,6 +221,7 @@ function verbRequest(verb: TypedVerb, given: readonly Buffer[]): TypedLine {
     sent.push(...given.slice(at, at + Number(String(value))));
     at += Number(String(value));
   }
+  if (callNames.length > 0) sent.push("ONLY", callNamesJson(callNames));
   return {
     kind: "request",
     verb,
@@ -218,6 +230,22 @@ function verbRequest(verb: TypedVerb, given: readonly Buffer[]): TypedLine {
     takesRequestId: takesRequestId(facts) && !hasId,
     onlyOnce: facts.kind === "change",
   };
+}
+
+/** The dry run of a typed retry. */
+export function dryRunOf(retry: TypedRequest): TypedRequest {
+  // Keywords are strings and typed values are bytes, so a name cannot be mistaken for this one.
+  const idAt = retry.words.indexOf("REQUEST");
+  const words = (idAt < 0 ? retry.words : retry.words.toSpliced(idAt, 2)).with(
+    0,
+    "WORKFLOW.DRYRUN",
+  );
+  return { ...retry, verb: "workflow.dryrun", words, writes: false, takesRequestId: false };
+}
+
+/** The run that a request names in its first two arguments. */
+export function runOf({ words: [, workflow, id] }: TypedRequest): NamedRun {
+  return { workflow: String(workflow), id: String(id) };
 }
 
 /** Counts the task and lease arguments from `at` up to the next option keyword. */

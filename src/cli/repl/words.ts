@@ -61,6 +61,11 @@ export function splitWords(
   return words.map((one) => Buffer.from(one, "latin1"));
 }
 
+/** Writes the text so that {@link splitWords} reads it as one word. */
+export function quotedWord(text: string): string {
+  return /^[\w.:-]+$/.test(text) ? text : `"${text.replace(/["\\]/g, "\\$&")}"`;
+}
+
 /**
  * The length up to the matching closing bracket, or of all the text. The node validates the JSON.
  */

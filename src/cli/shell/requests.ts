@@ -12,6 +12,7 @@ import { plainText } from "../repl/answer-text.ts";
 import { type CommandSender, NoReplyError } from "../repl/command-sender.ts";
 import { fieldsOf, textOf } from "../repl/reply-fields.ts";
 import { takesRequestId } from "../repl/verb-usage.ts";
+import { quoted } from "./command-line.ts";
 import { isPaged, type ShellVerb } from "./shell-verbs.ts";
 import { type Values, type Word, wordsOf } from "./values.ts";
 
@@ -30,6 +31,16 @@ const nameLists = {
 
 /** Error codes that a misspelt name can cause. */
 const missingCodes = new Set(["NOQUEUE", "NOKIND", "NOWORKFLOW", "NORUN", "NOSCHEDULE"]);
+
+/** The node has replied with an error. */
+export class Refusal extends CommandFailure {
+  readonly reply: RespError;
+
+  constructor(reply: RespError) {
+    super(refusalText(reply));
+    this.reply = reply;
+  }
+}
 
 /** All methods throw CommandFailure. */
 export class VerbRequests {
@@ -88,7 +99,7 @@ export class VerbRequests {
     );
     if (!(reply instanceof RespError)) return reply;
     if (missingCodes.has(reply.code)) await this.#checkNames();
-    throw failureOf(reply);
+    throw new Refusal(reply);
   }
 
   /** Fetches a record and its expiry, which RESP reports through a separate command. */
@@ -106,7 +117,7 @@ export class VerbRequests {
     let cursor = "0";
     do {
       const reply = await this.#send(["SCAN", cursor, ...options]);
-      if (reply instanceof RespError) throw failureOf(reply);
+      if (reply instanceof RespError) throw new Refusal(reply);
       const [next, page] = reply as [RespReply, RespReply[]];
       for (const key of page) keys.add(textOf(key));
       cursor = textOf(next);
@@ -162,20 +173,13 @@ function cursorOf(item: RespReply): string {
   return plainText(fields.get("cursor") ?? first);
 }
 
-/** Quotes the text as one word for a POSIX shell. */
-function quoted(text: string): string {
-  return /^[\w.:-]+$/.test(text) ? text : `'${text.replaceAll("'", String.raw`'\''`)}'`;
-}
-
-function failureOf({ code, text }: RespError): CommandFailure {
+function refusalText({ code, text }: RespError): string {
   const isOlder = code === "ERR" && /^unknown command|^\S+ has no option/.test(text);
   if (isOlder)
-    return new CommandFailure(
-      "the node does not support this command or one of its options; upgrade it first",
-    );
+    return "the node does not support this command or one of its options; upgrade it first";
   // The node's message names the fields of a schedule or a revive, so rewrite them as flags.
   const flagged = text.replace(/(?<=^a \w+ (?:needs exactly|takes at most) one of ).*/, (fields) =>
     fields.replace(/\b(?!and\b)\w+/g, (name) => (name === "key" ? "--task-key" : `--${name}`)),
   );
-  return new CommandFailure(`${code} ${cellText(flagged)}${accessErrorHint(code)}`);
+  return `${code} ${cellText(flagged)}${accessErrorHint(code)}`;
 }

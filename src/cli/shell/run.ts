@@ -6,14 +6,13 @@ import { responseIn } from "../../client/resp/resp-responses.ts";
 import type { ResponseOf } from "../../protocol/requests.ts";
 import type { RespReply } from "../../protocol/resp-reply.ts";
 import { cellText, jsonLine, print } from "../output.ts";
-import type { NodeFlags } from "../connection-flags.ts";
 import { valueAnswer, verbText } from "../repl/answer-text.ts";
 import { connectSender } from "../repl/connect-sender.ts";
 import { fieldsOf } from "../repl/reply-fields.ts";
 import { runDetailsText, runEventsText, runListText } from "../repl/run-text.ts";
 import { emptyText, outcomeOf } from "./outcomes.ts";
 import { VerbRequests } from "./requests.ts";
-import { retryAll } from "./retry-all.ts";
+import { Retries, type RetryFlags } from "./retries.ts";
 import type { ShellVerb } from "./shell-verbs.ts";
 import type { Values } from "./values.ts";
 
@@ -23,11 +22,13 @@ import type { Values } from "./values.ts";
 export async function runVerb(
   verb: ShellVerb,
   values: Values,
-  flags: NodeFlags & { readonly all?: boolean },
+  flags: RetryFlags & { readonly all?: boolean },
 ): Promise<void> {
   const sender = await connectSender(flags, "truba-shell");
-  if (verb.name === "workflow.retry" && values["id"] === undefined)
-    return retryAll(sender, verb, values, flags.json === true).finally(() => sender.close());
+  if (verb.name === "workflow.retry" || verb.name === "workflow.dryrun") {
+    const dryRun = flags.dryRun === true || verb.name === "workflow.dryrun";
+    return new Retries(sender, values, { ...flags, dryRun }).run().finally(() => sender.close());
+  }
   const { reply, rest } = await new VerbRequests(sender, verb, values)
     .answer(flags.all === true)
     .finally(() => sender.close());
@@ -78,7 +79,7 @@ async function printReply(verb: ShellVerb, values: Values, reply: RespReply): Pr
 
 const ownTexts: Readonly<Partial<Record<string, (response: never) => string>>> = {
   "record.list": ({ keys }: { keys: string[] }) => keys.map(cellText).join("\n"),
-  "workflow.get": runDetailsText,
+  "workflow.get": (run) => runDetailsText(run, "--grace"),
   "workflow.events": runEventsText,
   "workflow.list": (runs) => runListText(runs, { hasCursors: false }),
   // Replace line breaks and tabs with spaces, because escaping them would break the JSON.

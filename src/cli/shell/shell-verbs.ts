@@ -26,7 +26,7 @@ const recordList = defineVerbs(
 
 const retry = verbs["workflow.retry"];
 
-/** The shell can also retry all runs in a state, one after the other: see retry-all.ts. */
+/** The shell can also retry all runs in a state, one after the other: see retries.ts. */
 const workflowRetry = defineVerbs(retry, {
   "workflow.retry": {
     ...retry,
@@ -66,7 +66,14 @@ export function offeredFields({ fields }: ShellVerb): readonly VerbField[] {
 
 /** The field that may come from a file or from standard input. */
 export function dataField({ fields }: ShellVerb): VerbField | undefined {
-  return fields.find(({ type }) => type === "bytes" || type === "json" || type === "payloads");
+  return fields.find(
+    (field) => ["bytes", "json", "payloads"].includes(field.type) && !isCallNames(field),
+  );
+}
+
+/** Whether the field is a JSON array of names, which the user gives one by one. */
+export function isCallNames({ name }: VerbField): boolean {
+  return name === "only";
 }
 
 /** Whether the verb returns one page of a list and accepts a cursor for the next page. */

@@ -9,6 +9,7 @@ import { withFolderFlag } from "../folder-flag.ts";
 import { examplesOfNoun, examplesOfVerb } from "./examples.ts";
 import {
   dataField,
+  isCallNames,
   isPaged,
   labelOf,
   offeredFields,
@@ -66,6 +67,10 @@ function defineVerb(command: Command, verb: ShellVerb): void {
       "(add --help for help; put -- before a value that begins with a dash)",
     );
   }
+  if (verb.name === "workflow.retry")
+    command
+      .option("--dry-run", "list what would run again, and change nothing")
+      .option("-y, --yes", "on a terminal, retry without showing the dry run and without asking");
   if (isPaged(verb)) command.addOption(new Option("--all", "print all pages").conflicts("count"));
   if (verb.kind === "read") command.addOption(consistencyOption());
   const complete = withClusterFlags(
@@ -112,6 +117,11 @@ const placeholders: Partial<Record<FieldType, string>> = {
 function optionOf(field: VerbField, verb: ShellVerb): Option {
   const label = labelOf(field);
   if (field.type === "flag") return new Option(label, helpOf(field, verb));
+  if (isCallNames(field)) {
+    const usage: string = `${label} <NAME>`;
+    const help = "repeat this call and keep all others; give the flag once for each call";
+    return new Option(usage, help).argParser(parserOf(field)).conflicts("from");
+  }
   const own = field.type === "choice" ? label.slice(2) : field.type;
   const usage: string = `${label} <${placeholders[field.type] ?? own.toUpperCase()}>`;
   return new Option(usage, helpOf(field, verb))
@@ -126,8 +136,8 @@ function parserOf(field: VerbField): (text: string, earlier: unknown) => string 
   };
 }
 
-function isSeveral({ type }: VerbField): boolean {
-  return type === "leases" || type === "payloads";
+function isSeveral(field: VerbField): boolean {
+  return field.type === "leases" || field.type === "payloads" || isCallNames(field);
 }
 
 function helpOf(field: VerbField, verb: ShellVerb): string {

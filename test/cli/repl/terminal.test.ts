@@ -77,7 +77,8 @@ class Desk implements Disposable {
   async #do(line: string): Promise<void> {
     this.lines.push(line);
     if (line.startsWith("wait")) await new Promise<void>((resolve) => (this.finish = resolve));
-    if (line !== "") this.terminal.print(`done: ${line}`);
+    if (line === "ask") this.terminal.print(`answer: (${await this.terminal.ask("Sure? ")})`);
+    else if (line !== "") this.terminal.print(`done: ${line}`);
   }
 
   [Symbol.dispose](): void {
@@ -94,6 +95,15 @@ suite("the terminal", { timeout: 600_000 }, () => {
     await desk.shows("> ");
     await desk.type("GET a\r", "> GET a\ndone: GET a\n> ");
     await desk.type("\r", "> GET a\ndone: GET a\n> \n> ");
+  });
+
+  test("a question is not answered by a pasted line, and Ctrl-C answers it with nothing", async () => {
+    using desk = new Desk();
+    await desk.type("ask\ryes\r", "> ask\nSure? ");
+    const first = "> ask\nSure? no\nanswer: (no)\n> yes\ndone: yes\n> ";
+    await desk.type("no\r", first);
+    await desk.type(`${up}${up}\r`, `${first}ask\nSure? `);
+    await desk.type(`y${ctrlC}`, `${first}ask\nSure? \nanswer: ()\n> `);
   });
 
   test("a notification appears above the line being typed and preserves the cursor position", async () => {

@@ -1,0 +1,55 @@
+/** `workflow retry` and `workflow dryrun` at the REPL's terminal. */
+import { responseIn } from "../../client/resp/resp-responses.ts";
+import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
+import type { DryRun } from "../../protocol/retry-preview.ts";
+import { cellText } from "../output.ts";
+import type { CommandSender } from "./command-sender.ts";
+import { type Operator, declinedText, fullAdvice, reviewRetry } from "./retry-review.ts";
+import { type TypedRequest, dryRunOf, runOf } from "./typed-line.ts";
+import { quotedWord } from "./words.ts";
+
+/** Sends the retry after its review. Rejects with NoReplyError. */
+export async function sendReviewed(
+  sender: CommandSender,
+  retry: TypedRequest,
+  operator: Operator,
+  signal: AbortSignal,
+): Promise<RespReply> {
+  const load = async (): Promise<DryRun> => {
+    const reply = await sender.call(dryRunOf(retry), signal);
+    if (reply instanceof RespError) throw new Error("the dry run was refused", { cause: reply });
+    return responseIn(reply) as DryRun;
+  };
+  const { consistency } = sender;
+  // A stale replica could hide calls that the retry would repeat.
+  sender.consistency = "linearizable";
+  try {
+    if (!(await reviewRetry(operator, runOf(retry), load)))
+      return new RespError(`ERR ${declinedText}`);
+  } catch (error) {
+    const { cause } = error as Error;
+    if (!(cause instanceof RespError)) throw error;
+    // Under the user's own request id the retry may have been applied, and has a stored outcome.
+    if (retry.takesRequestId || cause.code !== "RUNSTATE") return cause;
+  } finally {
+    sender.consistency = consistency;
+  }
+  return sender.call(retry, signal);
+}
+
+/** The command that a refusal advises, ready to paste. */
+export async function advisedLine(
+  sender: CommandSender,
+  { verb }: TypedRequest,
+  refusal: RespError,
+): Promise<string | undefined> {
+  const advice = await fullAdvice(sender, refusal);
+  if (advice === undefined) return undefined;
+  const { run, only, from } = advice;
+  const name = `${quotedWord(run.workflow)} ${quotedWord(run.id)}`;
+  const line =
+    only === undefined
+      ? from && `workflow dryrun ${name} FROM ${quotedWord(from)}`
+      : `${verb.replace(".", " ")} ${name} ONLY ${JSON.stringify(only)}`;
+  return line && `  ${cellText(line)}`;
+}

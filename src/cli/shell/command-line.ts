@@ -1,0 +1,36 @@
+/** Writes commands that a user can paste into a POSIX shell. */
+import type { NamedRun } from "../../protocol/retry-preview.ts";
+import { defaultAddress } from "../address-flag.ts";
+import type { NodeFlags } from "../connection-flags.ts";
+
+/** `truba workflow VERB` for a run, on the same node as the current command. */
+export function runCommandLine(
+  verb: string,
+  { workflow, id }: NamedRun,
+  options: readonly string[],
+  flags: NodeFlags,
+): string {
+  const names = [workflow, id].map(quoted);
+  const rest = [...options, ...connectionWords(flags)].map(quoted);
+  // The secret must not appear in a message.
+  if (flags.token !== undefined) rest.push("--token", '"$TRUBA_TOKEN"');
+  const looksLikeFlag = workflow.startsWith("-") || id.startsWith("-");
+  const words = looksLikeFlag ? [...rest, "--", ...names] : [...names, ...rest];
+  return `truba workflow ${verb} ${words.join(" ")}`;
+}
+
+/** Quotes the text as one word. */
+export function quoted(text: string): string {
+  return /^[\w.:-]+$/.test(text) ? text : `'${text.replaceAll("'", String.raw`'\''`)}'`;
+}
+
+function connectionWords({ address, folder, tls, ca, cert, key }: NodeFlags): string[] {
+  if (folder !== undefined) return ["-d", address];
+  return [
+    ...(address === defaultAddress() ? [] : ["--address", address]),
+    ...(tls ? ["--tls"] : []),
+    ...Object.entries({ ca, cert, key }).flatMap(([name, file]) =>
+      file === undefined ? [] : [`--${name}`, file],
+    ),
+  ];
+}

@@ -1,0 +1,105 @@
+/** Explains a retry's dry run or refusal to an operator, in the console and in the shell. */
+import type { ResponseOf } from "./requests.ts";
+import type { RetriedCall } from "./workflow-verbs.ts";
+
+export type DryRun = ResponseOf<"workflow.dryrun">;
+
+export interface NamedRun {
+  readonly workflow: string;
+  readonly id: string;
+}
+
+/** The calls on which a retry has the same effect. */
+export interface EffectGroup {
+  /** Describes each one of them. */
+  readonly text: string;
+  /** Whether such a call may take effect a second time, or loses its undo. */
+  readonly isDangerous: boolean;
+  /** Whether the calls are harmless and do not run again, so that their list may be shortened. */
+  readonly isKept: boolean;
+  readonly calls: RetriedCall[];
+}
+
+const stateTexts = { done: "Succeeded", failed: "Failed", open: "Unfinished" } as const;
+
+const effectTexts = {
+  repeat: "will run again",
+  resume: "will resume",
+  repeatIfChanged: "will run again if the input of the child run changes",
+  keepOrSetAside: "will not run again; set aside if the code no longer makes the call",
+} as const;
+
+const keyTexts = {
+  same: ", with the same idempotency key",
+  new: ", with a new idempotency key",
+  newIfChanged: ", with a new idempotency key if an earlier result or the order of calls changes",
+} as const;
+
+/** The dangerous groups come first, and the kept ones last. */
+export function effectGroups({ calls }: DryRun): EffectGroup[] {
+  const groups = new Map<string, EffectGroup>();
+  for (const call of calls) {
+    const text = effectText(call);
+    const isDangerous = isDangerousCall(call);
+    const isKept = !isDangerous && call.effect === "keepOrSetAside";
+    const group = groups.get(text) ?? { text, isDangerous, isKept, calls: [] };
+    group.calls.push(call);
+    groups.set(text, group);
+  }
+  const rank = ({ isDangerous, isKept }: EffectGroup) => Number(isKept) - Number(isDangerous);
+  return [...groups.values()].sort((a, b) => rank(a) - rank(b));
+}
+
+/** Calls beyond the list's limit are unknown, so they count as dangerous. */
+export function needsConfirmation({ calls, omitted }: DryRun): boolean {
+  return omitted > 0 || calls.some(isDangerousCall);
+}
+
+function isDangerousCall({ state, effect, key = "same", losesUndo = false }: RetriedCall): boolean {
+  const mayRepeat = effect === "repeat" || effect === "repeatIfChanged";
+  return (state === "done" && mayRepeat) || key !== "same" || losesUndo;
+}
+
+function effectText({ state, effect, key, losesUndo = false }: RetriedCall): string {
+  const hasKeyText = key !== undefined && (key !== "same" || effect !== "keepOrSetAside");
+  const undo = losesUndo
+    ? `; the first effect will ${key === "newIfChanged" ? "then " : ""}never be undone`
+    : "";
+  return `${stateTexts[state]}, and ${effectTexts[effect]}${hasKeyText ? keyTexts[key] : ""}${undo}`;
+}
+
+export function isSameRun(a: NamedRun, b: NamedRun): boolean {
+  return a.workflow === b.workflow && a.id === b.id;
+}
+
+/** The remedies that the refusal of a retry names. */
+export interface RetryAdvice {
+  /** The run that they apply to, which may be a descendant of the one that was retried. */
+  readonly run: NamedRun;
+  /** The message lists only the first few. `failedCalls` of the run has all. */
+  readonly only: readonly string[] | undefined;
+  readonly from: string | undefined;
+  readonly force: boolean;
+}
+
+/** Reads the message of a RUNSTATE error. Names in it are JSON strings, and may contain any word. */
+export function adviceIn(message: string): RetryAdvice | undefined {
+  const names: string[] = [];
+  const outline = message.replace(
+    /"(?:[^"\\\p{Cc}]|\\["\\/bfnrt]|\\u[\da-f]{4})*"/gu,
+    (quoted) => `$${names.push(JSON.parse(quoted) as string) - 1}`,
+  );
+  const namesAt = (phrase: RegExp): string[] | undefined =>
+    phrase
+      .exec(outline)?.[0]
+      .match(/\d+/g)
+      ?.flatMap((at) => names[Number(at)] ?? []);
+  const [id, workflow] = namesAt(/run \$\d+ of workflow \$\d+/) ?? [];
+  if (id === undefined || workflow === undefined) return undefined;
+  return {
+    run: { workflow, id },
+    only: namesAt(/\bonly \[[$\d, ]+\]/),
+    from: namesAt(/\bfrom \$\d+/)?.[0],
+    force: outline.includes("with force"),
+  };
+}
