@@ -71,6 +71,7 @@ suite(
       );
       isJammed = false;
       await ui.button("Retry").click();
+      await ui.submit("Retry");
       await ui.sees(/the signal approved; times out in (1 h|60 min)/);
       await checkPage(ui.page, "run");
       await ui.button("Signal").click();
@@ -139,7 +140,7 @@ suite(
       seen.open();
       await ui.sees("the task review, in the queue reviews");
       await ui.button("Go back to step answer").click();
-      await ui.submit("Go back");
+      await ui.submit("Go back anyway");
       await output.getByText(`Answer 2: ${markup}`).waitFor();
       assert.deepEqual(await output.allTextContents(), ['{"found":3}\n', `Answer 2: ${markup}`]);
       const states = ui.page.locator(".timeline .badge");

@@ -189,6 +189,21 @@ suite("the console", { skip: notBuilt || noChromium }, () => {
     assert.equal(await ui.button("Revive all that match").count(), 0);
     await ui.button("Revive selected").click();
     await ui.reports("Revived 1 task.");
+
+    await node.requests.call("workflow.start", { workflow: "w", id: "7", create: true }, options);
+    const { sessions } = await node.requests.call(
+      "session.take",
+      { kinds: ["workflow w"] },
+      options,
+    );
+    const end = { seen: 0, next: "failed", data: '{"name":"Error","message":"no"}' } as const;
+    for (const { session, epoch } of sessions)
+      await node.requests.call("workflow.turn", { session, epoch, ...end }, options);
+    await ui.switchTo("workflows/w/7");
+    await ui.button("Retry").click();
+    await ui.reports("Retrying the run 7.");
+    await ui.button("Cancel").click();
+    assert.doesNotMatch(await ui.page.getByRole("dialog").innerText(), /grace/i);
   });
 
   test("the overview links to the reason why a handler is paused", async () => {

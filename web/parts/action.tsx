@@ -2,7 +2,7 @@
  * Buttons that change data. An action runs immediately, or after confirmation in a dialog. The
  * frame owns the dialog, so it stays open even if a refresh removes its button.
  */
-import { type ComponentChildren, createContext } from "preact";
+import { type ComponentChildren, type VNode, createContext } from "preact";
 import { useContext, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { NoResponseError, errorText } from "../http.ts";
 import { useRole } from "../node-context.ts";
@@ -39,7 +39,7 @@ interface Message {
 }
 
 const ActionsContext = createContext<{
-  open: (asked: Asked) => void;
+  open: (dialog: VNode | undefined) => void;
   report: (message: Message) => void;
 }>({
   open: () => {},
@@ -52,7 +52,7 @@ export function Action<F extends Fields>(props: ActionProps<F>) {
   const [isRunning, setRunning] = useState(false);
   if (!useRole(props.role ?? "write")) return null;
   const click = async (): Promise<void> => {
-    if (props.ask !== undefined) return open(props as Asked);
+    if (props.ask !== undefined) return open(<QuestionDialog asked={props as Asked} />);
     if (isRunning) return;
     setRunning(true);
     try {
@@ -75,9 +75,20 @@ export function Action<F extends Fields>(props: ActionProps<F>) {
   );
 }
 
+/** Like {@link Action}, for one that renders a {@link Dialog} of its own. */
+export function DialogAction(props: { children: string; label?: string; dialog: VNode }) {
+  const { open } = useContext(ActionsContext);
+  if (!useRole("write")) return null;
+  return (
+    <button type="button" aria-label={props.label} onClick={() => open(props.dialog)}>
+      {props.children}
+    </button>
+  );
+}
+
 /** Holds the open dialog, and the outcome of the last action. `page` names the current view. */
 export function Actions({ page, children }: { page: string; children: ComponentChildren }) {
-  const [asked, open] = useState<Asked | undefined>(undefined);
+  const [dialog, open] = useState<VNode | undefined>(undefined);
   const [message, setMessage] = useState<Message | undefined>(undefined);
   useLayoutEffect(() => open(undefined), [page]);
   useLayoutEffect(() => {
@@ -93,7 +104,7 @@ export function Actions({ page, children }: { page: string; children: ComponentC
   return (
     <ActionsContext.Provider value={{ open, report }}>
       {children}
-      {asked && <Dialog asked={asked} report={report} closed={() => open(undefined)} />}
+      {dialog}
       <div class="outcome" role="status" aria-label="Outcome">
         {message && (
           <p class={message.isError ? "bad" : undefined}>
@@ -108,44 +119,70 @@ export function Actions({ page, children }: { page: string; children: ComponentC
   );
 }
 
-function Dialog(props: { asked: Asked; report: (message: Message) => void; closed: () => void }) {
-  const { ask, run, destructive } = props.asked;
+function QuestionDialog({ asked: { ask, run, destructive = false } }: { asked: Asked }) {
   const fields = Object.entries(ask.fields ?? {});
+  const runWith = (form: HTMLFormElement): Promise<string> => {
+    const textOf = (name: string) => (form.elements.namedItem(name) as HTMLInputElement).value;
+    return run(Object.fromEntries(fields.map(([name, field]) => [name, field.read(textOf(name))])));
+  };
+  return (
+    <Dialog title={ask.title} submit={ask.submit} destructive={destructive} run={runWith}>
+      {ask.text && <p>{ask.text}</p>}
+      <div class="fields">
+        {fields.map(([name, field]) => (
+          <Input name={name} field={field} />
+        ))}
+      </div>
+    </Dialog>
+  );
+}
+
+interface DialogProps extends Pick<Question<Fields>, "title" | "submit"> {
+  readonly children: ComponentChildren;
+  readonly class?: string;
+  readonly destructive: boolean;
+  /** Whether the dialog cannot be confirmed at present. */
+  readonly disabled?: boolean;
+  /** Resolves with a sentence that reports the outcome. */
+  readonly run: (form: HTMLFormElement) => Promise<string>;
+}
+
+export function Dialog(props: DialogProps) {
+  const { run, destructive, disabled = false } = props;
+  const { open, report } = useContext(ActionsContext);
   const dialog = useRef<HTMLDialogElement>(null);
   const [problem, setProblem] = useState<string | undefined>(undefined);
   const [isRunning, setRunning] = useState(false);
   useLayoutEffect(() => dialog.current?.showModal(), []);
   const submit = async (form: HTMLFormElement): Promise<void> => {
-    if (isRunning) return;
+    if (isRunning || disabled) return;
     setRunning(true);
     setProblem(undefined);
     try {
-      const textOf = (name: string) => (form.elements.namedItem(name) as HTMLInputElement).value;
-      const values = fields.map(([name, field]) => [name, field.read(textOf(name))]);
-      props.report({ text: await run(Object.fromEntries(values)) });
+      report({ text: await run(form) });
       dialog.current?.close();
     } catch (error) {
       // Keep the dialog and its input. If it was closed meanwhile, report the error on the page.
       if (dialog.current?.open) setProblem(failureText(error));
-      else props.report({ text: failureText(error), isError: true });
+      else report({ text: failureText(error), isError: true });
     }
     setRunning(false);
   };
   return (
-    <dialog ref={dialog} aria-labelledby="dialog-title" onClose={props.closed}>
+    <dialog
+      ref={dialog}
+      aria-labelledby="dialog-title"
+      class={props.class}
+      onClose={() => open(undefined)}
+    >
       <form
         onSubmit={(event) => {
           event.preventDefault();
           void submit(event.currentTarget);
         }}
       >
-        <h2 id="dialog-title">{ask.title}</h2>
-        {ask.text && <p>{ask.text}</p>}
-        <div class="fields">
-          {fields.map(([name, field]) => (
-            <Input name={name} field={field} />
-          ))}
-        </div>
+        <h2 id="dialog-title">{props.title}</h2>
+        {props.children}
         {problem !== undefined && <Notice>{problem}</Notice>}
         <div class="actions">
           <button type="button" onClick={() => dialog.current?.close()}>
@@ -154,9 +191,9 @@ function Dialog(props: { asked: Asked; report: (message: Message) => void; close
           <button
             type="submit"
             class={destructive ? "destructive" : undefined}
-            aria-disabled={isRunning}
+            aria-disabled={isRunning || disabled}
           >
-            {ask.submit}
+            {props.submit}
           </button>
         </div>
       </form>

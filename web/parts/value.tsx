@@ -89,5 +89,5 @@ const tones: Readonly<Record<string, Tone>> = {
 
 /** The state of a task, session, run, step or schedule. */
 export function State({ state }: { state: string }) {
-  return <Badge tone={tones[state]}>{state}</Badge>;
+  return <Badge tone={tones[state]}>{state === "setAside" ? "set aside" : state}</Badge>;
 }

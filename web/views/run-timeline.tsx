@@ -1,14 +1,17 @@
-/** The steps of a run in time, each with a button to go back to it. */
+/** The steps of a run in time, with buttons to go back to them. */
 import { nestedSteps } from "../../src/protocol/nested-steps.ts";
 import { type RunStep, isFinished } from "../../src/protocol/workflow-verbs.ts";
 import { href } from "../address.ts";
-import { useNowMs } from "../node-context.ts";
-import { Action } from "../parts/action.tsx";
+import { useFeature, useNowMs } from "../node-context.ts";
+import { Action, DialogAction } from "../parts/action.tsx";
 import { Empty } from "../parts/layout.tsx";
 import { StackTrace } from "../parts/stack-trace.tsx";
 import { State, TextBlock, Time } from "../parts/value.tsx";
+import { failedLabels, labelOf } from "../retry-choice.ts";
 import { counted, spanText } from "../text.ts";
 import { type Answer, call } from "../verbs.ts";
+import { RetryDialog } from "./retry-dialog.tsx";
+import { RunLink } from "./run-link.tsx";
 
 type RunDetails = Answer<"workflow.get">;
 
@@ -18,6 +21,7 @@ export function Timeline({ run }: { run: RunDetails }) {
   if (steps === undefined) return <Empty>The history of this run is no longer kept.</Empty>;
   if (steps.length === 0)
     return <Empty>A step appears here when its first attempt has ended.</Empty>;
+  const failed = new Set(failedLabels(run));
   const endMs = run.endedAtMs ?? nowMs;
   const percent = (ms: number): string => `${(100 * ms) / Math.max(1, endMs - run.createdAtMs)}%`;
   return (
@@ -47,7 +51,7 @@ export function Timeline({ run }: { run: RunDetails }) {
               {spanText(tookMs)} {attempts > 1 && <small>{counted(attempts, "attempt")}</small>}
             </span>
             <span class="back">
-              <GoBack run={run} step={step} />
+              <GoBack run={run} step={step} isListed={failed.has(labelOf(step))} />
             </span>
             {errors.length > 0 && (
               <ul class="errors">
@@ -83,24 +87,50 @@ export function Timeline({ run }: { run: RunDetails }) {
   );
 }
 
-export function RunLink({ run: { workflow, id } }: { run: { workflow: string; id: string } }) {
-  return <a href={href(["workflows", workflow, id])}>{id}</a>;
+interface GoBackProps {
+  readonly run: RunDetails;
+  readonly step: RunStep;
+  /** Whether the step is among the run's `failedCalls`. */
+  readonly isListed: boolean;
 }
 
-function GoBack({ run, step: { type, name, state } }: { run: RunDetails; step: RunStep }) {
+function GoBack({ run, step, isListed }: GoBackProps) {
+  const hasDryRun = useFeature("exactRetry");
+  const { type, name, state } = step;
   const { workflow, id } = run;
   const isBusy = run.state === "running" || run.cancelRequested || run.waitsFor === "children";
   if (isBusy || isFinished(run) || state === "skipped" || type === "undo") return null;
+  const label = `Go back to ${type} ${name}`;
+  if (hasDryRun) {
+    const isFailure = state === "failed" || isListed;
+    if (state === "setAside" || (isFailure && run.state === "failed")) return null;
+    // Going back to a failed call would also repeat later ones.
+    return isFailure ? (
+      <DialogAction
+        label={`Retry ${type} ${name}`}
+        dialog={<RetryDialog run={run} first={{ only: [labelOf(step)] }} />}
+      >
+        Retry
+      </DialogAction>
+    ) : (
+      <DialogAction
+        label={label}
+        dialog={<RetryDialog run={run} first={{ from: labelOf(step) }} />}
+      >
+        Go back
+      </DialogAction>
+    );
+  }
   return (
     <Action
-      label={`Go back to ${type} ${name}`}
+      label={label}
       ask={{
         title: `Go back to ${name}?`,
         text: "This step and all later ones run again. What they did before is not undone, and their open children and tasks are cancelled.",
         submit: "Go back",
       }}
       run={async () => {
-        await call("workflow.retry", { workflow, id, from: `${type}:${name}` });
+        await call("workflow.retry", { workflow, id, from: labelOf(step) });
         return `The run ${id} goes back to ${name}.`;
       }}
     >

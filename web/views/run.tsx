@@ -2,16 +2,20 @@
 import { isAwaited, obstacleTexts } from "../../src/protocol/nested-steps.ts";
 import { type RunStep, isFinished, isOpenRun } from "../../src/protocol/workflow-verbs.ts";
 import { href } from "../address.ts";
-import { Action } from "../parts/action.tsx";
-import { jsonField, textField } from "../parts/fields.ts";
-import { Badge, Card, Facts, Loaded, Missing, Notice, Title } from "../parts/layout.tsx";
+import { useFeature } from "../node-context.ts";
+import { Action, DialogAction } from "../parts/action.tsx";
+import { durationField, jsonField, textField } from "../parts/fields.ts";
+import { Badge, Card, Facts, Loaded, Missing, Title } from "../parts/layout.tsx";
 import { StackTrace } from "../parts/stack-trace.tsx";
 import { State, TextBlock, Time } from "../parts/value.tsx";
 import { usePolled } from "../polling.ts";
 import { spanText } from "../text.ts";
 import { type Answer, call } from "../verbs.ts";
+import { RetryDialog } from "./retry-dialog.tsx";
+import { RunLink } from "./run-link.tsx";
+import { CancelWaits, RunNotices } from "./run-notices.tsx";
 import { RunOutput } from "./run-output.tsx";
-import { RunLink, Timeline } from "./run-timeline.tsx";
+import { Timeline } from "./run-timeline.tsx";
 
 type RunDetails = Answer<"workflow.get">;
 
@@ -54,23 +58,22 @@ export function Run({ workflow, id }: { workflow: string; id: string }) {
 
 function Details({ run }: { run: RunDetails }) {
   const { error, parent, input, output, signals, endedAtMs, deadlineAtMs } = run;
+  const isCancelWaiting = (run.cancelWaitsFor ?? []).length > 0;
   const unused = signals.map(({ name }) => name).join(", ");
   return (
     <>
-      {error && (
-        <Notice>
-          {error.code ?? error.name}: {error.message}
-          {run.state === "blocked" &&
-            " — The run continues when a worker has code that matches its history."}
-        </Notice>
-      )}
-      {run.warning !== undefined && <Notice>Overdue: {run.warning}.</Notice>}
+      <RunNotices run={run} />
       {error?.stack !== undefined && (
         <Card>
           <StackTrace stack={error.stack} isOpen />
         </Card>
       )}
-      {isOpenRun(run.state) && (
+      {isCancelWaiting && (
+        <Card title="The cancel waits for">
+          <CancelWaits run={run} />
+        </Card>
+      )}
+      {isOpenRun(run.state) && !isCancelWaiting && (
         <Card title="Waits for">
           <Waits run={run} />
         </Card>
@@ -186,6 +189,8 @@ function Wait({ step: { type, name, attempts, untilMs, child, queue } }: { step:
 
 function RunActions({ run }: { run: RunDetails }) {
   const { workflow, id, state } = run;
+  const hasDryRun = useFeature("exactRetry");
+  const canRetry = state === "failed" || state === "blocked";
   const awaited = waitingSteps(run).find(({ type }) => type === "waitFor");
   const fields = {
     // A later wait for the same signal is named `approved#2`.
@@ -205,7 +210,10 @@ function RunActions({ run }: { run: RunDetails }) {
           Signal
         </Action>
       )}
-      {(state === "failed" || state === "blocked") && (
+      {canRetry && hasDryRun && (
+        <DialogAction dialog={<RetryDialog run={run} />}>Retry</DialogAction>
+      )}
+      {canRetry && !hasDryRun && (
         <Action
           run={async () => {
             await call("workflow.retry", { workflow, id });
@@ -215,24 +223,7 @@ function RunActions({ run }: { run: RunDetails }) {
           Retry
         </Action>
       )}
-      {!isFinished(run) && (
-        <Action
-          destructive
-          ask={{
-            title: `Cancel the run ${id}?`,
-            text: "This stops 1 run with its children, and undoes its finished steps.",
-            submit: "Cancel 1 run",
-          }}
-          run={async () => {
-            const { cancelled } = await call("workflow.cancel", { workflow, id });
-            return cancelled
-              ? `Asked the run ${id} to stop.`
-              : "The run has ended, or is already being cancelled.";
-          }}
-        >
-          Cancel
-        </Action>
-      )}
+      {!isFinished(run) && <Cancel run={run} />}
       <Action
         destructive
         ask={{
@@ -249,5 +240,33 @@ function RunActions({ run }: { run: RunDetails }) {
         Remove
       </Action>
     </>
+  );
+}
+
+function Cancel({ run: { workflow, id, cancelRequested } }: { run: RunDetails }) {
+  const hasGrace = useFeature("boundedCancel");
+  const graceMs = durationField("Grace", {
+    hint: "The longest wait for running steps and tasks, such as 30s. One that is given up may still take effect afterwards.",
+    // Without a grace, a second cancel would only drop the signals that start the next run.
+    required: cancelRequested,
+  });
+  return (
+    <Action
+      destructive
+      ask={{
+        title: `Cancel the run ${id}?`,
+        text: "This stops 1 run with its children, and undoes its finished steps.",
+        ...(hasGrace && { fields: { graceMs } }),
+        submit: "Cancel 1 run",
+      }}
+      run={async (options) => {
+        const { cancelled } = await call("workflow.cancel", { workflow, id, ...options });
+        return cancelled
+          ? `Asked the run ${id} to stop.`
+          : "The run has ended, or is already being cancelled.";
+      }}
+    >
+      Cancel
+    </Action>
   );
 }

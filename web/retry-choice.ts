@@ -1,0 +1,76 @@
+/** Decides which calls the console's retry dialog offers, and which of them begin ticked. */
+import { type DryRun, isSameRun } from "../src/protocol/retry-preview.ts";
+import type { ResponseOf } from "../src/protocol/requests.ts";
+import type { RunStep } from "../src/protocol/workflow-verbs.ts";
+
+type Run = Pick<ResponseOf<"workflow.get">, "workflow" | "id" | "steps" | "failedCalls">;
+
+/** A retry's options. Calls are named by {@link labelOf}. */
+export interface RetryChoice {
+  readonly only?: readonly string[] | undefined;
+  readonly from?: string | undefined;
+  readonly force?: boolean | undefined;
+}
+
+/** A dry run, or the message of its refusal. */
+export type Preview = DryRun | string;
+
+/** The name with its type, which no other call of the run has. */
+export function labelOf({ type, name }: Pick<RunStep, "type" | "name">): string {
+  return `${type}:${name}`;
+}
+
+/** The calls that can be ticked, with the failed ones first. */
+export function offeredCalls(run: Run): RunStep[] {
+  const failed = new Set(failedLabels(run));
+  const calls = currentCalls(run);
+  const hasEnded = ({ type, state }: RunStep): boolean =>
+    type !== "scope" && ["done", "failed", "timeout"].includes(state);
+  return [
+    // A child whose failure the code has not received still appears as waiting.
+    ...calls
+      .filter((call) => failed.has(labelOf(call)))
+      .map((call) => ({ ...call, state: "failed" as const })),
+    ...calls.filter((call) => !failed.has(labelOf(call)) && hasEnded(call)),
+  ];
+}
+
+export function failedLabels(run: Run): string[] {
+  const calls = callsByName(run);
+  return (run.failedCalls ?? []).flatMap((name) => calls.get(name) ?? []).map(labelOf);
+}
+
+/** The node adds a call's type only where its name is ambiguous, so this has both forms. */
+export function callsByName(run: Run): ReadonlyMap<string | undefined, RunStep> {
+  const calls = currentCalls(run);
+  return new Map([
+    ...calls.map((call) => [call.name, call] as const),
+    ...calls.map((call) => [labelOf(call), call] as const),
+  ]);
+}
+
+/** The run's own calls that a dry run repeats or resumes. */
+export function repeatedLabels(run: Run, preview: Preview | undefined): string[] {
+  if (typeof preview !== "object") return [];
+  return preview.calls
+    .filter((call) => isSameRun(call, run) && call.effect !== "keepOrSetAside")
+    .map(labelOf);
+}
+
+/** Chooses a plain retry if it repeats every failed call, or if it is the only one possible. */
+export async function firstChoice(
+  run: Run,
+  previewOf: (choice: RetryChoice) => Promise<Preview>,
+): Promise<RetryChoice> {
+  const only = failedLabels(run);
+  if (only.length === 0) return {};
+  const plain = await previewOf({});
+  if (typeof plain === "string") return { only };
+  const repeated = new Set(repeatedLabels(run, plain));
+  if (only.every((label) => repeated.has(label))) return {};
+  return typeof (await previewOf({ only })) === "string" ? {} : { only };
+}
+
+function currentCalls({ steps = [] }: Run): RunStep[] {
+  return steps.filter(({ type, state }) => type !== "undo" && state !== "skipped");
+}

@@ -1,0 +1,170 @@
+/** The dialog of a retry or of going back. It sends only a request whose dry run it has shown. */
+import { useLayoutEffect, useState } from "preact/hooks";
+import {
+  type NamedRun,
+  adviceIn,
+  isSameRun,
+  needsConfirmation,
+} from "../../src/protocol/retry-preview.ts";
+import { ResponseError, errorText } from "../http.ts";
+import { Dialog } from "../parts/action.tsx";
+import { Notice } from "../parts/layout.tsx";
+import {
+  type Preview,
+  type RetryChoice,
+  callsByName,
+  failedLabels,
+  firstChoice,
+  labelOf,
+  offeredCalls,
+  repeatedLabels,
+} from "../retry-choice.ts";
+import { type Answer, call } from "../verbs.ts";
+import { CallPicker } from "./call-picker.tsx";
+import { RetryEffects, RetryRefusal } from "./retry-effects.tsx";
+
+type RunDetails = Answer<"workflow.get">;
+
+/** The node's last answer. It is outdated while the operator's choice is another one. */
+interface Checked {
+  readonly choice: RetryChoice | undefined;
+  readonly preview?: Preview;
+  readonly error?: unknown;
+}
+
+interface RetryProps {
+  readonly run: RunDetails;
+  /** By default, the dialog begins with the failed calls. */
+  readonly first?: RetryChoice;
+}
+
+export function RetryDialog(props: RetryProps) {
+  const { run, choice, choose, checked } = useChoice(props);
+  const { preview, error } = checked ?? {};
+  const isCurrent = checked !== undefined && checked.choice === choice;
+  const dryRun = typeof preview === "object" ? preview : undefined;
+  const anyAdvice = typeof preview === "string" ? adviceIn(preview) : undefined;
+  const advice = anyAdvice && isSameRun(anyAdvice.run, run) ? anyAdvice : undefined;
+  const byName = callsByName(run);
+  const from = byName.get(choice?.from);
+  const advisedFrom = byName.get(advice?.from);
+  const calls = run.cancelRequested ? [] : offeredCalls(run);
+  const labels = new Set(calls.map(labelOf));
+  const isDangerous = dryRun !== undefined && needsConfirmation(dryRun);
+  const send = async (): Promise<string> => {
+    // The run may have gone on while the dialog was open.
+    if (JSON.stringify(await previewOf(run, { ...choice })) !== JSON.stringify(preview)) {
+      choose({ ...choice });
+      throw new Error("The run has changed, so it was not retried. Check the list again.");
+    }
+    await call("workflow.retry", requestOf(run, { ...choice }));
+    return from ? `The run ${run.id} goes back to ${from.name}.` : `Retrying the run ${run.id}.`;
+  };
+  const tick = (only: readonly string[]): void => choose({ only });
+  return (
+    <Dialog
+      class="retry"
+      title={from ? `Go back to ${from.name}?` : `Retry the run ${run.id}?`}
+      submit={`${from ? "Go back" : "Retry"}${isDangerous ? " anyway" : ""}`}
+      destructive={isDangerous}
+      disabled={!isCurrent || dryRun === undefined}
+      run={send}
+    >
+      {from && (
+        <p>
+          This call runs again, and so do those that the code made after it had ended. Their open
+          children and tasks are cancelled.{" "}
+          {labels.has(labelOf(from)) && (
+            <button
+              type="button"
+              onClick={() => tick([...new Set([labelOf(from), ...failedLabels(run)])])}
+            >
+              Tick single calls instead
+            </button>
+          )}
+        </p>
+      )}
+      {!from && choice && calls.length > 0 && (
+        <CallPicker
+          calls={calls}
+          ticked={choice.only ?? repeatedLabels(run, preview).filter((each) => labels.has(each))}
+          onChange={tick}
+        />
+      )}
+      <section class="effects" aria-label="What will happen" aria-busy={!isCurrent}>
+        <h3>What will happen</h3>
+        {checked === undefined && <p class="empty loading">Loading…</p>}
+        {error !== undefined && <Notice>{errorText(error)} Nothing was retried.</Notice>}
+        {dryRun && <RetryEffects run={run} dryRun={dryRun} />}
+        {typeof preview === "string" && <RetryRefusal run={run} message={preview} />}
+        {advisedFrom && (
+          <p>
+            <button type="button" onClick={() => choose({ from: labelOf(advisedFrom) })}>
+              Preview going back to {advisedFrom.name}
+            </button>
+          </p>
+        )}
+        {choice?.only?.length === 0 && run.state !== "waiting" && (
+          <p>
+            <button type="button" onClick={() => choose({})}>
+              Preview a plain retry, as after a deploy
+            </button>
+          </p>
+        )}
+        {dryRun?.calls.some(({ effect }) => effect === "keepOrSetAside") && (
+          <small>
+            A call that is set aside is not undone. If one has already made up for a failed call, as
+            a payment by other means would, do not repeat the failed call.
+          </small>
+        )}
+        {(choice?.force || advice?.force) && (
+          <label>
+            <input
+              type="checkbox"
+              checked={choice?.force === true}
+              onChange={(event) => choose({ ...choice, force: event.currentTarget.checked })}
+            />{" "}
+            Force a retry with unchanged code
+          </label>
+        )}
+      </section>
+    </Dialog>
+  );
+}
+
+/** Makes the first choice, and loads the dry run of each choice. */
+function useChoice({ run: shown, first }: RetryProps) {
+  const [run, setRun] = useState(shown);
+  const [choice, choose] = useState(first);
+  const [checked, setChecked] = useState<Checked | undefined>(undefined);
+  useLayoutEffect(() => {
+    let isWanted = true;
+    const load = async (): Promise<void> => {
+      if (choice !== undefined) {
+        const preview = await previewOf(run, choice);
+        return isWanted ? setChecked({ choice, preview }) : undefined;
+      }
+      // The page may still show an earlier failure, whose calls have succeeded since.
+      const current = await call("workflow.get", { workflow: run.workflow, id: run.id });
+      setRun(current);
+      choose(await firstChoice(current, (each) => previewOf(current, each)));
+    };
+    load().catch((error: unknown) => isWanted && setChecked({ choice, error }));
+    return () => void (isWanted = false);
+  }, [choice]);
+  return { run, choice, choose, checked };
+}
+
+async function previewOf(run: NamedRun, choice: RetryChoice): Promise<Preview> {
+  if (choice.only?.length === 0) return "tick at least one call";
+  try {
+    return await call("workflow.dryrun", requestOf(run, choice));
+  } catch (error) {
+    if (error instanceof ResponseError && error.status < 500) return error.problem.detail;
+    throw error;
+  }
+}
+
+function requestOf({ workflow, id }: NamedRun, { only, from, force }: RetryChoice) {
+  return { workflow, id, from, force, only: only && JSON.stringify(only) };
+}

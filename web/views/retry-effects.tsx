@@ -1,0 +1,74 @@
+/** Shows what a retry would do to each call, or why it is refused. */
+import {
+  type DryRun,
+  type NamedRun,
+  adviceIn,
+  effectGroups,
+  isSameRun,
+} from "../../src/protocol/retry-preview.ts";
+import { Notice } from "../parts/layout.tsx";
+import { capitalized, counted, sum } from "../text.ts";
+import { RunLink } from "./run-link.tsx";
+
+/** A longer list of kept calls begins closed. */
+const keptOpenMaxCount = 10;
+
+export function RetryEffects({ run, dryRun }: { run: NamedRun; dryRun: DryRun }) {
+  const groups = effectGroups(dryRun);
+  const dangerousCount = sum(groups.map((group) => (group.isDangerous ? group.calls.length : 0)));
+  return (
+    <>
+      {dangerousCount > 0 && (
+        <Notice>
+          {counted(dangerousCount, "call")} may take effect twice. The retry itself undoes nothing.
+        </Notice>
+      )}
+      {dryRun.omitted > 0 && (
+        <Notice mild>
+          The list is too long, and leaves out {counted(dryRun.omitted, "more call")}.
+        </Notice>
+      )}
+      {dangerousCount + dryRun.omitted === 0 && (
+        <p>
+          {groups.length === 0
+            ? "No recorded call will run again. The code continues after the last one."
+            : "Nothing that has succeeded will run again."}
+        </p>
+      )}
+      {groups.map(({ text, isDangerous, isKept, calls }) => (
+        <details key={text} open={!isKept || calls.length <= keptOpenMaxCount}>
+          <summary class={isDangerous ? "bad" : undefined}>
+            <b>{counted(calls.length, "call")}:</b> {text}
+          </summary>
+          <ul class="calls" aria-label={text} tabIndex={0}>
+            {calls.map((call) => (
+              <li>
+                {call.name}{" "}
+                <small>
+                  {call.type}
+                  {!isSameRun(call, run) && (
+                    <>
+                      {" "}
+                      in <RunLink run={call} />
+                    </>
+                  )}
+                </small>
+              </li>
+            ))}
+          </ul>
+        </details>
+      ))}
+    </>
+  );
+}
+
+export function RetryRefusal({ run, message }: { run: NamedRun; message: string }) {
+  const refused = adviceIn(message)?.run ?? run;
+  if (isSameRun(refused, run)) return <Notice>{capitalized(message)}.</Notice>;
+  return (
+    <Notice>
+      The child run <RunLink run={refused} /> needs a retry of its own. Open it and retry it first,
+      and then retry this run.
+    </Notice>
+  );
+}

@@ -1,0 +1,83 @@
+/** What an operator must know about a run, and can do about it. */
+import { cancelRemedy } from "../../src/protocol/nested-steps.ts";
+import { type NamedRun, isSameRun } from "../../src/protocol/retry-preview.ts";
+import { useFeature } from "../node-context.ts";
+import { Notice } from "../parts/layout.tsx";
+import { usePolled } from "../polling.ts";
+import { capitalized, counted } from "../text.ts";
+import { type Answer, call } from "../verbs.ts";
+import { RunLink } from "./run-link.tsx";
+
+type RunDetails = Answer<"workflow.get">;
+
+const failedShownCount = 8;
+
+export function RunNotices({ run }: { run: RunDetails }) {
+  const { error, parent, state, failedCalls = [], lostUndos = [] } = run;
+  const hasDryRun = useFeature("exactRetry");
+  return (
+    <>
+      {error && (
+        <Notice>
+          {error.code ?? error.name}: {error.message}
+          {state === "blocked" &&
+            " — The run continues when a worker has code that matches its history."}
+        </Notice>
+      )}
+      {run.warning !== undefined && <Notice>Overdue: {run.warning}.</Notice>}
+      {hasDryRun && failedCalls.length > 0 && (
+        <Notice mild>
+          {counted(failedCalls.length, "call")} failed:{" "}
+          <b>{failedCalls.slice(0, failedShownCount).join(", ")}</b>
+          {failedCalls.length > failedShownCount && " and others"}. Correct the cause, and then
+          press Retry. It first shows what would run again.
+        </Notice>
+      )}
+      {lostUndos.length > 0 && (
+        <Notice mild>
+          A retry has dropped the undo of {counted(lostUndos.length, "finished call")}:{" "}
+          <b>{lostUndos.join(", ")}</b>. Even a cancel leaves these earlier effects in place, so
+          reverse them by hand if necessary.
+        </Notice>
+      )}
+      {hasDryRun && parent && state !== "failed" && !run.cancelRequested && (
+        <FailedParent run={run} parent={parent} />
+      )}
+    </>
+  );
+}
+
+/** The retry of a child does not resume the parent that its failure has ended. */
+function FailedParent({ run, parent }: { run: NamedRun; parent: NamedRun }) {
+  const { value } = usePolled((signal) => call("workflow.get", parent, signal), [parent], 10_000);
+  const own = value?.steps?.findLast(({ child }) => child !== undefined && isSameRun(child, run));
+  const isNeeded = own?.state === "failed" || own?.state === "waiting";
+  if (value?.state !== "failed" || !isNeeded) return null;
+  return (
+    <Notice mild>
+      The parent run <RunLink run={parent} /> is still failed. Open it and retry it too.
+    </Notice>
+  );
+}
+
+export function CancelWaits({ run }: { run: RunDetails }) {
+  const { cancelWaitsFor = [] } = run;
+  const remedies = new Set(cancelWaitsFor.map(({ type }) => cancelRemedy(type, "a grace")));
+  return (
+    <>
+      {cancelWaitsFor.map((awaited) => (
+        <div>
+          the {awaited.type} <b>{awaited.name}</b>
+          {!isSameRun(awaited, run) && (
+            <>
+              , in the run <RunLink run={awaited} />
+            </>
+          )}
+        </div>
+      ))}
+      {[...remedies].map((remedy) => (
+        <small>{capitalized(remedy)}. </small>
+      ))}
+    </>
+  );
+}
