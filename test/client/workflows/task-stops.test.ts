@@ -15,7 +15,7 @@ import { Gate, refusal, until } from "../../checks.ts";
 import { deliveryWorld } from "../../delivery/delivery-world.ts";
 import { nameOn, SpreadWorld } from "../spread-world.ts";
 import { TestNode } from "../test-node.ts";
-import { clientOf, ways, world } from "../ways.ts";
+import { clientOf } from "../ways.ts";
 import { undoable, workshop } from "./workshop.ts";
 
 const shipping = queue("shipping", { schema: z.string(), result: z.string() });
@@ -177,43 +177,6 @@ suite("the stop of a running task", () => {
     await (await w.pop()).ack({ result: "parcel" });
     assert.deepEqual((await w.after()).result, ["parcel", 1]);
   });
-
-  for (const way of ways)
-    test(`workers and popping consumers learn of the stop, ${way}`, async () => {
-      await using here = await world(way);
-      const tasks = (await here.other()).queue(shipping);
-      await tasks.create();
-      const ran = new Set<unknown>();
-      const runs = here.db.workflows("w");
-      await using _orders = runs.work(quiet, async (ctx) => {
-        await ctx
-          .task("ask", shipping, "?")
-          .catch((error: { status: number }) =>
-            ran.add(error instanceof FatalError && error.status),
-          );
-        await Promise.all(
-          ["a", "b"].map((item) => ctx.task(item, shipping, item, { undo: (key) => ran.add(key) })),
-        );
-      });
-      const { id } = await runs.start();
-      const pop = async () => must(await tasks.pop({ wait: "1m", lease: "1h" }));
-      await (
-        await pop()
-      ).nack({ dead: true, reason: Object.assign(new FatalError("no"), { status: 402 }) });
-      const popped = await pop();
-      const started = new Gate();
-      await using _worker = tasks.work({ lease: "1h" }, async (task) => {
-        started.open();
-        await until(() => task.signal.aborted);
-        return task.idempotencyKey;
-      });
-      await started.opened;
-      await runs.cancel(id);
-      await until(async () => (await popped.extend(), popped.signal.aborted));
-      await popped.ack({ result: popped.idempotencyKey });
-      assert.deepEqual((await refusal(runs.result(id))).cause, { state: "cancelled" });
-      assert.match([...ran].join(" "), /^402( \S+\.task\.[ab]\.1){2}$/);
-    });
 
   test("the request to an HTTP handler has the key, and its answer is awaited", async () => {
     await using here = await deliveryWorld({ queue: { concurrency: 1 } });

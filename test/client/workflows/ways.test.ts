@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import * as z from "zod";
+import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
 import { Cancelled, FatalError, json, queue, workflow } from "../../../src/index.ts";
 import { Gate, pluck, refusal, until } from "../../checks.ts";
@@ -127,6 +128,42 @@ for (const way of ways)
       assert.deepEqual([await runs.cancel(id), await runs.cancel(id)], [true, false]);
       assert.deepEqual((await refusal(runs.result(id))).cause, { state: "cancelled" });
       assert.deepEqual(seen, ["undo b", "undo a"]);
+    });
+
+    test("the holders of a run's tasks learn of its cancel, and their results are undone", async () => {
+      const shipping = queue("parcels", { schema: z.string(), result: z.string() });
+      const tasks = (await here.other()).queue(shipping);
+      await tasks.create();
+      const ran = new Set<unknown>();
+      const runs = here.db.workflows("stopped");
+      await using _orders = runs.work(quiet, async (ctx) => {
+        await ctx
+          .task("ask", shipping, "?")
+          .catch((error: { status: number }) =>
+            ran.add(error instanceof FatalError && error.status),
+          );
+        await Promise.all(
+          ["a", "b"].map((item) => ctx.task(item, shipping, item, { undo: (key) => ran.add(key) })),
+        );
+      });
+      const { id } = await runs.start();
+      const pop = async () => must(await tasks.pop({ wait: "1m", lease: "1h" }));
+      await (
+        await pop()
+      ).nack({ dead: true, reason: Object.assign(new FatalError("no"), { status: 402 }) });
+      const popped = await pop();
+      const started = new Gate();
+      await using _worker = tasks.work({ lease: "1h" }, async (task) => {
+        started.open();
+        await until(() => task.signal.aborted);
+        return task.idempotencyKey;
+      });
+      await started.opened;
+      await runs.cancel(id);
+      await until(async () => (await popped.extend(), popped.signal.aborted));
+      await popped.ack({ result: popped.idempotencyKey });
+      assert.deepEqual((await refusal(runs.result(id))).cause, { state: "cancelled" });
+      assert.match([...ran].join(" "), /^402( \S+\.task\.[ab]\.1){2}$/);
     });
 
     test("a run fails on an uncaught error, and retry resumes at the failed step", async () => {
