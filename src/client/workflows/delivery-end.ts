@@ -29,7 +29,7 @@ import { awaitOutsideStep, Blocked, type End, NewerRun, type Replay } from "./re
 import type { RunKeys } from "./run-keys.ts";
 import type { SharedOutput } from "./shared-output.ts";
 import { cancelRun, graceFields } from "./stops.ts";
-import { stopTask } from "./tasks.ts";
+import { givenUpError, stopTask } from "./tasks.ts";
 import type { TurnEnd, Turns } from "./turns.ts";
 import { checkValueSize } from "./value-size.ts";
 
@@ -214,6 +214,7 @@ export class DeliveryEnd {
     if (running !== undefined) return `for the handler of ${callText(running)}`;
     const failed = children[states.indexOf("failed")];
     if (failed !== undefined) return `for a retry of ${runText(failed)}, whose undo has failed`;
+    this.#reportGivenUp(unmatched);
     await turns.leave({ next: "release" }, history.entryOfRun({ event: "failed", skips }));
     return undefined;
   }
@@ -229,6 +230,15 @@ export class DeliveryEnd {
       return (await stopTask(host.keeper.caller, keys, event.task, graceMs)) ? event : undefined;
     });
     return (await Promise.all(stops)).find(Boolean);
+  }
+
+  #reportGivenUp(events: readonly HistoryEvent[]): void {
+    const { host, id, turns } = this.#parts;
+    for (const event of events) {
+      if (event.event !== "begun" || event.task === undefined) continue;
+      const error = givenUpError(event, turns.ends.get(event.task.call));
+      if (error !== undefined) host.report(error, id, event);
+    }
   }
 
   #handled(): Pick<TurnEnd, "handled"> | undefined {

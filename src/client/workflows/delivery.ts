@@ -132,7 +132,7 @@ export class RunDelivery {
       report,
       mayBegin: (call) => this.#mayBegin(call),
     });
-    this.#tasks = new TaskStops({ caller, replay, turns, keys, waits: this.#waits });
+    this.#tasks = new TaskStops({ caller, replay, turns, history, keys, waits: this.#waits });
     const due = (): Call[] => this.#due();
     this.#stops = new Stops({
       caller,

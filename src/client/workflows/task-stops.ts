@@ -9,9 +9,11 @@ import type { Caller } from "../caller.ts";
 import type { Call } from "./call-tree.ts";
 import type { TaskAsk } from "./calls.ts";
 import { graceOf, type Graces } from "../../protocol/graces.ts";
+import type { HistoryWriter } from "./history-writer.ts";
+import { noteLoss } from "./leftovers.ts";
 import type { Replay } from "./replay.ts";
 import type { RunKeys } from "./run-keys.ts";
-import { replyIn, stopTask } from "./tasks.ts";
+import { givenUpError, replyIn, stopTask } from "./tasks.ts";
 import type { Turns } from "./turns.ts";
 import type { Waits } from "./waits.ts";
 
@@ -19,6 +21,7 @@ interface TaskStopsParts {
   readonly caller: Caller;
   readonly replay: Replay;
   readonly turns: Turns;
+  readonly history: HistoryWriter;
   readonly keys: RunKeys;
   readonly waits: Waits;
 }
@@ -39,6 +42,9 @@ export class TaskStops {
     );
     if (await this.#maybeAsk(tasks, this.#parts.turns.cancelGraces)) return "changed";
     for (const call of tasks) {
+      const { ends } = this.#parts.turns;
+      if (this.#skipped(call).some((task) => givenUpError(call, ends.get(task.call))))
+        await noteLoss(this.#parts, call, "givenUp");
       const signal = this.#endOf(call);
       if (signal === undefined) continue;
       await this.#parts.waits.endStopped(call, signal);

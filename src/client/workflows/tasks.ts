@@ -6,6 +6,7 @@ import { unstoredResult } from "../../protocol/reason.ts";
 import type { RequestOf } from "../../protocol/requests.ts";
 import type {
   CallEvent,
+  CallName,
   PushedTask,
   RecordedError,
   SchemaChange,
@@ -79,6 +80,12 @@ export function replyIn({ data }: RunSignal): TaskReply {
   return JSON.parse(must(data)) as TaskReply;
 }
 
+/** The error to report if this is the reply of a task that was given up. */
+export function givenUpError(call: CallName, end: RunSignal | undefined): Error | undefined {
+  const graceMs = end?.type === "task" ? replyIn(end).givenUpAfterMs : undefined;
+  return graceMs === undefined ? undefined : new Error(givenUpText(call, graceMs));
+}
+
 /** Whether the handler has finished, even if its result was refused. */
 export function hasHandlerFinished({ state, reason = "" }: TaskReply): boolean {
   return state === "done" || reason.startsWith(unstoredResult);
@@ -133,10 +140,13 @@ function schemaOf({ definition: { results } }: TaskAsk): Schema {
   return { hasSchema: results !== undefined, check: async (value) => results?.check?.(value) };
 }
 
+function givenUpText(call: CallName, graceMs: number): string {
+  return `${callText(call)} was given up: its handler has ignored its abort signal for ${graceMs} ms (grace)`;
+}
+
 function failureText({ state, task, reason, givenUpAfterMs }: TaskReply, call: Call): string {
   const { queue } = must(call.begun?.task);
-  if (givenUpAfterMs !== undefined)
-    return `${callText(call)} was given up: its handler has ignored its abort signal for ${givenUpAfterMs} ms (grace)`;
+  if (givenUpAfterMs !== undefined) return givenUpText(call, givenUpAfterMs);
   if (state === "lost")
     return `a task of queue "${queue}" is lost: the restored backup has neither the task nor its result`;
   return `task ${task} of queue "${queue}" is ${state}${reason === undefined ? "" : `: ${reason}`}`;

@@ -144,6 +144,7 @@ suite("the stop of a running task", () => {
     await w.cancel();
     assert.match(String((await w.after("4s")).error?.message), /for the handler of task "ship"$/);
     assert.equal((await w.after("1s")).state, "cancelled");
+    assert.match(w.errors.join(), /task "ship" was given up/);
     await w.after("1m");
   });
 
@@ -160,6 +161,37 @@ suite("the stop of a running task", () => {
       const next = isCancelled ? ["recall parcel"] : ["start", "shipped"];
       assert.deepEqual(w.ran, ["start", "shipped, aborted", ...next]);
     });
+
+  test("a cancel names a task whose handler was given up after going back", async () => {
+    await using w = await shop();
+    w.shipIn(60_000);
+    await w.deploy((ctx) => w.ship(ctx));
+    await w.start();
+    await w.runs.retry("r", { from: "ship" });
+    await w.after("40s");
+    await w.cancel();
+    assert.match(
+      String((await w.after("1m")).error?.message),
+      /not undone: task "ship" \(it was given up/,
+    );
+  });
+
+  test("a task keeps its idempotency key over retries after a stop and after a failure", async () => {
+    await using w = await shop();
+    await w.deploy((run) => run.scope("s", { timeout: "5s" }, (ctx) => w.ship(ctx)));
+    await w.start();
+    const keys = new Set<unknown>();
+    for (const ms of [5_000, 0, 5_000]) {
+      const task = await w.pop();
+      keys.add(task.idempotencyKey);
+      await w.after(ms);
+      await task.nack({ dead: true });
+      await w.after();
+      await w.runs.retry("r");
+      await w.after();
+    }
+    assert.deepEqual([...keys], [(await w.pop()).idempotencyKey]);
+  });
 
   test("a task is pushed again if going back takes back its stop", async () => {
     await using w = await shop();
@@ -293,7 +325,7 @@ suite("undoUnfinished of a task", () => {
     await task.nack();
     await w.after();
     await w.cancel();
-    assert.equal(w.undoKeys.length, 1);
+    assert.deepEqual(w.undoKeys, [task.idempotencyKey]);
   });
 
   test("a task does not inherit the option from its scope", async () => {
