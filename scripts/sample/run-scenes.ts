@@ -202,6 +202,33 @@ export const runScenes: Readonly<Record<string, Scene>> = {
     log.call("workflow.turn", { ...again, next: "done" });
     log.call("workflow.signal", { ...named("r"), name: "go", start: "null" });
   },
+  "exact retries"(log) {
+    log.needLevel(4);
+    const held = begin(log, "r");
+    const child = named("{r}child");
+    const retry = (options = {}) =>
+      log.once(log.operation("workflow.retry", { ...named("r"), ...options }));
+    const again = (id = "r") => take(log, id, takenKind(workflow, 1, true));
+    const begun = event("child", "c", { event: "begun", child, cause: -1 });
+    const records = [
+      begun,
+      event("step", "a", { event: "error", error: JSON.parse(error) as object, cause: -1 }),
+      event("step", "b", { cause: -1, hasUndo: true }),
+      event("step", "alert", { cause: 1 }),
+    ];
+    log.call("workflow.turn", { ...held, records, ...failed, final: true });
+    log.call("workflow.turn", { ...begin(log, child.id, { parent: held.session }), ...failed });
+    for (const options of [{}, { only: '["missing"]' }, { only: '["a"]', force: true }])
+      retry(options);
+    const reuse =
+      '{"event":"failed","skips":[],"note":"reuse","places":[2],"causes":[-1],"rules":3}';
+    log.call("workflow.turn", { ...again(), records: [Buffer.from(reuse)], ...failed });
+    retry();
+    log.call("workflow.turn", { ...again(), records: [begun], ...failed });
+    retry({ from: "c" });
+    log.call("workflow.start", { ...child, parent: held.session, input: "1" });
+    log.call("workflow.turn", { ...again(child.id), next: "cancelled" });
+  },
   "stopped tasks of runs"(log) {
     log.needLevel(4);
     const { session } = begin(log, "r");

@@ -503,6 +503,9 @@ export const workflowVerbs = defineVerbs(group, {
     response: {
       calls: list(object(retriedCall), "the calls of the run, and then those of its children"),
       omitted: count(`number of calls beyond the first ${limits.dryRunCallsMaxCount}`),
+      warning: text(
+        "present if the retry would cancel the run, which is past its timeout",
+      ).optional(),
     },
     errors: retryErrors,
   },

@@ -89,6 +89,8 @@ export interface DryRun {
   readonly calls: readonly RetriedCall[];
   /** The number of calls beyond the limit of that list. */
   readonly omitted: number;
+  /** Present if the retry would cancel the run, which is past its timeout. */
+  readonly warning?: string;
 }
 
 /** The result of `start`. `created` is false if a run with this id and input existed. */

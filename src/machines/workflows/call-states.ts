@@ -62,6 +62,9 @@ export class RunCallStates {
     const undo = this.graph.undoOf(call);
     if (undo !== undefined) return undo.latest?.event !== "done";
     if (this.stateOf(call) === "done") return call.latest?.hasUndo === true;
+    // A cancelled child has an error if it could not undo everything.
+    const child = this.childOf(call);
+    if (child?.cancelRequested) return this.#tables.notes.outcome(child) !== undefined;
     // Only a step with `undoUnfinished` records its start. A task may act after its cancel.
     return call.places.some((place) => {
       const event = this.graph.events[place];

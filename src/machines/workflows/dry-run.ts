@@ -29,11 +29,11 @@ export function dryRun(
   tables: RunTables,
   run: RunRow,
   request: RequestOf<"workflow.dryrun">,
+  nowMs: number,
 ): ResponseOf<"workflow.dryrun"> {
   const retry = namingRetryOf(request);
-  // Only the length of the time matters.
   const checked = retry
-    ? checkedRewind(tables, run, retry, run.createdAtMs)
+    ? checkedRewind(tables, run, retry, nowMs)
     : refusalOfPlainRetry(tables, run, request.force === true);
   if (checked !== undefined && "kind" in checked) throw errorOf(reworded(checked));
   const states =
@@ -54,7 +54,9 @@ export function dryRun(
       if (inner !== undefined) visits.push(visitOfChild(inner, fate));
     }
   }
-  return { calls, omitted };
+  const isLate = run.deadlineAtMs !== 0 && run.deadlineAtMs <= nowMs && !run.cancelRequested;
+  const warning = "the run is past its timeout, so a retry cancels it and undoes its steps";
+  return { calls, omitted, ...(isLate && { warning }) };
 }
 
 function visitOfChild(states: RunCallStates, { effect, key }: Fate): Visit {

@@ -7,6 +7,7 @@ import {
   callOfKey,
   callTypes,
   decodeHistory,
+  isNote,
   keyOfCall,
   labelOfCall,
 } from "../../protocol/workflow-history.ts";
@@ -21,7 +22,7 @@ export function recordedEvents(
     // The parser limits the depth, so that a signal's value can be encoded on every replica.
     for (const [place, event] of events.entries())
       if ("signal" in event) parseJson(String(records[place + 1]), "a record");
-    return events.every(isWellFormed) && (!isForGraph || events.every(fitsGraph))
+    return events.every(isWellFormed) && events.every(isForGraph ? fitsGraph : isOfLevel3)
       ? events
       : undefined;
   } catch {
@@ -65,6 +66,11 @@ function isWellFormed(event: HistoryEvent): boolean {
       (each) => typeof each === "string" && Buffer.byteLength(each) <= limits.receiptMaxBytes,
     )
   );
+}
+
+/** Replicas of version 0.6.0 cannot read later notes, and all replicas must agree. */
+function isOfLevel3(event: HistoryEvent): boolean {
+  return !isNote(event) || ["values", "started", "stop"].includes(event.event);
 }
 
 /** Checks the further fields that `call-graph.ts` reads. May throw instead of returning false. */

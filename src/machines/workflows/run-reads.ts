@@ -85,7 +85,7 @@ export class RunReads {
         return { state: run.state, version: run.version, records: this.#records(run) };
       }
       case "workflow.dryrun":
-        return dryRun(this.#tables, this.#run(asked.request), asked.request);
+        return dryRun(this.#tables, this.#run(asked.request), asked.request, nowMs);
       case "workflow.list":
         return {
           runs:

@@ -242,13 +242,16 @@ suite("a plain retry", () => {
         .queue("q")
         .work(
           { onError() {} },
-          ({ value, idempotencyKey = "" }) => void w.bank.transfer(Number(Buffer.from(value).toString()), idempotencyKey),
+          ({ value, idempotencyKey = "" }) =>
+            void w.bank.transfer(Number(Buffer.from(value).toString()), idempotencyKey),
         );
       await w.deploy((ctx, input) =>
         typeof input === "number"
           ? w.bank.pay(ctx, input)
           : payrolls.all((n) =>
-              type === "child" ? ctx.child("c", "w", n) : ctx.task("c", "q", String(n)).then(String),
+              type === "child"
+                ? ctx.child("c", "w", n)
+                : ctx.task("c", "q", String(n)).then(String),
             ),
       );
       await w.start();
@@ -261,6 +264,16 @@ suite("a plain retry", () => {
       await w.runs.retry("r");
       assert.deepEqual([(await w.after("1m")).state, sorted(w.bank.paid)], ["done", people]);
     });
+
+  test("its dry run warns if the run is past its timeout", async () => {
+    await using w = await bankWorkshop();
+    await w.deploy((ctx) => ctx.step("s", failing("no"), { attempts: 1 }));
+    await w.runs.start(0, { id: "r", timeout: "1m" });
+    await w.after("59s");
+    assert.equal((await w.runs.retry("r", { dryRun: true })).warning, undefined);
+    await w.after("2s");
+    assert.match((await w.runs.retry("r", { dryRun: true })).warning ?? "", /a retry cancels it/);
+  });
 
   test("names the child that needs only, and never replaces it", async () => {
     await using w = await bankWorkshop();
@@ -341,6 +354,18 @@ suite("keys and results after going back", () => {
     w.bank.losing.clear();
     await w.runs.retry("r", { from: "quote ann" });
     assert.deepEqual((await w.after("1m")).result, ["ann", "bob"]);
+  });
+
+  test("get lists an open child that could not undo its steps", async () => {
+    await using w = await bankWorkshop();
+    await w.deploy(async (ctx, input) => {
+      if (input === undefined) return ctx.child("c", "w", await ctx.step("load", () => 1));
+      await ctx.step("pay", () => {}, { attempts: 1, undo: failing("no refund") });
+      return ctx.waitFor("never");
+    });
+    await w.start();
+    await w.runs.retry("r", { from: "load" });
+    assert.deepEqual((await w.after("1m")).lostUndos, ["c"]);
   });
 
   test("a failed child undoes its steps before a new run replaces it", async () => {
