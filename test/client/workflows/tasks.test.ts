@@ -31,6 +31,11 @@ const askThree: WorkflowFunction = (ctx) =>
     ),
   );
 
+const factsOf = (error: Error & { code: string; status?: number }) => [
+  [FatalError, TimeoutError, TrubaError].findIndex((type) => error instanceof type),
+  `${error.code} ${error.status} ${error.message.replace(/^task \d+ of queue "{m}calls" /, "")}`,
+];
+
 suite("the tasks of a run", () => {
   test("tasks follow the priorities, groups and rate of their queue, while the run has no worker", async () => {
     await using w = await withQueue();
@@ -196,10 +201,6 @@ suite("the tasks of a run", () => {
       const error = value === "fatal" ? new FatalError("no") : new Error("no");
       throw Object.assign(error, { status: 402, code: "OWN" });
     });
-    const factsOf = (error: Error & { code: string; status?: number }) => [
-      [FatalError, TimeoutError, TrubaError].findIndex((type) => error instanceof type),
-      `${error.code} ${error.status} ${error.message.replace(/^task \d+ of queue "{m}calls" /, "")}`,
-    ];
     await w.deploy((ctx) =>
       Promise.all(
         ["fatal", "slow", "plain"].map((name) => ctx.task(name, calls, name).catch(factsOf)),
