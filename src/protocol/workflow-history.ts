@@ -106,6 +106,8 @@ interface EventFacts {
   readonly rules?: 2 | 3;
   /** The history was more than half full with this event. */
   readonly isLong?: true;
+  /** From this event on, the open calls of a scope that has returned throw when it ends. */
+  readonly settlesLosers?: true;
 }
 
 interface CallFacts extends CallName, EventFacts {

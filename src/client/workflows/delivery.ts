@@ -5,7 +5,7 @@
  * side effects of its own. This file enforces that no step starts, and no group is sent, while a
  * record that led to it is unwritten. A run that only waits is stored, and its function is dropped.
  */
-import { must } from "../../base/assert.ts";
+import { assert, must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { microtasksDone } from "../../base/time/microtasks.ts";
@@ -356,6 +356,7 @@ export class RunDelivery {
     // It has then named steps that do not start.
     if (starting.length < due.length && this.#steps.isWorking) turns.isStale = true;
     if (!this.#mayStart) return writes;
+    assert(starting.length === 0 || !turns.hasUnwritten, "work starts before a record is written");
     if (starting.length > 0) this.#followsFailure = false;
     for (const call of starting) {
       if (!("work" in call) || this.#mustAnnounce(call)) continue;

@@ -9,7 +9,7 @@
  * A worker of version 0.5.0 has replayed everything before its own events by its own rules. So
  * those rules hold up to the last such event, and the corrected ones after it.
  */
-import { must } from "../../base/assert.ts";
+import { assert, must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { microtasksDone } from "../../base/time/microtasks.ts";
 import type { Random } from "../../base/random.ts";
@@ -233,6 +233,7 @@ export class Replay implements ContextHost {
     this.onStrayCall = () => (hasStrayed = true);
     this.#isInCode = false;
     this.encodeInput?.(call);
+    assert(!this.#isInCode, "an outcome is settled before the microtasks of the last have run");
     this.#isInCode = true;
     this.onStrayCall = onStrayCall;
     if (hasStrayed) call.encoded = undefined;
@@ -271,6 +272,7 @@ export class Replay implements ContextHost {
     this.calls.place = this.order.events.length;
     this.order.add(event);
     if (event.rules === 3) this.rules = 3;
+    if (event.settlesLosers) this.scopes.losers.enable();
     this.values.observe(event);
     this.undos.observe(event);
     this.renewals.observe(event, this.calls.place);
@@ -284,9 +286,10 @@ export class Replay implements ContextHost {
   /** Lets the code run until it needs another outcome. */
   async #enter(settle: () => void): Promise<void> {
     const { scopes, calls } = this;
+    assert(!this.#isInCode, "an outcome is settled before the microtasks of the last have run");
     this.#isInCode = true;
     this.values.noteReceived();
-    settle();
+    scopes.losers.guard(settle);
     await microtasksDone();
     for (let count = 1; scopes.dropLateCalls(count < callsAfterCancelMaxCount); count++) {
       if (count === callsAfterCancelMaxCount && this.#isCancelled) this.fail(new Cancelled());
@@ -294,7 +297,7 @@ export class Replay implements ContextHost {
     }
     scopes.releaseDeferred();
     if (this.end === undefined && calls.hasOnlyScopes && scopes.ending.length === 0) {
-      this.fail(awaitOutsideStep());
+      this.fail(awaitOutsideStep(scopes.losers.hasUnsettled));
       await microtasksDone();
     }
     this.#isInCode = false;
@@ -425,8 +428,10 @@ function decoded(records: readonly Uint8Array[]): History {
   }
 }
 
-export function awaitOutsideStep(): TrubaError {
+export function awaitOutsideStep(hasUnsettled = false): TrubaError {
   const text =
     "the workflow awaits something outside a step; move timers, I/O and other asynchronous work into ctx.step";
-  return new TrubaError("BADVALUE", text);
+  const other =
+    ". Or it awaits a call that a scope has dropped without settling it, as a limiter does; give that scope a limiter of its own";
+  return new TrubaError("BADVALUE", hasUnsettled ? text + other : text);
 }

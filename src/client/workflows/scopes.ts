@@ -14,9 +14,13 @@ import { type Call, type CallTree, isWork, type Scope, type ScopeOutcome } from 
 import { type Ask, callText, type ChildAsk, type ScopeAsk } from "./calls.ts";
 import { Cancelled } from "./errors.ts";
 import type { Failures } from "./failures.ts";
+import { Losers } from "./losers.ts";
 import type { Undo, Undos } from "./undos.ts";
 
 export class Scopes {
+  readonly losers = new Losers();
+  /** Gives a closed scope's outcome to the code, once the branches of its losers have run. */
+  #afterLosers: (() => void) | undefined;
   #isUsed = false;
   #isCodeOver = false;
   readonly #calls: CallTree;
@@ -104,6 +108,14 @@ export class Scopes {
     const outcome = must(scope.outcome);
     this.#calls.close(call);
     scope.close();
+    const give = (): void => this.#giveOutcome(scope, outcome, hasUndoFailed);
+    assert(this.#afterLosers === undefined, "two outcomes reach the code together");
+    if (!this.isCodeOver && this.losers.maybeReject(scope)) this.#afterLosers = give;
+    else give();
+  }
+
+  #giveOutcome(scope: Scope, outcome: ScopeOutcome, hasUndoFailed: boolean): void {
+    const call = must(scope.call);
     if ("value" in outcome) return call.resolve(outcome.value);
     const cause = this.#failures.of(outcome.error);
     // A retry resumes at a failed undo. Otherwise it reopens the scope, with a new deadline.
@@ -178,17 +190,26 @@ export class Scopes {
     stop?.end();
   }
 
-  /** Drops the calls that the code has made in a stopped scope. Returns whether there were any. */
+  /**
+   * Drops the calls that the code has made in a stopped scope. If there are none, gives it the
+   * outcome that has waited for that. Returns whether it did either.
+   */
   dropLateCalls(throws: boolean): boolean {
     if (!this.isUsed) return false;
     const { open } = this.#calls;
-    const { size } = open;
-    for (const call of open.values()) {
-      const by = call.scope.path.findLast((scope) => scope.stop === undefined && scope.ends(call));
-      if (by !== undefined)
-        this.#drop(call, by, throws && (by.state === "closed" || !by.hasReturned));
+    if ([...open.values()].some(dropperOf)) {
+      this.losers.guard(() => {
+        for (const call of open.values()) {
+          const by = dropperOf(call);
+          if (by !== undefined) this.#drop(call, by, throws && !by.hasReturned);
+        }
+      });
+      return true;
     }
-    return open.size < size;
+    const give = this.#afterLosers;
+    this.#afterLosers = undefined;
+    if (give !== undefined) this.losers.guard(give);
+    return give !== undefined;
   }
 
   /** A deferred call starts after the rollback, unless the code has ended by then. */
@@ -223,7 +244,10 @@ export class Scopes {
     if (call.state !== "finished") this.#undos.abandoned(call);
     this.#calls.close(call);
     call.inner?.close();
-    if (throws && !this.isCodeOver) call.reject(cancellationBy(by));
+    if (this.isCodeOver) return;
+    if (!throws) return this.losers.add(call, () => cancellationBy(by));
+    if (call.inner !== undefined) this.losers.maybeReject(call.inner);
+    call.reject(cancellationBy(by));
   }
 }
 
@@ -235,6 +259,11 @@ export function isBesideRollback(call: Call): boolean {
 export function cancellationBy({ state, call }: Scope): Cancelled {
   if (state === "open") return new Cancelled("the call was cancelled by a rollback");
   return new Cancelled(call && `the call was cancelled, because ${callText(call)} has ended`);
+}
+
+/** The outermost scope that ends this call, and whose stop is over. */
+function dropperOf(call: Call): Scope | undefined {
+  return call.scope.path.findLast((scope) => scope.stop === undefined && scope.ends(call));
 }
 
 /** The innermost scope around it that has not closed. */

@@ -1,4 +1,5 @@
 /** Runs the step attempts of one run, and turns their outcomes into history events. */
+import { assert } from "../../base/assert.ts";
 import { errorText, TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { Timer } from "../../base/time/clock.ts";
@@ -9,7 +10,7 @@ import type { Caller } from "../caller.ts";
 import { FatalError } from "../fatal-error.ts";
 import { jsonText } from "../json-value.ts";
 import { inStepSpan } from "../traced-caller.ts";
-import type { Call } from "./call-tree.ts";
+import { type Call, stopperOf } from "./call-tree.ts";
 import { callText, type Retries, type StepAsk } from "./calls.ts";
 import type { CallOutcome } from "./history-writer.ts";
 import { recordedError } from "./recorded-error.ts";
@@ -76,6 +77,9 @@ export class Steps {
   }
 
   start(call: Call<StepAsk>): void {
+    assert(!this.running.has(call), "two attempts of a step run together");
+    assert(call.state === "active", "a step starts that is deferred or has ended");
+    assert(stopperOf(call) === undefined, "a step starts while it is being stopped");
     const controller = new AbortController();
     const running = {
       startedAtMs: this.#parts.nowMs(),

@@ -114,6 +114,7 @@ export class Stops {
     await history.addOfRun({
       event: "stop",
       dropped,
+      ...this.#settling(calls),
       ...present({ scope: scope.call?.key }),
       ...(this.#failedChildren(calls) ?? present({ error })),
     });
@@ -135,8 +136,16 @@ export class Stops {
       "error" in outcome
         ? ({ event: "error", error: recordedError(outcome.error) } as const)
         : ({ event: "done" } as const);
-    if (!(await history.add(call, happened))) replay.calls.close(call);
+    if (!(await history.add(call, { ...happened, ...this.#settling([call]) })))
+      replay.calls.close(call);
     return true;
+  }
+
+  #settling(closing: readonly Call[]): { settlesLosers: true } | undefined {
+    const { caller, replay } = this.#parts;
+    const { losers, isCodeOver } = replay.scopes;
+    if (isCodeOver || !caller.supports("runRules3")) return undefined;
+    return losers.shouldEnable(closing) ? { settlesLosers: true } : undefined;
   }
 
   /** An undo needs the result of its call, unless it is also meant for unfinished steps. */

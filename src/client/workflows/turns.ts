@@ -3,7 +3,7 @@
  * something needs them to be durable. So a run's last step shares a write with its end, and a sleep
  * with the turn that stores the run.
  */
-import { must } from "../../base/assert.ts";
+import { assert, must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { type Graces, withGrace } from "../../protocol/graces.ts";
 import type {
@@ -110,6 +110,7 @@ export class Turns {
 
   /** Writes the record in one group with `requests`, and returns their responses. Flush first. */
   async writeWith(entry: Unwritten, requests: readonly AnyRequest[]): Promise<readonly unknown[]> {
+    assert(!this.hasUnwritten, "a group is sent before an earlier record is written");
     const responses = await this.#send({ entries: [entry], output: undefined }, {}, requests);
     this.#count(entry);
     return responses;

@@ -72,6 +72,10 @@ export class Model {
   eventsCount = 0;
   #hasReturned = false;
   #hasRules3 = false;
+  #settlesLosers = false;
+  /** The dropped calls of scopes that have returned, until those scopes are closed. */
+  readonly #losers = new Map<ModelCall, Error>();
+  #afterLosers: (() => void) | undefined;
 
   async start(input: Input): Promise<void> {
     runProgram(input, this.#callsOf(this.#run)).then(
@@ -86,6 +90,7 @@ export class Model {
     const add = (key: string, count: number) =>
       this.#unfinished.set(key, (this.#unfinished.get(key) ?? 0) + count);
     this.eventsCount++;
+    this.#settlesLosers ||= event.settlesLosers === true;
     this.#hasRules3 ||= event.rules === 3;
     if (event.event === "started" && event.lost === undefined) add(event.call, 1);
     if (event.event === "rewind" || event.event === "renew")
@@ -168,10 +173,23 @@ export class Model {
     assert.equal(event, "value" in end ? "done" : "error", call.path);
     scope.isClosed = true;
     this.open.delete(call);
-    if ("value" in end) call.resolve(end.value);
+    if (this.#rejectLosers(scope))
+      this.#afterLosers = () =>
+        "value" in end ? call.resolve(end.value) : this.#hasReturned || call.reject(end.error);
+    else if ("value" in end) call.resolve(end.value);
     else if (!this.#hasReturned) call.reject(end.error);
     else if (scope.hasUndoFailed && this.end?.next !== "failed")
       this.end = { next: "failed", data: end.error.message };
+  }
+
+  #rejectLosers({ prefix }: ModelScope): boolean {
+    if (!this.#settlesLosers || this.#hasReturned) return false;
+    const losers = [...this.#losers].filter(([{ path }]) => path.startsWith(prefix));
+    for (const [call, error] of losers) {
+      this.#losers.delete(call);
+      call.reject(error);
+    }
+    return losers.length > 0;
   }
 
   #find(key: string): ModelCall {
@@ -356,7 +374,10 @@ export class Model {
     if (call.inner !== undefined) call.inner.isClosed = true;
     for (const resume of call.inner?.stops.splice(0) ?? []) resume();
     const isSilent = "value" in (by.end ?? {}) && !by.isClosed;
-    this.#abandon(call, isSilent ? undefined : errorOf({ name: "Cancelled", message }));
+    const error = errorOf({ name: "Cancelled", message });
+    if (isSilent) this.#losers.set(call, error);
+    else if (call.inner !== undefined) this.#rejectLosers(call.inner);
+    this.#abandon(call, isSilent ? undefined : error);
   }
 
   #abandon(call: ModelCall, error: Error | undefined): void {
@@ -402,6 +423,10 @@ export class Model {
         );
         if (by !== undefined) this.#drop(call, by);
       }
+      if (count !== this.open.size || this.#afterLosers === undefined) continue;
+      this.#afterLosers();
+      this.#afterLosers = undefined;
+      count = -1;
     }
     for (const call of this.open) {
       if (call.isDeferred && this.#hasReturned) this.open.delete(call);
