@@ -16,8 +16,10 @@ function promiseHooks() {
   return process.getBuiltinModule("node:v8").promiseHooks;
 }
 
-/** Whether this runtime has working promise hooks. */
+/** Whether this runtime has promise hooks that work, and cost nothing once they are removed. */
 export function canQuietRejections(): boolean {
+  // Deno has them, but their first use makes every later `await` of the process slower.
+  if ("deno" in process.versions) return false;
   let isCalled = false;
   try {
     const remove = promiseHooks().onSettled(() => (isCalled = true)) as () => void;
