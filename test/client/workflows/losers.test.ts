@@ -49,6 +49,16 @@ test("a loser throws before its scope returns, and its rollback does not undo th
   assert.deepEqual([(await w.start()).result, w.ran], [["Cancelled"], ["winner"]]);
 });
 
+test("of contenders with scopes of their own that finish together, only one is kept", async () => {
+  await using w = await workshop();
+  await w.deploy((run) =>
+    run.scope("race", (race) =>
+      Promise.any(["a", "b"].map((name) => race.scope(name, (ctx) => undoable(ctx, w.ran, name)))),
+    ),
+  );
+  assert.deepEqual([(await w.start()).state, w.ran], ["done", ["a", "b", "undo b"]]);
+});
+
 test("a loser that nothing awaits causes no unhandled rejection, at once or later", async () => {
   await using w = await workshop();
   await w.deploy(async (run) => {
