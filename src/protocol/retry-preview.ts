@@ -35,10 +35,10 @@ const keyTexts = {
   newIfChanged: ", with a new idempotency key if an earlier result or the order of calls changes",
 } as const;
 
-/** The dangerous groups come first, and the kept ones last. */
+/** The most dangerous groups come first, and the kept ones last. */
 export function effectGroups({ calls }: DryRun): EffectGroup[] {
   const groups = new Map<string, EffectGroup>();
-  for (const call of calls) {
+  for (const call of calls.toSorted((a, b) => severityOf(b) - severityOf(a))) {
     const text = effectText(call);
     const isDangerous = isDangerousCall(call);
     const isKept = !isDangerous && call.effect === "keepOrSetAside";
@@ -46,13 +46,17 @@ export function effectGroups({ calls }: DryRun): EffectGroup[] {
     group.calls.push(call);
     groups.set(text, group);
   }
-  const rank = ({ isDangerous, isKept }: EffectGroup) => Number(isKept) - Number(isDangerous);
-  return [...groups.values()].sort((a, b) => rank(a) - rank(b));
+  return [...groups.values()];
 }
 
 /** Calls beyond the list's limit are unknown, so they count as dangerous. */
 export function needsConfirmation({ calls, omitted }: DryRun): boolean {
   return omitted > 0 || calls.some(isDangerousCall);
+}
+
+function severityOf(call: RetriedCall): number {
+  if (!isDangerousCall(call)) return call.effect === "keepOrSetAside" ? 0 : 1;
+  return (call.key === "new" ? 4 : 2) + (call.losesUndo === true ? 1 : 0);
 }
 
 function isDangerousCall({ state, effect, key = "same", losesUndo = false }: RetriedCall): boolean {

@@ -153,5 +153,6 @@ suite("retries and cancels in the console", { skip: notBuilt || noChromium }, ()
     await ui.button("Cancel").click();
     await ui.submit("Cancel 1 run", { Grace: "10ms" });
     await eventually(async () => (await runs.get("7")).state === "cancelled");
+    await ui.sees((await runs.get("7")).error?.message ?? assert.fail("the run has no error"));
   });
 });

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { after, before, suite, test } from "node:test";
 import { connect } from "../../src/embedded/connect.ts";
+import { Gate } from "../checks.ts";
 import { eventually } from "./fixtures/eventually.ts";
 import { Bank, payAll, payroll } from "./fixtures/payroll.ts";
 import { ServerProcess, TemporaryDirectory, notBuilt, run } from "./fixtures/program.ts";
@@ -97,6 +98,22 @@ suite("retries in the shell and the REPL", { skip: notBuilt || noTerminal }, () 
     assert.deepEqual(await june.paid(), [...people, "ann"].sort());
     const { stdout } = await truba("workflow", "get", "payroll", "june");
     assert.match(stdout, /failed calls +\[.*"pay zoë"[^]*lost undos +\["pay ann"\]/);
+  });
+
+  test("get names the step that a cancel waits for, and --grace ends the wait", async () => {
+    const runs = db.workflows("export");
+    const stuck = new Gate();
+    await using _worker = runs.work({ onError: () => {} }, (ctx) =>
+      ctx.step("upload", () => stuck.opened),
+    );
+    using _ = { [Symbol.dispose]: () => stuck.open() };
+    await runs.start(undefined, { id: "7" });
+    await eventually(async () => (await runs.get("7")).runningSteps !== undefined);
+    await runs.cancel("7");
+    const { stdout } = await truba("workflow", "get", "export", "7");
+    assert.match(stdout, /cancel waits for +step upload\n.*cancel again with --grace/);
+    await truba("workflow", "cancel", "export", "7", "--grace", "10ms");
+    await eventually(async () => (await runs.get("7")).state === "cancelled");
   });
 
   test("the REPL advises a line, asks only if that is dangerous, and accepts DRYRUN", async () => {

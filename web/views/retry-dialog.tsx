@@ -111,12 +111,6 @@ export function RetryDialog(props: RetryProps) {
             </button>
           </p>
         )}
-        {dryRun?.calls.some(({ effect }) => effect === "keepOrSetAside") && (
-          <small>
-            A call that is set aside is not undone. If one has already made up for a failed call, as
-            a payment by other means would, do not repeat the failed call.
-          </small>
-        )}
         {(choice?.force || advice?.force) && (
           <label>
             <input

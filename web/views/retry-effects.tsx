@@ -16,6 +16,9 @@ const keptOpenMaxCount = 10;
 export function RetryEffects({ run, dryRun }: { run: NamedRun; dryRun: DryRun }) {
   const groups = effectGroups(dryRun);
   const dangerousCount = sum(groups.map((group) => (group.isDangerous ? group.calls.length : 0)));
+  const hasReacted =
+    groups.some(({ isKept }) => isKept) &&
+    dryRun.calls.some(({ state, effect }) => state === "failed" && effect !== "keepOrSetAside");
   return (
     <>
       {dangerousCount > 0 && (
@@ -34,6 +37,12 @@ export function RetryEffects({ run, dryRun }: { run: NamedRun; dryRun: DryRun })
             ? "No recorded call will run again. The code continues after the last one."
             : "Nothing that has succeeded will run again."}
         </p>
+      )}
+      {hasReacted && (
+        <Notice mild>
+          The code went on after the failure, and the retry does not undo that. If a later call has
+          made up for a failed one, as a payment by other means would, untick the failed call.
+        </Notice>
       )}
       {groups.map(({ text, isDangerous, isKept, calls }) => (
         <details key={text} open={!isKept || calls.length <= keptOpenMaxCount}>

@@ -27,7 +27,10 @@ export function Timeline({ run }: { run: RunDetails }) {
   return (
     <ol class="timeline">
       {nestedSteps(steps).map((step, at) => {
-        const { type, name, state, attempts, startedAtMs, errors, output, child, queue } = step;
+        const { type, name, attempts, startedAtMs, errors, output, child, queue } = step;
+        // The history lacks the failure of a child or task that the code has not received.
+        const isListed = failed.has(labelOf(step));
+        const state = isListed && step.state === "waiting" ? "failed" : step.state;
         const tookMs = Math.max(0, (step.endedAtMs ?? endMs) - startedAtMs);
         return (
           <li
@@ -51,7 +54,7 @@ export function Timeline({ run }: { run: RunDetails }) {
               {spanText(tookMs)} {attempts > 1 && <small>{counted(attempts, "attempt")}</small>}
             </span>
             <span class="back">
-              <GoBack run={run} step={step} isListed={failed.has(labelOf(step))} />
+              <GoBack run={run} step={step} isListed={isListed} />
             </span>
             {errors.length > 0 && (
               <ul class="errors">
