@@ -12,7 +12,8 @@ export function checkedHead(
   headers: HttpCall["headers"],
   given: Values,
 ): Pick<HttpCall, "query" | "requestId"> {
-  if (route.role !== "read") refuseIgnoredLimits(route, headers, given);
+  // Documents have a dry-run option of their own.
+  if (route.role !== "read" && !changesDocument(route)) refuseIgnoredLimits(route, headers, given);
   const query = fromQuery(route, given);
   const key = headers["idempotency-key"];
   const requestId = route.once === true ? requestIdOf(key) : undefined;

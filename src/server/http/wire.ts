@@ -87,7 +87,7 @@ function isObject(json: unknown): json is Values {
 
 /** Suggests the closest field name, or lists all fields. */
 function fieldHint(given: string, names: readonly string[]): string {
-  if (isDryRunOption(given)) return `; ${dryRunHint}`;
+  if (isDryRunOption(given) && !names.some(isDryRunOption)) return `; ${dryRunHint}`;
   if (names.length === 0) return "; it has none";
   return suggestion(given, names) || `; its fields are ${names.join(", ")}`;
 }
