@@ -66,6 +66,7 @@ const modes: Readonly<Record<string, readonly string[]>> = {
 
 /** Bugs that no seed reaches must fail a test file. The first matching prefix applies. */
 const testFiles = [
+  ["ledger-", "test/client/workflows/ledger.test.ts"],
   ["postgres-failover-", "test/processes/postgres-failover.test.ts"],
   ["postgres-", "test/processes/postgres.test.ts"],
   ["reader-", "test/node/store/inbox-reader.test.ts"],

@@ -63,6 +63,7 @@ export const rounds = {
     command: "scripts/workflow-rounds.ts --runs # --seed @ --postgres",
     size: [500, 10_000],
   },
+  ledger: { command: "scripts/ledger-rounds.ts --programs # --seed @", size: [2_000, 20_000] },
   signals: { command: "scripts/workflow-rounds.ts --signals # --seed @", size: [20, 60] },
   "signals-spread": {
     command: "scripts/workflow-rounds.ts --signals # --seed @ --spread",

@@ -83,7 +83,8 @@ export class Operator {
 
   /** Returns false if the run does not end. */
   async #finish(id: string): Promise<boolean> {
-    const meddles = pick(this.#random, [0, 0, 0.1, 0.3]);
+    const meddleShare = pick(this.#random, [0, 0, 0.1, 0.3]);
+    const cancelShare = pick(this.#random, [0.05, 0.2, 0.5]);
     for (let idleMs = 0; idleMs < patienceMs && this.#requestsCount < requestsMaxCount;) {
       const pauseMs = 1 + randomBelow(this.#random, 120) + Math.floor(idleMs / 2);
       await delay(this.#desk.clock, pauseMs);
@@ -91,8 +92,9 @@ export class Operator {
       const run = this.#runs.get(id);
       if (run === undefined || isFinished(run)) return true;
       const count = this.#requestsCount;
-      if (run.state === "failed" && chance(this.#random, 0.6)) await this.#repair(run);
-      else if (count < choicesMaxCount && chance(this.#random, meddles)) await this.#meddle(run);
+      if (run.state === "failed" && chance(this.#random, 0.6)) await this.#repair(run, cancelShare);
+      else if (count < choicesMaxCount && chance(this.#random, meddleShare))
+        await this.#meddle(run);
       else if (idleMs > 2_000 && this.#needsGrace(run)) await this.#cancel(id, 50);
       else await this.#signal();
       idleMs = count === this.#requestsCount ? idleMs + pauseMs : 0;
@@ -123,12 +125,12 @@ export class Operator {
     return this.#ledger.hanging.length > 0 && !hasTimeout && !this.#bounded.has(id);
   }
 
-  async #repair(run: SeenRun): Promise<void> {
+  async #repair(run: SeenRun, cancelShare: number): Promise<void> {
     const { id, cancelRequested } = run;
     judgeFailure(this.#evidence, id, this.#runs);
     if (chance(this.#random, 0.8)) this.#ledger.repairsCount++;
     if (cancelRequested) await this.#retry(id, {});
-    else if (this.#requestsCount >= choicesMaxCount || chance(this.#random, 0.15))
+    else if (this.#requestsCount >= choicesMaxCount || chance(this.#random, cancelShare))
       await this.#cancel(id);
     else if (this.#desk.isInstant || this.#isAtRest()) await this.#retrySomehow(run);
   }
@@ -163,6 +165,8 @@ export class Operator {
       pick(random, failed.length > 0 && chance(random, 0.4) ? failed : calls).name;
     const roll = randomBelow(random, 20);
     if (calls.length === 0) return {};
+    const loads = calls.filter(({ name }) => name.startsWith("load"));
+    if (roll < 3 && loads.length > 0) return { from: pick(random, loads).name };
     if (roll < 6 || state !== "failed") return { from: any() };
     if (roll < 8) return { only: [...new Set([any(), any()])] };
     if (roll < 10) return { only: [...new Set([any(), ...failed.map(({ name }) => name)])] };

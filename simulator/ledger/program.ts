@@ -91,6 +91,11 @@ export function randomPlan(seed: number): Plan {
   const faultShare = oneOf(0.15, 0.3, 0.6);
   // Undone work rules out most retries, so some programs stop nothing by themselves.
   const hasStops = chance(random, 0.55);
+  // Rare cases need much of one thing, so each program has its own mixture.
+  const favourite = oneOf("child", "child", "loop", "loop", "rethrow", hasStops ? "scope" : "all");
+  const undoFaultShare = oneOf(0, 0.1, 0.5);
+  const hangShare = oneOf(0, 0, 0, 0.05, 0.5);
+  const taskShare = oneOf(0, 0.2, 0.6);
   let namesCount = 0;
   const name = (word: string): string => `${word}${++namesCount}`;
   const ms = (): number => oneOf(0, 10, 30, 70, 150);
@@ -101,14 +106,17 @@ export function randomPlan(seed: number): Plan {
     ...present({ person: maybe(0.6, oneOf("ann", "bob")) }),
   });
   const failure = () => oneOf("declines", "is down", "loses the answer", "loses the answer");
-  const undo = (): Work => present({ ms: oneOf(0, 20), fault: maybe(0.1, fault(failure())) });
+  const undo = (): Work => ({
+    ms: oneOf(0, 20),
+    ...maybe(undoFaultShare, { fault: { how: failure(), repairs: oneOf(0, 1, 2, 3) } }),
+  });
 
   const payment = (is: Payment["is"]): Payment => ({
     is,
     name: name("pay"),
     ...present({
       ms: ms(),
-      fault: maybe(faultShare, fault(maybe(0.06, "hangs") ?? failure())),
+      fault: maybe(faultShare, fault(maybe(hangShare, "hangs") ?? failure())),
       heedsAbort: maybe(0.3, true),
       reusesValue: maybe(is === "task" ? 0.1 : 0, true),
     }),
@@ -122,22 +130,31 @@ export function randomPlan(seed: number): Plan {
     if (roll === 2)
       return { is: "waitFor", name: name("go"), ...maybe(0.5, { timeout: 20 + ms() }) };
     if (roll === 3 && hasStops) return { is: "rollback" };
-    return payment(roll < 16 ? "step" : "task");
+    return payment(chance(random, taskShare) ? "task" : "step");
   };
 
   const tree = (size: number, isInLoop: boolean): Program => {
     if (size <= 1 && chance(random, 0.75)) return leaf();
-    const is = oneOf(
-      ...(["sequence", "sequence", "child", "child", "rethrow", "catch"] as const),
-      ...(["all", oneOf("all", "allSettled"), oneOf("allSettled", "race")] as const),
-      ...(hasStops ? (["scope", "scope", "scope"] as const) : []),
-      ...(isInLoop ? [] : (["loop", "loop", "loop"] as const)),
-    );
-    const body = (): Program => tree(size - 1, isInLoop);
+    const is =
+      maybe(isInLoop && favourite === "loop" ? 0 : 0.3, favourite) ??
+      oneOf(
+        ...(["sequence", "sequence", "child", "child", "rethrow", "catch"] as const),
+        ...(["all", oneOf("all", "allSettled"), oneOf("allSettled", "race")] as const),
+        ...(hasStops ? (["scope", "scope", "scope"] as const) : []),
+        ...(isInLoop ? [] : (["loop", "loop", "loop"] as const)),
+      );
+    if (is === "loop") return wrap(is, tree(size / 2, true));
+    if (is === "child" || is === "scope" || is === "catch" || is === "rethrow")
+      return wrap(is, tree(size - 1, isInLoop));
+    const length = oneOf(2, 2, 3);
+    return { is, of: Array.from({ length }, () => tree(size / length, isInLoop)) };
+  };
+
+  const wrap = (is: Extract<Program, { body: Program }>["is"], body: Program): Program => {
     switch (is) {
       case "child": {
         const options = present({ undo: maybe(0.5, undo()), reusesValue: maybe(0.1, true) });
-        return { is, name: name("child"), ...options, body: body() };
+        return { is, name: name("child"), ...options, body };
       }
       case "scope": {
         const options = present({
@@ -145,7 +162,7 @@ export function randomPlan(seed: number): Plan {
           grace: maybe(0.25, 40),
           undoUnfinished: maybe(0.3, true),
         });
-        return { is, name: name("scope"), ...options, body: body() };
+        return { is, name: name("scope"), ...options, body };
       }
       case "loop": {
         const options = present({
@@ -154,26 +171,34 @@ export function randomPlan(seed: number): Plan {
           ...maybe(0.7, { join: oneOf("all", "allSettled"), limit: maybe(0.4, oneOf(1, 2)) }),
         });
         const count = oneOf(2, 3, 4);
-        return { is, name: name("load"), count, ...options, body: tree(size / 2, true) };
+        return { is, name: name("load"), count, ...options, body };
       }
       case "catch":
-        return { is, body: body(), handler: leaf() };
+        return { is, body, handler: leaf() };
       case "rethrow": {
         const handler = maybe(hasStops ? 0.25 : 0, { is: "rollback" });
-        return { is, body: body(), handler: handler ?? { is: "step", name: name("alert") } };
-      }
-      case "sequence":
-      case "all":
-      case "allSettled":
-      case "race": {
-        const length = oneOf(2, 2, 3);
-        return { is, of: Array.from({ length }, () => tree(size / length, isInLoop)) };
+        return { is, body, handler: handler ?? { is: "step", name: name("alert") } };
       }
     }
   };
 
-  const of = [tree(oneOf(1, 2, 4), false), tree(oneOf(1, 3, 6), false)];
-  const timeout = maybe(0.2, oneOf(50, 200, 1_000, 5_000));
+  // The usual shape of a payroll or a saga, which a free tree seldom has. It is sure to fail.
+  const batch = (): Program => {
+    let body: Program = {
+      ...payment(oneOf("step", "step", "task")),
+      fault: { ...fault(failure()), repairs: oneOf(1, 1, 2) },
+    };
+    if (chance(random, 0.6)) body = { is: "sequence", of: oneOf([leaf(), body], [body, leaf()]) };
+    if (chance(random, 0.4)) body = wrap("child", body);
+    if (chance(random, 0.2)) body = wrap(oneOf("scope", "catch", "rethrow", "child"), body);
+    body = wrap("loop", body);
+    return chance(random, 0.5) ? wrap("rethrow", body) : body;
+  };
+
+  const of = chance(random, 0.35)
+    ? [leaf(), batch(), leaf()]
+    : [tree(oneOf(1, 2, 4), false), tree(oneOf(1, 3, 6), false)];
+  const timeout = maybe(0.15 + hangShare, oneOf(50, 200, 1_000, 5_000));
   return { seed, program: { is: "sequence", of }, ...present({ timeout }) };
 }
 

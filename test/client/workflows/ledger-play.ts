@@ -19,6 +19,7 @@ export async function playOnOneNode(plan: Plan): Promise<Evidence> {
   const clock = new VirtualClock();
   const random = new SeededRandom(plan.seed + 2);
   const crashShare = pick(random, [0, 0, 0.05, 0.2]);
+  const crashesHandlers = chance(random, 0.5);
   const node = await openNode({ clock });
   const seams = { clock, random, logger: silentLogger };
   const db = new Truba(new LocalChannel(node, clock, () => Promise.resolve()), seams);
@@ -45,14 +46,14 @@ export async function playOnOneNode(plan: Plan): Promise<Evidence> {
       },
     });
     processes.push(process);
-    check.workOnRuns(new Truba(process.channel, { ...seams, clock: process.clock }), {
-      clock: process.clock,
-      mayHaveLost: (atMs) => atMs >= crashedAtMs,
-    });
+    const own = new Truba(process.channel, { ...seams, clock: process.clock });
+    const sender = { clock: process.clock, mayHaveLost: (atMs: number) => atMs >= crashedAtMs };
+    check.workOnRuns(own, sender);
+    if (crashesHandlers) check.workOnTasks(own, sender);
   };
 
   await check.createQueues(db);
-  check.workOnTasks(db, { clock, mayHaveLost: () => false });
+  if (!crashesHandlers) check.workOnTasks(db, { clock, mayHaveLost: () => false });
   startWorker();
   const played = check.play("r", plan, { db, clock, isInstant: true, persist: (send) => send() });
   try {

@@ -66,7 +66,8 @@ export class WorkerProcess {
       serverNowMs: () => local.serverNowMs(),
       askTime: () => Promise.resolve(),
       close: () => local.close(),
-      tasks: unused,
+      tasks: (demand, sink) =>
+        local.tasks(demand, { ...sink, items: (tasks) => this.#run(() => sink.items(tasks)) }),
       watch: unused,
     };
   }
