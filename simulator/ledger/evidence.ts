@@ -1,6 +1,7 @@
 /** What could be observed of one program from outside. No history is ever read. */
 import type { Clock } from "../../src/base/time/clock.ts";
 import type { SeenRun, SeenStep } from "../../src/client/workflows/workflows.ts";
+import type { RetriedCall } from "../../src/protocol/workflow-verbs.ts";
 import type { Plan } from "./program.ts";
 
 /** A call of the run `id`, named as in `get`. */
@@ -8,13 +9,6 @@ export interface CallId {
   readonly id: string;
   readonly type: string;
   readonly name: string;
-}
-
-export interface ListedCall extends CallId {
-  readonly state: string;
-  readonly effect: string;
-  readonly key?: string;
-  readonly losesUndo?: boolean;
 }
 
 /** The answers of `get` for a run and its descendants, by id. */
@@ -31,7 +25,7 @@ export interface Retry extends RetryRequest {
   readonly id: string;
   readonly at: number;
   readonly before: Snapshot;
-  readonly listed: readonly ListedCall[];
+  readonly listed: readonly RetriedCall[];
 }
 
 export class Evidence {

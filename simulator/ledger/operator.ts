@@ -8,7 +8,7 @@ import { type Clock, delay } from "../../src/base/time/clock.ts";
 import type { Truba } from "../../src/client/truba.ts";
 import type { SeenRun, Workflows } from "../../src/client/workflows/workflows.ts";
 import { isFinished, isOpenRun } from "../../src/protocol/workflow-verbs.ts";
-import type { Evidence, ListedCall, RetryRequest, Snapshot } from "./evidence.ts";
+import type { Evidence, RetryRequest, Snapshot } from "./evidence.ts";
 import type { Ledger } from "./ledger.ts";
 import { type Input, payroll } from "./program-code.ts";
 import { pick } from "./program.ts";
@@ -176,10 +176,8 @@ export class Operator {
   /** Returns the message of a refusal. */
   async #retry(id: string, request: RetryRequest): Promise<string | undefined> {
     const evidence = this.#evidence;
-    const dryRun = { ...request, dryRun: true };
-    const plan = await this.#ask(
-      () => this.#workflows.retry(id, dryRun) as unknown as Promise<{ calls: ListedCall[] }>,
-    );
+
+    const plan = await this.#ask(() => this.#workflows.retry(id, { ...request, dryRun: true }));
     const listed = plan instanceof TrubaError ? [] : plan.calls;
     const lines = listed.map((call) => `\n    ${Object.values(call).slice(1).join(" ")}`);
     const at = evidence.note(`RETRY ${id} ${JSON.stringify(request)}${lines.join("")}`);

@@ -1,10 +1,10 @@
 /** Judges retries: what the ledger saw must be what the operator asked for and the dry run listed. */
+import type { RetriedCall } from "../../src/protocol/workflow-verbs.ts";
 import {
   type CallId,
   callText,
   type Evidence,
   isSameCall,
-  type ListedCall,
   type Retry,
   type Snapshot,
   stepOf,
@@ -98,7 +98,7 @@ function retriesBetween({ retries }: Evidence, first: Request, second: Request):
 }
 
 /** The entries of a dry run which say that the call runs again, alone or with its whole run. */
-function entriesFor({ listed }: Retry, { call, path }: Order): ListedCall[] {
+function entriesFor({ listed }: Retry, { call, path }: Order): RetriedCall[] {
   const calls = [call, ...path.filter(({ type }) => type === "child")];
   return listed.filter(
     (entry) => entry.effect.startsWith("repeat") && calls.some((each) => isSameCall(each, entry)),

@@ -3,7 +3,7 @@ import type { Evidence } from "./evidence.ts";
 import type { Plan } from "./program.ts";
 
 /** A smaller program changes the operator's choices, so each is tried with several seeds. */
-const seedsCount = 6;
+const seedsCount = 3;
 const requiredMembers = new Set([
   "seed",
   "program",

@@ -103,7 +103,7 @@ function reportOf(
   if (calls.some(isGivenUp)) return "given up";
   const announced = evidence.retries.flatMap((retry) => (retry.at > at ? retry.listed : []));
   const isLost = (call: CallId): boolean =>
-    (runs.get(call.id) as { lostUndos?: string[] } | undefined)?.lostUndos?.includes(call.name) ===
-      true && announced.some((entry) => entry.losesUndo === true && isSameCall(entry, call));
+    runs.get(call.id)?.lostUndos?.includes(call.name) === true &&
+    announced.some((entry) => entry.losesUndo === true && isSameCall(entry, call));
   return calls.some(isLost) ? "a lost undo" : undefined;
 }
