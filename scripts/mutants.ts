@@ -59,6 +59,7 @@ const modes: Readonly<Record<string, readonly string[]>> = {
   members: ["--members"],
   outage: ["--outage"],
   placement: ["--placement"],
+  runs: ["--workflows"],
   store: ["--store"],
   transfer: ["--transfers"],
   value: ["--values"],

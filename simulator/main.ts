@@ -9,6 +9,7 @@
  *     npm run simulate -- --lifecycle --seeds 50    every run has backups, a restore, an upgrade
  *     npm run simulate -- --handlers --seeds 50     the nodes deliver to a handler that misbehaves
  *     npm run simulate -- --attempts --seeds 50     poison, throttling, outages, orderly restarts
+ *     npm run simulate -- --workflows --seeds 50    runs pay into a ledger, and are retried or cancelled
  *     npm run simulate -- --members --seeds 50      bootstraps, wipes, removals and recoveries
  *     npm run simulate -- --placement --seeds 50    spread clusters grow, lose nodes and shrink
  *     npm run simulate -- --transfers --seeds 50    values are sent, repaired and backed up
@@ -55,6 +56,7 @@ const { values } = parseArgs({
     "keep-going": { type: "boolean", default: false },
     handlers: { type: "boolean", default: false },
     attempts: { type: "boolean", default: false },
+    workflows: { type: "boolean", default: false },
     lifecycle: { type: "boolean", default: false },
     members: { type: "boolean", default: false },
     placement: { type: "boolean", default: false },
@@ -67,11 +69,12 @@ const { values } = parseArgs({
 });
 const first = Number(values.seed ?? 1);
 const count = values.seeds === undefined ? Infinity : Number(values.seeds);
-const { documents, handlers, attempts, lifecycle } = values;
+const { documents, handlers, attempts, workflows, lifecycle } = values;
 const { members, placement, transfers, damage, outage, store } = values;
 const network = (["streams", "datagrams"] as const).find((one) => one === values.network);
 if (network !== values.network)
   throw new Error(`--network is streams or datagrams, not ${values.network}`);
+const options = { documents, handlers, attempts, workflows, lifecycle, network };
 const runs = [
   [store, runStoreSeed],
   [transfers, runTransferSeed],
@@ -85,6 +88,7 @@ const modes = {
   documents,
   handlers,
   attempts,
+  workflows,
   lifecycle,
   members,
   placement,
@@ -176,7 +180,7 @@ const last = alone ? first : first + count - 1;
 for (let seed = first; seed <= last; seed++) {
   if (clock.monotonicMs() - startedMs > minutes * 60_000) break;
   const onLine = values.trace ? ({ text }: TraceLine) => console.log(text) : undefined;
-  const report = await run(seed, { onLine, documents, handlers, attempts, lifecycle, network });
+  const report = await run(seed, { ...options, onLine });
   played++;
   const counts: Partial<Record<(typeof numbers)[number], number>> = report;
   for (const name of numbers)
@@ -222,11 +226,7 @@ async function printViolation({
   const lines: string[] = [];
   let healedAt = Infinity;
   const again = await run(seed, {
-    documents,
-    handlers,
-    attempts,
-    lifecycle,
-    network,
+    ...options,
     onLine: (line) => {
       if (!shortTopics.has(line.topic)) return;
       if (partition >= 0 && line.partition >= 0 && line.partition !== partition) return;

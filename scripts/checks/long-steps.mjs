@@ -165,5 +165,6 @@ export const simulations = {
   "simulate-attempts": { flags: "--attempts", share: 1, fullSeeds: 300 },
   "simulate-handlers": { flags: "--handlers", share: 1, fullSeeds: 300 },
   "simulate-outage": { flags: "--outage", share: 2, fullSeeds: 200 },
+  "simulate-workflows": { flags: "--workflows", share: 2, fullSeeds: 200 },
   power: { flags: "", share: 1, fullSeeds: 3_000, isOfOneNode: true },
 };

@@ -85,5 +85,6 @@ export const slowUnitFiles = filesOf(`
   client/http/reclaim client/queues/keys server/health
   server/members server/redis-habits server/spread-status server/takes server/transcripts
   simulator/cluster simulator/documents simulator/handlers simulator/store simulator/workload
+  simulator/workflows
   state/checkpoint-store-crash stored values/cluster values/reclaiming wal/crash-points wal/retire
 `);

@@ -23,6 +23,7 @@ import { drawSwarm, recordLimits } from "./swarm.ts";
 import type { FaultName, Swarm } from "./swarm.ts";
 import { Trace } from "./trace.ts";
 import type { TraceLine } from "./trace.ts";
+import { WorkflowWorkload, workflowSwarm } from "./workloads/workflow-workload.ts";
 import { Workload } from "./workloads/workload.ts";
 
 /** The report of a run. */
@@ -61,6 +62,8 @@ export interface RunOptions {
   readonly handlers?: boolean | undefined;
   /** Replaces all other load with poison jobs, throttling, outages and graceful restarts. */
   readonly attempts?: boolean | undefined;
+  /** Replaces all other load with random workflows that pay into a ledger. */
+  readonly workflows?: boolean | undefined;
   /** Overrides the network type drawn from the seed. */
   readonly network?: Swarm["network"] | undefined;
   /** Forces backups and a rolling upgrade into the run. Default: every fourth seed. */
@@ -83,7 +86,8 @@ export async function runSeed(seed: number, options: RunOptions = {}): Promise<S
 }
 
 /** The workload that replaces all others, if the options select one. */
-function ownLoadOf({ handlers, attempts }: RunOptions) {
+function ownLoadOf({ handlers, attempts, workflows }: RunOptions) {
+  if (workflows === true) return { swarmOf: workflowSwarm, Load: WorkflowWorkload };
   if (attempts === true) return { swarmOf: attemptsSwarm, Load: AttemptsWorkload };
   return handlers === true ? { swarmOf: handlerSwarm, Load: HandlerWorkload } : undefined;
 }
