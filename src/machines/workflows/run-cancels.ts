@@ -9,6 +9,7 @@ import { type Graces, graceNames } from "../../protocol/graces.ts";
 import { isFinished, isOpenRun } from "../../protocol/workflow-verbs.ts";
 import type { Moment } from "../machine.ts";
 import { isUndelivered } from "../sessions/session-row.ts";
+import { callsOf, childOf } from "./run-calls.ts";
 import type { RunEnds } from "./run-ends.ts";
 import type { NewSignal } from "./run-notes.ts";
 import { type RunRow, extended } from "./run-row.ts";
@@ -19,6 +20,8 @@ import type { RunWakes } from "./run-wakes.ts";
 export const defaultGraces: Graces = { defaultMs: limits.stepGraceDefaultMs };
 
 export class RunCancels {
+  /** Counts the records that were searched for children, so that a sweep can limit its work. */
+  searchedCount = 0;
   readonly #tables: RunTables;
   readonly #wakes: RunWakes;
   readonly #ends: RunEnds;
@@ -31,6 +34,12 @@ export class RunCancels {
 
   /** Returns the run's new row, or `undefined` if the cancel changes nothing. */
   cancel(run: RunRow, graces: Graces, moment: Moment): RunRow | undefined {
+    if (this.#cancelOne(run, graces, moment) === undefined) return undefined;
+    this.#passOn(run.number, graces, moment);
+    return this.#tables.runs.get(run.number);
+  }
+
+  #cancelOne(run: RunRow, graces: Graces, moment: Moment): RunRow | undefined {
     if (isFinished(run)) return undefined;
     if (!hasFeature(this.#tables, "boundedCancel")) {
       if (run.cancelRequested) return undefined;
@@ -43,18 +52,22 @@ export class RunCancels {
     }
     if (!isOpenRun(run.state)) return undefined;
     // An operator who ends a stuck cancel must not drop the messages that wait for that.
-    if ((graces.maxMs ?? graces.defaultMs) !== undefined) return this.#shorten(run, graces, moment);
+    if (hasGrace(graces)) return this.#shorten(run, graces, moment);
     return this.#tables.notes.maybeDropNextRun(run) ? run : undefined;
   }
 
-  /** Cancels an open run whose deadline has passed. Returns the run's row. */
-  maybeTimeOut(number: number, moment: Moment): RunRow {
+  /**
+   * Cancels an open run whose deadline has passed, and returns its row. A take does not pass that
+   * on, since it must not change the other runs that it may deliver.
+   */
+  maybeTimeOut(number: number, moment: Moment, passesOn = true): RunRow {
     const { runs } = this.#tables;
     const run = must(runs.get(number));
     if (!isOverdue(run, moment)) return run;
     const late = { ...run, deadlineAtMs: 0 };
     if (!run.cancelRequested) this.#request({ ...late, hasTimedOut: true }, defaultGraces, moment);
     else if (this.#shorten(late, defaultGraces, moment) === undefined) runs.put(late);
+    if (passesOn) this.#passOn(number, defaultGraces, moment);
     return must(runs.get(number));
   }
 
@@ -63,6 +76,30 @@ export class RunCancels {
     return hasFeature(this.#tables, "promptCancel") && isUndelivered(sessionOf(this.#tables, run))
       ? this.#ends.end(run, "cancelled", undefined, moment)
       : undefined;
+  }
+
+  /**
+   * Passes graces on to the open descendants, whose steps may occupy all the workers that the run
+   * needs to do that itself. Its worker still cancels those that this bounded search leaves out.
+   */
+  #passOn(number: number, given: Graces, moment: Moment): void {
+    if (!hasGrace(given) || !hasFeature(this.#tables, "boundedCancel")) return;
+    const lastCount = this.searchedCount + limits.historyRecordsMaxCount;
+    const parents = new Map([[number, given]]);
+    for (const [parent, { maxMs, defaultMs }] of parents) {
+      const run = must(this.#tables.runs.get(parent));
+      if (isFinished(run) || this.searchedCount >= lastCount) continue;
+      this.searchedCount += sessionOf(this.#tables, run).recordsCount;
+      for (const call of callsOf(this.#tables, run)) {
+        const child = call.child && childOf(this.#tables, run, call.child);
+        if (child === undefined || !isOpenRun(child.state) || call.latest?.event !== "begun")
+          continue;
+        // Only the code knows the grace of a scope.
+        const graces = call.latest.scope === undefined ? { maxMs, defaultMs } : { maxMs };
+        if (hasGrace(graces) && this.#cancelOne(child, graces, moment) !== undefined)
+          parents.set(child.number, graces);
+      }
+    }
   }
 
   #request(run: RunRow, graces: Graces, moment: Moment): RunRow {
@@ -104,6 +141,10 @@ export class RunCancels {
 
 export function isOverdue({ deadlineAtMs }: RunRow, { timestamp }: Moment): boolean {
   return deadlineAtMs !== 0 && deadlineAtMs <= timestamp;
+}
+
+function hasGrace({ maxMs, defaultMs }: Graces): boolean {
+  return (maxMs ?? defaultMs) !== undefined;
 }
 
 function requestsOf(graces: Graces, { timestamp: atMs }: Moment): NewSignal[] {

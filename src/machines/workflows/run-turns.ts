@@ -1,6 +1,7 @@
 /** What workers do to a run: their turns, and the failures that end a delivery without one. */
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
+import { without } from "../../base/present.ts";
 import { firstRecord } from "../../protocol/workflow-history.ts";
 import type { RunInbox, RunningStep } from "../../protocol/workflow-verbs.ts";
 import type { Moment } from "../machine.ts";
@@ -134,7 +135,7 @@ export class RunTurns {
   inbox(run: RunRow, from: number, { timestamp }: Moment): RunInbox {
     const signals = this.#tables.notes
       .signals(run, from)
-      .map(({ start: _, startsNextRun: __, ...signal }) => signal);
+      .map((each) => without(without(each, "start"), "startsNextRun"));
     return { atMs: timestamp, sent: run.sent, signals };
   }
 

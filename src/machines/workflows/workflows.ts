@@ -187,8 +187,12 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
   handleDue(moment: Moment, maxRows: number): number {
     const { runs, index } = this.#tables;
     let rows = this.receipts.handleDue(moment, maxRows);
-    for (; rows < maxRows && index.deadlines.first() <= moment.timestamp; rows++)
-      this.#life.cancels.maybeTimeOut(index.deadlines.first(1), moment);
+    const { cancels } = this.#life;
+    while (rows < maxRows && index.deadlines.first() <= moment.timestamp) {
+      const { searchedCount } = cancels;
+      cancels.maybeTimeOut(index.deadlines.first(1), moment);
+      rows += 1 + cancels.searchedCount - searchedCount;
+    }
     while (rows < maxRows && index.expiries.first() <= moment.timestamp)
       rows += this.#life.ends.remove(must(runs.get(index.expiries.first(1))), moment);
     return rows;
@@ -201,7 +205,7 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
 
   delivered(number: number, moment: Moment): DeliveredRun {
     // After an outage or a retry, a take may come before the deadline is handled.
-    const run = this.#life.cancels.maybeTimeOut(number, moment);
+    const run = this.#life.cancels.maybeTimeOut(number, moment, false);
     this.#tables.output.discardOpen(run);
     // A blocked run remains blocked until its replay has succeeded.
     const state = run.state === "waiting" ? "running" : run.state;

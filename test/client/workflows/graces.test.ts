@@ -9,14 +9,19 @@ import { hanging, undoable, workshop } from "./workshop.ts";
 type Workshop = Awaited<ReturnType<typeof workshop>>;
 
 const deaf = () => new Promise<never>(() => {});
+const limited = (ctx: WorkflowContext) =>
+  ctx.scope("limit", { timeout: "10s", grace: "20s" }, (inner) => inner.child("sub", "sub"));
 
-/** Starts "r", whose descendant at `depth` has a step that ignores its signal. */
+/** Starts "r", whose descendant at `depth` has a step that ignores its signal in the only slot. */
 async function stuck(depth: number, step: { grace?: "5m" } = {}, run: { timeout?: "1m" } = {}) {
   const w = await workshop();
-  await w.deploy(async (ctx, left) => {
-    await undoable(ctx, w.ran, `a${Number(left)}`);
-    await (left === 0 ? ctx.step("fetch", deaf, step) : ctx.child("sub", "w", Number(left) - 1));
-  });
+  await w.deploy(
+    async (ctx, left) => {
+      await undoable(ctx, w.ran, `a${Number(left)}`);
+      await (left === 0 ? ctx.step("fetch", deaf, step) : ctx.child("sub", "w", Number(left) - 1));
+    },
+    { concurrency: 1 },
+  );
   await w.runs.start(depth, { id: "r", ...run });
   await w.after("10s");
   return w;
@@ -84,13 +89,11 @@ describe("the limits of a cancel", () => {
     await using w = await workshop();
     const children = w.db.workflows("sub");
     children.work({ onError: w.onError }, (ctx) => ctx.step("fetch", deaf));
-    const code = (ctx: WorkflowContext) =>
-      ctx.scope("limit", { timeout: "10s", grace: "20s" }, (inner) => inner.child("sub", "sub"));
-    await w.deploy(code);
+    await w.deploy(limited);
     await w.start();
     for (const { id } of await children.list()) await children.cancel(id);
     await w.after("20s");
-    await w.deploy(code);
+    await w.deploy(limited);
     await w.runs.cancel("r");
     await assertEndsAfter(w, 10);
   });

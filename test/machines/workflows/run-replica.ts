@@ -123,9 +123,10 @@ export class RunReplica extends BaseReplica {
     assert.ok(count("waiting") <= stored);
     for (const table of [33, 34]) assert.equal(this.state.table(table)?.count, runs.length);
     for (const { id, state, error, endedAtMs } of runs) {
-      const hasTimedOut = state === "cancelled" && error?.name === "TimeoutError";
+      const hasStopError =
+        state === "cancelled" && ["TimeoutError", "Cancelled"].includes(error?.name ?? "");
       assert.equal(this.get(id).state, state);
-      assert.equal(error !== undefined, state === "failed" || state === "blocked" || hasTimedOut);
+      assert.equal(error !== undefined, state === "failed" || state === "blocked" || hasStopError);
       assert.equal(endedAtMs !== undefined, ["failed", "done", "cancelled"].includes(state));
     }
     const slots = new Set<unknown>(["all", 0, ...runs.map(({ id }) => slotOfRun(id))]);
