@@ -187,8 +187,7 @@ export class RunDelivery {
     const last = events.at(-1);
     if (last !== undefined && "slot" in last) await this.#atomics.expireLastReceipt(last);
     this.#followsFailure = last?.event === "failed";
-    if (events.some(({ event }) => event === "failed" || event === "rewind"))
-      await this.#followRetry(last?.event === "rewind");
+    if (events.some(({ event }) => event === "failed" || event === "rewind")) this.#followRetry();
     for (const call of [...this.#replay.calls.open.values()].filter(isAtomic)) {
       if (this.#replay.order.keptOf(call.key).length > 0) continue;
       await this.#history.addValues();
@@ -197,6 +196,7 @@ export class RunDelivery {
       await this.#atomics.takeOver(call);
       this.#applying = [];
     }
+    if (last?.event === "rewind") await this.#repeats?.noteUnrecorded(events.length - 1);
     // Force a write, which clears the run's blocked state.
     if (this.#run.state === "blocked") this.#turns.isStale = true;
     for (;;) {
@@ -211,7 +211,7 @@ export class RunDelivery {
     }
   }
 
-  async #followRetry(hasGoneBack: boolean): Promise<void> {
+  #followRetry(): void {
     if (this.#replay.rules < 3 && !this.#host.keeper.caller.supports("exactRetry")) return;
     const advanceStops = async (): Promise<boolean> =>
       this.#turns.cancelRequest === undefined && this.#stops.advance();
@@ -221,7 +221,6 @@ export class RunDelivery {
       history: this.#history,
       advanceStops,
     });
-    if (hasGoneBack) await this.#repeats.noteUnrecorded();
   }
 
   #mayBegin(call: Call): boolean {

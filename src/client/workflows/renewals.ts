@@ -10,27 +10,25 @@ export class Renewals {
   /** By the key of a call. Each push of a task counts, since it needs a receipt of its own. */
   readonly #counts = new Map<string, number>();
   /** The last push of each task that has not succeeded. */
-  readonly #pushes = new Map<string, { place: number; key: string; isRepeated: boolean }>();
+  readonly #pushes = new Map<string, { readonly place: number; readonly key: string }>();
+  #hasRules3 = false;
 
   /** Also gets the events that a retry skips. */
   observe(event: HistoryEvent, place: number): void {
-    if ("type" in event) {
-      if (event.type !== "task") return;
-      const call = keyOfCall(event);
-      const push = this.#pushes.get(call);
-      if (event.event === "begun") {
-        this.#renew(call);
-        this.#pushes.set(call, { place, key: event.task?.call ?? "", isRepeated: false });
-      } else if (event.event === "done") this.#pushes.delete(call);
-      else if (push !== undefined) push.isRepeated ||= event.rules === 3;
-      return;
-    }
-    if ((event.event === "failed" || event.event === "rewind") && event.rules === 3) {
-      const skips = new Set(event.skips);
-      for (const push of this.#pushes.values()) push.isRepeated ||= skips.has(push.place);
-    }
+    this.#hasRules3 ||= event.rules === 3;
     if (event.event === "rewind" || event.event === "renew")
       for (const call of event.renews) this.#renew(call);
+    if (!("type" in event) || event.type !== "task") return;
+    const call = keyOfCall(event);
+    if (event.event === "done") this.#pushes.delete(call);
+    if (event.event !== "begun") return;
+    this.#renew(call);
+    this.#pushes.set(call, { place, key: event.task?.call ?? "" });
+  }
+
+  /** Whether the next push of this task keeps its idempotency key only after an event of rules 3. */
+  needsRules3(call: CallName): boolean {
+    return !this.#hasRules3 && this.#pushes.has(keyOfCall(call));
   }
 
   suffixOf(call: CallName): string {
@@ -44,7 +42,7 @@ export class Renewals {
    */
   repeatedPushOf(call: CallName): string | undefined {
     const push = call.type === "task" ? this.#pushes.get(keyOfCall(call)) : undefined;
-    return push?.isRepeated ? `${idempotencyKeyOfPush(push.key)}+${push.place}` : undefined;
+    return push && this.#hasRules3 ? `${idempotencyKeyOfPush(push.key)}+${push.place}` : undefined;
   }
 
   #renew(call: string): void {

@@ -59,10 +59,10 @@ export class Repeats {
   }
 
   /** A step may have acted without a record, if its worker was lost or its result did not fit. */
-  async noteUnrecorded(): Promise<void> {
+  async noteUnrecorded(retryPlace: number): Promise<void> {
     const { replay, turns, history } = this.#parts;
     this.#past.follow(turns.records);
-    const before = await replay.callsBefore(replay.order.events.length - 1);
+    const before = await replay.callsBefore(retryPlace);
     const steps = [...before.keys()].filter(
       ({ type, state, key }) =>
         type === "step" &&
@@ -186,6 +186,7 @@ export class Repeats {
   async #renew(): Promise<boolean> {
     const { replay, turns, history } = this.#parts;
     const renewed: Call[] = [];
+    let needsRules3 = false;
     this.#held.clear();
     if (turns.cancelRequest !== undefined || replay.end?.isAbrupt) return false;
     for (const call of replay.calls.open.values()) {
@@ -195,8 +196,9 @@ export class Repeats {
       const key = this.#keyFor(call);
       (key === "unknown" ? this.#held : this.#decided).add(call);
       if (key === "new") renewed.push(call);
+      needsRules3 ||= call.begun === undefined && replay.renewals.needsRules3(call);
     }
-    if (renewed.length === 0) return false;
+    if (renewed.length === 0 && !needsRules3) return false;
     const renews = renewed.map(({ key }) => key);
     const lostUndos = renewed
       .filter((call) => "undoesUnfinished" in call && call.undoesUnfinished)

@@ -351,14 +351,18 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
 
   /**
    * Lists what a retry with these options would do, and changes nothing. Rejects as that retry would.
-   * @example const { calls } = await orders.retry("order-7", { from: "price", dryRun: true });
+   * @example
+   * for (const { id } of await orders.list({ state: "failed" }))
+   *   console.table((await orders.retry(id, { dryRun: true })).calls);
    */
   retry(id: string, options: RetryOptions & { readonly dryRun: true }): Promise<DryRun>;
   /**
    * Repeats the failed calls of a failed run with fresh attempts, or retries a blocked run now. With
    * `only` or `from`, the run may also be waiting. Rejects with RUNSTATE in other states, or if a
    * retry cannot help; the message then names the remedy.
-   * @example await orders.retry("order-7", { only: ["charge"] });
+   * @example
+   * const { failedCalls } = await orders.get("order-7");
+   * if (failedCalls) await orders.retry("order-7", { only: failedCalls });
    */
   retry(id: string, options?: RetryOptions): Promise<void>;
   async retry(id: string, options?: RetryOptions): Promise<DryRun | void> {

@@ -57,6 +57,16 @@ export class RunCallStates {
     return child === undefined || child.cancelRequested || isOpenRun(child.state);
   }
 
+  /**
+   * Whether the retried run must go to a worker with rules 3, which keeps results and the keys of
+   * tasks. A released request must work with older workers alone, if they have made its calls.
+   */
+  needsRules3({ mode, named, repeated, kept }: RetryPlan): boolean {
+    if (this.run.extension.needsRules3 || mode === "only" || kept.length > 0) return true;
+    const tasks = repeated.filter(({ type }) => type === "task");
+    return [...named, ...tasks].some(({ cause }) => cause !== undefined);
+  }
+
   /** Whether the call has an undo for an effect that it may have had. */
   owesUndo(call: GraphCall): boolean {
     const undo = this.graph.undoOf(call);
@@ -84,7 +94,8 @@ export function endNameOf({
   return child?.id ?? (latest?.event === "begun" ? latest.task?.call : undefined);
 }
 
+/** A result that did not fit counts too. Its child reports it again, and its task keeps its key. */
 export function isFailure({ type, data }: Pick<RunSignal, "type" | "data">): boolean {
-  if (type !== "task") return type === "failed" || type === "cancelled" || type === "removed";
+  if (type !== "task") return type !== "signal" && type !== "cancel" && type !== "done";
   return (JSON.parse(data ?? "{}") as { readonly state?: string }).state !== "done";
 }

@@ -78,6 +78,7 @@ function fatesOf({ states, plan, replaced }: Visit): Map<GraphCall, Fate> {
   if (plan === undefined) return fates;
   const finished = plan.repeated.filter((call) => states.stateOf(call) === "done");
   const firstChange = lowest(finished.map(({ lastRank }) => lastRank));
+  const mayGetOlderWorker = !states.needsRules3(plan);
   for (const call of plan.repeated) {
     // Going back skips an undo together with its call.
     if (call.type === "scope" || (call.type === "undo" && plan.mode !== "plain")) continue;
@@ -86,7 +87,8 @@ function fatesOf({ states, plan, replaced }: Visit): Map<GraphCall, Fate> {
       (finished.length > 0 && call.causeRank >= firstChange) ||
       // A deploy may change a child's input, and calls of one name may come in another order.
       (plan.mode === "from" && (call.type === "child" || call.causeRank >= plan.cut));
-    fates.set(call, fateOfRepeated(states, plan, call, mayChange));
+    const fate = fateOfRepeated(states, plan, call, mayChange);
+    fates.set(call, call.type === "task" && mayGetOlderWorker ? { ...fate, key: "new" } : fate);
   }
   for (const call of plan.kept)
     if (call.causeRank >= plan.cut && call.type !== "scope")

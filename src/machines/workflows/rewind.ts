@@ -90,13 +90,11 @@ function checkedByCause(
 }
 
 function byCause(states: RunCallStates, plan: RetryPlan): Rewind {
-  const { graph, run } = states;
+  const { graph } = states;
   const { mode, cut, named, repeated } = plan;
   const { skips, keeps } = placesOfPlan(graph, plan);
-  const needsRules3 =
-    run.extension.needsRules3 || mode === "only" || named.some(({ cause }) => cause !== undefined);
   const event = {
-    rules: needsRules3 || keeps.length > 0 ? 3 : 2,
+    rules: states.needsRules3(plan) ? 3 : 2,
     place: graph.order[cut] ?? graph.events.length,
     skips,
     renews: keysOf(repeated.filter((call) => states.isRenewed(call, plan))),

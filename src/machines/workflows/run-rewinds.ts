@@ -32,23 +32,19 @@ export class RunRewinds {
   /** A plain retry. The children and tasks whose failures wait in the inbox begin again too. */
   resume(run: RunRow, moment: Moment): RunRow {
     const { notes } = this.#tables;
-    const failures =
-      hasFeature(this.#tables, "exactRetry") && !run.cancelRequested
-        ? notes.signals(run).filter(isFailure)
-        : [];
-    const states = failures.length > 0 ? RunCallStates.of(this.#tables, run) : undefined;
+    const isExact = hasFeature(this.#tables, "exactRetry") && !run.cancelRequested;
+    const states = isExact ? RunCallStates.of(this.#tables, run) : undefined;
     if (states === undefined) return this.#wakes.revive(run, moment);
-    const { repeated } = planPlain(states.graph, states);
+    const failures = notes.signals(run).filter(isFailure);
+    const plan = planPlain(states.graph, states);
+    const { repeated } = plan;
     const names = new Set(repeated.map(endNameOf));
     const cleared = failures
       .filter(({ name }) => names.has(name))
       .reduce((each, { index }) => notes.removeSignal(each, index), run);
     const unreceived = repeated.filter((call) => isUnreceivedFailure(call, states));
     const skips = unreceived.flatMap((call) => states.graph.placesOf(call));
-    // Only rules 3 push a task again with its key. Older workers may be all there are, though.
-    const needsRules3 =
-      run.extension.needsRules3 ||
-      unreceived.some(({ type, cause }) => type === "task" && cause !== undefined);
+    const needsRules3 = states.needsRules3(plan);
     const event = {
       event: "failed",
       atMs: moment.timestamp,

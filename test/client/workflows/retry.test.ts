@@ -1,7 +1,13 @@
 /** A retry repeats what has failed, and nothing else. The bank's ledger is the judge. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { type DryRun, queue, type RetryOptions, type Workflows } from "../../../src/index.ts";
+import {
+  type DryRun,
+  queue,
+  type RetryOptions,
+  workflow,
+  type Workflows,
+} from "../../../src/index.ts";
 import { bankWorkshop, payrolls, people, withAlert } from "./bank.ts";
 import { failing } from "./workshop.ts";
 
@@ -264,6 +270,17 @@ suite("a plain retry", () => {
       await w.runs.retry("r");
       assert.deepEqual([(await w.after("1m")).state, sorted(w.bank.paid)], ["done", people]);
     });
+
+  test("gets a child's result that did not fit, once the limit is raised", async () => {
+    await using w = await bankWorkshop();
+    w.db.workflows("c").work((ctx) => w.bank.pay(ctx, 1).then(() => "x".repeat(3_000)));
+    await w.deploy((ctx) => ctx.child("c", "c"), { as: workflow("w", { maxBytes: 2_000 }) });
+    await w.start();
+    assert.equal((await w.after("1m")).error?.code, "SESSIONTOOLONG");
+    await w.deploy((ctx) => ctx.child("c", "c"));
+    await w.runs.retry("r");
+    assert.deepEqual([(await w.after("1m")).state, w.bank.paid], ["done", [1]]);
+  });
 
   test("its dry run warns if the run is past its timeout", async () => {
     await using w = await bankWorkshop();
