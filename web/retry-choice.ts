@@ -24,8 +24,6 @@ export function labelOf({ type, name }: Pick<RunStep, "type" | "name">): string 
 export function offeredCalls(run: Run): RunStep[] {
   const failed = new Set(failedLabels(run));
   const calls = currentCalls(run);
-  const hasEnded = ({ type, state }: RunStep): boolean =>
-    type !== "scope" && ["done", "failed", "timeout"].includes(state);
   return [
     // A child whose failure the code has not received still appears as waiting.
     ...calls
@@ -73,4 +71,8 @@ export async function firstChoice(
 
 function currentCalls({ steps = [] }: Run): RunStep[] {
   return steps.filter(({ type, state }) => type !== "undo" && state !== "skipped");
+}
+
+function hasEnded({ type, state }: RunStep): boolean {
+  return type !== "scope" && ["done", "failed", "timeout"].includes(state);
 }

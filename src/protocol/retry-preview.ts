@@ -50,8 +50,8 @@ export function effectGroups({ calls }: DryRun): EffectGroup[] {
 }
 
 /** Calls beyond the list's limit are unknown, so they count as dangerous. */
-export function needsConfirmation({ calls, omitted }: DryRun): boolean {
-  return omitted > 0 || calls.some(isDangerousCall);
+export function needsConfirmation({ calls, omitted, warning }: DryRun): boolean {
+  return warning !== undefined || omitted > 0 || calls.some(isDangerousCall);
 }
 
 function severityOf(call: RetriedCall): number {

@@ -55,6 +55,7 @@ suite("the preview of a retry", () => {
     assert.ok(dangerous.every((call) => needsConfirmation(dryRun(call))));
     assert.equal(needsConfirmation(dryRun(...harmless)), false);
     assert.equal(needsConfirmation({ calls: harmless, omitted: 1 }), true);
+    assert.equal(needsConfirmation({ ...dryRun(), warning: "past its timeout" }), true);
   });
 
   test("the node's advice is recognized, even if names look like advice", () => {

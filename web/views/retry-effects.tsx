@@ -5,6 +5,7 @@ import {
   adviceIn,
   effectGroups,
   isSameRun,
+  needsConfirmation,
 } from "../../src/protocol/retry-preview.ts";
 import { Notice } from "../parts/layout.tsx";
 import { capitalized, counted, sum } from "../text.ts";
@@ -21,6 +22,7 @@ export function RetryEffects({ run, dryRun }: { run: NamedRun; dryRun: DryRun })
     dryRun.calls.some(({ state, effect }) => state === "failed" && effect !== "keepOrSetAside");
   return (
     <>
+      {dryRun.warning !== undefined && <Notice>{capitalized(dryRun.warning)}.</Notice>}
       {dangerousCount > 0 && (
         <Notice>
           {counted(dangerousCount, "call")} may take effect twice. The retry itself undoes nothing.
@@ -31,7 +33,7 @@ export function RetryEffects({ run, dryRun }: { run: NamedRun; dryRun: DryRun })
           The list is too long, and leaves out {counted(dryRun.omitted, "more call")}.
         </Notice>
       )}
-      {dangerousCount + dryRun.omitted === 0 && (
+      {!needsConfirmation(dryRun) && (
         <p>
           {groups.length === 0
             ? "No recorded call will run again. The code continues after the last one."

@@ -105,7 +105,10 @@ function GoBack({ run, step, isListed }: GoBackProps) {
   if (isBusy || isFinished(run) || state === "skipped" || type === "undo") return null;
   const label = `Go back to ${type} ${name}`;
   if (hasDryRun) {
-    const isFailure = state === "failed" || isListed;
+    const isBetweenAttempts =
+      state === "waiting" && step.attempts > 0 && step.untilMs !== undefined;
+    const isFailure =
+      state === "failed" || isListed || (isBetweenAttempts && run.state === "failed");
     if (state === "setAside" || (isFailure && run.state === "failed")) return null;
     // Going back to a failed call would also repeat later ones.
     return isFailure ? (

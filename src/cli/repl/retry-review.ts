@@ -31,7 +31,7 @@ export async function reviewRetry(
   for (let shown = await load(); ;) {
     operator.print(dryRunText(shown, run, true));
     if (!needsConfirmation(shown)) return true;
-    const answer = await operator.ask("Some calls may take effect twice. Retry anyway? [y/N] ");
+    const answer = await operator.ask("Retry despite the warnings above? [y/N] ");
     if (!/^y(es)?$/i.test(answer.trim())) return false;
     // A waiting run may have made more calls while the question was open.
     const current = await load();

@@ -25,7 +25,10 @@ export function dryRunText(dryRun: DryRun, run: NamedRun | undefined, isPreview 
       ...(restCount > 0 ? [`  and ${cellText(restCount)} more; workflow dryrun lists them`] : []),
     ];
   });
+  if (dryRun.warning !== undefined) lines.unshift(`WARNING: ${dryRun.warning}`);
   if (dryRun.omitted > 0)
-    lines.push(`The list is too long, and leaves out ${counted(dryRun.omitted, "more call")}.`);
+    lines.push(
+      `WARNING: The list is too long, and leaves out ${counted(dryRun.omitted, "more call")}.`,
+    );
   return lines.map(cellText).join("\n") || "No recorded call will run again.";
 }

@@ -140,8 +140,6 @@ function givenPairs(pairs: readonly Pair[]): string {
 function remedyPairs(run: ResponseOf<"workflow.get">, graceOption: string): Pair[] {
   const { steps = [], failedCalls = [], lostUndos = [], cancelWaitsFor = [] } = run;
   const setAside = steps.filter(({ state }) => state === "setAside").map(({ name }) => name);
-  const listed = (names: readonly string[], note = ""): string | undefined =>
-    names.length === 0 ? undefined : JSON.stringify(names) + note;
   const remedies = cancelWaitsFor.map(({ type }) => cancelRemedy(type, `${graceOption} 30s`));
   return [
     ["failed calls", listed(failedCalls)],
@@ -153,6 +151,10 @@ function remedyPairs(run: ResponseOf<"workflow.get">, graceOption: string): Pair
     ]),
     ...Array.from(new Set(remedies), (remedy): Pair => ["hint", remedy]),
   ];
+}
+
+function listed(names: readonly string[], note = ""): string | undefined {
+  return names.length === 0 ? undefined : JSON.stringify(names) + note;
 }
 
 function waitText({ type, name, attempts, untilMs, child, queue }: RunStep): string {

@@ -71,13 +71,17 @@ export class Retries {
 
   async #dryRun(ids: readonly string[]): Promise<DryRun> {
     const parts: DryRun[] = [];
+    const warnings: string[] = [];
     for (const id of ids) {
       const part = await this.#send("workflow.dryrun", id);
       if (part !== undefined) parts.push(part);
+      if (part?.warning !== undefined)
+        warnings.push(this.#values["id"] === id ? part.warning : `${id}: ${part.warning}`);
     }
     return {
       calls: parts.flatMap(({ calls }) => calls),
       omitted: parts.reduce((sum, { omitted }) => sum + omitted, 0),
+      ...(warnings.length > 0 && { warning: warnings.join("; ") }),
     };
   }
 

@@ -54,7 +54,7 @@ function refuseIgnoredLimits(route: Route, headers: HttpCall["headers"], query: 
   if (isDryRun)
     throw new TrubaError(
       "BADVALUE",
-      `${method} ${path} has no dry-run option, and nothing was changed; ${dryRunHint}`,
+      `${method} ${path} has no dry-run parameter, and nothing was changed; ${dryRunHint}`,
     );
   if (body?.json?.["only"] !== undefined && (query["only"] ?? query["only[]"]) !== undefined)
     throw new TrubaError("BADVALUE", "only belongs in the JSON body; nothing was changed");
