@@ -34,6 +34,11 @@ export class Undos {
   readonly #started = new Set<string>();
   /** The keys of steps with a failed attempt that may have had its effect. */
   readonly #unfinished = new Set<string>();
+  /** The keys of calls that have thrown before rules 3. Version 0.6.0 took that for no effect. */
+  readonly #thrown = new Set<string>();
+  /** The steps among them that have ended without an undo. A cancel under rules 3 adds it. */
+  readonly #overlooked: Call[] = [];
+  #hasRules3 = false;
   readonly #losses = new Map<string, Loss>();
   readonly #owed = new Set<Undo>();
   #round = 0;
@@ -49,7 +54,7 @@ export class Undos {
 
   /** The undos that have failed, and those that a failure has kept from running. Next one first. */
   get owed(): Undo[] {
-    return this.stack.filter((undo) => this.#owed.has(undo)).reverse();
+    return this.stack.filter((undo) => this.#owed.has(undo)).toReversed();
   }
 
   /** Counts the failed undos and the cancels. Undoing goes on after either by a new request. */
@@ -60,6 +65,9 @@ export class Undos {
   /** Also gets the events that a retry skips, since their attempts did happen. */
   observe(event: HistoryEvent): void {
     this.pushes.observe(event);
+    this.#hasRules3 ||= event.rules === 3;
+    if (event.event === "cancel" && this.#hasRules3)
+      for (const call of this.#overlooked.splice(0)) this.#push(call, undefined, call);
     if (event.event === "cancel" || (event.event === "error" && event.type === "undo"))
       this.#round++;
     if (event.event === "started" && event.lost !== undefined)
@@ -69,10 +77,13 @@ export class Undos {
     else if (event.event === "attempt" || event.event === "error") {
       this.#started.delete(keyOfCall(event));
       if (event.isUnfinished) this.#unfinished.add(keyOfCall(event));
+      else if (!this.#hasRules3 && event.error.name !== "FatalError")
+        this.#thrown.add(keyOfCall(event));
     } else if (event.event === "rewind" || event.event === "renew")
       for (const key of event.renews) {
         this.#started.delete(key);
         this.#unfinished.delete(key);
+        this.#thrown.delete(key);
       }
   }
 
@@ -112,6 +123,10 @@ export class Undos {
       this.pushes.of(call.key).length > 0;
     if ((call.type === "step" || call.type === "task") && call.undoesUnfinished && mayHaveActed)
       this.#push(call, undefined, this.pushes.idempotencyKeyOf(call.key) ?? call);
+    else if (call.type === "step" && call.undoesUnfinished && this.#thrown.has(call.key)) {
+      if (this.#hasRules3) this.#push(call, undefined, call);
+      else this.#overlooked.push(call);
+    }
   }
 
   /** The call of a scope's next undo: one that is already open, or else a new one for the last. */

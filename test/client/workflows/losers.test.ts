@@ -82,10 +82,11 @@ test("a loser that nothing awaits causes no unhandled rejection, at once or late
   assert.deepEqual([(await w.after("6s")).state, w.ran], ["done", ["late"]]);
 });
 
+async function chain(): Promise<void> {
+  for (let count = 0; count < 9; count++) await Promise.resolve();
+}
+
 test("the promises of other code in the same microtasks get no handler", async (t) => {
-  const chain = async () => {
-    for (let count = 0; count < 9; count++) await Promise.resolve();
-  };
   const promises = [chain()];
   withQuietRejections(() => void promises.push(chain()));
   promises.push(chain());

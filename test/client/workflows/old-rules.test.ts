@@ -32,3 +32,35 @@ for (const [who, events, next] of [
     await replay.run([{ format: 1 }, ...events].map((each) => Buffer.from(JSON.stringify(each))));
     assert.deepEqual([...replay.calls.open.keys()], [next]);
   });
+
+for (const [rules, name, next] of [
+  [2, "Error", []],
+  [3, "FatalError", []],
+  [3, "Error", ["undo 1 flight"]],
+] as const)
+  test(`a cancel under rules ${rules} runs ${next.length} undos for the ${name} of a step of version 0.6.0`, async () => {
+    for (const skips of [[], [1]]) {
+      const replay = new Replay({
+        definition: workflow("w"),
+        code: (ctx) => ctx.step("flight", () => {}, { undo() {}, undoUnfinished: true }),
+        id: "r",
+        version: 1,
+        random: new SeededRandom(1),
+      });
+      const started = {
+        event: "failed",
+        skips: [],
+        note: "started",
+        call: "step 1 flight",
+        atMs: 1,
+      };
+      const old = marked(
+        started,
+        { ...flight, error: { name, message: "no" } },
+        { event: "failed", skips, atMs: 1 },
+      );
+      const records = [{ format: 1 }, ...old, { event: "cancel", atMs: 1, rules }];
+      await replay.run(records.map((each) => Buffer.from(JSON.stringify(each))));
+      assert.deepEqual([...replay.calls.open.keys()], next);
+    }
+  });
