@@ -72,7 +72,7 @@ const refusals = {
   onlyUndone: {
     code: "RUNSTATE",
     text: (workflow: string, id: string, call: string, from: string) =>
-      `${runText({ workflow, id })} cannot be retried: a scope or a rollback has undone ${JSON.stringify(call)}; cancel it${from === "" ? ", since going back may repeat finished calls, which a dry run lists" : `, or do the undone work again by a retry with from ${JSON.stringify(from)}, after a dry run`}`,
+      `${runText({ workflow, id })} cannot be retried: a scope, rollback or cancel has undone ${JSON.stringify(call)}; cancel it${from === "" ? ", since going back may repeat finished calls, which a dry run lists" : `, or do the undone work again by a retry with from ${JSON.stringify(from)}, after a dry run`}`,
   },
   onlySharedName: {
     code: "RUNSTATE",

@@ -305,7 +305,7 @@ export class RunDelivery {
     // A write may show that a scope's deadline has passed, before its timeout is recorded.
     const isLate = ({ type, scope }: Call): boolean =>
       type !== "undo" &&
-      scope.path.some(({ call }) => call !== undefined && call.untilMs <= knownAtMs);
+      scope.path.some(({ call }) => call?.begun !== undefined && call.untilMs <= knownAtMs);
     return this.#pending().filter(
       (call) => call.untilMs <= knownAtMs && !isLate(call) && !this.#tasks.isHeldBack(call),
     );

@@ -11,6 +11,7 @@ import {
   keyOfCall,
 } from "../../protocol/workflow-history.ts";
 import { textOf } from "../values.ts";
+import { GivenOutcomes } from "./given-outcomes.ts";
 
 type Rewind = Extract<HistoryEvent, { event: "rewind" }>;
 
@@ -24,8 +25,8 @@ export interface PastCall {
   needsStop: boolean;
   /** The place of its last outcome. */
   endedAt?: number;
-  /** Its last result as text, and the place of its first. */
-  result?: { readonly text: string; readonly place: number } | undefined;
+  /** When its key was last used: the place of that record, and the tick of the call's cause. */
+  used?: { readonly place: number; readonly tick: number };
   /** The first retry that has kept its events, and its cause until then. */
   kept?: { readonly place: number; readonly cause: number | undefined } | undefined;
 }
@@ -39,8 +40,7 @@ export class PastCalls {
   #rewind: Rewind | undefined;
   /** For each place: the key of its call, and the cause of that call. */
   readonly #origins: { readonly key: string; readonly cause?: number | undefined }[] = [];
-  /** Calls that had a result at `before`, and another outcome at `after`. */
-  readonly #changes: { readonly before: number; readonly after: number }[] = [];
+  readonly #given = new GivenOutcomes();
 
   /** Whether the last retry that has named calls had `only`. */
   get isOnly(): boolean {
@@ -56,10 +56,11 @@ export class PastCalls {
     }
   }
 
-  /** Whether an earlier call has given another result since, before the record at `madeAt`. */
-  followsChange({ last }: PastCall, madeAt: number): boolean {
-    return this.#changes.some(
-      ({ before, after }) => before < last && last < after && after <= madeAt,
+  /** Whether a call with this cause follows another result than it did when its key was last used. */
+  followsChange({ used }: PastCall, cause: number): boolean {
+    return (
+      used !== undefined &&
+      this.#given.hasChanged({ earlier: used.tick, now: this.#given.tickOf(cause) })
     );
   }
 
@@ -87,39 +88,36 @@ export class PastCalls {
 
   #addOfCall(event: CallEvent, place: number): void {
     const key = keyOfCall(event);
-    const call = this.#touch(key, place);
-    call.cause = event.cause ?? call.cause;
+    const call = this.#use(key, place, event.cause);
     call.isUnsettled = event.event !== "done";
     call.needsStop ||= event.hasUndo === true || event.type === "child" || event.type === "task";
     this.#origins.push({ key, cause: call.cause });
     if (event.event !== "attempt") this.named.delete(key);
-    const hasResult = event.event === "done" || event.event === "timeout";
-    if (!(hasResult || event.event === "error") || event.type === "scope" || event.type === "undo")
-      return;
+    const hasEnded = event.event === "done" || event.event === "timeout" || event.event === "error";
+    if (!hasEnded || event.type === "scope" || event.type === "undo")
+      return this.#given.give(place);
     const text = event.event === "done" ? JSON.stringify([event.signal, event.value]) : event.event;
-    const { result } = call;
-    if (result !== undefined && result.text !== text)
-      this.#changes.push({ before: result.place, after: place });
+    this.#given.give(place, { key, result: event.event === "error" ? undefined : text });
     call.endedAt = place;
-    call.result = hasResult ? { text, place: result?.place ?? place } : undefined;
   }
 
   #addOfRun(event: Exclude<HistoryEvent, CallEvent>, place: number): void {
     this.#origins.push({ key: `${event.event}:${"scope" in event ? event.scope : ""}` });
-    if (event.event === "started")
-      Object.assign(this.#touch(event.call, place), { isUnsettled: true, needsStop: true });
+    if (event.event === "started") this.#use(event.call, place, undefined).needsStop = true;
     else if (event.event === "unrecorded")
-      for (const [key, cause] of Object.entries(event.causes))
-        Object.assign(this.#touch(key, place), { cause, isUnsettled: true });
+      for (const [key, cause] of Object.entries(event.causes)) this.#use(key, place, cause);
     else if (event.event === "reuse")
-      for (const [index, at] of event.places.entries())
+      for (const [index, at] of event.places.entries()) {
         this.#touch(must(this.#origins[at]).key, place).cause = event.causes[index];
+        this.#given.give(at);
+      }
     else if (event.event === "adopt") for (const key of event.calls) this.#touch(key, place);
     else if (event.event === "rewind") this.#addRewind(event, place);
     else if (event.event === "failed") {
       this.retries.push(place);
       this.named.clear();
     }
+    this.#given.give(place);
     if (event.event === "renew" || event.event === "rewind")
       for (const key of event.renews)
         Object.assign(this.byKey.get(key) ?? {}, { isUnsettled: false, needsStop: false });
@@ -130,10 +128,21 @@ export class PastCalls {
     const kept = new Set(event.keeps?.flatMap(callAt));
     for (const call of event.skips.flatMap(callAt)) if (!kept.has(call)) call.kept = undefined;
     for (const call of kept) call.kept ??= { place, cause: call.cause };
+    this.#given.takeBack(event.skips);
     this.#rewind = event;
     this.retries.push(place);
     this.named.clear();
     for (const key of event.named ?? []) this.named.add(key);
+  }
+
+  /** The call may have acted. Without a `cause`, it may depend on all before its first such record. */
+  #use(key: string, place: number, cause: number | undefined): PastCall {
+    const call = this.#touch(key, place);
+    const known = cause === undefined && call.isUnsettled ? call.used?.tick : undefined;
+    call.used = { place, tick: known ?? this.#given.tickOf(cause ?? place - 1) };
+    call.cause = cause ?? call.cause;
+    call.isUnsettled = true;
+    return call;
   }
 
   #touch(key: string, place: number): PastCall {

@@ -211,7 +211,7 @@ export class Repeats {
     const { calls, end } = this.#parts.replay;
     const past = this.#unsettledPastOf(call);
     if (past === undefined) return "same";
-    if (this.#past.followsChange(past, this.#madeAt(call.cause))) return "new";
+    if (this.#past.followsChange(past, call.cause)) return "new";
     if (!this.#isDisplaced(call)) return "same";
     if (this.#past.sharesName(call.key) || calls.hasMade(nth(call, 2))) return "new";
     // Either a limiter has made this call early, or another branch has reached a call of its name
@@ -230,9 +230,11 @@ export class Repeats {
   }
 
   /** The past of a step or task that the code has made again, and whose key may have acted. */
-  #unsettledPastOf({ type, key, cause }: Call): PastCall | undefined {
+  #unsettledPastOf({ type, key, cause, places }: Call): PastCall | undefined {
     const past = type === "step" || type === "task" ? this.#past.byKey.get(key) : undefined;
-    return past?.isUnsettled && past.last < this.#madeAt(cause) ? past : undefined;
+    return past?.isUnsettled && places.length === 0 && must(past.used).place < this.#madeAt(cause)
+      ? past
+      : undefined;
   }
 
   /** The place of the record that has given this event to the code. */

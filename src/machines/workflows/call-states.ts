@@ -51,9 +51,11 @@ export class RunCallStates {
   /** Whether a repeated call gets a new key or child id. One that may have acted keeps its key. */
   isRenewed(call: GraphCall, { mode }: RetryPlan): boolean {
     if (mode === "plain" || !hasEffect(call)) return mode !== "plain" && call.type === "undo";
+    const child = this.childOf(call);
+    // It stays the call's child until its undos are complete, so that their failure is the call's.
+    if (child?.cancelRequested && child.state === "failed") return false;
     if (this.graph.undoOf(call) !== undefined || this.stateOf(call) === "done") return true;
     if (mode === "only" || call.child === undefined) return false;
-    const child = this.childOf(call);
     return child === undefined || child.cancelRequested || isOpenRun(child.state);
   }
 

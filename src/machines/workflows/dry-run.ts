@@ -1,6 +1,5 @@
 /** Lists what a retry would do to the calls of a run and of its children. */
 import { limits } from "../../base/limits.ts";
-import { present } from "../../base/present.ts";
 import type { RequestOf, ResponseOf } from "../../protocol/requests.ts";
 import { labelOfCall } from "../../protocol/workflow-history.ts";
 import type { RetriedCall } from "../../protocol/workflow-verbs.ts";
@@ -10,7 +9,7 @@ import { type GraphCall, lowest } from "./call-graph.ts";
 import { RunCallStates } from "./call-states.ts";
 import { refusalOfPlainRetry } from "./retry-check.ts";
 import { namingRetryOf } from "./retry-operation.ts";
-import { type RetryPlan, hasEffect, planPlain } from "./retry-plan.ts";
+import { type RetryPlan, hasEffect, isUnreceivedFailure, planPlain } from "./retry-plan.ts";
 import { checkedRewind } from "./rewind.ts";
 import type { RunRow } from "./run-row.ts";
 import { type RunTables, nameOf } from "./run-tables.ts";
@@ -78,22 +77,43 @@ function fatesOf({ states, plan, replaced }: Visit): Map<GraphCall, Fate> {
   if (plan === undefined) return fates;
   const finished = plan.repeated.filter((call) => states.stateOf(call) === "done");
   const firstChange = lowest(finished.map(({ lastRank }) => lastRank));
+  const followsFinished = (call: GraphCall): boolean =>
+    finished.length > 0 && call.causeRank >= firstChange;
   const mayGetOlderWorker = !states.needsRules3(plan);
   for (const call of plan.repeated) {
+    if (states.run.cancelRequested && call.type !== "undo") continue;
     // Going back skips an undo together with its call.
     if (call.type === "scope" || (call.type === "undo" && plan.mode !== "plain")) continue;
     const mayChange =
       replaced !== undefined ||
-      (finished.length > 0 && call.causeRank >= firstChange) ||
+      followsFinished(call) ||
       // A deploy may change a child's input, and calls of one name may come in another order.
       (plan.mode === "from" && (call.type === "child" || call.causeRank >= plan.cut));
     const fate = fateOfRepeated(states, plan, call, mayChange);
     fates.set(call, call.type === "task" && mayGetOlderWorker ? { ...fate, key: "new" } : fate);
   }
-  for (const call of plan.kept)
-    if (call.causeRank >= plan.cut && call.type !== "scope")
-      fates.set(call, { effect: "keepOrSetAside" });
+  for (const call of plan.kept) {
+    if (call.causeRank < plan.cut || call.type === "scope") continue;
+    const mayChange =
+      followsFinished(call) && call.type !== "child" && states.stateOf(call) === "failed";
+    const change = mayChange && { key: "newIfChanged" as const, ...lossOf(states, call) };
+    fates.set(call, { effect: "keepOrSetAside", ...change });
+  }
+  if (plan.mode !== "plain" && states.run.state === "failed") addResumed(states, plan, fates);
   return fates;
+}
+
+/** The calls before the cut that go on as they would after a plain retry. */
+function addResumed(states: RunCallStates, plan: RetryPlan, fates: Map<GraphCall, Fate>): void {
+  const plain = planPlain(states.graph, states);
+  const planned = new Set([...plan.repeated, ...plan.kept]);
+  for (const call of plain.repeated)
+    if (hasEffect(call) && !planned.has(call) && !isUnreceivedFailure(call, states))
+      fates.set(call, fateOfRepeated(states, plain, call, false));
+}
+
+function lossOf(states: RunCallStates, call: GraphCall): Pick<Fate, "losesUndo"> {
+  return states.owesUndo(call) ? { losesUndo: true } : {};
 }
 
 function fateOfRepeated(
@@ -103,7 +123,7 @@ function fateOfRepeated(
   mayChange: boolean,
 ): Fate {
   if (call.type === "sleep" || call.type === "waitFor") return { effect: "repeat" };
-  const loss = present({ losesUndo: states.owesUndo(call) || undefined });
+  const loss = lossOf(states, call);
   if (states.isRenewed(call, plan)) return { effect: "repeat", key: "new", ...loss };
   const key = mayChange ? "newIfChanged" : "same";
   if (call.type !== "child") return { effect: "repeat", key, ...(mayChange && loss) };
@@ -112,6 +132,6 @@ function fateOfRepeated(
     child === undefined ||
     child.state === "cancelled" ||
     (child.extension.isReplaceable && child.cancelRequested) ||
-    (plan.mode === "from" && child.isFinal);
+    (plan.mode === "from" && (child.isFinal || child.cancelRequested));
   return isReplaced ? { effect: "repeat", key: "new" } : { effect: "resume", key };
 }

@@ -11,7 +11,14 @@ import type { ErrorOutcome } from "../outcome.ts";
 import { type GraphCall, lowest } from "./call-graph.ts";
 import { RunCallStates } from "./call-states.ts";
 import { qualifiedLabel } from "./recorded-events.ts";
-import { type Obstacle, type RetryPlan, hasEffect, planFrom, planOnly } from "./retry-plan.ts";
+import {
+  type Obstacle,
+  type RetryPlan,
+  hasEffect,
+  planFrom,
+  planOnly,
+  planPlain,
+} from "./retry-plan.ts";
 import { childOf } from "./run-calls.ts";
 import { type RunName, notFailed, notRetryable } from "./run-errors.ts";
 import type { RunRow } from "./run-row.ts";
@@ -34,10 +41,11 @@ export function refusalOfPlainRetry(
   if (run.state !== "failed") return notFailed(nameOf(tables, run), run.state);
   if (!hasFeature(tables, "retryCheck"))
     return run.isFinal ? notRetryable(nameOf(tables, run)) : undefined;
-  const stuck = isForced && !run.isFinal ? undefined : stuckRunOf(tables, run);
+  let stuck = isForced && !run.isFinal ? undefined : stuckRunOf(tables, run);
   if (stuck === undefined) return undefined;
+  for (let child; (child = stuckChildOf(tables, stuck));) stuck = child;
   const { workflow, id } = nameOf(tables, stuck);
-  const states = hasFeature(tables, "exactRetry") ? RunCallStates.of(tables, stuck) : undefined;
+  const states = statesOf(tables, stuck);
   const advice = states && adviceFor(tables, states);
   if (advice === undefined)
     return storedRefusal(stuck.isFinal ? "finalRun" : "needsNewCode", workflow, id);
@@ -132,19 +140,53 @@ export function failedCallsOf({ notes }: RunTables, states: RunCallStates): Grap
   );
 }
 
-/** Follows a failure down to the child that caused it. New code may help at any depth. */
+/**
+ * Follows a failure down to the children that caused it. Returns a run that would fail again, unless
+ * the retry has something to repeat. New code may help at any depth.
+ */
 function stuckRunOf(tables: RunTables, failed: RunRow): RunRow | undefined {
-  for (let run: RunRow | undefined = failed; run?.state === "failed";) {
-    if (run.isFinal) return run;
-    const { needsNewCode, child } = JSON.parse(must(tables.notes.outcome(run))) as RunError;
+  const runs: (RunRow | undefined)[] = [failed];
+  const seen = new Set<number>();
+  let stuck: RunRow | undefined;
+  for (const run of runs) {
+    if (run?.state !== "failed") return undefined;
+    if (seen.has(run.number)) continue;
+    seen.add(run.number);
     // A dead session's epoch is the number of the operation that failed the run.
-    if (tables.workflows.alteredBy(run.kind) > sessionOf(tables, run).epoch) return undefined;
-    if (needsNewCode === true) return run;
+    const hasNewCode = tables.workflows.alteredBy(run.kind) > sessionOf(tables, run).epoch;
+    if (hasNewCode && !run.isFinal) return undefined;
     // Any client may have written the error.
-    if (typeof child?.workflow !== "string" || typeof child.id !== "string") return undefined;
-    run = childOf(tables, run, child);
+    const { needsNewCode, child } = JSON.parse(must(tables.notes.outcome(run))) as RunError;
+    if (run.isFinal || needsNewCode === true) stuck ??= run;
+    else if (typeof child?.workflow === "string" && typeof child.id === "string")
+      runs.push(childOf(tables, run, child));
+    else {
+      const states = statesOf(tables, run);
+      const repeated = states ? planPlain(states.graph, states).repeated : [];
+      const calls = repeated.filter(({ type }) => type !== "scope");
+      if (calls.length === 0) return undefined;
+      for (const call of calls) runs.push(states?.childOf(call));
+    }
+  }
+  return stuck;
+}
+
+/** The descendant that needs a remedy before `only` can repeat the failed children of this run. */
+function stuckChildOf(tables: RunTables, run: RunRow): RunRow | undefined {
+  const states = statesOf(tables, run);
+  const failed = states ? failedCallsOf(tables, states) : [];
+  if (!states || "obstacle" in planOnly(states.graph, states, new Set(failed))) return undefined;
+  for (const child of failed.flatMap((call) => states.childOf(call) ?? [])) {
+    const stuck = stuckRunOf(tables, child);
+    if (stuck !== undefined) return stuck;
   }
   return undefined;
+}
+
+/** `undefined` also for a run that is being cancelled, whose retry only resumes its undos. */
+function statesOf(tables: RunTables, run: RunRow): RunCallStates | undefined {
+  const isExact = hasFeature(tables, "exactRetry") && !run.cancelRequested;
+  return isExact ? RunCallStates.of(tables, run) : undefined;
 }
 
 function adviceFor(tables: RunTables, states: RunCallStates): ErrorOutcome | undefined {

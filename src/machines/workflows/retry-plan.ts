@@ -86,8 +86,7 @@ export function planFrom(
     (call) =>
       own.has(call) ||
       isCut(call, cut) ||
-      (!call.isDropped && call.latest?.event === "begun" && states.isStopped(call)) ||
-      (isExact && isUnreceivedFailure(call, states)),
+      (!call.isDropped && call.latest?.event === "begun" && states.isStopped(call)),
   );
   const doubtful = affected.filter(
     (call) => hasEffect(call) && !own.has(call) && call.causeRank >= cut && graph.sharesName(call),
@@ -107,7 +106,8 @@ export function planFrom(
     !own.has(call) &&
     wasMadeBefore(call) &&
     hasKeepableEvents(graph, call) &&
-    states.stateOf(call) !== "failed" &&
+    // A failed child has finished work, which a new run would do again.
+    (states.stateOf(call) !== "failed" || call.type === "child") &&
     !(states.isStopped(call) || isUndoneSince(graph, call, cut) || followsUndone(call));
   return { mode: "from", cut, named: [target], ...split(affected, isKept) };
 }

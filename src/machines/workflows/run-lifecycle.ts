@@ -249,7 +249,9 @@ export class RunLifecycle {
     // Going back may have corrected the input, and is the way past a failure that is final.
     const isOutdated =
       (isReplaceable || hasGoneBack) &&
-      (known.isFinal || known.inputChecksum !== start.inputChecksum);
+      (known.isFinal ||
+        (isReplaceable && known.cancelRequested && needsRules3) ||
+        known.inputChecksum !== start.inputChecksum);
     // It undoes its steps first. Its end then makes the parent's worker start it once more.
     if (isOutdated && needsRules3 && !isFinished(known)) {
       if (known.cancelRequested && known.state === "failed")

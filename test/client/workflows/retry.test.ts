@@ -86,6 +86,20 @@ suite("a retry with only", () => {
     assert.deepEqual([(await w.after()).state, w.ran.slice(8)], ["done", [1, 0, 2]]);
   });
 
+  test("a named call in a scope runs although the code has failed before it", async () => {
+    await using w = await bankWorkshop();
+    await w.deploy((ctx) =>
+      Promise.all([
+        ctx.step("s", failing("no"), { attempts: 1 }),
+        ctx.scope("inner", (inner) => w.bank.pay(inner, 1)),
+      ]),
+    );
+    await w.start();
+    await w.after("1m");
+    await w.runs.retry("r", { only: ["pay 1"] });
+    assert.deepEqual([(await w.after("1m")).state, w.bank.paid], ["failed", [1, 1]]);
+  });
+
   test("a dry run changes nothing, and get lists the undos that the retry has lost", async () => {
     await using w = await bankWorkshop();
     w.bank.losing.add(1);
@@ -292,6 +306,23 @@ suite("a plain retry", () => {
     assert.match((await w.runs.retry("r", { dryRun: true })).warning ?? "", /a retry cancels it/);
   });
 
+  for (const alerts of [false, true])
+    test(`leads to a child whose error the parent has ${alerts ? "reported" : "replaced"}`, async () => {
+      await using w = await bankWorkshop();
+      w.bank.losing.add(1);
+      await w.deploy((ctx, input) => {
+        if (typeof input === "number") return withAlert(ctx, w.bank.pay(ctx, input));
+        const payroll = payrolls.allSettled((n) => ctx.child(`c${n}`, "w", n));
+        return alerts ? withAlert(ctx, payroll) : payroll;
+      });
+      await w.start();
+      await w.after("1m");
+      w.bank.losing.clear();
+      assert.deepEqual(await followAdvice(w.runs), { only: ["pay 1"] });
+      await (alerts ? followAdvice(w.runs) : w.runs.retry("r"));
+      assert.deepEqual([(await w.after("1m")).result, w.bank.paid], [people, people]);
+    });
+
   test("names the child that needs only, and never replaces it", async () => {
     await using w = await bankWorkshop();
     w.bank.losing.add(1);
@@ -373,16 +404,70 @@ suite("keys and results after going back", () => {
     assert.deepEqual((await w.after("1m")).result, ["ann", "bob"]);
   });
 
-  test("get lists an open child that could not undo its steps", async () => {
+  test("an open child is not replaced until it has undone its steps", async () => {
     await using w = await bankWorkshop();
+    let undo: () => unknown = failing("no refund");
     await w.deploy(async (ctx, input) => {
       if (input === undefined) return ctx.child("c", "w", await ctx.step("load", () => 1));
-      await ctx.step("pay", () => {}, { attempts: 1, undo: failing("no refund") });
+      await ctx.step("pay", () => w.ran.push("paid"), { attempts: 1, undo });
       return ctx.waitFor("never");
     });
     await w.start();
     await w.runs.retry("r", { from: "load" });
-    assert.deepEqual((await w.after("1m")).lostUndos, ["c"]);
+    assert.match((await w.after("1m")).error?.message ?? "", /no refund/);
+    undo = () => w.ran.push("refunded");
+    await w.runs.retry("r");
+    assert.deepEqual(
+      [(await w.after("1m")).state, w.ran],
+      ["waiting", ["paid", "refunded", "paid"]],
+    );
+  });
+
+  test("a failed child beside the named call is not replaced", async () => {
+    await using w = await bankWorkshop();
+    w.bank.losing.add(1);
+    await w.deploy((ctx, input) =>
+      input
+        ? withAlert(ctx, w.bank.pay(ctx, 1))
+        : Promise.all([ctx.child("c", "w", 1), ctx.step("s", () => {})]),
+    );
+    await w.start();
+    await w.after("1m");
+    await w.runs.retry("r", { from: "s" });
+    assert.deepEqual([(await w.after("1m")).state, w.bank.paid], ["failed", [1]]);
+  });
+
+  test("another result of a later call renews no key", async () => {
+    await using w = await bankWorkshop();
+    w.bank.losing = new Set(people);
+    await w.deploy(async (ctx) => {
+      await ctx.step("load", () => {});
+      await payrolls
+        .loop((n) => w.bank.pay(ctx, n))
+        .finally(() => ctx.step("log", () => w.ran.push(0)));
+    });
+    await w.start();
+    await w.after("1m");
+    await w.runs.retry("r", { from: "load" });
+    await w.after("1m");
+    w.bank.losing.clear();
+    await followAdvice(w.runs);
+    assert.deepEqual([(await w.after("1m")).state, w.bank.paid], ["done", people]);
+  });
+
+  test("a kept failure gets a new key if a result has changed before it is repeated", async () => {
+    await using w = await bankWorkshop();
+    const due = ["ann", "bob"];
+    w.bank.losing.add("ann");
+    await w.deploy(async (ctx) =>
+      w.bank.pay(ctx, await ctx.step("load", () => due.shift() ?? ""), "charge"),
+    );
+    await w.start();
+    for (const options of [{ only: ["load"] }, {}]) {
+      await w.after("1m");
+      await w.runs.retry("r", options);
+    }
+    assert.equal((await w.after("1m")).result, "bob");
   });
 
   test("a failed child undoes its steps before a new run replaces it", async () => {
