@@ -47,8 +47,7 @@ export class Evidence {
   readonly reports: { id: string; step?: string; message: string }[] = [];
   /** The calls whose result or error has reached the code, by {@link callText}. */
   readonly settled = new Set<string>();
-  /** The receipts that have reached the code. */
-  readonly received = new Set<number>();
+
   /** The receipts that the code held when it began a rollback that has succeeded. */
   readonly rolledBack = new Set<number>();
   /** The fate of a signal with `start` that follows a cancel. */

@@ -148,13 +148,14 @@ export class Operator {
   }
 
   async #retrySomehow(run: SeenRun): Promise<void> {
-    const refusal = await this.#retry(run.id, this.#randomRequest(run));
-    const advice = refusal === undefined ? undefined : adviceIn(refusal);
-    if (advice === undefined || chance(this.#random, 0.2)) return;
-    this.#evidence.count("advice followed");
-    const again = await this.#retry(advice.id, advice.request);
-    if (again !== undefined && this.#desk.isInstant)
-      this.#evidence.violate("advice is refused", again);
+    let refusal = await this.#retry(run.id, this.#randomRequest(run));
+    for (let advice; (advice = adviceIn(refusal ?? "")) && !chance(this.#random, 0.2);) {
+      this.#evidence.count("advice followed");
+      refusal = await this.#retry(advice.id, advice.request);
+      // A failed child may need a retry of its own first. The refusal then names that run.
+      if (refusal?.startsWith(`run "${advice.id}"`) && this.#desk.isInstant)
+        this.#evidence.violate("advice is refused", refusal);
+    }
   }
 
   #randomRequest({ steps = [], state }: SeenRun): RetryRequest {

@@ -155,7 +155,7 @@ export class ProgramCode {
         : place.ctx.step(name, pay, { attempts: 2, backoff: { first: 20 }, ...options });
     if (payment.reusesValue === true) sent.item += " (overwritten)";
     const receipt = await this.#outcome(order, called);
-    this.#evidence.received.add(receipt.number);
+
     place.held.push(receipt);
     return [receipt];
   }

@@ -50,12 +50,15 @@ function judgePayments(evidence: Evidence, ledger: Ledger): void {
     const first = latest.get(item);
     latest.set(item, effect);
     if (first === undefined) continue;
-    const isRefunded = ledger.refunds.has(first.key);
-    const allows = (retry: Retry): boolean =>
-      entriesFor(retry, first.order).some(({ key }) => key !== "same") &&
-      (isRefunded || asksFor(evidence, retry, first.order));
-    if (retriesBetween(evidence, first, effect).some(allows))
-      evidence.count(isRefunded ? "paid again after a refund" : "paid again on request");
+    const retries = retriesBetween(evidence, first, effect);
+    const [reason] = retries.flatMap((retry) => {
+      if (renewsUnrecorded(retry, first.order)) return "after a crash left no record";
+      if (entriesFor(retry, first.order).every(({ key }) => key === "same")) return [];
+      if (ledger.refunds.has(first.key)) return "after a refund";
+      if (asksFor(evidence, retry, first.order)) return "on request";
+      return isInCancelledChild(retry, first.order) ? "in place of a cancelled child" : [];
+    });
+    if (reason !== undefined) evidence.count(`paid again ${reason}`);
     else evidence.violate("an item is paid twice", `${item}, by a ${first.order.call.type}`);
   }
 }
@@ -80,12 +83,17 @@ function judgeDryRuns(evidence: Evidence, { requests, refunds }: Ledger): void {
     latest.set(callText(call), request);
     if (first?.order.item !== item) continue;
     const retries = retriesBetween(evidence, first, request);
+    if (retries.some((retry) => renewsUnrecorded(retry, first.order))) continue;
     const keys = retries.flatMap((retry) => entriesFor(retry, first.order)).map(({ key }) => key);
     const hasEnded = retries.some(({ before }) => stepOf(before, call)?.state === "done");
     if (hasEnded && keys.length === 0) evidence.violate("a dry run omits a repeat", callText(call));
+    // A child that is being replaced goes on until the cancel reaches it.
+    const isReplaced = retries.some((retry) =>
+      entriesFor(retry, first.order).some(({ type }) => type === "child"),
+    );
     const isWrong =
       first.key === request.key
-        ? keys.includes("new")
+        ? keys.includes("new") && !isReplaced
         : keys.every((key) => key === "same") && !refunds.has(first.key);
     if (isWrong) evidence.violate("a dry run is wrong about a key", callText(call));
     if (keys.length > 0)
@@ -114,9 +122,26 @@ function asksFor(evidence: Evidence, retry: Retry, order: Order): boolean {
   const named = (before.get(id)?.steps ?? []).filter(
     (step) => step.state !== "skipped" && isNamed(step),
   );
-  if (from === undefined) return calls.some(isNamed) && named.some(({ state }) => state === "done");
+  if (from === undefined) {
+    const isUnfinished = stepOf(before, order.call)?.state !== "done";
+    return only !== undefined && repeatsFinished(retry) && (calls.some(isNamed) || isUnfinished);
+  }
   // After an earlier retry, the times in `get` no longer give the order of the calls.
   if (calls.some(isNamed) || evidence.retries[0] !== retry) return true;
   const startedAtMs = stepOf(before, calls.at(-1) ?? order.call)?.startedAtMs ?? Infinity;
   return named.some(({ endedAtMs = Infinity }) => startedAtMs >= endedAtMs);
+}
+
+function isInCancelledChild({ before }: Retry, { call, path }: Order): boolean {
+  return [...path, call].some(({ id }) => before.get(id)?.cancelRequested);
+}
+
+/** No dry run can list a step whose worker was lost before it had written anything about it. */
+function renewsUnrecorded(retry: Retry, { call }: Order): boolean {
+  return call.id === retry.id && stepOf(retry.before, call) === undefined && repeatsFinished(retry);
+}
+
+/** Another result gives new keys to the unfinished calls after it. */
+function repeatsFinished({ listed }: Retry): boolean {
+  return listed.some(({ state, effect }) => state === "done" && effect === "repeat");
 }

@@ -42,7 +42,7 @@ function* smaller(value: unknown): Iterable<unknown> {
     if ("of" in value) yield* value.of as unknown[];
     if ("count" in value && value.count !== 2) yield { ...value, count: 2 };
     for (const [name, member] of Object.entries(value)) {
-      if (!requiredMembers.has(name))
+      if (!requiredMembers.has(name) && !(name === "undo" && "undoUnfinished" in value))
         yield Object.fromEntries(Object.entries(value).filter(([other]) => other !== name));
       for (const each of smaller(member)) yield { ...value, [name]: each };
     }

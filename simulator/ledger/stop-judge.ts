@@ -50,7 +50,6 @@ function judgeResult(evidence: Evidence, ledger: Ledger, runs: Snapshot): void {
 
 function debtsOf(evidence: Evidence, { effects, refunds }: Ledger, runs: Snapshot): Debt[] {
   const isAnswered = ({ at, answers, order }: Effect): boolean =>
-    evidence.received.has(at) ||
     (stepOf(runs, order.call)?.result as Receipt | undefined)?.number === at ||
     answers.some(({ sender, atMs }) => !sender.mayHaveLost(atMs));
   const debts: Debt[] = [];
