@@ -45,6 +45,8 @@ export class CallGraph {
   readonly #ranks: ReadonlyMap<number, number>;
   readonly #byKey = new Map<string, GraphCall>();
   readonly #byLabel = new Map<string, GraphCall[]>();
+  /** For each retry that has repeated finished calls: its place, and that of their first result. */
+  readonly #repeats: { readonly place: number; readonly firstResult: number }[] = [];
   readonly #sharedNames = new Set<string>();
 
   constructor(events: readonly HistoryEvent[]) {
@@ -117,13 +119,19 @@ export class CallGraph {
     return [...scopes].slice(1);
   }
 
+  /** Whether an earlier retry has kept this call, and has repeated a finished call before it. */
+  followsRepeat({ places }: GraphCall): boolean {
+    const last = must(places.at(-1));
+    return this.#repeats.some(({ place, firstResult }) => firstResult < last && last < place);
+  }
+
   /** Whether only the order of the calls tells this one from another. */
   sharesName({ type, name }: CallName): boolean {
     return this.#sharedNames.has(`${type} ${name}`);
   }
 
   #add(event: HistoryEvent, place: number): void {
-    if (event.event === "rewind") this.#forgetRepeated(event);
+    if (event.event === "rewind") this.#forgetRepeated(event, place);
     else if (event.event === "reuse")
       for (const [index, at] of event.places.entries()) {
         const call = this.#byKey.get(keysIn(must(this.events[at]))[0] ?? "");
@@ -148,9 +156,11 @@ export class CallGraph {
   }
 
   /** A scope stays for as long as a call in it does. */
-  #forgetRepeated({ skips, keeps }: Extract<HistoryEvent, { event: "rewind" }>): void {
+  #forgetRepeated({ skips, keeps }: Extract<HistoryEvent, { event: "rewind" }>, at: number): void {
     const kept = new Set(keeps);
     const gone = new Set(skips.filter((place) => !kept.has(place)));
+    const results = [...gone].filter((place) => isResult(must(this.events[place])));
+    if (results.length > 0) this.#repeats.push({ place: at, firstResult: lowest(results) });
     for (const { key, type, places } of this.#byKey.values())
       if (type !== "scope" && gone.has(must(places.at(-1)))) this.#byKey.delete(key);
   }
@@ -165,6 +175,10 @@ export class CallGraph {
     for (const label of type === "undo" ? [] : [labelOfCall(call), qualifiedLabel(call)])
       this.#byLabel.set(label, [...(this.#byLabel.get(label) ?? []), call]);
   }
+}
+
+function isResult(event: HistoryEvent): boolean {
+  return (event.event === "done" || event.event === "timeout") && event.type !== "scope";
 }
 
 export function lowest(ranks: readonly number[]): number {

@@ -125,8 +125,10 @@ function fateOfRepeated(
   if (call.type === "sleep" || call.type === "waitFor") return { effect: "repeat" };
   const loss = lossOf(states, call);
   if (states.isRenewed(call, plan)) return { effect: "repeat", key: "new", ...loss };
-  const key = mayChange ? "newIfChanged" : "same";
-  if (call.type !== "child") return { effect: "repeat", key, ...(mayChange && loss) };
+  const hasOwnKey = call.type === "step" || call.type === "task";
+  const key =
+    mayChange || (hasOwnKey && states.graph.followsRepeat(call)) ? "newIfChanged" : "same";
+  if (call.type !== "child") return { effect: "repeat", key, ...(key !== "same" && loss) };
   const child = states.childOf(call);
   const isReplaced =
     child === undefined ||

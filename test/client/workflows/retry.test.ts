@@ -465,6 +465,8 @@ suite("keys and results after going back", () => {
     await w.start();
     for (const options of [{ only: ["load"] }, {}]) {
       await w.after("1m");
+      const { calls } = await w.runs.retry("r", { ...options, dryRun: true });
+      assert.equal(calls.at(-1)?.key, "newIfChanged");
       await w.runs.retry("r", options);
     }
     assert.equal((await w.after("1m")).result, "bob");
