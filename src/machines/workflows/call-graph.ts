@@ -42,6 +42,8 @@ export class CallGraph {
   readonly kept: ReadonlySet<number>;
   /** What the worker of a failed run has marked for a plain retry. {@link order} still has it. */
   readonly marked: ReadonlySet<number>;
+  /** By key: the steps and tasks that a retry has repeated with their keys, and has not reached. */
+  readonly unreached = new Map<string, GraphCall>();
   readonly #ranks: ReadonlyMap<number, number>;
   readonly #byKey = new Map<string, GraphCall>();
   readonly #byLabel = new Map<string, GraphCall[]>();
@@ -119,7 +121,7 @@ export class CallGraph {
     return [...scopes].slice(1);
   }
 
-  /** Whether an earlier retry has kept this call, and has repeated a finished call before it. */
+  /** Whether an earlier retry has repeated a finished call before this one, but not this one. */
   followsRepeat({ places }: GraphCall): boolean {
     const last = must(places.at(-1));
     return this.#repeats.some(({ place, firstResult }) => firstResult < last && last < place);
@@ -147,6 +149,7 @@ export class CallGraph {
         ...ranks,
       };
       this.#byKey.set(key, call);
+      this.unreached.delete(key);
       call.places.push(place);
       if (!("type" in event)) return;
       call.latest = event;
@@ -156,13 +159,20 @@ export class CallGraph {
   }
 
   /** A scope stays for as long as a call in it does. */
-  #forgetRepeated({ skips, keeps }: Extract<HistoryEvent, { event: "rewind" }>, at: number): void {
+  #forgetRepeated(
+    { skips, keeps, renews }: Extract<HistoryEvent, { event: "rewind" }>,
+    at: number,
+  ): void {
     const kept = new Set(keeps);
     const gone = new Set(skips.filter((place) => !kept.has(place)));
     const results = [...gone].filter((place) => isResult(must(this.events[place])));
     if (results.length > 0) this.#repeats.push({ place: at, firstResult: lowest(results) });
-    for (const { key, type, places } of this.#byKey.values())
-      if (type !== "scope" && gone.has(must(places.at(-1)))) this.#byKey.delete(key);
+    for (const call of this.#byKey.values()) {
+      if (call.type === "scope" || !gone.has(must(call.places.at(-1)))) continue;
+      this.#byKey.delete(call.key);
+      if (call.type === "step" || call.type === "task") this.unreached.set(call.key, call);
+    }
+    for (const key of renews) this.unreached.delete(key);
   }
 
   #index(call: GraphCall): void {

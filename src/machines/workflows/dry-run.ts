@@ -72,7 +72,10 @@ function fatesOf({ states, plan, replaced }: Visit): Map<GraphCall, Fate> {
   const fates = new Map<GraphCall, Fate>();
   const key = replaced === "repeat" ? "new" : "newIfChanged";
   if (replaced !== undefined)
-    for (const call of states.graph.calls.filter(hasEffect))
+    for (const call of [
+      ...states.graph.calls.filter(hasEffect),
+      ...states.graph.unreached.values(),
+    ])
       fates.set(call, { effect: replaced, key });
   if (plan === undefined) return fates;
   const finished = plan.repeated.filter((call) => states.stateOf(call) === "done");
@@ -80,7 +83,7 @@ function fatesOf({ states, plan, replaced }: Visit): Map<GraphCall, Fate> {
   const followsFinished = (call: GraphCall): boolean =>
     finished.length > 0 && call.causeRank >= firstChange;
   const mayGetOlderWorker = !states.needsRules3(plan);
-  for (const call of plan.repeated) {
+  for (const call of [...plan.repeated, ...states.graph.unreached.values()]) {
     if (states.run.cancelRequested && call.type !== "undo") continue;
     // Going back skips an undo together with its call.
     if (call.type === "scope" || (call.type === "undo" && plan.mode !== "plain")) continue;

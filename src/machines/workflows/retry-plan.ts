@@ -58,7 +58,7 @@ export function planOnly(
   const marked = [...graph.marked].filter((place) => reachesCode(graph, place));
   const cut = lowest([
     graph.order.length,
-    ...named.map(endRankOf),
+    ...[...reopened].map(endRankOf),
     ...timeoutRanks(graph, [...reopened]),
     ...marked.map((place) => graph.rankOf(place)),
   ]);

@@ -100,6 +100,40 @@ suite("a retry with only", () => {
     assert.deepEqual([(await w.after("1m")).state, w.bank.paid], ["failed", [1, 1]]);
   });
 
+  test("naming a call that is set aside in a finished scope does not block the run", async () => {
+    await using w = await bankWorkshop();
+    w.bank.losing = new Set([1, 2]);
+    await w.deploy(async (ctx) => {
+      await ctx.scope("s", (inner) => withAlert(inner, w.bank.pay(inner, 1)));
+      await w.bank.pay(ctx, 2);
+    });
+    await w.start();
+    for (const [at, only] of [["pay 1"], ["alert", "pay 2"]].entries()) {
+      await w.after("1m");
+      w.bank.losing.delete(at + 1);
+      await w.runs.retry("r", { only });
+    }
+    assert.deepEqual([(await w.after("1m")).state, w.bank.paid], ["done", [1, 2]]);
+  });
+
+  test("a dry run lists a failed call that the last retry has not reached", async () => {
+    await using w = await bankWorkshop();
+    w.bank.losing.add(1);
+    await w.deploy(async (ctx) => {
+      await ctx.step("load", () => w.ran.push(0));
+      await ctx.sleep("1s");
+      await w.bank.pay(ctx, 1);
+    });
+    await w.start();
+    await w.after("1m");
+    await w.runs.retry("r", { from: "load" });
+    await w.after();
+    assert.equal(
+      lines(await w.runs.retry("r", { from: "sleep", dryRun: true })).at(-1),
+      "pay 1 repeat newIfChanged",
+    );
+  });
+
   test("a dry run changes nothing, and get lists the undos that the retry has lost", async () => {
     await using w = await bankWorkshop();
     w.bank.losing.add(1);
