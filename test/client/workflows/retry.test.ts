@@ -105,6 +105,7 @@ suite("a retry with only", () => {
     w.bank.losing = new Set([1, 2]);
     await w.deploy(async (ctx) => {
       await ctx.scope("s", (inner) => withAlert(inner, w.bank.pay(inner, 1)));
+      await ctx.step("between", () => {});
       await w.bank.pay(ctx, 2);
     });
     await w.start();
