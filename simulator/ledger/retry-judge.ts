@@ -50,11 +50,14 @@ function judgePayments(evidence: Evidence, ledger: Ledger): void {
     const first = latest.get(item);
     latest.set(item, effect);
     if (first === undefined) continue;
-    const retries = retriesBetween(evidence, first, effect);
+    const retries = evidence.retries.filter(
+      (retry) => retry.at < effect.at && (first.at < retry.at || replacesRunOf(retry, first.order)),
+    );
     const [reason] = retries.flatMap((retry) => {
       if (renewsUnrecorded(retry, first.order)) return "after a crash left no record";
       if (entriesFor(retry, first.order).every(({ key }) => key === "same")) return [];
-      if (ledger.refunds.has(first.key)) return "after a refund";
+      if ([first.key, ...runsOf(first.order)].some((key) => ledger.refunds.has(key)))
+        return "after a refund";
       if (asksFor(evidence, retry, first.order)) return "on request";
       return isInCancelledChild(retry, first.order) ? "in place of a cancelled child" : [];
     });
@@ -75,7 +78,8 @@ function judgeBookings(evidence: Evidence, ledger: Ledger): void {
   }
 }
 
-function judgeDryRuns(evidence: Evidence, { requests, refunds }: Ledger): void {
+function judgeDryRuns(evidence: Evidence, { requests }: Ledger): void {
+  const sharesNames = requests.some(({ order }) => order.call.name.includes("#"));
   const latest = new Map<string, Request>();
   for (const request of requests) {
     const { call, item } = request.order;
@@ -87,14 +91,14 @@ function judgeDryRuns(evidence: Evidence, { requests, refunds }: Ledger): void {
     const keys = retries.flatMap((retry) => entriesFor(retry, first.order)).map(({ key }) => key);
     const hasEnded = retries.some(({ before }) => stepOf(before, call)?.state === "done");
     if (hasEnded && keys.length === 0) evidence.violate("a dry run omits a repeat", callText(call));
-    // A child that is being replaced goes on until the cancel reaches it.
-    const isReplaced = retries.some((retry) =>
-      entriesFor(retry, first.order).some(({ type }) => type === "child"),
-    );
+    const isReplaced = retries.some((retry) => replacesRunOf(retry, first.order));
+    const mayChange =
+      sharesNames ||
+      evidence.retries.some((retry) => retry.at < request.at && repeatsFinished(retry));
     const isWrong =
       first.key === request.key
         ? keys.includes("new") && !isReplaced
-        : keys.every((key) => key === "same") && !refunds.has(first.key);
+        : !keys.includes("new") && !(mayChange && keys.includes("newIfChanged"));
     if (isWrong) evidence.violate("a dry run is wrong about a key", callText(call));
     if (keys.length > 0)
       evidence.count(`repeats with ${first.key === request.key ? "the same" : "a new"} key`);
@@ -126,14 +130,26 @@ function asksFor(evidence: Evidence, retry: Retry, order: Order): boolean {
     const isUnfinished = stepOf(before, order.call)?.state !== "done";
     return only !== undefined && repeatsFinished(retry) && (calls.some(isNamed) || isUnfinished);
   }
-  // After an earlier retry, the times in `get` no longer give the order of the calls.
-  if (calls.some(isNamed) || evidence.retries[0] !== retry) return true;
+  // After an earlier `only`, the times in `get` no longer give the order of the calls.
+  const isReordered = evidence.retries.some((each) => each.at < retry.at && each.only);
+  if (calls.some(isNamed) || isReordered) return true;
   const startedAtMs = stepOf(before, calls.at(-1) ?? order.call)?.startedAtMs ?? Infinity;
   return named.some(({ endedAtMs = Infinity }) => startedAtMs >= endedAtMs);
 }
 
-function isInCancelledChild({ before }: Retry, { call, path }: Order): boolean {
-  return [...path, call].some(({ id }) => before.get(id)?.cancelRequested);
+function runsOf({ call, path }: Order): string[] {
+  return [...path, call].map(({ id }) => id);
+}
+
+/** Such a child goes on until the cancel reaches it, so it may still pay after the retry. */
+function replacesRunOf(retry: Retry, order: Order): boolean {
+  return entriesFor(retry, order).some((entry) =>
+    runsOf(order).includes(stepOf(retry.before, entry)?.child?.id ?? ""),
+  );
+}
+
+function isInCancelledChild({ before }: Retry, order: Order): boolean {
+  return runsOf(order).some((id) => before.get(id)?.cancelRequested);
 }
 
 /** No dry run can list a step whose worker was lost before it had written anything about it. */
