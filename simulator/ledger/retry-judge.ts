@@ -59,6 +59,9 @@ function judgePayments(evidence: Evidence, ledger: Ledger): void {
       if ([first.key, ...runsOf(first.order)].some((key) => ledger.refunds.has(key)))
         return "after a refund";
       if (asksFor(evidence, retry, first.order)) return "on request";
+      const isUnfinished = stepOf(retry.before, first.order.call)?.state !== "done";
+      if (isUnfinished && retries.some((each) => each.only && repeatsFinished(each)))
+        return "after only has changed an earlier result";
       return isInCancelledChild(retry, first.order) ? "in place of a cancelled child" : [];
     });
     if (reason !== undefined) evidence.count(`paid again ${reason}`);
@@ -126,10 +129,7 @@ function asksFor(evidence: Evidence, retry: Retry, order: Order): boolean {
   const named = (before.get(id)?.steps ?? []).filter(
     (step) => step.state !== "skipped" && isNamed(step),
   );
-  if (from === undefined) {
-    const isUnfinished = stepOf(before, order.call)?.state !== "done";
-    return only !== undefined && repeatsFinished(retry) && (calls.some(isNamed) || isUnfinished);
-  }
+  if (from === undefined) return calls.some(isNamed) && repeatsFinished(retry);
   // After an earlier `only`, the times in `get` no longer give the order of the calls.
   const isReordered = evidence.retries.some((each) => each.at < retry.at && each.only);
   if (calls.some(isNamed) || isReordered) return true;
