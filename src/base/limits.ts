@@ -214,6 +214,12 @@ export const limits = {
   shortErrorMaxBytes: 120,
   /** How often a worker polls an active run for signals, in case a notification was lost. */
   runCheckMs: 10_000,
+  /** A run tries a full queue again after a quarter of its wait so far, but at least this time. */
+  fullQueueDelayMinMs: 1_000,
+  /** Maximum time between a run's pushes to a full queue. */
+  fullQueueDelayMaxMs: 30_000,
+  /** After this many records of full queues, a run adds one only if it has no task in the queue. */
+  fullQueueRecordsCount: 32,
   /** How often a workflow's worker checks whether a pending upgrade has been finished. */
   levelCheckMs: 1_000,
   /** A run that older workers cannot take is reported once it is overdue by this long. */

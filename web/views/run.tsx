@@ -166,6 +166,12 @@ function Wait({ step: { type, name, attempts, untilMs, child, queue } }: { step:
         the task <b>{name}</b>, in the queue <a href={href(["queues", queue])}>{queue}</a>
       </div>
     );
+  if (type === "task" && !when)
+    return (
+      <div>
+        capacity in the queue of the task <b>{name}</b>
+      </div>
+    );
   if (type === "scope")
     return (
       <div>

@@ -159,6 +159,7 @@ function listed(names: readonly string[], note = ""): string | undefined {
 
 function waitText({ type, name, attempts, untilMs, child, queue }: RunStep): string {
   if (queue !== undefined && untilMs === undefined) return `task ${name}, in queue ${queue}`;
+  if (type === "task" && untilMs === undefined) return `capacity in the queue of task ${name}`;
   if (child !== undefined) return runText(child);
   const time = timeText(untilMs);
   if (type === "scope") return `the end of scope ${name}, until ${time}`;

@@ -216,8 +216,8 @@ export interface WorkflowContext<Types extends WorkflowTypes = WorkflowTypes> {
   ): Promise<Child["result"]["out"]>;
   /**
    * Pushes a task exactly once, and returns its result. The run needs no worker meanwhile. Throws
-   * an Error with the code TASKFAILED if the task is dead, expired or cancelled. A full queue is
-   * retried like a step.
+   * an Error with the code TASKFAILED if the task is dead, expired or cancelled. While the queue is
+   * full, the call waits.
    * @example await ctx.task("mail", emailQueue, { to: "ann" }, { group: "tenant-7" });
    */
   task<In, Result>(

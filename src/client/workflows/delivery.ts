@@ -22,6 +22,7 @@ import { callText } from "./calls.ts";
 import { DeliveryEnd, type DeliveryHost } from "./delivery-end.ts";
 import { type CallOutcome, HistoryWriter } from "./history-writer.ts";
 import { noteLoss } from "./leftovers.ts";
+import { PushOrder, withoutLaterPushes } from "./push-order.ts";
 import { Repeats } from "./repeats.ts";
 import { Replay } from "./replay.ts";
 import { RunKeys } from "./run-keys.ts";
@@ -49,6 +50,7 @@ export class RunDelivery {
   readonly #steps: Steps;
   readonly #waits: Waits;
   readonly #tasks: TaskStops;
+  readonly #pushes: PushOrder;
   readonly #stops: Stops;
   readonly #atomics: AtomicSteps;
   readonly #end: DeliveryEnd;
@@ -133,6 +135,7 @@ export class RunDelivery {
       mayBegin: (call) => this.#mayBegin(call),
     });
     this.#tasks = new TaskStops({ caller, replay, turns, history, keys, waits: this.#waits });
+    this.#pushes = new PushOrder({ replay, turns, history, report });
     const due = (): Call[] => this.#due();
     this.#stops = new Stops({
       caller,
@@ -188,8 +191,7 @@ export class RunDelivery {
     if (last !== undefined && "slot" in last) await this.#atomics.expireLastReceipt(last);
     this.#followsFailure = last?.event === "failed";
     if (events.some(({ event }) => event === "failed" || event === "rewind")) this.#followRetry();
-    for (const call of [...this.#replay.calls.open.values()].filter(isAtomic)) {
-      if (this.#replay.order.keptOf(call.key).length > 0) continue;
+    for (const call of this.#inDoubt()) {
       await this.#history.addValues();
       if (this.#turns.hasUnwritten) await this.#turns.flush();
       this.#applying = [call];
@@ -209,6 +211,17 @@ export class RunDelivery {
       if (this.#steps.running.size > 0) await this.#waitForChange(this.#deadlineMs());
       else if (await this.#leave()) return;
     }
+  }
+
+  /** The groups and pushes that a previous worker may have sent. */
+  #inDoubt(): AtomicCall[] {
+    const { calls, order } = this.#replay;
+    const open = [...calls.open.values()]
+      .filter(isAtomic)
+      .filter(({ key }) => order.keptOf(key).length === 0);
+    if (open.length < 2) return open;
+    const startable = this.#startable().filter((call) => !this.#repeats?.mayHold(call));
+    return this.#pushes.inDoubt(open, startable);
   }
 
   #followRetry(): void {
@@ -300,22 +313,27 @@ export class RunDelivery {
     });
   }
 
-  #due(): Call[] {
+  #startable(): Call[] {
     const { knownAtMs } = this.#turns;
     // A write may show that a scope's deadline has passed, before its timeout is recorded.
     const isLate = ({ type, scope }: Call): boolean =>
       type !== "undo" &&
       scope.path.some(({ call }) => call?.begun !== undefined && call.untilMs <= knownAtMs);
-    return this.#pending().filter(
-      (call) => call.untilMs <= knownAtMs && !isLate(call) && !this.#tasks.isHeldBack(call),
+    return this.#pending().filter((call) => !isLate(call));
+  }
+
+  #due(): Call[] {
+    const { knownAtMs } = this.#turns;
+    return withoutLaterPushes(this.#startable()).filter(
+      (call) => this.#pushes.untilMsOf(call) <= knownAtMs && !this.#tasks.isHeldBack(call),
     );
   }
 
   #deadlineMs(): number {
     const waits = this.#turns.cancelRequest === undefined ? this.#waits.active : [];
-    const timed = [...this.#pending(), ...waits, this.#stops];
-    const waiting = timed.filter(({ untilMs }) => untilMs > this.#turns.knownAtMs);
-    return waiting.reduce((first, { untilMs }) => Math.min(first, untilMs), Infinity);
+    const times = [...this.#pending(), ...waits].map((call) => this.#pushes.untilMsOf(call));
+    const future = [...times, this.#stops.untilMs].filter((atMs) => atMs > this.#turns.knownAtMs);
+    return future.reduce((first, untilMs) => Math.min(first, untilMs), Infinity);
   }
 
   /** A step with `undoUnfinished` is recorded before it starts, in case its worker is lost. */
@@ -385,19 +403,21 @@ export class RunDelivery {
       );
     } catch (error) {
       if (!(error instanceof GroupFailure)) throw error;
-      const { cause } = error;
-      const isFatal = !(cause instanceof TrubaError && cause.retryable);
-      const happened = failedAttempt(
-        call,
-        cause,
-        { startedAtMs, atMs: this.#turns.nowMs },
-        isFatal,
-      );
-      if (happened.event === "attempt") this.#host.report(cause, id, call);
-      isRecorded = await this.#history.add(call, happened);
+      isRecorded = await this.#recordRefusal(call, error.cause, startedAtMs);
     }
     this.#applying = [];
     if (!isRecorded) this.#replay.calls.close(call);
+  }
+
+  /** An atomic group does not wait like a task, since it may be larger than its queue. */
+  #recordRefusal(call: AtomicCall, cause: unknown, startedAtMs: number): Promise<boolean> {
+    const isRetryable = cause instanceof TrubaError && cause.retryable;
+    if (isRetryable && cause.code === "QUEUEFULL" && call.type === "task")
+      return this.#pushes.postpone(call, cause);
+    const times = { startedAtMs, atMs: this.#turns.nowMs };
+    const happened = failedAttempt(call, cause, times, !isRetryable);
+    if (happened.event === "attempt") this.#host.report(cause, this.#run.id, call);
+    return this.#history.add(call, happened);
   }
 
   /** Releases the idle run. Returns false if new signals must be processed first. */

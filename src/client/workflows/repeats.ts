@@ -50,6 +50,12 @@ export class Repeats {
     return this.#held.has(call);
   }
 
+  /** Whether any worker may have held the call, given the records so far. */
+  mayHold(call: Call): boolean {
+    this.#past.follow(this.#parts.turns.records);
+    return this.#isDisplaced(call);
+  }
+
   /** Call it before any call starts or begins. Returns whether anything has changed. */
   async advance(): Promise<boolean> {
     const { replay, turns } = this.#parts;

@@ -119,6 +119,9 @@ function withEvent(before: RunStep, event: CallEvent): RunStep {
         ...present({ untilMs: event.untilMs, child: event.child, queue: event.task?.queue }),
       };
     case "attempt":
+      // The history does not say when a push that waits for capacity is tried again.
+      if (event.type === "task" && event.error.code === "QUEUEFULL")
+        return { ...without(step, "queue"), state: "waiting", attempts, errors };
       return { ...step, state: "waiting", attempts, errors, untilMs: event.untilMs };
     case "ignored":
       return { ...before, errors };
