@@ -13,6 +13,14 @@ export function notSupported(feature: Feature, subject: string): TrubaError {
   return new TrubaError("NOTSUPPORTED", text);
 }
 
+/** A node that is not ready may have yet to learn the cluster's level, so it cannot lower it. */
+export function levelAfter(
+  known: number,
+  { level = 1, ready }: { readonly level?: number; readonly ready?: boolean },
+): number {
+  return ready === false ? Math.max(known, level) : level;
+}
+
 /** Wraps the response to one request, or to an atomic group. */
 export function withUpgradeAdvice<T>(
   answer: Promise<T>,

@@ -33,6 +33,7 @@ import {
   type Watching,
   type WatchSink,
 } from "../channel.ts";
+import { levelAfter } from "../older-server.ts";
 import { answerOf, documentExchange, documentPath, wholeExchange } from "./http-documents.ts";
 import { HttpFailover, type NodeStatus } from "./http-failover.ts";
 import { HttpStream } from "./http-stream.ts";
@@ -209,7 +210,7 @@ export class HttpChannel implements Channel {
     const status = await this.#status(url, { untilMs, signal: this.#stay.signal });
     await this.#failover.check(url, status);
     this.#time.stamped(status.timeMs, asked);
-    this.level = status.level ?? 1;
+    this.level = levelAfter(this.level, status);
     // Version 0.3.0 has no cluster id. It also ignores the request ids of document changes.
     this.ignoresDocumentIds = status.clusterId === undefined;
     this.isNodeReady = status.ready;

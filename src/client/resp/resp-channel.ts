@@ -42,6 +42,7 @@ import {
 } from "../channel.ts";
 import { Failover, type FailoverOptions } from "./failover.ts";
 import { giveBack, giveBackSessions, giveBackTasks } from "../give-back.ts";
+import { levelAfter } from "../older-server.ts";
 import { LeaderLinks } from "./leader-links.ts";
 import { anySession, placeOfGroup, placeOfRequest, type RequestPlace } from "./request-place.ts";
 import { groupExchange, RespCall, type RespExchange, type Unsent } from "./resp-call.ts";
@@ -85,6 +86,7 @@ export class RespChannel implements Channel {
   readonly #noticeListeners: ((notice: Notice) => void)[] = [];
   /** The latest heartbeat, which is kept while no node is reachable. */
   #heartbeat: Heartbeat | undefined;
+  #level = 1;
   /** The address of the latest connection. */
   #address: string | undefined;
   #closed = false;
@@ -111,7 +113,7 @@ export class RespChannel implements Channel {
         this.#address = address;
         this.#unreachable = undefined;
         if (link.heartbeat?.clusterId !== this.#heartbeat?.clusterId) this.#forgetWork();
-        this.#heartbeat = link.heartbeat;
+        this.#hear(link);
         link.announceWorker(options.isInNodeProcess?.() !== true);
         this.#leaders.follow(link);
         for (const unsent of this.#unsent.splice(0)) unsent.send(link);
@@ -126,7 +128,7 @@ export class RespChannel implements Channel {
       },
       isReclaiming: () => this.#reclaimsCount > 0,
       beat: (link) => {
-        this.#heartbeat = link.heartbeat;
+        this.#hear(link);
         this.#leaders.follow(link);
       },
     });
@@ -146,7 +148,7 @@ export class RespChannel implements Channel {
   }
 
   get level(): number {
-    return this.#heartbeat?.level ?? 1;
+    return this.#level;
   }
 
   get isNodeReady(): boolean {
@@ -450,6 +452,11 @@ export class RespChannel implements Channel {
       this.#reclaimsCount--;
     }
   };
+
+  #hear({ heartbeat }: RespLink): void {
+    this.#heartbeat = heartbeat;
+    this.#level = levelAfter(this.#level, heartbeat ?? {});
+  }
 
   /** A single node has returned with other data, in which the same leases may be another's. */
   #forgetWork(): void {

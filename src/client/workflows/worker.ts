@@ -1,6 +1,7 @@
 /** Runs the code of a workflow: for each run that is due, or without effects for `check`. */
 import { must } from "../../base/assert.ts";
 import { errorText, TrubaError } from "../../base/errors.ts";
+import { maxLevel } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import { type Timer, checkAfter } from "../../base/time/clock.ts";
 import type { DeliveredSession } from "../../protocol/requests.ts";
@@ -153,7 +154,8 @@ export class WorkflowWorker extends SessionPool<Failing> {
     const { keeper, definition, settings } = this.#host;
     const request = { workflow: definition.name, ...settings, alter: true };
     return defineWhereAvailable(keeper.caller, request).catch((error: unknown) => {
-      if (isDiskFull(error)) return error;
+      if (isDiskFull(error) || (isTriedAgain(error) && error.code === "UNKNOWNOUTCOME"))
+        return error;
       throw error;
     });
   }
@@ -177,6 +179,9 @@ export class WorkflowWorker extends SessionPool<Failing> {
     return processing(keeper.caller, work, async () => {
       const delivery = new RunDelivery(this.#host, held, delivered);
       this.#deliveries.add(delivery);
+      const { channel } = keeper.caller;
+      // A node that was still catching up has reported too low a level, which could fail the run.
+      if (channel.level !== maxLevel && channel.isNodeReady === false) await channel.askTime?.();
       await this.#isolation.run(delivery, held, delivered.repeats, () => this.isTaking);
       this.#deliveries.delete(delivery);
     });
