@@ -23,6 +23,8 @@ export interface Desk {
    * operator retries only while no run of the program is open.
    */
   readonly isInstant: boolean;
+  /** How long a run may stay open after the last request. Default: three hours. */
+  readonly patienceMs?: number;
   /** Repeats a request until its outcome is known. Every write has a request id. */
   persist<T>(request: () => Promise<T>): Promise<T>;
 }
@@ -31,7 +33,7 @@ export interface Desk {
 const choicesMaxCount = 8;
 const requestsMaxCount = 200;
 /** Longer than the default attempts of several undos. */
-const patienceMs = 3 * 3_600_000;
+const patienceDefaultMs = 3 * 3_600_000;
 /** Longer than any request to the ledger. */
 const settleMs = 300;
 
@@ -85,6 +87,7 @@ export class Operator {
   async #finish(id: string): Promise<boolean> {
     const meddleShare = pick(this.#random, [0, 0, 0.1, 0.3]);
     const cancelShare = pick(this.#random, [0.05, 0.2, 0.5]);
+    const { patienceMs = patienceDefaultMs } = this.#desk;
     for (let idleMs = 0; idleMs < patienceMs && this.#requestsCount < requestsMaxCount;) {
       const pauseMs = 1 + randomBelow(this.#random, 120) + Math.floor(idleMs / 2);
       await delay(this.#desk.clock, pauseMs);

@@ -21,6 +21,8 @@ import { Violation } from "../violation.ts";
 const workerNames = ["worker1", "worker2"];
 const programsCount = 8;
 const tickMs = 50;
+/** Longer than the faults, a silence timeout and the isolation of a run together. */
+const patienceMs = 400_000;
 /** How long the programs may take once all faults are healed. */
 const endMaxMs = 3_600_000;
 
@@ -28,7 +30,11 @@ const endMaxMs = 3_600_000;
 export function workflowSwarm(swarm: Swarm): Swarm {
   return {
     ...swarm,
-    limits: without(without(swarm.limits, "onceWindowMs"), "requestAheadMaxMs"),
+    limits: {
+      ...without(without(swarm.limits, "onceWindowMs"), "requestAheadMaxMs"),
+      // The ten attempts of a failing undo would leave the cluster idle for minutes.
+      stepAttemptsDefaultCount: 2,
+    },
     faultEveryMs: without(swarm.faultEveryMs, "setClock"),
     // A batch of several programs must fit in half a segment.
     segmentBytes: Math.max(swarm.segmentBytes, 262_144),
@@ -84,7 +90,13 @@ export class WorkflowWorkload {
   async #runPrograms(): Promise<void> {
     const { time: clock } = this.#cluster;
     const db = this.#network.client("operator", clock);
-    const desk: Desk = { db, clock, isInstant: false, persist: (send) => this.#persist(send) };
+    const desk: Desk = {
+      db,
+      clock,
+      isInstant: false,
+      patienceMs,
+      persist: (send) => this.#persist(send),
+    };
     await desk.persist(() => this.#check.createQueues(db));
     for (const name of workerNames) this.#startWorker(name);
     const programs = Array.from({ length: programsCount }, (_, at) => this.#run(`r${at}`, desk));
