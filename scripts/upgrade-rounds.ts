@@ -2,14 +2,16 @@
  * A rolling upgrade from the last release, with real processes on both engines. The released
  * library sends every verb meanwhile. Nodes are upgraded in turn, one is rolled back, and the
  * upgrade is finished. After each step the digests must be equal, and every node must return the
- * large values of all steps. At the end no write is lost or doubled.
+ * large values of all steps. At the end no write is lost or doubled. Workers of both versions share
+ * runs throughout.
  *
  *     npm run build && node --import tsx scripts/upgrade-rounds.ts
  *
  * `--commit` names an earlier release, from 0.5.0 on, and `--release` a clone that is built already.
  */
 import assert from "node:assert/strict";
-import { randomBytes } from "node:crypto";
+import { execFileSync } from "node:child_process";
+import { randomBytes, randomInt } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -17,20 +19,25 @@ import { parseArgs } from "node:util";
 import { must } from "../src/base/assert.ts";
 import { supports } from "../src/base/feature-level.ts";
 import type * as browser from "../src/browser.ts";
-import type * as current from "../src/index.ts";
+import * as current from "../src/index.ts";
 import { PostgresServer, noPostgres } from "../test/postgres/postgres-server.ts";
 import { ClusterLoad } from "../test/processes/fixtures/cluster-load.ts";
 import { sameDigests } from "../test/processes/fixtures/cluster-rounds.ts";
 import { ProcessCluster } from "../test/processes/fixtures/cluster.ts";
 import { eventually } from "../test/processes/fixtures/eventually.ts";
 import { everyVerbKinds, playEveryVerb } from "../test/processes/fixtures/every-verb.ts";
-import { playMixedRewind, playMixedWorkers } from "../test/processes/fixtures/mixed-workers.ts";
+import {
+  playMixedRewind,
+  playMixedWorkers,
+  playOldFailures,
+} from "../test/processes/fixtures/mixed-workers.ts";
 import {
   ServerProcess,
   TemporaryDirectory,
   main,
   run,
 } from "../test/processes/fixtures/program.ts";
+import { SharedRuns } from "../test/processes/fixtures/shared-runs.ts";
 import { buildRelease } from "./released-build.ts";
 
 const releaseCommit = "171acd35";
@@ -132,9 +139,20 @@ async function upgrade(engine: string, logFlags: readonly string[]): Promise<voi
   await writes.start(cluster, { connect: released.connect, connectHttp });
   for (const [at, { address }] of cluster.nodes.entries())
     players.push(new Player(await released.connect(address, patient), `p${at}`));
+  const addresses = cluster.nodes.map(({ address }) => address);
+  await using operator = await current.connect(addresses, patient);
+  await playEveryVerb(operator, current, "new-library");
+  const libraries = {
+    old: join(release, "dist", "index.js"),
+    new: join(main, "..", "..", "index.js"),
+  };
+  await using shared = supports(oldLevel, "runTasks")
+    ? new SharedRuns(operator, libraries, addresses)
+    : undefined;
+  await shared?.start();
   const large = new Map<string, Buffer>();
   const step = async (title: string, change?: () => Promise<unknown>): Promise<void> => {
-    await change?.();
+    await Promise.all([change?.(), shared?.play()]);
     await whole();
     await addLargeValue(cluster, large, title);
     await Promise.all(players.map((player) => player.nextRound()));
@@ -169,13 +187,14 @@ async function upgrade(engine: string, logFlags: readonly string[]): Promise<voi
     const { code, stderr } = await command("upgrade", "finish");
     assert.equal(code, 0, stderr);
   });
+  await shared?.upgraded();
   await step("n3 restarted", restart(2, main));
   // A leader switches references on at its next tick after the finish.
   assert.match((await command("status", "--json")).stdout, valuesOnDisk);
   await step("workers of both versions at the new level", mixWorkers("after"));
-  await step("a run that goes back", () =>
-    playMixedRewind(released, cluster.node(0).address, oldLevel),
-  );
+  await step("a run that goes back", () => playMixedRewind(released, cluster.node(0).address));
+  if (supports(oldLevel, "runTasks")) await playOldFailures(released, cluster.node(0).address);
+  if (shared !== undefined) console.log(`${engine}: All held: ${shared.check()}`);
   for (const player of players) await player[Symbol.asyncDispose]();
   const { operations, tasks } = await writes.check();
   const tags = players.flatMap(({ finished }) => finished);
@@ -235,6 +254,11 @@ async function assertRollsBack(backup: string, tag: string, config: string): Pro
   }
 }
 
+if (supports(oldLevel, "runTasks")) {
+  const flags = ["--release", release, "--seed", String(randomInt(2 ** 30)), "--programs", "500"];
+  const script = join(import.meta.dirname, "mixed-ledger.ts");
+  execFileSync(process.execPath, ["--import", "tsx", script, ...flags], { stdio: "inherit" });
+}
 await upgrade("own log", []);
 if (noPostgres === false) {
   await using server = await PostgresServer.create();
