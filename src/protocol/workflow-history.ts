@@ -54,6 +54,8 @@ export interface RunError extends RecordedError {
   readonly needsNewCode?: true;
   /** The child whose failure has failed the run. */
   readonly child?: { readonly workflow: string; readonly id: string };
+  /** The key of the call whose failure has failed the run, if the code has received several. */
+  readonly call?: string;
 }
 
 /** How a schema's output differs from the JSON value that it has checked. */
@@ -168,8 +170,8 @@ export interface FixedValues {
   readonly seed?: string;
 }
 
-/** Why a call may have an effect that has no result in the history. */
-export type Loss = "givenUp" | "result";
+/** Why a call may have an effect that no undo will take back. */
+export type Loss = "givenUp" | "result" | "code";
 
 interface StopFacts {
   /** The keys of the children that have failed to undo their steps. Each gets an undo call. */

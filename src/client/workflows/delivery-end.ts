@@ -144,11 +144,14 @@ export class DeliveryEnd {
     const isDeliberate = !isAbrupt && (replay.failures.hasAny || isOwnFatalError(error));
     const isFutile = skips?.length === 0 && (isDeliberate || isFruitlessRetry);
     const needsNewCode = (isFutile && host.keeper.caller.supports("retryCheck")) || undefined;
-    const child = replay.failures.of(error)?.call?.begun?.child;
-    const resumes = skips !== undefined && replay.failures.of(error)?.call?.type === "undo";
+    const origin = replay.failures.of(error)?.call;
+    const child = origin?.begun?.child;
+    const namesCall = replay.failures.hasSeveral && host.keeper.caller.supports("exactRetry");
+    const call = namesCall ? origin?.key : undefined;
+    const resumes = skips !== undefined && origin?.type === "undo";
     const request = resumes || replay.calls.root.isEnding ? "retry" : "cancel";
     const message = this.#withLeftovers(reasonOf(error), request);
-    const data = errorJson(error, present({ message, needsNewCode, child }));
+    const data = errorJson(error, present({ message, needsNewCode, child, call }));
     const end: TurnEnd = { next: "failed", data, final: skips === undefined, ...this.#handled() };
     const last =
       skips === undefined || isFutile ? undefined : history.entryOfRun({ event: "failed", skips });
@@ -260,7 +263,12 @@ export class DeliveryEnd {
 
   #warnOfDroppedUndos(): void {
     const { host, id, replay } = this.#parts;
-    const last = replay.undos.stack.at(-1)?.of ?? [...replay.calls.failedChildren].at(-1);
+    const { undos, calls, order } = replay;
+    const setAside = [...order.kept.keys()]
+      .map((place) => must(order.events[place]))
+      .filter((event) => event.event === "done")
+      .findLast(({ hasUndo }) => hasUndo);
+    const last = undos.stack.at(-1)?.of ?? [...calls.failedChildren].at(-1) ?? setAside;
     if (last === undefined) return;
     host.warnRarely(
       "undos",

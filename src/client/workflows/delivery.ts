@@ -188,6 +188,8 @@ export class RunDelivery {
   async #work(): Promise<void> {
     const events = await this.#replay.run(this.#delivered.records);
     const last = events.at(-1);
+    if (last?.event === "rewind" && this.#turns.cancelRequest === undefined)
+      await this.#replay.checkKeptNames();
     if (last !== undefined && "slot" in last) await this.#atomics.expireLastReceipt(last);
     this.#followsFailure = last?.event === "failed";
     if (events.some(({ event }) => event === "failed" || event === "rewind")) this.#followRetry();

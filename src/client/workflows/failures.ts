@@ -32,6 +32,10 @@ export class Failures {
     return this.#byError.size > 0 || this.hasRolledBack;
   }
 
+  get hasSeveral(): boolean {
+    return this.#byError.size > 1;
+  }
+
   add(failure: Failure, error?: unknown): void {
     if (error !== undefined) this.#byError.set(error, failure);
     this.#all.push({ failure, callsCount: this.#calls.count });

@@ -41,8 +41,15 @@ interface WriterParts {
   readonly of: string;
 }
 
+interface HistorySize {
+  readonly count: number;
+  readonly bytes: number;
+}
+
 export class HistoryWriter {
   readonly #parts: WriterParts;
+  /** No retry happens during a delivery. */
+  #sizeAtRetry: HistorySize | undefined;
 
   constructor(parts: WriterParts) {
     this.#parts = parts;
@@ -145,10 +152,16 @@ export class HistoryWriter {
     const hasRules3 = replay.rules === 3 || (needsRules3(given) && caller.supports("runRules3"));
     const event: HistoryEvent = hasRules3 ? { ...given, rules: 3 } : given;
     const entry = entryOf(event, value);
+    const before = (this.#sizeAtRetry ??= this.#sizeUpTo(replay.values.lengthOrigin));
     const isLong =
-      2 * (turns.records.length + 1) > limits.historyRecordsMaxCount ||
-      2 * (turns.bytes + entry.record.length) > maxBytes;
+      2 * (turns.records.length + 1) > limits.historyRecordsMaxCount + before.count ||
+      2 * (turns.bytes + entry.record.length) > maxBytes + before.bytes;
     return isLong ? entryOf({ ...event, isLong }, value) : entry;
+  }
+
+  #sizeUpTo(place: number): HistorySize {
+    const records = place < 0 ? [] : this.#parts.turns.records.slice(0, place + 2);
+    return { count: records.length, bytes: records.reduce((sum, { length }) => sum + length, 0) };
   }
 
   /** Only an error that the code receives from its record needs its class and members. */

@@ -16,6 +16,7 @@ const heading = "; not undone: ";
 const reasons: Readonly<Record<Loss, string>> = {
   givenUp: "it was given up, and may still take effect",
   result: "its result could not be recorded",
+  code: "a retry has set it aside, and the code has changed since it was made",
 };
 const remedies = {
   retry: "; retry the run to complete the undo",

@@ -99,8 +99,19 @@ export class Repeats {
     for (const place of new Set(orphans.map((each) => each.place))) {
       const keys = orphans.filter((each) => each.place === place).map(({ key }) => key);
       await history.addOfRun({ event: "adopt", place, calls: keys });
+      for (const call of keys.filter((key) => !calls.open.has(key) && this.#mayLeaveEffect(key)))
+        await history.addOfRun({ event: "started", call, lost: "code" });
     }
     return orphans.length > 0;
+  }
+
+  #mayLeaveEffect(key: string): boolean {
+    const { events } = this.#parts.replay.order;
+    const place = events.findLastIndex((event) => "type" in event && keyOfCall(event) === key);
+    const last = events[place];
+    // The cancel of a blocked run has stopped the calls that it skips by a `failed` event.
+    const skipper = events.findLast((event) => "skips" in event && event.skips.includes(place));
+    return skipper?.event === "rewind" && (last?.event !== "done" || last.hasUndo === true);
   }
 
   async #reuse(): Promise<boolean> {
@@ -158,7 +169,7 @@ export class Repeats {
     const { replay, turns } = this.#parts;
     if (turns.cancelRequest !== undefined) return true;
     for (const call of replay.calls.open.values()) {
-      if (call.places.length > 0 || this.#decided.has(call) || !hasOwnName(call)) continue;
+      if (call.places.length > 0 || this.#decided.has(call)) continue;
       const text = this.#doubtAbout(call);
       if (text === undefined) continue;
       replay.overrule(new TrubaError("RUNSTATE", text));
@@ -169,13 +180,21 @@ export class Repeats {
 
   #doubtAbout(call: Call): string | undefined {
     const { order, values } = this.#parts.replay;
-    if (call.occurrence === 2 && this.#wasMatchedByName(keyOfCall(nth(call, 1))))
+    if (
+      call.occurrence === 2 &&
+      hasOwnName(call) &&
+      this.#wasMatchedByName(keyOfCall(nth(call, 1)))
+    )
       return `a retry has matched ${call.type} "${call.name}" by its name, but the code now makes a second call of that name, so one may have got the other's outcome or key; cancel the run, and name such calls by their items`;
     if (!this.#past.isOnly || !values.hasUuidsAfter(call.cause)) return undefined;
     const past = this.#past.byKey.get(call.key);
-    const isKnown = order.keptOf(call.key).length > 0 || past?.isUnsettled === true;
+    const [kept] = order.keptOf(call.key);
+    // A call after a sleep may use a UUID from before it.
+    const isKnown = hasOwnName(call)
+      ? kept !== undefined || past?.isUnsettled === true
+      : call.type === "sleep" && kept !== undefined && this.#fits(call, kept);
     if (!isKnown || (past?.cause ?? call.cause) === call.cause) return undefined;
-    return `after the retry, ctx.uuid() before ${callText(call)} gives another UUID than that call has used; deploy code that uses the step's key or makes the UUID inside the step, and retry the run`;
+    return `after the retry, ctx.uuid() before ${callText(call)} gives another UUID than the first time; check whether a failed call has acted with its former UUID, deploy code that uses the step's key or makes the UUID inside the step, and retry the run`;
   }
 
   #wasMatchedByName(key: string): boolean {
@@ -183,6 +202,9 @@ export class Repeats {
     const call = this.#parts.replay.calls.open.get(key);
     if (past?.kept === undefined)
       return this.#past.isOnly && call !== undefined && this.#isDisplaced(call);
+    // A wait that was still open has had neither an outcome nor a key to pass on.
+    if (callOfKey(key).type === "waitFor" && (past.endedAt ?? Infinity) > past.kept.place)
+      return false;
     const cause = call?.cause ?? past.cause ?? -1;
     return (
       this.#madeAt(cause) > past.kept.place && (this.#past.isOnly || cause !== past.kept.cause)

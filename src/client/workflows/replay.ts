@@ -101,7 +101,7 @@ export class Replay implements ContextHost {
 
   constructor(parts: ReplayParts) {
     this.parts = parts;
-    this.values = new RunValues(parts.random, parts.nowMs ?? 0);
+    this.values = new RunValues(parts.random, parts.nowMs ?? 0, this.order);
   }
 
   /** Runs the code, feeds it the history and returns the events. Rejects with {@link Blocked}. */
@@ -156,6 +156,24 @@ export class Replay implements ContextHost {
       if (!(error instanceof Blocked)) throw error;
     });
     return calls;
+  }
+
+  /**
+   * Call it after {@link run}. Rejects with {@link Blocked} if `only` has just kept a call that the
+   * code seems to have renamed, since its work would be done again under the new name.
+   */
+  async checkKeptNames(): Promise<void> {
+    const { events, kept } = this.order;
+    const last = events.at(-1);
+    if (last?.event !== "rewind" || last.isOnly === undefined) return;
+    const former = new Replay(this.parts);
+    await former.run(this.#records.slice(0, -1)).catch((error: unknown) => {
+      const { place, open } = former.calls;
+      const known = new Set(events.flatMap((event) => ("type" in event ? keyOfCall(event) : [])));
+      const isNew = (call: Call): boolean => !("deadline" in call) && !known.has(call.key);
+      if (!(error instanceof Blocked) || (kept.has(place) && [...open.values()].some(isNew)))
+        throw error;
+    });
   }
 
   async #give(event: HistoryEvent): Promise<void> {

@@ -2,17 +2,21 @@
 import { limits } from "../../base/limits.ts";
 import { type Random, randomHex, uuidOfHex } from "../../base/random.ts";
 import { sha256Hex } from "../../base/sha256.ts";
+import type { HistoryOrder } from "../../protocol/history-order.ts";
 import type { FixedValues, History, HistoryEvent } from "../../protocol/workflow-history.ts";
 import type { WorkflowValue } from "./definition.ts";
 import { acceptedOutput, changeBySchema } from "./schema-change.ts";
 
 export class RunValues {
   isLong = false;
+  /** The place of the last retry that has kept calls. `isLong` is about the space left after it. */
+  lengthOrigin = -1;
   /** The code has read `ctx.isLong`. */
   watchesLength = false;
   /** New values, which the worker must record before anything that may depend on them. */
   unrecorded: FixedValues | undefined;
   readonly #random: Random;
+  readonly #order: HistoryOrder;
   #fixed: FixedValues = {};
   /** The time of the code's start, for a run that has not recorded one. */
   #startMs: number;
@@ -28,7 +32,8 @@ export class RunValues {
   /** The time of the last outcome that the code has received. */
   #receivedMs = 0;
 
-  constructor(random: Random, nowMs: number) {
+  constructor(random: Random, nowMs: number, order: HistoryOrder) {
+    this.#order = order;
     this.#random = random;
     this.#startMs = nowMs;
   }
@@ -56,6 +61,12 @@ export class RunValues {
     this.isLong ||= event.isLong === true;
     this.#place = this.#timesMs.push(this.#lastEventMs) - 1;
     this.#uuidsCount = 0;
+    if (event.event === "reuse") this.isLong ||= this.#isLongAt(event.places);
+    // A restart before the kept calls would drop them, and the next history would repeat them.
+    if (event.event === "rewind" && (event.isOnly ?? (event.keeps ?? []).length > 0)) {
+      this.isLong = this.#isLongAt([...this.#order.applied.keys()]);
+      this.lengthOrigin = this.#place;
+    }
     if (event.event === "rewind" && event.isOnly === undefined)
       for (const place of event.keeps ?? []) this.#salts.set(place, `.${this.#place}`);
   }
@@ -68,6 +79,7 @@ export class RunValues {
   /** After a kept event the code gets its former values, unless its time would run backwards. */
   reuse(place: number): void {
     this.#lastEventMs = Math.max(this.#receivedMs, this.#timesMs[place] ?? 0);
+    this.isLong ||= this.#isLongAt([place]);
     this.#place = place;
     this.#uuidsCount = 0;
   }
@@ -89,6 +101,10 @@ export class RunValues {
     const source = `${this.#place + 1}${this.#salts.get(this.#place) ?? ""}`;
     this.#placesWithUuids.add(this.#place);
     return uuidOfHex(sha256Hex(`${seed} ${source} ${this.#uuidsCount++}`).slice(0, 32));
+  }
+
+  #isLongAt(places: readonly number[]): boolean {
+    return places.some((place) => this.#order.events[place]?.isLong === true);
   }
 
   #fix<Values extends FixedValues>(values: Values): Values {

@@ -203,7 +203,7 @@ export class Stops {
       if (end?.type === "oversized" && isDone && hasUndo(call) && call.state !== "closed")
         return this.#recordEnd(call, end);
       // Somebody has retried the child after the code received its error.
-      if (answer?.state === "done" && call.state === "closed")
+      if ((answer?.state ?? end?.type) === "done" && call.state === "closed")
         await noteLoss(this.#parts, call, "result");
       if (end?.type === "cancelled") this.#answers.delete(call);
       else if (answer === undefined || answer.end !== end || answer.graces !== turns.cancelGraces)

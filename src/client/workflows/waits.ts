@@ -209,7 +209,10 @@ function firstEndedWait(
 
 /** The error that a parent receives when its child failed, was cancelled or was removed. */
 export function childError({ type, name, data }: RunSignal): RecordedError {
-  if (type === "failed") return without(without(parsed(data) as RunError, "child"), "needsNewCode");
+  if (type === "failed") {
+    const { child: _, call: __, ...error } = parsed(data) as RunError;
+    return without(error, "needsNewCode");
+  }
   const code = type === "removed" ? "NORUN" : "RUNFAILED";
   return recordedError(new TrubaError(code, `child run "${name}" was ${type}`));
 }

@@ -231,14 +231,16 @@ async function reasonToBlock(
   if (isFinished(stored)) return undefined;
   const { version, records } = stored;
   try {
-    await new Replay({
+    const replay = new Replay({
       definition,
       code,
       id,
       version,
       random: caller.random,
       checksSchemas: true,
-    }).run(records);
+    });
+    await replay.run(records);
+    await replay.checkKeptNames();
     return undefined;
   } catch (error) {
     return errorText(error);

@@ -123,16 +123,19 @@ export function namedCall<Call extends CallName>(
 export function failedCallsOf({ notes }: RunTables, states: RunCallStates): GraphCall[] {
   const { graph, run } = states;
   if (run.cancelRequested) return [];
-  const { message } = JSON.parse(must(notes.outcome(run))) as RunError;
+  const { message, call: originKey } = JSON.parse(must(notes.outcome(run))) as RunError;
   const failed = graph.targets.filter(
     (call) =>
       states.stateOf(call) === "failed" &&
       !call.isDropped &&
       (hasEffect(call) || graph.timeoutOf(call) !== undefined),
   );
-  const origins = failed.filter(
-    ({ latest }) => latest?.event === "error" && message.includes(latest.error.message),
-  );
+  const origin = failed.find(({ key }) => key === originKey);
+  const origins = origin
+    ? [origin]
+    : failed.filter(
+        ({ latest }) => latest?.event === "error" && message.includes(latest.error.message),
+      );
   const since = origins.length === 0 ? -1 : lowest(origins.map(({ causeRank }) => causeRank));
   return failed.filter(
     ({ latest, lastRank }) =>
