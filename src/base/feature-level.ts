@@ -107,6 +107,8 @@ export const featureLevels = {
   boundedCancel: 4,
   /** A signal with a start that follows a cancel starts the next run. */
   signalAfterCancel: 4,
+  /** A run never reuses the event numbers of a removed run with its id. */
+  outputBases: 4,
 } as const satisfies Record<string, Level>;
 
 export type Feature = keyof typeof featureLevels;

@@ -88,7 +88,9 @@ export class RunEnds {
     const children = index.handledBy(run.number);
     for (const child of children)
       runs.put({ ...must(runs.get(child)), isHandled: false, expiresAtMs });
-    return 1 + (session ?? run).recordsCount + children.length + output.remove(run);
+    const retiresNumbers = hasFeature(this.#tables, "outputBases");
+    const eventRows = output.remove(run, { retiresNumbers });
+    return 1 + (session ?? run).recordsCount + children.length + eventRows;
   }
 
   /** Removes a slice of the finished runs, and then the workflow. With `next`, some are left. */

@@ -12,6 +12,7 @@ import { callOfKey, labelOfCall } from "../../protocol/workflow-history.ts";
 import type { OutputEvent } from "../../protocol/workflow-verbs.ts";
 import type { State } from "../../state/state.ts";
 import type { TableSlots } from "../row-slots.ts";
+import { OutputBases } from "./output-bases.ts";
 import type { SentEvent, SentOutput } from "./output-operation.ts";
 import { type Head, OutputRows } from "./output-rows.ts";
 import { type OutputOwner, type RunRow, extended, slotOfRun } from "./run-row.ts";
@@ -27,16 +28,18 @@ export class RunOutput {
   addedCount = 0;
   readonly #events: OutputRows;
   readonly #commits: OutputRows;
+  readonly #bases: OutputBases;
   readonly #workflows: WorkflowRows;
 
   constructor(state: State, workflows: WorkflowRows) {
     this.#events = new OutputRows(state, eventsTableId);
     this.#commits = new OutputRows(state, commitsTableId);
+    this.#bases = new OutputBases(state);
     this.#workflows = workflows;
   }
 
   slots(): TableSlots[] {
-    return [this.#events, this.#commits].map((rows) =>
+    return [this.#events, this.#commits, this.#bases].map((rows) =>
       rows.slots((key) => this.#events.head(key).slot),
     );
   }
@@ -49,8 +52,10 @@ export class RunOutput {
   /** Gives the run a key for events unless it has one. Returns it, for the caller to store. */
   begin(run: RunRow): RunRow {
     if (run.extension.outputKey !== 0) return run;
-    const counts = { dropped: 0, last: 0, lastRow: 0, bytes: 0, commits: 0, received: 0 };
-    this.#events.putHead({ key: run.number, slot: slotOfRun(run.id), ...counts, open: [] });
+    const slot = slotOfRun(run.id);
+    const base = this.#bases.assign({ key: run.number, slot });
+    const counts = { dropped: base, last: base, lastRow: 0, bytes: 0, commits: 0, received: 0 };
+    this.#events.putHead({ key: run.number, slot, ...counts, open: [] });
     return extended(run, { outputKey: run.number });
   }
 
@@ -98,10 +103,13 @@ export class RunOutput {
     return before - this.#events.count;
   }
 
-  /** Like {@link drop}, and forgets the numbers too. */
-  remove(run: RunRow): number {
+  /** Like {@link drop}, for a run that is removed. Its id never gets retired numbers again. */
+  remove(run: RunRow, { retiresNumbers }: { readonly retiresNumbers: boolean }): number {
+    const { outputKey } = run.extension;
+    if (outputKey === 0) return 0;
     const count = this.drop(run);
-    if (run.extension.outputKey !== 0) this.#events.remove(run.extension.outputKey, 0);
+    if (retiresNumbers) this.#bases.retire(this.#events.head(outputKey));
+    this.#events.remove(outputKey, 0);
     return count;
   }
 
@@ -111,10 +119,12 @@ export class RunOutput {
   ): ResponseOf<"workflow.events"> {
     const { extension, state } = run;
     const { dropped = 0, last: newest = 0, lastRow = 0 } = this.countsOf(run) ?? {};
+    const base = this.#bases.of(extension.outputKey);
+    const start = after === 0 ? base : after;
     // Such a number is from an earlier run with this id, or from before a restore.
-    const isBeyond = after > newest;
-    let last = isBeyond ? dropped : Math.max(after, dropped);
-    const missed = isBeyond ? Math.max(1, dropped) : last - after;
+    const isForeign = start < base || start > newest;
+    let last = isForeign ? dropped : Math.max(start, dropped);
+    const missed = isForeign ? Math.max(1, dropped - base) : last - start;
     const events: OutputEvent[] = [];
     for (let length = 0; last < newest;) {
       if (events.length === count || length >= limits.runEventsPageLength)

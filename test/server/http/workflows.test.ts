@@ -237,6 +237,12 @@ suite("HTTP: the events of a run", () => {
     await check(follow("a", "3"), 204);
     await check(follow("a", "-1"), "400 BADVALUE", /Last-Event-ID is "-1"/);
     await check(follow("missing"), "404 NORUN");
+
+    await check(del(`${runs}/a`), 200);
+    await check(start("a"), 201);
+    await turn(world(), { ...failure, output: JSON.stringify([0, ...values]) });
+    assert.equal((await fields("event", "3")).join(), "opened,missed,value,value,discard,ended");
+    assert.equal((await fields("event", "4")).join(), "opened,value,value,discard,ended");
   });
 
   test("malformed, stale and repeated output adds nothing", async () => {
