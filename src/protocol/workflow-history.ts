@@ -134,7 +134,7 @@ export type CallEvent = CallFacts &
         readonly untilMs?: number;
         readonly child?: { readonly workflow: string; readonly id: string };
         readonly task?: PushedTask;
-        /** The grace of a task, for a cancel that cannot replay the code. */
+        /** The grace of a task or of a child's scope, for a cancel that cannot replay the code. */
         readonly graceMs?: number;
       }
     | {

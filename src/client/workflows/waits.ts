@@ -116,7 +116,7 @@ export class Waits {
   }
 
   async #beginChild(call: Call<ChildAsk>): Promise<void> {
-    const { replay, turns, history, keys } = this.#parts;
+    const { caller, replay, turns, history, keys } = this.#parts;
     const id = keys.ofChild(call);
     let request;
     try {
@@ -133,7 +133,9 @@ export class Waits {
     };
     // The failed child may have been retried before its parent, and may have expired since.
     const hasEnded = turns.ends.has(id);
-    const begun = { event: "begun", child: { workflow: request.workflow, id } } as const;
+    const { graceMs } = call.scope.rules;
+    const grace = graceMs !== undefined && caller.supports("boundedCancel") && { graceMs };
+    const begun = { event: "begun", child: { workflow: request.workflow, id }, ...grace } as const;
     if (!(await history.add(call, begun, { child: hasEnded ? undefined : start })))
       replay.calls.close(call);
   }

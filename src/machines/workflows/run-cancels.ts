@@ -6,10 +6,12 @@
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import { type Graces, graceNames } from "../../protocol/graces.ts";
+import type { HistoryEvent } from "../../protocol/workflow-history.ts";
 import { isFinished, isOpenRun } from "../../protocol/workflow-verbs.ts";
 import type { Moment } from "../machine.ts";
 import { isUndelivered } from "../sessions/session-row.ts";
-import { callsOf, childOf } from "./run-calls.ts";
+import { CallGraph } from "./call-graph.ts";
+import { childOf, eventsOf } from "./run-calls.ts";
 import type { RunEnds } from "./run-ends.ts";
 import type { NewSignal } from "./run-notes.ts";
 import { type RunRow, extended } from "./run-row.ts";
@@ -79,26 +81,37 @@ export class RunCancels {
   }
 
   /**
-   * Passes graces on to the open descendants, whose steps may occupy all the workers that the run
+   * Passes a cancel on to the open descendants, whose steps may occupy all the workers that the run
    * needs to do that itself. Its worker still cancels those that this bounded search leaves out.
    */
   #passOn(number: number, given: Graces, moment: Moment): void {
-    if (!hasGrace(given) || !hasFeature(this.#tables, "boundedCancel")) return;
+    if (!hasFeature(this.#tables, "boundedCancel")) return;
     const lastCount = this.searchedCount + limits.historyRecordsMaxCount;
     const parents = new Map([[number, given]]);
-    for (const [parent, { maxMs, defaultMs }] of parents) {
+    for (const [parent, inherited] of parents) {
       const run = must(this.#tables.runs.get(parent));
       if (isFinished(run) || this.searchedCount >= lastCount) continue;
       this.searchedCount += sessionOf(this.#tables, run).recordsCount;
-      for (const call of callsOf(this.#tables, run)) {
-        const child = call.child && childOf(this.#tables, run, call.child);
-        if (child === undefined || !isOpenRun(child.state) || call.latest?.event !== "begun")
-          continue;
-        // Only the code knows the grace of a scope.
-        const graces = call.latest.scope === undefined ? { maxMs, defaultMs } : { maxMs };
-        if (hasGrace(graces) && this.#cancelOne(child, graces, moment) !== undefined)
+      for (const [child, graces] of this.#unfinishedChildren(run, inherited)) {
+        // Without a grace, a second cancel would only drop the signals of the child's next run.
+        if (child.cancelRequested && !hasGrace(graces)) continue;
+        // A failed child occupies no worker, but its own children may.
+        if (child.state === "failed" || this.#cancelOne(child, graces, moment) !== undefined)
           parents.set(child.number, graces);
       }
+    }
+  }
+
+  /** Reads each row only when it is needed, since a cancel may change other runs. */
+  *#unfinishedChildren(run: RunRow, inherited: Graces): Generator<[RunRow, Graces]> {
+    const events = eventsOf(this.#tables, run) ?? [];
+    for (const call of new CallGraph(events).calls) {
+      const child = call.child && childOf(this.#tables, run, call.child);
+      if (child === undefined || isFinished(child)) continue;
+      const begun = call.places
+        .map((at) => must(events[at]))
+        .findLast((each) => each.event === "begun");
+      yield [child, gracesOfChild(must(begun), inherited)];
     }
   }
 
@@ -141,6 +154,15 @@ export class RunCancels {
 
 export function isOverdue({ deadlineAtMs }: RunRow, { timestamp }: Moment): boolean {
   return deadlineAtMs !== 0 && deadlineAtMs <= timestamp;
+}
+
+/** Version 0.6.0 did not record the grace of a scope, so only a worker can pass that one on. */
+function gracesOfChild(
+  { scope, graceMs }: Extract<HistoryEvent, { event: "begun" }>,
+  inherited: Graces,
+): Graces {
+  if (scope === undefined) return inherited;
+  return { ...inherited, defaultMs: Number.isFinite(graceMs) ? graceMs : undefined };
 }
 
 function hasGrace({ maxMs, defaultMs }: Graces): boolean {

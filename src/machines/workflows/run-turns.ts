@@ -62,9 +62,12 @@ export class RunTurns {
     const limited = limitedTurn(this.#tables.sessions, session.kind, given, moment);
     const { turn, changes } = this.#keepingStartingSignals(before, limited);
     const { next } = turn;
+    // The cancel of a blocked run waits for the ends of its children and tasks.
+    const awaitsEnds =
+      next === "blocked" && before.cancelRequested && hasFeature(this.#tables, "boundedCancel");
     const wakes =
       next === "restart" ||
-      (next === "waiting" && before.sent > seen) ||
+      ((next === "waiting" || awaitsEnds) && before.sent > seen) ||
       (next === "blocked" && missesCancel && hasFeature(this.#tables, "promptCancel"));
     const marked = withRulesAfter(before, turn);
     const lane = this.#laneAfter(marked, turn);
