@@ -222,7 +222,7 @@ export const limits = {
   fullQueueRecordsCount: 32,
   /** How often a workflow's worker checks whether a pending upgrade has been finished. */
   levelCheckMs: 1_000,
-  /** A run that older workers cannot take is reported once it is overdue by this long. */
+  /** A stop, or a run that older workers cannot take, is reported once it is this much overdue. */
   newerWorkerWarningMs: 5_000,
   /** Maximum number of running steps that a run names. */
   runningStepsMaxCount: 8,

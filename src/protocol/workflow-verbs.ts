@@ -96,7 +96,7 @@ const callKey = text("unique identifier of the call", {
 const replyAddress = { session, restarts: restarts.with({ max: 2 ** 32 - 1 }), call: callKey };
 
 const outputEvent = {
-  number: count("number of the event, from 1 and without gaps"),
+  number: count("number of the event; those of a run have no gaps"),
   type: choice(outputTypes, "a value, or whether the values of its attempt are kept or void"),
   step: text("name of the step, with the suffix #2 for the second call of that name"),
   attempt: count("number of the attempt"),
@@ -400,7 +400,9 @@ export const workflowVerbs = defineVerbs(group, {
         object(awaitedCall),
         `the calls of the run or its descendants that its cancel waits for, at most ${limits.runningStepsMaxCount}`,
       ).optional(),
-      warning: text("present if the run is overdue, and older workers cannot take it").optional(),
+      warning: text(
+        "present if the run lacks a worker that it needs, or the run that it replaced is not fully undone",
+      ).optional(),
       failedCalls: list(
         step.name,
         "for a failed run: the calls to name in ONLY of a retry",
@@ -444,7 +446,7 @@ export const workflowVerbs = defineVerbs(group, {
       events: list(object(outputEvent)),
       last: count("value to pass as AFTER in the next request"),
       missed: count(
-        "number of events that are no longer kept; at least 1 if AFTER is beyond the end",
+        "number of events that are no longer kept; at least 1 if AFTER is not from this run",
       ),
       more: flag("present if further events are ready").optional(),
       ended: choice(

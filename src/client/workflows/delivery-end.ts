@@ -122,13 +122,17 @@ export class DeliveryEnd {
     keeper.lose(held, cause as Error);
   }
 
-  #cancelled(): Promise<boolean> {
-    const { host, replay, turns } = this.#parts;
+  async #cancelled(): Promise<boolean> {
+    const { host, id, replay, turns } = this.#parts;
     assert(replay.undos.stack.length === 0, "a run is cancelled with an undo left");
     const message = this.#withLeftovers("its stop is incomplete", "manual");
     const hasError = message !== undefined && host.keeper.caller.supports("runRules3");
     const data = hasError ? JSON.stringify({ name: "Cancelled", message }) : undefined;
-    return turns.leave({ next: "cancelled", ...present({ data }) });
+    const hasLeft = await turns.leave({ next: "cancelled", ...present({ data }) });
+    // A signal may replace the run before anybody has read its error.
+    if (hasLeft && message !== undefined)
+      host.report(new Error(`the run was cancelled, and ${message}`), id);
+    return hasLeft;
   }
 
   #withLeftovers(message: string, request: "retry" | "cancel" | "manual"): string | undefined {

@@ -81,6 +81,7 @@ export class RunEnds {
     }
     notes.clearSignals(run);
     notes.setOutcome(run, undefined);
+    if (run.extension.followsCancel) notes.setFormerError(run, undefined);
     runs.remove(run);
     this.#releaseOthers(run, moment);
     // A run that would never have expired may have failed because of these children. They stay.

@@ -129,6 +129,8 @@ export class RunLifecycle {
     moment: Moment,
   ): Result {
     const { outputKey } = finished?.extension ?? noExtension;
+    const error =
+      finished?.state === "cancelled" ? this.#tables.notes.outcome(finished) : undefined;
     if (finished !== undefined) this.ends.remove(extended(finished, { outputKey: 0 }), moment);
     const plain = {
       tag: "",
@@ -145,6 +147,7 @@ export class RunLifecycle {
     if (outputKey !== 0) run = extended(run, { outputKey });
     if (finished?.state === "cancelled" && hasFeature(this.#tables, "signalAfterCancel"))
       run = extended(run, { followsCancel: true, followsTimeout: finished.hasTimedOut });
+    if (run.extension.followsCancel) this.#tables.notes.setFormerError(run, error);
     for (const signal of signals) run = this.#wakes.send(run, signal, moment);
     return { ...outcomeOf(run, true), created: true };
   }

@@ -5,6 +5,7 @@
  *     key of a row     f64 number of the run, u32 place
  *     place 0          its result or its error, as JSON
  *           1 + index  a signal: u8 type, f64 log time, u8 bytes of the name, name, [start], JSON
+ *           2^32 - 1   the error of the cancelled run that it has replaced (feature level 4)
  *     a start          u32 bytes of the start, u32 version, u32 checksum of the input, input
  *
  * The type has 128 added if the signal has a start (feature level 3). From level 4 on, it has
@@ -23,6 +24,7 @@ const nameAt = 10;
 const hasStart = 128;
 const startsNext = 64;
 const inputAt = 12;
+const formerErrorPlace = 2 ** 32 - 1;
 
 /** How a signal starts its run, if that is missing or ends without consuming it. */
 export interface SignalStart {
@@ -77,6 +79,16 @@ export class RunNotes {
     if (json !== undefined && this.#errors.maybePut(run.number, firstNotePlace, Buffer.from(json)))
       this.#rows.maybeRemove(run.number, 0);
     else this.setOutcome(run, json);
+  }
+
+  /** What the cancelled run that this one has replaced did not undo, as JSON. */
+  formerError({ number }: RunRow): string | undefined {
+    return this.#rows.get(number, formerErrorPlace)?.toString();
+  }
+
+  setFormerError({ number }: RunRow, json: string | undefined): void {
+    if (json === undefined) this.#rows.maybeRemove(number, formerErrorPlace);
+    else this.#rows.put(number, formerErrorPlace, Buffer.from(json));
   }
 
   /** Returns the unconsumed signals starting at index `from`, oldest first. */

@@ -5,7 +5,7 @@ import { limits } from "../../base/limits.ts";
 import { present, without } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
 import type { AnyRequest, RequestOf, ResponseOf, VerbOf } from "../../protocol/requests.ts";
-import { newerWorkerAdvice, tagOfRun } from "../../protocol/workflow-names.ts";
+import { tagOfRun } from "../../protocol/workflow-names.ts";
 import {
   type HistoryEvent,
   type RecordedError,
@@ -25,6 +25,7 @@ import { callsAwaitedByCancel } from "./cancel-waits.ts";
 import { RunCallStates } from "./call-states.ts";
 import { dryRun } from "./dry-run.ts";
 import { lostUndosOf } from "./lost-undos.ts";
+import { overdueWarnings } from "./overdue-warning.ts";
 import { failedCallsOf } from "./retry-check.ts";
 import { eventsOf } from "./run-calls.ts";
 import { type RunName, noRun } from "./run-errors.ts";
@@ -108,7 +109,10 @@ export class RunReads {
     }
     const { number, hasNextRun } = awaited;
     if (run.number !== number && run.extension.followsCancel) {
-      const error = run.extension.followsTimeout ? { ...timedOut } : undefined;
+      const error = errorOfCancelled(
+        this.#tables.notes.formerError(run),
+        run.extension.followsTimeout,
+      );
       return { state: "cancelled", ...present({ error, hasNextRun }) };
     }
     return {
@@ -178,12 +182,12 @@ export class RunReads {
     return response;
   }
 
-  /** A partition does not know which workers wait at other nodes, so the delay must show it. */
   #warning(run: RunRow, nowMs: number): string | undefined {
-    if (!run.extension.needsRules3 || isFinished(run)) return undefined;
-    const { state, dueAtMs } = sessionOf(this.#tables, run);
-    if (state !== "stored" || dueAtMs > nowMs - limits.newerWorkerWarningMs) return undefined;
-    return `the run waits for ${newerWorkerAdvice}`;
+    const warnings = overdueWarnings(this.#tables, run, nowMs);
+    const former = errorOfCancelled(this.#tables.notes.formerError(run), false);
+    if (former !== undefined)
+      warnings.push(`the previous run with this id was cancelled, and ${former.message}`);
+    return warnings.join("; also, ") || undefined;
   }
 
   #remedies(
@@ -287,24 +291,28 @@ export class RunReads {
   }
 
   #error(run: RunRow): RecordedError | undefined {
-    if (run.state === "cancelled") return this.#errorOfCancelled(run);
+    if (run.state === "cancelled")
+      return errorOfCancelled(this.#tables.notes.outcome(run), run.hasTimedOut);
     if (run.state !== "failed" && run.state !== "blocked") return undefined;
     const { name, message, code, stack } = JSON.parse(
       must(this.#tables.notes.outcome(run)),
     ) as RecordedError;
     return { name, message, ...present({ code }), ...(typeof stack === "string" && { stack }) };
   }
+}
 
-  /** Its worker stores an error if something is not undone. Any client may have written it. */
-  #errorOfCancelled(run: RunRow): RecordedError | undefined {
-    const stored = JSON.parse(this.#tables.notes.outcome(run) ?? "null") as RecordedError | null;
-    const parts = [
-      ...(run.hasTimedOut ? [timedOut.message] : []),
-      ...(typeof stored?.message === "string" ? [stored.message] : []),
-    ];
-    if (parts.length === 0) return undefined;
-    return { name: run.hasTimedOut ? timedOut.name : "Cancelled", message: parts.join(", and ") };
-  }
+/** A worker stores an error if something is not undone. Any client may have written it. */
+function errorOfCancelled(
+  json: string | undefined,
+  hasTimedOut: boolean,
+): RecordedError | undefined {
+  const stored = JSON.parse(json ?? "null") as RecordedError | null;
+  const parts = [
+    ...(hasTimedOut ? [timedOut.message] : []),
+    ...(typeof stored?.message === "string" ? [stored.message] : []),
+  ];
+  if (parts.length === 0) return undefined;
+  return { name: hasTimedOut ? timedOut.name : "Cancelled", message: parts.join(", and ") };
 }
 
 function numberOfCursor(after: string | undefined): number {

@@ -43,8 +43,9 @@ suite("a result that cannot be recorded", () => {
       await finishUnseen(w, ask, result);
       await w.runs.cancel("r");
       await w.deploy((ctx) => ask(ctx, w));
-      assert.deepEqual([(await w.after()).state, w.errors.length], ["cancelled", 1]);
-      assert.match(w.errors.join(), notUndone);
+      assert.deepEqual([(await w.after()).state, w.errors.length], ["cancelled", 2]);
+      assert.match(String(w.errors[0]), notUndone);
+      assert.match(String(w.errors[1]), /^the run was cancelled, .*not undone/);
       assert.match(String((await w.after()).error?.message), /not undone: \w+ "a" \(its result/);
     });
 

@@ -52,6 +52,19 @@ describe("a signal with start after a cancel", () => {
     assert.deepEqual([(await w.after("1m")).result, w.ran], ["third", ["first", "third"]]);
   });
 
+  test("what the cancel has not undone reaches result, onError and the next run's get", async () => {
+    await using w = await chat();
+    const before = w.runs.result("r").catch(String);
+    await w.runs.cancel("r", { grace: "1s" });
+    await w.say("second");
+    const { result, warning } = await w.after("1m");
+    assert.equal(result, "second");
+    for (const text of [await before, w.errors, warning])
+      assert.match(String(text), /not undone: step "answer" \(it was given up/);
+    await w.say("third");
+    assert.equal((await w.after("1m")).warning, undefined);
+  });
+
   test("it stays with a run whose undo fails, and starts the next one after a retry", async () => {
     let tries = 0;
     await using w = await chat({}, () => tries++ > 0 || Promise.reject(new FatalError("no")));

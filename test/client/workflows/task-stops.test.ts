@@ -94,7 +94,7 @@ suite("the stop of a running task", () => {
     await w.after("1m");
     assert.match(
       w.errors.join("\n"),
-      /^task "ship" was given up: .* 5000 ms \(grace\)\n.*its effect may remain$/,
+      /^task "ship" was given up: .* 5000 ms \(grace\)\n.*not undone.*\n.*its effect may remain$/,
     );
   });
 

@@ -19,9 +19,13 @@ test("a parent hears of its child's cancel, and is not the parent of the next ru
   const child = replica.begin("{p}c", { parent: parent.session });
   replica.call("workflow.cancel", named("{p}c"));
   replica.call("workflow.signal", { ...named("{p}c"), name: "go", start: "1" });
-  replica.turn({ ...child, seen: 1 }, "cancelled");
+  replica.turn({ ...child, seen: 1 }, "cancelled", {
+    data: '{"name":"Cancelled","message":"left"}',
+  });
   assert.equal(replica.turn(parent).signals?.[0]?.type, "cancelled");
   assert.deepEqual([replica.get("{p}c").parent, replica.take()?.inbox], [undefined, ["signal go"]]);
+  assert.match(String(replica.reloaded().get("{p}c").warning), /left$/);
+  replica.call("workflow.remove", named("{p}c"));
   replica.checkInvariants();
 });
 
@@ -33,6 +37,16 @@ test("a signal that follows the deadline of a failed run outlasts its timeout", 
   replica.call("workflow.retry", named("a"));
   replica.turn(must(replica.take()).held, "cancelled");
   assert.deepEqual(replica.take()?.inbox, ["signal go"]);
+});
+
+test("the end of a child wakes a cancelled run that its worker is just blocking", () => {
+  const replica = RunReplica.with({}, 4);
+  const parent = replica.begin("{p}");
+  const child = replica.begin("{p}c", { parent: parent.session });
+  replica.call("workflow.cancel", named("{p}"));
+  replica.turn(child, "done");
+  replica.turn({ ...parent, seen: 1 }, "blocked", { untilMs: replica.moment.timestamp + 60_000 });
+  assert.equal(replica.take()?.run.id, "{p}");
 });
 
 test("at level 3 a cancel erases the deadline, ignores a second one, and drops later signals", () => {
