@@ -67,7 +67,8 @@ export class RunTurns {
       next === "blocked" && before.cancelRequested && hasFeature(this.#tables, "boundedCancel");
     const wakes =
       next === "restart" ||
-      ((next === "waiting" || awaitsEnds) && before.sent > seen) ||
+      (next === "waiting" && before.sent > seen) ||
+      (awaitsEnds && before.sent > seen) ||
       (next === "blocked" && missesCancel && hasFeature(this.#tables, "promptCancel"));
     const marked = withRulesAfter(before, turn);
     const lane = this.#laneAfter(marked, turn);

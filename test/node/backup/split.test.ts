@@ -147,13 +147,17 @@ class Sample {
       const { session, epoch } = must((await this.#world.call("session.take", take)).sessions[0]);
       return { session, epoch, records: [Buffer.from('{"event":"cancel","atMs":1}')] };
     };
+    const call = keyOfCall({ type: "step", name: "s", occurrence: 1 });
+    const output = JSON.stringify([0, ["value", call, 1, parent.id], ["commit", call, 1]]);
+    // A removed run with this id raises the numbers of its events.
+    const removed = await started(parent);
+    await this.#world.call("workflow.turn", { ...removed, seen: 0, next: "done", output });
+    await this.#world.call("workflow.remove", parent);
     const held = await started({ ...parent, input: "1" });
     const heldChild = await started({ ...child, parent: held.session });
     await this.#world.call("workflow.turn", { ...heldChild, seen: 0, next: "done", data: "2" });
     await this.#write("workflow.signal", { ...parent, name: "go" });
     const data = '{"name":"Error","message":"declined"}';
-    const call = keyOfCall({ type: "step", name: "s", occurrence: 1 });
-    const output = JSON.stringify([0, ["value", call, 1, parent.id], ["commit", call, 1]]);
     const task = { queue: must(this.queues.at(-1)), payload: Buffer.of(7), call: "ask" };
     await this.#write("workflow.pushtask", { ...task, session: held.session, restarts: 0 });
     await this.#world.call("workflow.turn", { ...held, seen: 2, next, data, output });
