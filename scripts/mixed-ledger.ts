@@ -108,19 +108,28 @@ async function play(plan: Plan, level: number): Promise<Evidence> {
 }
 
 /** Whether the violation may be what version 0.6.0 does by itself. */
-function isAsReleased(
-  property: string,
-  { retries, rolledBack }: Evidence,
-  oldRecords: string,
-): boolean {
-  // Going back cuts its records as before. The dry run is still judged, so it must list them.
-  if (property === "an item is paid twice") return retries.some(({ from }) => from !== undefined);
-  if (property === "an effect is neither undone nor reported")
-    return (
-      rolledBack.size > 0 ||
-      /"(stop|cancel|undo)"|"type":"scope"[^}]*"(error|done)"/.test(oldRecords)
-    );
-  return property === "an error loses its class or status";
+function isAsReleased(property: string, evidence: Evidence, oldRecords: string): boolean {
+  const { retries, rolledBack, story, violations } = evidence;
+  const wentBackAt = retries.find(({ from }) => from !== undefined)?.at ?? Infinity;
+  const oldWentBack = story.slice(wentBackAt).some((line) => line.includes("old worker takes"));
+  // Only a new worker keeps the key of a failed task, so the dry run warns of a new one.
+  const isWarnedTask =
+    must(violations.get(property)).includes("task") &&
+    retries
+      .flatMap(({ listed }) => listed)
+      .some(({ type, state, key }) => type === "task" && state !== "done" && key === "new");
+  const oldStopped = /"(stop|cancel|undo)"|"type":"scope"[^}]*"(error|done)"/.test(oldRecords);
+  const excuses: Record<string, boolean> = {
+    // Going back cuts old records as before. The dry run is still judged, so it must list them.
+    "an item is paid twice": wentBackAt < Infinity || isWarnedTask,
+    "a dry run is wrong about a key": isWarnedTask,
+    "a key has two items": oldWentBack,
+    "an item gets another's result": oldWentBack,
+    "an undo gets another item": oldWentBack,
+    "an effect is neither undone nor reported": oldStopped || rolledBack.size > 0,
+    "an error loses its class or status": true,
+  };
+  return excuses[property] === true;
 }
 
 /** Leaves out what a program for version 0.6.0 cannot do. */

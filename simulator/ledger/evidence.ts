@@ -25,6 +25,8 @@ export interface Retry extends RetryRequest {
   readonly id: string;
   readonly at: number;
   readonly before: Snapshot;
+  /** Workers estimate the times in `before`, which is exact only if requests take no time. */
+  readonly hasExactTimes: boolean;
   readonly listed: readonly RetriedCall[];
 }
 

@@ -185,7 +185,8 @@ export class Operator {
     const listed = plan instanceof TrubaError ? [] : plan.calls;
     const lines = listed.map((call) => `\n    ${Object.values(call).slice(1).join(" ")}`);
     const at = evidence.note(`RETRY ${id} ${JSON.stringify(request)}${lines.join("")}`);
-    evidence.retries.push({ ...request, id, at, before: this.#runs, listed });
+    const hasExactTimes = this.#desk.isInstant;
+    evidence.retries.push({ ...request, id, at, before: this.#runs, hasExactTimes, listed });
     const answer =
       plan instanceof TrubaError && !this.#desk.isInstant
         ? (this.#requestsCount++, plan)

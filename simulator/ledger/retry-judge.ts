@@ -132,7 +132,7 @@ function asksFor(evidence: Evidence, retry: Retry, order: Order): boolean {
   if (from === undefined) return calls.some(isNamed) && repeatsFinished(retry);
   // After an earlier `only`, the times in `get` no longer give the order of the calls.
   const isReordered = evidence.retries.some((each) => each.at < retry.at && each.only);
-  if (calls.some(isNamed) || isReordered) return true;
+  if (calls.some(isNamed) || isReordered || !retry.hasExactTimes) return true;
   const startedAtMs = stepOf(before, calls.at(-1) ?? order.call)?.startedAtMs ?? Infinity;
   return named.some(({ endedAtMs = Infinity }) => startedAtMs >= endedAtMs);
 }
