@@ -30,6 +30,12 @@ export interface Retry extends RetryRequest {
   readonly listed: readonly RetriedCall[];
 }
 
+/** A call, or its undo, has received the result of another item. */
+export interface MixUp {
+  readonly call: CallId;
+  readonly text: string;
+}
+
 export class Evidence {
   /** The id of the outermost run. */
   readonly id: string;
@@ -78,6 +84,16 @@ export class Evidence {
     if (this.violations.has(property)) return;
     this.violations.set(property, detail);
     this.note(`VIOLATION: ${property}: ${detail}`);
+  }
+
+  /** `only` matches a kept call by its name, which the code may since use for another item. */
+  mixUp({ call, text }: MixUp): void {
+    const isKept = ({ only, listed }: Retry): boolean =>
+      only !== undefined &&
+      listed.some((entry) => entry.effect === "keepOrSetAside" && isSameCall(entry, call));
+    if (call.name.includes("#") || !this.retries.some(isKept))
+      this.violate("an item gets another's result", text);
+    else this.counts.set("programs in which only matched another item by name", 1);
   }
 
   toString(): string {

@@ -8,7 +8,7 @@ import {
   workflow,
   type WorkflowContext,
 } from "../../src/index.ts";
-import { type CallId, callText, type Evidence } from "./evidence.ts";
+import { type CallId, callText, type Evidence, type MixUp } from "./evidence.ts";
 import { declinedStatus, type Ledger, type Order, type Receipt, type Sender } from "./ledger.ts";
 import {
   type Child,
@@ -35,6 +35,7 @@ export interface Output {
   readonly id: string;
   readonly item: string;
   readonly receipts: readonly Receipt[];
+  readonly mixUps: readonly MixUp[];
 }
 
 type Sent = Order & { readonly root: string };
@@ -70,6 +71,8 @@ export class ProgramCode {
   readonly #ledger: Ledger;
   readonly #sender: Sender;
   readonly #occurrences = new Map<string, number>();
+  /** A worker discards some trial replays, so these count only once a step runs or the run is done. */
+  readonly #mixUps: MixUp[] = [];
 
   constructor(evidence: Evidence, ledger: Ledger, sender: Sender) {
     this.#evidence = evidence;
@@ -85,10 +88,10 @@ export class ProgramCode {
     if (program === undefined) {
       await ctx.waitFor("next");
       this.#evidence.nextRun = "started";
-      return { id: ctx.id, item, receipts: [] };
+      return { id: ctx.id, item, receipts: [], mixUps: [] };
     }
     const place = { ctx, path, person, namesPerson: false, undoUnfinished: false, held: [] };
-    return { id: ctx.id, item, receipts: await this.#part(program, place) };
+    return { id: ctx.id, item, receipts: await this.#part(program, place), mixUps: this.#mixUps };
   }
 
   async #part(program: Program, place: Place): Receipts {
@@ -148,7 +151,10 @@ export class ProgramCode {
       undo === undefined ? "never" : isAlways ? "always" : "if finished";
     const sent = { ...order, undoes, ...present({ ms, fault, heedsAbort }) };
     const options: object = present({ undo: undo && this.#undo(order, undo), undoUnfinished });
-    const pay = (step: StepContext) => this.#ledger.pay(sent, step, this.#sender);
+    const pay = (step: StepContext) => {
+      for (const each of this.#mixUps) this.#evidence.mixUp(each);
+      return this.#ledger.pay(sent, step, this.#sender);
+    };
     const called =
       is === "task"
         ? place.ctx.task(name, payments, sent, options)
@@ -228,8 +234,7 @@ export class ProgramCode {
     const evidence = this.#evidence;
     try {
       const result = await called;
-      if (result.item !== item)
-        evidence.violate("an item gets another's result", `${item} gets ${result.item}`);
+      if (result.item !== item) this.#mixUps.push({ call, text: `${item} gets ${result.item}` });
       return result;
     } catch (error) {
       const { message, status } = error as Error & { status?: number };

@@ -42,6 +42,8 @@ export function judgeStops(evidence: Evidence, ledger: Ledger, runs: Snapshot): 
 }
 
 function judgeResult(evidence: Evidence, ledger: Ledger, runs: Snapshot): void {
+  for (const { result } of runs.values())
+    for (const each of (result as Output | undefined)?.mixUps ?? []) evidence.mixUp(each);
   if (partsOf(evidence.plan.program).some(({ is }) => is === "rollback")) return;
   for (const receipt of (runs.get(evidence.id)?.result as Output | undefined)?.receipts ?? [])
     if (ledger.refunds.has(ledger.effectOf(receipt)?.key ?? ""))
@@ -100,6 +102,9 @@ function reportOf(
       (each) => each.id === id && each.step === name && each.message.includes("given up"),
     );
   if (calls.some(isGivenUp)) return "given up";
+  const isNamed = ({ type, name }: CallId): boolean =>
+    type === "child" && stop.error?.includes(`child "${name}" (`) === true;
+  if (calls.slice(0, 1).some(isNamed)) return "a child that was not undone";
   const announced = evidence.retries.flatMap((retry) => (retry.at > at ? retry.listed : []));
   const isLost = (call: CallId): boolean =>
     runs.get(call.id)?.lostUndos?.includes(call.name) === true &&
