@@ -4,7 +4,6 @@
  */
 import { must } from "../../src/base/assert.ts";
 import type { Truba } from "../../src/client/truba.ts";
-import type { WorkflowContext } from "../../src/client/workflows/context.ts";
 import { Evidence } from "./evidence.ts";
 import { Ledger, type Sender } from "./ledger.ts";
 import { type Desk, Operator } from "./operator.ts";
@@ -31,7 +30,7 @@ export class LedgerCheck {
     };
     return db.workflows(payroll).work({ concurrency: 100, onError }, (ctx, input) => {
       const { evidence, ledger } = must(this.#plays.get(input.root));
-      return new ProgramCode(evidence, ledger, sender).run(ctx as WorkflowContext, input);
+      return new ProgramCode(evidence, ledger, sender).run(ctx, input);
     });
   }
 

@@ -1,13 +1,10 @@
 /** Runs a program as workflow code, and checks each result and error that the code receives. */
 import { present } from "../../src/base/present.ts";
-import {
-  FatalError,
-  json,
-  queue,
-  type StepContext,
-  workflow,
-  type WorkflowContext,
-} from "../../src/index.ts";
+import { queue } from "../../src/client/definitions.ts";
+import { FatalError } from "../../src/client/fatal-error.ts";
+import { json } from "../../src/client/definitions.ts";
+import type { StepContext, WorkflowContext } from "../../src/client/workflows/context.ts";
+import { workflow } from "../../src/client/workflows/definition.ts";
 import { type CallId, callText, type Evidence, type MixUp } from "./evidence.ts";
 import { declinedStatus, type Ledger, type Order, type Receipt, type Sender } from "./ledger.ts";
 import {
@@ -124,23 +121,23 @@ export class ProgramCode {
       case "atomic": {
         const { name, order } = this.#call(program, place);
         await ctx.atomic(name, (group) => void group.queue(bookings).push(order));
-        return [];
+        break;
       }
       case "sleep":
         await ctx.sleep(program.duration);
-        return [];
+        break;
       case "waitFor": {
         const { name, timeout } = program;
         await (timeout === undefined ? ctx.waitFor(name) : ctx.waitFor(name, { timeout }));
-        return [];
+        break;
       }
       case "rollback": {
         const held = [...place.held];
         await ctx.rollback();
         for (const { number } of held) this.#evidence.rolledBack.add(number);
-        return [];
       }
     }
+    return [];
   }
 
   async #pay(payment: Payment, place: Place): Receipts {

@@ -175,11 +175,11 @@ export function randomPlan(seed: number): Plan {
       }
       case "catch":
         return { is, body, handler: leaf() };
-      case "rethrow": {
-        const handler = maybe(hasStops ? 0.25 : 0, { is: "rollback" });
-        return { is, body, handler: handler ?? { is: "step", name: name("alert") } };
-      }
+      case "rethrow":
+        break;
     }
+    const handler = maybe(hasStops ? 0.25 : 0, { is: "rollback" });
+    return { is, body, handler: handler ?? { is: "step", name: name("alert") } };
   };
 
   // The usual shape of a payroll or a saga, which a free tree seldom has. It is sure to fail.
