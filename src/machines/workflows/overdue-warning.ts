@@ -6,7 +6,7 @@ import { isFinished } from "../../protocol/workflow-verbs.ts";
 import { CallGraph } from "./call-graph.ts";
 import { eventsOf } from "./run-calls.ts";
 import type { RunRow } from "./run-row.ts";
-import { type RunTables, sessionOf } from "./run-tables.ts";
+import { type RunTables, hasFeature, sessionOf } from "./run-tables.ts";
 
 const freeWorkerAdvice =
   "a free worker; start another worker, or cancel the runs whose steps hang with a grace";
@@ -16,7 +16,7 @@ export function overdueWarnings(tables: RunTables, run: RunRow, nowMs: number): 
   if (isFinished(run)) return [];
   const { state, dueAtMs } = sessionOf(tables, run);
   if (state !== "stored" || dueAtMs > nowMs - limits.newerWorkerWarningMs) return [];
-  const stop = pendingStop(tables, run, nowMs);
+  const stop = hasFeature(tables, "boundedCancel") ? pendingStop(tables, run, nowMs) : undefined;
   return [
     ...(run.extension.needsRules3 ? [`the run waits for ${newerWorkerAdvice}`] : []),
     ...(stop === undefined ? [] : [`${stop} waits for ${freeWorkerAdvice}`]),
