@@ -131,6 +131,11 @@ const refusals = {
     text: (workflow: string, id: string, from: string, step: string) =>
       `${runText({ workflow, id })} cannot go back to ${JSON.stringify(from)}: that would keep ${JSON.stringify(step)}, whose undo has run; go back to that step instead`,
   },
+  rewindUndoFailed: {
+    code: "RUNSTATE",
+    text: (workflow: string, id: string, from: string, step: string) =>
+      `${runText({ workflow, id })} cannot go back to ${JSON.stringify(from)}: the undo of ${JSON.stringify(step)} has failed, so that call would take effect twice; complete the undo first, by a plain retry or a cancel`,
+  },
   rewindSignals: {
     code: "TOOMANY",
     text: (workflow: string, id: string, count: number, bytes: number) =>

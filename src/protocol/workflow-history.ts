@@ -117,6 +117,10 @@ interface CallFacts extends CallName, EventFacts {
   readonly scope?: string;
   /** In a call's first event: the place of the event after which the code made it, or -1. */
   readonly cause?: number;
+  /** With `cause`: the code has read the time or made a UUID after that event. */
+  readonly usesValues?: true;
+  /** After this outcome, the time and the UUIDs are those after the call's failure at this place. */
+  readonly valuesOf?: number;
   /** When the code received the outcome, if that was after `atMs`. */
   readonly receivedAtMs?: number;
   readonly hasUndo?: true;
@@ -202,7 +206,7 @@ export type Note =
   | { readonly event: "unrecorded"; readonly causes: Readonly<Record<string, number>> }
   /** These failed calls may now be about something else, so they get new keys. */
   | ({ readonly event: "renew" } & Renewal)
-  /** A cancel takes over these calls, which the code had made before the retry at `place`. */
+  /** A cancel takes over these calls, which the code had made before the event at `place`. */
   | { readonly event: "adopt"; readonly place: number; readonly calls: readonly string[] }
   | (StopFacts & {
       /** The steps and children that a scope or a rollback was stopping have all ended. */

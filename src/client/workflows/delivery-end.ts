@@ -27,6 +27,7 @@ import { withLeftovers } from "./leftovers.ts";
 import { isOwnFatalError, recordedError } from "./recorded-error.ts";
 import { awaitOutsideStep, Blocked, type End, NewerRun, type Replay } from "./replay.ts";
 import type { RunKeys } from "./run-keys.ts";
+import { setAsideWithin } from "./set-aside.ts";
 import type { SharedOutput } from "./shared-output.ts";
 import { cancelRun, graceFields } from "./stops.ts";
 import { givenUpError, stopTask } from "./tasks.ts";
@@ -103,7 +104,9 @@ export class DeliveryEnd {
     // The node still counts signals if it has kept them, to restart the run for one of them.
     if (next === "done" && turns.seen === 0) this.#warnOfDroppedSignals();
     if (next === "restart") this.#warnOfDroppedUndos();
-    if (replay.scopes.isUsed && replay.undos.owed.length > 0) this.#reportOwedUndos();
+    const { scopes, undos, order } = replay;
+    if (scopes.isUsed && undos.owed.length + setAsideWithin(order, scopes.undone).length > 0)
+      this.#reportOwedUndos();
     return true;
   }
 

@@ -47,6 +47,8 @@ interface HistorySize {
 }
 
 export class HistoryWriter {
+  /** After a retry: may add to what has happened to a call, before it is recorded. */
+  amend: ((call: Call, happened: CallOutcome) => Promise<CallOutcome>) | undefined;
   readonly #parts: WriterParts;
   /** No retry happens during a delivery. */
   #sizeAtRetry: HistorySize | undefined;
@@ -57,7 +59,7 @@ export class HistoryWriter {
 
   /** Buffers an event and passes it to the code immediately. False if the history is full. */
   async add(call: Call, happened: CallOutcome, more?: Omit<Unwritten, "record">): Promise<boolean> {
-    const entry = this.entry(call, happened);
+    const entry = this.entry(call, this.amend ? await this.amend(call, happened) : happened);
     if (entry === undefined) return false;
     this.#parts.turns.add({
       record: entry.record,
@@ -99,7 +101,10 @@ export class HistoryWriter {
       occurrence,
       atMs,
       rules: 2,
-      ...(call.places.length === 0 && { cause: call.cause }),
+      ...(call.places.length === 0 && {
+        cause: call.cause,
+        ...(this.#parts.replay.values.wereReadAfter(call.cause) && { usesValues: true }),
+      }),
       ...happened,
       ...(scope.call && { scope: scope.call.key }),
       ...(hasUndo(call) && !("error" in happened) && { hasUndo: true }),

@@ -11,6 +11,7 @@ import { callText } from "./calls.ts";
 import { parsed } from "./definition.ts";
 import type { HistoryWriter } from "./history-writer.ts";
 import type { Replay } from "./replay.ts";
+import { setAsideWithin } from "./set-aside.ts";
 
 const heading = "; not undone: ";
 const reasons: Readonly<Record<Loss, string>> = {
@@ -41,7 +42,7 @@ export async function noteLoss(
  */
 export function withLeftovers(
   message: string,
-  { calls, undos }: Replay,
+  { calls, undos, order, scopes }: Replay,
   ends: Iterable<RunSignal>,
   request: keyof typeof remedies,
 ): string | undefined {
@@ -51,9 +52,14 @@ export function withLeftovers(
   const lost = [...undos.losses].flatMap(([key, loss]) =>
     calls.open.has(key) ? [] : itemText(callText(callOfKey(key)), reasons[loss]),
   );
-  const items = [...owed, ...lost, ...[...ends].flatMap(leftByChild)];
+  // A cancel takes such calls over, or notes their loss.
+  const setAside = (calls.root.isEnding ? [] : setAsideWithin(order, scopes.undone)).map((call) =>
+    itemText(callText(call), "a retry has set it aside"),
+  );
+  const items = [...owed, ...setAside, ...lost, ...[...ends].flatMap(leftByChild)];
   if (items.length === 0) return undefined;
-  const remedy = remedies[owed.length > 0 ? request : "manual"];
+  const needsCancel = setAside.length > 0 && request !== "manual";
+  const remedy = remedies[needsCancel ? "cancel" : owed.length > 0 ? request : "manual"];
   return `${withoutRemedy(message)}${heading}${listText(items)}${remedy}`;
 }
 

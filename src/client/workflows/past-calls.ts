@@ -25,6 +25,8 @@ export interface PastCall {
   needsStop: boolean;
   /** The place of its last outcome. */
   endedAt?: number;
+  /** The same if that was an error, unless `from` has made the calls after it act anew. */
+  failedAt?: number | undefined;
   /** When its key was last used: the place of that record, and the tick of the call's cause. */
   used?: { readonly place: number; readonly tick: number };
   /** The first retry that has kept its events, and its cause until then. */
@@ -94,6 +96,7 @@ export class PastCalls {
     this.#origins.push({ key, cause: call.cause });
     if (event.event !== "attempt") this.named.delete(key);
     const hasEnded = event.event === "done" || event.event === "timeout" || event.event === "error";
+    if (hasEnded) call.failedAt = event.event === "error" ? place : undefined;
     if (!hasEnded || event.type === "scope" || event.type === "undo")
       return this.#given.give(place);
     const text = event.event === "done" ? JSON.stringify([event.signal, event.value]) : event.event;
@@ -128,6 +131,8 @@ export class PastCalls {
     const kept = new Set(event.keeps?.flatMap(callAt));
     for (const call of event.skips.flatMap(callAt)) if (!kept.has(call)) call.kept = undefined;
     for (const call of kept) call.kept ??= { place, cause: call.cause };
+    if (event.isOnly === undefined)
+      for (const call of this.byKey.values()) call.failedAt = undefined;
     this.#given.takeBack(event.skips);
     this.#rewind = event;
     this.retries.push(place);

@@ -13,7 +13,7 @@ import {
 } from "../../protocol/workflow-history.ts";
 import { type Call, stopperOf } from "./call-tree.ts";
 import { callText } from "./calls.ts";
-import type { HistoryWriter } from "./history-writer.ts";
+import type { CallOutcome, HistoryWriter } from "./history-writer.ts";
 import { type PastCall, PastCalls } from "./past-calls.ts";
 import type { Replay } from "./replay.ts";
 import type { Turns } from "./turns.ts";
@@ -38,6 +38,7 @@ export class Repeats {
 
   constructor(parts: RepeatsParts) {
     this.#parts = parts;
+    parts.history.amend = (call, happened) => this.#withFormerValues(call, happened);
   }
 
   /** A call that the retry has named runs even if another failure has ended the code. */
@@ -112,6 +113,26 @@ export class Repeats {
     // The cancel of a blocked run has stopped the calls that it skips by a `failed` event.
     const skipper = events.findLast((event) => "skips" in event && event.skips.includes(place));
     return skipper?.event === "rewind" && (last?.event !== "done" || last.hasUndo === true);
+  }
+
+  /**
+   * The calls that followed a failure may have used the time or a UUID, even in their names. They
+   * get the same values after the call's next outcome, if a trial shows that no other call would.
+   */
+  async #withFormerValues(call: Call, happened: CallOutcome): Promise<CallOutcome> {
+    const { replay, turns, history } = this.#parts;
+    const { order, values } = replay;
+    const { failedAt } = this.#past.byKey.get(call.key) ?? {};
+    const isOutcome = happened.event === "done" || happened.event === "error";
+    if (!isOutcome || failedAt === undefined || !values.wereUsedAfter(failedAt)) return happened;
+    const amended = { ...happened, valuesOf: failedAt };
+    const entry = history.entry(call, amended);
+    if (entry === undefined) return happened;
+    const calls = await replay.callsMadeIn([...turns.records, entry.record]);
+    const next = [...calls.keys()].filter(({ cause }) => cause === order.events.length);
+    const hadThem = ({ key }: Call): boolean =>
+      values.areShared(this.#past.byKey.get(key)?.cause ?? -1, failedAt);
+    return next.length > 0 && next.every(hadThem) ? amended : happened;
   }
 
   async #reuse(): Promise<boolean> {
@@ -193,7 +214,7 @@ export class Repeats {
     const isKnown = hasOwnName(call)
       ? kept !== undefined || past?.isUnsettled === true
       : call.type === "sleep" && kept !== undefined && this.#fits(call, kept);
-    if (!isKnown || (past?.cause ?? call.cause) === call.cause) return undefined;
+    if (!isKnown || values.areShared(past?.cause ?? call.cause, call.cause)) return undefined;
     return `after the retry, ctx.uuid() before ${callText(call)} gives another UUID than the first time; check whether a failed call has acted with its former UUID, deploy code that uses the step's key or makes the UUID inside the step, and retry the run`;
   }
 

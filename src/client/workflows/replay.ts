@@ -104,6 +104,11 @@ export class Replay implements ContextHost {
     this.values = new RunValues(parts.random, parts.nowMs ?? 0, this.order);
   }
 
+  /** The number of events that {@link run} has got. */
+  get deliveredCount(): number {
+    return this.#records.length - 1;
+  }
+
   /** Runs the code, feeds it the history and returns the events. Rejects with {@link Blocked}. */
   async run(
     records: readonly Uint8Array[],
@@ -148,11 +153,16 @@ export class Replay implements ContextHost {
   }
 
   /** The calls that the code had made before the event at `place`, as far as it still makes them. */
-  async callsBefore(place: number): Promise<Map<Call, Ask>> {
+  callsBefore(place: number): Promise<Map<Call, Ask>> {
+    return this.callsMadeIn(this.#records.slice(0, place + 1));
+  }
+
+  /** The calls that the code makes in another replay, up to where it matches these records. */
+  async callsMadeIn(records: readonly Uint8Array[]): Promise<Map<Call, Ask>> {
     const former = new Replay(this.parts);
     const calls = new Map<Call, Ask>();
     former.calls.onAdd = (call, ask) => calls.set(call, ask);
-    await former.run(this.#records.slice(0, place + 1)).catch((error: unknown) => {
+    await former.run(records).catch((error: unknown) => {
       if (!(error instanceof Blocked)) throw error;
     });
     return calls;
@@ -290,6 +300,7 @@ export class Replay implements ContextHost {
     this.calls.place = this.order.events.length;
     this.order.add(event);
     if (event.rules === 3) this.rules = 3;
+    if (event.event === "rewind") this.scopes.undone.clear();
     if (event.settlesLosers) this.scopes.losers.enable();
     this.values.observe(event);
     this.undos.observe(event);
@@ -297,6 +308,8 @@ export class Replay implements ContextHost {
   }
 
   async #adopt(place: number, keys: ReadonlySet<string>): Promise<void> {
+    const { failedChildren } = this.calls;
+    for (const child of failedChildren) if (keys.has(child.key)) failedChildren.delete(child);
     for (const [{ key, occurrence }, ask] of await this.callsBefore(place))
       if (keys.has(key) && !this.calls.open.has(key)) this.calls.adopt(ask, occurrence);
   }

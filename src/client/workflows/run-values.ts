@@ -24,7 +24,12 @@ export class RunValues {
   /** UUIDs count from the last event, so those of skipped or changed code do not shift the rest. */
   #place = -1;
   #uuidsCount = 0;
-  readonly #placesWithUuids = new Set<number>();
+  /** The places after which the code has read a value in this replay, and whether one was a UUID. */
+  readonly #reads = new Map<number, boolean>();
+  /** The sources of the values that recorded calls may have used. */
+  readonly #used = new Set<number>();
+  /** For an event with `valuesOf`: the place whose values follow it. */
+  readonly #sources = new Map<number, number>();
   /** For a kept event: the last `from` that has kept it. The calls after it act anew, with new UUIDs. */
   readonly #salts = new Map<number, string>();
   /** By place: the time that the code reads after the event. */
@@ -61,6 +66,11 @@ export class RunValues {
     this.isLong ||= event.isLong === true;
     this.#place = this.#timesMs.push(this.#lastEventMs) - 1;
     this.#uuidsCount = 0;
+    if ("type" in event && event.usesValues) this.#used.add(this.#sourceOf(event.cause ?? -1));
+    if ("type" in event && event.valuesOf !== undefined) {
+      this.#sources.set(this.#place, this.#sourceOf(event.valuesOf));
+      this.#lastEventMs = this.#timesMs[this.#sourceOf(this.#place)];
+    }
     if (event.event === "reuse") this.isLong ||= this.#isLongAt(event.places);
     // A restart before the kept calls would drop them, and the next history would repeat them.
     if (event.event === "rewind" && (event.isOnly ?? (event.keeps ?? []).length > 0)) {
@@ -73,12 +83,14 @@ export class RunValues {
 
   /** The code receives the last event. */
   noteReceived(): void {
-    this.#receivedMs = this.#lastEventMs ?? 0;
+    this.#receivedMs = Math.max(this.#receivedMs, this.#timesMs[this.#place] ?? 0);
   }
 
-  /** After a kept event the code gets its former values, unless its time would run backwards. */
+  /** After a kept event the code gets its former values. Time runs backwards only for kept calls. */
   reuse(place: number): void {
-    this.#lastEventMs = Math.max(this.#receivedMs, this.#timesMs[place] ?? 0);
+    const formerMs = this.#timesMs[this.#sourceOf(place)] ?? 0;
+    const isKept = this.wereUsedAfter(place) && !this.#salts.has(place);
+    this.#lastEventMs = isKept ? formerMs : Math.max(this.#receivedMs, formerMs);
     this.isLong ||= this.#isLongAt([place]);
     this.#place = place;
     this.#uuidsCount = 0;
@@ -86,10 +98,25 @@ export class RunValues {
 
   /** Whether the code has made a UUID right after the event at this place. */
   hasUuidsAfter(place: number): boolean {
-    return this.#placesWithUuids.has(place);
+    return this.#reads.get(place) === true;
+  }
+
+  wereReadAfter(place: number): boolean {
+    return this.#reads.has(place);
+  }
+
+  /** Like {@link wereReadAfter}, in any earlier pass that has recorded a call there. */
+  wereUsedAfter(place: number): boolean {
+    return this.#used.has(this.#sourceOf(place));
+  }
+
+  /** Whether the code gets the same values after both places. */
+  areShared(first: number, second: number): boolean {
+    return this.#sourceOf(first) === this.#sourceOf(second);
   }
 
   now(): number {
+    if (!this.#reads.has(this.#place)) this.#reads.set(this.#place, false);
     const startedAtMs = this.#fixed.startedAtMs;
     return (
       this.#lastEventMs ?? startedAtMs ?? this.#fix({ startedAtMs: this.#startMs }).startedAtMs
@@ -98,9 +125,13 @@ export class RunValues {
 
   uuid(): string {
     const seed = this.#fixed.seed ?? this.#fix({ seed: randomHex(this.#random, 16) }).seed;
-    const source = `${this.#place + 1}${this.#salts.get(this.#place) ?? ""}`;
-    this.#placesWithUuids.add(this.#place);
+    const source = `${this.#sourceOf(this.#place) + 1}${this.#salts.get(this.#place) ?? ""}`;
+    this.#reads.set(this.#place, true);
     return uuidOfHex(sha256Hex(`${seed} ${source} ${this.#uuidsCount++}`).slice(0, 32));
+  }
+
+  #sourceOf(place: number): number {
+    return this.#sources.get(place) ?? place;
   }
 
   #isLongAt(places: readonly number[]): boolean {

@@ -19,6 +19,8 @@ import type { Undo, Undos } from "./undos.ts";
 
 export class Scopes {
   readonly losers = new Losers();
+  /** The keys of the scopes that have failed or rolled back since the last retry that named calls. */
+  readonly undone = new Set<string | undefined>();
   /** Gives a closed scope's outcome to the code, once the branches of its losers have run. */
   #afterLosers: (() => void) | undefined;
   #isUsed = false;
@@ -70,6 +72,7 @@ export class Scopes {
     const isKept = (undo: Undo): boolean => returning.includes(ownerOf(undo));
     const kept = new Set("value" in outcome ? this.#undos.stack.filter(isKept) : []);
     scope.end(outcome);
+    if ("error" in outcome) this.undone.add(scope.call?.key);
     const stop = this.endedBy(scope).length > 0 ? scope.beginStop() : scope.stop;
     const undoAll = async (): Promise<void> => {
       const childError = await stop?.ended;
@@ -133,6 +136,7 @@ export class Scopes {
     return scope.afterRollbacks(async () => {
       if (rules > 1 && scope.state === "open") {
         scope.beginRollback(cause);
+        this.undone.add(scope.call?.key);
         if (rules >= 3) this.#rollingBackChildren.add(scope);
       }
       try {

@@ -72,7 +72,7 @@ export class Stops {
     const calls = replay.scopes.endedBy(replay.calls.root, true);
     const progress = await this.#stopCalls(calls, () => new Cancelled());
     if (progress !== "ended") return progress === "changed";
-    if (await this.#parts.maybeAdopt()) return true;
+    if ((await this.#parts.maybeAdopt()) || (await this.#maybeReopenChildren())) return true;
     this.#reportLostUndos(calls);
     await history.addOfRun({ event: "cancel", ...this.#failedChildren(calls) }, request);
     return true;
@@ -118,6 +118,17 @@ export class Stops {
       ...present({ scope: scope.call?.key }),
       ...(this.#failedChildren(calls) ?? present({ error })),
     });
+    return true;
+  }
+
+  /** A child that was retried after the code received its error has a result for its undo. */
+  async #maybeReopenChildren(): Promise<boolean> {
+    const { caller, replay, turns, keys, history } = this.#parts;
+    const calls = [...replay.calls.failedChildren]
+      .filter((call) => hasUndo(call) && turns.ends.get(keys.ofChild(call))?.type === "done")
+      .map(({ key }) => key);
+    if (calls.length === 0 || !caller.supports("runRules3")) return false;
+    await history.addOfRun({ event: "adopt", place: replay.deliveredCount, calls });
     return true;
   }
 

@@ -44,6 +44,8 @@ export class CallGraph {
   readonly marked: ReadonlySet<number>;
   /** By key: the steps and tasks that a retry has repeated with their keys, and has not reached. */
   readonly unreached = new Map<string, GraphCall>();
+  /** The keys of the calls whose start some execution has noted, as for `undoUnfinished`. */
+  readonly noted = new Set<string>();
   readonly #ranks: ReadonlyMap<number, number>;
   readonly #byKey = new Map<string, GraphCall>();
   readonly #byLabel = new Map<string, GraphCall[]>();
@@ -151,7 +153,7 @@ export class CallGraph {
       this.#byKey.set(key, call);
       this.unreached.delete(key);
       call.places.push(place);
-      if (!("type" in event)) return;
+      if (!("type" in event)) return void this.noted.add(key);
       call.latest = event;
       if (event.cause !== undefined) call.cause = event.cause;
       if (event.event === "begun") call.child = event.child;

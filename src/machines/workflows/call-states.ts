@@ -77,14 +77,11 @@ export class RunCallStates {
     // A cancelled child has an error if it could not undo everything.
     const child = this.childOf(call);
     if (child?.cancelRequested) return this.#tables.notes.outcome(child) !== undefined;
-    // Only a step with `undoUnfinished` records its start. A task may act after its cancel.
-    return call.places.some((place) => {
-      const event = this.graph.events[place];
-      return (
-        event?.event === "started" ||
-        (event?.event === "begun" && event.type === "task" && event.hasUndo === true)
-      );
-    });
+    if (this.graph.noted.has(call.key)) return true;
+    // A task may act after its stop, and a failed child may have been retried since.
+    const mayHaveResult = call.type === "task" || child?.state === "done";
+    const events = call.places.map((place) => this.graph.events[place]);
+    return mayHaveResult && events.some((event) => event?.event === "begun" && event.hasUndo);
   }
 }
 

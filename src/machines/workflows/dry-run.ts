@@ -138,5 +138,7 @@ function fateOfRepeated(
     child.state === "cancelled" ||
     (child.extension.isReplaceable && child.cancelRequested) ||
     (plan.mode === "from" && (child.isFinal || child.cancelRequested));
-  return isReplaced ? { effect: "repeat", key: "new" } : { effect: "resume", key };
+  return isReplaced
+    ? { effect: "repeat", key: "new" }
+    : { effect: "resume", key, ...(key !== "same" && loss) };
 }

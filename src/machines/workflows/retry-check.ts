@@ -74,7 +74,7 @@ export function checkedPlan(
     const plan = planFrom(graph, states, target);
     if ("mode" in plan) return plan;
     return storedRefusal(
-      "rewindUndone",
+      plan.obstacle === "undoFailed" ? "rewindUndoFailed" : "rewindUndone",
       name.workflow,
       name.id,
       retry.from,

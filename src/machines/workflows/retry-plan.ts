@@ -28,7 +28,7 @@ export interface RetryPlan {
 
 /** Why there is no plan, and the call that shows it. */
 export interface Obstacle {
-  readonly obstacle: "undone" | "sharedName" | "running" | "childInput";
+  readonly obstacle: "undone" | "undoFailed" | "sharedName" | "running" | "childInput";
   readonly call: GraphCall;
 }
 
@@ -80,6 +80,13 @@ export function planFrom(
   const cut = cutBefore(graph, target, own);
   if (typeof cut !== "number") return cut;
   const undone = graph.targets.filter((call) => isUndoneSince(graph, call, cut));
+  const standing = undone.find(
+    (call) =>
+      !own.has(call) &&
+      call.causeRank < endRankOf(target) &&
+      graph.undoOf(call)?.latest?.event === "error",
+  );
+  if (standing !== undefined) return { obstacle: "undoFailed", call: standing };
   // A worker before version 0.7.0 may be the only one there is, and it cannot reuse events.
   const isExact = target.cause !== undefined;
   const affected = graph.calls.filter(

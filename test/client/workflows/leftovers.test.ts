@@ -168,14 +168,16 @@ test("a cancel finds the failed undo of a child that an operator has cancelled a
   assert.deepEqual([(await w.after()).state, w.ran], ["cancelled", ["refund"]]);
 });
 
-test("a cancel names a failed child that has finished since", async () => {
+test("a cancel undoes a failed child that has finished since", async () => {
   await using w = await workshop();
   nest(w, (ctx) => ctx.step("a", () => w.ran.push("a") > 1 || failing("no")(), { attempts: 1 }));
-  await w.deploy((ctx) => ctx.child("pay", "kid", 0, { undo() {} }).catch(() => ctx.sleep("9d")));
+  await w.deploy((ctx) =>
+    ctx.child("pay", "kid", 0, { undo: () => w.ran.push("undo") }).catch(() => ctx.sleep("9d")),
+  );
   await w.db.workflows("kid").retry(String((await w.start()).steps?.[0]?.child?.id));
   await w.after();
   await w.runs.cancel("r");
-  assert.match(await messageOf(w), /not undone: child "pay"/);
+  assert.deepEqual([(await w.after("1m")).error, w.ran], [undefined, ["a", "a", "undo"]]);
 });
 
 for (const isRepeated of [false, true])

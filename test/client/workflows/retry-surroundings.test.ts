@@ -60,7 +60,7 @@ suite("the surroundings of a retry", () => {
     assert.equal((await w.after("1m")).state, "done");
   });
 
-  test("a sleep does not hide that a later call would get another UUID", async () => {
+  test("a call keeps a UUID from before a sleep", async () => {
     await using w = await bankWorkshop();
     w.bank.losing = new Set([1, 2]);
     await w.deploy((ctx) =>
@@ -74,7 +74,7 @@ suite("the surroundings of a retry", () => {
     await w.after("1m");
     w.bank.losing.clear();
     await w.runs.retry("r", { only: ["pay 1", "pay 2"] });
-    assert.match((await w.after("1m")).error?.message ?? "", /gives another UUID/);
+    assert.equal((await w.after("1m")).state, "done");
     assert.deepEqual(w.bank.paid, people);
   });
 
@@ -161,18 +161,20 @@ suite("the surroundings of a retry", () => {
     assert.match(w.warnings.join(), /can undo step "pay 1"/);
   });
 
-  test("a cancel names a failed child that was retried, and has expired since", async () => {
+  test("a cancel undoes a failed child that was retried, and has expired since", async () => {
     await using w = await bankWorkshop();
     const child = workflow("c", { keep: "1m" });
     w.bank.losing.add(1);
     w.db.workflows(child).work({ onError() {} }, (ctx) => w.bank.pay(ctx, 1));
-    await w.deploy((ctx) => withAlert(ctx, ctx.child("c", child, 0, { undo() {} })));
+    await w.deploy((ctx) =>
+      withAlert(ctx, ctx.child("c", child, 0, { undo: (paid) => w.ran.push(paid) })),
+    );
     await w.start();
     const { steps } = await w.after("1m");
     w.bank.losing.clear();
     await w.db.workflows(child).retry(steps?.[0]?.child?.id ?? "");
     await w.after("5m");
     await w.runs.cancel("r");
-    assert.match((await w.after("1m")).error?.message ?? "", /not undone: child "c"/);
+    assert.deepEqual([(await w.after("1m")).error, w.ran], [undefined, [1]]);
   });
 });
