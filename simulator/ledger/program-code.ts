@@ -1,8 +1,7 @@
 /** Runs a program as workflow code, and checks each result and error that the code receives. */
 import { present } from "../../src/base/present.ts";
-import { queue } from "../../src/client/definitions.ts";
+import { json, queue } from "../../src/client/definitions.ts";
 import { FatalError } from "../../src/client/fatal-error.ts";
-import { json } from "../../src/client/definitions.ts";
 import type { StepContext, WorkflowContext } from "../../src/client/workflows/context.ts";
 import { workflow } from "../../src/client/workflows/definition.ts";
 import { type CallId, callText, type Evidence, type MixUp } from "./evidence.ts";
