@@ -331,11 +331,12 @@ export function codeOf(workflow: string, executor: Executor): current.WorkflowFu
 /**
  * Reads a run as JSON. A running run's due time is left out, because each restart sets it. So are
  * its running steps, which end with the grace period after a restart, and `cancelWaitsFor`, which
- * lists them.
+ * lists them. Advice is not stored, and differs between versions.
  */
 export async function shownRun(runs: Workflows, id: string): Promise<SeenRun> {
   const run = await runs.get(id);
   const dueAtMs = run.state === "running" ? undefined : run.dueAtMs;
   const running = { runningSteps: undefined, cancelWaitsFor: undefined };
-  return JSON.parse(JSON.stringify({ ...run, dueAtMs, ...running })) as SeenRun;
+  const advice = { warning: undefined, failedCalls: undefined };
+  return JSON.parse(JSON.stringify({ ...run, dueAtMs, ...running, ...advice })) as SeenRun;
 }
