@@ -59,9 +59,8 @@ function judgePayments(evidence: Evidence, ledger: Ledger): void {
       if ([first.key, ...runsOf(first.order)].some((key) => ledger.refunds.has(key)))
         return "after a refund";
       if (asksFor(evidence, retry, first.order)) return "on request";
-      const isUnfinished = stepOf(retry.before, first.order.call)?.state !== "done";
-      if (isUnfinished && retries.some((each) => each.only && repeatsFinished(each)))
-        return "after only has changed an earlier result";
+      const mayChange = entriesFor(retry, first.order).some(({ key }) => key === "newIfChanged");
+      if (mayChange && retries.some(repeatsFinished)) return "after an earlier result has changed";
       return isInCancelledChild(retry, first.order) ? "in place of a cancelled child" : [];
     });
     if (reason !== undefined) evidence.count(`paid again ${reason}`);

@@ -11,7 +11,7 @@ import {
   keyOfCall,
   undoOfCall,
 } from "../../protocol/workflow-history.ts";
-import { type Call, stopperOf } from "./call-tree.ts";
+import { type Call, hasUndo, stopperOf } from "./call-tree.ts";
 import { callText } from "./calls.ts";
 import type { CallOutcome, HistoryWriter } from "./history-writer.ts";
 import { type PastCall, PastCalls } from "./past-calls.ts";
@@ -237,11 +237,14 @@ export class Repeats {
     const renewed: Call[] = [];
     let needsRules3 = false;
     this.#held.clear();
-    if (turns.cancelRequest !== undefined || replay.end?.isAbrupt) return false;
+    if (replay.end?.isAbrupt) return false;
     for (const call of replay.calls.open.values()) {
-      const mayStart =
-        stopperOf(call) === undefined && (replay.end?.next !== "failed" || this.isNamed(call));
-      if (this.#decided.has(call) || !mayStart) continue;
+      // A stopped call does not start, but its undo would get the old key or a task's late result.
+      const isStopped = turns.cancelRequest !== undefined || stopperOf(call) !== undefined;
+      const usesKey = isStopped
+        ? hasUndo(call)
+        : replay.end?.next !== "failed" || this.isNamed(call);
+      if (this.#decided.has(call) || !usesKey) continue;
       const key = this.#keyFor(call);
       (key === "unknown" ? this.#held : this.#decided).add(call);
       if (key === "new") renewed.push(call);

@@ -160,7 +160,7 @@ export class RunReads {
         input: JSON.stringify(history?.input),
         output: this.#output(run),
         error: this.#error(run),
-        steps: history && stepsOf(history.events, isFinished(run)),
+        steps: history && stepsOf(history.events, run.state),
       }),
       ...this.#remedies(run, history?.events ?? []),
       signals: unused.map(({ name, atMs }) => ({ name, atMs })),
@@ -177,7 +177,7 @@ export class RunReads {
         const damage = damageOf(records);
         if (damage !== undefined) throw new TrubaError("DATADAMAGED", damage);
         // The summaries lack the steps' results.
-        response.steps = stepsOf(decodeHistory(records).events, isFinished(run));
+        response.steps = stepsOf(decodeHistory(records).events, run.state);
       });
     return response;
   }

@@ -12,12 +12,18 @@ import {
   labelOfCall,
   type RecordedError,
 } from "../../protocol/workflow-history.ts";
-import type { RunStep } from "../../protocol/workflow-verbs.ts";
+import {
+  isFinished,
+  isOpenRun,
+  type RunState,
+  type RunStep,
+} from "../../protocol/workflow-verbs.ts";
 
 /** Throws TrubaError DATAVERSION if a record is not an event. */
-export function stepsOf(events: readonly HistoryEvent[], isFinished: boolean): RunStep[] {
+export function stepsOf(events: readonly HistoryEvent[], state: RunState): RunStep[] {
   let steps = new Map<string, RunStep>();
   const begunAt = new Map<string, number>();
+  const stopped = new Map<string, { readonly place: number; readonly before: RunStep }>();
   const order = new HistoryOrder([]);
   const drop = (keys: Iterable<string>): void => {
     for (const key of keys) {
@@ -29,10 +35,19 @@ export function stepsOf(events: readonly HistoryEvent[], isFinished: boolean): R
   for (const [index, event] of events.entries()) {
     try {
       order.add(event);
-      if (event.event === "cancel") drop(steps.keys());
-      else if (event.event === "rewind")
+      if (event.event === "cancel") {
+        drop(steps.keys());
+        stopped.clear();
+      } else if (event.event === "rewind")
         steps = withSkipped(steps, events, { index, begunAt, order });
       else if (event.event === "stop") {
+        for (const key of event.dropped) {
+          const before = must(steps.get(key));
+          stopped.set(key, {
+            place: index,
+            before: before.state === "dropped" ? (stopped.get(key)?.before ?? before) : before,
+          });
+        }
         drop(event.dropped);
         for (const key of event.dropped)
           steps.set(key, checked({ ...must(steps.get(key)), endedAtMs: event.atMs }));
@@ -49,7 +64,10 @@ export function stepsOf(events: readonly HistoryEvent[], isFinished: boolean): R
       throw new TrubaError("DATAVERSION", text, { cause });
     }
   }
-  if (isFinished) drop(steps.keys());
+  if (isFinished({ state })) drop(steps.keys());
+  // A retry that skips a stop reopens its calls, and a wait then goes on without a new event.
+  for (const [key, { place, before }] of isOpenRun(state) ? stopped : [])
+    if (!order.applied.has(place) && steps.get(key)?.state === "dropped") steps.set(key, before);
   return [...steps].map(([key, step]) =>
     order.keptOf(key).length > 0 ? { ...step, state: "setAside" } : step,
   );
