@@ -133,7 +133,14 @@ function asksFor(evidence: Evidence, retry: Retry, order: Order): boolean {
   const isReordered = evidence.retries.some((each) => each.at < retry.at && each.only);
   if (calls.some(isNamed) || isReordered || !retry.hasExactTimes) return true;
   const startedAtMs = stepOf(before, calls.at(-1) ?? order.call)?.startedAtMs ?? Infinity;
-  return named.some(({ endedAtMs = Infinity }) => startedAtMs >= endedAtMs);
+  // Going back also does the undone work again, and so whatever has followed it.
+  const undone = retry.listed.flatMap((call) => {
+    const name = call.type === "step" ? call.name : call.name.replace(/#|$/, ` (${call.type})$&`);
+    return (
+      (call.id === id && stepOf(before, { id, type: "undo", name }) && stepOf(before, call)) || []
+    );
+  });
+  return [...named, ...undone].some(({ endedAtMs = Infinity }) => startedAtMs >= endedAtMs);
 }
 
 function runsOf({ call, path }: Order): string[] {
