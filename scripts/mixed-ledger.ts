@@ -125,7 +125,6 @@ function isAsReleased(property: string, evidence: Evidence, oldRecords: string):
     "a dry run is wrong about a key": isWarnedTask,
     "a key has two items": oldWentBack,
     "an item gets another's result": oldWentBack,
-    "an undo gets another item": oldWentBack,
     "an effect is neither undone nor reported": oldStopped || rolledBack.size > 0,
     "an error loses its class or status": true,
   };

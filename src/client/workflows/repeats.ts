@@ -70,13 +70,14 @@ export class Repeats {
     const { replay, turns, history } = this.#parts;
     this.#past.follow(turns.records);
     const before = await replay.callsBefore(retryPlace);
-    const steps = [...before.keys()].filter(
-      ({ type, state, key }) =>
-        type === "step" &&
-        state !== "closed" &&
-        !replay.calls.open.has(key) &&
-        this.#past.byKey.get(key)?.isUnsettled !== true,
-    );
+    const steps = [...before.keys()].filter(({ type, state, key }) => {
+      if (type !== "step" || replay.calls.open.has(key)) return false;
+      const past = this.#past.byKey.get(key);
+      // The records of version 0.6.0 lack the cause, which tells calls of one name apart.
+      return past?.isUnsettled === true
+        ? past.cause === undefined && this.#past.sharesName(key)
+        : state !== "closed";
+    });
     const causes = Object.fromEntries(steps.map(({ key, cause }) => [key, cause]));
     if (steps.length > 0) await history.addOfRun({ event: "unrecorded", causes });
   }

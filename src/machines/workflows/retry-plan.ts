@@ -37,7 +37,7 @@ export function planPlain(graph: CallGraph, states: CallStates): RetryPlan {
   const isMarked = (call: GraphCall): boolean =>
     graph.placesOf(call).every((place) => graph.marked.has(place) || isNote(graph, place));
   const repeated = graph.calls.filter(
-    (call) => isMarked(call) || isUnreceivedFailure(call, states) || isBetweenAttempts(call),
+    (call) => isMarked(call) || isUnreceivedFailure(call, states) || isBetweenAttempts(graph, call),
   );
   return { mode: "plain", cut: graph.order.length, named: [], repeated, kept: [] };
 }
@@ -234,8 +234,11 @@ function hasKeepableEvents(graph: CallGraph, call: GraphCall): boolean {
   return event !== undefined && event !== "attempt" && event !== "started";
 }
 
-function isBetweenAttempts({ latest, isDropped }: GraphCall): boolean {
-  return latest?.event === "attempt" && !isDropped;
+/** A dropped call goes on if the retry skips its stop. */
+function isBetweenAttempts(graph: CallGraph, { latest, isDropped, lastRank }: GraphCall): boolean {
+  return (
+    latest?.event === "attempt" && (!isDropped || graph.marked.has(graph.order[lastRank] ?? -1))
+  );
 }
 
 /** The rank at which the code received the call's outcome, or Infinity. */
