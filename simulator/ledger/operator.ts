@@ -95,7 +95,9 @@ export class Operator {
       const run = this.#runs.get(id);
       if (run === undefined || isFinished(run)) return true;
       const count = this.#requestsCount;
-      if (run.state === "failed" && chance(this.#random, 0.6)) await this.#repair(run, cancelShare);
+      const isOverdue = idleMs > patienceMs / 3;
+      if (run.state === "failed" && (isOverdue || chance(this.#random, 0.6)))
+        await this.#repair(run, cancelShare);
       else if (count < choicesMaxCount && chance(this.#random, meddleShare))
         await this.#meddle(run);
       else if (idleMs > 2_000 && this.#needsGrace(run)) await this.#cancel(id, 50);
