@@ -50,8 +50,8 @@ const behindDoors = "embedded";
 /** The demo is an application, so it imports the library only through its entry point. */
 const demo = /^src\/cli\/(demo\/|commands\/dev-demo\.ts$)/;
 
-/** This mode of the simulator runs the library, which needs the client port. */
-const withClientPort = "simulator/outage/";
+/** These parts of the simulator run the library, which needs the client port. */
+const withClientPort = /^simulator\/(outage\/|cluster\/network\/client-network\.ts$)/;
 
 /** Folders beside src/ that may import anything. */
 const free = ["test", "bench", "scripts"];
@@ -86,7 +86,7 @@ function refusal(from: string, to: string, isOnDemand: boolean): string | undefi
     return `${fromPlace}/ must not import ${toPlace}/; move what is needed into src/`;
   }
   if (demo.test(from) && to === "src/index.ts") return undefined;
-  if (from.startsWith(withClientPort) && toFolder === "server") return undefined;
+  if (withClientPort.test(from) && toFolder === "server") return undefined;
   const toFloor = floors[toFolder];
   if (toFloor === undefined) return `${to} must not be imported; import the defining file`;
   if (fromPlace !== "src" || doors.includes(from)) {
