@@ -44,6 +44,10 @@ export class PastCalls {
   readonly #origins: { readonly key: string; readonly cause?: number | undefined }[] = [];
   readonly #given = new GivenOutcomes();
 
+  get hasGoneBack(): boolean {
+    return this.#rewind !== undefined;
+  }
+
   /** Whether the last retry that has named calls had `only`. */
   get isOnly(): boolean {
     return this.#rewind?.isOnly === true;

@@ -202,11 +202,12 @@ export class Repeats {
 
   #doubtAbout(call: Call): string | undefined {
     const { order, values } = this.#parts.replay;
-    if (
-      call.occurrence === 2 &&
-      hasOwnName(call) &&
-      this.#wasMatchedByName(keyOfCall(nth(call, 1)))
-    )
+    const isSecond =
+      call.occurrence === 2 && hasOwnName(call) && this.#wasMatchedByName(keyOfCall(nth(call, 1)));
+    // The node refuses `only` for such a call, unless it has no record.
+    const mayBeAnother =
+      this.#past.isOnly && this.#past.sharesName(call.key) && this.#isDisplaced(call);
+    if (isSecond || mayBeAnother)
       return `a retry has matched ${call.type} "${call.name}" by its name, but the code now makes a second call of that name, so one may have got the other's outcome or key; cancel the run, and name such calls by their items`;
     if (!this.#past.isOnly || !values.hasUuidsAfter(call.cause)) return undefined;
     const past = this.#past.byKey.get(call.key);
@@ -236,7 +237,8 @@ export class Repeats {
   async #renew(): Promise<boolean> {
     const { replay, turns, history } = this.#parts;
     const renewed: Call[] = [];
-    let needsRules3 = false;
+    // From now on, no older worker must start a call with a key that this one would renew.
+    let needsRules3 = replay.rules < 3 && this.#past.hasGoneBack;
     this.#held.clear();
     if (replay.end?.isAbrupt) return false;
     for (const call of replay.calls.open.values()) {
@@ -261,9 +263,11 @@ export class Repeats {
   }
 
   #keyFor(call: Call): "same" | "new" | "unknown" {
-    const { calls, end } = this.#parts.replay;
+    const { calls, end, order } = this.#parts.replay;
     const past = this.#unsettledPastOf(call);
-    if (past === undefined) return "same";
+    // An older worker that has made this call may have started it, with the same key.
+    const mayHaveStarted = order.events[this.#madeAt(call.cause)]?.rules !== 3;
+    if (past === undefined || mayHaveStarted) return "same";
     if (this.#past.followsChange(past, call.cause)) return "new";
     if (!this.#isDisplaced(call)) return "same";
     if (this.#past.sharesName(call.key) || calls.hasMade(nth(call, 2))) return "new";

@@ -242,11 +242,22 @@ function refusalOfOnly(
 /** Whether going back to this call would repeat only what has failed or was undone. */
 function isHarmlessTarget(states: RunCallStates, target: GraphCall): boolean {
   const plan = planFrom(states.graph, states, target);
+  if ("obstacle" in plan) return false;
+  const finished = plan.repeated.filter((call) => states.stateOf(call) === "done");
+  const firstChange = lowest(finished.map(({ lastRank }) => lastRank));
+  // Another result of the undone work gives later calls new keys.
+  const mayActTwice = ({ type, causeRank, latest }: GraphCall): boolean =>
+    type !== "atomic" &&
+    causeRank >= firstChange &&
+    !(latest?.event === "error" && latest.error.name === "FatalError");
   const isHarmless = (call: GraphCall): boolean =>
     !hasEffect(call) ||
     states.graph.undoOf(call)?.latest?.event === "done" ||
-    (call !== target && call.type !== "child" && states.stateOf(call) !== "done");
-  return "mode" in plan && plan.repeated.every(isHarmless);
+    (call !== target &&
+      call.type !== "child" &&
+      states.stateOf(call) !== "done" &&
+      !mayActTwice(call));
+  return plan.repeated.every(isHarmless);
 }
 
 /** Any client may write a turn, so a name may have any length. */

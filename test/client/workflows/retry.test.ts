@@ -222,6 +222,25 @@ suite("a retry with only", () => {
     assert.deepEqual(await w.after(), before);
   });
 
+  test("the run fails before a call of a shared name that has acted without a record", async () => {
+    await using w = await bankWorkshop();
+    w.bank.losing.add(0);
+    await w.deploy((ctx) =>
+      payrolls.limiter((n) =>
+        n < 3
+          ? ctx.step("pay", ({ key }) => w.pause(100 * n).then(() => w.bank.transfer(n, key)), {
+              attempts: 1,
+            })
+          : ctx.step("pay", ({ key }) => (w.bank.transfer(n, key), 1n)),
+      ),
+    );
+    await w.start();
+    await w.after("1m");
+    await w.runs.retry("r", { only: ["pay"] });
+    assert.match((await w.after("1m")).error?.message ?? "", /matched step "pay" by its name/);
+    assert.deepEqual(sorted(w.bank.paid), [0, 1, 2, 3]);
+  });
+
   test("the run fails before a second call of a name that was matched", async () => {
     await using w = await bankWorkshop();
     w.bank.losing.add(1);
@@ -267,7 +286,7 @@ suite("a retry with only", () => {
         assert.match(error?.message ?? "", /ctx.uuid\(\) before step "pay 4" gives another UUID/);
     });
 
-  test("after an undo, the advice goes back to the scope and repeats no other payment", async () => {
+  test("after an undo, going back to the scope repeats no other payment", async () => {
     await using w = await bankWorkshop();
     w.bank.losing.add(1);
     await w.deploy((run) =>
@@ -279,7 +298,9 @@ suite("a retry with only", () => {
     await w.after("1m");
     w.bank.losing.clear();
     await assert.rejects(w.runs.retry("r", { only: ["pay 1"] }), /has undone "pay 11"/);
-    assert.deepEqual(await followAdvice(w.runs), { from: "item 1" });
+    // Another result of "pay 11" would give a new key to "pay 1", whose answer was lost.
+    await assert.rejects(w.runs.retry("r"), /cancel it, since going back may repeat/);
+    await w.runs.retry("r", { from: "item 1" });
     assert.deepEqual(
       [(await w.after("1m")).result, w.bank.paid.slice(16), w.bank.refunded],
       [people, [11], [11]],
