@@ -41,6 +41,27 @@ suite("a retry of calls between two attempts", () => {
     assert.deepEqual(keys, ["ann 1-1", "bob 2-1"]);
   });
 
+  test("keeps the key of a step that an old worker may have started after going back", async () => {
+    await using opened = await sampleWorld();
+    const { world, db } = opened;
+    const runs = db.workflows("w");
+    const { id } = await runs.start();
+    const oldTurn = async (next: "waiting" | "release", ...events: object[]) => {
+      const { sessions } = await world.call("session.take", { kinds: ["workflow w"] });
+      const { session, epoch } = must(sessions[0]);
+      const facts = { type: "step", event: "done", occurrence: 1, atMs: 1, rules: 2 };
+      const records = events.map((event) => Buffer.from(JSON.stringify({ ...facts, ...event })));
+      await world.call("workflow.turn", { session, epoch, seen: 0, records, next });
+    };
+    const error = { name: "Error", message: "no answer" };
+    await oldTurn("waiting", { name: "load", value: 1 }, { name: "pay", event: "error", error });
+    await runs.retry(id, { from: "load" });
+    await oldTurn("release", { name: "load", value: 2 });
+    runs.work((ctx) => ctx.step("load", () => 3).then(() => ctx.step("pay", ({ key }) => key)));
+    await world.clock.advance("1s");
+    assert.match(String((await runs.get(id)).result), /pay\.1$/);
+  });
+
   test("lists the stopped calls of a scope that it reopens", async () => {
     await using w = await workshop();
     await w.db.queue("q").create();
