@@ -1,6 +1,7 @@
 /** An operator repairs runs by following the console, and a bank's ledger shows the effects. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { FatalError } from "../../src/index.ts";
 import { Gate } from "../checks.ts";
 import { checkPage, noChromium } from "./fixtures/chromium.ts";
 import { sharedConsole } from "./fixtures/console.ts";
@@ -99,7 +100,11 @@ suite("retries and cancels in the console", { skip: notBuilt || noChromium }, ()
     await using _worker = runs.work(quiet, (run) =>
       run.scope("booking", async (ctx) => {
         await ctx.step("hotel", () => ++rooms, { undo: () => --rooms });
-        await ctx.step("flight", ({ key }) => bank.pay("airline", key), { attempts: 1 });
+        await ctx.step("flight", ({ key }) => {
+          // After any other error the payment may have been made, and going back is not advised.
+          if (bank.declined.has("airline")) throw new FatalError("declined");
+          return bank.pay("airline", key);
+        });
       }),
     );
     await runs.start(undefined, { id: "7" });

@@ -45,6 +45,7 @@ suite("a retry of calls between two attempts", () => {
     await using opened = await sampleWorld();
     const { world, db } = opened;
     const runs = db.workflows("w");
+    await world.call("workflow.define", { workflow: "w" });
     const { id } = await runs.start();
     const oldTurn = async (next: "waiting" | "release", ...events: object[]) => {
       const { sessions } = await world.call("session.take", { kinds: ["workflow w"] });
