@@ -244,9 +244,20 @@ export class RunLifecycle {
     return outcomeOf(groupPlace === "new" ? this.#wakes.suspend(run) : run, true);
   }
 
+  #hasUnreceivedEnd({ parent, id }: RunRow): boolean {
+    const { runs, notes } = this.#tables;
+    const run = hasFeature(this.#tables, "exactRetry") ? runs.get(parent) : undefined;
+    return (run ? notes.signals(run) : []).some(
+      ({ type, name }) => type === "cancelled" && name === id,
+    );
+  }
+
   /** A parent restarts a child only after its own retry, and then needs the child's end again. */
   #startChildAgain(known: RunRow, start: Start, moment: Moment): Result {
     const { runs } = this.#tables;
+    // The parent would take that end for the end of a new child, which nothing would then stop.
+    if (known.state === "cancelled" && this.#hasUnreceivedEnd(known))
+      return outcomeOf(known, false);
     const { hasGoneBack, needsRules3 } = runs.get(known.parent)?.extension ?? noExtension;
     const { isReplaceable } = known.extension;
     // Going back may have corrected the input, and is the way past a failure that is final.
