@@ -64,11 +64,19 @@ export class CallGraph {
     this.marked = new Set(last?.event === "failed" ? last.skips : []);
     this.#ranks = new Map(this.order.map((place, rank) => [place, rank]));
     for (const [place, event] of events.entries()) this.#add(event, place);
+    // A stop may undo a repeated call before that has a new record.
+    const undone = [...this.unreached.values()].filter((call) => this.undoOf(call) !== undefined);
+    for (const call of undone) {
+      this.unreached.delete(call.key);
+      this.#byKey.set(call.key, call);
+    }
     const all = [...this.#byKey.values()];
     const present = all.filter((call) => call.type !== "scope" || this.placesOf(call).length > 0);
     const needed = new Set(present.flatMap((call) => [call, ...this.scopesOf(call)]));
     this.calls = all.filter((call) => needed.has(call));
     for (const call of this.calls) this.#index(call);
+    for (const call of undone)
+      Object.assign(call, { isDropped: true, lastRank: must(this.undoOf(call)).lastRank });
     for (const [rank, place] of this.order.entries()) {
       const event = must(events[place]);
       for (const key of event.event === "stop" ? event.dropped : [])

@@ -135,3 +135,24 @@ test("a dry run knows of undoUnfinished after an earlier retry", async () => {
   await w.after();
   assert.equal((await w.runs.retry("r", { from: "load", dryRun: true })).calls[1]?.losesUndo, true);
 });
+
+test("a task that was undone before going back had pushed it again gets a new key", async () => {
+  await using w = await bankWorkshop();
+  await w.db.queue("q").create();
+  w.db.queue("q").work({ onError() {} }, ({ idempotencyKey }) => {
+    w.ran.push(idempotencyKey);
+    return w.pause(5_000).then(failing("no answer"));
+  });
+  await w.deploy((run) =>
+    run.scope("s", { timeout: "1s" }, (ctx) =>
+      ctx.task("pay", "q", "", { undoUnfinished: true, undo() {} }),
+    ),
+  );
+  await w.start();
+  await w.runs.retry("r", { from: "pay" });
+  await w.after("1m");
+  await assert.rejects(w.runs.retry("r", { only: ["s"] }), /has undone "pay"/);
+  await w.runs.retry("r", { from: "s" });
+  await w.after("1m");
+  assert.equal(new Set(w.ran).size, 2);
+});
