@@ -1,6 +1,4 @@
 /** Exponential back-off with a cap and jitter. */
-import { offAbort, onAbort } from "../base/abort.ts";
-import type { Clock } from "../base/time/clock.ts";
 import type { Random } from "../base/random.ts";
 import { type Duration, durationMs } from "./duration.ts";
 import { type NamesOf, optionsOf } from "./options.ts";
@@ -41,29 +39,4 @@ export class Backoff {
     const full = Math.min(this.#maxMs, this.#firstMs * 2 ** Math.min(attempts - 1, 52));
     return Math.round(full * (0.5 + this.#random.u32() / 0x2_0000_0000));
   }
-}
-
-/**
- * Resolves after `delayMs`, or rejects earlier with the signal's reason. Until then, `wakers` has a
- * function that resolves it early.
- */
-export function pause(
-  clock: Clock,
-  delayMs: number,
-  signal?: AbortSignal,
-  wakers?: Set<() => void>,
-): Promise<void> {
-  return new Promise((resolve, reject) => {
-    signal?.throwIfAborted();
-    const end = (): void => {
-      timer.cancel();
-      offAbort(signal, end);
-      wakers?.delete(end);
-      if (signal?.aborted === true) reject(signal.reason as Error);
-      else resolve();
-    };
-    const timer = clock.after(delayMs, end);
-    onAbort(signal, end);
-    wakers?.add(end);
-  });
 }

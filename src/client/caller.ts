@@ -25,7 +25,8 @@ import type {
 } from "../protocol/requests.ts";
 import { stackOf } from "../protocol/stack.ts";
 import { verbs } from "../protocol/verbs.ts";
-import { Backoff, pause } from "./backoff.ts";
+import { pause } from "../base/time/pause.ts";
+import { Backoff } from "./backoff.ts";
 import { type CallOptions, type Channel, channelClosed, type GroupRefusal } from "./channel.ts";
 import type { ConsoleHandler, ConsoleOptions } from "./console-options.ts";
 import { type Change, changeAttempts } from "./documents/retried-change.ts";
@@ -35,8 +36,9 @@ import { withUpgradeAdvice } from "./older-server.ts";
 import type { NamesOf } from "./options.ts";
 import { checkRequestId, repeatMaxMs, RequestIds } from "./request-ids.ts";
 import { PushLimits } from "./queues/push-limits.ts";
-import { type InboxReceipt, noInbox } from "./queues/transaction.ts";
-import type { SqlTransaction } from "./queues/transaction-libraries.ts";
+import { noInbox } from "../protocol/insertion.ts";
+import type { InboxReceipt } from "./queues/transaction.ts";
+import type { SqlTransaction } from "../protocol/insertion.ts";
 import { Stalls } from "./stalls.ts";
 import { StopWait } from "./stop-wait.ts";
 import {

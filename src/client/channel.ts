@@ -14,7 +14,7 @@ import type {
   ResponseOf,
   Verb,
 } from "../protocol/requests.ts";
-import type { Insertion } from "./queues/transaction.ts";
+import type { Insertion } from "../protocol/insertion.ts";
 
 export interface CallOptions {
   /** Makes a write take effect once (P3): a repeat with the same id has the same outcome. */

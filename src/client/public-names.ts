@@ -144,4 +144,5 @@ export type {
 } from "../protocol/requests.ts";
 export type { ScheduleInfo } from "../protocol/schedule-verbs.ts";
 export type { InboxReceipt, InTransaction, ResultIn } from "./queues/transaction.ts";
-export type { SqlTransaction, AnyTransaction } from "./queues/transaction-libraries.ts";
+export type { SqlTransaction } from "../protocol/insertion.ts";
+export type { AnyTransaction } from "./queues/transaction-libraries.ts";

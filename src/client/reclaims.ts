@@ -8,7 +8,7 @@
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { afterSilence } from "../base/time/clock.ts";
-import { pause } from "./backoff.ts";
+import { pause } from "../base/time/pause.ts";
 import { type Caller, isTriedAgain } from "./caller.ts";
 import type { CallOptions } from "./channel.ts";
 

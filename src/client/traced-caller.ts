@@ -18,7 +18,7 @@ import { isTraceparent } from "../protocol/traceparent.ts";
 import { verbs } from "../protocol/verbs.ts";
 import { Caller, type WriteOptions } from "./caller.ts";
 import type { InboxReceipt } from "./queues/transaction.ts";
-import type { SqlTransaction } from "./queues/transaction-libraries.ts";
+import type { SqlTransaction } from "../protocol/insertion.ts";
 
 interface SpanContext {
   readonly traceId: string;

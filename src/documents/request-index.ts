@@ -9,7 +9,7 @@ import type { Json } from "../base/json.ts";
 import { limits } from "../base/limits.ts";
 import { sha256Hex } from "../base/sha256.ts";
 import type { Clock } from "../base/time/clock.ts";
-import { pause } from "../client/backoff.ts";
+import { pause } from "../base/time/pause.ts";
 import { checkRequestId, canonicalRequestId } from "../machines/once/request-id.ts";
 import { requestIdMember } from "../protocol/documents.ts";
 import type {

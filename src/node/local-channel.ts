@@ -14,7 +14,7 @@ import {
   type Watching,
   type WatchSink,
 } from "../client/channel.ts";
-import type { Insertion } from "../client/queues/transaction.ts";
+import type { Insertion } from "../protocol/insertion.ts";
 import type { DocumentService } from "../documents/vocabulary.ts";
 import type { Owner } from "../machines/owner.ts";
 import { recordKey } from "../machines/records/record-request.ts";

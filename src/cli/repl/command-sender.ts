@@ -6,7 +6,7 @@
  */
 import type { TrubaError } from "../../base/errors.ts";
 import { type Feature, supports } from "../../base/feature-level.ts";
-import { pause } from "../../client/backoff.ts";
+import { pause } from "../../base/time/pause.ts";
 import { isTriedAgain } from "../../client/caller.ts";
 import { Failover, type FailoverOptions } from "../../client/resp/failover.ts";
 import { LeaderLinks } from "../../client/resp/leader-links.ts";

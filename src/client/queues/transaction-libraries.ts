@@ -5,16 +5,8 @@
 import { TrubaError } from "../../base/errors.ts";
 import { isBytes } from "../../base/realm.ts";
 import { shown } from "../../base/shown-value.ts";
+import type { SqlTransaction } from "../../protocol/insertion.ts";
 import { toBase64 } from "../http/base64.ts";
-
-/**
- * A connection to the log's PostgreSQL database, inside a transaction: a `pg` client, or an adapter
- * for another library.
- */
-export interface SqlTransaction {
-  /** Runs a statement with the parameters `$1`, `$2`, …, and rejects if it fails. */
-  query(text: string, values: unknown[]): PromiseLike<unknown>;
-}
 
 type Query = SqlTransaction["query"];
 type HasMethods<Name extends string> = Readonly<Record<Name, (...values: never[]) => unknown>>;

@@ -1,12 +1,8 @@
 /** Pushes that commit or roll back with the caller's own SQL transaction. */
 import { TrubaError } from "../../base/errors.ts";
-import type { AnyRequest } from "../../protocol/requests.ts";
 import type { NamesOf } from "../options.ts";
-import {
-  type AnyTransaction,
-  type SqlTransaction,
-  adaptedTransaction,
-} from "./transaction-libraries.ts";
+import type { SqlTransaction } from "../../protocol/insertion.ts";
+import { type AnyTransaction, adaptedTransaction } from "./transaction-libraries.ts";
 
 /** The option of `push`, `pushMany` and `start` for a log in PostgreSQL. */
 export interface InTransaction<Tx = SqlTransaction | undefined> {
@@ -30,14 +26,6 @@ export interface InboxReceipt {
 /** {@link InboxReceipt} with a transaction; `Plain` with `tx: undefined`. */
 export type ResultIn<Tx, Plain> = Tx extends undefined ? Plain : InboxReceipt;
 
-/** A push to insert into the inbox table. */
-export interface Insertion {
-  readonly tx: SqlTransaction;
-  readonly asked: AnyRequest;
-  /** The UUID of the new row. */
-  readonly id: string;
-}
-
 /** `null` reaches {@link transactionOf}, which rejects it: the push would outlive a rollback. */
 export const transactionNames: NamesOf<InTransaction> = { tx: "nullable" };
 
@@ -55,10 +43,4 @@ export function transactionOf({ tx, requestId, signal }: Given): SqlTransaction 
   if (requestId === undefined) return adapted;
   const text = "requestId cannot be used with tx: the push happens once per commit";
   throw new TrubaError("BADVALUE", text);
-}
-
-export function noInbox(): TrubaError {
-  const text =
-    "tx needs a log in PostgreSQL, reached by open or connect in Node; on the built-in log, use db.atomic to commit a push together with records";
-  return new TrubaError("NOTSUPPORTED", text);
 }

@@ -56,7 +56,7 @@ import {
   RespSubscriptions,
 } from "./resp-subscription.ts";
 import { Router } from "./router.ts";
-import { type Insertion, noInbox } from "../queues/transaction.ts";
+import { type Insertion, noInbox } from "../../protocol/insertion.ts";
 
 export interface RespChannelOptions extends FailoverOptions {
   /** How long a request may take. Default: as long as its connection lasts. */

@@ -2,7 +2,8 @@
 import { TrubaError } from "../../base/errors.ts";
 import type { DeliveredSession } from "../../protocol/requests.ts";
 import type { HandlerContext } from "../attempt.ts";
-import { type BackoffOptions, pause } from "../backoff.ts";
+import { pause } from "../../base/time/pause.ts";
+import type { BackoffOptions } from "../backoff.ts";
 import { isNodeFull } from "../caller.ts";
 import type { Duration } from "../duration.ts";
 import { type HeldSession, repeatsUsedUp } from "./held-session.ts";

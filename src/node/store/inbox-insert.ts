@@ -1,6 +1,6 @@
 /** Implements a push with `tx` as one statement in the caller's transaction. It needs no node. */
 import { TrubaError } from "../../base/errors.ts";
-import { type Insertion, noInbox } from "../../client/queues/transaction.ts";
+import { type Insertion, noInbox } from "../../protocol/insertion.ts";
 import { inboxAddCall } from "../../postgres/inbox-schema.ts";
 import { checkPushLevel, inboxPushOf } from "./inbox-row.ts";
 

@@ -1,0 +1,26 @@
+/** How a client hands a push in an SQL transaction to its channel. */
+import { TrubaError } from "../base/errors.ts";
+import type { AnyRequest } from "./requests.ts";
+
+/**
+ * A connection to the log's PostgreSQL database, inside a transaction: a `pg` client, or an adapter
+ * for another library.
+ */
+export interface SqlTransaction {
+  /** Runs a statement with the parameters `$1`, `$2`, …, and rejects if it fails. */
+  query(text: string, values: unknown[]): PromiseLike<unknown>;
+}
+
+/** A push to insert into the inbox table. */
+export interface Insertion {
+  readonly tx: SqlTransaction;
+  readonly asked: AnyRequest;
+  /** The UUID of the new row. */
+  readonly id: string;
+}
+
+export function noInbox(): TrubaError {
+  const text =
+    "tx needs a log in PostgreSQL, reached by open or connect in Node; on the built-in log, use db.atomic to commit a push together with records";
+  return new TrubaError("NOTSUPPORTED", text);
+}
