@@ -13,7 +13,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { must } from "../src/base/assert.ts";
 import type { LocalStatus } from "../src/protocol/node-status.ts";
-import type { PeekedTask } from "../src/protocol/requests.ts";
+import type { PeekedTask } from "../src/protocol/verbs/requests.ts";
 import { connectBuilt } from "./engines/libraries.ts";
 import { numberedValues, times } from "./large-values.ts";
 import { describeMachine, directoryBytes, residentBytes } from "./measure.ts";

@@ -11,7 +11,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { must } from "../src/base/assert.ts";
-import { partitionOfSlot, slotOfAscii } from "../src/placement/slots.ts";
+import { partitionOfSlot, slotOfAscii } from "../src/slots/slots.ts";
 import { type RecordSet, recordKey, recordValue, setAll } from "./load.ts";
 import { CpuWatch, describeMachine, directoryBytes, processorSeconds } from "./measure.ts";
 import { benchmarkKey, benchmarkValue, type Load, runLoad } from "./redis.ts";

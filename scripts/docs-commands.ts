@@ -1,6 +1,6 @@
 /** Generates the table in docs/reference/commands.md from the command table. */
-import { commandTable } from "../src/server/command-table.ts";
-import type { Command, CommandGroup } from "../src/server/command.ts";
+import { commandTable } from "../src/server/resp/command-table.ts";
+import type { Command, CommandGroup } from "../src/server/resp/command.ts";
 
 const titles: Readonly<Record<CommandGroup, string>> = {
   records: "Records",

@@ -1,8 +1,8 @@
 /** The tables of the HTTP and metrics references, read from a node that runs in memory. */
-import type { Fields } from "../src/protocol/field.ts";
-import { databaseMetrics } from "../src/server/http/node-metrics.ts";
+import type { Fields } from "../src/protocol/verbs/field.ts";
+import { databaseMetrics } from "../src/server/metrics/node-metrics.ts";
 import { type Route, groups } from "../src/server/http/route.ts";
-import { postgresMetrics } from "../src/server/http/postgres-metrics.ts";
+import { postgresMetrics } from "../src/server/metrics/postgres-metrics.ts";
 import { HttpWorld } from "../test/server/http/http-world.ts";
 
 /** The page's introduction describes these routes by a rule. */

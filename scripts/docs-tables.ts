@@ -23,7 +23,7 @@ const tables = [
   { path: "docs/reference/limits.md", source: "src/base/limits.ts", table: limitsTable },
   {
     path: "docs/reference/commands.md",
-    source: "src/server/command-table.ts",
+    source: "src/server/resp/command-table.ts",
     table: commandsTable,
   },
   {
@@ -34,7 +34,7 @@ const tables = [
   { path: "docs/reference/http.md", source: "src/server/http/http-port.ts", table: routesTable },
   {
     path: "docs/reference/metrics.md",
-    source: "src/server/http/node-metrics.ts",
+    source: "src/server/metrics/node-metrics.ts",
     table: metricsTable,
   },
 ] as const;

@@ -11,7 +11,7 @@ import { gzipSync } from "node:zlib";
 import { must } from "../src/base/assert.ts";
 import { firstLevel, maxLevel } from "../src/base/feature-level.ts";
 import { operationCodes } from "../src/machines/operation.ts";
-import { verbs } from "../src/protocol/verbs.ts";
+import { verbs } from "../src/protocol/verbs/verbs.ts";
 import { LogReplica, type StoredLog } from "../test/stored-log.ts";
 import { partitionScenes } from "./sample/partition-scenes.ts";
 import { queueScenes } from "./sample/queue-scenes.ts";

@@ -31,7 +31,7 @@ import { type DamageReport, runDamageSeed } from "./damage/damage-run.ts";
 import { type MemberReport, runMemberSeed } from "./members/member-run.ts";
 import { type OutageReport, runOutageSeed } from "./outage/outage-run.ts";
 import { type PlacementReport, runPlacementSeed } from "./placement/placement-run.ts";
-import { type StoreReport, runStoreSeed } from "./store/store-run.ts";
+import { type StoreReport, runStoreSeed } from "./database/database-run.ts";
 import { type TransferReport, runTransferSeed } from "./transfers/transfer-run.ts";
 
 const progressEveryMs = 15_000;

@@ -6,7 +6,7 @@ import type { EmbeddedTruba } from "../src/embedded/embedded-truba.ts";
 import { silentLogger } from "../src/base/logger.ts";
 import type { MemoryOptions, OpenOptions } from "../src/embedded/open-options.ts";
 import { open as openOwn } from "../src/embedded/open.ts";
-import type { StoreOptions } from "../src/node/store/store-start.ts";
+import type { StoreOptions } from "../src/node/database/database-start.ts";
 import { schemaSql } from "../src/postgres/schema.ts";
 import { freshLog, storeOf } from "./postgres/instances.ts";
 import { sql } from "./postgres/postgres-server.ts";

@@ -1,5 +1,5 @@
 /** Folds a run's events into one block of text for each attempt that is not discarded. */
-import type { ResponseOf } from "../src/protocol/requests.ts";
+import type { ResponseOf } from "../src/protocol/verbs/requests.ts";
 
 /** The page shows only the newest output, so that it stays usable for days. */
 const blocksMaxCount = 50;

@@ -1,5 +1,5 @@
 /** Loads one page of a queue's tasks. The node limits each response, so that may take many. */
-import type { RequestOf } from "../src/protocol/requests.ts";
+import type { RequestOf } from "../src/protocol/verbs/requests.ts";
 import { wholeNumberOf } from "./address.ts";
 import { hasCode } from "./http.ts";
 import { rowsPerPage } from "./parts/table.tsx";

@@ -1,7 +1,7 @@
 /**
  * Calls `POST /v1/VERB`, typed by the verb table. Names go in the body, so they need no escaping.
  */
-import type { RequestOf, ResponseOf, Verb } from "../src/protocol/requests.ts";
+import type { RequestOf, ResponseOf, Verb } from "../src/protocol/verbs/requests.ts";
 import { sendForJson } from "./http.ts";
 
 /** A value's JSON form: bytes become base64, and bigints become strings. */

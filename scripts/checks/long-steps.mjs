@@ -112,7 +112,7 @@ export const noteworthy =
 /** @type {Readonly<Record<string, Suites>>} */
 export const suites = {
   planner: {
-    files: testFiles(["cluster/planner."]),
+    files: testFiles(["roster/planner."]),
     variables: "SEED=@ SEEDS=#",
     size: [1_000, 20_000],
   },

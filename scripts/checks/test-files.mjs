@@ -79,12 +79,12 @@ export const slowUnitFiles = filesOf(`
   documents/documents-crash documents/restored-member machines/queues/queue-cost node/backup/recover
   node/backup/restored-members node/backup/split node/backup/spread-backup node/crash-points
   node/install node/large-writes node/linear-cost node/memory-limit node/replicated node/retired
-  node/routing/forwarding node/routing/gateway-work node/store-checkpoints partition/equals
-  postgres/connecting postgres/slow-line runner server/bounds server/bursts server/follower
+  node/routing/forwarding node/routing/gateway-work node/database/database-checkpoints partition/equals
+  postgres/connecting postgres/slow-line runner server/resp/bounds server/resp/bursts server/follower
   server/forwarding server/gateway server/http/access server/http/api-page server/http/events
-  client/http/reclaim client/queues/keys server/health
-  server/members server/redis-habits server/spread-status server/takes server/transcripts
-  simulator/cluster simulator/documents simulator/handlers simulator/store simulator/workload
+  client/http/reclaim client/queues/keys server/status/health
+  server/members server/resp/redis-habits server/status/spread-status server/resp/takes server/transcripts
+  simulator/cluster simulator/documents simulator/handlers simulator/database simulator/workload
   simulator/workflows
-  state/checkpoint-store-crash stored values/cluster values/reclaiming wal/crash-points wal/retire
+  state/checkpoint-store-crash stored values/cluster values/compaction wal/crash-points wal/retire
 `);

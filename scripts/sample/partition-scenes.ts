@@ -27,7 +27,7 @@ import {
   stopped,
   writerLeft,
 } from "../../src/partition/own-operations.ts";
-import type { RequestOf } from "../../src/protocol/requests.ts";
+import type { RequestOf } from "../../src/protocol/verbs/requests.ts";
 import { type Scene, type SceneLog, hourMs, large, small } from "./scene-log.ts";
 
 const queue = "q";

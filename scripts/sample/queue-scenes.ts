@@ -9,7 +9,7 @@ import {
   reviveOperation,
 } from "../../src/machines/queues/queue-operation.ts";
 import { disconnected } from "../../src/partition/own-operations.ts";
-import type { RequestOf } from "../../src/protocol/requests.ts";
+import type { RequestOf } from "../../src/protocol/verbs/requests.ts";
 import { type Scene, type SceneLog, hourMs, large, small, traceparent } from "./scene-log.ts";
 
 const queue = "q";

@@ -3,7 +3,7 @@ import { must } from "../../src/base/assert.ts";
 import { fullPressure, pressureFlags, pressureOperation } from "../../src/machines/pressure.ts";
 import { checkedRuns, emitOperation } from "../../src/machines/workflows/output-operation.ts";
 import { disconnected } from "../../src/partition/own-operations.ts";
-import type { RequestOf } from "../../src/protocol/requests.ts";
+import type { RequestOf } from "../../src/protocol/verbs/requests.ts";
 import { kindOfWorkflow, takenKind } from "../../src/protocol/workflow-names.ts";
 import { pop } from "./queue-scenes.ts";
 import { type Scene, type SceneLog, hourMs, large, traceparent } from "./scene-log.ts";

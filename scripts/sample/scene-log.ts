@@ -13,10 +13,10 @@ import type { Owner } from "../../src/machines/owner.ts";
 import { kindsOperation } from "../../src/machines/sessions/session-operation.ts";
 import type { MachineStack } from "../../src/machines/stack.ts";
 import { thresholdOperation } from "../../src/machines/threshold.ts";
-import { kindOf, operationOf, responseOf } from "../../src/node/request-operation.ts";
+import { kindOf, operationOf, responseOf } from "../../src/node/requests/request-operation.ts";
 import { batchHeaderBytes, writeBatchHeader } from "../../src/partition/batch.ts";
 import { type WriterProgress, writeWriterRegistration } from "../../src/partition/writers.ts";
-import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../../src/protocol/requests.ts";
+import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../../src/protocol/verbs/requests.ts";
 import { type Group, due, write } from "../../test/machines/base-replica.ts";
 import { LogReplica, type StoredEntry, outcomeAsJson, ownNode } from "../../test/stored-log.ts";
 

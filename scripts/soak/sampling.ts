@@ -2,7 +2,7 @@
 import { existsSync, readFileSync, readdirSync, readlinkSync, statSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { runIdOf } from "../../src/state/run-format.ts";
+import { runIdOf } from "../../src/state/sorted-file-format.ts";
 import { eventually } from "../../test/processes/fixtures/eventually.ts";
 import type { Values } from "./figures.ts";
 

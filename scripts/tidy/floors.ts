@@ -9,7 +9,7 @@ const floors: Readonly<Record<string, number>> = {
   base: 0,
   raft: 1,
   protocol: 1,
-  placement: 1,
+  slots: 1,
   patch: 1,
   wal: 2,
   state: 2,
@@ -30,7 +30,7 @@ const floors: Readonly<Record<string, number>> = {
 
 /** Folders that may import less than their floor allows. The client runs in browsers. */
 const narrow: Readonly<Record<string, readonly string[]>> = {
-  client: ["base", "protocol", "placement", "patch"],
+  client: ["base", "protocol", "slots", "patch"],
 };
 
 /**

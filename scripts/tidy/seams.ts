@@ -44,7 +44,7 @@ const allowed: Readonly<Record<string, readonly Reach[]>> = {
   "src/base/network/node-tls.ts": ["network"],
   "src/base/network/node-tls-network.ts": ["network"],
   "src/server/": ["time", "timers", "random", "files", "network"],
-  "src/server/process-facts.ts": ["process"],
+  "src/server/status/process-facts.ts": ["process"],
   "src/cli/": all,
   // The simulator drives the real event loop and may read files, but decides only by its seed.
   "simulator/": ["timers", "files", "process", "console"],

@@ -4,7 +4,7 @@
  */
 import { must } from "../../src/base/assert.ts";
 import type { Random } from "../../src/base/random.ts";
-import type { RaftGroup } from "../../src/log/raft-group.ts";
+import type { RaftGroup } from "../../src/log/raft/raft-group.ts";
 import type { Node } from "../../src/node/node.ts";
 import { type Message, messageTypes, roles } from "../../src/raft/vocabulary.ts";
 import { SimulationError } from "../node-state.ts";

@@ -11,7 +11,7 @@ import { chance, randomBelow } from "../../src/base/random.ts";
 import type { Random } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import type { OwnPort } from "../../src/cluster/cluster-parts.ts";
-import type { RaftGroup } from "../../src/log/raft-group.ts";
+import type { RaftGroup } from "../../src/log/raft/raft-group.ts";
 import { Node, type NodeOptions } from "../../src/node/node.ts";
 import type { PeerSender } from "../../src/raft/peer-sender.ts";
 import type { Message } from "../../src/raft/vocabulary.ts";

@@ -7,8 +7,8 @@
 import { must } from "../../src/base/assert.ts";
 import type { Clock } from "../../src/base/time/clock.ts";
 import { type Random, chance, randomBelow } from "../../src/base/random.ts";
-import { type Roster, memberOf, votersWanted } from "../../src/cluster/roster.ts";
-import type { RaftGroup } from "../../src/log/raft-group.ts";
+import { type Roster, memberOf, votersWanted } from "../../src/cluster/roster/roster.ts";
+import type { RaftGroup } from "../../src/log/raft/raft-group.ts";
 import type { Node } from "../../src/node/node.ts";
 import { onSafeDiscard } from "./checkers/discards.ts";
 import type { Directory } from "./directory.ts";

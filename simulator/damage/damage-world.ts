@@ -4,7 +4,7 @@ import { TrubaError, errorText, systemErrorCode } from "../../src/base/errors.ts
 import { detached } from "../../src/machines/owner.ts";
 import type { Node } from "../../src/node/node.ts";
 import { healthError } from "../../src/node/readiness.ts";
-import { partitionOfSlot, slotOfName } from "../../src/placement/slots.ts";
+import { partitionOfSlot, slotOfName } from "../../src/slots/slots.ts";
 import type { TraceLine } from "../cluster/trace.ts";
 import { Violation } from "../cluster/violation.ts";
 import type { HostOptions, MemberHost } from "../members/member-host.ts";

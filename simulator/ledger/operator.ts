@@ -7,7 +7,7 @@ import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { type Clock, delay } from "../../src/base/time/clock.ts";
 import type { Truba } from "../../src/client/truba.ts";
 import type { SeenRun, Workflows } from "../../src/client/workflows/workflows.ts";
-import { isFinished, isOpenRun } from "../../src/protocol/workflow-verbs.ts";
+import { isFinished, isOpenRun } from "../../src/protocol/verbs/workflow-verbs.ts";
 import type { Evidence, RetryRequest, Snapshot } from "./evidence.ts";
 import type { Ledger } from "./ledger.ts";
 import { type Input, payroll } from "./program-code.ts";

@@ -4,7 +4,7 @@
 import { must } from "../../src/base/assert.ts";
 import { type Random, chance, randomBelow } from "../../src/base/random.ts";
 import type { Node } from "../../src/node/node.ts";
-import { slotOfAscii } from "../../src/placement/slots.ts";
+import { slotOfAscii } from "../../src/slots/slots.ts";
 import { drawInterval, pick } from "../cluster/swarm.ts";
 import { Violation } from "../cluster/violation.ts";
 import type { MemberHost } from "./member-host.ts";

@@ -3,7 +3,7 @@
  * themselves.
  */
 import { must } from "../../src/base/assert.ts";
-import { type Roster, memberOf } from "../../src/cluster/roster.ts";
+import { type Roster, memberOf } from "../../src/cluster/roster/roster.ts";
 import { partitionDirectory } from "../../src/node/partition-directory.ts";
 import type { MemberHost } from "../members/member-host.ts";
 import type { Scene } from "./placement-shape.ts";

@@ -6,7 +6,7 @@ import { type ErrorCode, TrubaError, errorText } from "../../src/base/errors.ts"
 import type { Random } from "../../src/base/random.ts";
 import type { Owner } from "../../src/machines/owner.ts";
 import type { Node } from "../../src/node/node.ts";
-import type { RequestOf, ResponseOf, Verb } from "../../src/protocol/requests.ts";
+import type { RequestOf, ResponseOf, Verb } from "../../src/protocol/verbs/requests.ts";
 import { pick } from "../cluster/swarm.ts";
 import { Violation } from "../cluster/violation.ts";
 import type { MemberHost } from "../members/member-host.ts";

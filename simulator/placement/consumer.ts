@@ -6,8 +6,8 @@
 import { TrubaError } from "../../src/base/errors.ts";
 import { limits } from "../../src/base/limits.ts";
 import { chance, randomBelow } from "../../src/base/random.ts";
-import type { ItemsSink } from "../../src/node/work-dispatcher.ts";
-import type { DeliveredSession, DeliveredTask } from "../../src/protocol/requests.ts";
+import type { ItemsSink } from "../../src/node/requests/work-dispatcher.ts";
+import type { DeliveredSession, DeliveredTask } from "../../src/protocol/verbs/requests.ts";
 import { pick } from "../cluster/swarm.ts";
 import { Violation } from "../cluster/violation.ts";
 import { type Connection, recoveryMs } from "./connection.ts";

@@ -6,7 +6,7 @@
 import { must } from "../../src/base/assert.ts";
 import { TrubaError } from "../../src/base/errors.ts";
 import { chance } from "../../src/base/random.ts";
-import type { AnyRequest } from "../../src/protocol/requests.ts";
+import type { AnyRequest } from "../../src/protocol/verbs/requests.ts";
 import { pick } from "../cluster/swarm.ts";
 import { Violation } from "../cluster/violation.ts";
 import type { MemberHost } from "../members/member-host.ts";

@@ -5,7 +5,7 @@
  *     release   a voter stays in the roster, and on the disk of its node, unless that is too full
  */
 import { must } from "../../src/base/assert.ts";
-import { type Roster, stayingMembers } from "../../src/cluster/roster.ts";
+import { type Roster, stayingMembers } from "../../src/cluster/roster/roster.ts";
 import type { Node } from "../../src/node/node.ts";
 import { type Configuration, type ReplicaId, roles } from "../../src/raft/vocabulary.ts";
 import { textOfConfiguration } from "../cluster/checkers/checks.ts";

@@ -3,7 +3,7 @@ import { delay } from "../../src/base/time/clock.ts";
 import { TrubaError, errorText } from "../../src/base/errors.ts";
 import type { Random } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
-import type { RequestOf, ResponseOf, Verb } from "../../src/protocol/requests.ts";
+import type { RequestOf, ResponseOf, Verb } from "../../src/protocol/verbs/requests.ts";
 import { Violation } from "../cluster/violation.ts";
 import type { MemberHost } from "../members/member-host.ts";
 import { Connection } from "./connection.ts";

@@ -6,7 +6,7 @@
 import { TrubaError } from "../../src/base/errors.ts";
 import { limits } from "../../src/base/limits.ts";
 import { chance, randomBelow } from "../../src/base/random.ts";
-import type { AnyRequest } from "../../src/protocol/requests.ts";
+import type { AnyRequest } from "../../src/protocol/verbs/requests.ts";
 import { pick } from "../cluster/swarm.ts";
 import { Violation } from "../cluster/violation.ts";
 import { Connection } from "./connection.ts";

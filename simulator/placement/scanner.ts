@@ -3,7 +3,7 @@
  * between the calls. A complete scan has returned every key that lasts, exactly once.
  */
 import { TrubaError } from "../../src/base/errors.ts";
-import { RecordScan } from "../../src/node/record-scan.ts";
+import { RecordScan } from "../../src/node/requests/record-scan.ts";
 import { Violation } from "../cluster/violation.ts";
 import { Probe } from "./probe.ts";
 

@@ -3,7 +3,7 @@ import { type Logger, silentLogger } from "../../src/base/logger.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { type Owner, detached } from "../../src/machines/owner.ts";
 import { Node, type NodeOptions } from "../../src/node/node.ts";
-import type { RequestOf, ResponseOf, Verb } from "../../src/protocol/requests.ts";
+import type { RequestOf, ResponseOf, Verb } from "../../src/protocol/verbs/requests.ts";
 import { ProcessClock } from "../process-clock.ts";
 import type { SimulatedClock } from "../simulated-clock.ts";
 import type { SimulatedFileSystem } from "../simulated-file-system.ts";

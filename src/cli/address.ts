@@ -2,7 +2,7 @@
 import { isIP } from "node:net";
 import type { Address } from "../base/network/network.ts";
 import { shown } from "../base/shown-value.ts";
-import { addressIn, addressText } from "../client/addresses.ts";
+import { addressIn, addressText } from "../base/network/addresses.ts";
 import { badUsage } from "./command-failure.ts";
 import { addressVariable } from "./connection-flags.ts";
 

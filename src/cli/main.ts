@@ -5,7 +5,7 @@ import { systemErrorCode } from "../base/errors.ts";
 import { escaped } from "../base/shown-value.ts";
 import { version } from "../base/version.ts";
 import { withClusterFlags, withNodeFlags } from "./address-flag.ts";
-import { addBackupCommands } from "./commands/backup-commands.ts";
+import { addBackupCommands } from "./commands/backup/backup-commands.ts";
 import { addClusterCommands } from "./commands/cluster-commands.ts";
 import { badUsageExitCode, CommandFailure } from "./command-failure.ts";
 import { configurationFlags } from "./config/configuration-flags.ts";
@@ -129,7 +129,7 @@ const status = program
   .description("show the status of a running node")
   .option("--json", "print one line of JSON", false);
 withNodeFlags(withFolderFlag(status)).action(async (options) => {
-  const { runStatus } = await import("./commands/status.ts");
+  const { runStatus } = await import("./commands/status/status.ts");
   await runStatus(options);
 });
 

@@ -2,11 +2,11 @@
 import { must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
 import { staggeredAnswers } from "../base/network/staggered-answers.ts";
-import { addressText } from "../client/addresses.ts";
-import { LogTime } from "../client/log-time.ts";
+import { addressText } from "../base/network/addresses.ts";
+import { LogTime } from "../base/time/log-time.ts";
 import type { FailoverOptions } from "../client/resp/failover.ts";
 import { type LinkOptions, RespLink } from "../client/resp/resp-link.ts";
-import type { RespReply } from "../protocol/resp-reply.ts";
+import type { RespReply } from "../protocol/resp/resp-reply.ts";
 import type { NodeFlags } from "./connection-flags.ts";
 import { clientOptionsOf, connectionFailure } from "./connection-options.ts";
 

@@ -4,7 +4,7 @@ import type { Connection, Encryption } from "../base/network/network.ts";
 import { NodeNetwork } from "../base/network/node-network.ts";
 import { NodeTls, type TlsFiles } from "../base/network/node-tls.ts";
 import type { OwnPort } from "../cluster/cluster-parts.ts";
-import { isWildcard } from "../cluster/join.ts";
+import { isWildcard } from "../cluster/joining/join.ts";
 import type { OptionValues } from "./config/options.ts";
 
 /** Returns `undefined` if the port is 0 or the host is a wildcard, which peers cannot dial. */

@@ -10,7 +10,7 @@ import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import type { Address } from "../base/network/network.ts";
 import { type TlsFiles, tlsOptions } from "../base/network/node-tls.ts";
-import { waitingText } from "../cluster/restore-meeting.ts";
+import { waitingText } from "../cluster/joining/restore-meeting.ts";
 import { problemOf } from "../server/http/problem.ts";
 import { withAddressHint } from "./own-port.ts";
 

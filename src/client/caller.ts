@@ -22,12 +22,17 @@ import type {
   RequestOf,
   ResponseOf,
   Verb,
-} from "../protocol/requests.ts";
+} from "../protocol/verbs/requests.ts";
 import { stackOf } from "../protocol/stack.ts";
-import { verbs } from "../protocol/verbs.ts";
+import { verbs } from "../protocol/verbs/verbs.ts";
 import { pause } from "../base/time/pause.ts";
 import { Backoff } from "./backoff.ts";
-import { type CallOptions, type Channel, channelClosed, type GroupRefusal } from "./channel.ts";
+import {
+  type CallOptions,
+  type Channel,
+  channelClosed,
+  type GroupRefusal,
+} from "../protocol/channel.ts";
 import type { ConsoleHandler, ConsoleOptions } from "./console-options.ts";
 import { type Change, changeAttempts } from "./documents/retried-change.ts";
 import { givenPair, givenRequest } from "./given-request.ts";
@@ -36,9 +41,8 @@ import { withUpgradeAdvice } from "./older-server.ts";
 import type { NamesOf } from "./options.ts";
 import { checkRequestId, repeatMaxMs, RequestIds } from "./request-ids.ts";
 import { PushLimits } from "./queues/push-limits.ts";
-import { noInbox } from "../protocol/insertion.ts";
+import { type SqlTransaction, noInbox } from "../protocol/insertion.ts";
 import type { InboxReceipt } from "./queues/transaction.ts";
-import type { SqlTransaction } from "../protocol/insertion.ts";
 import { Stalls } from "./stalls.ts";
 import { StopWait } from "./stop-wait.ts";
 import {

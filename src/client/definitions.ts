@@ -7,13 +7,13 @@ import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { present } from "../base/present.ts";
-import { slotOf } from "../placement/slots.ts";
+import { slotOf } from "../slots/slots.ts";
 import {
   type Int64,
   policyDefaults,
   type QueueOrder,
   type QueueSettings,
-} from "../protocol/requests.ts";
+} from "../protocol/verbs/requests.ts";
 import { type Duration, optionalMs } from "./duration.ts";
 import { nameGiven, type NamesOf, optionsOf } from "./options.ts";
 import { policiesOf, policyOptionNames, type Rate } from "./queues/queue-policies.ts";

@@ -9,8 +9,8 @@ import {
   type DeliveredTask,
   giveBackRequest,
   type ResponseOf,
-} from "../protocol/requests.ts";
-import type { Channel } from "./channel.ts";
+} from "../protocol/verbs/requests.ts";
+import type { Channel } from "../protocol/channel.ts";
 
 /** Gives back the items in a response to `queue.pop` or `session.take`. */
 export function giveBack(channel: Channel, asked: AnyRequest, response: object): void {

@@ -3,11 +3,11 @@
  * programs have always been able to pass one for the other (P9). Such values have only one meaning,
  * and are converted here for every transport.
  */
-import type { FieldType } from "../protocol/field.ts";
+import type { FieldType } from "../protocol/verbs/field.ts";
 import { parseInt64 } from "../protocol/int64.ts";
-import { checkedRequest } from "../protocol/request-check.ts";
-import type { AnyRequest, Verb } from "../protocol/requests.ts";
-import { verbs } from "../protocol/verbs.ts";
+import { checkedRequest } from "../protocol/verbs/request-check.ts";
+import type { AnyRequest, Verb } from "../protocol/verbs/requests.ts";
+import { verbs } from "../protocol/verbs/verbs.ts";
 
 /** Throws TrubaError as {@link checkedRequest} does. */
 export function givenRequest<Request extends object>(verb: Verb, request: Request): Request {

@@ -1,14 +1,14 @@
 /** The operations of an atomic group on queues, records and sessions. */
 import { type ErrorCode, TrubaError } from "../base/errors.ts";
 import { present } from "../base/present.ts";
-import { placedRecordKey } from "../placement/tags.ts";
+import { placedRecordKey } from "../slots/tags.ts";
 import type {
   RequestOf,
   ResponseOf,
   SessionHandle,
   StoredResponse,
   Verb,
-} from "../protocol/requests.ts";
+} from "../protocol/verbs/requests.ts";
 import type { QueueDefinition, RecordDefinition, SessionDefinition } from "./definitions.ts";
 import { delayMsOf, type Duration, optionalDelayMs } from "./duration.ts";
 import { isSessionLoss, type SessionKeeper } from "./sessions/held-session.ts";

@@ -5,10 +5,10 @@
  */
 import { assert } from "../base/assert.ts";
 import { type ErrorCode, TrubaError } from "../base/errors.ts";
-import { slotOf } from "../placement/slots.ts";
-import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../protocol/requests.ts";
+import { slotOf } from "../slots/slots.ts";
+import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../protocol/verbs/requests.ts";
 import type { Caller, WriteOptions } from "./caller.ts";
-import type { GroupRefusal } from "./channel.ts";
+import type { GroupRefusal } from "../protocol/channel.ts";
 import {
   definitionOf,
   queue,

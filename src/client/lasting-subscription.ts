@@ -3,7 +3,7 @@ import { assert } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
 import type { Timer } from "../base/time/clock.ts";
 import { type Caller, isTriedAgain } from "./caller.ts";
-import type { Loss, SendReclaim, Subscription, SubscriptionSink } from "./channel.ts";
+import type { Loss, SendReclaim, Subscription, SubscriptionSink } from "../protocol/channel.ts";
 
 export interface LastingOptions<Item> {
   readonly caller: Caller;

@@ -1,9 +1,9 @@
 /** An older server rejects newer requests as malformed. Replaces that error with upgrade advice. */
 import { TrubaError } from "../base/errors.ts";
 import { type Feature, featureLevels, maxLevel, supports } from "../base/feature-level.ts";
-import { type AnyRequest, isSearch } from "../protocol/requests.ts";
-import { verbs } from "../protocol/verbs.ts";
-import type { Channel } from "./channel.ts";
+import { type AnyRequest, isSearch } from "../protocol/verbs/requests.ts";
+import { verbs } from "../protocol/verbs/verbs.ts";
+import type { Channel } from "../protocol/channel.ts";
 
 const advice = 'upgrade all nodes, then run "truba upgrade finish"';
 

@@ -3,7 +3,7 @@ export { type ErrorCode, TrubaError } from "../base/errors.ts";
 export type { HandlerContext } from "./attempt.ts";
 export type { BackoffOptions } from "./backoff.ts";
 export type { CallLimits, ListOptions, WriteOptions } from "./caller.ts";
-export type { GroupRefusal } from "./channel.ts";
+export type { GroupRefusal } from "../protocol/channel.ts";
 export type { ConsoleHandler, ConsoleOptions } from "./console-options.ts";
 export type { Consumer, ConsumeOptions } from "./queues/consumer.ts";
 export {
@@ -113,7 +113,7 @@ export type {
   Started,
   Workflows,
 } from "./workflows/workflows.ts";
-export type { RetriedCall, RunInfo, RunState } from "../protocol/workflow-verbs.ts";
+export type { RetriedCall, RunInfo, RunState } from "../protocol/verbs/workflow-verbs.ts";
 export type { Json, JsonArray, JsonObject } from "../base/json.ts";
 export type {
   Accepted,
@@ -131,7 +131,7 @@ export type {
   Verdict,
   VerdictOf,
 } from "../protocol/documents.ts";
-export type { Int64 } from "../protocol/field.ts";
+export type { Int64 } from "../protocol/verbs/field.ts";
 export type { KeyPlace, ListedNode } from "../protocol/heartbeat.ts";
 export type {
   KindInfo,
@@ -141,8 +141,8 @@ export type {
   StoredResponse,
   TaskFailure,
   TaskState,
-} from "../protocol/requests.ts";
-export type { ScheduleInfo } from "../protocol/schedule-verbs.ts";
+} from "../protocol/verbs/requests.ts";
+export type { ScheduleInfo } from "../protocol/verbs/schedule-verbs.ts";
 export type { InboxReceipt, InTransaction, ResultIn } from "./queues/transaction.ts";
 export type { SqlTransaction } from "../protocol/insertion.ts";
 export type { AnyTransaction } from "./queues/transaction-libraries.ts";

@@ -10,7 +10,7 @@ import { limits } from "../base/limits.ts";
 import { afterSilence } from "../base/time/clock.ts";
 import { pause } from "../base/time/pause.ts";
 import { type Caller, isTriedAgain } from "./caller.ts";
-import type { CallOptions } from "./channel.ts";
+import type { CallOptions } from "../protocol/channel.ts";
 
 export interface Reclaim<Item, Response> {
   /** None of them may have a reclaim in progress. */

@@ -1,7 +1,7 @@
 /** The public API of records. */
 import { TrubaError } from "../base/errors.ts";
 import { present } from "../base/present.ts";
-import type { RecordStatusResponse, RequestOf } from "../protocol/requests.ts";
+import type { RecordStatusResponse, RequestOf } from "../protocol/verbs/requests.ts";
 import {
   type Caller,
   type CallLimits,

@@ -1,6 +1,6 @@
 /** The schedules of one queue, session kind or workflow. */
-import type { Int64, RequestOf, ResponseOf } from "../protocol/requests.ts";
-import type { ScheduleInfo } from "../protocol/schedule-verbs.ts";
+import type { Int64, RequestOf, ResponseOf } from "../protocol/verbs/requests.ts";
+import type { ScheduleInfo } from "../protocol/verbs/schedule-verbs.ts";
 import {
   type Caller,
   type CallLimits,

@@ -13,9 +13,9 @@ import type {
   RequestOf,
   ResponseOf,
   Verb,
-} from "../protocol/requests.ts";
+} from "../protocol/verbs/requests.ts";
 import { isTraceparent } from "../protocol/traceparent.ts";
-import { verbs } from "../protocol/verbs.ts";
+import { verbs } from "../protocol/verbs/verbs.ts";
 import { Caller, type WriteOptions } from "./caller.ts";
 import type { InboxReceipt } from "./queues/transaction.ts";
 import type { SqlTransaction } from "../protocol/insertion.ts";

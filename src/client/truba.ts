@@ -7,8 +7,8 @@ import { limits } from "../base/limits.ts";
 import { present } from "../base/present.ts";
 import { HeldSet } from "../base/time/process-hold.ts";
 import type { KeyPlace } from "../protocol/heartbeat.ts";
-import type { QueueStats } from "../protocol/requests.ts";
-import type { ScheduleInfo } from "../protocol/schedule-verbs.ts";
+import type { QueueStats } from "../protocol/verbs/requests.ts";
+import type { ScheduleInfo } from "../protocol/verbs/schedule-verbs.ts";
 import {
   Caller,
   type CallLimits,
@@ -19,7 +19,7 @@ import {
   writeNames,
   type WriteOptions,
 } from "./caller.ts";
-import type { Channel } from "./channel.ts";
+import type { Channel } from "../protocol/channel.ts";
 import type { ConsoleHandler, ConsoleOptions } from "./console-options.ts";
 import {
   definitionOf,
@@ -48,7 +48,7 @@ import {
   workflowGiven,
   type WorkflowTypes,
 } from "./workflows/definition.ts";
-import { Isolation } from "./workflows/isolation.ts";
+import { Isolation } from "./workflows/runner/isolation.ts";
 import { Workflows } from "./workflows/workflows.ts";
 
 /** Options of every client, however it is connected. */

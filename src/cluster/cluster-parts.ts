@@ -1,22 +1,22 @@
 /** The options of a cluster member, and the interface through which the cluster uses its node. */
 import type { Build } from "../base/feature-level.ts";
 import type { Address, Connection, Listener, Network } from "../base/network/network.ts";
-import type { RaftGroup } from "../log/raft-group.ts";
+import type { RaftGroup } from "../log/raft/raft-group.ts";
 import type { Operation } from "../machines/operation.ts";
 import type { Outcome } from "../machines/outcome.ts";
 import type { ExportedPartition } from "../partition/exported-partition.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { Message, ReplicaId } from "../raft/vocabulary.ts";
 import type { CheckpointReceiver, ReceivedCheckpoint } from "../state/checkpoint-transfer.ts";
-import type { ValueFiles } from "../values/value-files.ts";
+import type { ValueFiles } from "../values/files/value-files.ts";
 import type { DiskFacts } from "../wal/disk-space.ts";
 import type { DiskSpace } from "../wal/wal-options.ts";
 import type { MemoryReport, Placement } from "./cluster-view.ts";
-import type { Credentials } from "./hello-check.ts";
-import type { Link } from "./link.ts";
-import type { Status } from "./messages.ts";
-import type { PartitionReplica, Roster } from "./roster.ts";
-import type { WorkerReport } from "./worker-report.ts";
+import type { Credentials } from "./links/hello-check.ts";
+import type { Link } from "./links/link.ts";
+import type { Status } from "./links/messages.ts";
+import type { PartitionReplica, Roster } from "./roster/roster.ts";
+import type { WorkerReport } from "./links/worker-report.ts";
 
 export interface ClusterOptions extends Credentials {
   /** The Truba version. */

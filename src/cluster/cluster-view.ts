@@ -1,10 +1,10 @@
 /** A node's view of the nodes that share its log, on any engine. Reading it needs no quorum. */
 import type { Build } from "../base/feature-level.ts";
 import type { Address } from "../base/network/network.ts";
-import type { InboxSummary } from "../log/inbox.ts";
+import type { InboxSummary } from "../log/database/inbox.ts";
 import type { MemberHealth, ReplicaProblem } from "../protocol/cluster-status.ts";
 import type { PartitionTotals } from "./partition-totals.ts";
-import type { WorkerReport } from "./worker-report.ts";
+import type { WorkerReport } from "./links/worker-report.ts";
 
 /** `full`: every member holds every partition. `spread`: only a partition's voters hold it. */
 export type Placement = "full" | "spread";

@@ -13,25 +13,25 @@ import { TrubaError } from "../base/errors.ts";
 import { buildOf, supports } from "../base/feature-level.ts";
 import { limits } from "../base/limits.ts";
 import type { Address, Connection, ConnectionEvents } from "../base/network/network.ts";
-import { addressText } from "../client/addresses.ts";
+import { addressText } from "../base/network/addresses.ts";
 import type { NodeWatch } from "../partition/failure-detector.ts";
 import { decodeMessage } from "../raft/message-codec.ts";
 import type { PeerSender } from "../raft/peer-sender.ts";
 import { type Message, messageTypes } from "../raft/vocabulary.ts";
-import { AddressChecks } from "./address-checks.ts";
+import { AddressChecks } from "./health/address-checks.ts";
 import { AppendLimit } from "./append-limit.ts";
-import { Checkpoints } from "./checkpoints.ts";
+import { Checkpoints } from "./transfer/checkpoints.ts";
 import type { ClusterNode, ClusterOptions, ClusterParts } from "./cluster-parts.ts";
 import { DamagedReplicas } from "./damaged-replicas.ts";
-import { dialTargets } from "./dial-targets.ts";
+import { dialTargets } from "./links/dial-targets.ts";
 import { Directory } from "./directory.ts";
-import { EventLog } from "./event-log.ts";
-import { sectionKinds } from "./frames.ts";
-import { Health } from "./health.ts";
-import { isFatal, isWildcard, refusedAt } from "./join.ts";
+import { EventLog } from "./status/event-log.ts";
+import { sectionKinds } from "./links/frames.ts";
+import { Health } from "./health/health.ts";
+import { isFatal, isWildcard, refusedAt } from "./joining/join.ts";
 import { LeaderDuties } from "./leader-duties.ts";
-import type { Link } from "./link.ts";
-import { LogRetention } from "./log-retention.ts";
+import type { Link } from "./links/link.ts";
+import { LogRetention } from "./transfer/log-retention.ts";
 import { MemberChanges } from "./member-changes.ts";
 import { MemberDisks } from "./member-disks.ts";
 import {
@@ -40,20 +40,20 @@ import {
   readPositions,
   readRoster,
   readStatus,
-} from "./messages.ts";
+} from "./links/messages.ts";
 import { OwnMembership } from "./own-membership.ts";
 import { OwnReports } from "./own-reports.ts";
-import { Peers, type Purpose } from "./peers.ts";
-import { planned } from "./planner.ts";
-import { RosterView } from "./roster-view.ts";
-import { isRemoved, memberOf, nextRoster, noAddress, targetVoterCount } from "./roster.ts";
-import { assertRosterChange } from "./roster-invariants.ts";
+import { Peers, type Purpose } from "./links/peers.ts";
+import { planned } from "./roster/planner.ts";
+import { RosterView } from "./status/roster-view.ts";
+import { isRemoved, memberOf, nextRoster, noAddress, targetVoterCount } from "./roster/roster.ts";
+import { assertRosterChange } from "./roster/roster-invariants.ts";
 import { LocalReplicas } from "./local-replicas.ts";
-import { StatusReporter } from "./status-reporter.ts";
+import { StatusReporter } from "./status/status-reporter.ts";
 import { Statuses } from "./statuses.ts";
 import { StuckReplicas } from "./stuck-replicas.ts";
 import { Surveyor } from "./surveyor.ts";
-import { ValueRepairs } from "./value-repairs.ts";
+import { ValueRepairs } from "./transfer/value-repairs.ts";
 
 const tickEveryMs = 100;
 /** Shorter than `peerSilenceMaxMs`, after which the joining node would close its link. */

@@ -4,8 +4,8 @@
  * higher term wins. Any answer may be stale, so no safety decision may depend on it alone.
  */
 import type { ReplicaId } from "../raft/vocabulary.ts";
-import type { ReplicaReport } from "./replica-report.ts";
-import { isLeaving, memberOf } from "./roster.ts";
+import type { ReplicaReport } from "./links/replica-report.ts";
+import { isLeaving, memberOf } from "./roster/roster.ts";
 import type { LocalReplicas } from "./local-replicas.ts";
 import type { Statuses } from "./statuses.ts";
 

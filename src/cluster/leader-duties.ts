@@ -6,13 +6,13 @@
 import { must } from "../base/assert.ts";
 import type { Environment } from "../base/environment.ts";
 import { limits } from "../base/limits.ts";
-import type { RaftGroup } from "../log/raft-group.ts";
+import type { RaftGroup } from "../log/raft/raft-group.ts";
 import { changeKinds } from "../raft/membership-change.ts";
 import { type ReplicaId, roles } from "../raft/vocabulary.ts";
 import type { ClusterNode } from "./cluster-parts.ts";
 import type { Directory } from "./directory.ts";
-import { type AssignedReplica, isReplicaCaughtUp, nextChange } from "./reconciler.ts";
-import { type Member, isLeaving, isUniform, memberOf, targetVoterCount } from "./roster.ts";
+import { type AssignedReplica, isReplicaCaughtUp, nextChange } from "./roster/reconciler.ts";
+import { type Member, isLeaving, isUniform, memberOf, targetVoterCount } from "./roster/roster.ts";
 import type { LocalReplicas } from "./local-replicas.ts";
 import type { MemberDisks } from "./member-disks.ts";
 import type { Statuses } from "./statuses.ts";
@@ -173,7 +173,7 @@ export class LeaderDuties {
 
   /**
    * Commits a no-op configuration entry (`touch`) after the last change. A replica syncs its commit
-   * index only together with a configuration entry (log/wal-stager.ts). Without the extra entry,
+   * index only together with a configuration entry (log/raft/wal-stager.ts). Without the extra entry,
    * restarted voters could fall back to the previous configuration, and need a deleted replica for
    * their majority.
    */

@@ -7,12 +7,12 @@ import { must } from "../base/assert.ts";
 import { type TrubaError, errorText, systemErrorCode } from "../base/errors.ts";
 import { supports } from "../base/feature-level.ts";
 import type { Logger } from "../base/logger.ts";
-import type { RaftGroup } from "../log/raft-group.ts";
+import type { RaftGroup } from "../log/raft/raft-group.ts";
 import { growthRanks } from "../machines/growth.ts";
 import { rosterOperation } from "../machines/members/members.ts";
 import type { ReplicaId } from "../raft/vocabulary.ts";
 import type { ClusterNode, ClusterParts } from "./cluster-parts.ts";
-import { readRoster } from "./messages.ts";
+import { readRoster } from "./links/messages.ts";
 import {
   type PartitionReplica,
   type Member,
@@ -24,7 +24,7 @@ import {
   noAddress,
   assignmentOf,
   targetVoterCount,
-} from "./roster.ts";
+} from "./roster/roster.ts";
 
 /** Lookups by partition, filled lazily. */
 interface RosterIndex {

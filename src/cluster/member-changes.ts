@@ -12,7 +12,7 @@ import {
   isLeaving,
   stayingMemberNamed,
   targetVoterCount,
-} from "./roster.ts";
+} from "./roster/roster.ts";
 import type { LocalReplicas } from "./local-replicas.ts";
 import type { Statuses } from "./statuses.ts";
 

@@ -8,9 +8,9 @@
 import { type DiskFacts, judgeSpace } from "../wal/disk-space.ts";
 import type { DiskSpace } from "../wal/wal-options.ts";
 import type { MemberShortages } from "./cluster-parts.ts";
-import { namesText } from "./list-text.ts";
-import type { PlaceParts } from "./places.ts";
-import type { Member } from "./roster.ts";
+import { namesText } from "./roster/list-text.ts";
+import type { PlaceParts } from "./status/places.ts";
+import type { Member } from "./roster/roster.ts";
 
 interface DiskParts extends Pick<PlaceParts, "node" | "local" | "statuses" | "directory"> {
   readonly refuse: (shortages: MemberShortages) => void;

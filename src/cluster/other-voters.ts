@@ -1,7 +1,7 @@
 /** What the other members report of a partition, as far as it lets this node give up its replica. */
 import type { ReplicaId } from "../raft/vocabulary.ts";
-import type { PlaceParts } from "./places.ts";
-import type { Member } from "./roster.ts";
+import type { PlaceParts } from "./status/places.ts";
+import type { Member } from "./roster/roster.ts";
 
 export type VoterParts = Pick<PlaceParts, "node" | "local" | "statuses" | "health">;
 

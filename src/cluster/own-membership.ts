@@ -13,7 +13,7 @@ import type { Logger } from "../base/logger.ts";
 import type { ClusterNode, DocumentProgress, FormerCluster } from "./cluster-parts.ts";
 import type { Directory } from "./directory.ts";
 import type { MemberChanges } from "./member-changes.ts";
-import { type PeerHello, calleeText } from "./messages.ts";
+import { type PeerHello, calleeText } from "./links/messages.ts";
 import {
   isLeaving,
   isRemoved,
@@ -22,7 +22,7 @@ import {
   memberOf,
   nameConflict,
   sourceOf,
-} from "./roster.ts";
+} from "./roster/roster.ts";
 import type { LocalReplicas } from "./local-replicas.ts";
 import type { Statuses } from "./statuses.ts";
 

@@ -1,13 +1,13 @@
 /** Describes this node's replicas and capacity, for its status and for its own planner. */
 import { must } from "../base/assert.ts";
-import type { RaftGroup } from "../log/raft-group.ts";
+import type { RaftGroup } from "../log/raft/raft-group.ts";
 import { type ReplicaId, roles } from "../raft/vocabulary.ts";
-import type { Checkpoints } from "./checkpoints.ts";
+import type { Checkpoints } from "./transfer/checkpoints.ts";
 import type { ClusterNode } from "./cluster-parts.ts";
 import type { Directory } from "./directory.ts";
-import { isReplicaCaughtUp } from "./reconciler.ts";
+import { isReplicaCaughtUp } from "./roster/reconciler.ts";
 import { bytesOf, totalsOf } from "./partition-totals.ts";
-import type { ReplicaReport } from "./replica-report.ts";
+import type { ReplicaReport } from "./links/replica-report.ts";
 import type { LocalReplicas } from "./local-replicas.ts";
 
 interface ReportParts {

@@ -1,7 +1,7 @@
 /** Per-partition counters, which the status and INFO sum over the cluster. */
 import type { Partition } from "../partition/partition.ts";
 import type { totals } from "../protocol/cluster-status.ts";
-import type { ValuesOf } from "../protocol/field.ts";
+import type { ValuesOf } from "../protocol/verbs/field.ts";
 import { kindOfWorkflow } from "../protocol/workflow-names.ts";
 
 export type PartitionTotals = ValuesOf<typeof totals>;

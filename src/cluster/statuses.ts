@@ -1,7 +1,7 @@
 /** The latest status of each other node: its positions, its replicas and its clock. */
 import type { Clock } from "../base/time/clock.ts";
-import type { Status } from "./messages.ts";
-import { type ReplicaReport, unpackReport } from "./replica-report.ts";
+import type { Status } from "./links/messages.ts";
+import { type ReplicaReport, unpackReport } from "./links/replica-report.ts";
 
 interface ReceivedStatus {
   readonly status: Status;

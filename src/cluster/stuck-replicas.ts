@@ -13,11 +13,11 @@
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
 import { sizeText } from "../base/size.ts";
-import type { Checkpoints } from "./checkpoints.ts";
-import { partitionsText } from "./list-text.ts";
-import type { StuckReport } from "./messages.ts";
+import type { Checkpoints } from "./transfer/checkpoints.ts";
+import { partitionsText } from "./roster/list-text.ts";
+import type { StuckReport } from "./links/messages.ts";
 import { OtherVoters, type VoterParts } from "./other-voters.ts";
-import type { PartitionReplica } from "./roster.ts";
+import type { PartitionReplica } from "./roster/roster.ts";
 
 interface StuckParts extends VoterParts {
   readonly checkpoints: Checkpoints;

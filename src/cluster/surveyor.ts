@@ -5,12 +5,12 @@
 import { limits } from "../base/limits.ts";
 import type { ClusterOptions } from "./cluster-parts.ts";
 import type { Directory } from "./directory.ts";
-import type { Health } from "./health.ts";
+import type { Health } from "./health/health.ts";
 import type { MemberChanges } from "./member-changes.ts";
 import type { OwnReports } from "./own-reports.ts";
-import type { NodeHealth, PartitionHealth, Survey } from "./planner.ts";
-import { caughtUpOf } from "./replica-report.ts";
-import { type Member, stayingMembers } from "./roster.ts";
+import type { NodeHealth, PartitionHealth, Survey } from "./roster/planner.ts";
+import { caughtUpOf } from "./links/replica-report.ts";
+import { type Member, stayingMembers } from "./roster/roster.ts";
 import type { LocalReplicas } from "./local-replicas.ts";
 import type { Statuses } from "./statuses.ts";
 

@@ -9,7 +9,7 @@ import type { Environment } from "../base/environment.ts";
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { Caller } from "../client/caller.ts";
-import type { Channel } from "../client/channel.ts";
+import type { Channel } from "../protocol/channel.ts";
 import type { HandlerStatus } from "../protocol/node-status.ts";
 import { type Courier, Dispatcher } from "./dispatcher.ts";
 import type { Endpoint } from "./endpoint.ts";

@@ -10,7 +10,7 @@ import type { Timer } from "../base/time/clock.ts";
 import { errorText } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { type Caller, isTriedAgain } from "../client/caller.ts";
-import type { Subscription, SubscriptionSink } from "../client/channel.ts";
+import type { Subscription, SubscriptionSink } from "../protocol/channel.ts";
 import type { RemoteHandler } from "./remote-handler.ts";
 
 /** The part of delivery that differs between sessions and tasks. */

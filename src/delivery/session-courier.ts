@@ -4,7 +4,7 @@
  */
 import { TrubaError } from "../base/errors.ts";
 import type { Caller } from "../client/caller.ts";
-import type { Subscription, SubscriptionSink } from "../client/channel.ts";
+import type { Subscription, SubscriptionSink } from "../protocol/channel.ts";
 import {
   type HeldSession,
   repeatsUsedUp,
@@ -13,7 +13,7 @@ import {
 } from "../client/sessions/held-session.ts";
 import { Unstored } from "../client/sessions/next-operation.ts";
 import { reasonOf } from "../protocol/reason.ts";
-import type { DeliveredSession, WaitingSignal } from "../protocol/requests.ts";
+import type { DeliveredSession, WaitingSignal } from "../protocol/verbs/requests.ts";
 import type { Courier, Delivery } from "./dispatcher.ts";
 import { isFatalReply } from "./failed-reply.ts";
 import { readNextStep } from "./next-step.ts";

@@ -1,10 +1,10 @@
 /** Delivers tasks to their handler. A 2xx status acknowledges the task; anything else nacks it. */
 import type { Caller } from "../client/caller.ts";
-import type { Subscription, SubscriptionSink } from "../client/channel.ts";
+import type { Subscription, SubscriptionSink } from "../protocol/channel.ts";
 import type { HeldTask } from "../client/queues/held-task.ts";
 import { LeaseKeeper } from "../client/queues/lease-keeper.ts";
 import { reasonOf } from "../protocol/reason.ts";
-import type { DeliveredTask } from "../protocol/requests.ts";
+import type { DeliveredTask } from "../protocol/verbs/requests.ts";
 import type { Courier, Delivery } from "./dispatcher.ts";
 import { isFatalReply } from "./failed-reply.ts";
 import { HandlerDown, type RemoteHandler } from "./remote-handler.ts";

@@ -4,11 +4,11 @@ import { NodeNetwork } from "../base/network/node-network.ts";
 import { NodeTlsNetwork } from "../base/network/node-tls-network.ts";
 import { SystemClock } from "../base/time/system-clock.ts";
 import { SystemRandom } from "../base/system-random.ts";
-import { addressList, parseAddress } from "../client/addresses.ts";
+import { addressList, parseAddress } from "../base/network/addresses.ts";
 import { type NamesOf, optionsOf, nameGiven } from "../client/options.ts";
 import { RespChannel } from "../client/resp/resp-channel.ts";
 import { clientTimeoutMs, Truba, trubaNames, type TrubaOptions } from "../client/truba.ts";
-import { insertIntoInbox } from "../node/store/inbox-insert.ts";
+import { insertIntoInbox } from "../node/database/inbox-insert.ts";
 import { consoleOf, respBackend } from "./console.ts";
 
 /** Options of `connect`. */

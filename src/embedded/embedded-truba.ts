@@ -1,6 +1,6 @@
 /** The result of `open`: a database that can also serve other processes. */
 import type { ClientWorld } from "../client/caller.ts";
-import type { Channel } from "../client/channel.ts";
+import type { Channel } from "../protocol/channel.ts";
 import { Truba, type TrubaOptions } from "../client/truba.ts";
 
 /** Options of `listen`. */

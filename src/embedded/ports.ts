@@ -4,7 +4,7 @@ import { TrubaError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Address } from "../base/network/network.ts";
 import { unloadable } from "../base/unloadable.ts";
-import { addressText } from "../client/addresses.ts";
+import { addressText } from "../base/network/addresses.ts";
 import { type NamesOf, optionsOf } from "../client/options.ts";
 import { emergencyStop } from "../node/emergency-stop.ts";
 import type { Node } from "../node/node.ts";
@@ -78,7 +78,7 @@ export class Ports {
 
   /** Needs no open port. */
   async metrics(): Promise<string> {
-    const { metricsText } = await import("../server/metrics-text.ts");
+    const { metricsText } = await import("../server/metrics/metrics-text.ts");
     this.#mustBeOpen();
     return metricsText(this.#parts.node, this.#parts.freeBytes);
   }

@@ -2,11 +2,11 @@
 import { limits } from "../base/limits.ts";
 import type { ProcessHold } from "../base/time/process-hold.ts";
 import type { ClientWorld } from "../client/caller.ts";
-import type { CallOptions } from "../client/channel.ts";
+import type { CallOptions } from "../protocol/channel.ts";
 import { RespChannel } from "../client/resp/resp-channel.ts";
 import type { SharedFolder } from "../node/shared-folder.ts";
-import { insertIntoInbox } from "../node/store/inbox-insert.ts";
-import type { AnyRequest, RequestOf, Verb } from "../protocol/requests.ts";
+import { insertIntoInbox } from "../node/database/inbox-insert.ts";
+import type { AnyRequest, RequestOf, Verb } from "../protocol/verbs/requests.ts";
 
 export class SharedChannel extends RespChannel {
   readonly expectsRestarts = true;

@@ -1,7 +1,7 @@
 /** `listen` of a shared database: its ports are open whenever this process is the owner. */
 import { TrubaError, errorText } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
-import { addressText } from "../client/addresses.ts";
+import { addressText } from "../base/network/addresses.ts";
 import type { Node } from "../node/node.ts";
 import type { Listening, ListenOptions } from "./embedded-truba.ts";
 import { Ports, checkedListenOptions } from "./ports.ts";

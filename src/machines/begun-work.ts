@@ -5,8 +5,8 @@
  */
 import { limits } from "../base/limits.ts";
 import { OperationReader, operationCodes } from "./operation.ts";
-import { pushMany } from "./queues/push.ts";
-import { readName } from "./queues/queue-admin.ts";
+import { pushMany } from "./queues/operations/push.ts";
+import { readName } from "./queues/operations/queue-admin.ts";
 import { type SessionRow, isUndelivered } from "./sessions/session-row.ts";
 import { readTurn } from "./sessions/turn-operation.ts";
 import type { MachineStack } from "./stack.ts";

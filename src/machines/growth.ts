@@ -2,7 +2,7 @@
  * Ranks operations by how much data they can add. A node that is low on disk space or memory uses
  * this rank to decide which operations to reject.
  */
-import type { Effect } from "../protocol/verb-facts.ts";
+import type { Effect } from "../protocol/verbs/verb-facts.ts";
 import { type Operation, effectOfCode } from "./operation.ts";
 
 export const growthRanks = {

@@ -11,9 +11,9 @@
  */
 import { assert, must } from "../base/assert.ts";
 import { viewOf } from "../base/bytes.ts";
-import type { Verb } from "../protocol/requests.ts";
-import type { Effect, Traits } from "../protocol/verb-facts.ts";
-import { verbs } from "../protocol/verbs.ts";
+import type { Verb } from "../protocol/verbs/requests.ts";
+import type { Effect, Traits } from "../protocol/verbs/verb-facts.ts";
+import { verbs } from "../protocol/verbs/verbs.ts";
 import { Arenas } from "./arenas.ts";
 
 type OperationTraits = Pick<Traits, "effect" | "level">;

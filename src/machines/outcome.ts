@@ -4,8 +4,8 @@
  */
 import { unreachable } from "../base/assert.ts";
 import { type ErrorCode, TrubaError } from "../base/errors.ts";
-import type { DeliveredSession, DeliveredTask, WaitingSignal } from "../protocol/requests.ts";
-import type { RunInbox, RunState } from "../protocol/workflow-verbs.ts";
+import type { DeliveredSession, DeliveredTask, WaitingSignal } from "../protocol/verbs/requests.ts";
+import type { RunInbox, RunState } from "../protocol/verbs/workflow-verbs.ts";
 
 /**
  * A status is stored as its index in this list. `exists`, `notfound` and `conflict` mean that a

@@ -3,7 +3,7 @@
  *
  *     f64 number of the run, u32 its restarts, u16 its slot, u16 slot of the queue, u8 bytes, call
  */
-import { slotOfAscii } from "../placement/slots.ts";
+import { slotOfAscii } from "../slots/slots.ts";
 import type { PushedTask } from "../protocol/workflow-history.ts";
 import type { OperationReader } from "./operation.ts";
 

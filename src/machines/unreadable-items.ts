@@ -1,7 +1,7 @@
 /** Returns the items of a pop or take whose values cannot be read now: uncounted, with a delay. */
 import { must } from "../base/assert.ts";
 import { limits } from "../base/limits.ts";
-import type { DeliveredSession } from "../protocol/requests.ts";
+import type { DeliveredSession } from "../protocol/verbs/requests.ts";
 import type { UnreadableOf } from "../values/answer-reads.ts";
 import type { Unreadable } from "../values/value-source.ts";
 import type { Delivery } from "./damaged-items.ts";

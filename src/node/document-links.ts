@@ -1,7 +1,7 @@
 /** Creates a server node's document links to configured peers and to the members of its cluster. */
 import type { Environment } from "../base/environment.ts";
-import { addressText } from "../client/addresses.ts";
-import { sourceOf } from "../cluster/roster.ts";
+import { addressText } from "../base/network/addresses.ts";
+import { sourceOf } from "../cluster/roster/roster.ts";
 import { defaultDocument } from "../documents/document-name.ts";
 import type { ClusterPeer, ClusterPeers } from "../documents/links/cluster-peers.ts";
 import { Links } from "../documents/links/links.ts";

@@ -64,7 +64,7 @@ export type StoredIdentity = IdentityFacts &
     /** Set from a restore until the first start, which may choose the node's name. */
     readonly isRestored?: true;
     /**
-     * Set from a restore onto members until they have met (cluster/restore-meeting.ts). Until then,
+     * Set from a restore onto members until they have met (cluster/joining/restore-meeting.ts). Until then,
      * `clusterId` repeats it, and the roster lacks the other members' node ids and sources.
      */
     readonly restoreId?: string;

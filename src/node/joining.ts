@@ -5,12 +5,18 @@ import { TrubaError } from "../base/errors.ts";
 import type { Build } from "../base/feature-level.ts";
 import type { Random } from "../base/random.ts";
 import type { ClusterOptions } from "../cluster/cluster-parts.ts";
-import { removalText } from "../cluster/hello-check.ts";
-import { checkCluster, findCluster } from "../cluster/join.ts";
-import type { Welcome } from "../cluster/messages.ts";
+import { removalText } from "../cluster/links/hello-check.ts";
+import { checkCluster, findCluster } from "../cluster/joining/join.ts";
+import type { Welcome } from "../cluster/links/messages.ts";
 import { formerClusterError } from "../cluster/own-membership.ts";
-import { meetRestoredMembers } from "../cluster/restore-meeting.ts";
-import { isRemoved, isSourceTaken, memberOf, nameConflict, sourceOf } from "../cluster/roster.ts";
+import { meetRestoredMembers } from "../cluster/joining/restore-meeting.ts";
+import {
+  isRemoved,
+  isSourceTaken,
+  memberOf,
+  nameConflict,
+  sourceOf,
+} from "../cluster/roster/roster.ts";
 import { freshSource } from "../documents/source-name.ts";
 import {
   type BootstrapOptions,

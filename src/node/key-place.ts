@@ -1,11 +1,11 @@
 /** Finds the nodes that hold a key. Implements `where` for every surface. */
 import { must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
-import { addressText } from "../client/addresses.ts";
+import { addressText } from "../base/network/addresses.ts";
 import type { ClusterView, KnownNode } from "../cluster/cluster-view.ts";
-import { isWildcard } from "../cluster/join.ts";
+import { isWildcard } from "../cluster/joining/join.ts";
 import type { Address } from "../base/network/network.ts";
-import { partitionOfSlot } from "../placement/slots.ts";
+import { partitionOfSlot } from "../slots/slots.ts";
 import type { KeyPlace, ListedNode } from "../protocol/heartbeat.ts";
 
 export interface PlacingNode {

@@ -13,12 +13,12 @@ import {
   type TaskDemand,
   type Watching,
   type WatchSink,
-} from "../client/channel.ts";
+} from "../protocol/channel.ts";
 import type { Insertion } from "../protocol/insertion.ts";
 import type { DocumentService } from "../documents/vocabulary.ts";
 import type { Owner } from "../machines/owner.ts";
 import { recordKey } from "../machines/records/record-request.ts";
-import { slotOfName } from "../placement/slots.ts";
+import { slotOfName } from "../slots/slots.ts";
 import type { KeyPlace } from "../protocol/heartbeat.ts";
 import type { Notice } from "../protocol/notice.ts";
 import type {
@@ -28,13 +28,13 @@ import type {
   RequestOf,
   ResponseOf,
   Verb,
-} from "../protocol/requests.ts";
-import { verbs } from "../protocol/verbs.ts";
+} from "../protocol/verbs/requests.ts";
+import { verbs } from "../protocol/verbs/verbs.ts";
 import { emergencyStop, withFailure } from "./emergency-stop.ts";
 import { placeOfSlot, type PlacingNode } from "./key-place.ts";
-import type { Requests } from "./requests.ts";
-import { insertIntoInbox } from "./store/inbox-insert.ts";
-import type { TakeSubscription } from "./work-dispatcher.ts";
+import type { Requests } from "./requests/requests.ts";
+import { insertIntoInbox } from "./database/inbox-insert.ts";
+import type { TakeSubscription } from "./requests/work-dispatcher.ts";
 
 /** The number of calls after which the channel yields to the event loop. */
 const turnCalls = 1_024;

@@ -5,7 +5,7 @@
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
 import { sizeText } from "../base/size.ts";
-import type { LogRetention } from "../cluster/log-retention.ts";
+import type { LogRetention } from "../cluster/transfer/log-retention.ts";
 import { documentsGroup } from "../documents/storage/journal.ts";
 import type { Wal } from "../wal/wal.ts";
 

@@ -1,6 +1,6 @@
 /** Opens a node's documents, which share the node's turns, write restrictions and lifecycle. */
 import type { Environment } from "../base/environment.ts";
-import { sourceOf } from "../cluster/roster.ts";
+import { sourceOf } from "../cluster/roster/roster.ts";
 import { Documents } from "../documents/documents.ts";
 import type { OpenedDirectory } from "./node-start.ts";
 

@@ -7,9 +7,9 @@ import { type Build, maxLevel } from "../base/feature-level.ts";
 import type { DirectoryLock, FileSystem, LockListener } from "../base/files/file-system.ts";
 import { limits } from "../base/limits.ts";
 import type { ClusterOptions } from "../cluster/cluster-parts.ts";
-import { assignmentOf } from "../cluster/roster.ts";
+import { assignmentOf } from "../cluster/roster/roster.ts";
 import { type KindSettings, checkKinds } from "../machines/sessions/kinds.ts";
-import { type OpenedCatalog, openCatalog } from "../values/catalog.ts";
+import { type OpenedCatalog, openCatalog } from "../values/files/catalog.ts";
 import type { ValueOptions } from "../values/value-options.ts";
 import { listLog } from "../wal/segment.ts";
 import type { DiskSpace } from "../wal/wal-options.ts";
@@ -29,7 +29,7 @@ import { identify } from "./joining.ts";
 import type { MemoryOptions } from "./memory-budget.ts";
 import { lockOutOlder } from "./older-versions.ts";
 import { type ReplicaPlan, memberReplica, soleReplica } from "./replication.ts";
-import { type OpenedStore, type StoreOptions, openStore } from "./store/store-start.ts";
+import { type OpenedStore, type StoreOptions, openStore } from "./database/database-start.ts";
 
 export interface DocumentOptions {
   /** Days to keep document history after all members have it. If absent, it is kept forever. */

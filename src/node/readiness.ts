@@ -1,7 +1,7 @@
 /** Readiness and health checks. They use only local state and need no majority. */
 import { must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
-import { isLeading, problemsText, voterCounts } from "../cluster/partition-state.ts";
+import { isLeading, problemsText, voterCounts } from "../cluster/roster/partition-state.ts";
 import { growthRanks } from "../machines/growth.ts";
 import { errorOf } from "../machines/outcome.ts";
 import type { Node } from "./node.ts";

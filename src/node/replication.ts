@@ -1,5 +1,5 @@
 /** Describes the replicas that a node should have, and those that it cannot use. */
-import type { ReplicaIdentity } from "../log/raft-group.ts";
+import type { ReplicaIdentity } from "../log/raft/raft-group.ts";
 import type { ReplicaId } from "../raft/vocabulary.ts";
 
 /** A replica that a node should have. */

@@ -6,7 +6,7 @@
 import { isOutOfSpace } from "../base/errors.ts";
 import type { FileSystem } from "../base/files/file-system.ts";
 import { commitFile, prepareFile } from "../state/replaced-file.ts";
-import { incomingName } from "../state/run-format.ts";
+import { incomingName } from "../state/sorted-file-format.ts";
 import { makeDirectoryDurably } from "../state/store-directory.ts";
 import { partitionDirectory, removeFiles, retiredDirectory } from "./partition-directory.ts";
 

@@ -9,7 +9,7 @@ import type { Logger } from "../base/logger.ts";
 import type { Connection } from "../base/network/network.ts";
 import type { SharedDirectory } from "../base/ownership/shared-directory.ts";
 import { type Clock, delay } from "../base/time/clock.ts";
-import { channelClosed } from "../client/channel.ts";
+import { channelClosed } from "../protocol/channel.ts";
 import type { Node } from "./node.ts";
 
 /** A node that listens on the socket. */

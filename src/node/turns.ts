@@ -9,7 +9,7 @@ import { must } from "../base/assert.ts";
 import { checkAfter, type Clock, type Timer } from "../base/time/clock.ts";
 import { TrubaError, asError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
-import type { RaftLogs } from "../log/raft-logs.ts";
+import type { RaftLogs } from "../log/raft/raft-logs.ts";
 import type { PipelineLoad } from "../partition/batch-builder.ts";
 import { logClockTickMs } from "../partition/log-clock.ts";
 import type { Partition } from "../partition/partition.ts";

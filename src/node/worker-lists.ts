@@ -6,10 +6,10 @@
 import { limits } from "../base/limits.ts";
 import { present } from "../base/present.ts";
 import type { Clock } from "../base/time/clock.ts";
-import type { WorkerList, WorkerReport } from "../cluster/worker-report.ts";
+import type { WorkerList, WorkerReport } from "../cluster/links/worker-report.ts";
 import { type Owner, ownerText } from "../machines/owner.ts";
-import { slotOfName } from "../placement/slots.ts";
-import type { Requests } from "./requests.ts";
+import { slotOfName } from "../slots/slots.ts";
+import type { Requests } from "./requests/requests.ts";
 
 export class WorkerLists {
   readonly #clock: Clock;

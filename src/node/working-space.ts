@@ -1,6 +1,6 @@
 /** Tells the log how much disk space checkpoints and value files need. See wal/disk-space.ts. */
 import type { Partition } from "../partition/partition.ts";
-import type { ValueFiles } from "../values/value-files.ts";
+import type { ValueFiles } from "../values/files/value-files.ts";
 import type { PendingWrites } from "../wal/disk-space.ts";
 import type { DiskSpace, Wal } from "../wal/wal.ts";
 

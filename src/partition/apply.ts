@@ -8,7 +8,7 @@ import { reworded } from "../machines/error-wording.ts";
 import type { Moment } from "../machines/machine.ts";
 import { OperationReader, operationCodes } from "../machines/operation.ts";
 import { type Outcome, done, errorOutcome } from "../machines/outcome.ts";
-import { nameText, readName } from "../machines/queues/queue-admin.ts";
+import { nameText, readName } from "../machines/queues/operations/queue-admin.ts";
 import type { MachineStack } from "../machines/stack.ts";
 import type { State } from "../state/state.ts";
 import type { AnswerReads } from "../values/answer-reads.ts";

@@ -12,7 +12,7 @@
  *     36  u32  how many times its writer has resent its pending batches
  *     40       operations (machines/operation.ts)
  *
- * From feature level 2 on, the entries of an inbox have writer 0 too (log/inbox.ts). They are
+ * From feature level 2 on, the entries of an inbox have writer 0 too (log/database/inbox.ts). They are
  * always applied: the database appends each of them once.
  *
  * Formats 1 and 2 have the same bytes. Their writer is a node process, not registered in the log,

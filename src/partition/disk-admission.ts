@@ -13,8 +13,8 @@ import {
   operationCodes,
 } from "../machines/operation.ts";
 import type { ErrorOutcome } from "../machines/outcome.ts";
-import { nameText, readName } from "../machines/queues/queue-admin.ts";
-import { nackDead, nackUncounted } from "../machines/queues/settle.ts";
+import { nameText, readName } from "../machines/queues/operations/queue-admin.ts";
+import { nackDead, nackUncounted } from "../machines/queues/operations/settle.ts";
 import { readTurn } from "../machines/sessions/turn-operation.ts";
 import type { MachineStack } from "../machines/stack.ts";
 import type { DiskRestriction } from "./proposal-target.ts";

@@ -3,7 +3,7 @@ import { must } from "../base/assert.ts";
 import { referringTables } from "../machines/threshold.ts";
 import type { CheckpointStore } from "../state/checkpoint-store.ts";
 import type { ExportedCheckpoint } from "../state/checkpoint-transfer.ts";
-import { type DurableRows, eachReference } from "../values/durable-references.ts";
+import { type DurableRows, eachReference } from "../values/files/durable-references.ts";
 import type { PartitionValues } from "../values/partition-values.ts";
 import type { ReferenceScan } from "../values/sorted-references.ts";
 import { valueStream } from "../values/value-stream.ts";

@@ -17,7 +17,7 @@ import { Histogram } from "../base/histogram.ts";
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Random } from "../base/random.ts";
-import { LogTime } from "../client/log-time.ts";
+import { LogTime } from "../base/time/log-time.ts";
 import type { SharedLog } from "../log/shared-log.ts";
 import { type Growth, growthRanks } from "../machines/growth.ts";
 import type { Moment } from "../machines/machine.ts";
@@ -448,7 +448,7 @@ export class Partition implements ProposalTarget {
 
   /**
    * Returns the reason to reject an operation now, or `undefined`. Call it before writing the
-   * operation, and after checking the node's capacity (node/backpressure.ts).
+   * operation, and after checking the node's capacity (node/requests/backpressure.ts).
    */
   admit(growth: Growth = growthRanks.data, requestId?: Buffer): ErrorOutcome | undefined {
     if (this.#refusal !== undefined) {

@@ -1,7 +1,7 @@
 /** The waiters' view of the work in a partition, based on the local state or on a host's hints. */
 import { limits } from "../base/limits.ts";
 import { type ErrorOutcome, errorOutcome, outcomeOf } from "../machines/outcome.ts";
-import { noQueue } from "../machines/queues/queue-admin.ts";
+import { noQueue } from "../machines/queues/operations/queue-admin.ts";
 import type { MachineStack } from "../machines/stack.ts";
 
 /** The queue or session kinds that a waiter takes work from. */

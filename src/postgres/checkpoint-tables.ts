@@ -5,7 +5,11 @@
  * complete, writes fail if their primary key is missing, and tables are locked in the same order as
  * a restore locks them.
  */
-import type { PiecePlace, StoredCheckpoint, StoredCheckpoints } from "../log/stored-checkpoints.ts";
+import type {
+  PiecePlace,
+  StoredCheckpoint,
+  StoredCheckpoints,
+} from "../log/database/stored-checkpoints.ts";
 import type { Lane } from "./lane.ts";
 import { quoted, unsynced } from "./schema.ts";
 import { type Row, jsonOf } from "./session.ts";

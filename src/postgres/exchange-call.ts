@@ -6,8 +6,13 @@
 import { must } from "../base/assert.ts";
 import { checksum } from "../base/checksum.ts";
 import { TrubaError } from "../base/errors.ts";
-import type { InboxAnswer } from "../log/inbox.ts";
-import type { Exchange, ExchangeAnswer, LogAnswer, StoreEntry } from "../log/log-store.ts";
+import type { InboxAnswer } from "../log/database/inbox.ts";
+import type {
+  Exchange,
+  ExchangeAnswer,
+  LogAnswer,
+  StoreEntry,
+} from "../log/database/log-database.ts";
 import { type Row, jsonOf } from "./session.ts";
 
 export const sumBytes = 4;

@@ -8,7 +8,7 @@ import type {
   RefusedRows,
   StoreInbox,
   StoredRow,
-} from "../log/inbox.ts";
+} from "../log/database/inbox.ts";
 import type { ExchangeVersion } from "./exchange-call.ts";
 import type { Lane } from "./lane.ts";
 import { ownerRemedy, quoted } from "./schema.ts";

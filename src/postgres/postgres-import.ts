@@ -2,9 +2,9 @@
 import { must } from "../base/assert.ts";
 import type { Clock } from "../base/time/clock.ts";
 import { TrubaError, errorText } from "../base/errors.ts";
-import type { InboxPush } from "../log/inbox.ts";
-import type { StoreCluster, StoreImport } from "../log/log-store.ts";
-import type { PiecePlace, StoredCheckpoint } from "../log/stored-checkpoints.ts";
+import type { InboxPush } from "../log/database/inbox.ts";
+import type { StoreCluster, StoreImport } from "../log/database/log-database.ts";
+import type { PiecePlace, StoredCheckpoint } from "../log/database/stored-checkpoints.ts";
 import type { StreamedValue } from "../values/value-block.ts";
 import { inboxRightSql } from "./inbox-table.ts";
 import { ensureSchema } from "./migration.ts";

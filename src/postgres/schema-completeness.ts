@@ -3,7 +3,7 @@
  * anything else, and add them after all rows. So a schema with all its primary keys is complete.
  */
 import { TrubaError, systemErrorCode } from "../base/errors.ts";
-import { MissingLogError } from "../log/log-store.ts";
+import { MissingLogError } from "../log/database/log-database.ts";
 import { quoted } from "./schema.ts";
 import type { PostgresSession } from "./session.ts";
 

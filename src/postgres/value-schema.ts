@@ -1,11 +1,11 @@
 /**
- * What the schema needs for values that stay in the log (log/stored-values.ts).
+ * What the schema needs for values that stay in the log (log/database/stored-values.ts).
  *
  * A log that keeps entries has a row at position -1. Its `mark` is the trim position, and its
  * `stamp` the kept bytes. Running instances of 0.5.0 call `append` too: a new table would need
  * privileges that their role may lack, and a new column a lock that waits for every dump.
  */
-import { keptEntryMinRatio } from "../log/stored-values.ts";
+import { keptEntryMinRatio } from "../log/database/stored-values.ts";
 import { sumBytes } from "./exchange-call.ts";
 import { append, byIndex, commitCheckpoint, quoted, unsynced } from "./schema.ts";
 

@@ -7,7 +7,7 @@ import {
   type LogPoint,
   StoreReadError,
   type StoredValues,
-} from "../log/stored-values.ts";
+} from "../log/database/stored-values.ts";
 import type { Reference } from "../values/reference.ts";
 import type { Lane } from "./lane.ts";
 import { incompleteTablesSql, refuseIncomplete } from "./schema-completeness.ts";

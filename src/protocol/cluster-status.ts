@@ -1,9 +1,9 @@
 /** The status of a cluster's members, partitions and work. Reporting it needs no quorum. */
-import { type ValuesOf, choice, count, flag, list, object, text } from "./field.ts";
-import { counts as taskCounts } from "./queue-fields.ts";
-import { scheduleVerbs } from "./schedule-verbs.ts";
-import { sessionVerbs } from "./session-verbs.ts";
-import { runCounts, workflowVerbs } from "./workflow-verbs.ts";
+import { type ValuesOf, choice, count, flag, list, object, text } from "./verbs/field.ts";
+import { counts as taskCounts } from "./verbs/queue-fields.ts";
+import { scheduleVerbs } from "./verbs/schedule-verbs.ts";
+import { sessionVerbs } from "./verbs/session-verbs.ts";
+import { runCounts, workflowVerbs } from "./verbs/workflow-verbs.ts";
 
 /** Why a replica is not healthy. `disconnected`: it has no direct link to its leader. */
 export const replicaProblems = [

@@ -1,6 +1,15 @@
 /** A node's responses about its cluster. They are served from memory and need no quorum. */
 import { type MemberStatus, listedNode } from "./cluster-status.ts";
-import { type Field, type ValuesOf, count, flag, list, moment, object, text } from "./field.ts";
+import {
+  type Field,
+  type ValuesOf,
+  count,
+  flag,
+  list,
+  moment,
+  object,
+  text,
+} from "./verbs/field.ts";
 
 /** A node as clients see it. */
 export interface ListedNode {

@@ -1,6 +1,6 @@
 /** How a client hands a push in an SQL transaction to its channel. */
 import { TrubaError } from "../base/errors.ts";
-import type { AnyRequest } from "./requests.ts";
+import type { AnyRequest } from "./verbs/requests.ts";
 
 /**
  * A connection to the log's PostgreSQL database, inside a transaction: a `pg` client, or an adapter

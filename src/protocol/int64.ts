@@ -2,7 +2,7 @@
  * Signed 64-bit integers, represented as numbers in the safe integer range and as bigints beyond
  * it. Each value has one representation (5 is never 5n), so `===` and Map keys work.
  */
-import type { Int64 } from "./requests.ts";
+import type { Int64 } from "./verbs/requests.ts";
 
 export const int64Min = -(2n ** 63n);
 export const int64Max = 2n ** 63n - 1n;

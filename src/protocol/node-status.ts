@@ -1,8 +1,18 @@
 /** The status of one node, and the responses that join it with the status of its cluster. */
 import { backlog, clusterStatus, member, members, totals } from "./cluster-status.ts";
-import { type ValuesOf, choice, count, flag, list, moment, number, object, text } from "./field.ts";
+import {
+  type ValuesOf,
+  choice,
+  count,
+  flag,
+  list,
+  moment,
+  number,
+  object,
+  text,
+} from "./verbs/field.ts";
 import { heartbeat } from "./heartbeat.ts";
-import { stats } from "./queue-fields.ts";
+import { stats } from "./verbs/queue-fields.ts";
 
 const refusedTarget = {
   target: text("the name of the queue, or `session KIND`", { example: "emails" }),

@@ -1,5 +1,5 @@
 /** A notification that a node pushes to a client about a task or session that the client holds. */
-import type { Lease, SessionHandle, WaitingSignal } from "./requests.ts";
+import type { Lease, SessionHandle, WaitingSignal } from "./verbs/requests.ts";
 
 export type Notice =
   | ({ readonly type: "cancelled"; readonly queue: string } & Lease)

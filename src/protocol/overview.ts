@@ -1,7 +1,7 @@
 /** The requests and responses of the routes for dashboards. */
 import { limits } from "../base/limits.ts";
-import { type ValuesOf, choice, count, flag, list, moment, object, text } from "./field.ts";
-import { stats } from "./queue-fields.ts";
+import { type ValuesOf, choice, count, flag, list, moment, object, text } from "./verbs/field.ts";
+import { stats } from "./verbs/queue-fields.ts";
 
 const workSeries = {
   added: list(count("pushed, opened or started in the interval")),

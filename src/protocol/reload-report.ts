@@ -1,5 +1,5 @@
 /** The response to a configuration reload. It names settings, but never contains secrets. */
-import { type ValuesOf, list, text } from "./field.ts";
+import { type ValuesOf, list, text } from "./verbs/field.ts";
 
 export const reloadReport = {
   node: text("name of the node", { example: "node-1" }),

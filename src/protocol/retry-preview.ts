@@ -1,6 +1,6 @@
 /** Explains a retry's dry run or refusal to an operator, in the console and in the shell. */
-import type { ResponseOf } from "./requests.ts";
-import type { RetriedCall } from "./workflow-verbs.ts";
+import type { ResponseOf } from "./verbs/requests.ts";
+import type { RetriedCall } from "./verbs/workflow-verbs.ts";
 
 export type DryRun = ResponseOf<"workflow.dryrun">;
 

@@ -2,7 +2,7 @@
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { shown } from "../base/shown-value.ts";
-import type { TextFormat } from "./field.ts";
+import type { TextFormat } from "./verbs/field.ts";
 
 export const queueNamePattern = /^[\x21-\x7e]{1,255}$/;
 

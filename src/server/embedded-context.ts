@@ -7,7 +7,7 @@ import type { Node } from "../node/node.ts";
 import type { Access } from "./access.ts";
 import { NodeConsole } from "./console/node-console.ts";
 import { connectionBounds, openFilesMax } from "./open-files.ts";
-import { processFacts } from "./process-facts.ts";
+import { processFacts } from "./status/process-facts.ts";
 import { ServerContext } from "./server-context.ts";
 
 export function embeddedContext(parts: {

@@ -7,12 +7,12 @@ import type { SharedDirectory } from "../base/ownership/shared-directory.ts";
 import { SharedListener } from "../base/ownership/shared-listener.ts";
 import { Node, type NodeOptions } from "../node/node.ts";
 import type { Ownership, PortsAnswer } from "../node/shared-folder.ts";
-import { ClientPort } from "./client-port.ts";
-import type { ControlCommand } from "./command.ts";
-import { CommandIndex } from "./command-index.ts";
-import { commandTable } from "./command-table.ts";
+import { ClientPort } from "./resp/client-port.ts";
+import type { ControlCommand } from "./resp/command.ts";
+import { CommandIndex } from "./resp/command-index.ts";
+import { commandTable } from "./resp/command-table.ts";
 import { embeddedContext } from "./embedded-context.ts";
-import { metricsText } from "./metrics-text.ts";
+import { metricsText } from "./metrics/metrics-text.ts";
 
 interface OwnerParts {
   readonly directory: SharedDirectory;

@@ -5,7 +5,7 @@ import type { ClusterView, KnownNode, Removal } from "../cluster/cluster-view.ts
 import { listedNode } from "../node/key-place.ts";
 import type { MemberHealth, MemberStatus } from "../protocol/cluster-status.ts";
 import type { ServerContext } from "./server-context.ts";
-import { factorWarning } from "./voter-warnings.ts";
+import { factorWarning } from "./status/voter-warnings.ts";
 
 /** Whether clients may be sent to the member. A leaving member closes their connections. */
 export function isStaying({ removal }: Pick<KnownNode, "removal">): boolean {

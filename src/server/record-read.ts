@@ -3,7 +3,7 @@ import { type ValueOutcome, errorOf } from "../machines/outcome.ts";
 import type { RecordKeyParser } from "../machines/records/record-key.ts";
 import type { RecordMachine } from "../machines/records/records.ts";
 import type { Node } from "../node/node.ts";
-import type { Call } from "./call.ts";
+import type { Call } from "./resp/call.ts";
 import type { ServerContext } from "./server-context.ts";
 
 /** Parses an argument as a key, valid until the next parse. Throws TrubaError BADKEY. */

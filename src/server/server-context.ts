@@ -3,7 +3,7 @@ import type { Clock } from "../base/time/clock.ts";
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Address } from "../base/network/network.ts";
-import { isWildcard } from "../cluster/join.ts";
+import { isWildcard } from "../cluster/joining/join.ts";
 import type { Deliveries } from "../delivery/deliveries.ts";
 import { RecordKeyParser } from "../machines/records/record-key.ts";
 import { RecordOperation } from "../machines/records/record-request.ts";
@@ -11,9 +11,9 @@ import type { Node } from "../node/node.ts";
 import type { ConsoleService } from "../protocol/console.ts";
 import type { ReloadReport } from "../protocol/reload-report.ts";
 import { Access } from "./access.ts";
-import type { Admission } from "./admission.ts";
-import { EventLoopDelay } from "./event-loop-delay.ts";
-import type { ProcessFacts } from "./process-facts.ts";
+import type { Admission } from "./resp/admission.ts";
+import { EventLoopDelay } from "./status/event-loop-delay.ts";
+import type { ProcessFacts } from "./status/process-facts.ts";
 import { UnreadAnswers } from "./unread-answers.ts";
 
 /** Counters since start, for INFO and metrics. */

@@ -1,7 +1,7 @@
 /** A small file: one line of JSON, followed by one line with its checksum in hexadecimal. */
 import { checksum } from "../base/checksum.ts";
 import { errorText } from "../base/errors.ts";
-import { damaged } from "./run-format.ts";
+import { damaged } from "./sorted-file-format.ts";
 
 export function encodeCheckedJson(json: string): Buffer {
   const line = Buffer.from(json, "utf8");

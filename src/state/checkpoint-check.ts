@@ -7,9 +7,9 @@ import type { FileSystem } from "../base/files/file-system.ts";
 import { limits } from "../base/limits.ts";
 import { manifestName, manifestNewName, readManifest } from "./manifest.ts";
 import type { Manifest } from "./manifest.ts";
-import { damaged, incomingName, runFileName, runIdOf } from "./run-format.ts";
-import type { RunInfo } from "./run-format.ts";
-import { RunReader } from "./run-reader.ts";
+import { damaged, incomingName, runFileName, runIdOf } from "./sorted-file-format.ts";
+import type { RunInfo } from "./sorted-file-format.ts";
+import { RunReader } from "./sorted-file-reader.ts";
 
 export interface CheckpointDamage {
   /** DATADAMAGED or DATAVERSION. The message names the file, and the block and offset if known. */

@@ -19,9 +19,9 @@ import {
   runHeaderBytes,
   writeRunFooter,
   writeRunHeader,
-} from "./run-format.ts";
-import type { RunInfo } from "./run-format.ts";
-import { type RunPlace, type RunRow, eachLiveRow } from "./run-merge.ts";
+} from "./sorted-file-format.ts";
+import type { RunInfo } from "./sorted-file-format.ts";
+import { type RunPlace, type RunRow, eachLiveRow } from "./sorted-file-merge.ts";
 
 export interface ExportedFile {
   readonly name: string;

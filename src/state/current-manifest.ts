@@ -5,7 +5,7 @@
 import type { FileSystem } from "../base/files/file-system.ts";
 import { type Manifest, encodeManifest, manifestName } from "./manifest.ts";
 import { commitFile, prepareFile } from "./replaced-file.ts";
-import { type RunInfo, runFileName } from "./run-format.ts";
+import { type RunInfo, runFileName } from "./sorted-file-format.ts";
 import type { StrayFiles } from "./stray-files.ts";
 
 export type ManifestContent = Pick<Manifest, "runs" | "state">;

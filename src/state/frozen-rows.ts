@@ -9,7 +9,7 @@
 import { must } from "../base/assert.ts";
 import type { Clock } from "../base/time/clock.ts";
 import { rowDeleted, rowHeaderBytes } from "./row.ts";
-import { type RowSource, orderHash } from "./run-format.ts";
+import { type RowSource, orderHash } from "./sorted-file-format.ts";
 import type { Slab } from "./slab.ts";
 import type { Table } from "./table.ts";
 import { TimeSlice } from "./time-slice.ts";

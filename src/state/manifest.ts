@@ -8,8 +8,8 @@ import { errorText, systemErrorCode, TrubaError } from "../base/errors.ts";
 import type { FileSystem } from "../base/files/file-system.ts";
 import { limits } from "../base/limits.ts";
 import { decodeCheckedJson, encodeCheckedJson, isCount, isObject } from "./checked-json.ts";
-import { damaged, runFooterBytes, runHeaderBytes } from "./run-format.ts";
-import type { RunInfo } from "./run-format.ts";
+import { damaged, runFooterBytes, runHeaderBytes } from "./sorted-file-format.ts";
+import type { RunInfo } from "./sorted-file-format.ts";
 
 export const manifestFormatVersion = 1;
 export const manifestName = "manifest";

@@ -9,7 +9,7 @@ import { DigestSum } from "./digest-sum.ts";
 import { FrozenRows } from "./frozen-rows.ts";
 import { HeapMeter } from "./heap-meter.ts";
 import { type KeyOrder, keyOrder } from "./key-order.ts";
-import { type RowSink, runRowHeaderBytes } from "./run-format.ts";
+import { type RowSink, runRowHeaderBytes } from "./sorted-file-format.ts";
 import { Slab } from "./slab.ts";
 import { Table } from "./table.ts";
 import { TimeSlice } from "./time-slice.ts";

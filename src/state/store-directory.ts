@@ -2,8 +2,8 @@
 import type { FileSystem } from "../base/files/file-system.ts";
 import { manifestName, manifestNewName, readManifest } from "./manifest.ts";
 import type { Manifest } from "./manifest.ts";
-import { damaged, incomingName, runFileName, runIdOf } from "./run-format.ts";
-import { checkRun } from "./run-reader.ts";
+import { damaged, incomingName, runFileName, runIdOf } from "./sorted-file-format.ts";
+import { checkRun } from "./sorted-file-reader.ts";
 
 export interface FoundCheckpoint {
   /** `undefined` before the first manifest is written. */

@@ -4,7 +4,7 @@ import type { Clock } from "../base/time/clock.ts";
 import type { ValueStatus } from "../protocol/node-status.ts";
 import { PartitionValues, type ValueParts } from "./partition-values.ts";
 import { ValueCache } from "./value-cache.ts";
-import type { ValueFiles } from "./value-files.ts";
+import type { ValueFiles } from "./files/value-files.ts";
 import type { UnreadableValues, ValueStorage } from "./value-storage.ts";
 
 interface ValueStoreParts {

@@ -7,7 +7,7 @@ import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { SystemClock } from "../../src/base/time/system-clock.ts";
 import { VirtualClock } from "../../src/base/time/virtual-clock.ts";
 import { Caller } from "../../src/client/caller.ts";
-import type { Channel } from "../../src/client/channel.ts";
+import type { Channel } from "../../src/protocol/channel.ts";
 
 const never = (): never => assert.fail("only calls are made");
 

@@ -8,7 +8,7 @@ import { TrubaError } from "../../src/base/errors.ts";
 import { NodeNetwork } from "../../src/base/network/node-network.ts";
 import { SystemRandom } from "../../src/base/system-random.ts";
 import { VirtualClock } from "../../src/base/time/virtual-clock.ts";
-import { parseAddress } from "../../src/client/addresses.ts";
+import { parseAddress } from "../../src/base/network/addresses.ts";
 import { queue, session } from "../../src/client/definitions.ts";
 import { HttpChannel } from "../../src/client/http/http-channel.ts";
 import { RespChannel } from "../../src/client/resp/resp-channel.ts";

@@ -4,7 +4,7 @@ import { after, before, suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import type { TrubaError } from "../../src/base/errors.ts";
 import { SystemRandom } from "../../src/base/system-random.ts";
-import { parseAddress } from "../../src/client/addresses.ts";
+import { parseAddress } from "../../src/base/network/addresses.ts";
 import { connect as connectHttp } from "../../src/client/http/connect-http.ts";
 import { connect } from "../../src/embedded/connect.ts";
 import { EventStreamDecoder } from "../../src/client/http/event-stream.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { VirtualClock } from "../../src/base/time/virtual-clock.ts";
-import { LogTime } from "../../src/client/log-time.ts";
+import { LogTime } from "../../src/base/time/log-time.ts";
 
 suite("the client's estimate of log time", () => {
   test("log time advances from the last stamp by the larger of monotonic and wall time", async () => {

@@ -5,7 +5,7 @@ import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { HttpChannel } from "../../src/client/http/http-channel.ts";
 import { Truba } from "../../src/client/truba.ts";
-import type { AnyRequest } from "../../src/protocol/requests.ts";
+import type { AnyRequest } from "../../src/protocol/verbs/requests.ts";
 import { threeNodes } from "../cluster/machines.ts";
 import { simulatedPair } from "./simulated-pair.ts";
 

@@ -7,7 +7,7 @@ import { limits } from "../../src/base/limits.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { VirtualClock } from "../../src/base/time/virtual-clock.ts";
 import { Caller, type WriteOptions } from "../../src/client/caller.ts";
-import type { CallOptions, Channel } from "../../src/client/channel.ts";
+import type { CallOptions, Channel } from "../../src/protocol/channel.ts";
 
 /** The codes after which a program may repeat its call. */
 const retryable: readonly ErrorCode[] = [

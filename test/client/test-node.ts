@@ -12,7 +12,7 @@ import { SystemRandom } from "../../src/base/system-random.ts";
 import type { SessionDefinition } from "../../src/client/definitions.ts";
 import { kindDefaults } from "../../src/machines/sessions/kinds.ts";
 import type { Node, NodeOptions } from "../../src/node/node.ts";
-import type { ClientPort } from "../../src/server/client-port.ts";
+import type { ClientPort } from "../../src/server/resp/client-port.ts";
 import { HttpPort } from "../../src/server/http/http-port.ts";
 import type { ServerContext } from "../../src/server/server-context.ts";
 import { engineLog } from "../engine.ts";

@@ -16,7 +16,7 @@ import {
   type RawIn,
 } from "../../src/client/definitions.ts";
 import { type Duration, durationMs } from "../../src/client/duration.ts";
-import { slotOf } from "../../src/placement/slots.ts";
+import { slotOf } from "../../src/slots/slots.ts";
 
 function isBadValue(error: unknown): boolean {
   return error instanceof TrubaError && error.code === "BADVALUE";

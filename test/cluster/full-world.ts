@@ -10,7 +10,7 @@ import type { HostOptions, MemberHost } from "../../simulator/members/member-hos
 import { must } from "../../src/base/assert.ts";
 import { TrubaError } from "../../src/base/errors.ts";
 import { detached } from "../../src/machines/owner.ts";
-import type { RequestOf, ResponseOf, Verb } from "../../src/protocol/requests.ts";
+import type { RequestOf, ResponseOf, Verb } from "../../src/protocol/verbs/requests.ts";
 
 export const queue = "default";
 export const reserveBytes = 65_536;

@@ -4,8 +4,8 @@ import { suite, test } from "node:test";
 import type { HostOptions, MemberHost } from "../../simulator/members/member-host.ts";
 import { recoverOnto } from "../../simulator/members/recovery.ts";
 import { must } from "../../src/base/assert.ts";
-import { sectionKinds } from "../../src/cluster/frames.ts";
-import { dial } from "../../src/cluster/link.ts";
+import { sectionKinds } from "../../src/cluster/links/frames.ts";
+import { dial } from "../../src/cluster/links/link.ts";
 import { World, why, wipe } from "./member-hosts.ts";
 
 /** A running cluster that holds a record. The first host leads. */

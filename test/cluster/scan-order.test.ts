@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
-import { RecordScan } from "../../src/node/record-scan.ts";
+import { RecordScan } from "../../src/node/requests/record-scan.ts";
 import { type Machine, Machines, emptyCluster } from "./machines.ts";
 
 const keys = Array.from({ length: 60 }, (_, n) => `key-${n}`).sort();

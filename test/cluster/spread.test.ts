@@ -6,7 +6,7 @@ import { must } from "../../src/base/assert.ts";
 import type { PartitionPlace, Placement } from "../../src/cluster/cluster-view.ts";
 import { partitionDirectory } from "../../src/node/partition-directory.ts";
 import { healthError } from "../../src/node/readiness.ts";
-import { partitionOfSlot, slotOfAscii } from "../../src/placement/slots.ts";
+import { partitionOfSlot, slotOfAscii } from "../../src/slots/slots.ts";
 import { World, why, wipe } from "./member-hosts.ts";
 
 const partitions = 4;

@@ -1,4 +1,4 @@
-/** The contract tests for the inbox of every `LogStore` (src/log/inbox.ts). */
+/** The contract tests for the inbox of every `LogStore` (src/log/database/inbox.ts). */
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { type TestContext, suite, test } from "node:test";
@@ -10,9 +10,9 @@ import type {
   InboxRead,
   InboxRequest,
   InboxSettlement,
-} from "../../src/log/inbox.ts";
-import type { Cursor, LogStore } from "../../src/log/log-store.ts";
-import { ask, shop } from "./log-store.ts";
+} from "../../src/log/database/inbox.ts";
+import type { Cursor, LogStore } from "../../src/log/database/log-database.ts";
+import { ask, shop } from "./log-database.ts";
 import { textsOf } from "./shared-log.ts";
 
 /** An empty store, with the operations that user transactions perform on it. */

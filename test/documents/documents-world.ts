@@ -7,7 +7,7 @@ import { MemoryFileSystem } from "../../src/base/files/memory-file-system.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { SystemClock } from "../../src/base/time/system-clock.ts";
 import { NodeNetwork } from "../../src/base/network/node-network.ts";
-import { standaloneRoster, noAddress } from "../../src/cluster/roster.ts";
+import { standaloneRoster, noAddress } from "../../src/cluster/roster/roster.ts";
 import type { Documents } from "../../src/documents/documents.ts";
 import { HybridClock } from "../../src/documents/order/hybrid-clock.ts";
 import { Replica } from "../../src/documents/order/replica.ts";

@@ -1,8 +1,8 @@
 import { MemoryLog } from "./memory-log.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { sharedLogContract } from "../contract/shared-log.ts";
-import { LogCluster } from "./log-cluster.ts";
-import { LogDisk } from "./log-disk.ts";
+import { LogCluster } from "./raft/log-cluster.ts";
+import { LogDisk } from "./raft/log-disk.ts";
 import { configurationOf } from "../raft/cores.ts";
 
 sharedLogContract("MemoryLog", async () => {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import type { CheckpointStore } from "../../src/state/checkpoint-store.ts";
 import type { Draws } from "../state/draws.ts";
 import { RestlessClock } from "../state/restless-clock.ts";
-import { type World, newWorld, openStore } from "../state/run-rows.ts";
+import { type World, newWorld, openStore } from "../state/sorted-file-rows.ts";
 import type { BaseReplica } from "./base-replica.ts";
 
 export class DiskReplica<R extends BaseReplica> {

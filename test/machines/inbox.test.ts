@@ -13,9 +13,9 @@ import { type Operation, OperationWriter } from "../../src/machines/operation.ts
 import { detached } from "../../src/machines/owner.ts";
 import { queueOperation } from "../../src/machines/queues/queue-operation.ts";
 import { kindsOperation } from "../../src/machines/sessions/session-operation.ts";
-import { operationOf } from "../../src/node/request-operation.ts";
-import { settlementOf } from "../../src/node/store/inbox-entries.ts";
-import type { AnyRequest } from "../../src/protocol/requests.ts";
+import { operationOf } from "../../src/node/requests/request-operation.ts";
+import { settlementOf } from "../../src/node/database/inbox-entries.ts";
+import type { AnyRequest } from "../../src/protocol/verbs/requests.ts";
 import { BaseReplica } from "./base-replica.ts";
 
 type Encodable = Pick<Operation, "code" | "encode">;

@@ -7,7 +7,7 @@ import { levelOperation } from "../../src/machines/members/level.ts";
 import { parseSessionId, sessionIdText } from "../../src/machines/sessions/session-id.ts";
 import { thresholdOperation } from "../../src/machines/threshold.ts";
 import { checkedRuns, emitOperation } from "../../src/machines/workflows/output-operation.ts";
-import type { RequestOf } from "../../src/protocol/requests.ts";
+import type { RequestOf } from "../../src/protocol/verbs/requests.ts";
 import { stackOf } from "../../src/protocol/stack.ts";
 import { Slab } from "../../src/state/slab.ts";
 import { start } from "./sessions/session-replica.ts";

@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { Outcome } from "../../src/machines/outcome.ts";
 import { recordOperation, recordResponse } from "../../src/machines/records/record-request.ts";
-import { checkedRequest } from "../../src/protocol/request-check.ts";
+import { checkedRequest } from "../../src/protocol/verbs/request-check.ts";
 import { SessionReplica, bytes } from "./sessions/session-replica.ts";
 import { write } from "./base-replica.ts";
 

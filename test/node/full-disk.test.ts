@@ -6,7 +6,7 @@ import { operationCodes } from "../../src/machines/operation.ts";
 import { errorOutcome } from "../../src/machines/outcome.ts";
 import { NodeCondition } from "../../src/node/condition.ts";
 import { enough, none, short } from "./disk-space.ts";
-import { RequestsWorld } from "./requests-world.ts";
+import { RequestsWorld } from "./requests/requests-world.ts";
 
 const key = "0d5d3807-5fbf-4228-a657-5a091c4e497f";
 const queue = "default";

@@ -11,7 +11,7 @@ import { workflow } from "../../src/index.ts";
 import { LocalChannel } from "../../src/node/local-channel.ts";
 import type { NodeSetup } from "../node-builder.ts";
 import { bytesOf, restored } from "./backup/backup-world.ts";
-import { RequestsWorld, codeOf } from "./requests-world.ts";
+import { RequestsWorld, codeOf } from "./requests/requests-world.ts";
 
 const options = { concurrency: 20, onError() {} };
 const text = (length: number): string => "x".repeat(length);

@@ -9,10 +9,10 @@ import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
 import { randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
-import { FrameReader, FrameWriter, sectionKinds } from "../../src/cluster/frames.ts";
+import { FrameReader, FrameWriter, sectionKinds } from "../../src/cluster/links/frames.ts";
 import { unpackBackup } from "../../src/node/backup/unpacking.ts";
 import { bytesOf, environmentOf } from "./backup/backup-world.ts";
-import { RequestsWorld } from "./requests-world.ts";
+import { RequestsWorld } from "./requests/requests-world.ts";
 
 const size = (value: unknown): number => (value instanceof Uint8Array ? value.length : 0);
 

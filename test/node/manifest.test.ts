@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
-import { decodeToken } from "../../src/log/log-token.ts";
+import { decodeToken } from "../../src/log/raft/log-token.ts";
 import { decodeManifest, encodeManifest } from "../../src/state/manifest.ts";
 import type { Manifest } from "../../src/state/manifest.ts";
 import { dataDirectory } from "../../simulator/node-simulation.ts";

@@ -6,10 +6,10 @@ import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
 import { detached } from "../../src/machines/owner.ts";
 import { budgetOf, fillRatio, withResident } from "../../src/node/memory-budget.ts";
-import type { AnyRequest } from "../../src/protocol/requests.ts";
+import type { AnyRequest } from "../../src/protocol/verbs/requests.ts";
 import { readinessError } from "../../src/node/readiness.ts";
 import { Machines } from "../cluster/machines.ts";
-import { RequestsWorld, codeOf, kinds } from "./requests-world.ts";
+import { RequestsWorld, codeOf, kinds } from "./requests/requests-world.ts";
 
 const mib = 2 ** 20;
 const memory = { maxBytes: 16 * mib, machineBytes: 2 ** 40 };

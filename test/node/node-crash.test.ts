@@ -1,7 +1,7 @@
 /** Seeds of the power-loss simulation. `npm run simulate:crash -- --seeds 5000` runs more. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { RaftLog } from "../../src/log/raft-log.ts";
+import { RaftLog } from "../../src/log/raft/raft-log.ts";
 import { Once } from "../../src/machines/once/once.ts";
 import { Outbox } from "../../src/partition/outbox.ts";
 import { UndoList } from "../../src/state/undo-list.ts";

@@ -5,7 +5,7 @@ import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
 import { fullPressure } from "../../src/machines/pressure.ts";
 import { Machines } from "../cluster/machines.ts";
-import { RequestsWorld, codeOf } from "./requests-world.ts";
+import { RequestsWorld, codeOf } from "./requests/requests-world.ts";
 
 const memory = { maxBytes: 4 * 2 ** 20, machineBytes: 2 ** 40 };
 const queue = "mails";

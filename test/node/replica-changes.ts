@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { must } from "../../src/base/assert.ts";
 import { delay } from "../../src/base/time/clock.ts";
 import { silentLogger } from "../../src/base/logger.ts";
-import type { Roster } from "../../src/cluster/roster.ts";
+import type { Roster } from "../../src/cluster/roster/roster.ts";
 import { rosterOperation } from "../../src/machines/members/members.ts";
 import { DiskReplicas } from "../../src/node/disk-replicas.ts";
 import { memberReplica } from "../../src/node/replication.ts";

@@ -7,10 +7,10 @@ import { detached } from "../../src/machines/owner.ts";
 import { nextStep } from "../../src/machines/schedules/due-times.ts";
 import { scheduleSlot, stepOperation } from "../../src/machines/schedules/schedule-operation.ts";
 import { encodeSchedule, keyOf } from "../../src/machines/schedules/schedule-row.ts";
-import { partitionOfSlot } from "../../src/placement/slots.ts";
-import type { RequestOf, Verb } from "../../src/protocol/requests.ts";
-import { localBacklog } from "../../src/server/backlog.ts";
-import { type RequestsWorld, textOf, worldWithQueue } from "./requests-world.ts";
+import { partitionOfSlot } from "../../src/slots/slots.ts";
+import type { RequestOf, Verb } from "../../src/protocol/verbs/requests.ts";
+import { localBacklog } from "../../src/server/status/backlog.ts";
+import { type RequestsWorld, textOf, worldWithQueue } from "./requests/requests-world.ts";
 
 const minute = 60_000;
 const hour = 60 * minute;

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { detached } from "../../src/machines/owner.ts";
-import { RequestsWorld } from "../node/requests-world.ts";
+import { RequestsWorld } from "../node/requests/requests-world.ts";
 import { enough, none } from "../node/disk-space.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { queueOperation } from "../../src/machines/queues/queue-operation.ts";

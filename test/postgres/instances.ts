@@ -12,7 +12,7 @@ import { LocalChannel } from "../../src/node/local-channel.ts";
 import type { Node } from "../../src/node/node.ts";
 import { readPostgresAddress } from "../../src/postgres/address.ts";
 import { PostgresImport } from "../../src/postgres/postgres-import.ts";
-import { PostgresStore } from "../../src/postgres/postgres-store.ts";
+import { PostgresStore } from "../../src/postgres/postgres-database.ts";
 import { environmentOf } from "../node/backup/backup-world.ts";
 import { type NodeSetup, openNode, stopNode } from "../node-builder.ts";
 

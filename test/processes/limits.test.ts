@@ -9,7 +9,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "../../src/base/assert.ts";
 import { randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
-import { encodeRequest } from "../../src/protocol/resp-request-writer.ts";
+import { encodeRequest } from "../../src/protocol/resp/resp-request-writer.ts";
 import { seedOfRound, byRound } from "../round.ts";
 import { Deadline } from "../durations.ts";
 import { digestsOf, keyOf, textOf } from "./fixtures/client.ts";

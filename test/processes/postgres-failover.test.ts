@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { textOf } from "../client/place.ts";
-import { ask, shop } from "../contract/log-store.ts";
+import { ask, shop } from "../contract/log-database.ts";
 import { batch, codeOf, textsOf } from "../contract/shared-log.ts";
 import { freshLog, instance, storeOf } from "../postgres/instances.ts";
 import { PostgresServer, noPostgres, urlOf } from "../postgres/postgres-server.ts";

@@ -14,7 +14,7 @@ import { finishUpgrade } from "../../src/node/upgrade.ts";
 import { readPostgresAddress } from "../../src/postgres/address.ts";
 import { PostgresImport } from "../../src/postgres/postgres-import.ts";
 import { bytesOf, environmentOf, restored } from "../node/backup/backup-world.ts";
-import { payloadsOf } from "../node/requests-world.ts";
+import { payloadsOf } from "../node/requests/requests-world.ts";
 import { type Instance, type Log, freshLog, instance } from "../postgres/instances.ts";
 import { PostgresServer, noPostgres, sql, urlOf } from "../postgres/postgres-server.ts";
 import { begun, committed, untilRows } from "../postgres/transactions.ts";

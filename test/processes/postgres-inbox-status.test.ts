@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";
-import { databaseLines } from "../../src/server/commands/info.ts";
-import { databaseStatus, inboxWarnings } from "../../src/server/database-status.ts";
-import { postgresMetrics } from "../../src/server/http/postgres-metrics.ts";
+import { databaseLines } from "../../src/server/resp/commands/info.ts";
+import { databaseStatus, inboxWarnings } from "../../src/server/status/database-status.ts";
+import { postgresMetrics } from "../../src/server/metrics/postgres-metrics.ts";
 import { type Instance, freshLog, instance } from "../postgres/instances.ts";
 import { PostgresServer, noPostgres, urlOf } from "../postgres/postgres-server.ts";
 import { checkPage, closePage, launch, noChromium, openPage } from "./fixtures/chromium.ts";

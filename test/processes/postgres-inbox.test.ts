@@ -5,7 +5,7 @@ import { after, before, suite, test } from "node:test";
 import { Pool } from "pg";
 import { silentLogger } from "../../src/base/logger.ts";
 import { type Truba, connect, json, open, queue, session } from "../../src/index.ts";
-import { inboxWarnings } from "../../src/server/database-status.ts";
+import { inboxWarnings } from "../../src/server/status/database-status.ts";
 import { ExampleFolder, examplesOf } from "../docs-examples.ts";
 import { type Instance, type Log, freshLog, instance } from "../postgres/instances.ts";
 import { PostgresServer, noPooler, noPostgres, sql } from "../postgres/postgres-server.ts";

@@ -11,7 +11,7 @@ import { SystemClock } from "../../src/base/time/system-clock.ts";
 import { LossyProxy } from "../client/lossy-proxy.ts";
 import { textOf } from "../client/place.ts";
 import { inboxContract } from "../contract/inbox.ts";
-import { ask, logStoreContract, shop } from "../contract/log-store.ts";
+import { ask, logStoreContract, shop } from "../contract/log-database.ts";
 import { batch } from "../contract/shared-log.ts";
 import { inboxUnderTest } from "../postgres/inbox-under-test.ts";
 import { type Instance, type Log, freshLog, instance, storeOf } from "../postgres/instances.ts";

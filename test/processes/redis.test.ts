@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import { redisArguments } from "../../bench/redis.ts";
-import { RespError, type RespReply } from "../../src/protocol/resp-reply.ts";
+import { RespError, type RespReply } from "../../src/protocol/resp/resp-reply.ts";
 import { Client, textOf } from "./fixtures/client.ts";
 import { ProcessCluster } from "./fixtures/cluster.ts";
 import { eventually } from "./fixtures/eventually.ts";

@@ -8,7 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { suite, test } from "node:test";
 import { randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
-import { partitionOfSlot, slotOf } from "../../src/placement/slots.ts";
+import { partitionOfSlot, slotOf } from "../../src/slots/slots.ts";
 import { open } from "../../src/embedded/open.ts";
 import { seedOfRound, byRound } from "../round.ts";
 import { TemporaryDirectory } from "./fixtures/program.ts";

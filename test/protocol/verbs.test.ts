@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { detached } from "../../src/machines/owner.ts";
-import { partitionVerbs, verbs, responseNames } from "../../src/protocol/verbs.ts";
+import { partitionVerbs, verbs, responseNames } from "../../src/protocol/verbs/verbs.ts";
 import { exampleOf, jsonSchemaOf } from "../../src/server/http/json-schema.ts";
 import { fromWire } from "../../src/server/http/wire.ts";
-import { RequestsWorld, codeOf } from "../node/requests-world.ts";
+import { RequestsWorld, codeOf } from "../node/requests/requests-world.ts";
 
 suite("the verb table", () => {
   test("no response field is both text and bytes, because clients decode fields by name", () => {

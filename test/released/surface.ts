@@ -18,9 +18,9 @@ import {
 } from "../../src/cli/config/options.ts";
 import { open } from "../../src/index.ts";
 import { keyedPush } from "../../src/postgres/push-function.ts";
-import { Field, type FieldFacts, type Fields } from "../../src/protocol/field.ts";
-import { verbs } from "../../src/protocol/verbs.ts";
-import { commandTable } from "../../src/server/command-table.ts";
+import { Field, type FieldFacts, type Fields } from "../../src/protocol/verbs/field.ts";
+import { verbs } from "../../src/protocol/verbs/verbs.ts";
+import { commandTable } from "../../src/server/resp/command-table.ts";
 import { jsonSchemaOf } from "../../src/server/http/json-schema.ts";
 import { metricsTable } from "../../scripts/docs-http.ts";
 import { exportsOf, libraryDeclarations } from "../../scripts/library-declarations.ts";

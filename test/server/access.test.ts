@@ -5,7 +5,7 @@ import { suite, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";
 import { Access, allows, hashOf } from "../../src/server/access.ts";
 import type { Role } from "../../src/server/access.ts";
-import { commandTable } from "../../src/server/command-table.ts";
+import { commandTable } from "../../src/server/resp/command-table.ts";
 import { tokenOf } from "./ports.ts";
 import { keyOf, request, TestServer } from "./test-server.ts";
 

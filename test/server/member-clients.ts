@@ -1,6 +1,6 @@
 /** Connections to the client ports of a cluster's members, in virtual time. */
 import { must } from "../../src/base/assert.ts";
-import type { ClientPort } from "../../src/server/client-port.ts";
+import type { ClientPort } from "../../src/server/resp/client-port.ts";
 import type { ServerContext } from "../../src/server/server-context.ts";
 import type { Machine, Machines } from "../cluster/machines.ts";
 import { advertised, clientPort, serverContext } from "./ports.ts";

@@ -1,8 +1,8 @@
 /** Named members in virtual time, each reached through its own client port. */
 import { must } from "../../src/base/assert.ts";
 import { CommandFailure } from "../../src/cli/command-failure.ts";
-import type { RespReply } from "../../src/protocol/resp-reply.ts";
-import { RespReplyDecoder } from "../../src/protocol/resp-reply-decoder.ts";
+import type { RespReply } from "../../src/protocol/resp/resp-reply.ts";
+import { RespReplyDecoder } from "../../src/protocol/resp/resp-reply-decoder.ts";
 import type { ServerContext } from "../../src/server/server-context.ts";
 import { type Machine, Machines } from "../cluster/machines.ts";
 import { clientPort, serverContext } from "./ports.ts";

@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { responseIn } from "../../src/client/resp/resp-responses.ts";
-import { RespError } from "../../src/protocol/resp-reply.ts";
-import { heartbeatOf } from "../../src/server/heartbeat.ts";
-import { registryOf } from "../../src/server/http/metrics-registry.ts";
-import { databaseMetrics } from "../../src/server/http/node-metrics.ts";
-import { statusOf } from "../../src/server/http/node-status.ts";
+import { RespError } from "../../src/protocol/resp/resp-reply.ts";
+import { heartbeatOf } from "../../src/server/status/heartbeat.ts";
+import { registryOf } from "../../src/server/metrics/metrics-registry.ts";
+import { databaseMetrics } from "../../src/server/metrics/node-metrics.ts";
+import { statusOf } from "../../src/server/status/node-status.ts";
 import { membersOf, warnIfSingleVoter } from "../../src/server/members.ts";
 import { del, get } from "./http/exchanges.ts";
 import { HttpWorld } from "./http/http-world.ts";

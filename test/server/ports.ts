@@ -5,10 +5,10 @@ import { silentLogger } from "../../src/base/logger.ts";
 import type { Encryption } from "../../src/base/network/network.ts";
 import type { Node } from "../../src/node/node.ts";
 import { Access, type TokenSettings } from "../../src/server/access.ts";
-import { ClientPort } from "../../src/server/client-port.ts";
-import { CommandIndex } from "../../src/server/command-index.ts";
-import { commandTable } from "../../src/server/command-table.ts";
-import { processFacts } from "../../src/server/process-facts.ts";
+import { ClientPort } from "../../src/server/resp/client-port.ts";
+import { CommandIndex } from "../../src/server/resp/command-index.ts";
+import { commandTable } from "../../src/server/resp/command-table.ts";
+import { processFacts } from "../../src/server/status/process-facts.ts";
 import { ServerContext } from "../../src/server/server-context.ts";
 
 type ContextParts = ConstructorParameters<typeof ServerContext>[0];

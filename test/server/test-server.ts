@@ -10,7 +10,7 @@ import type {
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import type { KindSettings } from "../../src/machines/sessions/kinds.ts";
 import type { Node } from "../../src/node/node.ts";
-import type { ClientPort } from "../../src/server/client-port.ts";
+import type { ClientPort } from "../../src/server/resp/client-port.ts";
 import type { ServerContext } from "../../src/server/server-context.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { SimulatedFileSystem } from "../../simulator/simulated-file-system.ts";

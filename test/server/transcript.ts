@@ -15,8 +15,8 @@
  * TRUBA_REWRITE_TRANSCRIPTS=1 records the actual replies; review the diff afterwards.
  */
 import { must } from "../../src/base/assert.ts";
-import { RespError, RespPush, type RespReply } from "../../src/protocol/resp-reply.ts";
-import { RespReplyDecoder } from "../../src/protocol/resp-reply-decoder.ts";
+import { RespError, RespPush, type RespReply } from "../../src/protocol/resp/resp-reply.ts";
+import { RespReplyDecoder } from "../../src/protocol/resp/resp-reply-decoder.ts";
 import { request, type TestServer, type Wire } from "./test-server.ts";
 
 type Mode = "resp" | "line" | "raw";

@@ -2,7 +2,7 @@
 import { suite } from "node:test";
 import type { StateCall } from "../../simulator/cluster/workloads/state-call.ts";
 import type { Outcome } from "../../src/machines/outcome.ts";
-import type { AnyRequest } from "../../src/protocol/requests.ts";
+import type { AnyRequest } from "../../src/protocol/verbs/requests.ts";
 import {
   StateStory,
   given,

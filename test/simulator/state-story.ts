@@ -22,7 +22,7 @@ import type {
   RequestOf,
   SessionState,
   TaskState,
-} from "../../src/protocol/requests.ts";
+} from "../../src/protocol/verbs/requests.ts";
 
 export const numberMs = 100;
 /** All queues lease tasks for 1,000 ms unless the pop overrides it. */

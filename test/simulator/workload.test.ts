@@ -4,7 +4,7 @@ import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import type { Node } from "../../src/node/node.ts";
-import type { Requests } from "../../src/node/requests.ts";
+import type { Requests } from "../../src/node/requests/requests.ts";
 import type { Partition } from "../../src/partition/partition.ts";
 import { type Value, ownedValue } from "../../src/values/reference.ts";
 import type { ClusterPort } from "../../simulator/cluster/cluster-port.ts";

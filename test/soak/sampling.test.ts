@@ -5,7 +5,7 @@ import { existsSync } from "node:fs";
 import { suite, test } from "node:test";
 import { descriptorsOf } from "../../scripts/soak/sampling.ts";
 import { must } from "../../src/base/assert.ts";
-import { runFileName } from "../../src/state/run-format.ts";
+import { runFileName } from "../../src/state/sorted-file-format.ts";
 import { TemporaryDirectory } from "../resources.ts";
 
 const skip = !existsSync("/proc/self/fd") && "the soak needs Linux";

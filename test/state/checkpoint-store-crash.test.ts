@@ -21,8 +21,8 @@ import {
   textOf,
   newStore,
   crashedClone,
-} from "./run-rows.ts";
-import type { Rows, World } from "./run-rows.ts";
+} from "./sorted-file-rows.ts";
+import type { Rows, World } from "./sorted-file-rows.ts";
 import { labelled } from "../labelled.ts";
 import { byRound } from "../round.ts";
 

@@ -5,7 +5,7 @@ import type { Clock, Timer } from "../../src/base/time/clock.ts";
 import { limits } from "../../src/base/limits.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { CheckpointStore } from "../../src/state/checkpoint-store.ts";
-import { orderHash, runFileName } from "../../src/state/run-format.ts";
+import { orderHash, runFileName } from "../../src/state/sorted-file-format.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { SimulatedFileSystem } from "../../simulator/simulated-file-system.ts";
 import {
@@ -22,8 +22,8 @@ import {
   SortedRows,
   textOf,
   newStore,
-} from "./run-rows.ts";
-import type { Rows } from "./run-rows.ts";
+} from "./sorted-file-rows.ts";
+import type { Rows } from "./sorted-file-rows.ts";
 
 /** Each reading advances the clock by half a slice. */
 class RestlessClock implements Clock {

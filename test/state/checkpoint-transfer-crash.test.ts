@@ -13,8 +13,8 @@ import {
   rows,
   SortedRows,
   crashedClone,
-} from "./run-rows.ts";
-import type { Rows, World } from "./run-rows.ts";
+} from "./sorted-file-rows.ts";
+import type { Rows, World } from "./sorted-file-rows.ts";
 import { adoptedText, copyWith, first, found, second, sentOf, take } from "./transfer-world.ts";
 import { byRound } from "../round.ts";
 

@@ -17,7 +17,7 @@ import {
   restartedOn,
   rows,
   textOf,
-} from "./run-rows.ts";
+} from "./sorted-file-rows.ts";
 import {
   adoptedText,
   bulk,

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
-import { orderHash } from "../../src/state/run-format.ts";
+import { orderHash } from "../../src/state/sorted-file-format.ts";
 import { RestlessClock } from "./restless-clock.ts";
 import { World, assertSame, bodiesOf, writeRun } from "./table-world.ts";
 

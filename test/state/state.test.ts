@@ -6,7 +6,7 @@ import type { Table } from "../../src/state/table.ts";
 import { CheckedSlab } from "./checked-slab.ts";
 import { type Draws, forSeedsAsync } from "./draws.ts";
 import { RestlessClock } from "./restless-clock.ts";
-import { type World, newWorld, openStore } from "./run-rows.ts";
+import { type World, newWorld, openStore } from "./sorted-file-rows.ts";
 import { byRound } from "../round.ts";
 
 function put(table: Table, name: string, text: string): void {

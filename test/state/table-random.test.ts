@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { keyHash, keyHashWords } from "../../src/state/row.ts";
-import { orderHash } from "../../src/state/run-format.ts";
+import { orderHash } from "../../src/state/sorted-file-format.ts";
 import { type Draws, forSeedsAsync } from "./draws.ts";
 import { RestlessClock } from "./restless-clock.ts";
 import { type RunRow, World, assertSame, bodiesOf, writeRun } from "./table-world.ts";

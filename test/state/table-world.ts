@@ -8,7 +8,7 @@ import { DigestSum } from "../../src/state/digest-sum.ts";
 import { FrozenRows } from "../../src/state/frozen-rows.ts";
 import { type KeyOrder, keyOrder } from "../../src/state/key-order.ts";
 import { rowHash } from "../../src/state/row.ts";
-import { orderHash } from "../../src/state/run-format.ts";
+import { orderHash } from "../../src/state/sorted-file-format.ts";
 import { Table } from "../../src/state/table.ts";
 import { UndoList } from "../../src/state/undo-list.ts";
 import type { Clock } from "../../src/base/time/clock.ts";

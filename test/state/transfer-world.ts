@@ -1,8 +1,8 @@
 /** Fixtures for sending and receiving checkpoints, and for inspecting the stores. */
 import type { CheckpointStore } from "../../src/state/checkpoint-store.ts";
 import type { ExportedCheckpoint } from "../../src/state/checkpoint-transfer.ts";
-import { addRows, applied, loadRows, rows, textOf, newStore } from "./run-rows.ts";
-import type { Rows, World } from "./run-rows.ts";
+import { addRows, applied, loadRows, rows, textOf, newStore } from "./sorted-file-rows.ts";
+import type { Rows, World } from "./sorted-file-rows.ts";
 
 export const first = rows({ "1/a": "a", "1/b": "b".repeat(3_000), "2/c": "c" });
 export const second = rows({ "1/a": undefined, "1/d": "d".repeat(1_500) });

@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
-import { decodeCatalog, encodeCatalog, openCatalog } from "../../src/values/catalog.ts";
-import { FileIndex } from "../../src/values/file-index.ts";
-import { SegmentExtents } from "../../src/values/segment-extents.ts";
-import { ValueFile } from "../../src/values/value-file.ts";
+import { decodeCatalog, encodeCatalog, openCatalog } from "../../src/values/files/catalog.ts";
+import { FileIndex } from "../../src/values/files/file-index.ts";
+import { SegmentExtents } from "../../src/values/files/segment-extents.ts";
+import { ValueFile } from "../../src/values/files/value-file.ts";
 import { WalRun, directory, newDisk } from "../wal/wal-disk.ts";
 import { ValueWorld, upTo } from "./value-world.ts";
 

@@ -5,7 +5,7 @@ import { withLimits } from "../../simulator/cluster/small-limits.ts";
 import { checksum, checksumNext } from "../../src/base/checksum.ts";
 import { randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
-import { hasCapacity } from "../../src/cluster/planner.ts";
+import { hasCapacity } from "../../src/cluster/roster/planner.ts";
 import { ReferenceLists } from "../../src/values/reference-lists.ts";
 import { referenceBefore, writeReference } from "../../src/values/reference.ts";
 import { sortedReferences } from "../../src/values/sorted-references.ts";

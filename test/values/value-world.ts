@@ -9,7 +9,7 @@ import { must } from "../../src/base/assert.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import type { Operation as LogOperation } from "../../src/machines/operation.ts";
-import type { RequestOf, Verb } from "../../src/protocol/requests.ts";
+import type { RequestOf, Verb } from "../../src/protocol/verbs/requests.ts";
 
 export const segmentBytes = 32_768;
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { rewordedText, storedRefusal } from "../../src/machines/error-wording.ts";
 import { adviceIn, effectGroups, needsConfirmation } from "../../src/protocol/retry-preview.ts";
-import type { RetriedCall } from "../../src/protocol/workflow-verbs.ts";
+import type { RetriedCall } from "../../src/protocol/verbs/workflow-verbs.ts";
 import { type Preview, firstChoice } from "../../web/retry-choice.ts";
 
 const run = { workflow: "payroll", id: "may" };

@@ -1,6 +1,6 @@
 /** One run of a workflow: what it waits for, a timeline of its steps, its input and its result. */
 import { isAwaited, obstacleTexts } from "../../src/protocol/nested-steps.ts";
-import { type RunStep, isFinished, isOpenRun } from "../../src/protocol/workflow-verbs.ts";
+import { type RunStep, isFinished, isOpenRun } from "../../src/protocol/verbs/workflow-verbs.ts";
 import { href } from "../address.ts";
 import { useFeature } from "../node-context.ts";
 import { Action, DialogAction } from "../parts/action.tsx";

@@ -4,7 +4,7 @@
  * host is examined.
  */
 import { must } from "../../../src/base/assert.ts";
-import type { RaftGroup } from "../../../src/log/raft-group.ts";
+import type { RaftGroup } from "../../../src/log/raft/raft-group.ts";
 import type { Node } from "../../../src/node/node.ts";
 import { AbsentLog } from "../../../src/partition/absent-log.ts";
 import { RaftInvariants } from "../../raft/invariants.ts";

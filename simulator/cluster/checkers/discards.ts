@@ -3,7 +3,7 @@
  * voters has the entries that it has applied (src/cluster/stuck-replicas.ts).
  */
 import { must } from "../../../src/base/assert.ts";
-import type { PartitionReplica } from "../../../src/cluster/roster.ts";
+import type { PartitionReplica } from "../../../src/cluster/roster/roster.ts";
 import type { Node } from "../../../src/node/node.ts";
 
 /** Reports each discard that keeps this rule. The other checkers take any other for a loss. */

@@ -5,8 +5,8 @@
 import { must } from "../../../src/base/assert.ts";
 import { sessionSlot } from "../../../src/machines/sessions/session-id.ts";
 import type { Node } from "../../../src/node/node.ts";
-import { partitionOfSlot } from "../../../src/placement/slots.ts";
-import type { SessionHandle } from "../../../src/protocol/requests.ts";
+import { partitionOfSlot } from "../../../src/slots/slots.ts";
+import type { SessionHandle } from "../../../src/protocol/verbs/requests.ts";
 import { type Posted, progressOf, recordsAt } from "../workloads/simulated-handler.ts";
 import { Violation } from "../violation.ts";
 

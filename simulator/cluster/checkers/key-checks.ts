@@ -3,7 +3,7 @@
  * numbers are operation numbers, so they order pushes and deliveries.
  */
 import type { QueueMachine } from "../../../src/machines/queues/queues.ts";
-import type { DeliveredTask, QueueEvent } from "../../../src/protocol/requests.ts";
+import type { DeliveredTask, QueueEvent } from "../../../src/protocol/verbs/requests.ts";
 import { SimulationError } from "../../node-state.ts";
 import { type StateCall, outcomeOf, stepsOf } from "../workloads/state-call.ts";
 import { eventsByTask } from "./task-checks.ts";

@@ -13,7 +13,7 @@ import { type Random, chance } from "../../../src/base/random.ts";
 import type { Clock } from "../../../src/base/time/clock.ts";
 import { detached } from "../../../src/machines/owner.ts";
 import type { Node } from "../../../src/node/node.ts";
-import type { RequestOf, ResponseOf, Verb } from "../../../src/protocol/requests.ts";
+import type { RequestOf, ResponseOf, Verb } from "../../../src/protocol/verbs/requests.ts";
 import type { SimulatedFileSystem } from "../../simulated-file-system.ts";
 import { pick } from "../swarm.ts";
 import type { Trace } from "../trace.ts";

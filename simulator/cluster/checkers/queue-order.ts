@@ -4,7 +4,7 @@
  * exceptions are a delay, and a possible unseen holder in between.
  */
 import { must } from "../../../src/base/assert.ts";
-import type { RequestOf } from "../../../src/protocol/requests.ts";
+import type { RequestOf } from "../../../src/protocol/verbs/requests.ts";
 import { SimulationError } from "../../node-state.ts";
 import { nameOf } from "./queue-leases.ts";
 import type { Delivery, QueueFacts, Task } from "./queue-facts.ts";

@@ -2,12 +2,15 @@
  * The rules of rosters and links, checked on every running node after each step:
  *
  *     one history   a version of a cluster's roster has one content
- *     invariants    those of src/cluster/roster-invariants.ts
+ *     invariants    those of src/cluster/roster/roster-invariants.ts
  *     no reuse      a source belongs to one node for ever
  *     isolation     nodes of different clusters have no link
  */
-import { type Roster, sourceOf } from "../../../src/cluster/roster.ts";
-import { changeViolations, rosterViolations } from "../../../src/cluster/roster-invariants.ts";
+import { type Roster, sourceOf } from "../../../src/cluster/roster/roster.ts";
+import {
+  changeViolations,
+  rosterViolations,
+} from "../../../src/cluster/roster/roster-invariants.ts";
 import type { Node } from "../../../src/node/node.ts";
 import type { Trace } from "../trace.ts";
 import { Violation } from "../violation.ts";

@@ -5,7 +5,7 @@
 import { must } from "../../../src/base/assert.ts";
 import { TrubaError } from "../../../src/base/errors.ts";
 import type { QueueMachine } from "../../../src/machines/queues/queues.ts";
-import type { DeliveredTask, QueueEvent, RequestOf } from "../../../src/protocol/requests.ts";
+import type { DeliveredTask, QueueEvent, RequestOf } from "../../../src/protocol/verbs/requests.ts";
 import { SimulationError } from "../../node-state.ts";
 import { type StateCall, outcomeOf, stepsOf, textOfCall } from "../workloads/state-call.ts";
 

@@ -8,13 +8,18 @@ import { delay } from "../../../src/base/time/clock.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { type Random, chance } from "../../../src/base/random.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
-import type { CallOptions } from "../../../src/client/channel.ts";
+import type { CallOptions } from "../../../src/protocol/channel.ts";
 import { Deliveries } from "../../../src/delivery/deliveries.ts";
 import { detached } from "../../../src/machines/owner.ts";
 import { kindDefaults } from "../../../src/machines/sessions/kinds.ts";
 import { LocalChannel } from "../../../src/node/local-channel.ts";
 import type { Node } from "../../../src/node/node.ts";
-import type { RequestOf, ResponseOf, SessionHandle, Verb } from "../../../src/protocol/requests.ts";
+import type {
+  RequestOf,
+  ResponseOf,
+  SessionHandle,
+  Verb,
+} from "../../../src/protocol/verbs/requests.ts";
 import type { Cluster } from "../cluster.ts";
 import { HandlerChecks } from "../checkers/handler-checks.ts";
 import type { Host } from "../host.ts";

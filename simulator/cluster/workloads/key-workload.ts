@@ -4,7 +4,7 @@ import { supports } from "../../../src/base/feature-level.ts";
 import { limits } from "../../../src/base/limits.ts";
 import { type Random, chance, randomBelow } from "../../../src/base/random.ts";
 import type { Node } from "../../../src/node/node.ts";
-import type { AnyRequest, Lease } from "../../../src/protocol/requests.ts";
+import type { AnyRequest, Lease } from "../../../src/protocol/verbs/requests.ts";
 import { checkKeys } from "../checkers/key-checks.ts";
 import type { CheckReport, EndState, MachineWorkload } from "./machine-workload.ts";
 import { pick } from "./queue-shape.ts";

@@ -8,7 +8,7 @@ import type {
   QueueImplementation,
   QueueOrder,
   QueueSettings,
-} from "../../../src/protocol/requests.ts";
+} from "../../../src/protocol/verbs/requests.ts";
 
 /** A queue of the run and its settings, which never change. */
 export interface QueuePlan extends QueueSettings {

@@ -13,7 +13,7 @@ import type {
   Lease,
   QueueSettings,
   SessionHandle,
-} from "../../../src/protocol/requests.ts";
+} from "../../../src/protocol/verbs/requests.ts";
 import { drawQueueShape, drawQueues, pick } from "./queue-shape.ts";
 import type { QueuePlan, QueueShape } from "./queue-shape.ts";
 import type { StateBook } from "./state-book.ts";

@@ -8,7 +8,7 @@ import { type Outcome, errorOutcome } from "../../../src/machines/outcome.ts";
 import type { Node } from "../../../src/node/node.ts";
 import type { OutcomeSink } from "../../../src/partition/answer.ts";
 import type { Partition } from "../../../src/partition/partition.ts";
-import type { AnyRequest } from "../../../src/protocol/requests.ts";
+import type { AnyRequest } from "../../../src/protocol/verbs/requests.ts";
 import { encodeOperation } from "../../node-operations.ts";
 import type { PlainRecordOperation } from "../../node-operations.ts";
 import { SimulationError } from "../../node-state.ts";

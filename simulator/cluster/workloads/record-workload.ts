@@ -9,7 +9,7 @@ import type { Random } from "../../../src/base/random.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { formatUuid, makeUuidV4, makeUuidV7 } from "../../../src/base/uuid.ts";
 import { RequestIds } from "../../../src/client/request-ids.ts";
-import { partitionOfSlot, slotOfAscii } from "../../../src/placement/slots.ts";
+import { partitionOfSlot, slotOfAscii } from "../../../src/slots/slots.ts";
 import { RecordChecks } from "../checkers/record-checks.ts";
 import type { RecordReport } from "../checkers/record-checks.ts";
 import { RecordRequest, textOfKey } from "./record-request.ts";

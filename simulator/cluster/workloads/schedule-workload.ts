@@ -5,8 +5,8 @@
 import { must } from "../../../src/base/assert.ts";
 import { type Random, chance, randomBelow } from "../../../src/base/random.ts";
 import { type Schedule, keyOf } from "../../../src/machines/schedules/schedule-row.ts";
-import { partitionOfSlot, slotOf } from "../../../src/placement/slots.ts";
-import type { AnyRequest } from "../../../src/protocol/requests.ts";
+import { partitionOfSlot, slotOf } from "../../../src/slots/slots.ts";
+import type { AnyRequest } from "../../../src/protocol/verbs/requests.ts";
 import type { CheckReport, EndState, MachineWorkload } from "./machine-workload.ts";
 import type { Request } from "./request.ts";
 import { Violation } from "../violation.ts";

@@ -4,7 +4,7 @@ import type { Clock } from "../../../src/base/time/clock.ts";
 import { chance, randomBelow } from "../../../src/base/random.ts";
 import type { Random } from "../../../src/base/random.ts";
 import { formatUuid, makeUuidV7 } from "../../../src/base/uuid.ts";
-import { partitionOfSlot, slotOf } from "../../../src/placement/slots.ts";
+import { partitionOfSlot, slotOf } from "../../../src/slots/slots.ts";
 import type { CheckReport } from "./machine-workload.ts";
 import { stampBytes, stampedValue } from "./stamped-value.ts";
 import { StateRequest } from "./state-request.ts";

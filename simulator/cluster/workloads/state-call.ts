@@ -5,7 +5,7 @@
  */
 import { must } from "../../../src/base/assert.ts";
 import type { Outcome } from "../../../src/machines/outcome.ts";
-import type { AnyRequest } from "../../../src/protocol/requests.ts";
+import type { AnyRequest } from "../../../src/protocol/verbs/requests.ts";
 import type { Fate } from "../checkers/history.ts";
 import { stampOf } from "./stamped-value.ts";
 

@@ -5,7 +5,7 @@ import { detached } from "../../../src/machines/owner.ts";
 import type { Outcome } from "../../../src/machines/outcome.ts";
 import type { Node } from "../../../src/node/node.ts";
 import type { OutcomeSink } from "../../../src/partition/answer.ts";
-import type { AnyRequest } from "../../../src/protocol/requests.ts";
+import type { AnyRequest } from "../../../src/protocol/verbs/requests.ts";
 import { SimulationError } from "../../node-state.ts";
 import type { Connection, NodeRequest } from "./request.ts";
 import type { Fate } from "../checkers/history.ts";

@@ -5,7 +5,7 @@
 import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
 import { type Random, chance, randomBelow } from "../../../src/base/random.ts";
-import type { AnyRequest, Lease } from "../../../src/protocol/requests.ts";
+import type { AnyRequest, Lease } from "../../../src/protocol/verbs/requests.ts";
 import type { CheckReport, EndState, MachineWorkload } from "./machine-workload.ts";
 import { pick } from "./queue-shape.ts";
 import type { Request } from "./request.ts";

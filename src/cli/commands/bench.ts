@@ -3,11 +3,11 @@ import { must } from "../../base/assert.ts";
 import { Fifo } from "../../base/fifo.ts";
 import { randomBelow } from "../../base/random.ts";
 import { SeededRandom } from "../../base/seeded-random.ts";
-import { addressText } from "../../client/addresses.ts";
+import { addressText } from "../../base/network/addresses.ts";
 import type { FailoverOptions } from "../../client/resp/failover.ts";
 import type { LinkOwner, ReplySink, RespLink } from "../../client/resp/resp-link.ts";
-import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
-import { encodeRequest } from "../../protocol/resp-request-writer.ts";
+import { RespError, type RespReply } from "../../protocol/resp/resp-reply.ts";
+import { encodeRequest } from "../../protocol/resp/resp-request-writer.ts";
 import {
   type BenchOptions,
   type BenchTest,

@@ -2,7 +2,7 @@
  * `truba config check`: prints the problems (exit code 2), or `ok` and each effective value with
  * its source. It shows no secrets.
  */
-import { addressText } from "../../client/addresses.ts";
+import { addressText } from "../../base/network/addresses.ts";
 import type { KindSettings } from "../../machines/sessions/kinds.ts";
 import { type LoadedConfiguration, processConfiguration } from "../config/configuration.ts";
 import type { ConfiguredHandler } from "../config/handler-settings.ts";

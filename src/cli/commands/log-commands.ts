@@ -1,6 +1,6 @@
 /** `truba log dump` and `truba log verify`: read-only views of a stopped node's data directory. */
 import { errorText, TrubaError } from "../../base/errors.ts";
-import { fromStoredBody } from "../../log/stored-entry.ts";
+import { fromStoredBody } from "../../log/raft/stored-entry.ts";
 import { entryKinds } from "../../raft/vocabulary.ts";
 import type { ScannedRecord } from "../../wal/batch-reader.ts";
 import { kindName } from "../../wal/format.ts";
@@ -15,7 +15,7 @@ import {
 } from "./log-entry.ts";
 import { processConfiguration } from "../config/configuration.ts";
 import { cellText, counted, jsonLine, pairsText, print } from "../output.ts";
-import { type Verification, verifyData } from "./verify.ts";
+import { type Verification, verifyData } from "./verify/verify.ts";
 
 interface LogOptions {
   readonly data?: string;

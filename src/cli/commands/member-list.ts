@@ -1,7 +1,7 @@
 /** `truba member list`: the members of a cluster, as a table or as JSON. */
 import { itemsIn } from "../../client/resp/resp-responses.ts";
 import type { ClusterMemberStatus } from "../../protocol/heartbeat.ts";
-import { RespError } from "../../protocol/resp-reply.ts";
+import { RespError } from "../../protocol/resp/resp-reply.ts";
 import { failureOf } from "./node-commands.ts";
 import { jsonLine, numberColumns, tableText } from "../output.ts";
 import type { NodeFlags } from "../connection-flags.ts";

@@ -9,7 +9,7 @@ import { errorText, errorTable } from "../../base/errors.ts";
 import { codeOf, itemsIn, responseIn } from "../../client/resp/resp-responses.ts";
 import type { Removal } from "../../cluster/cluster-view.ts";
 import type { ClusterMemberStatus, Heartbeat } from "../../protocol/heartbeat.ts";
-import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
+import { RespError, type RespReply } from "../../protocol/resp/resp-reply.ts";
 import { CommandFailure } from "../command-failure.ts";
 import { failureOf } from "./node-commands.ts";
 

@@ -2,8 +2,8 @@
 import { shown } from "../../base/shown-value.ts";
 import { responseIn } from "../../client/resp/resp-responses.ts";
 import type { Heartbeat, KeyPlace } from "../../protocol/heartbeat.ts";
-import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
-import { factorWarning } from "../../server/voter-warnings.ts";
+import { RespError, type RespReply } from "../../protocol/resp/resp-reply.ts";
+import { factorWarning } from "../../server/status/voter-warnings.ts";
 import { badUsage, CommandFailure } from "../command-failure.ts";
 import { cellText, jsonLine } from "../output.ts";
 import { accessErrorHint } from "../connection-options.ts";

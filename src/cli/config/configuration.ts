@@ -7,7 +7,7 @@ import { bareText } from "../../base/files/user-text.ts";
 import type { TlsFiles } from "../../base/network/node-tls.ts";
 import { shown } from "../../base/shown-value.ts";
 import { suggestion } from "../../base/suggestion.ts";
-import { addressText } from "../../client/addresses.ts";
+import { addressText } from "../../base/network/addresses.ts";
 import { readPostgresAddress } from "../../postgres/address.ts";
 import type { PostgresOptions } from "../../postgres/primary.ts";
 import { isLoopback } from "../../server/access.ts";

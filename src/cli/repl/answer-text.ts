@@ -6,9 +6,9 @@
 import { isUtf8 } from "node:buffer";
 import { durationText } from "../../base/time/duration.ts";
 import { responseIn } from "../../client/resp/resp-responses.ts";
-import type { TaskFailure } from "../../protocol/requests.ts";
-import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
-import { runStates } from "../../protocol/workflow-verbs.ts";
+import type { TaskFailure } from "../../protocol/verbs/requests.ts";
+import { RespError, type RespReply } from "../../protocol/resp/resp-reply.ts";
+import { runStates } from "../../protocol/verbs/workflow-verbs.ts";
 import { placeText } from "../commands/node-commands.ts";
 import { cellText, momentText, pairsText, tableText, type Column } from "../output.ts";
 import { failureText } from "./failure-text.ts";

@@ -1,5 +1,5 @@
 /** The REPL's messages on connecting, reconnecting and cluster warnings, in Warehouse's wording. */
-import { addressText } from "../../client/addresses.ts";
+import { addressText } from "../../base/network/addresses.ts";
 import type { RespLink } from "../../client/resp/resp-link.ts";
 import { sizeWarning } from "../../protocol/heartbeat.ts";
 import { cellText } from "../output.ts";

@@ -15,7 +15,7 @@ import type { LinkTimeouts, RespLink } from "../../client/resp/resp-link.ts";
 import { errorIn } from "../../client/resp/resp-responses.ts";
 import { leavesOutcomeUnknown } from "../../client/unknown-outcome.ts";
 import { replicasWaitMs } from "../../protocol/heartbeat.ts";
-import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
+import { RespError, type RespReply } from "../../protocol/resp/resp-reply.ts";
 import type { Consistency } from "../consistency-flag.ts";
 import type { ClusterMessages } from "./cluster-messages.ts";
 import { slotOfCommand } from "./command-slot.ts";

@@ -1,6 +1,6 @@
 /** Computes the slot of a typed command, so that it can be routed to its partition's leader. */
 import { slotOfRecord } from "../../client/resp/request-place.ts";
-import { slotOfName } from "../../placement/slots.ts";
+import { slotOfName } from "../../slots/slots.ts";
 
 /** Returns `undefined` except for record and queue commands. Others use the first connection. */
 export function slotOfCommand([command = "", key]: readonly (string | Uint8Array)[]):

@@ -2,8 +2,8 @@
  * Tab completion. Commands, options and choices come from the tables. Names of queues, kinds,
  * workflows and documents come from the node and are cached for a few seconds.
  */
-import type { RespReply } from "../../protocol/resp-reply.ts";
-import type { VerbField } from "../../protocol/verb-facts.ts";
+import type { RespReply } from "../../protocol/resp/resp-reply.ts";
+import type { VerbField } from "../../protocol/verbs/verb-facts.ts";
 import { fieldsOf, textOf } from "./reply-fields.ts";
 import { commandWords } from "./typed-line.ts";
 import {

@@ -1,5 +1,5 @@
 /** Connects the REPL and the shell's commands to the nodes that their flags name. */
-import { addressText } from "../../client/addresses.ts";
+import { addressText } from "../../base/network/addresses.ts";
 import { clientOptionsOf, connectionFailure } from "../connection-options.ts";
 import type { NodeFlags } from "../connection-flags.ts";
 import type { Consistency } from "../consistency-flag.ts";

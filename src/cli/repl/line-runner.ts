@@ -1,6 +1,6 @@
 /** Runs one typed line and returns its output. Shared by the terminal, the pipe and `-c`. */
 import { unreachable } from "../../base/assert.ts";
-import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
+import { RespError, type RespReply } from "../../protocol/resp/resp-reply.ts";
 import { cellText } from "../output.ts";
 import { answerOf, errorAnswer, type PrintedAnswer, type Screen } from "./answer-text.ts";
 import { type CommandSender, NoReplyError } from "./command-sender.ts";

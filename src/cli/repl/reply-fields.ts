@@ -1,5 +1,5 @@
 /** Reads the fields of a RESP3 map by name. */
-import type { RespReply } from "../../protocol/resp-reply.ts";
+import type { RespReply } from "../../protocol/resp/resp-reply.ts";
 
 export type ReplyFields = ReadonlyMap<string, RespReply>;
 

@@ -1,8 +1,8 @@
 /** What the REPL and the shell do around a retry: show its dry run, ask, and advise after a refusal. */
 import { isDeepStrictEqual } from "node:util";
 import { responseIn } from "../../client/resp/resp-responses.ts";
-import type { ResponseOf } from "../../protocol/requests.ts";
-import { RespError } from "../../protocol/resp-reply.ts";
+import type { ResponseOf } from "../../protocol/verbs/requests.ts";
+import { RespError } from "../../protocol/resp/resp-reply.ts";
 import {
   type DryRun,
   type NamedRun,

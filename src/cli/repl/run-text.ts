@@ -5,12 +5,12 @@ import {
   nestedSteps,
   obstacleTexts,
 } from "../../protocol/nested-steps.ts";
-import type { ResponseOf } from "../../protocol/requests.ts";
+import type { ResponseOf } from "../../protocol/verbs/requests.ts";
 import { isSameRun } from "../../protocol/retry-preview.ts";
 import { haveSameFrames } from "../../protocol/stack.ts";
 import type { RecordedError } from "../../protocol/workflow-history.ts";
 import { runText } from "../../protocol/workflow-names.ts";
-import { type RunStep, isOpenRun } from "../../protocol/workflow-verbs.ts";
+import { type RunStep, isOpenRun } from "../../protocol/verbs/workflow-verbs.ts";
 import { momentText, numberColumns, pairsText, tableText } from "../output.ts";
 import { failureText } from "./failure-text.ts";
 

@@ -5,8 +5,8 @@
  */
 import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
-import { addressText } from "../../client/addresses.ts";
-import { LineDecoder } from "../../protocol/line-decoder.ts";
+import { addressText } from "../../base/network/addresses.ts";
+import { LineDecoder } from "../../protocol/resp/line-decoder.ts";
 import { fullAddressIn } from "../address.ts";
 import { badUsage, noConnectionExitCode } from "../command-failure.ts";
 import { print } from "../output.ts";

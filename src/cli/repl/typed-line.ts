@@ -7,9 +7,9 @@ import { shown } from "../../base/shown-value.ts";
 import { suggestion } from "../../base/suggestion.ts";
 import { RecordKeyParser } from "../../machines/records/record-key.ts";
 import { isDryRunOption } from "../../protocol/dry-run-option.ts";
-import { LineRequest } from "../../protocol/line-request.ts";
+import { LineRequest } from "../../protocol/resp/line-request.ts";
 import type { NamedRun } from "../../protocol/retry-preview.ts";
-import type { VerbFacts } from "../../protocol/verb-facts.ts";
+import type { VerbFacts } from "../../protocol/verbs/verb-facts.ts";
 import { type Consistency, consistencies } from "../consistency-flag.ts";
 import { callNamesJson } from "./call-names.ts";
 import {

@@ -1,6 +1,6 @@
 /** `workflow retry` and `workflow dryrun` at the REPL's terminal. */
 import { responseIn } from "../../client/resp/resp-responses.ts";
-import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
+import { RespError, type RespReply } from "../../protocol/resp/resp-reply.ts";
 import type { DryRun } from "../../protocol/retry-preview.ts";
 import { cellText } from "../output.ts";
 import type { CommandSender } from "./command-sender.ts";

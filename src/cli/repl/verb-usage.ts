@@ -1,8 +1,8 @@
 /** The REPL's syntax, derived from the table of verbs: names, usage lines and word positions. */
-import type { FieldType } from "../../protocol/field.ts";
-import type { Verb } from "../../protocol/requests.ts";
-import type { VerbFacts, VerbField } from "../../protocol/verb-facts.ts";
-import { verbNames, verbs } from "../../protocol/verbs.ts";
+import type { FieldType } from "../../protocol/verbs/field.ts";
+import type { Verb } from "../../protocol/verbs/requests.ts";
+import type { VerbFacts, VerbField } from "../../protocol/verbs/verb-facts.ts";
+import { verbNames, verbs } from "../../protocol/verbs/verbs.ts";
 
 /** Verbs for atomic groups and workflow workers, which the REPL does not offer. */
 const leftOut = ["record.check", "workflow.turn", "workflow.receipt"] as const;

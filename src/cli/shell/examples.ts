@@ -1,6 +1,6 @@
 /** The examples in the help of nouns and verbs, as command lines without the program's name. */
-import type { FieldType } from "../../protocol/field.ts";
-import type { VerbField } from "../../protocol/verb-facts.ts";
+import type { FieldType } from "../../protocol/verbs/field.ts";
+import type { VerbField } from "../../protocol/verbs/verb-facts.ts";
 import { labelOf, offeredFields, type ShellVerb } from "./shell-verbs.ts";
 
 /** The help of each noun shows these. They work in this order on an empty node. */

@@ -3,9 +3,9 @@
  * the reason for a failure. A verb without an entry here prints the fields of its response.
  */
 import { shown } from "../../base/shown-value.ts";
-import type { RecordStatusResponse, ResponseOf, Verb } from "../../protocol/requests.ts";
+import type { RecordStatusResponse, ResponseOf, Verb } from "../../protocol/verbs/requests.ts";
 import { runText } from "../../protocol/workflow-names.ts";
-import { isOpenRun } from "../../protocol/workflow-verbs.ts";
+import { isOpenRun } from "../../protocol/verbs/workflow-verbs.ts";
 import { counted, momentText } from "../output.ts";
 import { errorText } from "../repl/run-text.ts";
 import type { Values } from "./values.ts";

@@ -3,7 +3,7 @@ import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
 import { suggestion } from "../../base/suggestion.ts";
-import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
+import { RespError, type RespReply } from "../../protocol/resp/resp-reply.ts";
 
 import { CommandFailure, noConnectionExitCode } from "../command-failure.ts";
 import { cellText } from "../output.ts";

@@ -5,7 +5,7 @@
 import { createInterface } from "node:readline";
 import { must } from "../../base/assert.ts";
 import { responseIn } from "../../client/resp/resp-responses.ts";
-import type { ResponseOf } from "../../protocol/requests.ts";
+import type { ResponseOf } from "../../protocol/verbs/requests.ts";
 import type { DryRun } from "../../protocol/retry-preview.ts";
 import { CommandFailure, noConnectionExitCode } from "../command-failure.ts";
 import type { NodeFlags } from "../connection-flags.ts";

@@ -3,8 +3,8 @@
  * notes and failures go to standard error.
  */
 import { responseIn } from "../../client/resp/resp-responses.ts";
-import type { ResponseOf } from "../../protocol/requests.ts";
-import type { RespReply } from "../../protocol/resp-reply.ts";
+import type { ResponseOf } from "../../protocol/verbs/requests.ts";
+import type { RespReply } from "../../protocol/resp/resp-reply.ts";
 import { cellText, jsonLine, print } from "../output.ts";
 import { valueAnswer, verbText } from "../repl/answer-text.ts";
 import { connectSender } from "../repl/connect-sender.ts";

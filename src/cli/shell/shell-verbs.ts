@@ -1,7 +1,7 @@
 /** The verbs that are available as shell commands, and the names of their flags. */
-import { choice, list, text } from "../../protocol/field.ts";
-import { defineVerbs, type VerbFacts, type VerbField } from "../../protocol/verb-facts.ts";
-import { verbs } from "../../protocol/verbs.ts";
+import { choice, list, text } from "../../protocol/verbs/field.ts";
+import { defineVerbs, type VerbFacts, type VerbField } from "../../protocol/verbs/verb-facts.ts";
+import { verbs } from "../../protocol/verbs/verbs.ts";
 
 export interface ShellVerb extends VerbFacts {
   /** The name in the verb table, such as `queue.push`. */

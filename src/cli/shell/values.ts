@@ -14,7 +14,7 @@ import { shown } from "../../base/shown-value.ts";
 import { suggestion } from "../../base/suggestion.ts";
 import { int64Max, int64Min, parseInt64 } from "../../protocol/int64.ts";
 import { timeMsOf } from "../../protocol/moment.ts";
-import type { VerbField } from "../../protocol/verb-facts.ts";
+import type { VerbField } from "../../protocol/verbs/verb-facts.ts";
 import { badUsage } from "../command-failure.ts";
 import type { ConnectionFlags } from "../connection-flags.ts";
 import { cellText } from "../output.ts";
@@ -165,7 +165,7 @@ function jsonLines(text: string, source: string): string[] {
   });
 }
 
-/** Builds the request's RESP arguments; see protocol/verb-facts.ts. Throws CommandFailure. */
+/** Builds the request's RESP arguments; see protocol/verbs/verb-facts.ts. Throws CommandFailure. */
 export function wordsOf(verb: ShellVerb, values: Values): Word[] {
   const words = verb.fields.flatMap(({ name, type, word }): Word[] => {
     const value = name === detached || values[name];

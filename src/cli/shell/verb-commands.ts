@@ -1,7 +1,7 @@
 /** Defines a command and its help for each entry of the verb table. run.ts executes it. */
 import { Argument, type Command, Option } from "@commander-js/extra-typings";
-import type { FieldType } from "../../protocol/field.ts";
-import type { VerbField } from "../../protocol/verb-facts.ts";
+import type { FieldType } from "../../protocol/verbs/field.ts";
+import type { VerbField } from "../../protocol/verbs/verb-facts.ts";
 import { withClusterFlags } from "../address-flag.ts";
 import { consistencyOption } from "../consistency-flag.ts";
 import { examplesText } from "../examples-text.ts";

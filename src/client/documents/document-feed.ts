@@ -8,7 +8,7 @@ import { limits } from "../../base/limits.ts";
 import { weightOf } from "../../patch/weight.ts";
 import type { DocumentEvent } from "../../protocol/documents.ts";
 import { isTriedAgain } from "../caller.ts";
-import type { Watching } from "../channel.ts";
+import type { Watching } from "../../protocol/channel.ts";
 import type { DocumentParts } from "./document-values.ts";
 import { type FeedListener, FeedReader } from "../feed-reader.ts";
 

@@ -7,8 +7,8 @@ import { TrubaError } from "../../base/errors.ts";
 import type { JsonObject } from "../../base/json.ts";
 import type { Clock } from "../../base/time/clock.ts";
 import { type Accepted, type HistoryPage, requestIdMember } from "../../protocol/documents.ts";
-import type { AnyRequest } from "../../protocol/requests.ts";
-import type { CallOptions, Channel } from "../channel.ts";
+import type { AnyRequest } from "../../protocol/verbs/requests.ts";
+import type { CallOptions, Channel } from "../../protocol/channel.ts";
 import { repeatMaxMs } from "../request-ids.ts";
 
 export type Change = Extract<AnyRequest, { verb: "doc.put" | "doc.patch" }>;

@@ -3,7 +3,7 @@ import { BrowserClock } from "../../base/time/browser-clock.ts";
 import { browserFetch, type Fetch } from "../../base/network/browser-fetch.ts";
 import { BrowserRandom } from "../../base/browser-random.ts";
 import { TrubaError } from "../../base/errors.ts";
-import { addressList } from "../addresses.ts";
+import { addressList } from "../../base/network/addresses.ts";
 import { HttpChannel } from "./http-channel.ts";
 import { type NamesOf, optionsOf } from "../options.ts";
 import { clientTimeoutMs, Truba, trubaNames, type TrubaOptions } from "../truba.ts";

@@ -22,7 +22,7 @@ import {
   type RequestOf,
   type ResponseOf,
   type Verb,
-} from "../../protocol/requests.ts";
+} from "../../protocol/verbs/requests.ts";
 import {
   type CallOptions,
   type Channel,
@@ -32,7 +32,7 @@ import {
   type TaskDemand,
   type Watching,
   type WatchSink,
-} from "../channel.ts";
+} from "../../protocol/channel.ts";
 import { levelAfter } from "../older-server.ts";
 import { answerOf, documentExchange, documentPath, wholeExchange } from "./http-documents.ts";
 import { HttpFailover, type NodeStatus } from "./http-failover.ts";
@@ -46,7 +46,7 @@ import {
   errorInResponse,
 } from "./http-wire.ts";
 import { nodeLocalErrors } from "../known-nodes.ts";
-import { type ClockReading, LogTime } from "../log-time.ts";
+import { type ClockReading, LogTime } from "../../base/time/log-time.ts";
 import { SharedStreams } from "./shared-streams.ts";
 
 export interface HttpChannelOptions {

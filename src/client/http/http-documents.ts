@@ -3,7 +3,7 @@
  * library uses these routes because servers before 0.5.0 lack `POST /v1/doc.*`.
  */
 import type { DocumentView } from "../../protocol/documents.ts";
-import type { DocumentRequest, RequestOf } from "../../protocol/requests.ts";
+import type { DocumentRequest, RequestOf } from "../../protocol/verbs/requests.ts";
 import { checkDocumentName } from "../../protocol/text-formats.ts";
 import { badAnswer, type HttpExchange, queryText } from "./http-wire.ts";
 

@@ -4,13 +4,13 @@ import { afterSilence, type Clock, type Timer } from "../../base/time/clock.ts";
 import { errorText, TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { Notice } from "../../protocol/notice.ts";
-import type { ResponseOf } from "../../protocol/requests.ts";
+import type { ResponseOf } from "../../protocol/verbs/requests.ts";
 import {
   channelClosed,
   type SendReclaim,
   type Subscription,
   type SubscriptionSink,
-} from "../channel.ts";
+} from "../../protocol/channel.ts";
 import { EventStreamDecoder, type ServerEvent } from "./event-stream.ts";
 import {
   badAnswer,

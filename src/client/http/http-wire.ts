@@ -5,10 +5,10 @@
 import { type ErrorCode, errorTable, TrubaError } from "../../base/errors.ts";
 import { present } from "../../base/present.ts";
 import { isBytes } from "../../base/realm.ts";
-import { responseNames } from "../../protocol/verbs.ts";
+import { responseNames } from "../../protocol/verbs/verbs.ts";
 import { withLibraryAdvice } from "../library-advice.ts";
 import { fromBase64, toBase64 } from "./base64.ts";
-import type { CallOptions, GroupRefusal } from "../channel.ts";
+import type { CallOptions, GroupRefusal } from "../../protocol/channel.ts";
 
 /** One HTTP request. */
 export interface HttpExchange extends CallOptions {

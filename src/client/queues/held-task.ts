@@ -2,8 +2,8 @@
 import { TrubaError } from "../../base/errors.ts";
 import { isFinalStop } from "../unknown-outcome.ts";
 import type { Placed } from "../../base/placed-set.ts";
-import type { DeliveredTask, Int64 } from "../../protocol/requests.ts";
-import type { Loss } from "../channel.ts";
+import type { DeliveredTask, Int64 } from "../../protocol/verbs/requests.ts";
+import type { Loss } from "../../protocol/channel.ts";
 
 /** Only a `held` task can be settled. `grouped`: an atomic group is about to settle it. */
 export type TaskFate = "held" | "grouped" | "acknowledged" | "given back" | "lost";

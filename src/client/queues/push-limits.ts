@@ -8,8 +8,8 @@
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { Clock, Timer } from "../../base/time/clock.ts";
-import type { AnyRequest, Int64, QueueSettings } from "../../protocol/requests.ts";
-import type { Channel } from "../channel.ts";
+import type { AnyRequest, Int64, QueueSettings } from "../../protocol/verbs/requests.ts";
+import type { Channel } from "../../protocol/channel.ts";
 
 type Limits = {
   readonly [Name in "implementation" | "priorityMin" | "priorityMax" | "maxPayloadBytes"]?:

@@ -1,7 +1,7 @@
 /** A queue's events as an async iterator. A cursor lets it resume after a reconnect or failover. */
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
-import type { QueueEvent, RequestOf, ResponseOf } from "../../protocol/requests.ts";
+import type { QueueEvent, RequestOf, ResponseOf } from "../../protocol/verbs/requests.ts";
 import { type Caller, type CallLimits, isTriedAgain } from "../caller.ts";
 import type { QueueDefinition } from "../definitions.ts";
 import { decoded } from "./seen-task.ts";

@@ -1,7 +1,7 @@
 /** The options of queue methods, and their conversion to push requests. */
 import { TrubaError } from "../../base/errors.ts";
 import { shown } from "../../base/shown-value.ts";
-import type { Int64, RequestOf, TaskState } from "../../protocol/requests.ts";
+import type { Int64, RequestOf, TaskState } from "../../protocol/verbs/requests.ts";
 import { type CallLimits, limitNames, writeNames, type WriteOptions } from "../caller.ts";
 import { type Duration, momentMs, optionalDelayMs, optionalMs } from "../duration.ts";
 import { type NamesOf, optionsOf, nameGiven } from "../options.ts";

@@ -1,7 +1,7 @@
 /** Converts the alterable settings of a queue from options to request fields. */
 import { TrubaError } from "../../base/errors.ts";
 import { present } from "../../base/present.ts";
-import type { QueuePolicies } from "../../protocol/requests.ts";
+import type { QueuePolicies } from "../../protocol/verbs/requests.ts";
 import { type Duration, optionalMs } from "../duration.ts";
 import { type NamesOf, optionsOf } from "../options.ts";
 

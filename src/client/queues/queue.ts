@@ -10,7 +10,7 @@ import {
   type QueueStats,
   checkBulkPush,
   type PeekedTask,
-} from "../../protocol/requests.ts";
+} from "../../protocol/verbs/requests.ts";
 import {
   type Caller,
   type CallLimits,

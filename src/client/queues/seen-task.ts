@@ -1,7 +1,7 @@
 /** Read-only views of tasks, with payloads, results and progress decoded. */
 import { TrubaError } from "../../base/errors.ts";
 import { present } from "../../base/present.ts";
-import { type PeekedTask, type ResponseOf, type TaskState } from "../../protocol/requests.ts";
+import { type PeekedTask, type ResponseOf, type TaskState } from "../../protocol/verbs/requests.ts";
 import type { QueueDefinition } from "../definitions.ts";
 import { type ReadableValue, readable, unreadable, withValue } from "../values.ts";
 

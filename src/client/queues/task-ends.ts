@@ -9,7 +9,7 @@ import {
   type QueueEvent,
   type ResponseOf,
   type RequestOf,
-} from "../../protocol/requests.ts";
+} from "../../protocol/verbs/requests.ts";
 import type { Caller, CallLimits } from "../caller.ts";
 import { eventPages, readWithRetry } from "./queue-events.ts";
 import { progressOf } from "./seen-task.ts";

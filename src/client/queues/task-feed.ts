@@ -2,7 +2,7 @@
 import { Fifo } from "../../base/fifo.ts";
 import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
-import type { DeliveredTask } from "../../protocol/requests.ts";
+import type { DeliveredTask } from "../../protocol/verbs/requests.ts";
 import type { Caller } from "../caller.ts";
 import { type Duration, optionalMs } from "../duration.ts";
 import type { FeedListener } from "../feed-reader.ts";

@@ -3,7 +3,7 @@ import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
-import type { Int64 } from "../../protocol/requests.ts";
+import type { Int64 } from "../../protocol/verbs/requests.ts";
 import { type Duration, optionalDelayMs, optionalMs } from "../duration.ts";
 import { givenRequest } from "../given-request.ts";
 import type { HeldTask } from "./held-task.ts";
@@ -11,7 +11,7 @@ import { jsonText } from "../json-value.ts";
 import { type NamesOf, optionsOf } from "../options.ts";
 import type { NackFields, LeaseKeeper } from "./lease-keeper.ts";
 import { jsonOf, rawValues, textOf, type ValueCodec } from "../values.ts";
-import { traitsOf } from "../workflows/error-traits.ts";
+import { traitsOf } from "../error-traits.ts";
 
 /** Options of `nack`. */
 export interface NackOptions {

@@ -9,12 +9,12 @@ import type { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { Address, Dialer } from "../../base/network/network.ts";
 import type { Random } from "../../base/random.ts";
-import type { RespReply } from "../../protocol/resp-reply.ts";
-import { addressText, isAddress, parseAddress } from "../addresses.ts";
+import type { RespReply } from "../../protocol/resp/resp-reply.ts";
+import { addressText, isAddress, parseAddress } from "../../base/network/addresses.ts";
 import { Backoff } from "../backoff.ts";
-import { connectionLost } from "../channel.ts";
+import { connectionLost } from "../../protocol/channel.ts";
 import { KnownNodes, nodeLocalErrors } from "../known-nodes.ts";
-import { LogTime } from "../log-time.ts";
+import { LogTime } from "../../base/time/log-time.ts";
 import { tryInOrder } from "../node-search.ts";
 import { type LinkOptions, type LinkOwner, type LinkTimeouts, RespLink } from "./resp-link.ts";
 

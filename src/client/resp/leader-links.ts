@@ -7,9 +7,9 @@
  * request first needs it.
  */
 import type { Timer } from "../../base/time/clock.ts";
-import { partitionOfSlot } from "../../placement/slots.ts";
+import { partitionOfSlot } from "../../slots/slots.ts";
 import type { PlacementTable } from "../../protocol/placement-table.ts";
-import type { RespReply } from "../../protocol/resp-reply.ts";
+import type { RespReply } from "../../protocol/resp/resp-reply.ts";
 import { Backoff } from "../backoff.ts";
 import type { Failover, FailoverOptions } from "./failover.ts";
 import { nodeLocalErrors } from "../known-nodes.ts";

@@ -1,10 +1,10 @@
 /** Where to send a request in a spread cluster. A wrong slot only costs one hop. */
-import { slotIn } from "../../placement/request-slot.ts";
-import { slotOfName } from "../../placement/slots.ts";
-import { placedRecordKey } from "../../placement/tags.ts";
-import type { AnyRequest } from "../../protocol/requests.ts";
-import type { Traits } from "../../protocol/verb-facts.ts";
-import { verbs } from "../../protocol/verbs.ts";
+import { slotIn } from "../../slots/request-slot.ts";
+import { slotOfName } from "../../slots/slots.ts";
+import { placedRecordKey } from "../../slots/tags.ts";
+import type { AnyRequest } from "../../protocol/verbs/requests.ts";
+import type { Traits } from "../../protocol/verbs/verb-facts.ts";
+import { verbs } from "../../protocol/verbs/verbs.ts";
 
 export interface RequestPlace {
   /**

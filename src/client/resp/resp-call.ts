@@ -2,8 +2,8 @@
 import { offAbort, onAbort } from "../../base/abort.ts";
 import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
-import type { AnyRequest } from "../../protocol/requests.ts";
-import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
+import type { AnyRequest } from "../../protocol/verbs/requests.ts";
+import { RespError, type RespReply } from "../../protocol/resp/resp-reply.ts";
 import type { ReplySink, RespLink } from "./resp-link.ts";
 import { writeRequest } from "./resp-requests.ts";
 import { badAnswer, errorIn, responseIn } from "./resp-responses.ts";

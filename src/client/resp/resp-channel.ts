@@ -10,7 +10,7 @@ import { isBytes } from "../../base/realm.ts";
 import { afterSilence, type Timer } from "../../base/time/clock.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
-import { slotOfName } from "../../placement/slots.ts";
+import { slotOfName } from "../../slots/slots.ts";
 import type { Heartbeat, KeyPlace } from "../../protocol/heartbeat.ts";
 import type { Notice } from "../../protocol/notice.ts";
 import {
@@ -22,9 +22,9 @@ import {
   type ResponseOf,
   type Verb,
   type WaitingVerb,
-} from "../../protocol/requests.ts";
-import { type RespReply, RespError } from "../../protocol/resp-reply.ts";
-import { addressText } from "../addresses.ts";
+} from "../../protocol/verbs/requests.ts";
+import { type RespReply, RespError } from "../../protocol/resp/resp-reply.ts";
+import { addressText } from "../../base/network/addresses.ts";
 import {
   type CallOptions,
   type Channel,
@@ -39,7 +39,7 @@ import {
   type TaskDemand,
   type Watching,
   type WatchSink,
-} from "../channel.ts";
+} from "../../protocol/channel.ts";
 import { Failover, type FailoverOptions } from "./failover.ts";
 import { giveBack, giveBackSessions, giveBackTasks } from "../give-back.ts";
 import { levelAfter } from "../older-server.ts";

@@ -7,10 +7,10 @@ import { afterSilence, type Clock, type Timer } from "../../base/time/clock.ts";
 import { errorText, systemErrorCode, TrubaError } from "../../base/errors.ts";
 import type { Address, Connection, Dialer } from "../../base/network/network.ts";
 import type { Heartbeat } from "../../protocol/heartbeat.ts";
-import { RespError, RespPush, type RespReply } from "../../protocol/resp-reply.ts";
-import { RespReplyDecoder } from "../../protocol/resp-reply-decoder.ts";
-import { addressText } from "../addresses.ts";
-import type { LogTime } from "../log-time.ts";
+import { RespError, RespPush, type RespReply } from "../../protocol/resp/resp-reply.ts";
+import { RespReplyDecoder } from "../../protocol/resp/resp-reply-decoder.ts";
+import { addressText } from "../../base/network/addresses.ts";
+import type { LogTime } from "../../base/time/log-time.ts";
 import { RequestBuffer } from "./request-buffer.ts";
 import { badAnswer, responseIn, textIn } from "./resp-responses.ts";
 

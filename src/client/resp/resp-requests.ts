@@ -1,10 +1,10 @@
 /** Encodes requests as RESP commands, following the verb table. */
 import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
-import { secondsMax } from "../../protocol/field.ts";
-import type { AnyRequest, Lease } from "../../protocol/requests.ts";
-import type { VerbField } from "../../protocol/verb-facts.ts";
-import { verbs } from "../../protocol/verbs.ts";
+import { secondsMax } from "../../protocol/verbs/field.ts";
+import type { AnyRequest, Lease } from "../../protocol/verbs/requests.ts";
+import type { VerbField } from "../../protocol/verbs/verb-facts.ts";
+import { verbs } from "../../protocol/verbs/verbs.ts";
 import { fixedWord, type RequestBuffer } from "./request-buffer.ts";
 
 interface FieldPlan {

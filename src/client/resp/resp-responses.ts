@@ -4,11 +4,11 @@
  */
 import { type ErrorCode, errorTable, TrubaError } from "../../base/errors.ts";
 import { isBytes } from "../../base/realm.ts";
-import { documentJsonFields, documentListFields } from "../../protocol/document-fields.ts";
+import { documentJsonFields, documentListFields } from "../../protocol/verbs/document-fields.ts";
 import type { Rejection } from "../../protocol/documents.ts";
-import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
-import { responseNames } from "../../protocol/verbs.ts";
-import type { GroupRefusal } from "../channel.ts";
+import { RespError, type RespReply } from "../../protocol/resp/resp-reply.ts";
+import { responseNames } from "../../protocol/verbs/verbs.ts";
+import type { GroupRefusal } from "../../protocol/channel.ts";
 import { withLibraryAdvice } from "../library-advice.ts";
 
 /** Fields of responses that are bytes, or arrays of them. */
@@ -32,7 +32,7 @@ export function responseIn(reply: RespReply): object {
   throw badAnswer("a map", reply);
 }
 
-/** Decodes a response or an event of a document: see protocol/document-fields.ts. */
+/** Decodes a response or an event of a document: see protocol/verbs/document-fields.ts. */
 export function documentResponseIn(reply: RespReply): object {
   return withParsedJson(responseIn(reply));
 }

@@ -3,8 +3,8 @@ import { offAbort, onAbort } from "../../base/abort.ts";
 import { supports } from "../../base/feature-level.ts";
 import type { Clock } from "../../base/time/clock.ts";
 import { TrubaError } from "../../base/errors.ts";
-import { RespError, type RespReply } from "../../protocol/resp-reply.ts";
-import type { Subscription, SubscriptionSink } from "../channel.ts";
+import { RespError, type RespReply } from "../../protocol/resp/resp-reply.ts";
+import type { Subscription, SubscriptionSink } from "../../protocol/channel.ts";
 import type { Unsent } from "./resp-call.ts";
 import type { RespLink } from "./resp-link.ts";
 import {

@@ -14,7 +14,7 @@
 import { must } from "../../base/assert.ts";
 import type { Clock } from "../../base/time/clock.ts";
 import type { TrubaError } from "../../base/errors.ts";
-import { slotOfName } from "../../placement/slots.ts";
+import { slotOfName } from "../../slots/slots.ts";
 import type { LeaderLinks } from "./leader-links.ts";
 import type { RequestPlace } from "./request-place.ts";
 import type { Unsent } from "./resp-call.ts";

@@ -1,6 +1,6 @@
 /** Runs a handler for each due session of a kind, step by step, until it is deleted or stored. */
 import { TrubaError } from "../../base/errors.ts";
-import type { DeliveredSession } from "../../protocol/requests.ts";
+import type { DeliveredSession } from "../../protocol/verbs/requests.ts";
 import type { HandlerContext } from "../attempt.ts";
 import { pause } from "../../base/time/pause.ts";
 import type { BackoffOptions } from "../backoff.ts";

@@ -13,7 +13,7 @@ import type {
   StoredResponse,
   VerbOf,
   WaitingSignal,
-} from "../../protocol/requests.ts";
+} from "../../protocol/verbs/requests.ts";
 import {
   type Caller,
   isDiskFull,
@@ -21,7 +21,7 @@ import {
   refusedCode,
   type WriteOptions,
 } from "../caller.ts";
-import type { Loss, SendReclaim } from "../channel.ts";
+import type { Loss, SendReclaim } from "../../protocol/channel.ts";
 import { FatalError } from "../fatal-error.ts";
 import { Reclaims } from "../reclaims.ts";
 import { isFinalStop } from "../unknown-outcome.ts";

@@ -1,7 +1,7 @@
 /**
  * Takes due sessions of one kind and keeps them alive, for session handlers and workflow workers.
  */
-import type { DeliveredSession } from "../../protocol/requests.ts";
+import type { DeliveredSession } from "../../protocol/verbs/requests.ts";
 import type { Running } from "../feed-reader.ts";
 import { HandlerPool, type PoolOptions } from "../handler-pool.ts";
 import { type HeldSession, type SessionKeeper, heartbeatsPerSilence } from "./held-session.ts";

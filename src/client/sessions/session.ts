@@ -1,7 +1,7 @@
 /** The owner's handle on a session. */
 import { TrubaError } from "../../base/errors.ts";
 import { shown } from "../../base/shown-value.ts";
-import type { StoredResponse, WaitingSignal } from "../../protocol/requests.ts";
+import type { StoredResponse, WaitingSignal } from "../../protocol/verbs/requests.ts";
 import { writeNames, type WriteOptions } from "../caller.ts";
 import { delayMsOf, type Duration, optionalDelayMs } from "../duration.ts";
 import type { HeldSession, SessionKeeper } from "./held-session.ts";

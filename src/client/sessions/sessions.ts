@@ -12,7 +12,7 @@ import type {
   SessionInfo,
   SessionState,
   StoredResponse,
-} from "../../protocol/requests.ts";
+} from "../../protocol/verbs/requests.ts";
 import {
   type Caller,
   type CallLimits,

@@ -1,6 +1,6 @@
 /** Defines a workflow in the partitions that are available. */
 import { TrubaError } from "../../base/errors.ts";
-import type { RequestOf } from "../../protocol/requests.ts";
+import type { RequestOf } from "../../protocol/verbs/requests.ts";
 import type { Caller, CallLimits } from "../caller.ts";
 import { withUpgradeAdvice } from "../older-server.ts";
 

@@ -1,10 +1,10 @@
 /** A run's events as an async iterator. Their numbers let it resume after any outage. */
 import { offAbort, onAbort } from "../../base/abort.ts";
 import { TrubaError } from "../../base/errors.ts";
-import type { RequestOf, ResponseOf } from "../../protocol/requests.ts";
-import type { OutputEvent } from "../../protocol/workflow-verbs.ts";
+import type { RequestOf, ResponseOf } from "../../protocol/verbs/requests.ts";
+import type { OutputEvent } from "../../protocol/verbs/workflow-verbs.ts";
 import { type Caller, isTriedAgain } from "../caller.ts";
-import type { Subscription } from "../channel.ts";
+import type { Subscription } from "../../protocol/channel.ts";
 import { readWithRetry, waitMs } from "../queues/queue-events.ts";
 import { withValue } from "../values.ts";
 import { parsed, type WorkflowValue } from "./definition.ts";

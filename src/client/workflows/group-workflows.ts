@@ -1,5 +1,5 @@
 /** The operations of an atomic group on the runs of a workflow. */
-import type { ResponseOf } from "../../protocol/requests.ts";
+import type { ResponseOf } from "../../protocol/verbs/requests.ts";
 import type { Later, RecordOne } from "../group-operations.ts";
 import { optionsOf } from "../options.ts";
 import {

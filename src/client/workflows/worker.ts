@@ -4,7 +4,7 @@ import { errorText, TrubaError } from "../../base/errors.ts";
 import { maxLevel } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import { type Timer, checkAfter } from "../../base/time/clock.ts";
-import type { DeliveredSession } from "../../protocol/requests.ts";
+import type { DeliveredSession } from "../../protocol/verbs/requests.ts";
 import { labelOfCall } from "../../protocol/workflow-history.ts";
 import { kindOfWorkflow, takenKind } from "../../protocol/workflow-names.ts";
 import {
@@ -12,7 +12,7 @@ import {
   type RunInfo,
   workflowDefaults,
   type WorkflowSettings,
-} from "../../protocol/workflow-verbs.ts";
+} from "../../protocol/verbs/workflow-verbs.ts";
 import type { BackoffOptions } from "../backoff.ts";
 import { type CallLimits, isDiskFull, isTriedAgain, limitNames } from "../caller.ts";
 import type { Running } from "../feed-reader.ts";
@@ -21,11 +21,11 @@ import { functionGiven, type NamesOf, optionsOf } from "../options.ts";
 import { SessionPool } from "../sessions/session-pool.ts";
 import { processing } from "../traced-caller.ts";
 import { defineWhereAvailable } from "./define.ts";
-import { RunDelivery } from "./delivery.ts";
-import type { DeliveryHost } from "./delivery-end.ts";
-import type { Isolation } from "./isolation.ts";
-import { Replay } from "./replay.ts";
-import { SharedOutput } from "./shared-output.ts";
+import { RunDelivery } from "./runner/delivery.ts";
+import type { DeliveryHost } from "./runner/delivery-end.ts";
+import type { Isolation } from "./runner/isolation.ts";
+import { Replay } from "./runner/replay.ts";
+import { SharedOutput } from "./runner/shared-output.ts";
 
 /** The run, and the step if it was one, that an error belongs to. */
 interface Failing {

@@ -3,9 +3,14 @@ import { TrubaError } from "../../base/errors.ts";
 import { present } from "../../base/present.ts";
 import { randomUuid } from "../../base/random.ts";
 import { shown } from "../../base/shown-value.ts";
-import type { ResponseOf } from "../../protocol/requests.ts";
+import type { ResponseOf } from "../../protocol/verbs/requests.ts";
 import { checkTag } from "../../protocol/text-formats.ts";
-import type { RetriedCall, RunInfo, RunState, RunStep } from "../../protocol/workflow-verbs.ts";
+import type {
+  RetriedCall,
+  RunInfo,
+  RunState,
+  RunStep,
+} from "../../protocol/verbs/workflow-verbs.ts";
 import {
   type Caller,
   type CallLimits,
@@ -44,7 +49,7 @@ import {
   type WorkflowTypes,
 } from "./definition.ts";
 import { type RunEvent, runEvents, type RunEventsOptions } from "./event-reader.ts";
-import type { Isolation } from "./isolation.ts";
+import type { Isolation } from "./runner/isolation.ts";
 import {
   type BlockedRun,
   checkRuns,

@@ -1,5 +1,5 @@
 /**
- * Applies the pushes that a node has read from the database's inbox table (log/inbox.ts), and
+ * Applies the pushes that a node has read from the database's inbox table (log/database/inbox.ts), and
  * stores which were rejected. Any node can then settle a claim, even after loading a checkpoint.
  *
  *     push     u16 count, and for each: f64 number of the row, its operation without a request id

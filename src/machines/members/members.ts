@@ -1,6 +1,6 @@
 /**
  * The roster of a cluster: one row in the first partition, replaced as a whole. The machine
- * compares versions only; cluster/roster.ts knows the meaning of the text.
+ * compares versions only; cluster/roster/roster.ts knows the meaning of the text.
  *
  *     operation and row   f64 version, the roster as JSON
  */

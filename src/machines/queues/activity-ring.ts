@@ -11,7 +11,7 @@
 import { limits } from "../../base/limits.ts";
 import type { QueueActivity } from "../../protocol/overview.ts";
 import type { Moment } from "../machine.ts";
-import { waiting } from "./delivery-row.ts";
+import { waiting } from "./rows/delivery-row.ts";
 import type { QueueState } from "./queue.ts";
 
 const { activityIntervalMs: intervalMs, activityIntervalsCount: keptCount } = limits;

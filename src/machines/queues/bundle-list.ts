@@ -4,7 +4,7 @@
  */
 import type { HeapMeter } from "../../state/heap-meter.ts";
 import { NumberSet, type SortedNumbers } from "../number-set.ts";
-import type { BundledTask, BundleRows } from "./bundle-row.ts";
+import type { BundledTask, BundleRows } from "./rows/bundle-row.ts";
 
 /** Its numbers are those of the bundled tasks, without the heads. */
 export class BundleList implements SortedNumbers {

@@ -1,5 +1,5 @@
 /** A queue's waiting tasks in delivery order, with one {@link TaskList} for each priority. */
-import type { Int64 } from "../../protocol/requests.ts";
+import type { Int64 } from "../../protocol/verbs/requests.ts";
 import type { HeapMeter } from "../../state/heap-meter.ts";
 import { NumberSet, numberSetBytes } from "../number-set.ts";
 

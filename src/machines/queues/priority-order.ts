@@ -1,10 +1,10 @@
 /** The delivery order of a priority queue: a {@link TaskList} for each priority in use. */
 import { must } from "../../base/assert.ts";
-import type { Int64, QueueOrder } from "../../protocol/requests.ts";
+import type { Int64, QueueOrder } from "../../protocol/verbs/requests.ts";
 import { CountedMap, type HeapMeter } from "../../state/heap-meter.ts";
 import { NumberSet } from "../number-set.ts";
 import { SortedRows } from "../sorted-rows.ts";
-import { highWordOf, int64Of, lowWordOf } from "./int64.ts";
+import { highWordOf, int64Of, lowWordOf } from "./rows/int64.ts";
 import { type Order, TaskList, taskListBytes } from "./order.ts";
 
 export class PriorityOrder implements Order {

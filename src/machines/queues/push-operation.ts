@@ -1,11 +1,11 @@
 /** Encodes a push of one or several tasks. `push.ts` documents the layout. */
 import { TrubaError } from "../../base/errors.ts";
 import { featureLevels } from "../../base/feature-level.ts";
-import { slotOfAscii } from "../../placement/slots.ts";
+import { slotOfAscii } from "../../slots/slots.ts";
 import { canonicalInt64 } from "../../protocol/int64.ts";
-import { type RequestOf, checkBulkPush } from "../../protocol/requests.ts";
+import { type RequestOf, checkBulkPush } from "../../protocol/verbs/requests.ts";
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
-import { writeInt64 } from "./int64.ts";
+import { writeInt64 } from "./rows/int64.ts";
 import {
   pushAt,
   pushDedup,
@@ -15,7 +15,7 @@ import {
   pushKey,
   pushMany,
   pushPriority,
-} from "./push.ts";
+} from "./operations/push.ts";
 
 export function pushOperation(
   request: Omit<RequestOf<"queue.push">, "payload">,

@@ -2,7 +2,7 @@
 import { limits } from "../../base/limits.ts";
 import type { QueueActivity } from "../../protocol/overview.ts";
 import { detached, ownerText } from "../owner.ts";
-import { leased, waiting } from "./delivery-row.ts";
+import { leased, waiting } from "./rows/delivery-row.ts";
 import type { QueueTables } from "./queue-tables.ts";
 import type { QueueState } from "./queue.ts";
 

@@ -2,19 +2,19 @@
 import { asBuffer } from "../../base/bytes.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { type Feature, featureLevels } from "../../base/feature-level.ts";
-import { slotOfAscii } from "../../placement/slots.ts";
+import { slotOfAscii } from "../../slots/slots.ts";
 import { canonicalInt64 } from "../../protocol/int64.ts";
 import { truncateReason } from "../../protocol/reason.ts";
-import { type RequestOf, type VerbOf, targetOf } from "../../protocol/requests.ts";
+import { type RequestOf, type VerbOf, targetOf } from "../../protocol/verbs/requests.ts";
 import { checkedStack } from "../../protocol/stack.ts";
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
 import { type Owner, writeOwner } from "../owner.ts";
-import { writeInt64 } from "./int64.ts";
+import { writeInt64 } from "./rows/int64.ts";
 import { checkedAt, pushOperation, writeLabel } from "./push-operation.ts";
-import { pushAt, pushDelay, pushPriority } from "./push.ts";
-import { encodeRules, policyNames, rulesOf } from "./queue-rules.ts";
+import { pushAt, pushDelay, pushPriority } from "./operations/push.ts";
+import { encodeRules, policyNames, rulesOf } from "./rows/queue-rules.ts";
 import { checkDeadLetter, checkedRules } from "./queue-settings-check.ts";
-import { nackDead, nackReason, nackUncounted, nackStack, nackTraits } from "./settle.ts";
+import { nackDead, nackReason, nackUncounted, nackStack, nackTraits } from "./operations/settle.ts";
 
 export type QueueVerb = VerbOf<"queue">;
 

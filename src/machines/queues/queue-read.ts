@@ -15,12 +15,12 @@ import {
   type VerbOf,
   isSearch,
   targetOf,
-} from "../../protocol/requests.ts";
+} from "../../protocol/verbs/requests.ts";
 import { markDamaged } from "../damaged-items.ts";
-import { dead, delayed, leased, taskStates, waiting } from "./delivery-row.ts";
-import { taskOfKey } from "./key-rules.ts";
-import { defaultName } from "./queue-admin.ts";
-import { type QueueRules, defaultRules } from "./queue-rules.ts";
+import { dead, delayed, leased, taskStates, waiting } from "./rows/delivery-row.ts";
+import { taskOfKey } from "./operations/key-rules.ts";
+import { defaultName } from "./operations/queue-admin.ts";
+import { type QueueRules, defaultRules } from "./rows/queue-rules.ts";
 import type { QueueTables } from "./queue-tables.ts";
 import type { QueueState } from "./queue.ts";
 import { searchTasks } from "./task-search.ts";

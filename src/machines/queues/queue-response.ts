@@ -1,7 +1,7 @@
 /** Converts the outcomes of queue operations to responses. */
 import { assert, must } from "../../base/assert.ts";
-import type { ResponseOf } from "../../protocol/requests.ts";
-import { verbs } from "../../protocol/verbs.ts";
+import type { ResponseOf } from "../../protocol/verbs/requests.ts";
+import { verbs } from "../../protocol/verbs/verbs.ts";
 import type { Outcome } from "../outcome.ts";
 import type { QueueVerb } from "./queue-operation.ts";
 

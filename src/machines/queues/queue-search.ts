@@ -4,7 +4,7 @@
  */
 import { limits } from "../../base/limits.ts";
 import type { QueueSearch } from "../../protocol/overview.ts";
-import { dead, delayed, leased, waiting } from "./delivery-row.ts";
+import { dead, delayed, leased, waiting } from "./rows/delivery-row.ts";
 import type { QueueTables } from "./queue-tables.ts";
 import type { QueueState } from "./queue.ts";
 

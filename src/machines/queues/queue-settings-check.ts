@@ -1,11 +1,11 @@
 /** Validates combinations of queue settings before they are logged. */
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
-import { slotOfName } from "../../placement/slots.ts";
+import { slotOfName } from "../../slots/slots.ts";
 import { canonicalInt64 } from "../../protocol/int64.ts";
-import type { Int64, QueueSettings, RequestOf } from "../../protocol/requests.ts";
+import type { Int64, QueueSettings, RequestOf } from "../../protocol/verbs/requests.ts";
 import { queueNamePattern } from "../../protocol/text-formats.ts";
-import { type QueueRules, rulesOf } from "./queue-rules.ts";
+import { type QueueRules, rulesOf } from "./rows/queue-rules.ts";
 
 /** Builds the rules of a new queue. Throws BADPRIORITYRANGE, NOPRIORITYRANGE or BADVALUE. */
 export function checkedRules(settings: RequestOf<"queue.create">): QueueRules {

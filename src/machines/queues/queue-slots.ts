@@ -1,6 +1,6 @@
 /** Maps the rows of the queue tables to slots. Each row has the slot of its queue's name. */
 import { must } from "../../base/assert.ts";
-import { slotOfAscii } from "../../placement/slots.ts";
+import { slotOfAscii } from "../../slots/slots.ts";
 import { type RowSlot, type TableSlots, slotsByKey } from "../row-slots.ts";
 import type { QueueTables } from "./queue-tables.ts";
 

@@ -1,14 +1,14 @@
 /** A queue in memory: its row, task counts and order. All can be rebuilt from the tables. */
-import type { Int64 } from "../../protocol/requests.ts";
+import type { Int64 } from "../../protocol/verbs/requests.ts";
 import { CountedMap, type HeapMeter } from "../../state/heap-meter.ts";
 import { NumberSet, type SortedNumbers, numberSetBytes } from "../number-set.ts";
 import type { BundleList } from "./bundle-list.ts";
-import type { BundledTask } from "./bundle-row.ts";
-import { dead, delayed, leased, waiting } from "./delivery-row.ts";
+import type { BundledTask } from "./rows/bundle-row.ts";
+import { dead, delayed, leased, waiting } from "./rows/delivery-row.ts";
 import type { Order, TaskList } from "./order.ts";
 import { PriorityOrder } from "./priority-order.ts";
-import type { QueueRow } from "./queue-row.ts";
-import type { QueueRules } from "./queue-rules.ts";
+import type { QueueRow } from "./rows/queue-row.ts";
+import type { QueueRules } from "./rows/queue-rules.ts";
 import { RangeOrder } from "./range-order.ts";
 import { SingleOrder } from "./single-order.ts";
 import type { TaskGroups } from "./task-groups.ts";

@@ -8,7 +8,7 @@
  * even while its row remains. A lease stays valid until the `due` operation that ends it.
  */
 import type { FoundQueues, QueueSearch } from "../../protocol/overview.ts";
-import type { RequestOf, ResponseOf } from "../../protocol/requests.ts";
+import type { RequestOf, ResponseOf } from "../../protocol/verbs/requests.ts";
 import type { State } from "../../state/state.ts";
 import { isReference } from "../../values/reference.ts";
 import type { Moment, TimedMachine } from "../machine.ts";
@@ -18,23 +18,23 @@ import { type Holder, type Owner, type Release, reservationFor } from "../owner.
 import type { Outcome } from "../outcome.ts";
 import type { TableSlots } from "../row-slots.ts";
 import type { ActivityRing } from "./activity-ring.ts";
-import { leased } from "./delivery-row.ts";
-import { nextTask } from "./failure-credit.ts";
-import { giveBack, holderDisconnected, leaseEnded, notHandled } from "./give-back.ts";
-import { mayPrefetch, popTasks } from "./pop.ts";
-import { cancelTask, moveTask } from "./move.ts";
-import { pushTask } from "./push.ts";
-import { alterQueue, createQueue, deleteQueue, pauseQueue } from "./queue-admin.ts";
+import { leased } from "./rows/delivery-row.ts";
+import { nextTask } from "./operations/failure-credit.ts";
+import { giveBack, holderDisconnected, leaseEnded, notHandled } from "./operations/give-back.ts";
+import { mayPrefetch, popTasks } from "./operations/pop.ts";
+import { cancelTask, moveTask } from "./operations/move.ts";
+import { pushTask } from "./operations/push.ts";
+import { alterQueue, createQueue, deleteQueue, pauseQueue } from "./operations/queue-admin.ts";
 import { QueueDashboard } from "./queue-dashboard.ts";
 import { QueueReader, type QueueReadVerb } from "./queue-read.ts";
 import { type QueueRanking, isUnattended, rankQueues } from "./queue-search.ts";
 import { queueRowSlots } from "./queue-slots.ts";
 import { type QueueTotals, QueueTables } from "./queue-tables.ts";
-import { reviveFoundTasks, reviveTasks } from "./revive.ts";
-import { checkForRun, giveUpTask, pushForRun, stopForRun } from "./run-tasks.ts";
-import { failDamagedTask, settleTasks } from "./settle.ts";
-import { dropTasksOfDeletedQueues, purgeDone, purgeTasks } from "./sweep.ts";
-import { expireTasks, nextExpiry } from "./task-expiry.ts";
+import { reviveFoundTasks, reviveTasks } from "./operations/revive.ts";
+import { checkForRun, giveUpTask, pushForRun, stopForRun } from "./operations/run-tasks.ts";
+import { failDamagedTask, settleTasks } from "./operations/settle.ts";
+import { dropTasksOfDeletedQueues, purgeDone, purgeTasks } from "./operations/sweep.ts";
+import { expireTasks, nextExpiry } from "./operations/task-expiry.ts";
 import { statusView } from "./task-view.ts";
 
 /** What the rows and index entries of a delayed task need beyond a bundled one. */

@@ -3,11 +3,11 @@
  * Finding the next task takes a few steps, however wide the range is.
  */
 import { assert, must } from "../../base/assert.ts";
-import type { Int64, QueueOrder } from "../../protocol/requests.ts";
+import type { Int64, QueueOrder } from "../../protocol/verbs/requests.ts";
 import type { HeapMeter } from "../../state/heap-meter.ts";
 import { NumberSet } from "../number-set.ts";
 import { BitTree } from "./bit-tree.ts";
-import { differenceOf } from "./int64.ts";
+import { differenceOf } from "./rows/int64.ts";
 import { type Order, TaskList, taskListBytes } from "./order.ts";
 
 const pageCount = 256;

@@ -1,5 +1,5 @@
 /** The delivery order of a FIFO queue, which has a single priority. */
-import type { Int64 } from "../../protocol/requests.ts";
+import type { Int64 } from "../../protocol/verbs/requests.ts";
 import type { HeapMeter } from "../../state/heap-meter.ts";
 import { type Order, TaskList, taskListBytes } from "./order.ts";
 

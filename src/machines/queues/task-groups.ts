@@ -8,12 +8,12 @@
  * index is derived from the rows.
  */
 import { must } from "../../base/assert.ts";
-import type { Int64 } from "../../protocol/requests.ts";
+import type { Int64 } from "../../protocol/verbs/requests.ts";
 import { type HeapMeter, mapEntryBytes, stringBytes } from "../../state/heap-meter.ts";
 import { NumberSet, numberSetBytes } from "../number-set.ts";
-import { type DeliveryRows, dead, leased, waiting } from "./delivery-row.ts";
+import { type DeliveryRows, dead, leased, waiting } from "./rows/delivery-row.ts";
 import type { Order } from "./order.ts";
-import type { TaskRows } from "./task-row.ts";
+import type { TaskRows } from "./rows/task-row.ts";
 
 /**
  * The pseudo-state of a task before its push and after its removal. It equals `dead`, because dead

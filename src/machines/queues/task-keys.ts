@@ -9,9 +9,9 @@ import { assert } from "../../base/assert.ts";
 import type { HeapMeter } from "../../state/heap-meter.ts";
 import { RowIndex } from "../../state/row-index.ts";
 import { keyHash } from "../../state/row.ts";
-import { dead, leased } from "./delivery-row.ts";
-import { KeyIndex } from "./key-index.ts";
-import { type TaskRows, textAt } from "./task-row.ts";
+import { dead, leased } from "./rows/delivery-row.ts";
+import { KeyIndex } from "./rows/key-index.ts";
+import { type TaskRows, textAt } from "./rows/task-row.ts";
 
 export class TaskKeys {
   readonly #tasks: TaskRows;

@@ -4,10 +4,10 @@
  */
 import { limits } from "../../base/limits.ts";
 import { withoutFrames } from "../../protocol/stack.ts";
-import type { RequestOf } from "../../protocol/requests.ts";
+import type { RequestOf } from "../../protocol/verbs/requests.ts";
 import type { Value } from "../../values/reference.ts";
 import type { SortedNumbers } from "../number-set.ts";
-import { taskStates } from "./delivery-row.ts";
+import { taskStates } from "./rows/delivery-row.ts";
 import type { QueueTables } from "./queue-tables.ts";
 import type { QueueState } from "./queue.ts";
 

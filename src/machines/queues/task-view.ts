@@ -1,12 +1,12 @@
 /** A task or an event as reads report it. Views share no memory with the tables. */
 import { assert, must } from "../../base/assert.ts";
 import { present, without } from "../../base/present.ts";
-import type { PeekedTask, QueueEvent, ResponseOf } from "../../protocol/requests.ts";
+import type { PeekedTask, QueueEvent, ResponseOf } from "../../protocol/verbs/requests.ts";
 import type { Value } from "../../values/reference.ts";
-import type { BundledTask } from "./bundle-row.ts";
-import { dead, delayed, leased, taskStates } from "./delivery-row.ts";
-import type { StoredEvent } from "./event-rows.ts";
-import type { TaskNotes } from "./note-rows.ts";
+import type { BundledTask } from "./rows/bundle-row.ts";
+import { dead, delayed, leased, taskStates } from "./rows/delivery-row.ts";
+import type { StoredEvent } from "./rows/event-rows.ts";
+import type { TaskNotes } from "./rows/note-rows.ts";
 import type { QueueTables } from "./queue-tables.ts";
 import type { QueueState } from "./queue.ts";
 

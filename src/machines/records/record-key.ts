@@ -12,7 +12,7 @@
 import { createHash } from "node:crypto";
 import { limits } from "../../base/limits.ts";
 import { isUuidV4, parseUuid, formatUuid, uuidBytes, uuidTextBytes } from "../../base/uuid.ts";
-import { slotOf, slotOfUuid } from "../../placement/slots.ts";
+import { slotOf, slotOfUuid } from "../../slots/slots.ts";
 import { type ErrorOutcome, errorOutcome } from "../outcome.ts";
 
 const openBrace = 0x7b;

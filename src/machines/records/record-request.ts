@@ -5,7 +5,7 @@ import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
 import { tooLarge } from "../../protocol/checked-count.ts";
-import type { RequestOf, ResponseOf, VerbOf } from "../../protocol/requests.ts";
+import type { RequestOf, ResponseOf, VerbOf } from "../../protocol/verbs/requests.ts";
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
 import { type Outcome, type RecordOutcome, abortReason, errorOf } from "../outcome.ts";
 import {

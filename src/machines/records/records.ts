@@ -12,7 +12,7 @@
  * a `due` operation at that time.
  */
 import { shown } from "../../base/shown-value.ts";
-import { slotOf } from "../../placement/slots.ts";
+import { slotOf } from "../../slots/slots.ts";
 import type { KeyOrder } from "../../state/key-order.ts";
 import type { State } from "../../state/state.ts";
 import { OrderedMap } from "../../state/ordered-map.ts";

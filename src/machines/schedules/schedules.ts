@@ -6,7 +6,7 @@
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
-import { tagOfKey } from "../../placement/tags.ts";
+import { tagOfKey } from "../../slots/tags.ts";
 import { parseInt64 } from "../../protocol/int64.ts";
 import type { State } from "../../state/state.ts";
 import { reworded } from "../error-wording.ts";

@@ -5,7 +5,7 @@ import { must } from "../../base/assert.ts";
 import { checksum } from "../../base/checksum.ts";
 import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
-import { kindSettings } from "../../protocol/session-verbs.ts";
+import { kindSettings } from "../../protocol/verbs/session-verbs.ts";
 import { isKindName } from "../../protocol/text-formats.ts";
 
 /** The maximum kind number: 32 bits, as in mpy6a. */

@@ -4,7 +4,7 @@
  */
 import { TrubaError } from "../../base/errors.ts";
 import { shown } from "../../base/shown-value.ts";
-import { slotOf } from "../../placement/slots.ts";
+import { slotOf } from "../../slots/slots.ts";
 import { isTag } from "../../protocol/text-formats.ts";
 
 const digits = 16;

@@ -1,7 +1,7 @@
 /** The state transitions of a session. `sessions.ts` decodes operations and checks the epoch. */
 import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
-import type { DeliveredSession, RequestOf } from "../../protocol/requests.ts";
+import type { DeliveredSession, RequestOf } from "../../protocol/verbs/requests.ts";
 import type { Value } from "../../values/reference.ts";
 import type { Moment } from "../machine.ts";
 import type { ErrorOutcome, SessionOutcome, SessionStatus } from "../outcome.ts";

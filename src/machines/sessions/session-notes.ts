@@ -14,7 +14,7 @@
  * From feature level 4 on, a new reason and stack go to `failure-rows.ts` instead.
  */
 import { supports } from "../../base/feature-level.ts";
-import type { WaitingSignal } from "../../protocol/requests.ts";
+import type { WaitingSignal } from "../../protocol/verbs/requests.ts";
 import type { State } from "../../state/state.ts";
 import { type Value, ownedValue } from "../../values/reference.ts";
 import { FailureRows } from "../failures/failure-rows.ts";

@@ -2,7 +2,7 @@
 import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { present } from "../../base/present.ts";
-import type { ResponseOf } from "../../protocol/requests.ts";
+import type { ResponseOf } from "../../protocol/verbs/requests.ts";
 import type { Outcome, SessionOutcome } from "../outcome.ts";
 import type { SessionVerb } from "./session-operation.ts";
 

@@ -16,8 +16,8 @@
  * It is 0 for a dead session.
  */
 import { must } from "../../base/assert.ts";
-import { slotOf } from "../../placement/slots.ts";
-import type { SessionState } from "../../protocol/requests.ts";
+import { slotOf } from "../../slots/slots.ts";
+import type { SessionState } from "../../protocol/verbs/requests.ts";
 import type { State } from "../../state/state.ts";
 import type { ChangeHook, Table } from "../../state/table.ts";
 import { type Owner, detached, isDetached, ownerBytes } from "../owner.ts";

@@ -14,7 +14,7 @@
 import { must } from "../../base/assert.ts";
 import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
-import type { DeliveredSession, RequestOf, ResponseOf } from "../../protocol/requests.ts";
+import type { DeliveredSession, RequestOf, ResponseOf } from "../../protocol/verbs/requests.ts";
 import { parseTakenKind } from "../../protocol/workflow-names.ts";
 import type { State } from "../../state/state.ts";
 import { Breakers } from "../failures/breakers.ts";

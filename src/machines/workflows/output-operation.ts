@@ -9,10 +9,10 @@ import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
-import { slotOf } from "../../placement/slots.ts";
+import { slotOf } from "../../slots/slots.ts";
 import { checkedCount } from "../../protocol/checked-count.ts";
 import { checkedLabel } from "../../protocol/workflow-names.ts";
-import { type OutputEvent, outputTypes } from "../../protocol/workflow-verbs.ts";
+import { type OutputEvent, outputTypes } from "../../protocol/verbs/workflow-verbs.ts";
 import {
   type Operation,
   type OperationReader,

@@ -10,7 +10,7 @@
  */
 import { assert, must } from "../../base/assert.ts";
 import { viewOf } from "../../base/bytes.ts";
-import { type OutputEvent, outputTypes } from "../../protocol/workflow-verbs.ts";
+import { type OutputEvent, outputTypes } from "../../protocol/verbs/workflow-verbs.ts";
 import type { State } from "../../state/state.ts";
 import type { Table } from "../../state/table.ts";
 import { type SlotByNumber, type TableSlots, slotsByKey } from "../row-slots.ts";

@@ -2,8 +2,8 @@
 import { limits } from "../../base/limits.ts";
 import { labelOfCall } from "../../protocol/workflow-history.ts";
 import { newerWorkerAdvice } from "../../protocol/workflow-names.ts";
-import { isFinished } from "../../protocol/workflow-verbs.ts";
-import { CallGraph } from "./call-graph.ts";
+import { isFinished } from "../../protocol/verbs/workflow-verbs.ts";
+import { CallGraph } from "./retry/call-graph.ts";
 import { eventsOf } from "./run-calls.ts";
 import type { RunRow } from "./run-row.ts";
 import { type RunTables, hasFeature, sessionOf } from "./run-tables.ts";

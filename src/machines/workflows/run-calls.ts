@@ -1,11 +1,11 @@
 /** The calls of an open run, as the node reads them without a worker, and its messages to tasks. */
 import type { CallName, HistoryEvent, PushedTask } from "../../protocol/workflow-history.ts";
-import { isFinished } from "../../protocol/workflow-verbs.ts";
+import { isFinished } from "../../protocol/verbs/workflow-verbs.ts";
 import { operationCodes } from "../operation.ts";
 import { replyAddressOf } from "../reply-address.ts";
-import { CallGraph, type GraphCall } from "./call-graph.ts";
+import { CallGraph, type GraphCall } from "./retry/call-graph.ts";
 import { recordedEvents } from "./recorded-events.ts";
-import { RecordedCalls } from "./rewind-plan.ts";
+import { RecordedCalls } from "./retry/rewind-plan.ts";
 import type { RunName } from "./run-errors.ts";
 import { type RunRow, slotOfRun } from "./run-row.ts";
 import { type RunTables, findRun, hasFeature, sessionOf } from "./run-tables.ts";

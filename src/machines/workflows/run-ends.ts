@@ -2,13 +2,13 @@
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
-import { isFinished, replacedChild } from "../../protocol/workflow-verbs.ts";
+import { isFinished, replacedChild } from "../../protocol/verbs/workflow-verbs.ts";
 import { storedRefusal } from "../error-wording.ts";
 import type { Moment } from "../machine.ts";
 import type { Outcome } from "../outcome.ts";
 import type { SessionLifecycle } from "../sessions/session-lifecycle.ts";
 import type { RunName } from "./run-errors.ts";
-import type { RunRewinds } from "./run-rewinds.ts";
+import type { RunRewinds } from "./retry/run-rewinds.ts";
 import { type RunRow, extended } from "./run-row.ts";
 import { type RunTables, findRun, hasFeature, isFull, nameOf, sessionOf } from "./run-tables.ts";
 import type { RunWakes } from "./run-wakes.ts";

@@ -7,9 +7,9 @@
  */
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
-import type { RequestOf, ResponseOf } from "../../protocol/requests.ts";
+import type { RequestOf, ResponseOf } from "../../protocol/verbs/requests.ts";
 import { callOfKey, labelOfCall } from "../../protocol/workflow-history.ts";
-import type { OutputEvent } from "../../protocol/workflow-verbs.ts";
+import type { OutputEvent } from "../../protocol/verbs/workflow-verbs.ts";
 import type { State } from "../../state/state.ts";
 import type { TableSlots } from "../row-slots.ts";
 import { OutputBases } from "./output-bases.ts";

@@ -4,7 +4,7 @@ import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { present, without } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
-import type { AnyRequest, RequestOf, ResponseOf, VerbOf } from "../../protocol/requests.ts";
+import type { AnyRequest, RequestOf, ResponseOf, VerbOf } from "../../protocol/verbs/requests.ts";
 import { tagOfRun } from "../../protocol/workflow-names.ts";
 import {
   type HistoryEvent,
@@ -18,15 +18,15 @@ import {
   isFinished,
   isOpenRun,
   runStates,
-} from "../../protocol/workflow-verbs.ts";
+} from "../../protocol/verbs/workflow-verbs.ts";
 import { errorOf } from "../outcome.ts";
 import { parseSessionId, sessionIdText } from "../sessions/session-id.ts";
 import { callsAwaitedByCancel } from "./cancel-waits.ts";
-import { RunCallStates } from "./call-states.ts";
-import { dryRun } from "./dry-run.ts";
-import { lostUndosOf } from "./lost-undos.ts";
+import { RunCallStates } from "./retry/call-states.ts";
+import { dryRun } from "./retry/dry-run.ts";
+import { lostUndosOf } from "./retry/lost-undos.ts";
 import { overdueWarnings } from "./overdue-warning.ts";
-import { failedCallsOf } from "./retry-check.ts";
+import { failedCallsOf } from "./retry/retry-check.ts";
 import { eventsOf } from "./run-calls.ts";
 import { type RunName, noRun } from "./run-errors.ts";
 import { type RunRow, obstacleOf } from "./run-row.ts";

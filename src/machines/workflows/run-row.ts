@@ -25,9 +25,9 @@
  *     body of a name   f64 number of the run
  */
 import { must } from "../../base/assert.ts";
-import { slotOf } from "../../placement/slots.ts";
+import { slotOf } from "../../slots/slots.ts";
 import { tagOfRun } from "../../protocol/workflow-names.ts";
-import { type RunState, runStates } from "../../protocol/workflow-verbs.ts";
+import { type RunState, runStates } from "../../protocol/verbs/workflow-verbs.ts";
 import type { State } from "../../state/state.ts";
 import type { ChangeHook, Table } from "../../state/table.ts";
 import type { TableSlots } from "../row-slots.ts";

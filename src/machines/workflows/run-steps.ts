@@ -17,7 +17,7 @@ import {
   isOpenRun,
   type RunState,
   type RunStep,
-} from "../../protocol/workflow-verbs.ts";
+} from "../../protocol/verbs/workflow-verbs.ts";
 
 /** Throws TrubaError DATAVERSION if a record is not an event. */
 export function stepsOf(events: readonly HistoryEvent[], state: RunState): RunStep[] {

@@ -5,12 +5,16 @@ import { levelOfFeatures } from "../../base/feature-level.ts";
 import type { Json } from "../../base/json.ts";
 import { limits } from "../../base/limits.ts";
 import { parseJson } from "../../patch/json-text.ts";
-import { slotOf } from "../../placement/slots.ts";
+import { slotOf } from "../../slots/slots.ts";
 import { checkedCount, tooLarge } from "../../protocol/checked-count.ts";
-import { fieldsCheck } from "../../protocol/request-check.ts";
-import type { RequestOf } from "../../protocol/requests.ts";
-import { namedFields } from "../../protocol/verb-facts.ts";
-import { handledChildren, type RunningStep, runningSteps } from "../../protocol/workflow-verbs.ts";
+import { fieldsCheck } from "../../protocol/verbs/request-check.ts";
+import type { RequestOf } from "../../protocol/verbs/requests.ts";
+import { namedFields } from "../../protocol/verbs/verb-facts.ts";
+import {
+  handledChildren,
+  type RunningStep,
+  runningSteps,
+} from "../../protocol/verbs/workflow-verbs.ts";
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
 import { parseSessionId } from "../sessions/session-id.ts";
 import { checkedOutput } from "./output-operation.ts";

@@ -3,7 +3,7 @@ import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import { without } from "../../base/present.ts";
 import { firstRecord } from "../../protocol/workflow-history.ts";
-import type { RunInbox, RunningStep } from "../../protocol/workflow-verbs.ts";
+import type { RunInbox, RunningStep } from "../../protocol/verbs/workflow-verbs.ts";
 import type { Moment } from "../machine.ts";
 import type { Outcome } from "../outcome.ts";
 import { laneNumber } from "../sessions/lanes.ts";

@@ -7,16 +7,16 @@ import { levelOfFeatures } from "../../base/feature-level.ts";
 import { present } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
 import { canonicalText } from "../../patch/canonical.ts";
-import { slotOf } from "../../placement/slots.ts";
-import type { AnyRequest, RequestOf, ResponseOf, VerbOf } from "../../protocol/requests.ts";
+import { slotOf } from "../../slots/slots.ts";
+import type { AnyRequest, RequestOf, ResponseOf, VerbOf } from "../../protocol/verbs/requests.ts";
 import { kindOfWorkflow, tagOfRun } from "../../protocol/workflow-names.ts";
-import { workflowDefaults } from "../../protocol/workflow-verbs.ts";
+import { workflowDefaults } from "../../protocol/verbs/workflow-verbs.ts";
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
 import type { Outcome } from "../outcome.ts";
 import { pushOperation } from "../queues/push-operation.ts";
 import { type ReplyAddress, replyAddressOf } from "../reply-address.ts";
 import { parseSessionId } from "../sessions/session-id.ts";
-import { namingRetryOf, namingRetryOperation } from "./retry-operation.ts";
+import { namingRetryOf, namingRetryOperation } from "./retry/retry-operation.ts";
 import { slotOfRun } from "./run-row.ts";
 import { checkedJson, failOperation, turnOperation } from "./run-turn-operation.ts";
 import {
@@ -206,7 +206,7 @@ function startingSignalOperation(request: RequestOf<"workflow.signal">, input: s
   return { code: operationCodes.workflowSignalOrStart, slot: slotOfRun(request.id), encode };
 }
 
-/** The layout is in `queues/run-tasks.ts`. */
+/** The layout is in `queues/operations/run-tasks.ts`. */
 function pushTaskOperation(request: RequestOf<"workflow.pushtask">): Operation {
   const { queue, payload, priority, delayMs, atMs, expiryMs, group, traceparent = "" } = request;
   const address = addressIn(request);

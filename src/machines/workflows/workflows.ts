@@ -5,7 +5,7 @@
  * `workflow-bodies.ts`.
  */
 import { must } from "../../base/assert.ts";
-import type { DeliveredRun } from "../../protocol/workflow-verbs.ts";
+import type { DeliveredRun } from "../../protocol/verbs/workflow-verbs.ts";
 import type { State } from "../../state/state.ts";
 import type { Moment, TimedMachine } from "../machine.ts";
 import { type OperationReader, operationCodes, type CodeOf, codesOf } from "../operation.ts";
@@ -19,7 +19,7 @@ import type { SessionRow } from "../sessions/session-row.ts";
 import type { SessionMachine } from "../sessions/sessions.ts";
 import { readOutput } from "./output-operation.ts";
 import { Receipts } from "./receipts.ts";
-import { readRetryOnly } from "./retry-operation.ts";
+import { readRetryOnly } from "./retry/retry-operation.ts";
 import { checkTasks } from "./run-calls.ts";
 import { RunEvents } from "./run-events.ts";
 import { RunGroups } from "./run-groups.ts";

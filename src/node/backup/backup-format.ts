@@ -20,7 +20,7 @@ import { checksum, checksumNext } from "../../base/checksum.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
-import type { InboxPush } from "../../log/inbox.ts";
+import type { InboxPush } from "../../log/database/inbox.ts";
 import type { ExportedPartition } from "../../partition/exported-partition.ts";
 import type { ExportedFile } from "../../state/checkpoint-transfer.ts";
 import { checksumWithBlock } from "../../values/value-block.ts";

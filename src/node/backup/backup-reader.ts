@@ -9,7 +9,7 @@ import { maxLevel } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
 import { isDocumentName } from "../../documents/document-name.ts";
-import type { InboxPush } from "../../log/inbox.ts";
+import type { InboxPush } from "../../log/database/inbox.ts";
 import { type ContentCounts, readContentCounts } from "../../partition/manifest-state.ts";
 import { decodeManifest } from "../../state/manifest.ts";
 import { countDamaged } from "../../values/value-block.ts";

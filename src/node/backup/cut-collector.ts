@@ -11,8 +11,8 @@ import type { Environment } from "../../base/environment.ts";
 import { TrubaError, errorText } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { Directory } from "../../cluster/directory.ts";
-import type { Link } from "../../cluster/link.ts";
-import { memberOf } from "../../cluster/roster.ts";
+import type { Link } from "../../cluster/links/link.ts";
+import { memberOf } from "../../cluster/roster/roster.ts";
 import { emergencyStop } from "../emergency-stop.ts";
 import type { Identity } from "../identity.ts";
 import {

@@ -11,11 +11,11 @@ import { firstLevel } from "../../base/feature-level.ts";
 import type { FileSystem } from "../../base/files/file-system.ts";
 import { limits } from "../../base/limits.ts";
 import { OverlayFileSystem } from "../../base/files/overlay-file-system.ts";
-import { memberOf, sourceOf } from "../../cluster/roster.ts";
+import { memberOf, sourceOf } from "../../cluster/roster/roster.ts";
 import { exportDocuments } from "../../documents/document-export.ts";
 import { Documents, type DocumentsParts } from "../../documents/documents.ts";
-import { RecoveredReplica } from "../../log/recovered-replica.ts";
-import { fromStoredBody } from "../../log/stored-entry.ts";
+import { RecoveredReplica } from "../../log/raft/recovered-replica.ts";
+import { fromStoredBody } from "../../log/raft/stored-entry.ts";
 import {
   type ExportedPartition,
   exportPartition,
@@ -24,9 +24,9 @@ import {
 import { OfflinePartition } from "../../partition/offline-partition.ts";
 import { entryKinds } from "../../raft/vocabulary.ts";
 import { CheckpointStore } from "../../state/checkpoint-store.ts";
-import { type OpenedCatalog, openCatalog } from "../../values/catalog.ts";
-import { noOtherReplicas } from "../../values/file-reader.ts";
-import { ValueFiles } from "../../values/value-files.ts";
+import { type OpenedCatalog, openCatalog } from "../../values/files/catalog.ts";
+import { noOtherReplicas } from "../../values/files/file-reader.ts";
+import { ValueFiles } from "../../values/files/value-files.ts";
 import { ValueStore } from "../../values/value-store.ts";
 import type { Wal } from "../../wal/wal.ts";
 import { partitionDirectory } from "../partition-directory.ts";

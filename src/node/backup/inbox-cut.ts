@@ -13,7 +13,7 @@
  */
 import { must } from "../../base/assert.ts";
 import { TrubaError, errorText } from "../../base/errors.ts";
-import type { InboxPage, InboxPush, StoreInbox, StoredRow } from "../../log/inbox.ts";
+import type { InboxPage, InboxPush, StoreInbox, StoredRow } from "../../log/database/inbox.ts";
 import { stateOfManifest } from "../../partition/manifest-state.ts";
 import type { Partition } from "../../partition/partition.ts";
 import type { InboxSpool, SpooledPage } from "./inbox-pages.ts";

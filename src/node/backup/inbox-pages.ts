@@ -1,12 +1,12 @@
 /**
- * The backup encoding of inbox rows (log/inbox.ts). Rows are spooled to a temporary file, because
+ * The backup encoding of inbox rows (log/database/inbox.ts). Rows are spooled to a temporary file, because
  * an inbox can be larger than memory.
  *
  *     page   JSON: a list of { id, verb, target, options, payload }; the payload is base64 or null
  */
 import { must } from "../../base/assert.ts";
 import type { FileHandle, FileSystem } from "../../base/files/file-system.ts";
-import type { InboxPush } from "../../log/inbox.ts";
+import type { InboxPush } from "../../log/database/inbox.ts";
 
 /** The spool file in the data directory. It remains only after a crash just after its creation. */
 export const spoolName = "inbox.tmp";

@@ -10,7 +10,7 @@ import { paced } from "../../base/time/paced.ts";
 import type { Environment } from "../../base/environment.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
-import type { Link } from "../../cluster/link.ts";
+import type { Link } from "../../cluster/links/link.ts";
 import type { Documents } from "../../documents/documents.ts";
 import { exportDocuments } from "../../documents/document-export.ts";
 import { exportedBytesOf } from "../../partition/exported-partition.ts";

@@ -14,10 +14,10 @@
  */
 import { TrubaError, errorText } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
-import { sectionsOf } from "../../cluster/checkpoints.ts";
-import { sectionKinds } from "../../cluster/frames.ts";
-import type { Link } from "../../cluster/link.ts";
-import { readPositions, readerOf } from "../../cluster/messages.ts";
+import { sectionsOf } from "../../cluster/transfer/checkpoints.ts";
+import { sectionKinds } from "../../cluster/links/frames.ts";
+import type { Link } from "../../cluster/links/link.ts";
+import { readPositions, readerOf } from "../../cluster/links/messages.ts";
 import { stateOfManifest } from "../../partition/manifest-state.ts";
 import { type Cut, type Cuts, failureOf, releaseCuts } from "./local-cut.ts";
 

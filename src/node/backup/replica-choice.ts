@@ -1,8 +1,8 @@
 /** Chooses the replica that a recovery keeps of each partition, and describes what is lost. */
 import { must } from "../../base/assert.ts";
-import type { Roster } from "../../cluster/roster.ts";
+import type { Roster } from "../../cluster/roster/roster.ts";
 import { stateOfManifest } from "../../partition/manifest-state.ts";
-import { type SlotRange, slotRange } from "../../placement/slots.ts";
+import { type SlotRange, slotRange } from "../../slots/slots.ts";
 import { RecoveryRefusal } from "./recovery-refusal.ts";
 import type { SurvivingReplica, Survivor } from "./survivors.ts";
 

@@ -11,9 +11,9 @@
 import { assert, must } from "../../base/assert.ts";
 import type { Environment } from "../../base/environment.ts";
 import { randomHex, randomSafeInteger } from "../../base/random.ts";
-import type { StoreImport } from "../../log/log-store.ts";
-import { encodeToken } from "../../log/log-token.ts";
-import { tokenOfMark } from "../../log/store-token.ts";
+import type { StoreImport } from "../../log/database/log-database.ts";
+import { encodeToken } from "../../log/raft/log-token.ts";
+import { tokenOfMark } from "../../log/database/database-token.ts";
 import type { OfflinePartition } from "../../partition/offline-partition.ts";
 import { DiskReplicas } from "../disk-replicas.ts";
 import {
@@ -25,7 +25,7 @@ import {
 } from "../identity.ts";
 import { firstReplicationFactor } from "../replication-factor.ts";
 import { soleReplica } from "../replication.ts";
-import { upload } from "../store/store-transfer.ts";
+import { upload } from "../database/database-transfer.ts";
 import type { BackupHeader } from "./backup-format.ts";
 import { openOfflineWal } from "./offline-wal.ts";
 import { RestoredInbox } from "./restored-inbox.ts";

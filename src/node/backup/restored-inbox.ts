@@ -5,7 +5,7 @@
 import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import type { FileHandle, FileSystem } from "../../base/files/file-system.ts";
-import type { InboxPush } from "../../log/inbox.ts";
+import type { InboxPush } from "../../log/database/inbox.ts";
 import {
   type Operation,
   OperationReader,
@@ -14,8 +14,8 @@ import {
 } from "../../machines/operation.ts";
 import { reworded } from "../../machines/error-wording.ts";
 import type { OfflinePartition } from "../../partition/offline-partition.ts";
-import { partitionOfSlot } from "../../placement/slots.ts";
-import { operationOfPush } from "../store/inbox-row.ts";
+import { partitionOfSlot } from "../../slots/slots.ts";
+import { operationOfPush } from "../database/inbox-row.ts";
 import { InboxSpool, type SpooledPage, pushAsJson } from "./inbox-pages.ts";
 
 /** A file in the data directory with one JSON line per rejected row, including its `error`. */

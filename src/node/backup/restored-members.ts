@@ -2,7 +2,7 @@
  * Restores a backup onto several nodes, for data that does not fit on one. The nodes do not
  * communicate during the restore. Each derives the same shares from the same input and becomes the
  * sole voter of its own. They learn each other's ids at their first start
- * (cluster/restore-meeting.ts). Once they are running, the planner adds the other replicas.
+ * (cluster/joining/restore-meeting.ts). Once they are running, the planner adds the other replicas.
  */
 import { createHash } from "node:crypto";
 import { must } from "../../base/assert.ts";
@@ -11,9 +11,9 @@ import { featureLevels } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import type { Random } from "../../base/random.ts";
 import { shown } from "../../base/shown-value.ts";
-import { addressText } from "../../client/addresses.ts";
-import { isWildcard } from "../../cluster/join.ts";
-import { type Member, type Roster, noAddress } from "../../cluster/roster.ts";
+import { addressText } from "../../base/network/addresses.ts";
+import { isWildcard } from "../../cluster/joining/join.ts";
+import { type Member, type Roster, noAddress } from "../../cluster/roster/roster.ts";
 import { freshSource } from "../../documents/source-name.ts";
 import { rosterOperation } from "../../machines/members/members.ts";
 import { OperationReader, OperationWriter } from "../../machines/operation.ts";

@@ -3,11 +3,11 @@ import type { Environment } from "../../base/environment.ts";
 import { limits } from "../../base/limits.ts";
 import { commitFile, prepareFile } from "../../state/replaced-file.ts";
 import { makeDirectoryDurably } from "../../state/store-directory.ts";
-import { catalogName, encodeCatalog } from "../../values/catalog.ts";
-import type { ValueDisk } from "../../values/file-reader.ts";
-import { PackSeries } from "../../values/pack-series.ts";
+import { catalogName, encodeCatalog } from "../../values/files/catalog.ts";
+import type { ValueDisk } from "../../values/files/file-reader.ts";
+import { PackSeries } from "../../values/files/pack-series.ts";
 import type { StreamedValue } from "../../values/value-block.ts";
-import { ValueFile } from "../../values/value-file.ts";
+import { ValueFile } from "../../values/files/value-file.ts";
 import { pathOf } from "../../wal/segment.ts";
 
 /** The methods reject with system errors. */

@@ -6,7 +6,7 @@
 import type { Environment } from "../../base/environment.ts";
 import { TrubaError } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/files/file-system.ts";
-import { isStoreToken } from "../../log/store-token.ts";
+import { isStoreToken } from "../../log/database/database-token.ts";
 import { readManifestState } from "../../partition/manifest-state.ts";
 import { readManifest } from "../../state/manifest.ts";
 import { readHeader } from "../../wal/evidence.ts";

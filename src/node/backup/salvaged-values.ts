@@ -8,7 +8,7 @@ import { checksum } from "../../base/checksum.ts";
 import type { Environment } from "../../base/environment.ts";
 import type { FileHandle, FileSystem } from "../../base/files/file-system.ts";
 import { nextTurn } from "../../base/time/clock.ts";
-import { type Extent, FileIndex } from "../../values/file-index.ts";
+import { type Extent, FileIndex } from "../../values/files/file-index.ts";
 import { PartitionValues } from "../../values/partition-values.ts";
 import type { NodeReference } from "../../values/reference.ts";
 import { ValueCache } from "../../values/value-cache.ts";

@@ -10,7 +10,7 @@ import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { RowSlot } from "../../machines/row-slots.ts";
 import { OfflinePartition, type TableRows } from "../../partition/offline-partition.ts";
-import { partitionOfSlot } from "../../placement/slots.ts";
+import { partitionOfSlot } from "../../slots/slots.ts";
 import { CheckpointStore } from "../../state/checkpoint-store.ts";
 import { partitionDirectory, removeFiles } from "../partition-directory.ts";
 

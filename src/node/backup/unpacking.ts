@@ -4,7 +4,7 @@ import { TrubaError, errorText, systemErrorCode } from "../../base/errors.ts";
 import type { FileHandle } from "../../base/files/file-system.ts";
 import { directoryOf } from "../../documents/document-name.ts";
 import { restoreDocument } from "../../documents/document-restore.ts";
-import type { InboxPush } from "../../log/inbox.ts";
+import type { InboxPush } from "../../log/database/inbox.ts";
 import type { RowSlot } from "../../machines/row-slots.ts";
 import { type ContentCounts, countContents } from "../../partition/manifest-state.ts";
 import { OfflinePartition } from "../../partition/offline-partition.ts";

@@ -24,8 +24,8 @@
  *       notice        0         value: owner and notice
  */
 import { limits } from "../../base/limits.ts";
-import { sectionKinds } from "../../cluster/frames.ts";
-import type { Link } from "../../cluster/link.ts";
+import { sectionKinds } from "../../cluster/links/frames.ts";
+import type { Link } from "../../cluster/links/link.ts";
 import { OperationReader, OperationWriter } from "../../machines/operation.ts";
 import { type Outcome, recordStatuses } from "../../machines/outcome.ts";
 import { malformed, readValue, writeValue } from "./value-codec.ts";

@@ -9,7 +9,7 @@ import { TrubaError } from "../../base/errors.ts";
 import { type Growth, growthRanks } from "../../machines/growth.ts";
 import { OperationReader, operationCodes } from "../../machines/operation.ts";
 import { type Outcome, itemsCount, outcomeOf } from "../../machines/outcome.ts";
-import { nameText, readName } from "../../machines/queues/queue-admin.ts";
+import { nameText, readName } from "../../machines/queues/operations/queue-admin.ts";
 import type { OutcomeSink } from "../../partition/answer.ts";
 import type { Partition } from "../../partition/partition.ts";
 import { type WorkSource, missingIn } from "../../partition/work-view.ts";
@@ -100,7 +100,7 @@ export class HostedRoute implements OutcomeSink {
 
   settle(id: number, outcome: Outcome): void {
     if (itemsCount(outcome) > 0) this.#parts.won();
-    // A sweep needs the number of its first operation (node/sweep.ts).
+    // A sweep needs the number of its first operation (node/requests/sweep.ts).
     const writer = this.#link.begin(messageKinds.outcome, this.route.id, id);
     writeOutcome(
       writer,

@@ -1,5 +1,5 @@
 /** The host side of forwarding: links from gateways, and their routes to the local replicas. */
-import type { Link } from "../../cluster/link.ts";
+import type { Link } from "../../cluster/links/link.ts";
 import { type Growth, growthRanks } from "../../machines/growth.ts";
 import type { OperationReader } from "../../machines/operation.ts";
 import type { Owner } from "../../machines/owner.ts";

@@ -20,10 +20,10 @@ import {
   type SessionInfo,
   isPending,
   type Verb,
-} from "../../protocol/requests.ts";
-import { verbs } from "../../protocol/verbs.ts";
-import { isOpenRun } from "../../protocol/workflow-verbs.ts";
-import { isRead, isRequestOf } from "../request-operation.ts";
+} from "../../protocol/verbs/requests.ts";
+import { verbs } from "../../protocol/verbs/verbs.ts";
+import { isOpenRun } from "../../protocol/verbs/workflow-verbs.ts";
+import { isRead, isRequestOf } from "../requests/request-operation.ts";
 import { recordQueries } from "./record-queries.ts";
 import { statusQueries } from "./status-queries.ts";
 import type { WaitingRead } from "./waiting-reads.ts";

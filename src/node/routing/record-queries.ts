@@ -1,7 +1,7 @@
 /** The record queries of the table in queries.ts. Results share no memory with the state. */
 import { recordKey } from "../../machines/records/record-request.ts";
 import type { Partition } from "../../partition/partition.ts";
-import { slotOf } from "../../placement/slots.ts";
+import { slotOf } from "../../slots/slots.ts";
 import { rowHeaderBytes } from "../../state/row.ts";
 
 /** A tuple for compactness, because one query may request thousands of records. */

@@ -143,7 +143,7 @@ export class PartitionRoute implements ProposalTarget {
     return this.#partition.idle && this.forwarder.writes.isIdle;
   }
 
-  /** See node/backpressure.ts. */
+  /** See node/requests/backpressure.ts. */
   get isStuck(): boolean {
     return this.#stuckMs >= stuckAfterMs;
   }

@@ -4,7 +4,7 @@
  */
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
-import type { Link } from "../../cluster/link.ts";
+import type { Link } from "../../cluster/links/link.ts";
 import { OperationWriter } from "../../machines/operation.ts";
 import { errorOutcome } from "../../machines/outcome.ts";
 import type { Owner } from "../../machines/owner.ts";

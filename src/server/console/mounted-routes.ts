@@ -9,7 +9,7 @@ import { shown } from "../../base/shown-value.ts";
 import { stopping } from "../../node/readiness.ts";
 import type { ConsoleBackend, ConsoleHead, ConsoleRequest } from "../../protocol/console.ts";
 import { allows } from "../access.ts";
-import { ActivityRecorder } from "../activity-recorder.ts";
+import { ActivityRecorder } from "../status/activity-recorder.ts";
 import { checkBodyHeaders } from "../http/bodies.ts";
 import { checkedBody, checkedHead } from "../http/call-check.ts";
 import { DocumentStreams } from "../http/document-streams.ts";
@@ -24,7 +24,7 @@ import {
 import { type Answer, type Route, methodsOf, parametersIn, routesAt } from "../http/route.ts";
 import { routeTable, withDescription } from "../http/route-table.ts";
 import { toWire, jsonBytes } from "../http/wire.ts";
-import { metricsText } from "../metrics-text.ts";
+import { metricsText } from "../metrics/metrics-text.ts";
 import type { ServerContext } from "../server-context.ts";
 
 interface Response extends ConsoleHead {

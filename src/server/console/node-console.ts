@@ -2,7 +2,7 @@
 import { unloadable } from "../../base/unloadable.ts";
 import { stopping } from "../../node/readiness.ts";
 import type { ConsoleBackend, ConsoleRequest, ConsoleService } from "../../protocol/console.ts";
-import type { ActivityRecorder } from "../activity-recorder.ts";
+import type { ActivityRecorder } from "../status/activity-recorder.ts";
 import type { ServerContext } from "../server-context.ts";
 import type { MountedRoutes } from "./mounted-routes.ts";
 

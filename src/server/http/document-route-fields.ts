@@ -1,6 +1,13 @@
 /** The fields of the document routes, taken from the verb table where it describes them. */
-import { document, final, hash, id, source, vclock } from "../../protocol/document-results.ts";
-import { documentVerbs } from "../../protocol/document-verbs.ts";
+import {
+  document,
+  final,
+  hash,
+  id,
+  source,
+  vclock,
+} from "../../protocol/verbs/document-results.ts";
+import { documentVerbs } from "../../protocol/verbs/document-verbs.ts";
 import {
   choice,
   count,
@@ -10,7 +17,7 @@ import {
   object,
   text,
   withoutFields,
-} from "../../protocol/field.ts";
+} from "../../protocol/verbs/field.ts";
 
 /** An accepted change, with the field names of the exercise. */
 export const replacedResponse = {

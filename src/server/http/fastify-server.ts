@@ -20,7 +20,7 @@ import type { HttpAccessPolicy } from "./admittance.ts";
 import { acceptPatch, checkBodyHeaders, forgetMediaType } from "./bodies.ts";
 import { ResponseEvents, eventHeaders } from "./event-output.ts";
 import { FastifyCall } from "./fastify-call.ts";
-import type { HttpCounters } from "./http-counters.ts";
+import type { HttpCounters } from "../metrics/http-counters.ts";
 import { Pipelines } from "./pipelines.ts";
 import {
   Refusal,

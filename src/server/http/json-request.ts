@@ -1,9 +1,9 @@
 /** A verb's request over HTTP, where textual bytes may be given in the field `text` instead. */
 import { TrubaError } from "../../base/errors.ts";
-import { Field, type Fields, list, text } from "../../protocol/field.ts";
-import type { AnyRequest, Verb } from "../../protocol/requests.ts";
-import type { VerbField } from "../../protocol/verb-facts.ts";
-import { verbs } from "../../protocol/verbs.ts";
+import { Field, type Fields, list, text } from "../../protocol/verbs/field.ts";
+import type { AnyRequest, Verb } from "../../protocol/verbs/requests.ts";
+import type { VerbField } from "../../protocol/verbs/verb-facts.ts";
+import { verbs } from "../../protocol/verbs/verbs.ts";
 import type { Values } from "./wire.ts";
 
 /** The fields of the request, with `text` or `texts` as the alternative to its bytes. */

@@ -2,8 +2,8 @@
 import { must } from "../../base/assert.ts";
 import { present } from "../../base/present.ts";
 import { durationPattern } from "../../base/time/duration.ts";
-import { Field, type FieldFacts, type Fields, isAnyJson } from "../../protocol/field.ts";
-import { namedFields } from "../../protocol/verb-facts.ts";
+import { Field, type FieldFacts, type Fields, isAnyJson } from "../../protocol/verbs/field.ts";
+import { namedFields } from "../../protocol/verbs/verb-facts.ts";
 import { int64Pattern } from "./wire.ts";
 
 /** The subset of JSON Schema used here. */

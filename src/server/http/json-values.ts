@@ -1,7 +1,7 @@
 /** Verbs carry JSON as text. Routes with `jsonAsValues` accept and return the values instead. */
 import { TrubaError } from "../../base/errors.ts";
 import { copiedJson } from "../../patch/json-value.ts";
-import { Field, type FieldFacts, type Fields, list, text } from "../../protocol/field.ts";
+import { Field, type FieldFacts, type Fields, list, text } from "../../protocol/verbs/field.ts";
 
 /** A retry's `only` is the one JSON field that has a fixed form, and holds no user's value. */
 const callNames = list(

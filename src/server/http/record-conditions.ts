@@ -9,8 +9,8 @@
 import type { IncomingHttpHeaders } from "node:http";
 import { TrubaError } from "../../base/errors.ts";
 import { detached } from "../../machines/owner.ts";
-import type { Requests } from "../../node/requests.ts";
-import type { RecordStatusResponse, RequestOf } from "../../protocol/requests.ts";
+import type { Requests } from "../../node/requests/requests.ts";
+import type { RecordStatusResponse, RequestOf } from "../../protocol/verbs/requests.ts";
 import { Conditions, type ConflictOf, weakNeverMatches } from "./document-conditions.ts";
 import { Refusal } from "./problem.ts";
 import type { HttpCall } from "./route.ts";

@@ -1,5 +1,5 @@
 /** The routes of the HTTP API, for the HTTP port and for mounted consoles. */
-import type { ActivityRecorder } from "../activity-recorder.ts";
+import type { ActivityRecorder } from "../status/activity-recorder.ts";
 import { apiPage } from "./api-page.ts";
 import type { DocumentStreams } from "./document-streams.ts";
 import { openApiOf } from "./openapi.ts";

@@ -5,7 +5,7 @@
 import type { IncomingHttpHeaders } from "node:http";
 import { type ErrorCode, TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
-import type { Field, Fields } from "../../protocol/field.ts";
+import type { Field, Fields } from "../../protocol/verbs/field.ts";
 import type { Grant, NeededRole } from "../access.ts";
 import type { EventOutput } from "./event-output.ts";
 

@@ -3,8 +3,8 @@ import { createHash } from "node:crypto";
 import { gzipSync } from "node:zlib";
 import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
-import { document as documentName } from "../../protocol/document-results.ts";
-import { text } from "../../protocol/field.ts";
+import { document as documentName } from "../../protocol/verbs/document-results.ts";
+import { text } from "../../protocol/verbs/field.ts";
 import { type Answer, type HttpCall, type Route, bytesAnswer } from "./route.ts";
 import { readServedFile } from "./served-files.ts";
 

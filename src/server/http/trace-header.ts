@@ -1,7 +1,7 @@
 /** The `traceparent` header of W3C Trace Context, as the default for tasks and sessions. */
 import { isTraceparent } from "../../protocol/traceparent.ts";
-import type { AnyRequest, Verb } from "../../protocol/requests.ts";
-import { verbs } from "../../protocol/verbs.ts";
+import type { AnyRequest, Verb } from "../../protocol/verbs/requests.ts";
+import { verbs } from "../../protocol/verbs/verbs.ts";
 import type { HttpCall, RouteHeader } from "./route.ts";
 
 export const traceHeader: RouteHeader = {

@@ -5,11 +5,11 @@
 import { must } from "../../base/assert.ts";
 import type { ErrorCode, TrubaError } from "../../base/errors.ts";
 import { detached } from "../../machines/owner.ts";
-import { kindOf } from "../../node/request-operation.ts";
-import type { Requests } from "../../node/requests.ts";
-import { choice, withoutFields } from "../../protocol/field.ts";
-import type { AnyRequest, RequestOf, ResponseOf } from "../../protocol/requests.ts";
-import { type PartitionVerb, partitionVerbs, verbs } from "../../protocol/verbs.ts";
+import { kindOf } from "../../node/requests/request-operation.ts";
+import type { Requests } from "../../node/requests/requests.ts";
+import { choice, withoutFields } from "../../protocol/verbs/field.ts";
+import type { AnyRequest, RequestOf, ResponseOf } from "../../protocol/verbs/requests.ts";
+import { type PartitionVerb, partitionVerbs, verbs } from "../../protocol/verbs/verbs.ts";
 import { jsonFieldsOf, requestOf } from "./json-request.ts";
 import { jsonValueFields, withJsonTexts, withJsonValues } from "./json-values.ts";
 import {

@@ -10,11 +10,11 @@ import { shown } from "../../base/shown-value.ts";
 import { suggestion } from "../../base/suggestion.ts";
 import { durationExamples, durationSuggestion, readDuration } from "../../base/time/duration.ts";
 import { isDryRunOption } from "../../protocol/dry-run-option.ts";
-import { type FieldFacts, type Fields, isAnyJson } from "../../protocol/field.ts";
+import { type FieldFacts, type Fields, isAnyJson } from "../../protocol/verbs/field.ts";
 import { canonicalInt64, int64Max, int64Min } from "../../protocol/int64.ts";
 import { timeMsOf } from "../../protocol/moment.ts";
-import { type FieldsCheck, fieldsCheck } from "../../protocol/request-check.ts";
-import { namedFields } from "../../protocol/verb-facts.ts";
+import { type FieldsCheck, fieldsCheck } from "../../protocol/verbs/request-check.ts";
+import { namedFields } from "../../protocol/verbs/verb-facts.ts";
 import type { Route } from "./route.ts";
 
 export type Values = Readonly<Record<string, unknown>>;

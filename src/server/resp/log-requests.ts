@@ -8,9 +8,9 @@
 import { limits } from "../../base/limits.ts";
 import { type Outcome, errorOutcome, itemsCount, outcomeOf } from "../../machines/outcome.ts";
 import type { OutcomeSink } from "../../partition/answer.ts";
-import type { ClientConnection } from "../client-connection.ts";
-import type { PreparedRequest } from "../command.ts";
-import type { Render } from "../reply-queue.ts";
+import type { ClientConnection } from "./client-connection.ts";
+import type { PreparedRequest } from "./command.ts";
+import type { Render } from "./reply-queue.ts";
 
 export class LogRequests {
   readonly #client: ClientConnection;

@@ -13,10 +13,10 @@ import { checkRequestId } from "../../machines/once/request-id.ts";
 import { growthOf } from "../../machines/growth.ts";
 import { type Outcome, type ValueOutcome, outcomeOf } from "../../machines/outcome.ts";
 import type { OutcomeSink } from "../../partition/answer.ts";
-import { slotOf } from "../../placement/slots.ts";
+import { slotOf } from "../../slots/slots.ts";
 import { cacheMiss } from "../../values/answer-values.ts";
-import { type Call, CallView, CopiedCall, bytesOf } from "../call.ts";
-import type { CommandIndex } from "../command-index.ts";
+import { type Call, CallView, CopiedCall, bytesOf } from "./call.ts";
+import type { CommandIndex } from "./command-index.ts";
 import {
   type Command,
   type ControlCommand,
@@ -32,11 +32,11 @@ import {
   requestIdOf,
   runCommand,
   wrongArity,
-} from "../command.ts";
+} from "./command.ts";
 import { type RecordRead, queryRecords } from "../record-query.ts";
 import { findRecord, keyAt, missesCache } from "../record-read.ts";
-import type { Render } from "../reply-queue.ts";
-import type { ReadScope } from "../request-order.ts";
+import type { Render } from "./reply-queue.ts";
+import type { ReadScope } from "./request-order.ts";
 import { LogRequests } from "./log-requests.ts";
 import type { RespClient } from "./resp-client.ts";
 import type { Transactions } from "./transactions.ts";

@@ -1,8 +1,8 @@
 /** A RESP connection as commands see it. */
 import type { Owner } from "../../machines/owner.ts";
-import type { RespWriter } from "../../protocol/resp-writer.ts";
-import type { Call } from "../call.ts";
-import type { ClientConnection } from "../client-connection.ts";
+import type { RespWriter } from "../../protocol/resp/resp-writer.ts";
+import type { Call } from "./call.ts";
+import type { ClientConnection } from "./client-connection.ts";
 import type { Subscriptions } from "./subscriptions.ts";
 
 /** The transaction commands. All except `unwatch` queue their own reply. */

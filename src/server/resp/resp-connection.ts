@@ -1,14 +1,14 @@
 /** One RESP connection. Replies are sent in request order, with one socket write per turn. */
 import { unreachable } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
-import { addressText } from "../../client/addresses.ts";
+import { addressText } from "../../base/network/addresses.ts";
 import { type ErrorOutcome, done, errorOutcome, outcomeOf } from "../../machines/outcome.ts";
 import type { Owner } from "../../machines/owner.ts";
-import { RespDecoder } from "../../protocol/resp-decoder.ts";
-import { RespWriter } from "../../protocol/resp-writer.ts";
-import type { Call } from "../call.ts";
-import { ClientConnection, type ConnectionParts } from "../client-connection.ts";
-import type { CommandIndex } from "../command-index.ts";
+import { RespDecoder } from "../../protocol/resp/resp-decoder.ts";
+import { RespWriter } from "../../protocol/resp/resp-writer.ts";
+import type { Call } from "./call.ts";
+import { ClientConnection, type ConnectionParts } from "./client-connection.ts";
+import type { CommandIndex } from "./command-index.ts";
 import { RequestRunner } from "./request-runner.ts";
 import type { RespClient, WriteReply } from "./resp-client.ts";
 import { Subscriptions } from "./subscriptions.ts";

@@ -1,10 +1,10 @@
-/** Writes responses (protocol/requests.ts): maps in field order, bytes as bulks, null as nil. */
+/** Writes responses (protocol/verbs/requests.ts): maps in field order, bytes as bulks, null as nil. */
 import { assert } from "../../base/assert.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { isBytes } from "../../base/realm.ts";
-import { documentJsonFields, documentListFields } from "../../protocol/document-fields.ts";
-import type { DeliveredTask } from "../../protocol/requests.ts";
-import type { RespWriter } from "../../protocol/resp-writer.ts";
+import { documentJsonFields, documentListFields } from "../../protocol/verbs/document-fields.ts";
+import type { DeliveredTask } from "../../protocol/verbs/requests.ts";
+import type { RespWriter } from "../../protocol/resp/resp-writer.ts";
 
 export function writeResponse(value: unknown, reply: RespWriter): void {
   if (typeof value === "number") {
@@ -65,7 +65,7 @@ export function writeCompactTasks(tasks: readonly DeliveredTask[], reply: RespWr
   }
 }
 
-/** Writes a document response or event: see protocol/document-fields.ts. */
+/** Writes a document response or event: see protocol/verbs/document-fields.ts. */
 export function writeDocumentAnswer(answer: object, reply: RespWriter): void {
   const fields = Object.entries(answer).filter(([, value]) => value !== undefined);
   reply.map(fields.length);

@@ -6,7 +6,7 @@
  *     >3 truba.events   <id> <array of QUEUE.EVENTS replies>
  *     >3 truba.result   <id> <array of at most one WORKFLOW.RESULT reply>    only once
  *     >3 truba.output   <id> <array of WORKFLOW.EVENTS replies>
- *     >3 truba.document <id> <event>            a map: see protocol/document-fields.ts
+ *     >3 truba.document <id> <event>            a map: see protocol/verbs/document-fields.ts
  *     >2 truba.notice   <notice>                after SUBSCRIPTION.NOTICES: see protocol/notice.ts
  *     >4 truba.ended    <id> <code> <text>      the subscription's last push
  *
@@ -18,11 +18,11 @@
 import { TrubaError, errorText } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { DocumentListener, DocumentWatch } from "../../documents/vocabulary.ts";
-import type { ItemsSink, TakeSubscription } from "../../node/work-dispatcher.ts";
+import type { ItemsSink, TakeSubscription } from "../../node/requests/work-dispatcher.ts";
 import type { Notice } from "../../protocol/notice.ts";
-import type { DeliveredTask } from "../../protocol/requests.ts";
-import type { RespWriter } from "../../protocol/resp-writer.ts";
-import type { ClientConnection } from "../client-connection.ts";
+import type { DeliveredTask } from "../../protocol/verbs/requests.ts";
+import type { RespWriter } from "../../protocol/resp/resp-writer.ts";
+import type { ClientConnection } from "./client-connection.ts";
 import { writeCompactTasks, writeDocumentAnswer, writeResponse } from "./response-writer.ts";
 
 export type PushKind = `truba.${"tasks" | "sessions" | "events" | "result" | "output"}`;

@@ -10,11 +10,11 @@ import {
   errorOf,
   errorOutcome,
 } from "../../machines/outcome.ts";
-import { partitionOfSlot, slotOf } from "../../placement/slots.ts";
-import { tagOfKey, tagOfRecordKey } from "../../placement/tags.ts";
-import { type Call, CopiedCall, textOf } from "../call.ts";
-import { type Command, type WriteContext, keysCount, runCommand } from "../command.ts";
-import { recordAt } from "../commands/record-writes.ts";
+import { partitionOfSlot, slotOf } from "../../slots/slots.ts";
+import { tagOfKey, tagOfRecordKey } from "../../slots/tags.ts";
+import { type Call, CopiedCall, textOf } from "./call.ts";
+import { type Command, type WriteContext, keysCount, runCommand } from "./command.ts";
+import { recordAt } from "./commands/record-writes.ts";
 import type { RespClient } from "./resp-client.ts";
 
 export type Queueable = Exclude<Command, { kind: "control" | "log" }>;

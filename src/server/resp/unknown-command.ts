@@ -1,6 +1,6 @@
 /** Redis commands that Truba lacks. Error messages and docs/guides/from-redis.md use this table. */
 import { type ErrorOutcome, errorOutcome } from "../../machines/outcome.ts";
-import { type Call, isWord, quoted } from "../call.ts";
+import { type Call, isWord, quoted } from "./call.ts";
 
 /** Space-separated command names, and what to use instead. */
 export const substitutes: readonly (readonly [names: string, advice: string])[] = [

@@ -2,7 +2,7 @@
 import type { Socket } from "node:net";
 import { WebSocket } from "ws";
 import { assert } from "../../base/assert.ts";
-import { addressText } from "../../client/addresses.ts";
+import { addressText } from "../../base/network/addresses.ts";
 import { limits } from "../../base/limits.ts";
 import type { MessageLink, MessageLinkEvents } from "../../documents/links/message-link.ts";
 import { compressFromBytes } from "../../documents/links/link-pump.ts";

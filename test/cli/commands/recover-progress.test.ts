@@ -1,7 +1,7 @@
 /** The progress of `truba recover`. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RecoverProgress } from "../../../src/cli/commands/recover-progress.ts";
+import { RecoverProgress } from "../../../src/cli/commands/backup/recover-progress.ts";
 
 test("without a terminal, recover prints each phase, and then a line every two seconds", () => {
   let text = "";

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { suite, test } from "node:test";
 import { NodeFileSystem } from "../../../src/base/files/node-file-system.ts";
 import { openDataDirectory } from "../../../src/cli/commands/data-directory.ts";
-import { type Verification, verifyData } from "../../../src/cli/commands/verify.ts";
+import { type Verification, verifyData } from "../../../src/cli/commands/verify/verify.ts";
 import type { Node } from "../../../src/node/node.ts";
 import { openWorld, add } from "../../documents/documents-world.ts";
 import { keepAlive } from "../../node-builder.ts";

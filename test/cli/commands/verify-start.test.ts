@@ -4,7 +4,7 @@ import { dirname } from "node:path";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import { MemoryFileSystem } from "../../../src/base/files/memory-file-system.ts";
-import { verifyData } from "../../../src/cli/commands/verify.ts";
+import { verifyData } from "../../../src/cli/commands/verify/verify.ts";
 import { readIdentity } from "../../../src/node/identity.ts";
 import { partitionDirectory } from "../../../src/node/partition-directory.ts";
 import { ValueWorld, upTo } from "../../values/value-world.ts";

@@ -5,9 +5,9 @@ import { answerOf } from "../../../src/cli/repl/answer-text.ts";
 import { helpAnswer } from "../../../src/cli/repl/help-text.ts";
 import type { TypedRequest } from "../../../src/cli/repl/typed-line.ts";
 import { factsOf, typedName } from "../../../src/cli/repl/verb-usage.ts";
-import { RespError } from "../../../src/protocol/resp-reply.ts";
-import type { RespReply } from "../../../src/protocol/resp-reply.ts";
-import { tableVerbs } from "../../../src/protocol/verbs.ts";
+import { RespError } from "../../../src/protocol/resp/resp-reply.ts";
+import type { RespReply } from "../../../src/protocol/resp/resp-reply.ts";
+import { tableVerbs } from "../../../src/protocol/verbs/verbs.ts";
 
 const pipe = { isTerminal: false, hasColors: false };
 const terminal = { isTerminal: true, hasColors: false };

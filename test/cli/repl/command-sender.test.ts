@@ -13,8 +13,8 @@ import { ClusterMessages } from "../../../src/cli/repl/cluster-messages.ts";
 import { CommandSender } from "../../../src/cli/repl/command-sender.ts";
 import { LineRunner } from "../../../src/cli/repl/line-runner.ts";
 import { readTypedLine, type TypedRequest } from "../../../src/cli/repl/typed-line.ts";
-import { RespError } from "../../../src/protocol/resp-reply.ts";
-import type { RespReply } from "../../../src/protocol/resp-reply.ts";
+import { RespError } from "../../../src/protocol/resp/resp-reply.ts";
+import type { RespReply } from "../../../src/protocol/resp/resp-reply.ts";
 import { ScriptedCluster, ScriptedNode } from "./scripted-node.ts";
 
 const key = "0d5d3807-5fbf-4228-a657-5a091c4e497f";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { Completer } from "../../../src/cli/repl/completer.ts";
-import type { RespReply } from "../../../src/protocol/resp-reply.ts";
+import type { RespReply } from "../../../src/protocol/resp/resp-reply.ts";
 
 suite("completion", () => {
   const asked: string[] = [];

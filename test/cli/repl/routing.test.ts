@@ -6,7 +6,7 @@ import { ClusterMessages } from "../../../src/cli/repl/cluster-messages.ts";
 import { CommandSender, interactiveTimeouts } from "../../../src/cli/repl/command-sender.ts";
 import { LineRunner } from "../../../src/cli/repl/line-runner.ts";
 import { responseIn } from "../../../src/client/resp/resp-responses.ts";
-import { partitionOfSlot, slotOfAscii } from "../../../src/placement/slots.ts";
+import { partitionOfSlot, slotOfAscii } from "../../../src/slots/slots.ts";
 import { nameOn, partitions, SpreadWorld } from "../../client/spread-world.ts";
 import { tokenOf } from "../../server/ports.ts";
 

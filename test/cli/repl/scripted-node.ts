@@ -5,8 +5,8 @@
 import type { Address, Connection, Listener, Network } from "../../../src/base/network/network.ts";
 import { must } from "../../../src/base/assert.ts";
 import { NodeNetwork } from "../../../src/base/network/node-network.ts";
-import { addressText } from "../../../src/client/addresses.ts";
-import { RespReplyDecoder } from "../../../src/protocol/resp-reply-decoder.ts";
+import { addressText } from "../../../src/base/network/addresses.ts";
+import { RespReplyDecoder } from "../../../src/protocol/resp/resp-reply-decoder.ts";
 import { freePort } from "../../resources.ts";
 
 /** The state that all nodes of a cluster share. */

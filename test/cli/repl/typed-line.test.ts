@@ -4,8 +4,8 @@ import { suite, test } from "node:test";
 import * as fc from "fast-check";
 import { readTypedLine, type TypedLine } from "../../../src/cli/repl/typed-line.ts";
 import { splitWords } from "../../../src/cli/repl/words.ts";
-import { documentVerbNames } from "../../../src/protocol/document-verbs.ts";
-import { tableVerbs } from "../../../src/protocol/verbs.ts";
+import { documentVerbNames } from "../../../src/protocol/verbs/document-verbs.ts";
+import { tableVerbs } from "../../../src/protocol/verbs/verbs.ts";
 
 const key = "0d5d3807-5fbf-4228-a657-5a091c4e497f";
 

@@ -6,7 +6,7 @@ import { splitWords } from "../../../src/cli/repl/words.ts";
 import { nouns } from "../../../src/cli/shell/nouns.ts";
 import { shellVerbs } from "../../../src/cli/shell/shell-verbs.ts";
 import { addVerbs } from "../../../src/cli/shell/verb-commands.ts";
-import { partitionVerbs } from "../../../src/protocol/verbs.ts";
+import { partitionVerbs } from "../../../src/protocol/verbs/verbs.ts";
 
 /** Returns the output for a command line, or `parsed` if the command would contact a node. */
 async function outputOf(line: string): Promise<string> {

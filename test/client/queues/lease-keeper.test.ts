@@ -6,9 +6,9 @@ import { limits } from "../../../src/base/limits.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { VirtualClock } from "../../../src/base/time/virtual-clock.ts";
 import { Caller } from "../../../src/client/caller.ts";
-import type { Channel, SendReclaim } from "../../../src/client/channel.ts";
+import type { Channel, SendReclaim } from "../../../src/protocol/channel.ts";
 import { LeaseKeeper, type NackFields } from "../../../src/client/queues/lease-keeper.ts";
-import type { DeliveredTask, Lease } from "../../../src/protocol/requests.ts";
+import type { DeliveredTask, Lease } from "../../../src/protocol/verbs/requests.ts";
 import { pluck } from "../../checks.ts";
 
 const hourMs = 3_600_000;

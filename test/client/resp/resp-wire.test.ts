@@ -6,17 +6,17 @@ import { must } from "../../../src/base/assert.ts";
 import { RequestBuffer } from "../../../src/client/resp/request-buffer.ts";
 import { secondsText, writeRequest } from "../../../src/client/resp/resp-requests.ts";
 import { errorIn, responseIn } from "../../../src/client/resp/resp-responses.ts";
-import type { AnyRequest } from "../../../src/protocol/requests.ts";
-import { RespDecoder } from "../../../src/protocol/resp-decoder.ts";
-import { RespReplyDecoder } from "../../../src/protocol/resp-reply-decoder.ts";
-import { RespError } from "../../../src/protocol/resp-reply.ts";
-import { RespWriter } from "../../../src/protocol/resp-writer.ts";
-import type { VerbField } from "../../../src/protocol/verb-facts.ts";
-import { documentVerbNames } from "../../../src/protocol/document-verbs.ts";
-import { tableVerbs, verbs } from "../../../src/protocol/verbs.ts";
-import { CallView } from "../../../src/server/call.ts";
+import type { AnyRequest } from "../../../src/protocol/verbs/requests.ts";
+import { RespDecoder } from "../../../src/protocol/resp/resp-decoder.ts";
+import { RespReplyDecoder } from "../../../src/protocol/resp/resp-reply-decoder.ts";
+import { RespError } from "../../../src/protocol/resp/resp-reply.ts";
+import { RespWriter } from "../../../src/protocol/resp/resp-writer.ts";
+import type { VerbField } from "../../../src/protocol/verbs/verb-facts.ts";
+import { documentVerbNames } from "../../../src/protocol/verbs/document-verbs.ts";
+import { tableVerbs, verbs } from "../../../src/protocol/verbs/verbs.ts";
+import { CallView } from "../../../src/server/resp/call.ts";
 import { writeResponse } from "../../../src/server/resp/response-writer.ts";
-import { VerbParser } from "../../../src/server/verb-call.ts";
+import { VerbParser } from "../../../src/server/resp/verb-call.ts";
 
 /** Decodes the arguments of the single request in the buffer. */
 function wordsIn(out: RequestBuffer): { words: string[]; decoder: RespDecoder } {

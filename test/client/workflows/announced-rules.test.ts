@@ -7,7 +7,7 @@ import type { WorkflowFunction } from "../../../src/index.ts";
 import { LocalChannel } from "../../../src/node/local-channel.ts";
 import { finishUpgrade } from "../../../src/node/upgrade.ts";
 import { takenKind } from "../../../src/protocol/workflow-names.ts";
-import { workflowStatuses } from "../../../src/server/backlog.ts";
+import { workflowStatuses } from "../../../src/server/status/backlog.ts";
 import { nameOn, SpreadWorld } from "../spread-world.ts";
 
 const declined = () => Promise.reject(Object.assign(new Error("declined"), { status: 402 }));

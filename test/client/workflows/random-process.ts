@@ -1,8 +1,8 @@
 /** Models a worker process as a channel and a clock. A test can kill or stall it at any write. */
 import type { Clock } from "../../../src/base/time/clock.ts";
-import type { CallOptions, Channel, Subscription } from "../../../src/client/channel.ts";
+import type { CallOptions, Channel, Subscription } from "../../../src/protocol/channel.ts";
 import { LocalChannel, type LocalNode } from "../../../src/node/local-channel.ts";
-import type { AnyRequest, DeliveredSession } from "../../../src/protocol/requests.ts";
+import type { AnyRequest, DeliveredSession } from "../../../src/protocol/verbs/requests.ts";
 
 export interface Observer {
   delivered(session: DeliveredSession): void;

@@ -4,7 +4,10 @@ import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import { VirtualClock } from "../../../src/base/time/virtual-clock.ts";
 import type { Caller } from "../../../src/client/caller.ts";
-import { type EmittingRun, SharedOutput } from "../../../src/client/workflows/shared-output.ts";
+import {
+  type EmittingRun,
+  SharedOutput,
+} from "../../../src/client/workflows/runner/shared-output.ts";
 
 /** No write is ever answered. */
 function stalledOutput() {

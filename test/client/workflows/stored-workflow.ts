@@ -5,7 +5,7 @@ import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { Truba } from "../../../src/client/truba.ts";
 import { FatalError, queue, workflow, type WorkflowFunction } from "../../../src/index.ts";
 import { LocalChannel } from "../../../src/node/local-channel.ts";
-import { RequestsWorld } from "../../node/requests-world.ts";
+import { RequestsWorld } from "../../node/requests/requests-world.ts";
 import { correctedCode, correctedIds } from "./stored-corrections.ts";
 
 export const sample = workflow("sample", {

@@ -3,7 +3,10 @@ import { randomUUID } from "node:crypto";
 import { describe, test } from "node:test";
 import * as z from "zod";
 import { WorkflowValue } from "../../../src/client/workflows/definition.ts";
-import { acceptedOutput, changeBySchema } from "../../../src/client/workflows/schema-change.ts";
+import {
+  acceptedOutput,
+  changeBySchema,
+} from "../../../src/client/workflows/runner/schema-change.ts";
 import { workflow, type WorkflowFunction } from "../../../src/index.ts";
 import { hanging, workshop } from "./workshop.ts";
 

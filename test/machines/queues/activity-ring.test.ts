@@ -3,7 +3,7 @@ import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
 import { ActivityRing } from "../../../src/machines/queues/activity-ring.ts";
-import { defaultRules } from "../../../src/machines/queues/queue-rules.ts";
+import { defaultRules } from "../../../src/machines/queues/rows/queue-rules.ts";
 import { QueueState } from "../../../src/machines/queues/queue.ts";
 import { HeapMeter } from "../../../src/state/heap-meter.ts";
 

@@ -8,7 +8,7 @@ import { levelOperation } from "../../../src/machines/members/level.ts";
 import type { Operation } from "../../../src/machines/operation.ts";
 import { fullPressure, pressureFlags, pressureOperation } from "../../../src/machines/pressure.ts";
 import { thresholdOperation } from "../../../src/machines/threshold.ts";
-import type { DeliveredTask, Lease, RequestOf } from "../../../src/protocol/requests.ts";
+import type { DeliveredTask, Lease, RequestOf } from "../../../src/protocol/verbs/requests.ts";
 import { Slab } from "../../../src/state/slab.ts";
 import { pluck } from "../../checks.ts";
 import { forSeeds } from "../../state/draws.ts";

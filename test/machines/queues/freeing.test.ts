@@ -6,7 +6,7 @@ import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
 import { levelOperation } from "../../../src/machines/members/level.ts";
 import type { Operation } from "../../../src/machines/operation.ts";
-import { eventReferences } from "../../../src/machines/queues/event-rows.ts";
+import { eventReferences } from "../../../src/machines/queues/rows/event-rows.ts";
 import { purgeOperation } from "../../../src/machines/queues/queue-operation.ts";
 import { thresholdOperation } from "../../../src/machines/threshold.ts";
 import { Slab } from "../../../src/state/slab.ts";

@@ -12,14 +12,14 @@ import {
   readInt64,
   setInt64At,
   writeInt64,
-} from "../../../src/machines/queues/int64.ts";
+} from "../../../src/machines/queues/rows/int64.ts";
 import type { Order } from "../../../src/machines/queues/order.ts";
 import { PriorityOrder } from "../../../src/machines/queues/priority-order.ts";
 import { RangeOrder } from "../../../src/machines/queues/range-order.ts";
 import { canonicalInt64, int64Max, int64Min } from "../../../src/protocol/int64.ts";
 import { SingleOrder } from "../../../src/machines/queues/single-order.ts";
 import { OperationReader, OperationWriter } from "../../../src/machines/operation.ts";
-import type { Int64, QueueOrder } from "../../../src/protocol/requests.ts";
+import type { Int64, QueueOrder } from "../../../src/protocol/verbs/requests.ts";
 import { HeapMeter } from "../../../src/state/heap-meter.ts";
 import { type Draws, forSeeds } from "../../state/draws.ts";
 import { edges } from "./queue-world.ts";

@@ -2,7 +2,7 @@
 import type { ErrorCode } from "../../../src/base/errors.ts";
 import type { Outcome } from "../../../src/machines/outcome.ts";
 import type { Owner } from "../../../src/machines/owner.ts";
-import type { Int64, QueueSettings, TaskState } from "../../../src/protocol/requests.ts";
+import type { Int64, QueueSettings, TaskState } from "../../../src/protocol/verbs/requests.ts";
 
 export interface ModelQueue {
   readonly name: string;

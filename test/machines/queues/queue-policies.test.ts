@@ -7,10 +7,10 @@ import { levelOperation } from "../../../src/machines/members/level.ts";
 import type { Outcome } from "../../../src/machines/outcome.ts";
 import { detached } from "../../../src/machines/owner.ts";
 import type { QueueVerb } from "../../../src/machines/queues/queue-operation.ts";
-import { operationOf } from "../../../src/node/request-operation.ts";
-import { checkedRequest } from "../../../src/protocol/request-check.ts";
+import { operationOf } from "../../../src/node/requests/request-operation.ts";
+import { checkedRequest } from "../../../src/protocol/verbs/request-check.ts";
 import { Slab } from "../../../src/state/slab.ts";
-import type { Int64, RequestOf } from "../../../src/protocol/requests.ts";
+import type { Int64, RequestOf } from "../../../src/protocol/verbs/requests.ts";
 import { changed, codeOf, newWorld, QueueWorld, ask } from "./queue-world.ts";
 
 const payload = Buffer.from("payload");

@@ -6,7 +6,12 @@ import type { Outcome } from "../../../src/machines/outcome.ts";
 import { type Owner, detached } from "../../../src/machines/owner.ts";
 import { type QueueVerb, queueOperation } from "../../../src/machines/queues/queue-operation.ts";
 import type { MachineStack } from "../../../src/machines/stack.ts";
-import type { DeliveredTask, Int64, Lease, RequestOf } from "../../../src/protocol/requests.ts";
+import type {
+  DeliveredTask,
+  Int64,
+  Lease,
+  RequestOf,
+} from "../../../src/protocol/verbs/requests.ts";
 import type { Slab } from "../../../src/state/slab.ts";
 import { CheckedSlab } from "../../state/checked-slab.ts";
 import { RestlessClock } from "../../state/restless-clock.ts";

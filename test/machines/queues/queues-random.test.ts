@@ -13,7 +13,7 @@ import type {
   QueuePolicies,
   QueueSettings,
   TaskState,
-} from "../../../src/protocol/requests.ts";
+} from "../../../src/protocol/verbs/requests.ts";
 import { pluck } from "../../checks.ts";
 import { type Draws, forSeedsAsync } from "../../state/draws.ts";
 import type { RunRow } from "../../state/table-world.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import type { RequestOf, ResponseOf } from "../../../src/protocol/requests.ts";
+import type { RequestOf, ResponseOf } from "../../../src/protocol/verbs/requests.ts";
 import { Slab } from "../../../src/state/slab.ts";
 import { pluck } from "../../checks.ts";
 import { QueueWorld, newWorld } from "./queue-world.ts";

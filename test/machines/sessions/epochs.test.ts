@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
-import type { SessionHandle } from "../../../src/protocol/requests.ts";
+import type { SessionHandle } from "../../../src/protocol/verbs/requests.ts";
 import { pluck } from "../../checks.ts";
 import {
   SessionReplica,

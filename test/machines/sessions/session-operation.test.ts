@@ -13,8 +13,8 @@ import {
   sessionOperation,
 } from "../../../src/machines/sessions/session-operation.ts";
 import { sessionResponse } from "../../../src/machines/sessions/session-response.ts";
-import { operationOf } from "../../../src/node/request-operation.ts";
-import { slotOf } from "../../../src/placement/slots.ts";
+import { operationOf } from "../../../src/node/requests/request-operation.ts";
+import { slotOf } from "../../../src/slots/slots.ts";
 import { bytes, kind } from "./session-replica.ts";
 import { write } from "../base-replica.ts";
 

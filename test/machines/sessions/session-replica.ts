@@ -13,8 +13,8 @@ import {
   sessionOperation,
 } from "../../../src/machines/sessions/session-operation.ts";
 import { sessionResponse } from "../../../src/machines/sessions/session-response.ts";
-import { checkedRequest } from "../../../src/protocol/request-check.ts";
-import type { RequestOf, ResponseOf, SessionInfo } from "../../../src/protocol/requests.ts";
+import { checkedRequest } from "../../../src/protocol/verbs/request-check.ts";
+import type { RequestOf, ResponseOf, SessionInfo } from "../../../src/protocol/verbs/requests.ts";
 import { BaseReplica, type Group, write } from "../base-replica.ts";
 
 export { type Group, disconnected, due, restarted } from "../base-replica.ts";

@@ -5,8 +5,13 @@ import { levelOperation } from "../../../src/machines/members/level.ts";
 import type { Operation } from "../../../src/machines/operation.ts";
 import type { Outcome } from "../../../src/machines/outcome.ts";
 import { slotOfRun } from "../../../src/machines/workflows/run-row.ts";
-import { operationOf, responseOf } from "../../../src/node/request-operation.ts";
-import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../../../src/protocol/requests.ts";
+import { operationOf, responseOf } from "../../../src/node/requests/request-operation.ts";
+import type {
+  AnyRequest,
+  RequestOf,
+  ResponseOf,
+  Verb,
+} from "../../../src/protocol/verbs/requests.ts";
 import { BaseReplica, type Group, due, write } from "../base-replica.ts";
 import { alice, start } from "../sessions/session-replica.ts";
 

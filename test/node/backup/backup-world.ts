@@ -16,7 +16,7 @@ import {
 } from "../../../src/node/backup/backup-format.ts";
 import { type RestoreOptions, restoreBackup } from "../../../src/node/backup/restore.ts";
 import type { NodeSetup } from "../../node-builder.ts";
-import { RequestsWorld, payloadsOf, textOf } from "../requests-world.ts";
+import { RequestsWorld, payloadsOf, textOf } from "../requests/requests-world.ts";
 
 export function environmentOf(parts: Partial<Environment> = {}): Environment {
   return {

@@ -4,7 +4,7 @@ import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
 import { delay } from "../../../src/base/time/clock.ts";
-import { type RequestsWorld, textOf, turn } from "../requests-world.ts";
+import { type RequestsWorld, textOf, turn } from "../requests/requests-world.ts";
 import { add, bytesOf, filledWorld, restored } from "./backup-world.ts";
 
 const set = (world: RequestsWorld, value: string) =>

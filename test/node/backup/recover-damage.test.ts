@@ -8,7 +8,7 @@ import { salvageIdentity } from "../../../src/node/backup/salvaged-identity.ts";
 import { stageMark } from "../../../src/node/disk-replicas.ts";
 import { readOrMakeIdentity } from "../../../src/node/identity.ts";
 import { RetiredFiles } from "../../../src/node/retired-files.ts";
-import { partitionOfSlot, slotOfAscii } from "../../../src/placement/slots.ts";
+import { partitionOfSlot, slotOfAscii } from "../../../src/slots/slots.ts";
 import { withLimits } from "../../../simulator/cluster/small-limits.ts";
 import { pluck } from "../../checks.ts";
 import { threeNodes } from "../../cluster/machines.ts";

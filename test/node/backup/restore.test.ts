@@ -15,7 +15,13 @@ import { restoreBackup } from "../../../src/node/backup/restore.ts";
 import { readOrMakeIdentity } from "../../../src/node/identity.ts";
 import { type Machine, threeNodes } from "../../cluster/machines.ts";
 import { openNode } from "../../node-builder.ts";
-import { type RequestsWorld, codeOf, kinds, payloadsOf, textOf } from "../requests-world.ts";
+import {
+  type RequestsWorld,
+  codeOf,
+  kinds,
+  payloadsOf,
+  textOf,
+} from "../requests/requests-world.ts";
 import {
   add,
   assertFilled,

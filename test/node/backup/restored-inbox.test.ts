@@ -7,14 +7,14 @@ import { brotliDecompressSync } from "node:zlib";
 import { must } from "../../../src/base/assert.ts";
 import type { FileSystem } from "../../../src/base/files/file-system.ts";
 import { MemoryFileSystem } from "../../../src/base/files/memory-file-system.ts";
-import type { InboxPush } from "../../../src/log/inbox.ts";
+import type { InboxPush } from "../../../src/log/database/inbox.ts";
 import { detached } from "../../../src/machines/owner.ts";
 import { recordKinds } from "../../../src/node/backup/backup-format.ts";
 import { encodePage } from "../../../src/node/backup/inbox-pages.ts";
 import { restoreBackup } from "../../../src/node/backup/restore.ts";
 import { refusedPushesName } from "../../../src/node/backup/restored-inbox.ts";
 import type { NodeSetup } from "../../node-builder.ts";
-import { RequestsWorld, payloadsOf } from "../requests-world.ts";
+import { RequestsWorld, payloadsOf } from "../requests/requests-world.ts";
 import { bytesOf, environmentOf, forged, restored } from "./backup-world.ts";
 import { keys, membersOf, restoredCluster } from "./spread-world.ts";
 

@@ -5,7 +5,7 @@ import { SimulatedClock } from "../../../simulator/simulated-clock.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { restoreBackup } from "../../../src/node/backup/restore.ts";
 import { restoredNumber } from "../../../src/node/backup/restored-number.ts";
-import { RequestsWorld } from "../requests-world.ts";
+import { RequestsWorld } from "../requests/requests-world.ts";
 import { bytesOf, environmentOf, filledWorld } from "./backup-world.ts";
 
 const wallMs = Date.UTC(2027, 0, 1);

@@ -11,11 +11,11 @@ import { detached } from "../../../src/machines/owner.ts";
 import { restoreBackup } from "../../../src/node/backup/restore.ts";
 import { childrenOf } from "../../../src/node/backup/split.ts";
 import type { Partition } from "../../../src/partition/partition.ts";
-import { partitionOfSlot, slotRange } from "../../../src/placement/slots.ts";
-import type { RequestOf, ResponseOf, Verb } from "../../../src/protocol/requests.ts";
+import { partitionOfSlot, slotRange } from "../../../src/slots/slots.ts";
+import type { RequestOf, ResponseOf, Verb } from "../../../src/protocol/verbs/requests.ts";
 import { keyOfCall } from "../../../src/protocol/workflow-history.ts";
 import { BaseReplica } from "../../machines/base-replica.ts";
-import { RequestsWorld, codeOf } from "../requests-world.ts";
+import { RequestsWorld, codeOf } from "../requests/requests-world.ts";
 import { bytesOf, environmentOf, filledWorld, restored } from "./backup-world.ts";
 
 const tableIds = Array.from({ length: 255 }, (_, at) => at + 1);

@@ -12,10 +12,10 @@ import {
 } from "../../../src/node/backup/recover.ts";
 import { makeDataDirectory, readOrMakeIdentity } from "../../../src/node/identity.ts";
 import type { Partition } from "../../../src/partition/partition.ts";
-import { partitionOfSlot, slotOfAscii } from "../../../src/placement/slots.ts";
+import { partitionOfSlot, slotOfAscii } from "../../../src/slots/slots.ts";
 import { referenceBytes } from "../../../src/values/reference.ts";
 import { type Machine, Machines, dataDirectory } from "../../cluster/machines.ts";
-import { textOf } from "../requests-world.ts";
+import { textOf } from "../requests/requests-world.ts";
 import { bytesOf, environmentOf, filledWorld, forged, restored } from "./backup-world.ts";
 import {
   assertAll,

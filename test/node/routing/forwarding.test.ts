@@ -5,7 +5,7 @@ import { limits } from "../../../src/base/limits.ts";
 import type { Outcome } from "../../../src/machines/outcome.ts";
 import { detached } from "../../../src/machines/owner.ts";
 import { pluck, refusal } from "../../checks.ts";
-import { kinds } from "../requests-world.ts";
+import { kinds } from "../requests/requests-world.ts";
 import { GatewayWorld, counted } from "./gateway-world.ts";
 
 const valueOf = (key: string): Buffer => Buffer.alloc(1_000_000, key);

@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import type { Owner } from "../../../src/machines/owner.ts";
-import { slotOfAscii } from "../../../src/placement/slots.ts";
+import { slotOfAscii } from "../../../src/slots/slots.ts";
 import type { Notice } from "../../../src/protocol/notice.ts";
-import type { DeliveredTask } from "../../../src/protocol/requests.ts";
+import type { DeliveredTask } from "../../../src/protocol/verbs/requests.ts";
 import { refusal } from "../../checks.ts";
-import { kinds } from "../requests-world.ts";
+import { kinds } from "../requests/requests-world.ts";
 import { GatewayWorld } from "./gateway-world.ts";
 
 const queue = "q";

@@ -5,7 +5,7 @@ import { RecordOperation } from "../../../src/machines/records/record-request.ts
 import { type Owner, detached } from "../../../src/machines/owner.ts";
 import type { Outcome } from "../../../src/machines/outcome.ts";
 import type { NodeOptions } from "../../../src/node/node.ts";
-import type { RequestOf, ResponseOf, Verb } from "../../../src/protocol/requests.ts";
+import type { RequestOf, ResponseOf, Verb } from "../../../src/protocol/verbs/requests.ts";
 import { type Machine, Machines } from "../../cluster/machines.ts";
 
 export const dayMs = 86_400_000;

@@ -1,4 +1,4 @@
-/** The routes for dashboards. Their rules are tested in test/server/overview.test.ts. */
+/** The routes for dashboards. Their rules are tested in test/server/status/overview.test.ts. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { NodeStatus } from "../../../src/protocol/node-status.ts";

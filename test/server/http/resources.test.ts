@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
-import type { Lease, SessionHandle } from "../../../src/protocol/requests.ts";
+import type { Lease, SessionHandle } from "../../../src/protocol/verbs/requests.ts";
 import { until } from "../../checks.ts";
 import { del, get, http, post, put, suiteNode } from "./exchanges.ts";
 import { type Asked, base64 } from "./http-world.ts";

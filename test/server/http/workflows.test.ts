@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import { detached } from "../../../src/machines/owner.ts";
-import type { RequestOf } from "../../../src/protocol/requests.ts";
+import type { RequestOf } from "../../../src/protocol/verbs/requests.ts";
 import { keyOfCall } from "../../../src/protocol/workflow-history.ts";
 import { kindOfWorkflow } from "../../../src/protocol/workflow-names.ts";
 import { tokenOf } from "../ports.ts";

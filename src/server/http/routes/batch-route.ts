@@ -5,13 +5,20 @@ import { must } from "../../../base/assert.ts";
 import { errorTable } from "../../../base/errors.ts";
 import { limits } from "../../../base/limits.ts";
 import { detached } from "../../../machines/owner.ts";
-import { kindOf } from "../../../node/request-operation.ts";
-import type { Requests } from "../../../node/requests.ts";
-import { type ValuesOf, anyJson, choice, list, map, object } from "../../../protocol/field.ts";
-import type { AnyRequest } from "../../../protocol/requests.ts";
+import { kindOf } from "../../../node/requests/request-operation.ts";
+import type { Requests } from "../../../node/requests/requests.ts";
+import {
+  type ValuesOf,
+  anyJson,
+  choice,
+  list,
+  map,
+  object,
+} from "../../../protocol/verbs/field.ts";
+import type { AnyRequest } from "../../../protocol/verbs/requests.ts";
 import { jsonFieldsOf, requestOf } from "../json-request.ts";
 import { type HttpCall, type Route, jsonAnswer, jsonBody } from "../route.ts";
-import { partitionVerbs, verbs } from "../../../protocol/verbs.ts";
+import { partitionVerbs, verbs } from "../../../protocol/verbs/verbs.ts";
 import { traceHeader, withTrace } from "../trace-header.ts";
 import { nestedFromWire } from "../wire.ts";
 

@@ -1,6 +1,6 @@
 /** A document's server-sent events. The same path accepts WebSockets: see document-socket.ts. */
 import { must } from "../../../base/assert.ts";
-import { document as documentName } from "../../../protocol/document-results.ts";
+import { document as documentName } from "../../../protocol/verbs/document-results.ts";
 import type { DocumentStreams } from "../document-streams.ts";
 import { type Route, eventAnswers, eventsAnswer } from "../route.ts";
 import { mustAcceptEvents } from "./subscription-routes.ts";

@@ -8,8 +8,8 @@ import type { Accepted, ChangeOptions } from "../../../documents/vocabulary.ts";
 import {
   accepted as acceptedResponse,
   document as documentName,
-} from "../../../protocol/document-results.ts";
-import { documentVerbs } from "../../../protocol/document-verbs.ts";
+} from "../../../protocol/verbs/document-results.ts";
+import { documentVerbs } from "../../../protocol/verbs/document-verbs.ts";
 import { momentOf } from "../../../protocol/moment.ts";
 import { patchMediaType, textOf } from "../bodies.ts";
 import { Conditions, ifMatch, ifNoneMatch } from "../document-conditions.ts";

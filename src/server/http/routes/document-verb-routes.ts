@@ -3,12 +3,12 @@ import { must } from "../../../base/assert.ts";
 import { present } from "../../../base/present.ts";
 import type { DocumentService } from "../../../documents/vocabulary.ts";
 import { detached } from "../../../machines/owner.ts";
-import type { Requests } from "../../../node/requests.ts";
-import { document as documentName, source } from "../../../protocol/document-results.ts";
-import { documentVerbNames, documentVerbs } from "../../../protocol/document-verbs.ts";
-import type { Fields } from "../../../protocol/field.ts";
-import type { DocumentVerb } from "../../../protocol/requests.ts";
-import type { VerbFacts } from "../../../protocol/verb-facts.ts";
+import type { Requests } from "../../../node/requests/requests.ts";
+import { document as documentName, source } from "../../../protocol/verbs/document-results.ts";
+import { documentVerbNames, documentVerbs } from "../../../protocol/verbs/document-verbs.ts";
+import type { Fields } from "../../../protocol/verbs/field.ts";
+import type { DocumentVerb } from "../../../protocol/verbs/requests.ts";
+import type { VerbFacts } from "../../../protocol/verbs/verb-facts.ts";
 import {
   conflictsQuery,
   evictionResponse,

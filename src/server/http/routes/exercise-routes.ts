@@ -12,7 +12,7 @@
 import { must } from "../../../base/assert.ts";
 import { limits } from "../../../base/limits.ts";
 import type { Accepted, DocumentService } from "../../../documents/vocabulary.ts";
-import { document as documentName, vclock } from "../../../protocol/document-results.ts";
+import { document as documentName, vclock } from "../../../protocol/verbs/document-results.ts";
 import { textOf } from "../bodies.ts";
 import { Conditions, tagOf, ifMatch, ifNoneMatch } from "../document-conditions.ts";
 import { changeIf, jsonText, viewAnswer } from "../document-forms.ts";

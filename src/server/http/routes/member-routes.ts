@@ -5,7 +5,7 @@ import { TrubaError } from "../../../base/errors.ts";
 import { limits } from "../../../base/limits.ts";
 import { shown } from "../../../base/shown-value.ts";
 import { member, members } from "../../../protocol/cluster-status.ts";
-import { duration, flag, text } from "../../../protocol/field.ts";
+import { duration, flag, text } from "../../../protocol/verbs/field.ts";
 import { beginRemoval, membersOf, removalText } from "../../members.ts";
 import type { ServerContext } from "../../server-context.ts";
 import { type HttpCall, type Route, jsonAnswer } from "../route.ts";

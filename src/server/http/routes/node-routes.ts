@@ -3,13 +3,13 @@ import { recordKey } from "../../../machines/records/record-request.ts";
 import { placeOfSlot } from "../../../node/key-place.ts";
 import type { BackupStream } from "../../../node/backup/online-backup.ts";
 import { healthError, readinessError } from "../../../node/readiness.ts";
-import { choice, flag, text } from "../../../protocol/field.ts";
+import { choice, flag, text } from "../../../protocol/verbs/field.ts";
 import { heartbeat, keyPlace } from "../../../protocol/heartbeat.ts";
 import { nodeStatus } from "../../../protocol/node-status.ts";
-import { heartbeatOf } from "../../heartbeat.ts";
+import { heartbeatOf } from "../../status/heartbeat.ts";
 import type { ServerContext } from "../../server-context.ts";
-import type { MetricsRegistry } from "../metrics-registry.ts";
-import { statusOf, statusQuery } from "../node-status.ts";
+import type { MetricsRegistry } from "../../metrics/metrics-registry.ts";
+import { statusOf, statusQuery } from "../../status/node-status.ts";
 import { Refusal } from "../problem.ts";
 import { type Answer, type Route, bytesAnswer, jsonAnswer, streamAnswers } from "../route.ts";
 

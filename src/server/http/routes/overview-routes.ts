@@ -1,5 +1,5 @@
 /** Dashboard routes: queue search, workers and the last hour's activity. They need no majority. */
-import { type ValuesOf, count, flag } from "../../../protocol/field.ts";
+import { type ValuesOf, count, flag } from "../../../protocol/verbs/field.ts";
 import {
   activity,
   foundQueues,
@@ -7,10 +7,10 @@ import {
   queueSearch,
   queueWorkers,
 } from "../../../protocol/overview.ts";
-import { verbs } from "../../../protocol/verbs.ts";
-import type { ActivityRecorder } from "../../activity-recorder.ts";
-import { searchQueues } from "../../queue-search.ts";
-import { activityOfQueue, workersOfQueue } from "../../queue-status.ts";
+import { verbs } from "../../../protocol/verbs/verbs.ts";
+import type { ActivityRecorder } from "../../status/activity-recorder.ts";
+import { searchQueues } from "../../status/queue-search.ts";
+import { activityOfQueue, workersOfQueue } from "../../status/queue-status.ts";
 import type { ServerContext } from "../../server-context.ts";
 import { type Route, jsonAnswer } from "../route.ts";
 

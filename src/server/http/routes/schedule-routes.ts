@@ -1,6 +1,6 @@
 /** Schedules, below the queue, kind or workflow that they belong to. */
 import { TrubaError } from "../../../base/errors.ts";
-import type { Requests } from "../../../node/requests.ts";
+import type { Requests } from "../../../node/requests/requests.ts";
 import type { Route } from "../route.ts";
 import { routeMaker } from "../verb-routes.ts";
 

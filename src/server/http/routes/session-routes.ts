@@ -1,5 +1,5 @@
 /** `/v1/sessions`. */
-import type { Requests } from "../../../node/requests.ts";
+import type { Requests } from "../../../node/requests/requests.ts";
 import type { Route } from "../route.ts";
 import { routeMaker } from "../verb-routes.ts";
 

@@ -1,7 +1,7 @@
 /** `/v1/streams`: multiplexes a client's event streams on one connection; see shared-streams.ts. */
 import { must } from "../../../base/assert.ts";
 import { TrubaError } from "../../../base/errors.ts";
-import { type ValuesOf, count, text } from "../../../protocol/field.ts";
+import { type ValuesOf, count, text } from "../../../protocol/verbs/field.ts";
 import { allows } from "../../access.ts";
 import {
   type HttpCall,

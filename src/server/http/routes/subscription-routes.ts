@@ -1,9 +1,9 @@
 /** Routes that stream tasks and sessions as server-sent events. */
 import { must } from "../../../base/assert.ts";
 import { limits } from "../../../base/limits.ts";
-import type { Requests } from "../../../node/requests.ts";
-import { type ValuesOf, count, flag, text } from "../../../protocol/field.ts";
-import { verbs } from "../../../protocol/verbs.ts";
+import type { Requests } from "../../../node/requests/requests.ts";
+import { type ValuesOf, count, flag, text } from "../../../protocol/verbs/field.ts";
+import { verbs } from "../../../protocol/verbs/verbs.ts";
 import { requestOf } from "../json-request.ts";
 import { Refusal } from "../problem.ts";
 import {

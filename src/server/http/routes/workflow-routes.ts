@@ -1,7 +1,7 @@
 /** `/v1/workflows`. Workers have no routes here: the library uses `POST /v1/workflow.*`. */
 import { must } from "../../../base/assert.ts";
 import { TrubaError } from "../../../base/errors.ts";
-import type { Requests } from "../../../node/requests.ts";
+import type { Requests } from "../../../node/requests/requests.ts";
 import { runText } from "../../../protocol/workflow-names.ts";
 import type { Route } from "../route.ts";
 import { routeMaker } from "../verb-routes.ts";

@@ -1,0 +1,94 @@
+/** The definitions of `truba backup`, `restore` and `recover`. Their code loads on demand. */
+import type { Command, OptionValues } from "@commander-js/extra-typings";
+import { withClusterFlags } from "../../address-flag.ts";
+import { withConnectionFlags } from "../../connection-flags.ts";
+
+export function addBackupCommands(program: Command): void {
+  const backup = program
+    .command("backup")
+    .description("back up a running node, a stopped node's data directory, or a PostgreSQL log")
+    .argument("<FILE>", "output file, or - for standard output")
+    .option("-d, --data <DIR>", "back up a data directory that is shared or not in use")
+    .option("--log <URL>", "back up the log at postgres://USER@HOST[,HOST]/DATABASE")
+    .option("--log-schema <NAME>", "PostgreSQL schema of the log (default: truba)")
+    .option("--log-password-file <FILE>", "file containing the PostgreSQL password")
+    .option("--log-durable-storage", "accept a database with fsync or full_page_writes off")
+    .option("--config <FILE>", "configuration file (default: truba.yaml, if it exists)");
+  withClusterFlags(backup).action(async (file, options, command) => {
+    const { runBackup } = await import("./backup.ts");
+    await runBackup(file, {
+      ...options,
+      hasAddress: command.getOptionValueSource("address") === "cli",
+    });
+  });
+  backup
+    .command("verify")
+    .description(
+      "load a whole backup to verify it; exit with code 1 if it is damaged or incomplete",
+    )
+    .argument("<FILE>", "backup file, or - for standard input")
+    .option("--json", "print one line of JSON", false)
+    .action(async (file, options) => {
+      const { runVerify } = await import("./restore.ts");
+      await runVerify(file, options);
+    });
+
+  const restore = program
+    .command("restore")
+    .description("create a new cluster from a backup, in a data directory or in PostgreSQL")
+    .argument("<FILE>", "backup file, or - for standard input")
+    .option("-d, --data <DIR>", "empty data directory to restore into (default: as for serve)")
+    .option("--log <URL>", "restore the log into postgres://USER@HOST[,HOST]/DATABASE")
+    .option(
+      "--log-schema <NAME>",
+      "empty or new PostgreSQL schema to restore into (default: truba)",
+    )
+    .option("--log-password-file <FILE>", "file containing the PostgreSQL password")
+    .option("--log-durable-storage", "accept a database with fsync or full_page_writes off")
+    .option("--config <FILE>", "configuration file (default: truba.yaml, if it exists)")
+    .option("--without-documents", "do not restore documents", false);
+  withShapeFlags(restore).action(async (file, options) => {
+    const { runRestore } = await import("./restore.ts");
+    await runRestore(file, options);
+  });
+
+  const recover = program
+    .command("recover")
+    .description("save what is intact in a damaged data directory, or after the loss of a majority")
+    .requiredOption("-d, --data <DIR>", "data directory of a stopped node; never modified")
+    .requiredOption("--to <DIR>", "empty directory for the recovered data")
+    .option("--with <FILE...>", "backups, or data directories of other surviving nodes")
+    .option(
+      "--empty-partitions <LIST>",
+      "give up these partitions, which no survivor has, and start them empty: 2,5",
+    )
+    .option("--list-damaged", "print every item that has a damaged value", false)
+    .option(
+      "--accept-data-loss",
+      "write the new data directory instead of only showing the plan",
+      false,
+    )
+    .addHelpText(
+      "after",
+      "\nThe connection options are used to check whether the old members are still running.",
+    );
+  withConnectionFlags(withShapeFlags(recover)).action(async (options) => {
+    const { runRecover } = await import("./recover.ts");
+    await runRecover(options);
+  });
+}
+
+/** Adds the flags that set the layout of the new cluster. restore-shape.ts parses them. */
+function withShapeFlags<Arguments extends unknown[], Options extends OptionValues>(
+  command: Command<Arguments, Options>,
+) {
+  return command
+    .option("--partitions <N>", "number of partitions to split into; a multiple of the old number")
+    .option("--members <LIST>", "nodes to spread the data over: NAME=HOST:PORT,NAME=HOST:PORT")
+    .option(
+      "--name <NAME>",
+      "with --members: the member whose replicas are written to this directory",
+    )
+    .option("--cluster-id <ID>", "with --members: an optional label, identical on all members")
+    .option("--bump <N>", "skip at least this many operation numbers (default: by the clock)");
+}

@@ -1,0 +1,196 @@
+/** Adds events to a run's history within its limits, and gives them to the code. */
+import { TrubaError } from "../../../base/errors.ts";
+import { limits } from "../../../base/limits.ts";
+import { without } from "../../../base/present.ts";
+import {
+  type CallEvent,
+  type CallName,
+  decodeEvent,
+  encodeEvent,
+  type HistoryEvent,
+  type RunEvent,
+} from "../../../protocol/workflow-history.ts";
+import type { Caller } from "../../caller.ts";
+import { pooledBytes } from "../../values.ts";
+import { type Call, hasUndo } from "./call-tree.ts";
+import { callText } from "./calls.ts";
+import type { Replay } from "./replay.ts";
+import { needsRules3 } from "./rules.ts";
+import type { Turns } from "./turns.ts";
+import type { Unwritten } from "./unwritten.ts";
+
+type WithoutName<Event> = Event extends unknown ? Omit<Event, keyof CallName | "atMs"> : never;
+
+/** What happened to a call. `value` is JSON text. */
+export type CallOutcome = WithoutName<CallEvent> & {
+  readonly value?: string | undefined;
+  readonly atMs?: number;
+};
+
+/** An event that is encoded and fits the history. */
+export interface Entry extends Unwritten {
+  readonly text: string;
+}
+
+interface WriterParts {
+  readonly replay: Replay;
+  readonly turns: Turns;
+  readonly maxBytes: number;
+  readonly caller: Pick<Caller, "logger" | "supports">;
+  /** Names the run in the log. */
+  readonly of: string;
+}
+
+interface HistorySize {
+  readonly count: number;
+  readonly bytes: number;
+}
+
+export class HistoryWriter {
+  /** After a retry: may add to what has happened to a call, before it is recorded. */
+  amend: ((call: Call, happened: CallOutcome) => Promise<CallOutcome>) | undefined;
+  readonly #parts: WriterParts;
+  /** No retry happens during a delivery. */
+  #sizeAtRetry: HistorySize | undefined;
+
+  constructor(parts: WriterParts) {
+    this.#parts = parts;
+  }
+
+  /** Buffers an event and passes it to the code immediately. False if the history is full. */
+  async add(call: Call, happened: CallOutcome, more?: Omit<Unwritten, "record">): Promise<boolean> {
+    const entry = this.entry(call, this.amend ? await this.amend(call, happened) : happened);
+    if (entry === undefined) return false;
+    this.#parts.turns.add({
+      record: entry.record,
+      needsRules3: entry.needsRules3,
+      used: more?.used,
+      child: more?.child,
+      output: more?.output,
+    });
+    await this.give(entry);
+    return true;
+  }
+
+  /** Like {@link add}, for an event that is not a call's. It may use the history's reserve. */
+  async addOfRun(happened: RunEvent, used?: Unwritten["used"]): Promise<void> {
+    const entry = this.entryOfRun(happened);
+    this.#parts.turns.add({ ...entry, used });
+    await this.give(entry);
+  }
+
+  /** Records the values that the code has got without a call, if there are new ones. */
+  async addValues(): Promise<void> {
+    const { values } = this.#parts.replay;
+    const { unrecorded } = values;
+    values.unrecorded = undefined;
+    if (unrecorded !== undefined) await this.addOfRun({ event: "values", ...unrecorded });
+  }
+
+  entryOfRun(happened: RunEvent): Entry {
+    return this.#encoded({ ...happened, atMs: this.#parts.turns.nowMs, rules: 2 });
+  }
+
+  /** Encodes an event. If the history is full, fails the run and returns `undefined`. */
+  entry(call: Call, { value, ...happened }: CallOutcome): Entry | undefined {
+    const { type, name, occurrence, scope } = call;
+    const atMs = this.#parts.turns.nowMs;
+    const event: CallEvent = {
+      type,
+      name,
+      occurrence,
+      atMs,
+      rules: 2,
+      ...(call.places.length === 0 && {
+        cause: call.cause,
+        ...(this.#parts.replay.values.wereReadAfter(call.cause) && { usesValues: true }),
+      }),
+      ...happened,
+      ...(scope.call && { scope: scope.call.key }),
+      ...(hasUndo(call) && !("error" in happened) && { hasUndo: true }),
+    };
+    const entry = this.#encoded(this.#withFittingStack(this.#withUsefulTraits(event)), value);
+    // A scope that has begun must be able to end.
+    const isReserved = type === "scope" && call.begun !== undefined;
+    return isReserved || this.reserve(event, 1, entry.record.length) ? entry : undefined;
+  }
+
+  /** Checks that this many more records and bytes fit, or else fails the run. Undos always fit. */
+  reserve(call: CallName, addedCount: number, addedBytes: number): boolean {
+    const { replay, turns, maxBytes } = this.#parts;
+    const count = turns.records.length + addedCount;
+    const bytes = turns.bytes + addedBytes;
+    const maxCount = limits.historyRecordsMaxCount;
+    if (call.type === "undo" || (count <= maxCount && bytes <= maxBytes)) return true;
+    const size =
+      count > maxCount
+        ? `${count} records; the limit is ${maxCount}`
+        : `${bytes} bytes; the limit (maxBytes) is ${maxBytes}`;
+    const text = `with ${callText(call)} the history would have ${size}; use ctx.restart or children`;
+    replay.fail(new TrubaError("SESSIONTOOLONG", text));
+    return false;
+  }
+
+  /**
+   * Passes the most recently counted entry to the code. It is decoded as in a replay; otherwise a
+   * Date would turn into a string only after a crash.
+   */
+  give({ text }: Entry): Promise<void> {
+    const event = decodeEvent(text);
+    if (event.isLong) this.#maybeWarn();
+    return this.#parts.replay.apply(event);
+  }
+
+  /** Warns once, unless the code reads `ctx.isLong`. */
+  #maybeWarn(): void {
+    const { replay, turns, caller, of } = this.#parts;
+    if (replay.values.isLong || replay.values.watchesLength) return;
+    caller.logger.warn(
+      { recordsCount: turns.records.length, bytes: turns.bytes },
+      `the history of ${of} is half full, and each wake replays all of it; use ctx.isLong and ctx.restart in long loops`,
+    );
+  }
+
+  /** The event carries `isLong`, so that a replay does not depend on the limits of its day. */
+  #encoded(given: HistoryEvent, value?: string): Entry {
+    const { replay, caller, turns, maxBytes } = this.#parts;
+    const hasRules3 = replay.rules === 3 || (needsRules3(given) && caller.supports("runRules3"));
+    const event: HistoryEvent = hasRules3 ? { ...given, rules: 3 } : given;
+    const entry = entryOf(event, value);
+    const before = (this.#sizeAtRetry ??= this.#sizeUpTo(replay.values.lengthOrigin));
+    const isLong =
+      2 * (turns.records.length + 1) > limits.historyRecordsMaxCount + before.count ||
+      2 * (turns.bytes + entry.record.length) > maxBytes + before.bytes;
+    return isLong ? entryOf({ ...event, isLong }, value) : entry;
+  }
+
+  #sizeUpTo(place: number): HistorySize {
+    const records = place < 0 ? [] : this.#parts.turns.records.slice(0, place + 2);
+    return { count: records.length, bytes: records.reduce((sum, { length }) => sum + length, 0) };
+  }
+
+  /** Only an error that the code receives from its record needs its class and members. */
+  #withUsefulTraits(event: CallEvent): CallEvent {
+    if (!("error" in event) || event.error.traitsJson === undefined) return event;
+    const isReceived = event.event === "error" && event.type !== "scope";
+    if (isReceived && this.#parts.caller.supports("runRules3")) return event;
+    return { ...event, error: without(event.error, "traitsJson") };
+  }
+
+  /**
+   * Stacks must not fill the history of a run that fails often. Half of their share is kept for
+   * last attempts, whose errors may end the run.
+   */
+  #withFittingStack(event: CallEvent): CallEvent {
+    if (!("error" in event) || event.error.stack === undefined) return event;
+    const { replay, maxBytes } = this.#parts;
+    const share = (maxBytes * limits.historyStacksRatio) / (event.event === "error" ? 1 : 2);
+    if (replay.stacksLength + event.error.stack.length <= share) return event;
+    return { ...event, error: without(event.error, "stack") };
+  }
+}
+
+function entryOf(event: HistoryEvent, value?: string): Entry {
+  const text = encodeEvent(event, value);
+  return { text, record: pooledBytes(text), needsRules3: event.rules === 3 };
+}

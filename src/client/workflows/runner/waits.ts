@@ -1,0 +1,225 @@
+/**
+ * Starts the sleeps, signal waits, children and scopes of one run, and finds the one that ends
+ * next. Log time decides the order, so the outcome does not depend on when the worker runs.
+ */
+import { must } from "../../../base/assert.ts";
+import { TrubaError } from "../../../base/errors.ts";
+import { present, without } from "../../../base/present.ts";
+import type {
+  CallName,
+  RecordedError,
+  RunError,
+  TaskReply,
+} from "../../../protocol/workflow-history.ts";
+import { type RunSignal, replacedChild } from "../../../protocol/verbs/workflow-verbs.ts";
+import type { Caller } from "../../caller.ts";
+import { notSupported } from "../../older-server.ts";
+import { startOfChild } from "./call-inputs.ts";
+import { type Call, isWork, stopperOf } from "./call-tree.ts";
+import { callText, type ChildAsk, type TaskAsk } from "./calls.ts";
+import { parsed, type WorkflowDefinition, type WorkflowValue } from "../definition.ts";
+import type { CallOutcome, HistoryWriter } from "./history-writer.ts";
+import { noteLoss } from "./leftovers.ts";
+import { recordedError } from "./recorded-error.ts";
+import type { Replay } from "./replay.ts";
+import type { RunKeys } from "./run-keys.ts";
+import { changeBySchema } from "./schema-change.ts";
+import { hasHandlerFinished, outcomeOfReply, replyIn } from "./tasks.ts";
+import type { Turns } from "./turns.ts";
+import { checkValueSize, spaceBeside } from "../value-size.ts";
+
+interface WaitsParts {
+  readonly caller: Caller;
+  readonly definition: WorkflowDefinition;
+  readonly replay: Replay;
+  readonly turns: Turns;
+  readonly history: HistoryWriter;
+  readonly keys: RunKeys;
+  readonly report: (error: unknown, call: CallName) => void;
+  /** False for most calls once the code has failed. */
+  readonly mayBegin: (call: Call) => boolean;
+}
+
+/** A wait that can end: by `signal`, or else by its deadline. */
+interface EndedWait {
+  readonly call: Call;
+  readonly signal: RunSignal | undefined;
+  readonly atMs: number;
+}
+
+export class Waits {
+  readonly #parts: WaitsParts;
+
+  constructor(parts: WaitsParts) {
+    this.#parts = parts;
+  }
+
+  /** The calls that a deadline, a signal, a child or a task can end now. */
+  get active(): Call[] {
+    const { calls, end } = this.#parts.replay;
+    return [...calls.open.values()].filter((call) => {
+      if (call.begun === undefined || stopperOf(call) !== undefined) return false;
+      // A failed run waits for its running steps, which their scope's deadline still stops.
+      return call.inner === undefined
+        ? end === undefined
+        : call.inner.state === "open" && !end?.isAbrupt;
+    });
+  }
+
+  /** Begins the new waits, and ends the first one that can. Returns whether one has ended. */
+  async advance(): Promise<boolean> {
+    const { replay, turns } = this.#parts;
+    for (const call of replay.calls.open.values())
+      if (!isWork(call) && call.begun === undefined && stopperOf(call) === undefined)
+        await this.#begin(call);
+    const ended = firstEndedWait(this.active, turns.signals, turns.knownAtMs);
+    if (ended !== undefined) await this.end(ended);
+    return ended !== undefined;
+  }
+
+  /** Records the end of a child or task that is being stopped, or else that its result is lost. */
+  async endStopped(call: Call, signal: RunSignal): Promise<void> {
+    if (await this.end({ call, signal, atMs: signal.atMs })) return;
+    call.loseResult();
+    await noteLoss(this.#parts, call, "result");
+  }
+
+  /** Records the outcome. False if the history is full. */
+  async end({ call, signal, atMs }: EndedWait): Promise<boolean> {
+    const { replay, history, turns } = this.#parts;
+    if (signal?.type === "oversized") {
+      const text = `the results of the ${call.type === "task" ? "tasks" : "children"}, with ${callText(call)}, are more than the history can hold (maxBytes)`;
+      replay.fail(new TrubaError("SESSIONTOOLONG", text));
+      return false;
+    }
+    const happened: CallOutcome =
+      signal === undefined
+        ? { event: call.type === "sleep" ? "done" : "timeout" }
+        : await this.#outcomeOf(call, signal);
+    const endedAtMs = Math.max(atMs, call.begun?.atMs ?? 0);
+    const times = {
+      atMs: endedAtMs,
+      ...(turns.nowMs > endedAtMs && { receivedAtMs: turns.nowMs }),
+    };
+    return history.add(call, { ...happened, ...times }, { used: signal });
+  }
+
+  async #begin(call: Call): Promise<void> {
+    const { caller, replay, turns, history } = this.#parts;
+    if (call.type === "scope" && !caller.supports("scopes"))
+      return replay.overrule(notSupported("scopes", "ctx.scope"));
+    // A child that the code has not awaited still starts; other waits are dropped at its end.
+    if (call.type === "child" && this.#parts.mayBegin(call)) await this.#beginChild(call);
+    if (!("deadline" in call) || replay.end !== undefined) return;
+    const untilMs = call.deadline(turns.nowMs);
+    await history.add(call, { event: "begun", ...(untilMs < Infinity && { untilMs }) });
+  }
+
+  async #beginChild(call: Call<ChildAsk>): Promise<void> {
+    const { caller, replay, turns, history, keys } = this.#parts;
+    const id = keys.ofChild(call);
+    let request;
+    try {
+      request = await startOfChild(call);
+      checkValueSize(request.input, `the input of ${callText(call)}`);
+    } catch (error) {
+      return replay.overrule(error);
+    }
+    const start = {
+      ...request,
+      id,
+      parent: keys.session,
+      ...present({ traceparent: keys.traceparent }),
+    };
+    // The failed child may have been retried before its parent, and may have expired since.
+    const hasEnded = turns.ends.has(id);
+    const { graceMs } = call.scope.rules;
+    const grace = graceMs !== undefined && caller.supports("boundedCancel") && { graceMs };
+    const begun = { event: "begun", child: { workflow: request.workflow, id }, ...grace } as const;
+    if (!(await history.add(call, begun, { child: hasEnded ? undefined : start })))
+      replay.calls.close(call);
+  }
+
+  async #outcomeOf(call: Call, signal: RunSignal): Promise<CallOutcome> {
+    const { type, name, data: value } = signal;
+    if (call.type === "task") return this.#outcomeOfTask(call, replyIn(signal));
+    const changeBy = (schema: WorkflowValue) =>
+      changeBySchema(schema, parsed(value), spaceBeside(value));
+    if (call.type === "child" && type === "done") {
+      // A result that the schema refuses blocks the run until a deploy corrects that.
+      const change = await changeBy(call.definition.result).catch(
+        () => ({ computed: true }) as const,
+      );
+      return { event: "done", value, ...present({ change }) };
+    }
+    if (type === "cancelled" && value === replacedChild && this.#parts.replay.rules === 3) {
+      const error = {
+        name: "Cancelled",
+        message: "the child was cancelled, and a new run replaces it",
+      };
+      return { event: "attempt", startedAtMs: must(call.begun).atMs, untilMs: signal.atMs, error };
+    }
+    if (type !== "signal") return { event: "error", error: childError(signal) };
+    try {
+      const change = await changeBy(this.#parts.definition.signal(name));
+      return { event: "done", signal: name, value, ...present({ change }) };
+    } catch (error) {
+      // A client without the schema can send an invalid signal, which must not fail the run.
+      this.#parts.report(error, call);
+      return { event: "ignored", error: without(recordedError(error), "stack") };
+    }
+  }
+
+  /** A task that is being stopped has not failed, and only the stop ends its call. */
+  async #outcomeOfTask(call: Call<TaskAsk>, reply: TaskReply): Promise<CallOutcome> {
+    const { cancelRequest, nowMs } = this.#parts.turns;
+    const outcome = await outcomeOfReply(call, reply);
+    if (reply.givenUpAfterMs !== undefined) await noteLoss(this.#parts, call, "givenUp");
+    else if (outcome.event !== "done" && hasHandlerFinished(reply))
+      await noteLoss(this.#parts, call, "result");
+    // Going back may have taken back the stop. The task is then pushed again.
+    const isStopping = (cancelRequest ?? stopperOf(call)) !== undefined;
+    if (outcome.event === "done" || !(isStopping || reply.wasStopped)) return outcome;
+    if (isStopping && hasHandlerFinished(reply)) call.loseResult();
+    if (reply.givenUpAfterMs !== undefined)
+      this.#parts.report(new Error(outcome.error.message), call);
+    return { ...outcome, event: "attempt", startedAtMs: call.begun?.atMs ?? nowMs, untilMs: nowMs };
+  }
+}
+
+/** `signals` holds all unused signals sent up to `knownAtMs`, oldest first. */
+function firstEndedWait(
+  waits: readonly Call[],
+  signals: ReadonlySet<RunSignal>,
+  knownAtMs: number,
+): EndedWait | undefined {
+  if (waits.length === 0) return undefined;
+  let first: EndedWait | undefined;
+  for (const call of waits) {
+    const atMs = call.untilMs;
+    if (atMs <= knownAtMs && atMs < (first?.atMs ?? Infinity))
+      first = { call, signal: undefined, atMs };
+  }
+  for (const signal of signals) {
+    // If a signal and a deadline fall in the same millisecond, the signal wins.
+    if (signal.atMs > (first?.atMs ?? Infinity)) break;
+    const call = waits.find((each) => awaits(each, signal));
+    if (call !== undefined) return { call, signal, atMs: signal.atMs };
+  }
+  return first;
+}
+
+/** The error that a parent receives when its child failed, was cancelled or was removed. */
+export function childError({ type, name, data }: RunSignal): RecordedError {
+  if (type === "failed") {
+    const { child: _, call: __, ...error } = parsed(data) as RunError;
+    return without(error, "needsNewCode");
+  }
+  const code = type === "removed" ? "NORUN" : "RUNFAILED";
+  return recordedError(new TrubaError(code, `child run "${name}" was ${type}`));
+}
+
+function awaits(call: Call, { type, name }: RunSignal): boolean {
+  if (type === "signal") return call.type === "waitFor" && call.signals.includes(name);
+  return (call.begun?.child?.id ?? call.begun?.task?.call) === name;
+}

@@ -1,0 +1,169 @@
+/** Ends an unacknowledged delivery. The task is requeued or replaced, or it expires or dies. */
+import { assert } from "../../../base/assert.ts";
+import { supports } from "../../../base/feature-level.ts";
+import { limits } from "../../../base/limits.ts";
+import { present, without } from "../../../base/present.ts";
+import { unstoredResult } from "../../../protocol/reason.ts";
+import type { TaskFailure } from "../../../protocol/verbs/requests.ts";
+import { haveSameFrames } from "../../../protocol/stack.ts";
+import type { TaskReply } from "../../../protocol/workflow-history.ts";
+import { ownedValue } from "../../../values/reference.ts";
+import type { Moment } from "../../machine.ts";
+import { spendCredit } from "./failure-credit.ts";
+import { queuedTask } from "./key-rules.ts";
+import { insertQueue } from "./queue-admin.ts";
+import { defaultRules, fittedPriority } from "../rows/queue-rules.ts";
+import type { QueueTables } from "../queue-tables.ts";
+import type { QueueState } from "../queue.ts";
+import { announce, announceEnd, cancelled, endTask, expired, replaced } from "./task-end.ts";
+
+export interface GiveBackOptions {
+  readonly delayMs: number;
+  /** If true, the delivery does not count as an attempt. */
+  readonly uncounted: boolean;
+  /** If true, the task becomes dead even if it has deliveries left. */
+  readonly dead?: boolean;
+  /** If true, a dead task stays out of the dead-letter queue. */
+  readonly stays?: boolean;
+  /** The failure reason reported by the holder. */
+  readonly reason?: string | undefined;
+  readonly stack?: string | undefined;
+  /** Of the holder's error. Only the task's run gets them, and only if the task ends now. */
+  readonly traits?: string | undefined;
+  /** The node's own reason. Recorded if the task has notes or dies, or its queue keeps events. */
+  readonly cause?: string;
+}
+
+export const leaseEnded: GiveBackOptions = {
+  delayMs: 0,
+  uncounted: false,
+  cause: "the lease ended",
+};
+export const notHandled: GiveBackOptions = { delayMs: 0, uncounted: true };
+export const holderDisconnected: GiveBackOptions = {
+  ...leaseEnded,
+  cause: "the holder's connection ended",
+};
+
+/** Ends the delivery of a leased task. */
+export function giveBack(
+  tables: QueueTables,
+  moment: Moment,
+  number: number,
+  asked: GiveBackOptions,
+): void {
+  const task = tables.tasks.find(number);
+  assert(task !== 0, "a leased task has no row");
+  const queue = tables.queueOf(task);
+  if (queue.wasDeleted) {
+    endTask(tables, moment, number, cancelled);
+    return;
+  }
+  const { replies } = tables;
+  const isOfRun = replies.has(number) && supports(tables.context.level(), "taskStops");
+  const reply = isOfRun ? replyOf(asked) : undefined;
+  if (isOfRun && replies.stopOf(number) !== undefined) {
+    const why = present({ reason: asked.reason ?? asked.cause });
+    return endTask(tables, moment, number, { ...cancelled, reply: { ...why, ...reply } });
+  }
+  // The count of deliveries omits uncounted ones, and a move resets it.
+  if (isOfRun && reply?.hadNoEffect !== true) replies.markActed(number);
+  const counted = tables.deliveries.deliveriesAt(tables.deliveries.find(number));
+  const { maxDeliveries } = queue.rules;
+  if (!asked.uncounted) {
+    tables.context.work.tasks.failed++;
+    tables.activity.count(queue, "failed");
+  }
+  const delayMs = spendCredit(tables, moment, { queue, number }, asked);
+  const options = delayMs === undefined ? asked : { ...notHandled, delayMs };
+  const deliveries = options.uncounted ? Math.max(0, counted - 1) : counted;
+  const expiry = tables.tasks.expiresAtMs(task);
+  const notes = tables.notes.of(number);
+  const dies = options.dead === true || (maxDeliveries > 0 && deliveries >= maxDeliveries);
+  const recordsCause =
+    notes !== undefined ||
+    queue.rules.keepMs !== null ||
+    (dies && supports(tables.context.level(), "causeOfDeath"));
+  const reason = options.reason ?? (recordsCause ? options.cause : undefined);
+  const earlier = notes?.failures ?? [];
+  const mustNotGrow = earlier.length > 0 && tables.context.pressure.has("limitsFailures");
+  if (reason !== undefined) {
+    const { stack } = options;
+    const failure = { delivery: counted, atMs: moment.timestamp, reason, ...present({ stack }) };
+    tables.notes.setFailures(number, withFailure(earlier.slice(mustNotGrow ? 1 : 0), failure));
+  }
+  const detail = reason === undefined ? undefined : Buffer.from(reason, "utf8");
+  if (!options.uncounted) announce(tables, moment, queue, number, { type: "failed", detail });
+  const key = tables.tasks.uniqueKeyOf(task);
+  if (dies) {
+    announceEnd(tables, moment, number, task, { type: "dead", detail, reply });
+    const name = options.stays === true ? null : queue.rules.deadLetter;
+    deadLetterTask(tables, moment, { number, task, queue, deliveries, name });
+  } else if (expiry !== 0 && expiry <= moment.timestamp) endTask(tables, moment, number, expired);
+  else if (key !== undefined && queuedTask(tables, moment, queue, key) !== 0)
+    endTask(tables, moment, number, replaced);
+  else if (options.delayMs > 0)
+    tables.deliveries.putDelayed(number, deliveries, moment.timestamp + options.delayMs);
+  else tables.deliveries.putWaiting(number, deliveries);
+}
+
+/** A death without a reason may be that of a finished task, on a full disk. */
+function replyOf({ dead, reason, traits }: GiveBackOptions): Partial<TaskReply> {
+  const wasDeclined = dead === true && reason?.startsWith(unstoredResult) === false;
+  return { ...present({ traitsJson: traits }), ...(wasDeclined && { hadNoEffect: true }) };
+}
+
+/** Most tasks fail in the same place each time, so only the last copy of a stack is kept. */
+function withFailure(earlier: readonly TaskFailure[], failure: TaskFailure): TaskFailure[] {
+  const isRepeated = ({ stack }: TaskFailure): boolean =>
+    stack !== undefined && failure.stack !== undefined && haveSameFrames(stack, failure.stack);
+  const kept = earlier.map((each) => (isRepeated(each) ? without(each, "stack") : each));
+  return [...kept, failure].slice(-limits.failuresKeptCount);
+}
+
+/**
+ * Moves a dead task to the dead-letter queue, ignoring that queue's size limit. The task keeps its
+ * number, so it can be recognized, but its delivery count restarts. If no dead-letter queue is set
+ * or can be created, the task stays in its queue as dead. Either way its expiry is removed, so a
+ * dead task is never lost.
+ */
+function deadLetterTask(
+  tables: QueueTables,
+  moment: Moment,
+  dead: {
+    readonly number: number;
+    readonly task: number;
+    readonly queue: QueueState;
+    readonly deliveries: number;
+    /** The dead-letter queue. */
+    readonly name: string | null;
+  },
+): void {
+  const { number, task, queue, deliveries, name } = dead;
+  const target =
+    name === null
+      ? undefined
+      : (tables.named(name) ?? insertQueue(tables, moment, name, defaultRules));
+  const row = tables.tasks.read(task);
+  const { priority } = row;
+  if (target === undefined) {
+    if (row.expiresAtMs !== 0)
+      tables.tasks.put({ ...row, expiresAtMs: 0 }, tables.tasks.payload(task));
+    tables.deliveries.putDead(number, deliveries);
+    return;
+  }
+  // Without an origin, its key would have to be free in the dead-letter queue.
+  const isMarked = queue.rules.marksDead || row.key !== undefined;
+  const payload = ownedValue(tables.tasks.payload(task));
+  tables.removeTask(number, task);
+  tables.tasks.put(
+    {
+      ...row,
+      queue: target.number,
+      priority: fittedPriority(target.rules, priority),
+      expiresAtMs: 0,
+      origin: isMarked ? { queue: queue.number, priority, deliveries } : undefined,
+    },
+    payload,
+  );
+}

@@ -1,0 +1,107 @@
+/** Operations that cancel one task, or move it to another time, priority or queue. */
+import { ownedValue } from "../../../values/reference.ts";
+import { storedRefusal } from "../../error-wording.ts";
+import type { Moment } from "../../machine.ts";
+import type { OperationReader } from "../../operation.ts";
+import { type ErrorOutcome, type QueueOutcome, errorOutcome } from "../../outcome.ts";
+import { takeOut } from "./bundling.ts";
+import { dead, delayed, leased } from "../rows/delivery-row.ts";
+import { readInt64 } from "../rows/int64.ts";
+import { takenKeyError, taskOfKey } from "./key-rules.ts";
+import { pushAt, pushDelay, pushPriority, pushError, priorityError } from "./push.ts";
+import { queueFor, readName } from "./queue-admin.ts";
+import { fittedPriority } from "../rows/queue-rules.ts";
+import type { QueueTables } from "../queue-tables.ts";
+import type { QueueState } from "../queue.ts";
+import { announce, announceEnd, cancelled, endTask } from "./task-end.ts";
+
+/** Body: name, task as in {@link readTarget}. A key names its leased task and the replacement. */
+export function cancelTask(
+  tables: QueueTables,
+  operation: OperationReader,
+  moment: Moment,
+): QueueOutcome | ErrorOutcome {
+  const queue = queueFor(tables, moment, readName(operation));
+  if ("kind" in queue) return queue;
+  const { number, key } = readTarget(tables, queue, operation);
+  const running = key === undefined ? 0 : tables.keys.leased(queue.number, key);
+  if (running !== 0 && running !== number) endTask(tables, moment, running, cancelled);
+  takeOut(tables, queue, number);
+  const task = tables.taskOf(queue, number);
+  if (task === 0) return { kind: "queue", changed: false };
+  if (tables.queueOf(task) !== queue) announce(tables, moment, queue, number, cancelled);
+  endTask(tables, moment, number, cancelled);
+  return { kind: "queue", changed: true };
+}
+
+/**
+ * Body: name, name of the target queue (may be the same), task, u8 flags as in a push, i64
+ * priority, f64 delay or absolute time in ms. The flags say which of the last two fields are used.
+ */
+export function moveTask(
+  tables: QueueTables,
+  operation: OperationReader,
+  moment: Moment,
+): QueueOutcome | ErrorOutcome {
+  const { tasks, deliveries } = tables;
+  const queue = queueFor(tables, moment, readName(operation));
+  if ("kind" in queue) return queue;
+  const to = queueFor(tables, moment, readName(operation));
+  if ("kind" in to) return to;
+  const { number, key } = readTarget(tables, queue, operation);
+  const flags = operation.u8();
+  const newPriority = readInt64(operation);
+  const timeMs = operation.f64();
+
+  takeOut(tables, queue, number);
+  const task = tables.taskOf(queue, number);
+  if (task === 0 && key !== undefined) return storedRefusal("noKey", queue.name, key.toString());
+  if (task === 0) return errorOutcome("NOTASK", `queue "${queue.name}" has no task ${number}`);
+  const delivery = deliveries.find(number);
+  const state = deliveries.stateAt(delivery);
+  if (state === leased)
+    return errorOutcome("TASKLEASED", `task ${number} of queue "${queue.name}" is leased`);
+  const row = tasks.read(task);
+  const stays = row.queue === to.number;
+  const own = stays ? row.priority : (row.origin?.priority ?? row.priority);
+  const priority = (flags & pushPriority) === 0 ? fittedPriority(to.rules, own) : newPriority;
+  const refused = stays
+    ? priorityError(to, priority)
+    : pushError(to, { priority, group: row.group }, tasks.payloadBytes(task), 1);
+  if (refused !== undefined) return refused;
+  const origin = stays ? row.origin : undefined;
+  const takesKey = origin === undefined && (!stays || state === dead);
+  const taken = takesKey ? takenKeyError(tables, moment, to, row.key) : undefined;
+  if (taken !== undefined) return taken;
+
+  const count = stays && state !== dead ? deliveries.deliveriesAt(delivery) : 0;
+  const dueAtMs = deliveries.dueAt(delivery);
+  const byWall = deliveries.isWallClockDelay(delivery);
+  const isBlocked = deliveries.isBlocked(delivery);
+  const payload = ownedValue(tasks.payload(task));
+  if (!stays) announceEnd(tables, moment, number, task, { type: "moved", detail: to.nameBytes });
+  tables.removeTask(number, task);
+  if ((flags & pushAt) !== 0) deliveries.putUntil(number, count, timeMs);
+  else if (timeMs > 0) deliveries.putDelayed(number, count, moment.timestamp + timeMs);
+  else if ((flags & pushDelay) !== 0 || state !== delayed || dueAtMs === 0)
+    deliveries.putWaiting(number, count);
+  else if (byWall) deliveries.putUntil(number, count, dueAtMs);
+  else deliveries.putDelayed(number, count, dueAtMs);
+  if (stays && isBlocked) deliveries.block(number);
+  tasks.put({ ...row, queue: to.number, priority, origin }, payload);
+  return { kind: "queue", changed: true };
+}
+
+/**
+ * Reads f64 task. If that is 0, u8 bytes and a key follow, and `number` is 0 for an unknown key.
+ */
+function readTarget(
+  tables: QueueTables,
+  queue: QueueState,
+  operation: OperationReader,
+): { number: number; key?: Buffer } {
+  const number = operation.f64();
+  if (number !== 0) return { number };
+  const key = operation.bytes(operation.u8());
+  return { number: taskOfKey(tables, queue, key), key };
+}

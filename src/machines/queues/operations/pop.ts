@@ -1,0 +1,123 @@
+/** The pop operation, which leases waiting tasks to a consumer. */
+import { must } from "../../../base/assert.ts";
+import { limits } from "../../../base/limits.ts";
+import type { DeliveredTask } from "../../../protocol/verbs/requests.ts";
+import type { Moment } from "../../machine.ts";
+import type { OperationReader } from "../../operation.ts";
+import { type Owner, readOwner } from "../../owner.ts";
+import type { ErrorOutcome, TasksOutcome } from "../../outcome.ts";
+import { openBundle } from "./bundling.ts";
+import { nextTask } from "./failure-credit.ts";
+import { queueFor, readName } from "./queue-admin.ts";
+import type { QueueTables } from "../queue-tables.ts";
+import type { QueueState } from "../queue.ts";
+import { endTask, expired } from "./task-end.ts";
+
+interface LeaseTerms {
+  readonly lease: number;
+  readonly leaseMs: number;
+  readonly leaseEndsAtMs: number;
+  readonly owner: Owner;
+}
+
+/**
+ * Body: name, u16 count, f64 lease ms (0 = the queue's default), owner, [u16 number of tasks that
+ * the consumer can start immediately; default all].
+ */
+export function popTasks(
+  tables: QueueTables,
+  operation: OperationReader,
+  moment: Moment,
+): TasksOutcome | ErrorOutcome {
+  const queue = queueFor(tables, moment, readName(operation));
+  if ("kind" in queue) return queue;
+  const count = Math.min(operation.u16(), tables.allowance(queue));
+  const leaseMs = operation.f64();
+  const owner = readOwner(operation);
+  const startable = operation.at < operation.end ? operation.u16() : count;
+  const tasks: DeliveredTask[] = [];
+  const effectiveLeaseMs = leaseMs === 0 ? queue.rules.leaseMs : leaseMs;
+  const terms = {
+    lease: moment.number,
+    leaseMs: effectiveLeaseMs,
+    leaseEndsAtMs: moment.timestamp + effectiveLeaseMs,
+    owner,
+  };
+  let bytes = 0;
+  let dropped = 0;
+  while (tasks.length < count && dropped < limits.sweepMaxRows) {
+    const number = nextTask(tables, queue, moment.timestamp);
+    if (number === 0) break;
+    const task = tables.tasks.find(number);
+    const expiry = tables.tasks.expiresAtMs(task);
+    if (expiry !== 0 && expiry <= moment.timestamp) {
+      openBundle(tables, number);
+      endTask(tables, moment, number, expired);
+      dropped++;
+      continue;
+    }
+    if (tasks.length >= startable && !mayPrefetch(tables, queue, number)) break;
+    bytes += tables.tasks.payloadBytes(task);
+    if (tasks.length > 0 && bytes > limits.takeMaxBytes) break;
+    openBundle(tables, number);
+    tasks.push(leaseTask(tables, number, task, terms));
+    if (queue.rules.keepValues) tables.notes.set(number, { startedAtMs: moment.timestamp });
+  }
+  if (tasks.length > 0) tables.breakers.delivered(queue.number, moment.timestamp);
+  if (queue.rules.rate !== null && tasks.length > 0) {
+    const untilMs = moment.timestamp + queue.rules.ratePeriodMs;
+    tables.rates.put({ lease: terms.lease, queue: queue.number, count: tasks.length, untilMs });
+  }
+  if (!tables.context.answers.mustWait) return { kind: "tasks", tasks };
+  readAhead(tables, queue);
+  const { rate, ratePeriodMs } = queue.rules;
+  const intervalMs = rate === null ? 0 : ratePeriodMs / rate;
+  return { kind: "tasks", tasks, source: { queue: queue.name, intervalMs } };
+}
+
+/** Starts reading the next payloads, so that they share this pop's read. */
+function readAhead({ tasks, context }: QueueTables, queue: QueueState): void {
+  let bytes = 0;
+  queue.walkWaiting(0, Infinity, (number) => {
+    const task = tasks.find(number);
+    const payload = task === 0 ? must(queue.bundledTask(number)).payload : tasks.payload(task);
+    bytes += payload.length;
+    return context.answers.maybeReadAhead(payload) && bytes < limits.valueReadAheadBytes;
+  });
+}
+
+/**
+ * If a holder dies, its prefetched tasks use up an attempt although no handler has seen them. So
+ * only a first delivery is prefetched, and only if the queue allows a second one.
+ */
+export function mayPrefetch(
+  { deliveries }: QueueTables,
+  queue: QueueState,
+  number: number,
+): boolean {
+  return queue.rules.maxDeliveries !== 1 && deliveries.deliveriesAt(deliveries.find(number)) === 0;
+}
+
+function leaseTask(
+  tables: QueueTables,
+  number: number,
+  task: number,
+  { lease, leaseMs, leaseEndsAtMs, owner }: LeaseTerms,
+): DeliveredTask {
+  const deliveries = tables.deliveries.deliveriesAt(tables.deliveries.find(number)) + 1;
+  tables.deliveries.putLeased(number, deliveries, leaseEndsAtMs, lease, owner);
+  const delivered = {
+    task: number,
+    lease,
+    priority: tables.tasks.priorityOf(task),
+    deliveries,
+    pushedAtMs: tables.tasks.pushedAtMs(task),
+    leaseEndsAtMs,
+    payload: tables.context.answers.copy(tables.tasks.payload(task), "task", number),
+    // This field stays after the older ones, because RESP2 returns fields as an ordered list.
+    leaseMs,
+  };
+  if (!tables.tasks.isPlain(task)) Object.assign(delivered, tables.tasks.labelsOf(task));
+  if (!tables.replies.has(number)) return delivered;
+  return Object.assign(delivered, { idempotencyKey: tables.replies.idempotencyKeyOf(number) });
+}

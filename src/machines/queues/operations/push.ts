@@ -1,0 +1,157 @@
+/** Applies push operations. */
+import { limits } from "../../../base/limits.ts";
+import type { Int64 } from "../../../protocol/verbs/requests.ts";
+import { isReference } from "../../../values/reference.ts";
+import type { Moment } from "../../machine.ts";
+import { type OperationReader, operationCodes } from "../../operation.ts";
+import { type ErrorOutcome, type PushedOutcome, errorOutcome } from "../../outcome.ts";
+import { bundleNewest } from "./bundling.ts";
+import { readInt64 } from "../rows/int64.ts";
+import { queuedTask } from "./key-rules.ts";
+import { queueFor, readName } from "./queue-admin.ts";
+import { priorityProblem } from "../rows/queue-rules.ts";
+import type { QueueTables } from "../queue-tables.ts";
+import type { QueueState } from "../queue.ts";
+import { endTask, replaced } from "./task-end.ts";
+
+export const pushPriority = 1;
+export const pushDelay = 2;
+export const pushExpiry = 4;
+export const pushDedup = 8;
+export const pushAt = 16;
+export const pushGroup = 32;
+export const pushMany = 64;
+export const pushKey = 128;
+
+/** The options of a push. A time that was not specified is 0. */
+interface Push {
+  readonly priority: Int64;
+  readonly delayMs: number;
+  readonly expiryMs: number;
+  readonly atMs: number;
+  readonly group: Buffer | undefined;
+}
+
+/**
+ * Body: name, u8 flags as above, [i64 priority], [f64 delay ms], [f64 expiry ms], [f64 moment ms],
+ * [u8 bytes, group], [u8 bytes, dedup id], [u8 1 to replace, u8 bytes, key], payload.
+ *
+ * Instead of the payload, a bulk push has u16 count, u32 bytes of the largest payload, and each
+ * payload after its u32 length. Its tasks get consecutive operation numbers.
+ * With the code `queuePushTraced` the body begins with u8 bytes and the traceparent.
+ */
+export function pushTask(
+  tables: QueueTables,
+  operation: OperationReader,
+  moment: Moment,
+  traceparent?: Buffer,
+): PushedOutcome | ErrorOutcome {
+  const name = readName(operation);
+  const flags = operation.u8();
+  const push: Push = {
+    priority: (flags & pushPriority) === 0 ? 0 : readInt64(operation),
+    delayMs: (flags & pushDelay) === 0 ? 0 : operation.f64(),
+    expiryMs: (flags & pushExpiry) === 0 ? 0 : operation.f64(),
+    atMs: (flags & pushAt) === 0 ? 0 : operation.f64(),
+    group: (flags & pushGroup) === 0 ? undefined : operation.bytes(operation.u8()),
+  };
+  const idBytes = (flags & pushDedup) === 0 ? 0 : operation.u8();
+  const idStart = operation.skip(idBytes);
+  const hasKey = (flags & pushKey) !== 0;
+  const replaces = hasKey && operation.u8() === 1;
+  const key = hasKey ? operation.bytes(operation.u8()) : undefined;
+  const { buffer, at, end } = operation;
+  const queue = queueFor(tables, moment, name);
+  if ("kind" in queue) return queue;
+  const { number, timestamp } = moment;
+  if (idBytes > 0) {
+    const task = tables.dedup.find(queue.number, buffer, idStart, idBytes, timestamp);
+    if (task !== 0) return { kind: "pushed", task, duplicate: true };
+  }
+  const queued = key === undefined ? 0 : queuedTask(tables, moment, queue, key);
+  const running = key === undefined ? 0 : tables.keys.leased(queue.number, key);
+  if (!replaces && (queued !== 0 || running !== 0))
+    return { kind: "pushed", task: queued || running, duplicate: true };
+  const isBulk = (flags & pushMany) !== 0;
+  const count = isBulk ? operation.u16() : 1;
+  const refused = pushError(
+    queue,
+    push,
+    isBulk ? operation.u32() : end - at,
+    queued === 0 ? count : 0,
+  );
+  if (refused !== undefined) return refused;
+  if (idBytes > 0 && queue.rules.dedupMs > 0) {
+    const id = { source: buffer, start: idStart, bytes: idBytes };
+    tables.dedup.put(queue.number, id, number, timestamp + queue.rules.dedupMs);
+  }
+  for (let task = number; task < number + count; task++) {
+    if (push.atMs > 0) tables.deliveries.putUntil(task, 0, push.atMs);
+    else if (push.delayMs > 0) tables.deliveries.putDelayed(task, 0, timestamp + push.delayMs);
+    if (running !== 0) tables.deliveries.block(task);
+    const payload = operation.bytes(isBulk ? operation.u32() : end - at);
+    const row = {
+      number: task,
+      queue: queue.number,
+      priority: push.priority,
+      pushedAtMs: timestamp,
+      expiresAtMs: push.expiryMs === 0 ? 0 : timestamp + push.expiryMs,
+      origin: undefined,
+      group: push.group,
+      traceparent,
+      key,
+    };
+    const isNeededSoon = queue.payloadBytes < limits.valueCachedQueueBytes;
+    const stored = tables.context.values.toStore(payload, isNeededSoon);
+    tables.tasks.put(row, stored);
+    // The task of a run gets its reply address only after this push.
+    if (isReference(stored) && operation.code !== operationCodes.queuePushForRun)
+      bundleNewest(tables, queue, row);
+  }
+  moment.number += count - 1;
+  // Only now, so that the queue does not report that it is empty.
+  if (queued !== 0) endTask(tables, moment, queued, replaced);
+  tables.context.work.tasks.added += count;
+  tables.activity.count(queue, "added", count);
+  return { kind: "pushed", task: number, duplicate: false };
+}
+
+/** Returns an error if the queue cannot accept `count` more tasks, otherwise `undefined`. */
+export function pushError(
+  queue: QueueState,
+  { priority, group }: Pick<Push, "priority" | "group">,
+  payloadBytes: number,
+  count: number,
+): ErrorOutcome | undefined {
+  const { rules, name } = queue;
+  const maxPayloadBytes = rules.maxPayloadBytes ?? limits.valueMaxBytes;
+  if (payloadBytes > maxPayloadBytes)
+    return errorOutcome(
+      "PAYLOADTOOLARGE",
+      `payload is ${payloadBytes} bytes; queue "${name}" allows ${maxPayloadBytes}`,
+    );
+  const refused = priorityError(queue, priority);
+  if (refused !== undefined) return refused;
+  if (group !== undefined && (queue.groups?.count ?? 0) >= limits.taskGroupsMaxCount)
+    return errorOutcome(
+      "QUEUEFULL",
+      `queue "${name}" has tasks in ${limits.taskGroupsMaxCount} groups, the limit`,
+    );
+  if (rules.maxSize === null || count === 0 || queue.size + count <= rules.maxSize)
+    return undefined;
+  const more = count === 1 ? "" : ` and no room for ${count} more`;
+  return errorOutcome(
+    "QUEUEFULL",
+    `queue "${name}" has ${queue.size} tasks${more}; its greatest size is ${rules.maxSize}`,
+  );
+}
+
+export function priorityError(
+  { rules, name }: QueueState,
+  priority: Int64,
+): ErrorOutcome | undefined {
+  const why = priorityProblem(rules, priority);
+  if (why === undefined) return undefined;
+  const text = `priority ${priority} does not go into queue "${name}": ${why}`;
+  return errorOutcome("PRIORITYOUTOFRANGE", text);
+}

@@ -1,0 +1,176 @@
+/** Operations that create, alter, delete, pause and resume queues. */
+import { must } from "../../../base/assert.ts";
+import { supports } from "../../../base/feature-level.ts";
+import { limits } from "../../../base/limits.ts";
+import type { Moment } from "../../machine.ts";
+import type { OperationReader } from "../../operation.ts";
+import { type ErrorOutcome, type QueueOutcome, errorOutcome } from "../../outcome.ts";
+import type { QueueState } from "../queue.ts";
+import {
+  type QueueRules,
+  alteredRules,
+  decodeRules,
+  defaultRules,
+  encodeRules,
+} from "../rows/queue-rules.ts";
+import type { QueueTables } from "../queue-tables.ts";
+
+/** The name of the queue that is created automatically on first use. */
+export const defaultName = "default";
+
+const changed: QueueOutcome = { kind: "queue", changed: true };
+const unchanged: QueueOutcome = { kind: "queue", changed: false };
+
+/** The location of a queue name in an operation, where it is encoded as u8 length and text. */
+export interface NameRange {
+  readonly source: Buffer;
+  readonly start: number;
+  readonly bytes: number;
+}
+
+export function readName(operation: OperationReader): NameRange {
+  const bytes = operation.u8();
+  return { source: operation.buffer, start: operation.skip(bytes), bytes };
+}
+
+export function nameText({ source, start, bytes }: NameRange): string {
+  return source.toString("latin1", start, start + bytes);
+}
+
+export function noQueue(name: string): ErrorOutcome {
+  return errorOutcome("NOQUEUE", `there is no queue "${name}"`);
+}
+
+/** Creates a queue whose name is not in use. Returns `undefined` if the queue limit is reached. */
+export function insertQueue(
+  tables: QueueTables,
+  moment: Moment,
+  name: string,
+  rules: QueueRules,
+): QueueState | undefined {
+  if (tables.totals.queues >= limits.queuesMaxCount) return undefined;
+  tables.queues.put({
+    name: Buffer.from(name, "latin1"),
+    number: tables.queues.takeNumber(),
+    createdAtMs: moment.timestamp,
+    paused: false,
+    rules,
+  });
+  return must(tables.named(name));
+}
+
+/** Looks up a queue by name. Creates the queue `default` if it does not exist yet. */
+export function queueFor(
+  tables: QueueTables,
+  moment: Moment,
+  place: NameRange,
+): QueueState | ErrorOutcome {
+  const queue = tables.find(place.source, place.start, place.bytes);
+  if (queue !== undefined) return queue;
+  const name = nameText(place);
+  if (name !== defaultName) return noQueue(name);
+  return insertQueue(tables, moment, name, defaultRules) ?? tooManyQueues(name);
+}
+
+/** Body: name, u8 1 if the queue may exist already, rules. */
+export function createQueue(
+  tables: QueueTables,
+  operation: OperationReader,
+  moment: Moment,
+): QueueOutcome | ErrorOutcome {
+  const place = readName(operation);
+  const ifAbsent = operation.u8() === 1;
+  const rules = decodeRules(operation.buffer, operation.at);
+  const known = tables.find(place.source, place.start, place.bytes);
+  const name = nameText(place);
+  if (known === undefined)
+    return insertQueue(tables, moment, name, rules) === undefined ? tooManyQueues(name) : changed;
+  if (!ifAbsent) return errorOutcome("QUEUEEXISTS", `there is a queue "${name}" already`);
+  if (isSameType(known.rules, rules)) return unchanged;
+  return errorOutcome(
+    "QUEUEEXISTS",
+    `there is a queue "${name}" of another type, order or priority range already: ${typeText(known.rules)}`,
+  );
+}
+
+/**
+ * Body: name, bit mask of the policies to change, rules with their new values. The mask's low 7
+ * bits are in a u8. If the top bit of that byte is set, a second u8 with the higher bits follows.
+ */
+export function alterQueue(
+  tables: QueueTables,
+  operation: OperationReader,
+  moment: Moment,
+): QueueOutcome | ErrorOutcome {
+  const place = readName(operation);
+  const low = operation.u8();
+  const mask = low < 0x80 ? low : (low & 0x7f) | (operation.u8() << 7);
+  const queue = queueFor(tables, moment, place);
+  if ("kind" in queue) return queue;
+  const changes = decodeRules(operation.buffer, operation.at);
+  const rules = alteredRules(queue.rules, changes, mask);
+  // Below level 3 the outcome is always "changed", and request ids store it.
+  if (
+    supports(tables.context.level(), "unchangedAlter") &&
+    encodeRules(rules).equals(encodeRules(queue.rules))
+  )
+    return unchanged;
+  tables.queues.put({ ...queue.row, rules });
+  return changed;
+}
+
+/** Body: name. Later `due` operations remove the queue's tasks and leftovers in batches. */
+export function deleteQueue(tables: QueueTables, operation: OperationReader): QueueOutcome {
+  const { source, start, bytes } = readName(operation);
+  const queue = tables.find(source, start, bytes);
+  if (queue === undefined) return unchanged;
+  tables.queues.remove(queue.nameBytes);
+  tables.events.removeCounter(queue.number);
+  tables.breakers.forget(queue.number);
+  return changed;
+}
+
+/** Body: name, u8 1 to pause, 0 to resume. */
+export function pauseQueue(
+  tables: QueueTables,
+  operation: OperationReader,
+  moment: Moment,
+): QueueOutcome | ErrorOutcome {
+  const place = readName(operation);
+  const paused = operation.u8() === 1;
+  // Resuming must not create the default queue: a queue that does not exist is not paused.
+  if (!paused && isMissingDefault(tables, place)) return unchanged;
+  const queue = queueFor(tables, moment, place);
+  if ("kind" in queue) return queue;
+  if (queue.paused === paused) return unchanged;
+  tables.queues.put({ ...queue.row, paused });
+  return changed;
+}
+
+/** Whether the name is `default` and that queue has not been created yet. */
+export function isMissingDefault(tables: QueueTables, place: NameRange): boolean {
+  const queue = tables.find(place.source, place.start, place.bytes);
+  return queue === undefined && nameText(place) === defaultName;
+}
+
+function isSameType(a: QueueRules, b: QueueRules): boolean {
+  return (
+    a.implementation === b.implementation &&
+    a.order === b.order &&
+    a.priorityMin === b.priorityMin &&
+    a.priorityMax === b.priorityMax
+  );
+}
+
+function typeText(rules: QueueRules): string {
+  const { implementation, order, priorityMin, priorityMax } = rules;
+  const range = priorityMin === null ? "" : `, ${priorityMin} to ${priorityMax}`;
+  return `${implementation}, ${order} first${range}`;
+}
+
+function tooManyQueues(name: string): ErrorOutcome {
+  return errorOutcome(
+    "TOOMANY",
+    `queue "${name}" is not made: the partition has ${limits.queuesMaxCount} queues, the limit`,
+  );
+}

@@ -1,0 +1,130 @@
+/** Applies ack, nack, extend, reclaim, check and progress, each to deliveries by task and lease. */
+import { must } from "../../../base/assert.ts";
+import type { Moment } from "../../machine.ts";
+import { type OperationReader, operationCodes } from "../../operation.ts";
+import {
+  type ErrorOutcome,
+  type QueueOutcome,
+  type SettledOutcome,
+  errorOutcome,
+} from "../../outcome.ts";
+import { readOwner } from "../../owner.ts";
+import { leased } from "../rows/delivery-row.ts";
+import { earnCredit } from "./failure-credit.ts";
+import { type GiveBackOptions, giveBack } from "./give-back.ts";
+import { isMissingDefault, nameText, noQueue, readName } from "./queue-admin.ts";
+import type { QueueTables } from "../queue-tables.ts";
+import { announce, done, endTask } from "./task-end.ts";
+
+export const nackUncounted = 1;
+export const nackDead = 2;
+export const nackReason = 4;
+export const nackStack = 8;
+export const nackTraits = 16;
+
+/**
+ * Body: name, then
+ *
+ *     nack      u8 flags as above, f64 delay ms, [u32 bytes, reason], [u32 bytes, stack],
+ *               [u32 bytes, traits]
+ *     result    u32 bytes, result (for an ack with a result)
+ *     progress  u32 bytes, progress
+ *     extend    f64 lease ms, 0 = the queue's default
+ *     reclaim   the new owner
+ *     all       u16 count, then that many pairs of f64 task and f64 lease
+ */
+export function settleTasks(
+  tables: QueueTables,
+  operation: OperationReader,
+  moment: Moment,
+): SettledOutcome | ErrorOutcome {
+  const { code } = operation;
+  const name = readName(operation);
+  const queue = tables.find(name.source, name.start, name.bytes);
+  if (queue === undefined && !isMissingDefault(tables, name)) return noQueue(nameText(name));
+  const options = code === operationCodes.queueNack ? readNack(operation) : undefined;
+  const hasDetail = code === operationCodes.queueResult || code === operationCodes.queueProgress;
+  const detail = hasDetail ? operation.bytes(operation.u32()) : undefined;
+  const leaseMs = code === operationCodes.queueExtend ? operation.f64() : 0;
+  const leaseEndsAtMs =
+    code === operationCodes.queueExtend && queue !== undefined
+      ? moment.timestamp + (leaseMs === 0 ? queue.rules.leaseMs : leaseMs)
+      : 0;
+  const owner = code === operationCodes.queueReclaim ? readOwner(operation) : undefined;
+  const count = operation.u16();
+  const earnsCredit =
+    tables.breakers.count > 0 &&
+    (code === operationCodes.queueAck || code === operationCodes.queueResult);
+  const lost: number[] = [];
+  // A notice does not reach a holder that has no connection.
+  const reportsStops = tables.replies.stopDeadlines.size > 0 && code !== operationCodes.queueCheck;
+  let stopping: number[] | undefined;
+  for (let i = 0; i < count; i++) {
+    const number = operation.f64();
+    const lease = operation.f64();
+    const task = tables.tasks.find(number);
+    const isOwn = task !== 0 && tables.tasks.queueOf(task) === queue?.number;
+    const delivery = isOwn ? heldDelivery(tables, number, lease) : 0;
+    if (delivery !== 0 && earnsCredit) earnCredit(tables, must(queue), number);
+    if (delivery === 0) lost.push(number);
+    else if (code === operationCodes.queueAck) endTask(tables, moment, number, done, task);
+    else if (options !== undefined) giveBack(tables, moment, number, options);
+    else if (code === operationCodes.queueExtend)
+      tables.deliveries.putExtended(delivery, leaseEndsAtMs);
+    else if (owner !== undefined) tables.deliveries.putOwner(delivery, owner);
+    else if (code === operationCodes.queueResult)
+      endTask(tables, moment, number, { type: "done", detail });
+    else if (detail !== undefined) {
+      tables.notes.set(number, { progress: detail.toString("utf8") });
+      announce(tables, moment, must(queue), number, { type: "progress", detail });
+    }
+    if (reportsStops && delivery !== 0 && tables.replies.stopOf(number))
+      (stopping ??= []).push(number);
+  }
+  if (count === 1 && lost.length === 1)
+    return errorOutcome("LEASELOST", `the lease of task ${must(lost[0])} does not hold`);
+  const outcome = { kind: "settled", settled: count - lost.length, lost, leaseEndsAtMs } as const;
+  return stopping === undefined ? outcome : { ...outcome, stopping };
+}
+
+/** See `damaged-items.ts`. No consumer of a dead-letter queue could read the task either. */
+export function failDamagedTask(
+  tables: QueueTables,
+  operation: OperationReader,
+  moment: Moment,
+): QueueOutcome {
+  const number = operation.f64();
+  const changed = heldDelivery(tables, number, operation.f64()) !== 0;
+  const reason = operation.buffer.toString("utf8", operation.at, operation.end);
+  if (changed)
+    giveBack(tables, moment, number, {
+      delayMs: 0,
+      uncounted: false,
+      dead: true,
+      stays: true,
+      reason,
+    });
+  return { kind: "queue", changed };
+}
+
+function readNack(operation: OperationReader): GiveBackOptions {
+  const flags = operation.u8();
+  const text = (flag: number): string | undefined =>
+    (flags & flag) === 0 ? undefined : operation.bytes(operation.u32()).toString("utf8");
+  return {
+    uncounted: (flags & nackUncounted) !== 0,
+    dead: (flags & nackDead) !== 0,
+    delayMs: operation.f64(),
+    reason: text(nackReason),
+    stack: text(nackStack),
+    traits: text(nackTraits),
+  };
+}
+
+/** Returns the task's delivery row if the task is currently held under this lease, otherwise 0. */
+function heldDelivery({ deliveries }: QueueTables, number: number, lease: number): number {
+  const delivery = deliveries.find(number);
+  if (delivery === 0 || deliveries.stateAt(delivery) !== leased) return 0;
+  if (deliveries.leaseAt(delivery) !== lease) return 0;
+  return delivery;
+}

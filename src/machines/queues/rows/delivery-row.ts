@@ -1,0 +1,218 @@
+/**
+ * A task's delivery state, in a separate row. A task without one is waiting and undelivered.
+ *
+ *     key    f64 number of the task
+ *     body    0  u8   0 waiting, 1 delayed, 2 leased, 3 dead; 5 delayed by the wall clock;
+ *                     plus 8 if it is also delayed until the leased task of its key ends
+ *             1  u32  deliveries so far
+ *             5  f64  log time at which the delay or the lease ends, ms; 0 = neither
+ *                     for a waiting task: its turn (`task-groups.ts`); 0 = none
+ *            13  f64  number of the operation that delivered it, while it is leased
+ *            21       its owner, if any: f64 node, f64 run, f64 connection
+ */
+import { viewOf } from "../../../base/bytes.ts";
+import type { TaskState } from "../../../protocol/verbs/requests.ts";
+import type { State } from "../../../state/state.ts";
+import type { Table } from "../../../state/table.ts";
+import { type Owner, detached, isDetached } from "../../owner.ts";
+
+const tableId = 5;
+const keyBytes = 8;
+const plainBytes = 13;
+const leasedBytes = 21;
+const heldBytes = 45;
+const stateMask = 3;
+const delayedByWall = 5;
+const flagBlocked = 8;
+
+export const waiting = 0;
+export const delayed = 1;
+export const leased = 2;
+export const dead = 3;
+/** A state is stored as its index in this list, so the order must not change. */
+export const taskStates = [
+  "waiting",
+  "delayed",
+  "leased",
+  "dead",
+] as const satisfies readonly TaskState[];
+
+export class DeliveryRows {
+  readonly table: Table;
+  readonly #key = Buffer.alloc(keyBytes);
+  readonly #keyView = viewOf(this.#key);
+
+  constructor(state: State) {
+    this.table = state.addMovableTable(tableId);
+  }
+
+  /** The address of the task's delivery row, or 0. */
+  find(number: number): number {
+    if (this.table.count === 0) return 0;
+    this.#keyView.setFloat64(0, number, true);
+    return this.table.find(this.#key, 0, keyBytes);
+  }
+
+  /** Returns the state in a delivery row. Address 0 (no row) means that the task is waiting. */
+  stateAt(address: number): number {
+    return this.#stateByte(address) & stateMask;
+  }
+
+  /** Whether the task is delayed until a wall-clock time. */
+  isWallClockDelay(address: number): boolean {
+    return (this.#stateByte(address) & ~flagBlocked) === delayedByWall;
+  }
+
+  /** Whether the task waits for the end of the task that it replaces. */
+  isBlocked(address: number): boolean {
+    return (this.#stateByte(address) & flagBlocked) !== 0;
+  }
+
+  /** Returns the turn of a waiting task (see `task-groups.ts`), or 0. */
+  turnAt(address: number): number {
+    return this.dueAt(address);
+  }
+
+  deliveriesAt(address: number): number {
+    if (address === 0) return 0;
+    return this.table.slab.buffer(address).readUInt32LE(this.table.bodyStart(address) + 1);
+  }
+
+  dueAt(address: number): number {
+    if (address === 0) return 0;
+    return this.table.f64(address, 5);
+  }
+
+  leaseAt(address: number): number {
+    return this.table.f64(address, 13);
+  }
+
+  numberOf(address: number): number {
+    return this.table.slab.view(address).getFloat64(this.table.keyStart(address), true);
+  }
+
+  isHeld(address: number): boolean {
+    return this.table.bodyEnd(address) - this.table.bodyStart(address) === heldBytes;
+  }
+
+  /** Returns the task's owner. Requires that {@link isHeld} is true. */
+  ownerAt(address: number): Owner {
+    const view = this.table.slab.view(address);
+    const at = this.table.bodyStart(address) + leasedBytes;
+    return {
+      node: view.getFloat64(at, true),
+      run: view.getFloat64(at + 8, true),
+      connection: view.getFloat64(at + 16, true),
+    };
+  }
+
+  putWaiting(number: number, deliveries: number): void {
+    if (deliveries > 0) this.#put(number, waiting, deliveries, 0);
+    else this.remove(number);
+  }
+
+  putDelayed(number: number, deliveries: number, dueAtMs: number): void {
+    this.#put(number, delayed, deliveries, dueAtMs);
+  }
+
+  putUntil(number: number, deliveries: number, wallMs: number): void {
+    this.#put(number, delayedByWall, deliveries, wallMs);
+  }
+
+  /**
+   * Sets the turn of a waiting task. Its group must still block it, because the turn is only read
+   * when the task becomes unblocked.
+   */
+  putTurn(number: number, deliveries: number, turn: number): void {
+    this.#put(number, waiting, deliveries, turn);
+  }
+
+  /** Delays an undelivered task until {@link unblock}. It keeps its own due time, if any. */
+  block(number: number): void {
+    const address = this.find(number);
+    this.#put(number, this.#stateByte(address) | delayed | flagBlocked, 0, this.dueAt(address));
+  }
+
+  unblock(number: number, nowMs: number): void {
+    const address = this.find(number);
+    const dueAtMs = this.dueAt(address);
+    if (this.isWallClockDelay(address)) this.putUntil(number, 0, dueAtMs);
+    else if (dueAtMs > nowMs) this.putDelayed(number, 0, dueAtMs);
+    else this.putWaiting(number, 0);
+  }
+
+  putDead(number: number, deliveries: number): void {
+    this.#put(number, dead, deliveries, 0);
+  }
+
+  putLeased(
+    number: number,
+    deliveries: number,
+    dueAtMs: number,
+    lease: number,
+    owner: Owner,
+  ): void {
+    const held = !isDetached(owner);
+    const address = this.#prepare(
+      number,
+      leased,
+      deliveries,
+      dueAtMs,
+      held ? heldBytes : leasedBytes,
+    );
+    const view = this.table.slab.view(address);
+    const body = this.table.bodyStart(address);
+    view.setFloat64(body + 13, lease, true);
+    if (held) {
+      view.setFloat64(body + leasedBytes, owner.node, true);
+      view.setFloat64(body + leasedBytes + 8, owner.run, true);
+      view.setFloat64(body + leasedBytes + 16, owner.connection, true);
+    }
+    this.table.put(address);
+  }
+
+  /** Extends the current lease until `dueAtMs`. */
+  putExtended(address: number, dueAtMs: number): void {
+    const owner = this.isHeld(address) ? this.ownerAt(address) : detached;
+    const number = this.numberOf(address);
+    this.putLeased(number, this.deliveriesAt(address), dueAtMs, this.leaseAt(address), owner);
+  }
+
+  /** Gives the current lease to another owner. */
+  putOwner(address: number, owner: Owner): void {
+    const number = this.numberOf(address);
+    const dueAtMs = this.dueAt(address);
+    this.putLeased(number, this.deliveriesAt(address), dueAtMs, this.leaseAt(address), owner);
+  }
+
+  remove(number: number): void {
+    this.#keyView.setFloat64(0, number, true);
+    this.table.remove(this.#key, 0, keyBytes);
+  }
+
+  #stateByte(address: number): number {
+    if (address === 0) return waiting;
+    return this.table.slab.buffer(address)[this.table.bodyStart(address)] as number;
+  }
+
+  #put(number: number, state: number, deliveries: number, dueAtMs: number): void {
+    this.table.put(this.#prepare(number, state, deliveries, dueAtMs, plainBytes));
+  }
+
+  #prepare(
+    number: number,
+    state: number,
+    deliveries: number,
+    dueAtMs: number,
+    bytes: number,
+  ): number {
+    this.#keyView.setFloat64(0, number, true);
+    const address = this.table.prepare(this.#key, 0, keyBytes, bytes);
+    const view = this.table.slab.view(address);
+    const body = this.table.bodyStart(address);
+    view.setUint8(body, state);
+    view.setUint32(body + 1, deliveries, true);
+    view.setFloat64(body + 5, dueAtMs, true);
+    return address;
+  }
+}

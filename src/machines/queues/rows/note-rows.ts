@@ -1,0 +1,85 @@
+/**
+ * A task's failures, progress and start time, stored in a separate row. Most tasks have no such
+ * row. From feature level 4 on, a failure moves the task's failures to `failure-rows.ts`.
+ *
+ *     key    f64 number of the task
+ *     body   {@link TaskNotes} as JSON
+ */
+import { supports } from "../../../base/feature-level.ts";
+import type { TaskFailure } from "../../../protocol/verbs/requests.ts";
+import type { State } from "../../../state/state.ts";
+import { FailureRows } from "../../failures/failure-rows.ts";
+import type { MachineContext } from "../../notices.ts";
+import { NumberedRows } from "../../numbered-rows.ts";
+import { type SlotByNumber, type TableSlots, slotsByKey } from "../../row-slots.ts";
+
+const tableId = 13;
+const failureTableIds = { rows: 51, samples: 52 };
+
+export interface TaskNotes {
+  readonly failures?: readonly TaskFailure[];
+  readonly progress?: string;
+  /** When the last delivery began. Only queues with `keepValues` record it. */
+  readonly startedAtMs?: number;
+}
+
+export class NoteRows {
+  readonly failures: FailureRows;
+  readonly #rows: NumberedRows;
+  readonly #context: MachineContext;
+
+  constructor(state: State, context: MachineContext) {
+    this.#rows = new NumberedRows(state, tableId);
+    this.#context = context;
+    this.failures = new FailureRows(state, failureTableIds, context.pressure);
+  }
+
+  of(number: number): TaskNotes | undefined {
+    const notes = this.#read(number);
+    const failures = this.failures.of(number);
+    return failures === undefined ? notes : { failures, ...notes };
+  }
+
+  hasFailures(number: number): boolean {
+    return this.failures.has(number) || this.#read(number)?.failures !== undefined;
+  }
+
+  slots(ofTask: SlotByNumber): TableSlots[] {
+    return [slotsByKey(this.#rows.table, ofTask), ...this.failures.slots(ofTask)];
+  }
+
+  /** The size of the notes in a response. */
+  bytesOf(number: number): number {
+    if (!this.failures.has(number)) return this.#rows.get(number)?.length ?? 0;
+    return Buffer.byteLength(JSON.stringify(this.of(number)));
+  }
+
+  /** The other notes stay. */
+  set(number: number, notes: Omit<TaskNotes, "failures">): void {
+    this.#write(number, { ...this.#read(number), ...notes });
+  }
+
+  setFailures(number: number, failures: readonly TaskFailure[]): void {
+    const { failures: earlier, ...others } = this.#read(number) ?? {};
+    if (!supports(this.#context.level(), "sharedFailures"))
+      return this.#write(number, { ...others, failures });
+    this.failures.put(number, failures);
+    if (earlier === undefined) return;
+    if (Object.keys(others).length > 0) this.#write(number, others);
+    else this.#rows.maybeRemove(number);
+  }
+
+  remove(number: number): void {
+    this.#rows.maybeRemove(number);
+    this.failures.remove(number);
+  }
+
+  #read(number: number): TaskNotes | undefined {
+    const json = this.#rows.get(number);
+    return json && (JSON.parse(json.toString()) as TaskNotes);
+  }
+
+  #write(number: number, { failures, progress, startedAtMs }: TaskNotes): void {
+    this.#rows.put(number, Buffer.from(JSON.stringify({ failures, progress, startedAtMs })));
+  }
+}

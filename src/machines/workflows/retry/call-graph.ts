@@ -1,0 +1,206 @@
+/**
+ * The calls of a history, and when the code made each. A *rank* is a position in the order in which
+ * the code has received the events (`history-order.ts`). A call cannot depend on an event whose rank
+ * is above its `causeRank`.
+ */
+import { must } from "../../../base/assert.ts";
+import { HistoryOrder } from "../../../protocol/history-order.ts";
+import {
+  type CallEvent,
+  type CallName,
+  type HistoryEvent,
+  callOfKey,
+  keyOfCall,
+  labelOfCall,
+  undoOfCall,
+} from "../../../protocol/workflow-history.ts";
+import { keysIn, qualifiedLabel } from "../recorded-events.ts";
+import type { RunName } from "../run-errors.ts";
+
+/** A call, since a retry with `only` or `from` last repeated it. */
+export interface GraphCall extends CallName {
+  readonly key: string;
+  /** Its events and `started` notes, also those that plain retries have skipped. */
+  readonly places: number[];
+  latest?: CallEvent;
+  child?: RunName | undefined;
+  /** Absent if a worker before version 0.7.0 has recorded the call. */
+  cause?: number;
+  /** Without a `cause`, the highest rank that is possible. Infinity if it was not made again. */
+  causeRank: number;
+  /** The rank of its last event, or of the stop that dropped it. Infinity if that is not applied. */
+  lastRank: number;
+  isDropped: boolean;
+}
+
+export class CallGraph {
+  readonly events: readonly HistoryEvent[];
+  /** In the order of their first records. */
+  readonly calls: readonly GraphCall[];
+  /** The applied places, by rank. */
+  readonly order: readonly number[];
+  readonly kept: ReadonlySet<number>;
+  /** What the worker of a failed run has marked for a plain retry. {@link order} still has it. */
+  readonly marked: ReadonlySet<number>;
+  /** By key: the steps and tasks that a retry has repeated with their keys, and has not reached. */
+  readonly unreached = new Map<string, GraphCall>();
+  /** The keys of the calls whose start some execution has noted, as for `undoUnfinished`. */
+  readonly noted = new Set<string>();
+  readonly #ranks: ReadonlyMap<number, number>;
+  readonly #byKey = new Map<string, GraphCall>();
+  readonly #byLabel = new Map<string, GraphCall[]>();
+  /** For each retry that has repeated finished calls: its place, and that of their first result. */
+  readonly #repeats: { readonly place: number; readonly firstResult: number }[] = [];
+  readonly #sharedNames = new Set<string>();
+
+  constructor(events: readonly HistoryEvent[]) {
+    const last = events.at(-1);
+    const { applied, kept } = new HistoryOrder(
+      last?.event === "failed" ? events.slice(0, -1) : events,
+    );
+    this.events = events;
+    this.order = [...applied.keys()];
+    this.kept = new Set(kept.keys());
+    this.marked = new Set(last?.event === "failed" ? last.skips : []);
+    this.#ranks = new Map(this.order.map((place, rank) => [place, rank]));
+    for (const [place, event] of events.entries()) this.#add(event, place);
+    // A stop may undo a repeated call before that has a new record.
+    const undone = [...this.unreached.values()].filter((call) => this.undoOf(call) !== undefined);
+    for (const call of undone) {
+      this.unreached.delete(call.key);
+      this.#byKey.set(call.key, call);
+    }
+    const all = [...this.#byKey.values()];
+    const present = all.filter((call) => call.type !== "scope" || this.placesOf(call).length > 0);
+    const needed = new Set(present.flatMap((call) => [call, ...this.scopesOf(call)]));
+    this.calls = all.filter((call) => needed.has(call));
+    for (const call of this.calls) this.#index(call);
+    for (const call of undone)
+      Object.assign(call, { isDropped: true, lastRank: must(this.undoOf(call)).lastRank });
+    for (const [rank, place] of this.order.entries()) {
+      const event = must(events[place]);
+      for (const key of event.event === "stop" ? event.dropped : [])
+        Object.assign(this.#byKey.get(key) ?? {}, { isDropped: true, lastRank: rank });
+    }
+  }
+
+  /** The calls that a retry may name. */
+  get targets(): GraphCall[] {
+    return this.calls.filter(({ type }) => type !== "undo");
+  }
+
+  named(label: string): readonly GraphCall[] {
+    const calls = this.#byLabel.get(label) ?? [];
+    const exact = calls.find((call) => qualifiedLabel(call) === label);
+    return exact ? [exact] : calls;
+  }
+
+  /** The shortest name that stands for this call alone. */
+  labelOf(call: GraphCall): string {
+    const isPlain = this.named(labelOfCall(call)).every((each) => each === call);
+    return isPlain ? labelOfCall(call) : qualifiedLabel(call);
+  }
+
+  /** Infinity for an event that is not applied. */
+  rankOf(place: number): number {
+    return this.#ranks.get(place) ?? Infinity;
+  }
+
+  firstRankOf({ places }: GraphCall): number {
+    return lowest(places.map((place) => this.rankOf(place)));
+  }
+
+  /** The places of the events that a replay would give to this call, now or once it is made. */
+  placesOf({ places }: GraphCall): number[] {
+    return places.filter((place) => this.#ranks.has(place) || this.kept.has(place));
+  }
+
+  /** The place of a scope's timeout. */
+  timeoutOf(scope: GraphCall): number | undefined {
+    return this.placesOf(scope).find((place) => this.events[place]?.event === "timeout");
+  }
+
+  undoOf(call: GraphCall): GraphCall | undefined {
+    return this.#byKey.get(keyOfCall(undoOfCall(call)));
+  }
+
+  /** From the inside out. */
+  scopesOf(call: GraphCall): GraphCall[] {
+    const scopes = new Set([call]);
+    for (const { latest } of scopes) scopes.add(this.#byKey.get(latest?.scope ?? "") ?? call);
+    return [...scopes].slice(1);
+  }
+
+  /** Whether an earlier retry has repeated a finished call before this one, but not this one. */
+  followsRepeat({ places }: GraphCall): boolean {
+    const last = must(places.at(-1));
+    return this.#repeats.some(({ place, firstResult }) => firstResult < last && last < place);
+  }
+
+  /** Whether only the order of the calls tells this one from another. */
+  sharesName({ type, name }: CallName): boolean {
+    return this.#sharedNames.has(`${type} ${name}`);
+  }
+
+  #add(event: HistoryEvent, place: number): void {
+    if (event.event === "rewind") this.#forgetRepeated(event, place);
+    else if (event.event === "reuse")
+      for (const [index, at] of event.places.entries()) {
+        const call = this.#byKey.get(keysIn(must(this.events[at]))[0] ?? "");
+        if (call !== undefined) call.cause = must(event.causes[index]);
+      }
+    else if (event.event === "started" || "type" in event) {
+      const key = must(keysIn(event)[0]);
+      const ranks = { causeRank: Infinity, lastRank: Infinity, isDropped: false };
+      const call: GraphCall = this.#byKey.get(key) ?? {
+        ...callOfKey(key),
+        key,
+        places: [],
+        ...ranks,
+      };
+      this.#byKey.set(key, call);
+      this.unreached.delete(key);
+      call.places.push(place);
+      if (!("type" in event)) return void this.noted.add(key);
+      call.latest = event;
+      if (event.cause !== undefined) call.cause = event.cause;
+      if (event.event === "begun") call.child = event.child;
+    }
+  }
+
+  /** A scope stays for as long as a call in it does. */
+  #forgetRepeated(
+    { skips, keeps, renews }: Extract<HistoryEvent, { event: "rewind" }>,
+    at: number,
+  ): void {
+    const kept = new Set(keeps);
+    const gone = new Set(skips.filter((place) => !kept.has(place)));
+    const results = [...gone].filter((place) => isResult(must(this.events[place])));
+    if (results.length > 0) this.#repeats.push({ place: at, firstResult: lowest(results) });
+    for (const call of this.#byKey.values()) {
+      if (call.type === "scope" || !gone.has(must(call.places.at(-1)))) continue;
+      this.#byKey.delete(call.key);
+      if (call.type === "step" || call.type === "task") this.unreached.set(call.key, call);
+    }
+    for (const key of renews) this.unreached.delete(key);
+  }
+
+  #index(call: GraphCall): void {
+    const { type, name, occurrence, cause, places } = call;
+    const causeRank = cause === undefined ? Infinity : cause < 0 ? -1 : this.rankOf(cause);
+    const isWaiting = this.placesOf(call).some((place) => this.kept.has(place));
+    call.causeRank = Math.min(isWaiting ? Infinity : causeRank, this.firstRankOf(call) - 1);
+    call.lastRank = this.rankOf(must(places.at(-1)));
+    if (occurrence > 1) this.#sharedNames.add(`${type} ${name}`);
+    for (const label of type === "undo" ? [] : [labelOfCall(call), qualifiedLabel(call)])
+      this.#byLabel.set(label, [...(this.#byLabel.get(label) ?? []), call]);
+  }
+}
+
+function isResult(event: HistoryEvent): boolean {
+  return (event.event === "done" || event.event === "timeout") && event.type !== "scope";
+}
+
+export function lowest(ranks: readonly number[]): number {
+  return ranks.reduce((low, rank) => Math.min(low, rank), Infinity);
+}

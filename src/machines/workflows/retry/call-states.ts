@@ -1,0 +1,100 @@
+/** The recorded calls of a run, with what its inbox and its children add to the history. */
+import type { RunSignal } from "../../../protocol/verbs/workflow-verbs.ts";
+import { isOpenRun } from "../../../protocol/verbs/workflow-verbs.ts";
+import { CallGraph, type GraphCall } from "./call-graph.ts";
+import { hasEffect, type RetryPlan } from "./retry-plan.ts";
+import { childOf, eventsOf } from "../run-calls.ts";
+import type { RunRow } from "../run-row.ts";
+import type { RunTables } from "../run-tables.ts";
+
+export class RunCallStates {
+  readonly run: RunRow;
+  readonly graph: CallGraph;
+  readonly #tables: RunTables;
+  /** The first end of each child and task in the inbox, which the code would receive. */
+  readonly #ends = new Map<string, RunSignal>();
+
+  /** `undefined` if the history cannot be read, or has been dropped. */
+  static of(tables: RunTables, run: RunRow): RunCallStates | undefined {
+    const events = eventsOf(tables, run);
+    return events && new RunCallStates(tables, run, new CallGraph(events));
+  }
+
+  private constructor(tables: RunTables, run: RunRow, graph: CallGraph) {
+    this.run = run;
+    this.graph = graph;
+    this.#tables = tables;
+    for (const signal of tables.notes.signals(run).toReversed())
+      if (signal.type !== "signal") this.#ends.set(signal.name, signal);
+  }
+
+  stateOf(call: GraphCall): "done" | "failed" | "open" {
+    const { event } = call.latest ?? {};
+    if (event === "error") return "failed";
+    if (event === "timeout") return call.type === "scope" ? "failed" : "done";
+    if (event === "done") return "done";
+    const name = event === "begun" ? endNameOf(call) : undefined;
+    const end = name === undefined ? undefined : this.#ends.get(name);
+    return end === undefined ? "open" : isFailure(end) ? "failed" : "done";
+  }
+
+  isStopped(call: GraphCall): boolean {
+    if (call.child === undefined) return false;
+    const child = this.childOf(call);
+    return call.isDropped || (child?.cancelRequested === true && !child.extension.isReplaceable);
+  }
+
+  childOf({ child }: GraphCall): RunRow | undefined {
+    return child && childOf(this.#tables, this.run, child);
+  }
+
+  /** Whether a repeated call gets a new key or child id. One that may have acted keeps its key. */
+  isRenewed(call: GraphCall, { mode }: RetryPlan): boolean {
+    if (mode === "plain" || !hasEffect(call)) return mode !== "plain" && call.type === "undo";
+    const child = this.childOf(call);
+    // It stays the call's child until its undos are complete, so that their failure is the call's.
+    if (child?.cancelRequested && child.state === "failed") return false;
+    if (this.graph.undoOf(call) !== undefined || this.stateOf(call) === "done") return true;
+    if (mode === "only" || call.child === undefined) return false;
+    return child === undefined || child.cancelRequested || isOpenRun(child.state);
+  }
+
+  /**
+   * Whether the retried run must go to a worker with rules 3, which keeps results and the keys of
+   * tasks. A released request must work with older workers alone, if they have made its calls.
+   */
+  needsRules3({ mode, named, repeated, kept }: RetryPlan): boolean {
+    if (this.run.extension.needsRules3 || mode === "only" || kept.length > 0) return true;
+    const tasks = repeated.filter(({ type }) => type === "task");
+    return [...named, ...tasks].some(({ cause }) => cause !== undefined);
+  }
+
+  /** Whether the call has an undo for an effect that it may have had. */
+  owesUndo(call: GraphCall): boolean {
+    const undo = this.graph.undoOf(call);
+    if (undo !== undefined) return undo.latest?.event !== "done";
+    if (this.stateOf(call) === "done") return call.latest?.hasUndo === true;
+    // A cancelled child has an error if it could not undo everything.
+    const child = this.childOf(call);
+    if (child?.cancelRequested) return this.#tables.notes.outcome(child) !== undefined;
+    if (this.graph.noted.has(call.key)) return true;
+    // A task may act after its stop, and a failed child may have been retried since.
+    const mayHaveResult = call.type === "task" || child?.state === "done";
+    const events = call.places.map((place) => this.graph.events[place]);
+    return mayHaveResult && events.some((event) => event?.event === "begun" && event.hasUndo);
+  }
+}
+
+/** The name of the inbox entry that ends this child or task. */
+export function endNameOf({
+  child,
+  latest,
+}: Pick<GraphCall, "child" | "latest">): string | undefined {
+  return child?.id ?? (latest?.event === "begun" ? latest.task?.call : undefined);
+}
+
+/** A result that did not fit counts too. Its child reports it again, and its task keeps its key. */
+export function isFailure({ type, data }: Pick<RunSignal, "type" | "data">): boolean {
+  if (type !== "task") return type !== "signal" && type !== "cancel" && type !== "done";
+  return (JSON.parse(data ?? "{}") as { readonly state?: string }).state !== "done";
+}

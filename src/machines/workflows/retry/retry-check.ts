@@ -1,0 +1,266 @@
+/**
+ * Turns the request of a retry into its plan, or into a refusal. It changes nothing, so a dry run
+ * uses it too. A refusal advises only what would be accepted, and would repeat no finished work.
+ */
+import { must } from "../../../base/assert.ts";
+import { limits } from "../../../base/limits.ts";
+import { type CallName, type RunError, labelOfCall } from "../../../protocol/workflow-history.ts";
+import { isFinished } from "../../../protocol/verbs/workflow-verbs.ts";
+import { storedRefusal } from "../../error-wording.ts";
+import type { ErrorOutcome } from "../../outcome.ts";
+import { type GraphCall, lowest } from "./call-graph.ts";
+import { RunCallStates } from "./call-states.ts";
+import { qualifiedLabel } from "../recorded-events.ts";
+import {
+  type Obstacle,
+  type RetryPlan,
+  hasEffect,
+  planFrom,
+  planOnly,
+  planPlain,
+} from "./retry-plan.ts";
+import { childOf } from "../run-calls.ts";
+import { type RunName, notFailed, notRetryable } from "../run-errors.ts";
+import type { RunRow } from "../run-row.ts";
+import { type RunTables, hasFeature, nameOf, sessionOf } from "../run-tables.ts";
+
+/** A retry with `from` or `only`. */
+export type NamingRetry =
+  | { readonly from: string }
+  | { readonly only: readonly string[]; readonly isForced: boolean };
+
+/** How many calls a refusal lists. */
+const listedCount = 8;
+
+export function refusalOfPlainRetry(
+  tables: RunTables,
+  run: RunRow,
+  isForced: boolean,
+): ErrorOutcome | undefined {
+  if (run.state === "blocked") return undefined;
+  if (run.state !== "failed") return notFailed(nameOf(tables, run), run.state);
+  if (!hasFeature(tables, "retryCheck"))
+    return run.isFinal ? notRetryable(nameOf(tables, run)) : undefined;
+  let stuck = isForced && !run.isFinal ? undefined : stuckRunOf(tables, run);
+  if (stuck === undefined) return undefined;
+  for (let child; (child = stuckChildOf(tables, stuck));) stuck = child;
+  const { workflow, id } = nameOf(tables, stuck);
+  const states = statesOf(tables, stuck);
+  const advice = states && adviceFor(tables, states);
+  if (advice === undefined)
+    return storedRefusal(stuck.isFinal ? "finalRun" : "needsNewCode", workflow, id);
+  return stuck.isFinal ? advice : storedRefusal("orNewCode", advice.text);
+}
+
+/** The run's state does not allow `from` or `only`. */
+export function refusalByState(tables: RunTables, run: RunRow): ErrorOutcome | undefined {
+  const { workflow, id } = nameOf(tables, run);
+  const refusal = (state: string) => storedRefusal("rewindState", workflow, id, state);
+  if (run.cancelRequested && !isFinished(run)) return refusal("being cancelled");
+  if (run.extension.awaitedCount > 0) return refusal("already going back");
+  return run.state === "running" || isFinished(run) ? refusal(run.state) : undefined;
+}
+
+export function checkedPlan(
+  tables: RunTables,
+  states: RunCallStates,
+  retry: NamingRetry,
+): RetryPlan | ErrorOutcome {
+  const { graph, run } = states;
+  const name = nameOf(tables, run);
+  if ("from" in retry) {
+    const target = namedCall(graph, name, { label: retry.from });
+    if ("kind" in target) return target;
+    const plan = planFrom(graph, states, target);
+    if ("mode" in plan) return plan;
+    return storedRefusal(
+      plan.obstacle === "undoFailed" ? "rewindUndoFailed" : "rewindUndone",
+      name.workflow,
+      name.id,
+      retry.from,
+      shortLabel(states, plan.call),
+    );
+  }
+  const named = new Set<GraphCall>();
+  for (const label of retry.only) {
+    const call = namedCall(graph, name, { label, isOfOnly: true });
+    if ("kind" in call) return call;
+    named.add(call);
+  }
+  const plan = planOnly(graph, states, named);
+  if ("obstacle" in plan) return refusalOfOnly(name, states, plan);
+  for (const call of plan.named) {
+    const child = states.childOf(call);
+    const refusal = child?.state === "failed" && refusalOfPlainRetry(tables, child, retry.isForced);
+    if (refusal) return refusal;
+  }
+  return plan;
+}
+
+/** The one call that has this label. */
+export function namedCall<Call extends CallName>(
+  calls: { readonly targets: readonly Call[]; named(label: string): readonly Call[] },
+  { workflow, id }: RunName,
+  { label, isOfOnly = false }: { readonly label: string; readonly isOfOnly?: boolean },
+): Call | ErrorOutcome {
+  const found = calls.named(label);
+  if (found.length === 1) return must(found[0]);
+  const field: [string?] = isOfOnly ? ["a name in only"] : [];
+  if (found.length > 1) {
+    const labels = found.slice(0, listedCount).map(qualifiedLabel);
+    return storedRefusal("rewindAmbiguous", workflow, id, label, labels, ...field);
+  }
+  const labels = calls.targets
+    .slice(-listedCount)
+    .map((call) => labelOfCall(call).slice(0, limits.callNameMaxBytes));
+  return storedRefusal("rewindUnknown", workflow, id, label, labels, ...field);
+}
+
+/**
+ * The failed calls of a failed run that are worth repeating. If its error is that of a call, the
+ * failures that the code had received before it made that call were handled, and do not count.
+ */
+export function failedCallsOf({ notes }: RunTables, states: RunCallStates): GraphCall[] {
+  const { graph, run } = states;
+  if (run.cancelRequested) return [];
+  const { message, call: originKey } = JSON.parse(must(notes.outcome(run))) as RunError;
+  const failed = graph.targets.filter(
+    (call) =>
+      states.stateOf(call) === "failed" &&
+      !call.isDropped &&
+      (hasEffect(call) || graph.timeoutOf(call) !== undefined),
+  );
+  const origin = failed.find(({ key }) => key === originKey);
+  const origins = origin
+    ? [origin]
+    : failed.filter(
+        ({ latest }) => latest?.event === "error" && message.includes(latest.error.message),
+      );
+  const since = origins.length === 0 ? -1 : lowest(origins.map(({ causeRank }) => causeRank));
+  return failed.filter(
+    ({ latest, lastRank }) =>
+      latest?.event === "begun" || lastRank === Infinity || lastRank > since,
+  );
+}
+
+/**
+ * Follows a failure down to the children that caused it. Returns a run that would fail again, unless
+ * the retry has something to repeat. New code may help at any depth.
+ */
+function stuckRunOf(tables: RunTables, failed: RunRow): RunRow | undefined {
+  const runs: (RunRow | undefined)[] = [failed];
+  const seen = new Set<number>();
+  let stuck: RunRow | undefined;
+  for (const run of runs) {
+    if (run?.state !== "failed") return undefined;
+    if (seen.has(run.number)) continue;
+    seen.add(run.number);
+    // A dead session's epoch is the number of the operation that failed the run.
+    const hasNewCode = tables.workflows.alteredBy(run.kind) > sessionOf(tables, run).epoch;
+    if (hasNewCode && !run.isFinal) return undefined;
+    // Any client may have written the error.
+    const { needsNewCode, child } = JSON.parse(must(tables.notes.outcome(run))) as RunError;
+    if (run.isFinal || needsNewCode === true) stuck ??= run;
+    else if (typeof child?.workflow === "string" && typeof child.id === "string")
+      runs.push(childOf(tables, run, child));
+    else {
+      const states = statesOf(tables, run);
+      const repeated = states ? planPlain(states.graph, states).repeated : [];
+      const calls = repeated.filter(({ type }) => type !== "scope");
+      if (calls.length === 0) return undefined;
+      for (const call of calls) runs.push(states?.childOf(call));
+    }
+  }
+  return stuck;
+}
+
+/** The descendant that needs a remedy before `only` can repeat the failed children of this run. */
+function stuckChildOf(tables: RunTables, run: RunRow): RunRow | undefined {
+  const states = statesOf(tables, run);
+  const failed = states ? failedCallsOf(tables, states) : [];
+  if (!states || "obstacle" in planOnly(states.graph, states, new Set(failed))) return undefined;
+  for (const child of failed.flatMap((call) => states.childOf(call) ?? [])) {
+    const stuck = stuckRunOf(tables, child);
+    if (stuck !== undefined) return stuck;
+  }
+  return undefined;
+}
+
+/** `undefined` also for a run that is being cancelled, whose retry only resumes its undos. */
+function statesOf(tables: RunTables, run: RunRow): RunCallStates | undefined {
+  const isExact = hasFeature(tables, "exactRetry") && !run.cancelRequested;
+  return isExact ? RunCallStates.of(tables, run) : undefined;
+}
+
+function adviceFor(tables: RunTables, states: RunCallStates): ErrorOutcome | undefined {
+  const { graph, run } = states;
+  const name = nameOf(tables, run);
+  const failed = failedCallsOf(tables, states);
+  // A scope may have failed by an error of its own function.
+  const scopes = graph.calls.filter(
+    ({ type, latest }) => type === "scope" && latest?.event === "error",
+  );
+  const plan = planOnly(graph, states, new Set(failed.length > 0 ? failed : scopes.slice(-1)));
+  if ("obstacle" in plan)
+    return run.isFinal || failed.length > 0 ? refusalOfOnly(name, states, plan) : undefined;
+  if (failed.length === 0) return undefined;
+  const listed = (calls: readonly GraphCall[]) => ({
+    names: calls.slice(0, listedCount).map((call) => shortLabel(states, call)),
+    count: calls.length,
+  });
+  const later = plan.kept.filter(({ causeRank }) => causeRank >= plan.cut);
+  return storedRefusal(
+    "needsOnly",
+    name.workflow,
+    name.id,
+    listed(failed),
+    listed(later),
+    run.isFinal,
+  );
+}
+
+function refusalOfOnly(
+  { workflow, id }: RunName,
+  states: RunCallStates,
+  { obstacle, call }: Obstacle,
+): ErrorOutcome {
+  const label = shortLabel(states, call);
+  if (obstacle === "running") return storedRefusal("onlyRunning", workflow, id, label);
+  if (obstacle === "childInput") return storedRefusal("onlyChildInput", workflow, id, label);
+  if (obstacle === "sharedName")
+    return storedRefusal(
+      "onlySharedName",
+      workflow,
+      id,
+      call.name.slice(0, limits.callNameMaxBytes),
+    );
+  const candidates = [call, ...states.graph.scopesOf(call)].slice(0, listedCount);
+  const target = candidates.find((each) => isHarmlessTarget(states, each));
+  return storedRefusal("onlyUndone", workflow, id, label, target ? shortLabel(states, target) : "");
+}
+
+/** Whether going back to this call would repeat only what has failed or was undone. */
+function isHarmlessTarget(states: RunCallStates, target: GraphCall): boolean {
+  const plan = planFrom(states.graph, states, target);
+  if ("obstacle" in plan) return false;
+  const finished = plan.repeated.filter((call) => states.stateOf(call) === "done");
+  const firstChange = lowest(finished.map(({ lastRank }) => lastRank));
+  // Another result of the undone work gives later calls new keys.
+  const mayActTwice = ({ type, causeRank, latest }: GraphCall): boolean =>
+    type !== "atomic" &&
+    causeRank >= firstChange &&
+    !(latest?.event === "error" && latest.error.name === "FatalError");
+  const isHarmless = (call: GraphCall): boolean =>
+    !hasEffect(call) ||
+    states.graph.undoOf(call)?.latest?.event === "done" ||
+    (call !== target &&
+      call.type !== "child" &&
+      states.stateOf(call) !== "done" &&
+      !mayActTwice(call));
+  return plan.repeated.every(isHarmless);
+}
+
+/** Any client may write a turn, so a name may have any length. */
+function shortLabel({ graph }: RunCallStates, call: GraphCall): string {
+  return graph.labelOf(call).slice(0, 2 * limits.callNameMaxBytes);
+}

@@ -1,0 +1,280 @@
+/**
+ * Decides which calls a retry repeats. Every replica runs this while it applies the log, so a change
+ * of its results needs a feature level.
+ *
+ * `only` and `from` both *cut* the order of the events. Those before the cut are a history that the
+ * run once had, so they replay. Each call with a later event is either repeated or kept. A kept call
+ * gets its events back when the code makes a call of its name. If it was made before the cut, that
+ * is certainly the same call. Otherwise its name must be its own.
+ */
+import { must } from "../../../base/assert.ts";
+import { type CallGraph, type GraphCall, lowest } from "./call-graph.ts";
+
+/** What the node knows beyond the history: the inbox, and the rows of children. */
+export interface CallStates {
+  /** Also counts the end of a child or task that the code has not received. */
+  stateOf(call: GraphCall): "done" | "failed" | "open";
+  /** Whether this is a child that a stop has cancelled. */
+  isStopped(call: GraphCall): boolean;
+}
+
+export interface RetryPlan {
+  readonly mode: "plain" | "only" | "from";
+  readonly cut: number;
+  readonly named: readonly GraphCall[];
+  readonly repeated: readonly GraphCall[];
+  readonly kept: readonly GraphCall[];
+}
+
+/** Why there is no plan, and the call that shows it. */
+export interface Obstacle {
+  readonly obstacle: "undone" | "undoFailed" | "sharedName" | "running" | "childInput";
+  readonly call: GraphCall;
+}
+
+/** Repeats the failures that the worker has marked, and those that the code has not received. */
+export function planPlain(graph: CallGraph, states: CallStates): RetryPlan {
+  const isMarked = (call: GraphCall): boolean =>
+    graph.placesOf(call).every((place) => graph.marked.has(place) || isNote(graph, place));
+  const repeated = graph.calls.filter(
+    (call) => isMarked(call) || isUnreceivedFailure(call, states) || isBetweenAttempts(graph, call),
+  );
+  return { mode: "plain", cut: graph.order.length, named: [], repeated, kept: [] };
+}
+
+export function planOnly(
+  graph: CallGraph,
+  states: CallStates,
+  given: ReadonlySet<GraphCall>,
+): RetryPlan | Obstacle {
+  // A scope stands for the failed calls in it.
+  const named = graph.targets.filter(
+    (call) =>
+      given.has(call) ||
+      (states.stateOf(call) === "failed" && graph.scopesOf(call).some((each) => given.has(each))),
+  );
+  const reopened = new Set(named.flatMap((call) => [call, ...graph.scopesOf(call)]));
+  // The failures that a plain retry would repeat must come back as kept ones.
+  const marked = [...graph.marked].filter((place) => reachesCode(graph, place));
+  const cut = lowest([
+    graph.order.length,
+    ...[...reopened].map(endRankOf),
+    ...timeoutRanks(graph, [...reopened]),
+    ...marked.map((place) => graph.rankOf(place)),
+  ]);
+  const isKept = (call: GraphCall): boolean =>
+    !reopened.has(call) && hasKeepableEvents(graph, call);
+  const affected = graph.calls.filter((call) => reopened.has(call) || isCut(call, cut));
+  const plan = { mode: "only", cut, named, ...split(affected, isKept) } as const;
+  return obstacleToOnly(graph, states, plan) ?? plan;
+}
+
+export function planFrom(
+  graph: CallGraph,
+  states: CallStates,
+  target: GraphCall,
+): RetryPlan | Obstacle {
+  const own = new Set(
+    graph.calls.filter((call) => call === target || graph.scopesOf(call).includes(target)),
+  );
+  const cut = cutBefore(graph, target, own);
+  if (typeof cut !== "number") return cut;
+  const undone = graph.targets.filter((call) => isUndoneSince(graph, call, cut));
+  const standing = undone.find(
+    (call) =>
+      !own.has(call) &&
+      call.causeRank < endRankOf(target) &&
+      graph.undoOf(call)?.latest?.event === "error",
+  );
+  if (standing !== undefined) return { obstacle: "undoFailed", call: standing };
+  // A worker before version 0.7.0 may be the only one there is, and it cannot reuse events.
+  const isExact = target.cause !== undefined;
+  const affected = graph.calls.filter(
+    (call) =>
+      own.has(call) ||
+      isCut(call, cut) ||
+      (!call.isDropped && call.latest?.event === "begun" && states.isStopped(call)),
+  );
+  const doubtful = affected.filter(
+    (call) => hasEffect(call) && !own.has(call) && call.causeRank >= cut && graph.sharesName(call),
+  );
+  const limit = lowest([endRankOf(target), ...doubtful.map(({ causeRank }) => causeRank)]);
+  const wasMadeBefore = (call: GraphCall): boolean =>
+    call.causeRank === Infinity
+      ? must(call.places[0]) < must(target.places.at(-1)) && !graph.sharesName(call)
+      : isExact && call.causeRank < limit;
+  const undoneAt = firstRankByScope(undone);
+  const followsUndone = (call: GraphCall): boolean =>
+    ["", ...graph.scopesOf(call).map(({ key }) => key)].some(
+      (scope) => undoneAt.has(scope) && must(undoneAt.get(scope)) <= call.causeRank,
+    );
+  const isKept = (call: GraphCall): boolean =>
+    hasEffect(call) &&
+    !own.has(call) &&
+    wasMadeBefore(call) &&
+    hasKeepableEvents(graph, call) &&
+    // A failed child has finished work, which a new run would do again.
+    (states.stateOf(call) !== "failed" || call.type === "child") &&
+    !(states.isStopped(call) || isUndoneSince(graph, call, cut) || followsUndone(call));
+  return { mode: "from", cut, named: [target], ...split(affected, isKept) };
+}
+
+/** The places that a plan takes out of the order, and those of them that it keeps. */
+export function placesOfPlan(
+  graph: CallGraph,
+  { cut, repeated, kept }: RetryPlan,
+): { skips: number[]; keeps: number[] } {
+  const skips = new Set([...graph.order.slice(cut), ...graph.kept]);
+  // The earlier events of a call gave nothing to the code, except for a scope's timeout.
+  for (const call of repeated)
+    if (lowest(timeoutRanks(graph, [call])) >= cut) for (const at of call.places) skips.add(at);
+  const keeps = new Set<number>();
+  for (const call of kept) {
+    const places = graph.placesOf(call).filter((place) => !isNote(graph, place));
+    // A scope that has ended in time must not run into its old deadline.
+    const losesStart = call.type === "scope" && graph.timeoutOf(call) === undefined;
+    for (const place of places)
+      if (losesStart && !reachesCode(graph, place)) skips.add(place);
+      else if (skips.has(place) || graph.marked.has(place)) keeps.add(place);
+  }
+  return {
+    skips: [...skips],
+    keeps: [...graph.order, ...graph.kept].filter((at) => keeps.has(at)),
+  };
+}
+
+export function isUnreceivedFailure(call: GraphCall, states: CallStates): boolean {
+  return call.latest?.event === "begun" && !call.isDropped && states.stateOf(call) === "failed";
+}
+
+export function hasEffect({ type }: GraphCall): boolean {
+  return type === "step" || type === "atomic" || type === "child" || type === "task";
+}
+
+/**
+ * The cut of `from`. It is at the call's first event if no call was made while it ran, and later
+ * otherwise, so that the calls made meanwhile stay as they are.
+ */
+function cutBefore(
+  graph: CallGraph,
+  target: GraphCall,
+  own: ReadonlySet<GraphCall>,
+): number | Obstacle {
+  // A step that a timeout has aborted is recorded after it, and could not run if that were kept.
+  const latest = lowest([graph.order.length, ...timeoutRanks(graph, graph.scopesOf(target))]);
+  const earliest = lowest([latest, ...[...own].map((call) => graph.firstRankOf(call))]);
+  const isSimple = target.cause !== undefined && target.type !== "scope" && !target.isDropped;
+  const causes = new Set(graph.calls.map(({ causeRank }) => causeRank));
+  let cut = isSimple ? Math.min(latest, endRankOf(target)) : earliest;
+  while (cut > earliest && !causes.has(cut - 1)) cut--;
+  // A call must not be kept while its undo is skipped.
+  let refused: GraphCall | undefined;
+  for (const call of graph.targets.filter(({ lastRank }) => lastRank < cut).sort(lastFirst)) {
+    if (own.has(call) || !isUndoneSince(graph, call, cut)) continue;
+    if (call.lastRank < earliest) refused = call;
+    else cut = call.lastRank;
+  }
+  return refused === undefined ? cut : { obstacle: "undone", call: refused };
+}
+
+function obstacleToOnly(
+  graph: CallGraph,
+  states: CallStates,
+  { cut, named }: RetryPlan,
+): Obstacle | undefined {
+  const finished = new Set(named.filter((call) => states.stateOf(call) === "done"));
+  const firstChange = lowest([...finished].map(endRankOf));
+  const found = {
+    running: named.find(
+      (call) =>
+        hasEffect(call) &&
+        call.latest?.event === "begun" &&
+        !call.isDropped &&
+        states.stateOf(call) === "open",
+    ),
+    undone: graph.targets.find(
+      (call) => isUndoneSince(graph, call, cut) || (states.isStopped(call) && call.lastRank >= cut),
+    ),
+    // A finished call that is named keeps neither its result nor its key. Sleeps are matched by
+    // their durations, and a scope has nothing to keep but a timeout.
+    sharedName: graph.targets.find(
+      (call) =>
+        call.causeRank >= cut &&
+        graph.sharesName(call) &&
+        !finished.has(call) &&
+        call.type !== "sleep" &&
+        (call.type !== "scope" || graph.timeoutOf(call) !== undefined),
+    ),
+    childInput: named.find(
+      (call) =>
+        call.type === "child" &&
+        !finished.has(call) &&
+        finished.size > 0 &&
+        call.causeRank >= firstChange,
+    ),
+  };
+  for (const [obstacle, call] of Object.entries(found))
+    if (call !== undefined) return { obstacle: obstacle as keyof typeof found, call };
+  return undefined;
+}
+
+/** An open scope counts too, since it gets a new deadline. */
+function isCut({ type, latest, lastRank, isDropped }: GraphCall, cut: number): boolean {
+  return lastRank >= cut || (type === "scope" && latest?.event === "begun" && !isDropped);
+}
+
+function isUndoneSince(graph: CallGraph, call: GraphCall, cut: number): boolean {
+  return (graph.undoOf(call)?.lastRank ?? -1) >= cut;
+}
+
+/** Failed attempts are not kept, and neither is the deadline of an open scope. */
+function hasKeepableEvents(graph: CallGraph, call: GraphCall): boolean {
+  const { event } = graph.events[graph.placesOf(call).at(-1) ?? -1] ?? {};
+  if (event === "begun") return call.type !== "scope";
+  return event !== undefined && event !== "attempt" && event !== "started";
+}
+
+/** A dropped call goes on if the retry skips its stop. */
+function isBetweenAttempts(graph: CallGraph, { latest, isDropped, lastRank }: GraphCall): boolean {
+  return (
+    latest?.event === "attempt" && (!isDropped || graph.marked.has(graph.order[lastRank] ?? -1))
+  );
+}
+
+/** The rank at which the code received the call's outcome, or Infinity. */
+function endRankOf({ latest, lastRank, isDropped }: GraphCall): number {
+  const hasEnded = isDropped || ["done", "error", "timeout"].includes(latest?.event ?? "");
+  return hasEnded ? lastRank : Infinity;
+}
+
+function timeoutRanks(graph: CallGraph, calls: readonly GraphCall[]): number[] {
+  return calls
+    .filter(({ type }) => type === "scope")
+    .map((scope) => graph.rankOf(graph.timeoutOf(scope) ?? -1));
+}
+
+/** The run's own calls have the scope "". */
+function firstRankByScope(calls: readonly GraphCall[]): Map<string, number> {
+  return new Map(
+    calls.toSorted(lastFirst).map(({ latest, lastRank }) => [latest?.scope ?? "", lastRank]),
+  );
+}
+
+function lastFirst(a: GraphCall, b: GraphCall): number {
+  return a.lastRank === b.lastRank ? 0 : b.lastRank - a.lastRank;
+}
+
+function reachesCode({ events }: CallGraph, place: number): boolean {
+  return ["done", "error", "timeout", "stop"].includes(events[place]?.event ?? "");
+}
+
+function isNote({ events }: CallGraph, place: number): boolean {
+  return events[place]?.event === "started";
+}
+
+function split(
+  calls: readonly GraphCall[],
+  isKept: (call: GraphCall) => boolean,
+): Pick<RetryPlan, "kept" | "repeated"> {
+  return { kept: calls.filter(isKept), repeated: calls.filter((call) => !isKept(call)) };
+}

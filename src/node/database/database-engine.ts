@@ -1,0 +1,231 @@
+/** Everything that a node does differently when its log is in a store. */
+import { must } from "../../base/assert.ts";
+import { delay } from "../../base/time/clock.ts";
+import type { Environment } from "../../base/environment.ts";
+import { TrubaError, asError } from "../../base/errors.ts";
+import type { Build } from "../../base/feature-level.ts";
+import { limits } from "../../base/limits.ts";
+import type { DatabaseState, KnownNode, MemoryReport } from "../../cluster/cluster-view.ts";
+import type { StoreLog } from "../../log/database/database-log.ts";
+import { StoreLogs } from "../../log/database/database-logs.ts";
+import { stampBatch } from "../../partition/batch.ts";
+import type { LogClock } from "../../partition/log-clock.ts";
+import { ended } from "../../partition/own-operations.ts";
+import type { Replicas } from "../replicas.ts";
+import type { DiskReplicas } from "../disk-replicas.ts";
+import type { WorkerLists } from "../worker-lists.ts";
+import { DatabaseValues } from "./database-values.ts";
+import { InboxReader } from "./inbox-reader.ts";
+import { LostWrites } from "./lost-writes.ts";
+import { StoreCheckpoints, finishUploads } from "./database-checkpoints.ts";
+import { type StoreNodeFacts, StoreNodes } from "./database-nodes.ts";
+import type { OpenedStore } from "./database-start.ts";
+
+/** The parts of the node that the engine uses. */
+export interface StoreHost {
+  readonly build: Build;
+  readonly memory: { readonly report: MemoryReport | undefined };
+  readonly workers: WorkerLists;
+  readonly logClock: LogClock;
+  readonly disk: DiskReplicas;
+  readonly replicas: () => Replicas;
+  readonly wake: () => void;
+  readonly fail: (error: Error) => void;
+}
+
+type Addresses = Pick<KnownNode, "address" | "http">;
+
+const noDocuments =
+  "documents are stored only on this node's disk, not in the database; to accept that, set `documents: {keep: disk}` in truba.yaml or in the options of open()";
+
+export class StoreEngine {
+  readonly nodes: StoreNodes;
+  readonly values: DatabaseValues;
+  /** The error returned for every document write, or `undefined` if writes are accepted. */
+  readonly documentRefusal: TrubaError | undefined;
+  readonly #opened: OpenedStore;
+  readonly #host: StoreHost;
+  readonly #logs: StoreLogs;
+  readonly #inbox: InboxReader;
+  readonly #lost: readonly LostWrites[];
+  readonly #checkpoints: readonly StoreCheckpoints[];
+  readonly #startedMs: number;
+  #addresses: Addresses = { address: undefined, http: undefined };
+  #failure: Error | undefined;
+
+  constructor({ random, logger }: Environment, opened: OpenedStore, host: StoreHost) {
+    const { store, clock, identity, deadAfterMs = limits.deadAfterMs } = opened;
+    const { logClock, disk, replicas, wake } = host;
+    const onFatal = (error: unknown): void => host.fail(asError(error));
+    const shared = { store, clock, logger, node: identity.nodeId, onFatal };
+    this.#opened = opened;
+    this.#host = host;
+    this.#startedMs = clock.wallMs();
+    if (opened.keepsDocuments !== true)
+      this.documentRefusal = new TrubaError("DOCUMENTSOFF", noDocuments);
+    this.#inbox = new InboxReader({
+      ...shared,
+      inbox: store.inbox,
+      random,
+      partitions: () => replicas().partitions,
+      isOldest: () => this.nodes.nodes().find(isCaughtUp)?.isSelf === true,
+      notifies: () => store.notifies,
+      want: () => this.#logs.want(),
+    });
+    this.#logs = new StoreLogs({
+      ...shared,
+      inbox: this.#inbox,
+      partitions: identity.partitions,
+      random,
+      wake,
+      now: () => logClock.now(),
+      onTime: (wallMs) => clock.set(wallMs),
+      onEntry: (log, entry, isOwn) => {
+        stampBatch(entry.batch, entry.stampMs);
+        logClock.reach(entry.stampMs);
+        must(this.#lost[log]).fetched(entry, isOwn);
+      },
+    });
+    this.nodes = new StoreNodes({
+      ...shared,
+      deadAfterMs,
+      level: () => Math.max(opened.level, ...replicas().partitions.map(({ level }) => level)),
+      partitions: () => replicas().partitions,
+      facts: () => this.#facts(),
+      workers: host.workers,
+      database: () => this.#database(),
+    });
+    const positionOf = (id: number): number => must(replicas().partitions[id]).position;
+    this.values = new DatabaseValues({ ...shared, logs: this.logs, positionOf });
+    this.#lost = this.logs.map((log) => new LostWrites(log, logger));
+    this.#checkpoints = this.logs.map((log) => {
+      const lost = must(this.#lost[log.id]);
+      const { nodes: view, values } = this;
+      return new StoreCheckpoints({ ...shared, log, disk, replicas, lost, view, values });
+    });
+  }
+
+  /** The logs, by partition number. */
+  get logs(): readonly StoreLog[] {
+    return this.#logs.logs;
+  }
+
+  /** Whether an exchange is in progress, during which new operations are buffered. */
+  get busy(): boolean {
+    return this.#logs.busy;
+  }
+
+  /** Called in every turn, after the batches were sealed. */
+  flush(): void {
+    this.#logs.flush();
+    for (const lost of this.#lost) lost.maybeReport();
+    for (const checkpoints of this.#checkpoints) checkpoints.maybeRun();
+  }
+
+  /** Called every second. */
+  look(): void {
+    this.#logs.tick();
+    for (const checkpoints of this.#checkpoints) checkpoints.tick();
+    void this.nodes.sendHeartbeat();
+    void this.#inbox.check();
+  }
+
+  /** Resolves when every partition serves. Rejects with TrubaError NOQUORUM after a long outage. */
+  async serving(): Promise<void> {
+    const { clock } = this.#opened;
+    await this.nodes.sendHeartbeat();
+    let healthyAtMs = clock.monotonicMs();
+    while (!this.#host.replicas().partitions.every(({ serves }) => serves)) {
+      if (this.#failure !== undefined) throw this.#failure;
+      if (this.#logs.trouble === undefined) healthyAtMs = clock.monotonicMs();
+      else if (clock.monotonicMs() - healthyAtMs > limits.storeAnswerMaxMs)
+        throw new TrubaError("NOQUORUM", must(this.logs[0]).outage);
+      await delay(clock, 2);
+    }
+    await this.#endUnlisted();
+    void this.#inbox.check();
+  }
+
+  /** See {@link InboxReader.barrier}. */
+  inboxBarrier(): Promise<void> {
+    return this.#inbox.barrier();
+  }
+
+  /** Publishes this node's addresses to the other nodes. */
+  advertise(addresses: Addresses): Promise<void> {
+    this.#addresses = addresses;
+    return this.nodes.sendHeartbeat();
+  }
+
+  /** Finishes or briefly waits for uploads, deregisters the node, and disconnects. */
+  async stop(): Promise<void> {
+    const { store, clock, identity, finishMaxMs = Infinity } = this.#opened;
+    await finishUploads(this.#checkpoints, { nodes: this.nodes, clock, maxMs: finishMaxMs });
+    const end = (): void => this.fail(new Error("the node has stopped"));
+    const deadline = clock.after(limits.peerSilenceMaxMs, end, true);
+    await Promise.all(this.#checkpoints.map((checkpoints) => checkpoints.stop()));
+    if (this.#logs.trouble === undefined) await store.leave(identity.nodeId).catch(() => {});
+    deadline.cancel();
+    end();
+  }
+
+  get hasFailed(): boolean {
+    return this.#failure !== undefined;
+  }
+
+  fail(error: Error): void {
+    this.#failure ??= error;
+    this.#logs.fail(error);
+    this.#inbox.stop();
+    this.values.stop();
+    for (const checkpoints of this.#checkpoints) void checkpoints.stop();
+    this.#opened.store.close();
+  }
+
+  /** Ends the writers of unlisted nodes. Short-lived processes exit before those would time out. */
+  async #endUnlisted(): Promise<void> {
+    const found = this.#host
+      .replicas()
+      .partitions.map((partition) => ({ partition, writers: partition.writers }));
+    await this.nodes.sendHeartbeat();
+    for (const { partition, writers } of found)
+      for (const writer of writers)
+        if (this.nodes.isUnlisted(writer.node)) partition.propose(ended(writer));
+  }
+
+  #facts(): StoreNodeFacts {
+    const leads = this.logs.every(({ leadingTerm }) => leadingTerm > 0);
+    const reached = ({ adrift, id }: StoreLog): number =>
+      adrift === undefined ? must(this.#host.replicas().partitions[id]).position : 0;
+    return {
+      ...this.#addresses,
+      ...this.#host.build,
+      memory: this.#host.memory.report,
+      name: this.#opened.identity.name,
+      source: this.#opened.identity.source,
+      startedMs: this.#startedMs,
+      role: leads ? "leader" : "follower",
+      reached: leads ? undefined : this.logs.map(reached),
+      needed: this.logs.map(({ id }) => this.values.oldestNeeded(id)),
+      term: Math.max(...this.logs.map((log) => log.status().term)),
+      lag: this.logs.reduce((sum, { lag }) => sum + lag, 0),
+    };
+  }
+
+  #database(): DatabaseState {
+    const { name, notifies, inbox } = this.#opened.store;
+    return {
+      name,
+      notifies,
+      schema: inbox.schema,
+      inbox: this.#inbox.summary,
+      trouble: this.#logs.trouble,
+      losses: this.#lost.reduce((sum, { losses }) => sum + losses, 0),
+      lostOperations: this.#lost.reduce((sum, { operations }) => sum + operations, 0),
+    };
+  }
+}
+
+function isCaughtUp({ isUp, role }: KnownNode): boolean {
+  return isUp && role === "leader";
+}

@@ -1,0 +1,238 @@
+/** The nodes that share a store. Once a second, each writes its own row and reads the others. */
+import type { Clock } from "../../base/time/clock.ts";
+import { TrubaError } from "../../base/errors.ts";
+import { type Build, buildOf } from "../../base/feature-level.ts";
+import { limits } from "../../base/limits.ts";
+import type {
+  ClusterView,
+  DatabaseState,
+  KnownNode,
+  PartitionPlace,
+  Upgrade,
+} from "../../cluster/cluster-view.ts";
+import { bytesOf, totalsOf } from "../../cluster/partition-totals.ts";
+import { checkUpgrade } from "../../cluster/roster/upgrade-check.ts";
+import type { LogStore, NodeRow } from "../../log/database/log-database.ts";
+import type { Partition } from "../../partition/partition.ts";
+import type { NodeWatch } from "../../partition/failure-detector.ts";
+import type { WorkerLists } from "../worker-lists.ts";
+
+/** The content of a row, as JSON. */
+export interface StoreNodeFacts
+  extends
+    Partial<Build>,
+    Pick<KnownNode, "name" | "address" | "http" | "role" | "term" | "lag" | "memory" | "workers"> {
+  /** The node's name as a document author. Default: `name`. */
+  readonly source?: string | undefined;
+  /** When this run of the node started, by the store's clock. */
+  readonly startedMs: number;
+  /** Set while the node catches up: its position in each log, or 0 while loading the checkpoint. */
+  readonly reached?: readonly number[] | undefined;
+  /** By log; see `DatabaseValues.oldestNeeded`. Absent before version 0.6.0. */
+  readonly needed?: readonly (number | null)[] | undefined;
+}
+
+interface StoreNodesParts {
+  readonly store: LogStore;
+  readonly clock: Clock;
+  readonly node: number;
+  readonly deadAfterMs: number;
+  readonly workers: WorkerLists;
+  level(): number;
+  partitions(): readonly Partition[];
+  facts(): StoreNodeFacts;
+  database(): DatabaseState;
+  onFatal(error: Error): void;
+}
+
+interface Member extends StoreNodeFacts {
+  readonly node: number;
+  readonly ageMs: number;
+}
+
+/** A heartbeat older than this is overdue. */
+const overdueMs = 1_500;
+
+export class StoreNodes implements ClusterView, NodeWatch {
+  /** The database replicates the data, so Truba counts it as one replica. */
+  readonly replicationFactor = 1;
+  readonly replicas = 1;
+  readonly placement = "full";
+  readonly placementVersion = 0;
+  readonly removedSources = [];
+  readonly deadAfterTicks: number;
+  readonly #parts: StoreNodesParts;
+  #others: readonly Member[] = [];
+  #readAtMs = -Infinity;
+  /** The time since which every read of the rows has been on time. */
+  #steadySinceMs = Infinity;
+  #beating: Promise<void> | undefined;
+  /** The number of heartbeats that found a later run in this node's row. */
+  #overwritten = 0;
+
+  constructor(parts: StoreNodesParts) {
+    this.#parts = parts;
+    this.deadAfterTicks = Math.ceil(parts.deadAfterMs / 1_000);
+  }
+
+  /** Sends a heartbeat, or joins one in flight. Never rejects: the exchanges report outages. */
+  sendHeartbeat(): Promise<void> {
+    const { store, node, clock } = this.#parts;
+    const askedMs = clock.monotonicMs();
+    const workers = this.#parts.workers.report(
+      this.#others.filter(({ ageMs }) => ageMs <= limits.peerSilenceMaxMs),
+    );
+    this.#beating ??= store
+      .beat(node, JSON.stringify({ ...this.#parts.facts(), workers }))
+      .then((rows) => this.#read(rows, askedMs))
+      .catch(() => {})
+      .finally(() => (this.#beating = undefined));
+    return this.#beating;
+  }
+
+  /**
+   * Whether a node counts as alive. All do while the rows cannot be read, and briefly afterwards.
+   */
+  heard(node: number): boolean {
+    if (this.#sinceReadMs > overdueMs || this.#readAtMs - this.#steadySinceMs < overdueMs)
+      return true;
+    return this.#others.some((other) => other.node === node && other.ageMs <= overdueMs);
+  }
+
+  /** Whether no heartbeat has succeeded for as long as a stop waits. */
+  get isStoreSilent(): boolean {
+    return this.#sinceReadMs >= limits.clientStopMaxMs;
+  }
+
+  /** Whether a node has left, or has been dead for so long that its row was deleted. */
+  isUnlisted(node: number): boolean {
+    return this.#sinceReadMs <= overdueMs && this.nodes().every((known) => known.node !== node);
+  }
+
+  /** Whether another node was still updating its row at the last read, allowing for slow links. */
+  mayBeRunning(node: number): boolean {
+    const { storeAnswerMaxMs } = limits;
+    return this.#others.some((other) => other.node === node && other.ageMs <= storeAnswerMaxMs);
+  }
+
+  /**
+   * Whether a node that is catching up is below this position. Older versions count as position 0.
+   */
+  isAnyBelow(log: number, position: number): boolean {
+    return this.#others.some(
+      (other) =>
+        other.role === "follower" &&
+        this.#known(other).isUp &&
+        (other.reached?.[log] ?? 0) < position,
+    );
+  }
+
+  /** Whether no running node can still read a value that was dead at this position. */
+  async haveAllPassed(log: number, position: number): Promise<boolean> {
+    if (!(await this.#maybeReadAgain())) return false;
+    const running = this.#others.filter(({ node }) => this.mayBeRunning(node));
+    return [this.#parts.facts(), ...running].every(
+      ({ needed }) => (needed?.[log] ?? position) >= position,
+    );
+  }
+
+  /** Whether this is the oldest running node, which stores the checkpoints. */
+  get isOldest(): boolean {
+    return this.nodes().find(({ isUp }) => isUp)?.isSelf === true;
+  }
+
+  /** A store has no roster, so the cluster's feature level is the highest of any partition. */
+  get level(): number {
+    return this.#parts.level();
+  }
+
+  get database(): DatabaseState {
+    return this.#parts.database();
+  }
+
+  nodes(): readonly KnownNode[] {
+    const self: Member = { ...this.#parts.facts(), node: this.#parts.node, ageMs: 0 };
+    return [self, ...this.#others]
+      .sort((a, b) => a.startedMs - b.startedMs || a.node - b.node)
+      .map((member) => this.#known(member));
+  }
+
+  #known(member: Member): KnownNode {
+    const { ageMs, startedMs: _, reached: __, needed: ___, ...facts } = member;
+    const isSelf = facts.node === this.#parts.node;
+    const isUp = isSelf || ageMs + this.#sinceReadMs <= limits.peerSilenceMaxMs;
+    const { name, source = name, address, http } = facts;
+    return { ...facts, ...buildOf(facts), source, address, http, isSelf, isUp, votes: false };
+  }
+
+  holders(): readonly KnownNode[] {
+    return this.nodes().filter(({ isSelf }) => isSelf);
+  }
+
+  places(): readonly PartitionPlace[] {
+    const self = { node: this.#parts.node, name: this.#parts.facts().name, isUp: true };
+    return this.#parts.partitions().map((local) => {
+      const { id: partition, position, log } = local;
+      const role = local.ledTerm > 0 ? "leader" : "learner";
+      const held = { position, bytes: bytesOf(local), move: undefined, percent: undefined };
+      const replicas = [{ ...self, ...held, role }] as const;
+      return { partition, term: log.status().term, wanted: 1, replicas, totals: totalsOf(local) };
+    });
+  }
+
+  setPlacement(): Promise<void> {
+    const text = `the log is in ${this.#parts.store.name}: every instance holds all partitions`;
+    return Promise.reject(new TrubaError("BADVALUE", text));
+  }
+
+  replicated(): Promise<number> {
+    return Promise.resolve(this.replicas);
+  }
+
+  setReplicationFactor(): Promise<void> {
+    const text = `the log is in ${this.#parts.store.name}: configure replication in the database`;
+    return Promise.reject(new TrubaError("BADVALUE", text));
+  }
+
+  removeMember(): Promise<number> {
+    const text = `the log is in ${this.#parts.store.name}: to remove an instance, stop it`;
+    return Promise.reject(new TrubaError("BADVALUE", text));
+  }
+
+  async agreeOnLevel(upgrade: Upgrade): Promise<void> {
+    if (this.level >= upgrade.level) return;
+    if (!(await this.#maybeReadAgain()))
+      throw new TrubaError(
+        "NOQUORUM",
+        `cannot read the list of instances from ${this.#parts.store.name}`,
+      );
+    checkUpgrade(this.nodes(), upgrade);
+  }
+
+  /** A heartbeat in flight may have read the rows before another instance started. */
+  async #maybeReadAgain(): Promise<boolean> {
+    await this.#beating;
+    const askedMs = this.#parts.clock.monotonicMs();
+    await this.sendHeartbeat();
+    return this.#readAtMs >= askedMs;
+  }
+
+  get #sinceReadMs(): number {
+    return this.#parts.clock.monotonicMs() - this.#readAtMs;
+  }
+
+  #read(rows: readonly NodeRow[], askedMs: number): void {
+    const members = rows.map(({ facts, ...row }): Member =>
+      Object.assign(JSON.parse(facts) as StoreNodeFacts, row),
+    );
+    this.#others = members.filter(({ node }) => node !== this.#parts.node);
+    if (askedMs - this.#readAtMs > overdueMs) this.#steadySinceMs = askedMs;
+    this.#readAtMs = askedMs;
+    const own = members.find(({ node }) => node === this.#parts.node);
+    // Two processes with the same identity would keep ending each other's writers.
+    if ((own?.startedMs ?? 0) <= this.#parts.facts().startedMs || ++this.#overwritten < 3) return;
+    const text =
+      "another process is running on a copy of this data directory; every instance needs its own directory, which may be empty";
+    this.#parts.onFatal(new TrubaError("BADCONFIG", text));
+  }
+}

@@ -1,0 +1,200 @@
+/** Tracks this node's connections as owners of leases and sessions, and where they hold them. */
+import { assert, must } from "../../base/assert.ts";
+import { supports } from "../../base/feature-level.ts";
+import { limits } from "../../base/limits.ts";
+import { type Owner, isDetached, isReclaiming, noRun } from "../../machines/owner.ts";
+import type { OutcomeSink } from "../../partition/answer.ts";
+import {
+  closed,
+  disconnected,
+  reserved,
+  restarted,
+  stopped,
+} from "../../partition/own-operations.ts";
+import type { Notice } from "../../protocol/notice.ts";
+import type { QueueWorker } from "../../protocol/overview.ts";
+import type { PartitionRoute } from "../routing/route.ts";
+
+/** What identifies a connection to an operator. */
+export interface ClientFacts {
+  readonly via: QueueWorker["via"];
+  readonly address?: string | undefined;
+  readonly client?: string | undefined;
+}
+
+/** An owner's connection. */
+export interface OwnerListener {
+  /** The client reclaims its work after reconnecting. */
+  readonly reclaims?: boolean;
+  /** Whether {@link cutOff} leaves the work of other partitions alone. */
+  readonly isInProcess?: boolean;
+  /** Must notify the client, and close the owner or give back its work in this partition. */
+  cutOff(partition: number): void;
+  notice?(notice: Notice): void;
+  describe?(): ClientFacts;
+}
+
+export class Owners {
+  /** Set during shutdown, when a closed connection is not the holder's fault. */
+  isStopping = false;
+  readonly #self: Omit<Owner, "connection">;
+  readonly #routes: readonly PartitionRoute[];
+  readonly #logTimeMs: () => number;
+  #connections = 0;
+  /** Maps each connection to the partitions on which it may hold work. */
+  readonly #held = new Map<number, Set<number>>();
+  /** The partitions on which any connection of this run may hold work. */
+  readonly #everHeld = new Set<number>();
+  /** Keyed by connection. */
+  readonly #listeners = new Map<number, OwnerListener>();
+  /** By connection: the queue that it has last asked for tasks, and when it first asked any. */
+  readonly #takers = new Map<number, { owner: Owner; queue: string; sinceMs: number }>();
+  /** The connections whose work is reserved when they close. */
+  readonly #reconnecting = new Set<number>();
+
+  /**
+   * A gateway cannot count the remaining work, so it keeps releasing while the batches are full.
+   */
+  readonly #releaseSink: OutcomeSink = {
+    settle: (partition, outcome) => {
+      const isFull = outcome.kind === "count" && outcome.count >= limits.sweepMaxRows;
+      if (isFull) this.#everHeld.add(partition);
+    },
+  };
+
+  constructor(
+    self: Omit<Owner, "connection">,
+    routes: readonly PartitionRoute[],
+    logTimeMs: () => number,
+  ) {
+    this.#logTimeMs = logTimeMs;
+    this.#self = self;
+    this.#routes = routes;
+  }
+
+  /** Whether this node's clients hold work that they could settle. False once `signal` aborts. */
+  async holdsAnyWork(signal: AbortSignal): Promise<boolean> {
+    const counts = [...this.#everHeld].map((id) =>
+      must(this.#routes[id])
+        .query("held", this.#self.node, { isLocal: true, signal })
+        .catch(() => 0),
+    );
+    return (await Promise.all(counts)).some((count) => count > 0);
+  }
+
+  open(listener?: OwnerListener): Owner {
+    const number = ++this.#connections;
+    const owner = { ...this.#self, connection: listener?.reclaims === true ? -number : number };
+    if (listener !== undefined) this.#listeners.set(owner.connection, listener);
+    return owner;
+  }
+
+  mayHold(owner: Owner, partition: number): void {
+    if (isDetached(owner)) return;
+    this.#everHeld.add(partition);
+    const held = this.#held.get(owner.connection);
+    if (held === undefined) this.#held.set(owner.connection, new Set([partition]));
+    else held.add(partition);
+  }
+
+  /** Notes a pop or subscription, so that a worker can be listed while it is busy. */
+  asksForTasks(owner: Owner, queue: string): void {
+    const { connection } = owner;
+    const taker = this.#takers.get(connection);
+    if (taker !== undefined) taker.queue = queue;
+    else if (this.#listeners.has(connection))
+      this.#takers.set(connection, { owner, queue, sinceMs: this.#logTimeMs() });
+  }
+
+  /** The connections whose last pop or subscription was for this queue. */
+  lastTakersOf(queue: string): Owner[] {
+    return [...this.#takers.values()].filter((it) => it.queue === queue).map(({ owner }) => owner);
+  }
+
+  describe({ connection }: Owner): ClientFacts & { readonly sinceMs: number | undefined } {
+    const facts = this.#listeners.get(connection)?.describe?.() ?? { via: "detached" };
+    return { ...facts, sinceMs: this.#takers.get(connection)?.sinceMs };
+  }
+
+  /** Releases the owner's work in one partition, uncounted. The owner stays usable. */
+  giveBack(owner: Owner, partition: number): void {
+    this.#release(owner, partition, true);
+  }
+
+  /** The connection is about to end although its client is alive, and may reclaim its work. */
+  expectReconnect(owner: Owner): void {
+    if (isReclaiming(owner) && this.#listeners.has(owner.connection))
+      this.#reconnecting.add(owner.connection);
+  }
+
+  /** Releases or reserves the owner's work. If `isOrderly`, the deliveries do not count. */
+  close(owner: Owner, isOrderly: boolean): void {
+    assert(!isDetached(owner), "a detached owner has no connection to close");
+    for (const id of this.#held.get(owner.connection) ?? []) this.#release(owner, id, isOrderly);
+    this.#reconnecting.delete(owner.connection);
+    this.#listeners.delete(owner.connection);
+    this.#held.delete(owner.connection);
+    this.#takers.delete(owner.connection);
+  }
+
+  /**
+   * Releases one batch of this node's held work on each idle partition. Called while draining, when
+   * the node proposes nothing automatically. From feature level 2 on, the deliveries do not count
+   * as attempts.
+   */
+  giveBackAll(): void {
+    const { node } = this.#self;
+    for (const route of this.#routes) {
+      const { id, local } = route;
+      if (!route.idle) continue;
+      if (local ? !local.serves || local.stack.heldOn(node) === 0 : !this.#everHeld.delete(id))
+        continue;
+      route
+        .open()
+        .write(
+          supports(route.level, "orderlyRelease") ? stopped(node) : restarted(node, noRun),
+          undefined,
+        );
+      route.enqueue(this.#releaseSink, id);
+    }
+  }
+
+  deliverNotice(owner: Owner, notice: Notice): void {
+    this.#listeners.get(owner.connection)?.notice?.(notice);
+  }
+
+  /** See `PartitionParts.onCutOff`. */
+  cutOff(partition: number, isDone: boolean): void {
+    const { local, mayForward } = must(this.#routes[partition]);
+    // A spread node stays ready, so its idle workers must be disconnected here as well.
+    const stack = !mayForward && local?.isAbsent === false ? local.stack : undefined;
+    for (const [connection, listener] of this.#listeners) {
+      if (this.#held.get(connection)?.has(partition) !== true) continue;
+      const owner = { ...this.#self, connection };
+      if (!isDone && (stack?.heldBy(owner) === 0 || this.#isSpared(owner, partition))) continue;
+      this.expectReconnect(owner);
+      listener.cutOff(partition);
+    }
+  }
+
+  /**
+   * Closing the connection of a client that cannot reclaim would cost its work in the partitions
+   * that still serve. So it stays open, and the client learns of a loss at its next write.
+   */
+  #isSpared(owner: Owner, partition: number): boolean {
+    const { lacksLeader, level } = must(this.#routes[partition]);
+    if (!lacksLeader || (isReclaiming(owner) && supports(level, "reclaim"))) return false;
+    if (this.#listeners.get(owner.connection)?.isInProcess === true) return false;
+    const used = [...must(this.#held.get(owner.connection))];
+    return used.some((id) => !must(this.#routes[id]).lacksLeader);
+  }
+
+  #release(owner: Owner, partition: number, isOrderly: boolean): void {
+    const route = must(this.#routes[partition]);
+    if (this.#reconnecting.has(owner.connection) && supports(route.level, "reclaim"))
+      route.propose(reserved(owner));
+    else if ((isOrderly || this.isStopping) && supports(route.level, "orderlyRelease"))
+      route.propose(closed(owner));
+    else route.propose(disconnected(owner));
+  }
+}

@@ -1,0 +1,311 @@
+/** Fields shared by several queue verbs. */
+import { limits } from "../../base/limits.ts";
+import {
+  bytes,
+  choice,
+  count,
+  duration,
+  flag,
+  int64,
+  list,
+  moment,
+  name,
+  object,
+  text,
+  onOff,
+} from "./field.ts";
+import { checkQueueName, textUpTo, unicodeUpTo } from "../text-formats.ts";
+import { checkTraceparent } from "../traceparent.ts";
+
+export const queue = name("queue", "name of the queue", {
+  code: "BADQUEUENAME",
+  format: checkQueueName,
+  example: "emails",
+});
+export const task = count("task number", { min: 1, example: 41 });
+export const payload = bytes("the task's data", { sizeCode: "PAYLOADTOOLARGE" });
+export const priority = int64("priority of the task", { example: 5 });
+export const listedStates = ["waiting", "delayed", "leased", "dead", "done"] as const;
+export const key = text("the caller's name for the task", {
+  format: unicodeUpTo(limits.taskKeyMaxBytes),
+});
+export const delayMs = duration("delay before the task can be delivered", {
+  max: limits.delayMaxMs,
+});
+export const leaseMs = duration(
+  "time that a consumer may hold a task before it is redelivered (default: 30s)",
+  {
+    min: limits.leaseMinMs,
+    max: limits.leaseMaxMs,
+    example: limits.leaseDefaultMs,
+  },
+);
+
+export const atMs = moment("earliest delivery time, by the wall clock");
+export const taskGroup = text(
+  "group name; tasks in a group are delivered in order, one at a time",
+  { format: textUpTo(limits.taskGroupMaxBytes) },
+);
+export const traceparent = text("W3C trace context, returned with each delivery", {
+  format: checkTraceparent,
+});
+export const reason = text("reason why the delivery failed");
+export const stack = text("name, message and stack frames of the error, and of its causes");
+export const stackOption = stack.featureOption(
+  "errorStacks",
+  "STACK",
+  `stack of the error, to store with the reason; truncated to ${limits.stackMaxBytes} bytes`,
+);
+export const progress = text("progress of the task, preferably as JSON", {
+  format: textUpTo(limits.progressMaxBytes),
+  example: "50",
+});
+export const result = bytes("the result of the task");
+export const payloads = list(payload, "number of payloads, followed by the payloads").with({
+  type: "payloads",
+  min: 1,
+  max: limits.pushMaxCount,
+});
+
+export const lease = count("lease number of the delivery", { min: 1, example: 57 });
+const deliveries = count("number of deliveries so far, including the current one", { example: 1 });
+const pushedAtMs = moment("when the task was pushed");
+
+export const leases = list(object({ task, lease }), "pairs of task number and lease number").with({
+  type: "leases",
+  min: 1,
+  max: limits.takeMaxCount,
+});
+
+const implementation = choice(
+  ["fifo", "priority", "range"],
+  "queue type: fifo (default), priority (any priority) or range (a fixed range of priorities)",
+  { code: "BADIMPLEMENTATION" },
+);
+const order = choice(
+  ["lowest", "highest"],
+  "whether the lowest or the highest priority is delivered first (default: lowest)",
+);
+const priorityMin = int64("lowest allowed priority");
+const priorityMax = int64("highest allowed priority");
+const maxSize = count("maximum number of waiting, delayed and leased tasks", {
+  code: "BADMAXSIZE",
+  max: limits.queueSizeMaxCount,
+  example: 100_000,
+}).orNull();
+const maxPayloadBytes = count("maximum size of a payload in bytes", {
+  code: "BADMAXPAYLOAD",
+  max: limits.valueMaxBytes,
+  example: 65_536,
+}).orNull();
+const maxDeliveries = count(
+  "number of deliveries after which a task is dead; 0 = unlimited (default: 20)",
+  {
+    max: limits.deliveriesMaxCount,
+    example: limits.deliveriesDefaultCount,
+  },
+);
+const deadLetter = queue
+  .with({
+    help: "queue that receives dead tasks; must be in the same partition",
+    example: "emails.dead",
+  })
+  .orNull();
+const dedupMs = duration("how long a deduplication id is remembered (default: 5m)", {
+  max: limits.dedupMaxMs,
+});
+const concurrency = count("maximum number of tasks leased at the same time, across all consumers", {
+  min: 1,
+  max: limits.queueSizeMaxCount,
+});
+const rate = count("maximum number of deliveries per rate period, across all consumers", {
+  min: 1,
+  max: limits.rateMaxCount,
+});
+const ratePeriodMs = duration("period of the rate limit (default: 1s)", {
+  min: 1,
+  max: limits.keepMaxMs,
+});
+const keepMs = duration("how long events and results are kept", {
+  min: 1_000,
+  max: limits.keepMaxMs,
+});
+
+const keepValues = onOff(
+  "whether done tasks keep their payloads, for the keep time or else one hour (default: no)",
+);
+
+/** Settings that may be altered later. */
+export const policies = {
+  maxSize: maxSize.option("MAXSIZE"),
+  maxPayloadBytes: maxPayloadBytes.option("MAXPAYLOAD"),
+  leaseMs: leaseMs.option("LEASE"),
+  maxDeliveries: maxDeliveries.option("MAXDELIVERIES"),
+  deadLetter: deadLetter.option("DEADLETTER"),
+  dedupMs: dedupMs.option("DEDUPWINDOW"),
+  concurrency: concurrency.orNull().option("CONCURRENCY"),
+  rate: rate.orNull().option("RATE"),
+  ratePeriodMs: ratePeriodMs.option("PER"),
+  keepMs: keepMs.orNull().option("KEEP"),
+  keepValues: keepValues.featureOption("keepValues", "KEEPVALUES"),
+};
+
+export const settings = {
+  implementation: implementation.option("TYPE"),
+  order: order.option("ORDER"),
+  priorityMin: priorityMin.option("MIN"),
+  priorityMax: priorityMax.option("MAX"),
+  ...policies,
+};
+
+export const counts = {
+  waiting: count("number of tasks waiting for delivery"),
+  delayed: count("number of tasks that are not due yet"),
+  leased: count("number of tasks leased to consumers"),
+  dead: count("number of dead tasks"),
+};
+
+export const stats = {
+  queue,
+  implementation,
+  order,
+  priorityMin: priorityMin.orNull(),
+  priorityMax: priorityMax.orNull(),
+  maxSize,
+  maxPayloadBytes,
+  leaseMs,
+  maxDeliveries,
+  deadLetter,
+  dedupMs,
+  paused: flag("whether the queue is paused"),
+  createdAtMs: moment("when the queue was created"),
+  ...counts,
+  payloadBytes: count("total size of the queue's payloads in bytes"),
+  nextPushedAtMs: moment("when the next task to be delivered was pushed, or 0 if there is none"),
+  concurrency: concurrency.optional(),
+  rate: rate.optional(),
+  ratePeriodMs: ratePeriodMs.optional(),
+  keepMs: keepMs.optional(),
+  groups: count("number of groups that have tasks; absent if there are none").optional(),
+  deadLetters: count(
+    "number of this queue's tasks in its dead-letter queue; absent if there are none",
+  ).optional(),
+  keepValues: keepValues.optional(),
+  done: count(
+    "number of done tasks that are kept with their payloads; absent if there are none",
+  ).optional(),
+};
+
+const labels = {
+  group: taskGroup.optional(),
+  traceparent: traceparent.optional(),
+  key: key.optional(),
+};
+const startedAtMs = moment("when the last delivery began; only with keepValues").optional();
+const endedAtMs = moment("when the task ended").optional();
+const waitsFor = task
+  .with({ help: "the leased task with the same key, until whose end this task is delayed" })
+  .optional();
+export const damaged = text(
+  "why the values of this item cannot be read; they are then absent or null",
+).optional();
+const wholeSizes = {
+  payloadBytes: count("size of the whole payload; only in a preview").optional(),
+  resultBytes: count("size of the whole result; only in a preview").optional(),
+};
+const failure = object({
+  delivery: count("delivery attempt that failed"),
+  atMs: moment("when the delivery ended"),
+  reason,
+  stack: stack.optional(),
+});
+const notes = {
+  failures: list(failure, `the last ${limits.failuresKeptCount} failed deliveries`).optional(),
+  progress: progress.optional(),
+  startedAtMs,
+};
+const dueAtMs = moment("when the task's delay or lease ends, or 0 if it has neither");
+const expiresAtMs = moment("when the task expires, or 0 if it never does");
+
+export const deliveredTask = object({
+  task,
+  lease,
+  priority,
+  deliveries,
+  pushedAtMs,
+  leaseEndsAtMs: moment("when the lease ends"),
+  payload,
+  // Optional, because nodes before version 0.4 do not send it.
+  leaseMs: leaseMs.with({ help: "initial duration of the lease" }).optional(),
+  ...labels,
+  idempotencyKey: text(
+    "for the task of a workflow run: the key by which another service recognizes a repeat",
+  ).optional(),
+});
+
+export const peekedTask = object({
+  task,
+  state: choice(listedStates, "state of the task"),
+  priority,
+  deliveries,
+  pushedAtMs,
+  dueAtMs,
+  expiresAtMs,
+  payload: payload.optional(),
+  ...labels,
+  ...notes,
+  waitsFor,
+  endedAtMs,
+  result: result.optional(),
+  ...wholeSizes,
+  damaged,
+});
+
+const ends = ["dead", "done", "cancelled", "expired", "moved"] as const;
+const endDetails = {
+  result: result.optional(),
+  reason: reason.optional(),
+  to: queue.with({ help: "queue that the task was moved to" }).optional(),
+};
+
+/** A task that can be listed has the fields of a peeked task. Of others, only the end is known. */
+export const taskStatus = {
+  task,
+  state: choice(["waiting", "delayed", "leased", ...ends], "state of the task, or how it ended"),
+  deliveries,
+  priority: priority.optional(),
+  pushedAtMs: pushedAtMs.optional(),
+  dueAtMs: dueAtMs.optional(),
+  expiresAtMs: expiresAtMs.optional(),
+  payload: payload.optional(),
+  ...labels,
+  ...notes,
+  waitsFor,
+  endedAtMs,
+  ...endDetails,
+};
+
+export const queueEvent = object({
+  event: count("sequence number of the event in its queue"),
+  type: choice([...ends, "failed", "progress", "empty"], "type of the event"),
+  task: task.with({ help: "task number; 0 for an event of type empty", min: 0 }),
+  deliveries,
+  atMs: moment("when the event occurred"),
+  ...endDetails,
+  progress: progress.optional(),
+  key: labels.key,
+  payload: payload.with({ help: "the data of a done task; only with keepValues" }).optional(),
+  startedAtMs,
+  ...wholeSizes,
+});
+
+/** If the only lease is lost, or any lease in an atomic group, the response is error LEASELOST. */
+export const settled = {
+  settled: count("number of leases that were still valid", { example: 1 }),
+  lost: list(task, "tasks whose lease had been lost"),
+};
+
+export const stopping = list(
+  task,
+  "tasks that their workflow runs are stopping: finish or abandon each, and then settle it",
+).optional();

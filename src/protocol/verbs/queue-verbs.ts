@@ -1,0 +1,397 @@
+/** The queue verbs, with their fields and help texts. */
+import { limits } from "../../base/limits.ts";
+import {
+  choice,
+  count,
+  duration,
+  flag,
+  list,
+  moment,
+  object,
+  page,
+  taking,
+  text,
+} from "./field.ts";
+import {
+  atMs,
+  counts,
+  delayMs,
+  deliveredTask,
+  lease,
+  leaseMs,
+  leases,
+  payload,
+  payloads,
+  peekedTask,
+  policies,
+  priority,
+  progress,
+  queue,
+  queueEvent,
+  reason,
+  result,
+  settings,
+  settled,
+  stats,
+  task,
+  taskGroup,
+  taskStatus,
+  traceparent,
+  key,
+  listedStates,
+  stackOption,
+  stopping,
+} from "./queue-fields.ts";
+import { textUpTo, unicodeUpTo } from "../text-formats.ts";
+import { defineVerbs } from "./verb-facts.ts";
+
+const leaseOption = leaseMs.option("LEASE", "lease duration (default: the queue's setting)");
+const expiryMs = duration("time after which the task is dropped, unless it is leased", {
+  min: 1,
+  max: limits.delayMaxMs,
+});
+const dedup = text(
+  "deduplication id; another push with this id within the deduplication window is ignored",
+  { format: textUpTo(limits.dedupIdMaxBytes), example: "order-7" },
+);
+const changed = flag("false if the queue was already in that state");
+const duplicate = flag("true if the push was ignored because of its deduplication id or key");
+/** A task is named by one of these two fields. */
+const target = {
+  task: task.with({ help: "task number, unless KEY is given" }).optional(),
+  key: key.featureOption("taskKeys", "KEY", "key of the task, instead of its number"),
+};
+const match = text("", { format: unicodeUpTo(limits.taskMatchMaxBytes) }).featureOption(
+  "taskSearch",
+  "MATCH",
+  "only tasks with this text in their payload, key, group, result or errors; case-sensitive",
+);
+const previewBytes = count(
+  "return only this many bytes of each payload and result, and only a task's last reason",
+  { max: limits.valueMaxBytes },
+).featureOption("taskSearch", "PREVIEW");
+export const pushOptions = {
+  priority: priority.option(
+    "PRIORITY",
+    "priority of the task, a signed 64-bit integer (default: 0)",
+  ),
+  delayMs: delayMs.option("DELAY"),
+  expiryMs: expiryMs.option("EXPIRE"),
+  dedup: dedup.option("DEDUP"),
+  atMs: atMs.option("AT"),
+  group: taskGroup.option("GROUP"),
+  traceparent: traceparent.option("TRACEPARENT"),
+};
+export const pushErrors = [
+  "NOQUEUE",
+  "QUEUEFULL",
+  "PAYLOADTOOLARGE",
+  "PRIORITYOUTOFRANGE",
+  "TOOLARGE",
+] as const;
+const since = "0.4.0";
+
+const group = { group: "queues", since: "0.2.0" } as const;
+
+export const queueVerbs = defineVerbs(group, {
+  "queue.create": {
+    kind: "admin",
+    traits: { partition: "queue", effect: "configures", waits: false, traced: false, level: 1 },
+    help: "Create a queue.",
+    request: {
+      queue,
+      ...settings,
+      ifAbsent: flag("do nothing if the queue already exists with the same type").option(
+        "IFABSENT",
+      ),
+    },
+    response: { created: flag("false if the queue already existed and IFABSENT was given") },
+    errors: ["QUEUEEXISTS", "BADPRIORITYRANGE", "NOPRIORITYRANGE", "TOOMANY"],
+  },
+  "queue.alter": {
+    kind: "admin",
+    traits: { partition: "queue", effect: "configures", waits: false, traced: false, level: 1 },
+    help: "Change the settings of a queue. Existing tasks are not modified.",
+    request: { queue, ...policies },
+    response: {
+      altered: flag(
+        "false if the queue already had these settings; always true below feature level 3",
+      ),
+    },
+    errors: ["NOQUEUE"],
+  },
+  "queue.delete": {
+    kind: "admin",
+    traits: { partition: "queue", effect: "drains", waits: false, traced: false, level: 1 },
+    help: "Delete a queue and all its tasks.",
+    request: { queue },
+    response: { deleted: flag("false if the queue did not exist") },
+  },
+  "queue.push": {
+    kind: "write",
+    traits: { partition: "queue", effect: "adds", waits: false, traced: true, level: 1 },
+    help: "Add a task to a queue.",
+    request: {
+      queue,
+      payload,
+      ...pushOptions,
+      key: key.featureOption(
+        "taskKeys",
+        "KEY",
+        "your name for the task; unique in the queue until the task ends or dies",
+      ),
+      ifExists: choice(
+        ["keep", "replace"],
+        "if a task has this key: keep it and add nothing (default), or replace it; a leased task ends first",
+      ).featureOption("taskKeys", "IFEXISTS"),
+    },
+    response: { task, duplicate },
+    errors: pushErrors,
+  },
+  "queue.pushmany": {
+    kind: "write",
+    traits: { partition: "queue", effect: "adds", waits: false, traced: true, level: 1 },
+    since,
+    help: "Add several tasks with the same options, atomically.",
+    request: { queue, payloads, ...pushOptions },
+    response: {
+      task: task.with({ help: "number of the first task; the others are numbered consecutively" }),
+      duplicate,
+    },
+    errors: pushErrors,
+  },
+  "queue.pop": {
+    kind: "take",
+    traits: { partition: "queue", effect: "drains", waits: true, traced: false, level: 1 },
+    help: "Lease tasks from a queue. With WAIT, block until a task is available.",
+    request: {
+      queue,
+      count: taking.count,
+      leaseMs: leaseOption,
+      waitMs: taking.waitMs,
+      detached: taking.detached,
+    },
+    response: { tasks: list(deliveredTask) },
+    errors: ["NOQUEUE"],
+  },
+  "queue.ack": {
+    kind: "write",
+    traits: { partition: "queue", effect: "settles", waits: false, traced: false, level: 1 },
+    help: "Acknowledge leased tasks as done, and remove them from the queue.",
+    request: {
+      queue,
+      leases,
+      result: result.option(
+        "RESULT",
+        "result to store for other clients to read; allowed only for a single task",
+      ),
+    },
+    response: settled,
+    errors: ["NOQUEUE", "LEASELOST"],
+  },
+  "queue.nack": {
+    kind: "write",
+    traits: { partition: "queue", effect: "settles", waits: false, traced: false, level: 1 },
+    help: "Return leased tasks to the queue for redelivery. A task keeps its position, or becomes dead if this was its last allowed delivery.",
+    request: {
+      queue,
+      leases,
+      delayMs: delayMs.option("DELAY"),
+      uncounted: flag("do not count this delivery as an attempt").option("UNCOUNTED"),
+      reason: reason.option(
+        "REASON",
+        `failure reason to store with the task; truncated to ${limits.reasonMaxBytes} bytes`,
+      ),
+      dead: flag("mark the task as dead instead of redelivering it").option("DEAD"),
+      stack: stackOption,
+      traits: text("For workers: class and members of the error as JSON, for the task's run", {
+        format: textUpTo(limits.errorTraitsMaxBytes),
+      }).featureOption("taskStops", "TRAITS"),
+    },
+    response: settled,
+    errors: ["NOQUEUE", "LEASELOST"],
+  },
+  "queue.extend": {
+    kind: "write",
+    traits: { partition: "queue", effect: "drains", waits: false, traced: false, level: 1 },
+    help: "Renew leases, starting from the current time.",
+    request: { queue, leases, leaseMs: leaseOption },
+    response: { ...settled, leaseEndsAtMs: moment("when the leases end"), stopping },
+    errors: ["NOQUEUE", "LEASELOST"],
+  },
+  "queue.reclaim": {
+    kind: "take",
+    traits: { partition: "queue", effect: "drains", waits: false, traced: false, level: 3 },
+    since: "0.6.0",
+    help: "For workers: after reconnecting, make this connection the holder of leased tasks. Their leases and delivery counts do not change.",
+    request: { queue, leases },
+    response: { ...settled, stopping },
+    errors: ["NOQUEUE", "LEASELOST", "NOTSUPPORTED"],
+  },
+  "queue.check": {
+    kind: "write",
+    traits: { partition: "queue", effect: "none", waits: false, traced: false, level: 1 },
+    help: "In MULTI: abort the transaction unless the leases are still valid.",
+    request: { queue, leases },
+    response: settled,
+    errors: ["NOQUEUE", "LEASELOST"],
+  },
+  "queue.progress": {
+    kind: "write",
+    traits: { partition: "queue", effect: "informs", waits: false, traced: false, level: 1 },
+    since,
+    help: "Report the progress of a leased task. This does not extend the lease.",
+    request: { queue, task, lease, progress },
+    response: { ...settled, stopping },
+    errors: ["NOQUEUE", "LEASELOST"],
+  },
+  "queue.cancel": {
+    kind: "write",
+    traits: { partition: "queue", effect: "drains", waits: false, traced: false, level: 1 },
+    since,
+    help: "Cancel and remove a task in any state. If it is leased, its consumer loses the lease.",
+    request: { queue, ...target },
+    response: { cancelled: flag("false if the queue has no such task") },
+    errors: ["NOQUEUE"],
+  },
+  "queue.move": {
+    kind: "write",
+    traits: { partition: "queue", effect: "configures", waits: false, traced: false, level: 1 },
+    since,
+    help: "Change the queue, priority or delivery time of a task. The task must not be leased. A dead task is revived.",
+    request: {
+      queue,
+      ...target,
+      to: queue.option("TO", "target queue, which must have the same {tag}"),
+      priority: priority.option("PRIORITY"),
+      delayMs: delayMs.option("DELAY", "new delay, counted from now; 0 removes the delay"),
+      atMs: pushOptions.atMs,
+    },
+    response: { moved: flag("always true") },
+    errors: [...pushErrors, "NOTASK", "TASKLEASED", "CROSSSLOT", "EXISTS"],
+  },
+  "queue.task": {
+    kind: "read",
+    traits: { partition: "queue", effect: "none", waits: true, traced: false, level: 1 },
+    since,
+    help: "Show the state, progress, failures and result of a task. With WAIT, block until the task ends.",
+    request: { queue, ...target, waitMs: taking.waitMs },
+    response: taskStatus,
+    errors: ["NOQUEUE", "NOTASK"],
+  },
+  "queue.events": {
+    kind: "read",
+    traits: { partition: "queue", effect: "none", waits: true, traced: false, level: 1 },
+    since,
+    help: "List the events of a queue, oldest first. The queue must have KEEP set. With WAIT, block until there is an event.",
+    request: {
+      queue,
+      after: count(
+        "event number to start after; 0 = all retained events (default: only new events)",
+      ).option("AFTER"),
+      count: page.count,
+      waitMs: taking.waitMs,
+      previewBytes,
+    },
+    response: {
+      events: list(queueEvent),
+      last: count("value to pass as AFTER in the next request"),
+      missed: count(
+        "number of events that were skipped because they are no longer retained, or damaged",
+      ),
+    },
+    errors: ["NOQUEUE", "NOEVENTS"],
+  },
+  "queue.peek": {
+    kind: "read",
+    traits: { partition: "queue", effect: "none", waits: false, traced: false, level: 1 },
+    help: "List or search tasks without leasing them.",
+    request: {
+      queue,
+      count: page.count.with({ help: "maximum number of tasks (default: 10)" }),
+      state: choice(
+        [...listedStates, "any"],
+        "state of the tasks to list (default: waiting; with MATCH, any); a plain list of waiting tasks is in delivery order, others are in order of task number",
+      ).option("STATE"),
+      after: count(
+        "task to start after; if it is no longer listed, tasks with higher numbers are returned",
+      ).option("AFTER"),
+      match,
+      newest: flag("list the highest task numbers first").featureOption("taskSearch", "NEWEST"),
+      previewBytes,
+    },
+    response: {
+      tasks: list(peekedTask),
+      next: count(
+        "with MATCH, NEWEST or the states done and any: the value for AFTER that continues the search, even after an empty page; absent at the end",
+      ).optional(),
+    },
+    errors: ["NOQUEUE"],
+  },
+  "queue.count": {
+    kind: "read",
+    traits: { partition: "queue", effect: "none", waits: false, traced: false, level: 1 },
+    help: "Count the tasks of a queue by state.",
+    request: { queue },
+    response: counts,
+    errors: ["NOQUEUE"],
+  },
+  "queue.stats": {
+    kind: "read",
+    traits: { partition: "queue", effect: "none", waits: false, traced: false, level: 1 },
+    help: "Show the settings and task counts of a queue.",
+    request: { queue },
+    response: stats,
+    errors: ["NOQUEUE"],
+  },
+  "queue.list": {
+    kind: "read",
+    traits: { partition: "all", effect: "none", waits: false, traced: false, level: 1 },
+    help: "List queues by name, with their settings and task counts.",
+    request: page,
+    response: { queues: list(object(stats)) },
+  },
+  "queue.purge": {
+    kind: "admin",
+    traits: { partition: "queue", effect: "drains", waits: false, traced: false, level: 1 },
+    help: "Delete all waiting and delayed tasks, all dead tasks, or all done tasks. Leased tasks are kept.",
+    request: {
+      queue,
+      state: choice(
+        ["waiting", "dead", "done"],
+        "tasks to delete: waiting (default; includes delayed tasks), dead, or done (includes all results and events; feature level 4)",
+      ).option("STATE"),
+    },
+    response: { count: count("number of tasks deleted") },
+    errors: ["NOQUEUE"],
+  },
+  "queue.pause": {
+    kind: "admin",
+    traits: { partition: "queue", effect: "drains", waits: false, traced: false, level: 1 },
+    help: "Stop delivering tasks until the queue is resumed.",
+    request: { queue },
+    response: { changed },
+    errors: ["NOQUEUE"],
+  },
+  "queue.resume": {
+    kind: "admin",
+    traits: { partition: "queue", effect: "drains", waits: false, traced: false, level: 1 },
+    help: "Resume delivering tasks from a paused queue.",
+    request: { queue },
+    response: { changed },
+    errors: ["NOQUEUE"],
+  },
+  "queue.revive": {
+    kind: "admin",
+    traits: { partition: "queue", effect: "drains", waits: false, traced: false, level: 1 },
+    help: "Requeue the dead tasks of a queue, including those in its dead-letter queue.",
+    request: {
+      queue,
+      task: task.option("TASK", "revive only this task"),
+      key: key.featureOption("taskKeys", "KEY", "revive only the newest dead task with this key"),
+      match,
+    },
+    response: { count: count("number of tasks revived") },
+    errors: ["NOQUEUE", "EXISTS"],
+  },
+});

@@ -1,0 +1,130 @@
+/**
+ * The types of requests and responses, derived from the verb table (`verbs.ts`).
+ *
+ * Durations are in milliseconds, and fields named `…AtMs` are milliseconds since 1970. Ids, leases,
+ * epochs and versions are operation numbers in their partition: positive integers below 2^53.
+ */
+import { TrubaError } from "../../base/errors.ts";
+import { limits } from "../../base/limits.ts";
+import type { TypesOf } from "./verb-facts.ts";
+import { verbs } from "./verbs.ts";
+
+export type { Int64 } from "./field.ts";
+
+export type Verb = keyof typeof verbs;
+
+// An interface is resolved once, so that generic code sees plain object types.
+interface Requests extends TypesOf<typeof verbs> {}
+
+export type RequestOf<V extends Verb> = Requests[V]["request"];
+export type ResponseOf<V extends Verb> = Requests[V]["response"];
+
+/** The verbs with this prefix and kind, for example `VerbOf<"queue", "read">`. */
+export type VerbOf<Prefix extends string, Kind = string> = {
+  [V in Verb]: [V, (typeof verbs)[V]["kind"]] extends [`${Prefix}.${string}`, Kind] ? V : never;
+}[Verb];
+
+/** The verbs whose response the node may delay. */
+export type WaitingVerb = {
+  [V in Verb]: (typeof verbs)[V]["traits"]["waits"] extends true ? V : never;
+}[Verb];
+
+/** A verb paired with its request, such as one operation of an atomic group. */
+export type AnyRequest = {
+  readonly [V in Verb]: { readonly verb: V; readonly request: RequestOf<V> };
+}[Verb];
+
+export type DocumentVerb = VerbOf<"doc">;
+export type DocumentRequest = Extract<AnyRequest, { verb: DocumentVerb }>;
+
+/** The result of a record write: its status, and the record's version (0 = no record). */
+export type RecordStatusResponse = ResponseOf<"record.set">;
+
+/** Settings and counts of a queue. */
+export type QueueStats = ResponseOf<"queue.stats">;
+export type QueueImplementation = QueueStats["implementation"];
+export type QueueOrder = QueueStats["order"];
+export type QueueSettings = Omit<RequestOf<"queue.create">, "queue" | "ifAbsent">;
+/** The settings that can be altered. `undefined` keeps a setting, and `null` removes it. */
+export type QueuePolicies = Omit<RequestOf<"queue.alter">, "queue">;
+/** Identifies one delivery of a task by its task number and lease number. */
+export type Lease = RequestOf<"queue.check">["leases"][number];
+export type DeliveredTask = ResponseOf<"queue.pop">["tasks"][number];
+export type PeekedTask = ResponseOf<"queue.peek">["tasks"][number];
+/** `waiting` for delivery, `delayed` until later, `leased` to a consumer, or `dead`. */
+export type TaskState = Exclude<PeekedTask["state"], "done">;
+/** A delivery that ended without an acknowledgement. */
+export type TaskFailure = NonNullable<PeekedTask["failures"]>[number];
+export type QueueEvent = ResponseOf<"queue.events">["events"][number];
+
+/** The session id and epoch, which the owner passes with every write. */
+export type SessionHandle = ResponseOf<"session.new">;
+export type DeliveredSession = ResponseOf<"session.take">["sessions"][number];
+/** A session without its records. */
+export type SessionInfo = Omit<ResponseOf<"session.get">, "records" | "signals" | "lastStack">;
+/** A signal with a record, sent to an active session. */
+export type WaitingSignal = NonNullable<ResponseOf<"session.get">["signals"]>[number];
+/** `active` (held by an owner), `stored` until it is due, or `dead` after its last repeat. */
+export type SessionState = SessionInfo["state"];
+/** The result of storing a session: when it is due again, or that it is dead. */
+export type StoredResponse = ResponseOf<"session.store">;
+/** A session kind and its settings. */
+export type KindInfo = ResponseOf<"session.kinds">["kinds"][number];
+
+/** The policies of a queue created without options. */
+export const policyDefaults: Required<QueuePolicies> = {
+  maxSize: null,
+  maxPayloadBytes: null,
+  leaseMs: limits.leaseDefaultMs,
+  maxDeliveries: limits.deliveriesDefaultCount,
+  deadLetter: null,
+  dedupMs: limits.dedupDefaultMs,
+  concurrency: null,
+  rate: null,
+  ratePeriodMs: 1_000,
+  keepMs: null,
+  keepValues: false,
+};
+
+/** Whether a task in this state is unfinished and not dead. */
+export function isPending(state: ResponseOf<"queue.task">["state"]): boolean {
+  return state === "waiting" || state === "delayed" || state === "leased";
+}
+
+/** Whether a peek examines only a part of the queue, and returns the cursor `next`. */
+export function isSearch({ match, newest, state }: RequestOf<"queue.peek">): boolean {
+  return match !== undefined || newest === true || state === "done" || state === "any";
+}
+
+/** Returns the number or the key that names a task. Throws TrubaError BADVALUE. */
+export function targetOf({ task, key }: { task?: number; key?: string }): number | string {
+  if (task !== undefined && key !== undefined)
+    throw new TrubaError("BADVALUE", "specify either a task number or a key, not both");
+  const target = task ?? key;
+  if (target !== undefined) return target;
+  throw new TrubaError("BADVALUE", "task is missing; specify a task number or a key");
+}
+
+/** Throws TrubaError BADVALUE if a push of several tasks has the options of a key. */
+export function checkBulkPush({ key, ifExists }: { key?: string; ifExists?: string }): void {
+  if ((key ?? ifExists) === undefined) return;
+  const text =
+    "a key names one task, so pushMany has neither key nor ifExists; use push, which also works in an atomic group";
+  throw new TrubaError("BADVALUE", text);
+}
+
+export function isDocumentVerb(verb: Verb): verb is DocumentVerb {
+  return verbs[verb].group === "documents";
+}
+
+/** Whether the request makes its connection the holder of tasks or sessions. */
+export function holdsWork(verb: Verb, request: object): boolean {
+  const row = verbs[verb];
+  if (row.kind !== "take" && !("detached" in row.request)) return false;
+  return !("detached" in request && request.detached === true);
+}
+
+/** The request that returns tasks which reached no consumer, without counting their delivery. */
+export function giveBackRequest(queue: string, tasks: readonly Lease[]): RequestOf<"queue.nack"> {
+  return { queue, leases: tasks.map(({ task, lease }) => ({ task, lease })), uncounted: true };
+}

@@ -1,0 +1,168 @@
+/** The schedule verbs. A schedule's target is a queue, a session kind or a workflow. */
+import { limits } from "../../base/limits.ts";
+import {
+  type ValuesOf,
+  bytes,
+  choice,
+  count,
+  flag,
+  int64,
+  list,
+  moment,
+  name,
+  object,
+  page,
+  text,
+} from "./field.ts";
+import { queue, task, taskGroup } from "./queue-fields.ts";
+import { checkKindName, checkScheduleName } from "../text-formats.ts";
+import { defineVerbs } from "./verb-facts.ts";
+
+const short = { max: limits.scheduleTextMaxCount };
+
+const schedule = text("name of the schedule", { format: checkScheduleName, example: "nightly" });
+const kind = name("kind", "name of the session kind", { format: checkKindName });
+const workflow = name("workflow", "name of the workflow", { format: checkKindName });
+const cron = text("cron pattern: [second] minute hour day month weekday", {
+  ...short,
+  example: "0 3 * * *",
+});
+const timeZone = text("IANA time zone of the cron pattern (default: UTC)", {
+  ...short,
+  example: "Europe/Berlin",
+});
+const atMs = moment("time of a single firing, instead of a cron pattern");
+const catchUp = choice(
+  ["none", "one", "all"],
+  "how many missed firings to make up for: none, one (default) or all",
+);
+const payload = bytes(
+  "payload of the task, first record of the session, or JSON input of the run",
+  {
+    max: limits.schedulePayloadMaxBytes,
+  },
+);
+const placeholder = text("text in the payload to replace with the due time of each firing", short);
+const priority = int64("priority of the tasks (default: 0)");
+const changed = flag("false if the schedule was already in that state");
+
+const target = {
+  queue: queue.option("QUEUE", "target queue, to which the schedule pushes tasks"),
+  kind: kind.option("KIND", "target session kind, of which the schedule opens sessions"),
+  workflow: workflow.option("WORKFLOW", "target workflow, of which the schedule starts runs"),
+};
+const named = { schedule, ...target };
+const info = {
+  schedule,
+  queue: queue.orNull(),
+  kind: kind.orNull(),
+  workflow: workflow.optional(),
+  state: choice(
+    ["active", "paused", "done"],
+    "state of the schedule; done means that it will not fire again",
+  ),
+  cron: cron.orNull(),
+  timeZone: timeZone.orNull(),
+  atMs: atMs.orNull(),
+  catchUp,
+  nextAtMs: moment("next due time, or 0 if there is none"),
+  lastAtMs: moment("due time of the last firing, or 0 if there was none"),
+  firings: count("number of firings so far"),
+  error: text("code of the error that is blocking the next firing").orNull(),
+};
+
+/** A schedule without its payload. */
+export type ScheduleInfo = ValuesOf<typeof info>;
+
+const targetErrors = [
+  "NOQUEUE",
+  "PAYLOADTOOLARGE",
+  "PRIORITYOUTOFRANGE",
+  "NOKIND",
+  "KINDCLOSED",
+  "SESSIONTOOLONG",
+  "NOWORKFLOW",
+  "BADJSON",
+] as const;
+
+const group = { group: "schedules", since: "0.4.0" } as const;
+
+export const scheduleVerbs = defineVerbs(group, {
+  "schedule.create": {
+    kind: "admin",
+    traits: { partition: "schedule", effect: "adds", waits: false, traced: false, level: 1 },
+    help: "Create or replace a schedule. Specify one target (QUEUE, KIND or WORKFLOW), and either CRON or AT.",
+    request: {
+      ...named,
+      cron: cron.option("CRON"),
+      timeZone: timeZone.option("TIMEZONE"),
+      atMs: atMs.option("AT"),
+      catchUp: catchUp.option("CATCHUP"),
+      payload: payload.option("PAYLOAD"),
+      placeholder: placeholder.option("PLACEHOLDER"),
+      priority: priority.option("PRIORITY"),
+      group: taskGroup.option(
+        "GROUP",
+        "group of the tasks or runs, so that they do not overlap; for runs, the schedule's name or its {tag}",
+      ),
+    },
+    response: { created: flag("false if an existing schedule was replaced") },
+    errors: [...targetErrors, "TOOLARGE", "TOOMANY"],
+  },
+  "schedule.get": {
+    kind: "read",
+    traits: { partition: "schedule", effect: "none", waits: false, traced: false, level: 1 },
+    help: "Show a schedule and its payload.",
+    request: named,
+    response: {
+      ...info,
+      priority,
+      group: taskGroup.optional(),
+      placeholder: placeholder.orNull(),
+      payload,
+    },
+    errors: ["NOSCHEDULE"],
+  },
+  "schedule.list": {
+    kind: "read",
+    traits: { partition: "all", effect: "none", waits: false, traced: false, level: 1 },
+    help: "List schedules by name, optionally for one target only.",
+    request: { ...target, ...page },
+    response: { schedules: list(object(info)) },
+  },
+  "schedule.pause": {
+    kind: "admin",
+    traits: { partition: "schedule", effect: "drains", waits: false, traced: false, level: 1 },
+    help: "Stop a schedule from firing until it is resumed.",
+    request: named,
+    response: { changed },
+    errors: ["NOSCHEDULE"],
+  },
+  "schedule.resume": {
+    kind: "admin",
+    traits: { partition: "schedule", effect: "configures", waits: false, traced: false, level: 1 },
+    help: "Resume a paused schedule. A cron schedule skips the firings that it missed while paused.",
+    request: named,
+    response: { changed },
+    errors: ["NOSCHEDULE"],
+  },
+  "schedule.run": {
+    kind: "admin",
+    traits: { partition: "schedule", effect: "adds", waits: false, traced: false, level: 1 },
+    help: "Fire a schedule once immediately, even if it is paused. Its due times do not change.",
+    request: named,
+    response: {
+      task: task.orNull(),
+      session: name("session", "id of the session").orNull(),
+      id: text("id of the run").optional(),
+    },
+    errors: ["NOSCHEDULE", "QUEUEFULL", ...targetErrors],
+  },
+  "schedule.delete": {
+    kind: "admin",
+    traits: { partition: "schedule", effect: "drains", waits: false, traced: false, level: 1 },
+    help: "Delete a schedule. The tasks, sessions and runs that it created are kept.",
+    request: named,
+    response: { deleted: flag("false if the schedule did not exist") },
+  },
+});

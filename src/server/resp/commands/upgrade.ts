@@ -1,0 +1,24 @@
+/** The command behind `truba upgrade finish`. */
+import { finishUpgrade } from "../../../node/upgrade.ts";
+import { textOf } from "../call.ts";
+import type { ControlCommand } from "../command.ts";
+
+export const finishUpgradeCommand: ControlCommand = {
+  kind: "control",
+  name: "TRUBA.FINISHUPGRADE",
+  arity: -1,
+  flags: ["admin", "noscript", "no_multi"],
+  role: "admin",
+  group: "cluster",
+  since: "0.5.0",
+  usage: "[skipped [skipped ...]]",
+  help: "Raise the cluster to this node's highest feature level and return that level. All members must support it, except dead members named as arguments. Older versions cannot run afterwards.",
+  keys: [0, 0, 0],
+  control(call, client) {
+    const without = Array.from({ length: call.count - 1 }, (_, at) => textOf(call, at + 1));
+    client.answerInTurn(async () => {
+      const level = await finishUpgrade(client.context.node, without);
+      return (reply) => reply.integer(level);
+    });
+  },
+};

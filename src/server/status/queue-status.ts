@@ -1,0 +1,93 @@
+/** One queue's activity and workers, from any node and without a majority. */
+import { supports } from "../../base/feature-level.ts";
+import { limits } from "../../base/limits.ts";
+import { present } from "../../base/present.ts";
+import { delay } from "../../base/time/clock.ts";
+import type { KnownNode } from "../../cluster/cluster-view.ts";
+import type { WorkerList } from "../../cluster/links/worker-report.ts";
+import { errorOf } from "../../machines/outcome.ts";
+import { defaultName, noQueue } from "../../machines/queues/operations/queue-admin.ts";
+import type { PartitionRoute, QueryOptions } from "../../node/routing/route.ts";
+import { slotOfName } from "../../slots/slots.ts";
+import type { QueueActivity, QueueWorker, QueueWorkers } from "../../protocol/overview.ts";
+import { askPartitions } from "./cluster-status.ts";
+import type { ServerContext } from "../server-context.ts";
+
+const checkEveryMs = 100;
+
+const noActivity: QueueActivity = {
+  timesMs: [],
+  intervalMs: limits.activityIntervalMs,
+  tasks: { added: [], done: [], failed: [], backlog: [] },
+};
+
+/** Throws TrubaError NOQUEUE. */
+export async function activityOfQueue(
+  context: ServerContext,
+  { queue, sinceMs = 0 }: { readonly queue: string; readonly sinceMs?: number },
+): Promise<QueueActivity> {
+  const input = { queue, sinceMs, nowMs: context.node.requests.logTimeMs };
+  const activity = await askQueue(context, queue, noActivity, (route, options) =>
+    route.query("queue.activity", input, options),
+  );
+  return activity ?? { ...noActivity, incomplete: true };
+}
+
+/** Throws TrubaError NOQUEUE. */
+export async function workersOfQueue(
+  context: ServerContext,
+  { queue, wait = true }: { readonly queue: string; readonly wait?: boolean },
+): Promise<QueueWorkers> {
+  const { node } = context;
+  node.workers.want(queue);
+  if (wait) await waitForReports(context, queue);
+  const holders = await askQueue(context, queue, { leased: 0, byOwner: {} }, (route, options) =>
+    route.query("queue.holders", queue, options),
+  );
+  const workers: QueueWorker[] = [];
+  const unreportedNodes: string[] = [];
+  let unlistedCount = 0;
+  for (const known of node.cluster.nodes()) {
+    const list = known.isSelf ? node.workers.local(queue) : reportedBy(known, queue);
+    if (list === undefined) unreportedNodes.push(known.name);
+    unlistedCount += list?.unlistedCount ?? 0;
+    for (const { owner, ...worker } of list?.workers ?? []) {
+      const held = holders && worker.via !== "detached" ? (holders.byOwner[owner] ?? 0) : undefined;
+      if (worker.waits > 0 || held)
+        workers.push({ node: known.name, ...worker, ...present({ held }) });
+    }
+  }
+  const otherHeld = holders && workers.reduce((left, { held = 0 }) => left - held, holders.leased);
+  return { workers, unlistedCount, ...present({ otherHeld }), unreportedNodes };
+}
+
+async function waitForReports({ node, clock }: ServerContext, queue: string): Promise<void> {
+  const isAwaited = (known: KnownNode): boolean =>
+    !known.isSelf &&
+    known.isUp &&
+    supports(known.maxLevel, "workerLists") &&
+    !reportedBy(known, queue);
+  const endMs = clock.monotonicMs() + limits.workerReportsWaitMaxMs;
+  while (node.cluster.nodes().some(isAwaited) && clock.monotonicMs() < endMs)
+    await delay(clock, checkEveryMs);
+}
+
+function reportedBy({ isUp, workers }: KnownNode, queue: string): WorkerList | undefined {
+  return isUp ? workers?.lists.find((list) => list.queue === queue) : undefined;
+}
+
+/**
+ * Resolves with `undefined` if the partition does not respond, or its host's version lacks the
+ * query. The default queue reads as `empty` until its first push.
+ */
+async function askQueue<Answer>(
+  context: ServerContext,
+  queue: string,
+  empty: NoInfer<Answer>,
+  query: (route: PartitionRoute, options: QueryOptions) => Promise<Answer | undefined>,
+): Promise<Answer | undefined> {
+  const answers = await askPartitions(context, [context.node.routeOf(slotOfName(queue))], query);
+  if (answers.length === 0) return undefined;
+  if (answers[0] === undefined && queue !== defaultName) throw errorOf(noQueue(queue));
+  return answers[0] ?? empty;
+}

@@ -1,0 +1,204 @@
+/**
+ * Plans and executes merges of runs, from file to file in one pass. The newest row of each key
+ * wins. A merge has one of two triggers:
+ *
+ * - Space: the runs exceed twice the live bytes. All are merged into one base, without deletions.
+ * - Count: there are too many deltas. The newest runs that together outweigh an older one are
+ *   merged with it. So a row is rewritten about once per doubling, and small deltas leave a large
+ *   base alone. Such a merge may free nothing, so twice as many deltas are allowed while they are
+ *   large.
+ */
+import { must } from "../base/assert.ts";
+import type { FileSystem } from "../base/files/file-system.ts";
+import { limits } from "../base/limits.ts";
+import type { Clock } from "../base/time/clock.ts";
+import type { RunInfo } from "./sorted-file-format.ts";
+import { RunReader } from "./sorted-file-reader.ts";
+import type { RunWriter } from "./sorted-file-writer.ts";
+import { TimeSlice } from "./time-slice.ts";
+
+/** The number of rows processed between two checks of the clock. */
+const rowsPerClockCheck = 16;
+
+/** The runs to merge: those at indexes [`from`, `to`). */
+export interface MergePlan {
+  readonly from: number;
+  readonly to: number;
+}
+
+/** The runs to merge now, if any. `liveBytes` counts keys, bodies and headers of the live rows. */
+export function planMerge(runs: readonly RunInfo[], liveBytes: number): MergePlan | undefined {
+  if (runs.length < 2) return undefined;
+  const total = runs.reduce((bytes, run) => bytes + run.bytes, 0);
+  if (total > 2 * liveBytes + limits.mergeMinBytes) return bounded(0, runs.length);
+  const isLarge = must(runs.at(-1)).bytes >= limits.deltaLargeBytes;
+  if (runs.length - 1 <= limits.deltasMaxCount * (isLarge ? 2 : 1)) return undefined;
+  let newer = total;
+  for (const [place, run] of runs.entries()) {
+    newer -= run.bytes;
+    if (run.bytes < newer) return bounded(place, runs.length);
+  }
+  // Each run outweighs all newer ones together, so their number is logarithmic and needs no merge.
+  return undefined;
+}
+
+/** Limits a merge to its oldest runs, in case failed merges have let many runs accumulate. */
+export function bounded(from: number, to: number): MergePlan {
+  return { from, to: Math.min(to, from + limits.mergeRunsMaxCount) };
+}
+
+export interface RunMerge {
+  /** One reader per run, oldest first, each positioned at the start. */
+  readonly readers: readonly RunReader[];
+  readonly writer: Pick<RunWriter, "add" | "isFull" | "flush">;
+  /** Allowed only if the oldest run is being merged, since deletions then have nothing to hide. */
+  readonly dropDeleted: boolean;
+  readonly slice: TimeSlice;
+  isCancelled(): boolean;
+}
+
+/**
+ * Writes the merged rows, and returns `false` if cancelled. Throws DATADAMAGED or file system
+ * errors. The caller must finish or abandon the writer.
+ */
+export async function mergeRuns(merge: RunMerge): Promise<boolean> {
+  const { writer, slice } = merge;
+  const heads = new Heads(merge.readers);
+  for (;;) {
+    if (merge.isCancelled()) return false;
+    await heads.refill();
+    if (slice.isOver()) await slice.yieldToEventLoop();
+    if (!heads.writeSome(merge)) return true;
+    // Check this even if a reader ran out of rows: with large rows, that happens after every row.
+    if (!writer.isFull()) continue;
+    await writer.flush();
+    slice.restart();
+  }
+}
+
+/** A row of a run. Its buffer is valid during the visit only. */
+export type RunRow = Pick<RunReader, "table" | "buffer" | "keyStart" | "bodyStart" | "bodyBytes">;
+
+export interface RunPlace {
+  readonly files: FileSystem;
+  readonly clock: Clock;
+  readonly directory: string;
+  readonly partition: number;
+}
+
+/** Visits the live rows of a checkpoint. Throws like {@link mergeRuns}. */
+export async function eachLiveRow(
+  { files, clock, directory, partition }: RunPlace,
+  runs: readonly RunInfo[],
+  visit: (row: RunRow) => void,
+): Promise<void> {
+  const writer: RunMerge["writer"] = {
+    add: (table, _hash, buffer, keyStart, _keyBytes, bodyStart, bodyBytes) =>
+      visit({ table, buffer, keyStart, bodyStart, bodyBytes }),
+    isFull: () => false,
+    flush: async () => {},
+  };
+  const readers: RunReader[] = [];
+  try {
+    for (const run of runs) readers.push(new RunReader(files, directory, partition, run));
+    const slice = new TimeSlice(clock);
+    await mergeRuns({ readers, writer, dropDeleted: true, slice, isCancelled: () => false });
+  } finally {
+    for (const reader of readers) await reader.close();
+  }
+}
+
+/** The next row of each run. */
+class Heads {
+  readonly #readers: readonly RunReader[];
+  /** The sort order of each reader's current row; Infinity at the end of its run. */
+  readonly #orders: Float64Array;
+  /** Readers that need their next block. */
+  #waiting: number[] = [];
+
+  constructor(readers: readonly RunReader[]) {
+    this.#readers = readers;
+    this.#orders = new Float64Array(readers.length);
+    this.#waiting = readers.map((_, place) => place);
+  }
+
+  async refill(): Promise<void> {
+    for (const place of this.#waiting) this.#orders[place] = await firstOrder(this.#at(place));
+    this.#waiting = [];
+  }
+
+  /** Writes rows until a block ends, the writer is full or the slice is over; `false` when done. */
+  writeSome({ writer, dropDeleted, slice }: RunMerge): boolean {
+    for (let count = 1; ; count++) {
+      const newest = this.#lowest();
+      if (newest < 0) return false;
+      const row = this.#at(newest);
+      if (!(dropDeleted && row.deleted)) {
+        writer.add(
+          row.table,
+          row.orderHash,
+          row.buffer,
+          row.keyStart,
+          row.keyBytes,
+          row.bodyStart,
+          row.bodyBytes,
+          row.deleted,
+        );
+      }
+      this.#advance(newest);
+      if (this.#waiting.length > 0 || writer.isFull()) return true;
+      if (count % rowsPerClockCheck === 0 && slice.isOver()) return true;
+    }
+  }
+
+  /**
+   * Returns the reader with the newest row of the lowest key, and skips that key's older rows.
+   * Returns -1 at the end.
+   */
+  #lowest(): number {
+    const orders = this.#orders;
+    let best = -1;
+    let bestOrder = Infinity;
+    for (let place = orders.length - 1; place >= 0; place--) {
+      const order = orders[place] as number;
+      if (order > bestOrder || order === Infinity) continue;
+      if (order < bestOrder) {
+        best = place;
+        bestOrder = order;
+        continue;
+      }
+      const compared = compareKeys(this.#at(place), this.#at(best));
+      if (compared < 0) best = place;
+      else if (compared === 0) this.#advance(place);
+    }
+    return best;
+  }
+
+  #advance(place: number): void {
+    const reader = this.#at(place);
+    if (reader.nextRow()) this.#orders[place] = reader.order;
+    else this.#waiting.push(place);
+  }
+
+  #at(place: number): RunReader {
+    return this.#readers[place] as RunReader;
+  }
+}
+
+/** Moves to the next non-empty block's first row. Returns its order, or Infinity at the end. */
+async function firstOrder(reader: RunReader): Promise<number> {
+  while (await reader.nextBlock()) {
+    if (reader.nextRow()) return reader.order;
+  }
+  return Infinity;
+}
+
+function compareKeys(a: RunReader, b: RunReader): number {
+  return a.buffer.compare(
+    b.buffer,
+    b.keyStart,
+    b.keyStart + b.keyBytes,
+    a.keyStart,
+    a.keyStart + a.keyBytes,
+  );
+}

@@ -1,0 +1,252 @@
+/** Uploads of checkpoints by short-lived and redeployed nodes, on the simulated database. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { HostClock } from "../../../simulator/cluster/host-clock.ts";
+import { withLimits } from "../../../simulator/cluster/small-limits.ts";
+import { SimulatedClock } from "../../../simulator/simulated-clock.ts";
+import { SimulatedDatabase } from "../../../simulator/database/simulated-database.ts";
+import { SimulatedStore } from "../../../simulator/database/database-connection.ts";
+import { delay } from "../../../src/base/time/clock.ts";
+import { silentLogger } from "../../../src/base/logger.ts";
+import { MemoryFileSystem } from "../../../src/base/files/memory-file-system.ts";
+import { SeededRandom } from "../../../src/base/seeded-random.ts";
+import { Truba } from "../../../src/client/truba.ts";
+import { LocalChannel } from "../../../src/node/local-channel.ts";
+import { openNode, stopNode } from "../../node-builder.ts";
+
+const taskBytes = 10_000;
+/** Ten tasks trigger a checkpoint, and uploading its hundred pieces takes about ten seconds. */
+const small = { storeCheckpointBytes: 10 * taskBytes, storePieceBytes: 1_000 };
+const weather = { latencyMs: 100, failures: 0, newsMs: 2, isSynchronous: true };
+
+class World {
+  readonly time = new SimulatedClock();
+  readonly database = new SimulatedDatabase(this.time);
+  readonly warnings: string[] = [];
+  readonly #random = new SeededRandom(1);
+
+  get storedPosition(): number {
+    return this.database.tables(0).checkpoint?.position ?? 0;
+  }
+
+  /** The keys of the files that the stored checkpoint does not reference. */
+  get orphans(): string[] {
+    const { files, checkpoint } = this.database.tables(0);
+    return [...files.keys()].filter((key) => !checkpoint?.files.some((file) => file.key === key));
+  }
+
+  async start(files = new MemoryFileSystem(), finishMaxMs?: number) {
+    const { time, database } = this;
+    const clock = new HostClock(time, { wallOffsetMs: 0, onTask() {} });
+    const random = new SeededRandom(this.#random.u32());
+    const store = new SimulatedStore({ database, time, clock, random, weather });
+    const warn = (_fields: object, text: string): void => void this.warnings.push(text);
+    const logger = { ...silentLogger, warn, error: warn };
+    const setup = { clock, files, random, logger, partitions: 1, walSegmentBytes: 262_144 };
+    // The payloads stay in their rows, so that few tasks make a large checkpoint.
+    const values = { minBytes: Infinity };
+    const node = await openNode({ ...setup, values, log: { store, finishMaxMs } });
+    const channel = new LocalChannel(node, clock, () => stopNode(node));
+    const db = new Truba(channel, { clock, random, logger });
+    const tasks = db.queue("default");
+    return {
+      node,
+      store,
+      db,
+      close: () => db.close(),
+      count: async () => (await tasks.count()).waiting,
+      push: (count: number) =>
+        tasks.pushMany(Array.from({ length: count }, () => Buffer.alloc(taskBytes))),
+      kill(): void {
+        clock.kill();
+        store.close();
+      },
+    };
+  }
+
+  async until(holds: () => boolean): Promise<void> {
+    while (!holds()) await delay(this.time, 50);
+  }
+
+  /** Simulates the heartbeat row of a node that never finishes catching up. */
+  catchingUp(reached?: number[]): Disposable {
+    const facts = JSON.stringify({ role: "follower", startedMs: this.time.wallMs(), reached });
+    const beat = (): void => {
+      this.database.beat(1, facts);
+      timer = this.time.after(500, beat);
+    };
+    let timer = this.time.after(0, beat);
+    return { [Symbol.dispose]: () => (timer.cancel(), this.database.leave(1)) };
+  }
+
+  /** Starts a node, and waits until it has stored a checkpoint of `count` tasks. */
+  async stored(count: number): ReturnType<World["start"]> {
+    const first = await this.start();
+    await first.push(count);
+    await this.until(() => this.storedPosition > 0);
+    return first;
+  }
+}
+
+function scenario(title: string, play: (world: World) => Promise<void>): void {
+  test(title, () =>
+    withLimits(small, async () => {
+      const world = new World();
+      await world.time.drive(play(world), { maxMs: 600_000 });
+    }),
+  );
+}
+
+scenario("short-lived nodes store checkpoints, trim the log and leave no pieces", async (world) => {
+  for (let run = 0; run < 8; run++) {
+    const node = await world.start();
+    await node.push(4);
+    await node.close();
+    assert.deepEqual(world.orphans, []);
+  }
+  assert.ok(world.database.tables(0).first > 1, "the log is trimmed");
+  assert.equal(await (await world.start()).count(), 32);
+  assert.deepEqual(world.warnings, []);
+});
+
+scenario(
+  "a stopping node finishes its upload, and a new node starts no second one",
+  async (world) => {
+    const first = await world.start();
+    await first.push(30);
+    const closed = first.close();
+    await delay(world.time, 12_000);
+    await (await world.start()).close();
+    await closed;
+    assert.notEqual(world.storedPosition, 0);
+    assert.ok(world.database.writtenBytes < 35 * taskBytes, "one upload");
+  },
+);
+
+scenario(
+  "a stop aborts a later upload with a warning, and the next node deletes its pieces",
+  async (world) => {
+    const first = await world.stored(11);
+    const position = world.storedPosition;
+    await first.push(11);
+    await world.until(() => world.orphans.length > 0);
+    await first.close();
+    assert.equal(world.storedPosition, position);
+    assert.match(world.warnings.join(), /shutdown interrupted a checkpoint upload/);
+    await (await world.start()).close();
+    assert.notEqual(world.storedPosition, position);
+    assert.match(world.warnings.join(), /deleted the pieces/);
+  },
+);
+
+scenario("checkpoint pieces uploaded by killed nodes do not pile up", async (world) => {
+  for (let run = 0; run < 4; run++) {
+    const node = await world.start();
+    await node.push(run === 0 ? 11 : 1);
+    await delay(world.time, 3_000);
+    node.kill();
+    assert.equal(world.orphans.length, 1);
+    await delay(world.time, 11_000);
+  }
+});
+
+scenario("an upload resumes after an outage and sends only the missing pieces", async (world) => {
+  const node = await world.start();
+  await node.push(11);
+  await world.until(() => world.database.writtenBytes > 8 * taskBytes);
+  node.store.isCut = true;
+  await delay(world.time, 2_000);
+  node.store.isCut = false;
+  await world.until(() => world.storedPosition > 0);
+  assert.ok(world.database.writtenBytes < 13 * taskBytes, "one upload");
+});
+
+scenario("a stop does not wait for an upload while the database is unreachable", async (world) => {
+  const node = await world.start();
+  await node.push(11);
+  await world.until(() => world.orphans.length > 0);
+  node.store.isCut = true;
+  await node.close();
+  assert.equal(world.storedPosition, 0);
+});
+
+scenario(
+  "runs that a node has downloaded are not uploaded again, even after its restart",
+  async (world) => {
+    await (await world.stored(50)).close();
+    const files = new MemoryFileSystem();
+    for (const [round, disk] of [files, files, undefined, undefined].entries()) {
+      const [before, position] = [world.database.writtenBytes, world.storedPosition];
+      const node = await world.start(disk);
+      assert.equal(await node.count(), 50 + 11 * round);
+      await node.push(11);
+      await world.until(() => world.storedPosition > position);
+      await node.close();
+      assert.ok(world.database.writtenBytes - before < 13 * taskBytes, `round ${round}`);
+    }
+    assert.equal(await (await world.start()).count(), 94);
+  },
+);
+
+scenario("a stop with a time limit aborts even the first checkpoint upload", async (world) => {
+  const node = await world.start(undefined, 1_000);
+  await node.push(30);
+  await node.close();
+  assert.equal(world.storedPosition, 0);
+  assert.match(world.warnings.join(), /shutdown interrupted a checkpoint upload/);
+});
+
+scenario("an upload waits only for nodes that still need the stored checkpoint", async (world) => {
+  const node = await world.stored(11);
+  const position = world.storedPosition;
+  for (const reached of [undefined, [0]]) {
+    using _ = world.catchingUp(reached);
+    await delay(world.time, 2_000);
+    await node.push(11);
+    await delay(world.time, 20_000);
+    assert.deepEqual([world.storedPosition, world.orphans], [position, []]);
+  }
+  using _ = world.catchingUp([position]);
+  await world.until(() => world.storedPosition > position);
+});
+
+scenario(
+  "the next node stores an overdue checkpoint that the oldest node abandoned",
+  async (world) => {
+    const oldest = await world.stored(11);
+    const position = world.storedPosition;
+    const next = await world.start();
+    {
+      using _ = world.catchingUp([0]);
+      for (let n = 0; n < 2; n++) {
+        await delay(world.time, 3_000);
+        await next.push(11);
+      }
+      await delay(world.time, 3_000);
+    }
+    await world.until(() => world.orphans.length > 0);
+    await oldest.close();
+    assert.equal(world.storedPosition, position);
+    using _ = world.catchingUp([0]);
+    await world.until(() => world.storedPosition > position);
+  },
+);
+
+scenario("many events of runs start one checkpoint, although the log is short", async (world) => {
+  const { db, close } = await world.start();
+  const runs = db.workflows("w");
+  runs.work((ctx) =>
+    ctx.step("s", async ({ emit }) => {
+      for (let at = 0; at < 120; at++) await emit(at);
+    }),
+  );
+  const hasAdvanced = [];
+  for (let run = 0; run < 3; run++) {
+    const before = world.storedPosition;
+    await runs.start();
+    await delay(world.time, 20_000);
+    hasAdvanced.push(world.storedPosition > before);
+  }
+  assert.deepEqual(hasAdvanced, [false, true, false]);
+  await close();
+});

@@ -1,0 +1,34 @@
+/** The checks that the store makes when it reconnects, against a real PostgreSQL. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { silentLogger } from "../../src/base/logger.ts";
+import { SystemClock } from "../../src/base/time/system-clock.ts";
+import { readPostgresAddress } from "../../src/postgres/address.ts";
+import { PostgresStore } from "../../src/postgres/postgres-database.ts";
+import { PostgresServer, noPostgres } from "./postgres-server.ts";
+
+test("a reconnect accepts only the same cluster and settings", { skip: noPostgres }, async (t) => {
+  await using server = await PostgresServer.create();
+  const address = readPostgresAddress(server.url);
+  assert.ok(!("problem" in address));
+  const world = { clock: new SystemClock({ keepsAlive: true }), logger: silentLogger };
+  const store = new PostgresStore({ address, schema: "truba" }, world);
+  t.after(() => store.close());
+  await store.open({ clusterId: "first", clusterName: "name", partitions: 1 });
+
+  /** Sends a heartbeat on a new connection. The store closes the old one after a failed query. */
+  const reconnect = async (): Promise<unknown> => {
+    await assert.rejects(store.beat(0.5, "{}"));
+    return store.beat(1, "{}");
+  };
+  await reconnect();
+
+  await server.sql("UPDATE truba.cluster SET id = 'second'");
+  const message = /the cluster id at \S+ changed from first to second/;
+  await assert.rejects(reconnect(), { code: "BADCONFIG", message });
+  await server.sql("UPDATE truba.cluster SET id = 'first'");
+  await reconnect();
+
+  await server.set("fsync", "off");
+  await assert.rejects(reconnect(), { code: "BADCONFIG", message: /fsync = off/ });
+});
