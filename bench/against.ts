@@ -6,11 +6,11 @@
 
 import { parseArgs } from "node:util";
 
-import { describeMachine, spread } from "./measure.ts";
-import { type QueueCell, queueCells } from "./queue-cells.ts";
+import { describeMachine, spread } from "./harness/measure.ts";
+import { type QueueCell, queueCells } from "./harness/queues/queue-cells.ts";
 import { FULL, QUICK, runCells } from "./queues.ts";
 import { allCells, CELL_SECONDS, QUICK_CELL_SECONDS, runRound } from "./records.ts";
-import { Arena, earlierBuild } from "./servers.ts";
+import { Arena, earlierBuild } from "./harness/servers.ts";
 import {
   type Cell,
   figureOf,
@@ -20,7 +20,7 @@ import {
   markdownTable,
   type Run,
   type Verdict,
-} from "./table.ts";
+} from "./harness/table.ts";
 
 const LEAST = 0.95;
 const ROUNDS = 10;

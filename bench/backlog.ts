@@ -14,12 +14,12 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { must } from "../src/base/assert.ts";
 import { systemErrorCode } from "../src/base/errors.ts";
-import { connectBuilt } from "./engines/libraries.ts";
-import { numberedValues, times } from "./large-values.ts";
-import { describeMachine, directoryBytes, residentBytes, writtenBytes } from "./measure.ts";
-import { RespClient } from "./resp-client.ts";
-import { Arena, type RunningServer } from "./servers.ts";
-import { grouped, machineReport, mebibytes, ranged, spreadText } from "./table.ts";
+import { connectBuilt } from "./harness/engines/libraries.ts";
+import { numberedValues, times } from "./harness/large-values.ts";
+import { describeMachine, directoryBytes, residentBytes, writtenBytes } from "./harness/measure.ts";
+import { RespClient } from "./harness/resp-client.ts";
+import { Arena, type RunningServer } from "./harness/servers.ts";
+import { grouped, machineReport, mebibytes, ranged, spreadText } from "./harness/table.ts";
 
 const limitBytes = 512 * 2 ** 20;
 const segmentBytes = 64 * 2 ** 20;

@@ -11,12 +11,12 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { copyAndSync } from "./large-values.ts";
-import { setAll } from "./load.ts";
-import { residentBytes, spread } from "./measure.ts";
-import { RespClient } from "./resp-client.ts";
-import { Arena, type RunningServer } from "./servers.ts";
-import { markdownTable } from "./table.ts";
+import { copyAndSync } from "./harness/large-values.ts";
+import { setAll } from "./harness/load.ts";
+import { residentBytes, spread } from "./harness/measure.ts";
+import { RespClient } from "./harness/resp-client.ts";
+import { Arena, type RunningServer } from "./harness/servers.ts";
+import { markdownTable } from "./harness/table.ts";
 
 const { values } = parseArgs({
   options: {

@@ -5,7 +5,7 @@
  */
 import { readFileSync } from "node:fs";
 import { brotliCompressSync, gzipSync } from "node:zlib";
-import { grouped, markdownTable } from "./table.ts";
+import { grouped, markdownTable } from "./harness/table.ts";
 
 const rows = ["truba.browser.js", "browser.js"].map((name) => {
   const code = readFileSync(new URL(`../dist/${name}`, import.meta.url));

@@ -7,11 +7,11 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import type { Browser, Page } from "playwright-core";
-import { closePage, launch, openPage } from "../test/processes/fixtures/chromium.ts";
-import { fill } from "./console/data.ts";
-import { describeMachine, processorSeconds, spread } from "./measure.ts";
-import { Arena, freePort } from "./servers.ts";
-import { grouped, machineReport, markdownTable } from "./table.ts";
+import { closePage, launch, openPage } from "../test/support/processes/chromium.ts";
+import { fill } from "./harness/console-data.ts";
+import { describeMachine, processorSeconds, spread } from "./harness/measure.ts";
+import { Arena, freePort } from "./harness/servers.ts";
+import { grouped, machineReport, markdownTable } from "./harness/table.ts";
 
 const targets = { ratio: 2, firstViewBytes: 150_000, cpuPercent: 2 };
 

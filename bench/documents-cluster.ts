@@ -20,8 +20,8 @@ import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { WebSocket } from "ws";
 import { must } from "../src/base/assert.ts";
-import { CpuWatch, describeMachine, percentile, spread } from "./measure.ts";
-import { QUIET_PERCENT, grouped, machineReport, markdownTable } from "./table.ts";
+import { CpuWatch, describeMachine, percentile, spread } from "./harness/measure.ts";
+import { QUIET_PERCENT, grouped, machineReport, markdownTable } from "./harness/table.ts";
 
 const nodeCount = 3;
 const keys = 480;

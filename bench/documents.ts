@@ -11,15 +11,20 @@ import { writeFileSync } from "node:fs";
 import { cpus, release } from "node:os";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
-import type { Answer, Question } from "./documents-worker.ts";
-import { cells } from "./documents/cells.ts";
-import { libraryNames } from "./documents/library.ts";
-import type { LibraryName } from "./documents/library.ts";
-import { bytesReport, ratesReport, timesReport, verdictsReport } from "./documents/report.ts";
-import type { Run, Runs } from "./documents/report.ts";
-import type { Rates } from "./documents/rates.ts";
+import type { Answer, Question } from "./harness/documents/documents-worker.ts";
+import { cells } from "./harness/documents/cells.ts";
+import { libraryNames } from "./harness/documents/library.ts";
+import type { LibraryName } from "./harness/documents/library.ts";
+import {
+  bytesReport,
+  ratesReport,
+  timesReport,
+  verdictsReport,
+} from "./harness/documents/report.ts";
+import type { Run, Runs } from "./harness/documents/report.ts";
+import type { Rates } from "./harness/documents/rates.ts";
 
-const workerPath = fileURLToPath(new URL("documents-worker.ts", import.meta.url));
+const workerPath = fileURLToPath(new URL("harness/documents/documents-worker.ts", import.meta.url));
 const roundCount = 5;
 /** A slower cell is measured only once. */
 const slowMs = 2_500;

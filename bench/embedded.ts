@@ -13,8 +13,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import type * as library from "../src/index.ts";
-import { describeMachine, spread } from "./measure.ts";
-import { machineReport } from "./table.ts";
+import { describeMachine, spread } from "./harness/measure.ts";
+import { machineReport } from "./harness/table.ts";
 
 interface Statement {
   run(...values: unknown[]): unknown;

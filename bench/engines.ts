@@ -7,12 +7,12 @@
  *         [--rounds 5] [--seconds 1] [--jobs 4000] [--producers 16]
  */
 import { parseArgs } from "node:util";
-import { PostgresServer } from "../test/postgres/postgres-server.ts";
-import { loadPeers } from "./engines/libraries.ts";
-import { operations } from "./engines/operations.ts";
-import { delay, held, rate } from "./engines/transactions.ts";
-import { describeMachine } from "./measure.ts";
-import { machineReport } from "./table.ts";
+import { PostgresServer } from "../test/support/postgres/postgres-server.ts";
+import { loadPeers } from "./harness/engines/libraries.ts";
+import { operations } from "./harness/engines/operations.ts";
+import { delay, held, rate } from "./harness/engines/transactions.ts";
+import { describeMachine } from "./harness/measure.ts";
+import { machineReport } from "./harness/table.ts";
 
 // The last part leaves a backlog, which would keep autovacuum busy during the others.
 const parts = Object.entries({ rate, delay, held, operations });

@@ -18,7 +18,7 @@ import { connect } from "../src/embedded/connect.ts";
 import type { Truba } from "../src/client/truba.ts";
 import { webhookPost } from "../src/delivery/webhook.ts";
 import { HttpEndpoint } from "../src/server/http-endpoint.ts";
-import { DeliveringNodes } from "../test/processes/fixtures/delivering-nodes.ts";
+import { DeliveringNodes } from "../test/support/processes/delivering-nodes.ts";
 
 const { values } = parseArgs({
   options: {

@@ -9,8 +9,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { type Task, type Truba, connect, queue, session } from "../src/index.ts";
 import type { NodeStatus } from "../src/protocol/node-status.ts";
-import { ServerProcess, anyPort } from "../test/processes/fixtures/program.ts";
-import { times } from "./large-values.ts";
+import { ServerProcess, anyPort } from "../test/support/processes/program.ts";
+import { times } from "./harness/large-values.ts";
 
 const { values } = parseArgs({
   options: { count: { type: "string", default: "100000" }, only: { type: "string", default: "" } },

@@ -10,13 +10,13 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 
-import { loadRecords, recordKey, recordValue } from "./load.ts";
-import type { RecordSet } from "./load.ts";
-import { describeMachine, directoryBytes, residentBytes } from "./measure.ts";
-import { RespClient } from "./resp-client.ts";
-import { Arena, chooseServers, STORES } from "./servers.ts";
-import type { RunningServer, ServerName } from "./servers.ts";
-import { machineReport, markdownTable, mebibytes } from "./table.ts";
+import { loadRecords, recordKey, recordValue } from "./harness/load.ts";
+import type { RecordSet } from "./harness/load.ts";
+import { describeMachine, directoryBytes, residentBytes } from "./harness/measure.ts";
+import { RespClient } from "./harness/resp-client.ts";
+import { Arena, chooseServers, STORES } from "./harness/servers.ts";
+import type { RunningServer, ServerName } from "./harness/servers.ts";
+import { machineReport, markdownTable, mebibytes } from "./harness/table.ts";
 
 const RECORDS = 1_000_000;
 const QUICK_RECORDS = 100_000;

@@ -14,16 +14,16 @@ import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 
 import { must } from "../src/base/assert.ts";
-import { describeMachine } from "./measure.ts";
-import { backlogPart } from "./payloads/backlog.ts";
-import { payloadsChart } from "./payloads/chart.ts";
-import { jobsPart } from "./payloads/jobs.ts";
-import type { Part, PartResult, Side } from "./payloads/part.ts";
-import { replicatedPart } from "./payloads/replicated.ts";
-import { payloadsReport } from "./payloads/report.ts";
-import { setsPart } from "./payloads/sets.ts";
-import { Arena, chooseServers, type ServerName } from "./servers.ts";
-import { machineReport } from "./table.ts";
+import { describeMachine } from "./harness/measure.ts";
+import { backlogPart } from "./harness/payloads/backlog.ts";
+import { payloadsChart } from "./harness/payloads/chart.ts";
+import { jobsPart } from "./harness/payloads/jobs.ts";
+import type { Part, PartResult, Side } from "./harness/payloads/part.ts";
+import { replicatedPart } from "./harness/payloads/replicated.ts";
+import { payloadsReport } from "./harness/payloads/report.ts";
+import { setsPart } from "./harness/payloads/sets.ts";
+import { Arena, chooseServers, type ServerName } from "./harness/servers.ts";
+import { machineReport } from "./harness/table.ts";
 
 const parts = [...[1, 8, 50].map(setsPart), backlogPart, replicatedPart, jobsPart];
 const earlierRounds = 3;

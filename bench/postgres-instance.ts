@@ -15,9 +15,9 @@ import { parseArgs } from "node:util";
 import { must } from "../src/base/assert.ts";
 import { silentLogger } from "../src/base/logger.ts";
 import type * as library from "../src/index.ts";
-import { PostgresServer, sql, urlOf } from "../test/postgres/postgres-server.ts";
-import { describeMachine, spread } from "./measure.ts";
-import { grouped, machineReport, markdownTable } from "./table.ts";
+import { PostgresServer, sql, urlOf } from "../test/support/postgres/postgres-server.ts";
+import { describeMachine, spread } from "./harness/measure.ts";
+import { grouped, machineReport, markdownTable } from "./harness/table.ts";
 
 const valueBytes = 1_000;
 const idleSeconds = 3;

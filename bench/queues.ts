@@ -11,8 +11,8 @@ import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 
-import { BrokerProcess } from "./brokers/process.ts";
-import { CpuWatch, describeMachine } from "./measure.ts";
+import { BrokerProcess } from "./harness/brokers/process.ts";
+import { CpuWatch, describeMachine } from "./harness/measure.ts";
 import {
   DEPTH_TARGET,
   IDLE_TARGET,
@@ -22,13 +22,28 @@ import {
   QUEUE_TARGETS,
   type QueueCell,
   queueCells,
-} from "./queue-cells.ts";
-import { type DepthResult, measureDepth } from "./queue-depth.ts";
-import { type IdleResult, measureIdle } from "./queue-idle.ts";
-import { MEMORY_BROKERS, measureMemory, type QueueMemoryResult } from "./queue-memory.ts";
-import { type QueueResults, findings, findingsReport, memoryReport } from "./queue-report.ts";
-import { Arena, BROKERS, type BrokerName, chooseServers, type RunningServer } from "./servers.ts";
-import { machineReport, QUIET_PERCENT, type Run, throughputReport } from "./table.ts";
+} from "./harness/queues/queue-cells.ts";
+import { type DepthResult, measureDepth } from "./harness/queues/queue-depth.ts";
+import { type IdleResult, measureIdle } from "./harness/queues/queue-idle.ts";
+import {
+  MEMORY_BROKERS,
+  measureMemory,
+  type QueueMemoryResult,
+} from "./harness/queues/queue-memory.ts";
+import {
+  type QueueResults,
+  findings,
+  findingsReport,
+  memoryReport,
+} from "./harness/queues/queue-report.ts";
+import {
+  Arena,
+  BROKERS,
+  type BrokerName,
+  chooseServers,
+  type RunningServer,
+} from "./harness/servers.ts";
+import { machineReport, QUIET_PERCENT, type Run, throughputReport } from "./harness/table.ts";
 
 const VERSION = 1;
 const ROUNDS = 5;

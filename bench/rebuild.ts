@@ -17,10 +17,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { must } from "../src/base/assert.ts";
 import { connect, type Truba } from "../src/index.ts";
-import { CpuWatch, describeMachine, directoryBytes } from "./measure.ts";
-import { Arena, type RunningServer } from "./servers.ts";
-import { SpreadCluster } from "./spread-cluster.ts";
-import { machineReport, markdownTable, mebibytes, spreadText } from "./table.ts";
+import { CpuWatch, describeMachine, directoryBytes } from "./harness/measure.ts";
+import { Arena, type RunningServer } from "./harness/servers.ts";
+import { SpreadCluster } from "./harness/spread-cluster.ts";
+import { machineReport, markdownTable, mebibytes, spreadText } from "./harness/table.ts";
 
 const VALUE_BYTES = 20_000;
 const REBUILD_AFTER_S = 10;

@@ -13,15 +13,21 @@ import { writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 
-import { setAll } from "./load.ts";
-import { CpuWatch, describeMachine } from "./measure.ts";
-import { benchmarkKey, benchmarkValue, KEY_SPACE, runLoad } from "./redis.ts";
-import type { Load } from "./redis.ts";
-import { RespClient } from "./resp-client.ts";
-import { Arena, chooseServers, STORES } from "./servers.ts";
-import type { RunningServer, ServerName } from "./servers.ts";
-import { judge, machineReport, QUIET_PERCENT, recordsReport, verdictReport } from "./table.ts";
-import type { RecordCell, Sample } from "./table.ts";
+import { setAll } from "./harness/load.ts";
+import { CpuWatch, describeMachine } from "./harness/measure.ts";
+import { benchmarkKey, benchmarkValue, KEY_SPACE, runLoad } from "./harness/redis.ts";
+import type { Load } from "./harness/redis.ts";
+import { RespClient } from "./harness/resp-client.ts";
+import { Arena, chooseServers, STORES } from "./harness/servers.ts";
+import type { RunningServer, ServerName } from "./harness/servers.ts";
+import {
+  judge,
+  machineReport,
+  QUIET_PERCENT,
+  recordsReport,
+  verdictReport,
+} from "./harness/table.ts";
+import type { RecordCell, Sample } from "./harness/table.ts";
 
 const ROUNDS = 5;
 export const CELL_SECONDS = 2.5;

@@ -11,11 +11,11 @@ import { once } from "node:events";
 import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { setAll } from "./load.ts";
-import { residentBytes } from "./measure.ts";
-import { RespClient } from "./resp-client.ts";
-import { Arena } from "./servers.ts";
-import { markdownTable } from "./table.ts";
+import { setAll } from "./harness/load.ts";
+import { residentBytes } from "./harness/measure.ts";
+import { RespClient } from "./harness/resp-client.ts";
+import { Arena } from "./harness/servers.ts";
+import { markdownTable } from "./harness/table.ts";
 
 const { values } = parseArgs({
   options: {

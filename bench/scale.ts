@@ -12,11 +12,11 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { must } from "../src/base/assert.ts";
 import { partitionOfSlot, slotOfAscii } from "../src/slots/slots.ts";
-import { type RecordSet, recordKey, recordValue, setAll } from "./load.ts";
-import { CpuWatch, describeMachine, directoryBytes, processorSeconds } from "./measure.ts";
-import { benchmarkKey, benchmarkValue, type Load, runLoad } from "./redis.ts";
-import { startTruba } from "./replicated-stores.ts";
-import { command, RespClient } from "./resp-client.ts";
+import { type RecordSet, recordKey, recordValue, setAll } from "./harness/load.ts";
+import { CpuWatch, describeMachine, directoryBytes, processorSeconds } from "./harness/measure.ts";
+import { benchmarkKey, benchmarkValue, type Load, runLoad } from "./harness/redis.ts";
+import { startTruba } from "./harness/replicated-stores.ts";
+import { command, RespClient } from "./harness/resp-client.ts";
 import {
   type Comparison,
   comparisonsReport,
@@ -28,10 +28,10 @@ import {
   type LockstepRun,
   type Size,
   sizesReport,
-} from "./scale-report.ts";
-import { Arena, earlierBuild, type RunningServer, unavailable } from "./servers.ts";
-import { FACTOR, PARTITIONS, SpreadCluster } from "./spread-cluster.ts";
-import { machineReport, markdownTable, spreadText } from "./table.ts";
+} from "./harness/scale-report.ts";
+import { Arena, earlierBuild, type RunningServer, unavailable } from "./harness/servers.ts";
+import { FACTOR, PARTITIONS, SpreadCluster } from "./harness/spread-cluster.ts";
+import { machineReport, markdownTable, spreadText } from "./harness/table.ts";
 
 const PARTS = ["sizes", "forward", "earlier"];
 const VALUE_BYTES = 128;

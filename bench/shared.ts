@@ -11,11 +11,11 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { must } from "../src/base/assert.ts";
-import { isolating, noIsolation } from "../test/processes/fixtures/contender.ts";
-import { ServerProcess, TemporaryDirectory } from "../test/processes/fixtures/program.ts";
-import { describeMachine, familySeconds, spread } from "./measure.ts";
-import type { Load, Methods } from "./shared/member.ts";
-import { grouped, machineReport, markdownTable, spreadText } from "./table.ts";
+import { isolating, noIsolation } from "../test/long/ownership/contender.ts";
+import { ServerProcess, TemporaryDirectory } from "../test/support/processes/program.ts";
+import { describeMachine, familySeconds, spread } from "./harness/measure.ts";
+import type { Load, Methods } from "./harness/shared-member.ts";
+import { grouped, machineReport, markdownTable, spreadText } from "./harness/table.ts";
 
 const { values } = parseArgs({
   options: {
@@ -41,7 +41,7 @@ class Member implements AsyncDisposable {
 
   /** `prefix` is a command that wraps the process. */
   constructor(prefix: readonly string[] = []) {
-    const program = join(import.meta.dirname, "shared", "member.ts");
+    const program = join(import.meta.dirname, "harness", "shared-member.ts");
     const [command, ...args] = [...prefix, process.execPath, ...process.execArgv, program];
     this.child = spawn(command, args, { stdio: ["inherit", "inherit", "inherit", "ipc"] });
     this.#ended = once(this.child, "exit");

@@ -8,9 +8,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { must } from "../src/base/assert.ts";
 import type * as Library from "../src/index.ts";
-import { ServerProcess, TemporaryDirectory } from "../test/processes/fixtures/program.ts";
-import { describeMachine, spread } from "./measure.ts";
-import { grouped, machineReport, markdownTable, spreadText } from "./table.ts";
+import { ServerProcess, TemporaryDirectory } from "../test/support/processes/program.ts";
+import { describeMachine, spread } from "./harness/measure.ts";
+import { grouped, machineReport, markdownTable, spreadText } from "./harness/table.ts";
 
 const { connect, open } = (await import(
   new URL("../dist/index.js", import.meta.url).href

@@ -11,10 +11,16 @@
 import { parseArgs } from "node:util";
 import { must } from "../src/base/assert.ts";
 import { tableText } from "../src/cli/output.ts";
-import { describeMachine, spread } from "./measure.ts";
-import { measureStore, type Run, type StoreLoad, warmUp } from "./replicated-load.ts";
-import { startBare, startEtcd, startRedis, startTruba, type Store } from "./replicated-stores.ts";
-import { Arena, chooseServers, earlierBuild } from "./servers.ts";
+import { describeMachine, spread } from "./harness/measure.ts";
+import { measureStore, type Run, type StoreLoad, warmUp } from "./harness/replicated-load.ts";
+import {
+  startBare,
+  startEtcd,
+  startRedis,
+  startTruba,
+  type Store,
+} from "./harness/replicated-stores.ts";
+import { Arena, chooseServers, earlierBuild } from "./harness/servers.ts";
 
 interface Cell extends StoreLoad {
   /** The least ratio of Truba to each other store. */

@@ -16,17 +16,17 @@ import { parseArgs } from "node:util";
 import { must } from "../src/base/assert.ts";
 import { type Truba, connect } from "../src/index.ts";
 import type { NodeStatus } from "../src/protocol/node-status.ts";
-import { PostgresServer } from "../test/postgres/postgres-server.ts";
-import { ProcessCluster } from "../test/processes/fixtures/cluster.ts";
+import { PostgresServer } from "../test/support/postgres/postgres-server.ts";
+import { ProcessCluster } from "../test/support/processes/cluster.ts";
 import {
   ServerProcess,
   TemporaryDirectory,
   anyPort,
   begin,
-} from "../test/processes/fixtures/program.ts";
-import { copyAndSync, numberedValues, times } from "./large-values.ts";
-import { residentBytes, spread } from "./measure.ts";
-import { mebibytes } from "./table.ts";
+} from "../test/support/processes/program.ts";
+import { copyAndSync, numberedValues, times } from "./harness/large-values.ts";
+import { residentBytes, spread } from "./harness/measure.ts";
+import { mebibytes } from "./harness/table.ts";
 
 const LIMIT_BYTES = 512 * 2 ** 20;
 const WRITERS = 4;

@@ -13,11 +13,16 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { must } from "../src/base/assert.ts";
 import { type Truba, connect } from "../src/index.ts";
-import { numberedValues, times } from "./large-values.ts";
-import { describeMachine, processorSeconds, residentBytes, writtenBytes } from "./measure.ts";
-import { RespClient } from "./resp-client.ts";
-import { Arena, type RunningServer } from "./servers.ts";
-import { grouped, machineReport, markdownTable, mebibytes } from "./table.ts";
+import { numberedValues, times } from "./harness/large-values.ts";
+import {
+  describeMachine,
+  processorSeconds,
+  residentBytes,
+  writtenBytes,
+} from "./harness/measure.ts";
+import { RespClient } from "./harness/resp-client.ts";
+import { Arena, type RunningServer } from "./harness/servers.ts";
+import { grouped, machineReport, markdownTable, mebibytes } from "./harness/table.ts";
 
 const LIMIT_BYTES = 512 * 2 ** 20;
 const SAMPLE_MS = 100;

@@ -10,12 +10,12 @@
  *         [--streams 1000]
  */
 import { parseArgs } from "node:util";
-import { PostgresServer } from "../test/postgres/postgres-server.ts";
-import { describeMachine } from "./measure.ts";
-import { machineReport } from "./table.ts";
-import { sleeping } from "./workflows/sleeping.ts";
-import { speed } from "./workflows/speed.ts";
-import { streams } from "./workflows/streams.ts";
+import { PostgresServer } from "../test/support/postgres/postgres-server.ts";
+import { describeMachine } from "./harness/measure.ts";
+import { machineReport } from "./harness/table.ts";
+import { sleeping } from "./harness/workflows/sleeping.ts";
+import { speed } from "./harness/workflows/speed.ts";
+import { streams } from "./harness/workflows/streams.ts";
 
 const parts = Object.entries({ speed, sleeping, streams });
 const names = parts.map(([name]) => name);

@@ -3,10 +3,10 @@
  *
  *   node scripts/bundled.mjs simulator/main.ts --seeds 10
  */
-import "./node-version.mjs";
+import "./build/node-version.mjs";
 
 const { pathToFileURL } = await import("node:url");
-const { exitWith, prepare } = await import("./prepare.mjs");
+const { exitWith, prepare } = await import("./build/prepare.mjs");
 const { Bundles } = await import("./checks/bundles.mjs");
 
 const [entry = ""] = process.argv.splice(2, 1);

@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { documents } from "./docs-tables.ts";
+import { documents } from "./docs/tables.ts";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 

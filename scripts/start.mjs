@@ -4,11 +4,11 @@
  *
  * The server runs in this process, so signals, exit codes and kill -9 apply to it directly.
  */
-import "./node-version.mjs";
+import "./build/node-version.mjs";
 
 const { pathToFileURL } = await import("node:url");
 const path = await import("node:path");
-const { exitWith, prepare, root } = await import("./prepare.mjs");
+const { exitWith, prepare, root } = await import("./build/prepare.mjs");
 
 await prepare().catch(exitWith);
 

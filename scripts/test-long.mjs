@@ -12,10 +12,10 @@
  * and then suites start while the rest lasts, and the summary names those that did not fit. A slow
  * step may finish. Only one that still runs after twice the budget is stopped, and has failed.
  */
-import "./node-version.mjs";
+import "./build/node-version.mjs";
 
 const path = await import("node:path");
-const { exitWith, prepare, root } = await import("./prepare.mjs");
+const { exitWith, prepare, root } = await import("./build/prepare.mjs");
 const { Bundles } = await import("./checks/bundles.mjs");
 const { programJob } = await import("./checks/jobs.mjs");
 const { noteworthy, rounds, simulations, suites } = await import("./checks/long-steps.mjs");

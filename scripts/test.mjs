@@ -11,12 +11,12 @@
  *   npm test -- --failed                     the checks that failed in the last run
  *   TEST_ROUND=long npm test -- wal/         with the seeds and sizes of the long round
  */
-import "./node-version.mjs";
+import "./build/node-version.mjs";
 
 const fs = await import("node:fs");
 const { availableParallelism } = await import("node:os");
 const path = await import("node:path");
-const { exitWith, prepare, root } = await import("./prepare.mjs");
+const { exitWith, prepare, root } = await import("./build/prepare.mjs");
 const { Bundles } = await import("./checks/bundles.mjs");
 const { Changes } = await import("./checks/changes.mjs");
 const { programJob } = await import("./checks/jobs.mjs");
@@ -40,7 +40,7 @@ const quickSimulations = ["--seeds 2", "--members --seeds 2", "--placement --see
 const simulations = [...quickSimulations, "--seed 3 --seeds 6"];
 const simulator = "simulator/main.ts";
 /** test/all.ts starts it for the step `postgres`. */
-const postgresServer = "test/postgres/postgres-server.ts";
+const postgresServer = "test/support/postgres/postgres-server.ts";
 const testSteps = ["unit", "postgres", "processes"];
 const steps = ["types", "lint", "format", "unused", "build", "simulate", ...testSteps];
 

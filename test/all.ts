@@ -11,7 +11,7 @@ import { after } from "node:test";
 import { parseArgs } from "node:util";
 import fc from "fast-check";
 import { isProcessSuite, testFiles } from "../scripts/checks/test-files.mjs";
-import { runInSequence } from "./file-sequence.ts";
+import { runInSequence } from "./support/file-sequence.ts";
 
 // Properties are checked with the same values in each run.
 fc.configureGlobal({ seed: 1 });
@@ -27,7 +27,7 @@ if (files.length === 0) {
 }
 
 if (values.postgres) {
-  const { PostgresServer, noPostgres } = await import("./postgres/postgres-server.ts");
+  const { PostgresServer, noPostgres } = await import("./support/postgres/postgres-server.ts");
   if (noPostgres !== false) {
     console.log(`skipped: the library suites on PostgreSQL # ${noPostgres}`);
     process.exit(0);

@@ -7,9 +7,9 @@ import { suite, test } from "node:test";
 import { Changes } from "../scripts/checks/changes.mjs";
 import { InputGraph } from "../scripts/checks/inputs.mjs";
 import { testFiles } from "../scripts/checks/test-files.mjs";
-import { root } from "../scripts/prepare.mjs";
-import { missing } from "./processes/fixtures/program.ts";
-import { TemporaryDirectory } from "./resources.ts";
+import { root } from "../scripts/build/prepare.mjs";
+import { missing } from "./support/processes/program.ts";
+import { TemporaryDirectory } from "./support/resources.ts";
 
 // @inputs src/ test/ simulator/ scripts/ bench/
 

@@ -6,13 +6,13 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
-import { withDeclarations } from "../scripts/docs-api.ts";
-import { exportsOf, libraryDeclarations } from "../scripts/library-declarations.ts";
-import { Pages } from "../scripts/tidy/references.ts";
+import { withDeclarations } from "../scripts/docs/api-tables.ts";
+import { exportsOf, libraryDeclarations } from "../scripts/docs/library-declarations.ts";
+import { Pages } from "../scripts/checks/tidy/references.ts";
 import { TestNode } from "./client/test-node.ts";
-import { docstringExamples } from "./docs-docstrings.ts";
-import { ExampleFolder, examplesOf } from "./docs-examples.ts";
-import { TemporaryDirectory } from "./resources.ts";
+import { docstringExamples } from "./support/docs/docs-docstrings.ts";
+import { ExampleFolder, examplesOf } from "./support/docs/docs-examples.ts";
+import { TemporaryDirectory } from "./support/resources.ts";
 
 // @inputs docs/
 

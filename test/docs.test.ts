@@ -4,7 +4,7 @@ import { readFileSync, readdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { suite, test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { describedEntries, documents, withTable } from "../scripts/docs-tables.ts";
+import { describedEntries, documents, withTable } from "../scripts/docs/tables.ts";
 import { errorCodes, errorTable } from "../src/base/errors.ts";
 import { limits } from "../src/base/limits.ts";
 

@@ -4,7 +4,7 @@ import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { TemporaryDirectory } from "./resources.ts";
+import { TemporaryDirectory } from "./support/resources.ts";
 
 // @inputs .gitattributes exec.cmd
 

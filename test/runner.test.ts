@@ -18,7 +18,7 @@ import {
   slowUnitFiles,
   testFiles,
 } from "../scripts/checks/test-files.mjs";
-import { TemporaryDirectory } from "./resources.ts";
+import { TemporaryDirectory } from "./support/resources.ts";
 
 // @inputs scripts/test.mjs
 
@@ -33,7 +33,7 @@ async function runFiles(bodies: Record<string, string>) {
       `import { suite, test } from "node:test";${body}`,
     );
   const main = join(folder.path, "main.mjs");
-  const contents = `import { runInSequence } from "./file-sequence.ts";
+  const contents = `import { runInSequence } from "./support/file-sequence.ts";
     const folder = ${JSON.stringify(pathToFileURL(folder.path).href)};
     runInSequence(process.argv.slice(2), (file) => import(folder + "/" + file + ".mjs"));`;
   const stdin = { contents, resolveDir: import.meta.dirname };

@@ -1,4 +1,4 @@
-/** P10: every operation of a release is applied as it was then (scripts/store-operations.ts). */
+/** P10: every operation of a release is applied as it was then (scripts/release/store-operations.ts). */
 import assert from "node:assert/strict";
 import { readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
@@ -7,9 +7,14 @@ import { gunzipSync } from "node:zlib";
 import { OperationReader, levelOfCode, operationCodes } from "../src/machines/operation.ts";
 import { batchHeaderBytes } from "../src/partition/batch.ts";
 import { Slab } from "../src/state/slab.ts";
-import { pluck } from "./checks.ts";
-import { LogReplica, type StoredEntry, type StoredLog, outcomeAsJson } from "./stored-log.ts";
-import { samples } from "./stored-samples.ts";
+import { pluck } from "./support/checks.ts";
+import {
+  LogReplica,
+  type StoredEntry,
+  type StoredLog,
+  outcomeAsJson,
+} from "./support/stored/stored-log.ts";
+import { samples } from "./support/stored/stored-samples.ts";
 
 // @inputs test/stored/
 

@@ -7,12 +7,19 @@ import { limits } from "../src/base/limits.ts";
 import { FatalError, type Truba, type Workflows, connect, workflow } from "../src/index.ts";
 import { finishUpgrade } from "../src/node/upgrade.ts";
 import { runStates } from "../src/protocol/verbs/workflow-verbs.ts";
-import { pluck } from "./checks.ts";
+import { pluck } from "./support/checks.ts";
 import type { TestNode } from "./client/test-node.ts";
-import { noPostgres } from "./postgres/postgres-server.ts";
-import { Client, textOf } from "./processes/fixtures/client.ts";
-import { eventually } from "./processes/fixtures/eventually.ts";
-import { type Executor, codeOf, runDelayMs, runsOf, shownRun, situationOf } from "./stored-runs.ts";
+import { noPostgres } from "./support/postgres/postgres-server.ts";
+import { Client, textOf } from "./support/processes/client.ts";
+import { eventually } from "./support/eventually.ts";
+import {
+  type Executor,
+  codeOf,
+  runDelayMs,
+  runsOf,
+  shownRun,
+  situationOf,
+} from "./support/stored/stored-runs.ts";
 import {
   type Opened,
   type Said,
@@ -21,7 +28,7 @@ import {
   portOf,
   samples,
   withStored,
-} from "./stored-samples.ts";
+} from "./support/stored/stored-samples.ts";
 
 const library = { connect, workflow, FatalError };
 const clientOf = ({ address }: TestNode) => connect(address, { discover: false });

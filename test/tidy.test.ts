@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { dirname } from "node:path";
 import { suite, test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { checkReferences, Pages, ruleIds, titlesOf } from "../scripts/tidy/references.ts";
-import { Source } from "../scripts/tidy/source.ts";
-import { checkAll, findingText, readSources } from "../scripts/tidy/tidy.ts";
+import { checkReferences, Pages, ruleIds, titlesOf } from "../scripts/checks/tidy/references.ts";
+import { Source } from "../scripts/checks/tidy/source.ts";
+import { checkAll, findingText, readSources } from "../scripts/checks/tidy/tidy.ts";
 
 // @inputs all
 

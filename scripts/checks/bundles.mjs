@@ -6,7 +6,7 @@ import fs from "node:fs";
 import { createRequire, SourceMap } from "node:module";
 import path from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import { isRunning, root } from "../prepare.mjs";
+import { isRunning, root } from "../build/prepare.mjs";
 
 // @inputs none
 

@@ -11,7 +11,7 @@ const testRunner = new Set([
   "scripts/checks/quick-main.mjs",
   "scripts/checks/suites.mjs",
   "test/all.ts",
-  "test/file-sequence.ts",
+  "test/support/file-sequence.ts",
 ]);
 const linter = new Set([...toolchain, ".oxlintrc.json"]);
 

@@ -11,7 +11,7 @@
 import fs from "node:fs";
 import { createRequire } from "node:module";
 import path from "node:path";
-import { buildInputs } from "../prepare.mjs";
+import { buildInputs } from "../build/prepare.mjs";
 
 /** @typedef {(file: string) => boolean} Inputs Whether a file, which may be deleted, is an input. */
 

@@ -9,7 +9,7 @@ import fs from "node:fs";
 import { createRequire, isBuiltin } from "node:module";
 import path from "node:path";
 import { pathToFileURL } from "node:url";
-import { root } from "../prepare.mjs";
+import { root } from "../build/prepare.mjs";
 
 // @inputs none
 

@@ -2,7 +2,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
-import { root } from "../prepare.mjs";
+import { root } from "../build/prepare.mjs";
 import { loadFactor } from "./load.mjs";
 import { givePrecedence } from "./precedence.mjs";
 
@@ -40,7 +40,7 @@ export async function onLanes(jobs, width) {
  * Runs Node, and returns why it failed, or `undefined` if it succeeded. The child leads a process
  * group, so the processes that it leaves behind end with it.
  * @param {Run} run
- * @param {number} lane Selects the child's range of ports: see test/resources.ts.
+ * @param {number} lane Selects the child's range of ports: see test/support/resources.ts.
  * @param {(line: string) => void} onLine Receives the lines of stdout and stderr.
  */
 export async function execute(run, lane, onLine) {

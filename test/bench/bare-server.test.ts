@@ -6,9 +6,9 @@ import { suite, test } from "node:test";
 import assert from "node:assert/strict";
 import { crc32 } from "node:zlib";
 
-import { BareServer, BATCH_HEADER_BYTES, Log } from "../../bench/bare-server.ts";
-import { command, ReplyError, RespClient } from "../../bench/resp-client.ts";
-import { TemporaryDirectory } from "../resources.ts";
+import { BareServer, BATCH_HEADER_BYTES, Log } from "../../bench/harness/bare-server.ts";
+import { command, ReplyError, RespClient } from "../../bench/harness/resp-client.ts";
+import { TemporaryDirectory } from "../support/resources.ts";
 
 const LOG_BYTES = 64 * 1024;
 

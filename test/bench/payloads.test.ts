@@ -1,10 +1,10 @@
 /** Tests the table, chart and timeline of bench/payloads.ts with invented samples. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { payloadsChart } from "../../bench/payloads/chart.ts";
-import type { PartResult, Row } from "../../bench/payloads/part.ts";
-import { payloadsReport } from "../../bench/payloads/report.ts";
-import { Timeline, slowestSecond } from "../../bench/payloads/timeline.ts";
+import { payloadsChart } from "../../bench/harness/payloads/chart.ts";
+import type { PartResult, Row } from "../../bench/harness/payloads/part.ts";
+import { payloadsReport } from "../../bench/harness/payloads/report.ts";
+import { Timeline, slowestSecond } from "../../bench/harness/payloads/timeline.ts";
 
 const turnsOf = (...rates: number[]) =>
   rates.map((perSecond) => ({

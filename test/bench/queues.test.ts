@@ -1,8 +1,8 @@
 import { suite, test } from "node:test";
 import assert from "node:assert/strict";
 
-import { BeanstalkdDecoder } from "../../bench/brokers/beanstalkd.ts";
-import { BULK, bulksInFlight, inFlight, payloadText } from "../../bench/brokers/broker.ts";
+import { BeanstalkdDecoder } from "../../bench/harness/brokers/beanstalkd.ts";
+import { BULK, bulksInFlight, inFlight, payloadText } from "../../bench/harness/brokers/broker.ts";
 import {
   DEPTH_TARGET,
   IDLE_TARGET,
@@ -10,11 +10,15 @@ import {
   QUEUE_TARGETS,
   queueCells,
   SESSIONS_TARGET,
-} from "../../bench/queue-cells.ts";
-import type { QueueMemoryResult } from "../../bench/queue-memory.ts";
-import { type Finding, findings, type QueueResults } from "../../bench/queue-report.ts";
-import { BROKERS, type BrokerName, chooseServers, STORES } from "../../bench/servers.ts";
-import type { Run } from "../../bench/table.ts";
+} from "../../bench/harness/queues/queue-cells.ts";
+import type { QueueMemoryResult } from "../../bench/harness/queues/queue-memory.ts";
+import {
+  type Finding,
+  findings,
+  type QueueResults,
+} from "../../bench/harness/queues/queue-report.ts";
+import { BROKERS, type BrokerName, chooseServers, STORES } from "../../bench/harness/servers.ts";
+import type { Run } from "../../bench/harness/table.ts";
 
 const nothing: QueueResults = { cells: [], depth: undefined, memory: [], idle: undefined };
 

@@ -2,11 +2,11 @@ import { suite, test } from "node:test";
 import assert from "node:assert/strict";
 
 import { againstReport, judgeAgainst } from "../../bench/against.ts";
-import { recordKey, recordValue } from "../../bench/load.ts";
-import { percentile, spread } from "../../bench/measure.ts";
+import { recordKey, recordValue } from "../../bench/harness/load.ts";
+import { percentile, spread } from "../../bench/harness/measure.ts";
 import { allCells } from "../../bench/records.ts";
-import { benchmarkKey, benchmarkValue, parseReport } from "../../bench/redis.ts";
-import { command, ReplyDecoder, ReplyError } from "../../bench/resp-client.ts";
+import { benchmarkKey, benchmarkValue, parseReport } from "../../bench/harness/redis.ts";
+import { command, ReplyDecoder, ReplyError } from "../../bench/harness/resp-client.ts";
 import {
   figureOf,
   judge,
@@ -14,9 +14,9 @@ import {
   ratioOf,
   recordsReport,
   TARGETS,
-} from "../../bench/table.ts";
-import type { RecordCell, Sample } from "../../bench/table.ts";
-import { pluck } from "../checks.ts";
+} from "../../bench/harness/table.ts";
+import type { RecordCell, Sample } from "../../bench/harness/table.ts";
+import { pluck } from "../support/checks.ts";
 
 const UUID4 = /^[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/;
 

@@ -1,7 +1,7 @@
 /** Tests the verdicts of bench/scale.ts with invented samples. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { judgeComparison, judgeSizes, type Size } from "../../bench/scale-report.ts";
+import { judgeComparison, judgeSizes, type Size } from "../../bench/harness/scale-report.ts";
 
 /** The first node is the fullest and the busiest. */
 function size(count: number, heldBytes: number, rounds: readonly number[], batch = 64): Size {

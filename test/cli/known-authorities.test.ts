@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { suite, test } from "node:test";
-import { Certificates, noOpenssl } from "../certificates.ts";
+import { Certificates, noOpenssl } from "../support/certificates.ts";
 
 // @inputs src/cli/known-authorities.ts
 

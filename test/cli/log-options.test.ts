@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
-import { TemporaryDirectory } from "../resources.ts";
+import { TemporaryDirectory } from "../support/resources.ts";
 import { load, problems } from "./config/configuration-fixture.ts";
 
 suite("PostgreSQL log options", () => {

@@ -11,8 +11,8 @@ import { clusterOptions } from "../../src/cli/config/cluster-options.ts";
 import { type LoadedConfiguration, loadConfiguration } from "../../src/cli/config/configuration.ts";
 import { NodeCredentials } from "../../src/cli/node-credentials.ts";
 import { reloadNode } from "../../src/cli/node-reload.ts";
-import { Certificates, countTlsContexts, noOpenssl } from "../certificates.ts";
-import { closedPort, listenLocally } from "../resources.ts";
+import { Certificates, countTlsContexts, noOpenssl } from "../support/certificates.ts";
+import { closedPort, listenLocally } from "../support/resources.ts";
 import { tokenOf } from "../server/ports.ts";
 import { load } from "./config/configuration-fixture.ts";
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { AsyncLocalStorage } from "node:async_hooks";
 import { after, suite, test } from "node:test";
 import { queue, session, type TrubaError } from "../../src/index.ts";
-import { Gate, refusal, until } from "../checks.ts";
+import { Gate, refusal, until } from "../support/checks.ts";
 import { suiteWorld, ways } from "./ways.ts";
 
 for (const way of ways) {

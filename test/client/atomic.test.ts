@@ -10,7 +10,7 @@ import { must } from "../../src/base/assert.ts";
 import type { TrubaError } from "../../src/base/errors.ts";
 import { queue, records, session } from "../../src/client/definitions.ts";
 import type { Group } from "../../src/client/group.ts";
-import { until } from "../checks.ts";
+import { until } from "../support/checks.ts";
 import { noTasks, suiteWorld, ways } from "./ways.ts";
 
 const orders = records({ schema: z.object({ total: z.number() }) });

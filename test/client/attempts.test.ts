@@ -10,9 +10,9 @@ import { must } from "../../src/base/assert.ts";
 import { connect } from "../../src/embedded/connect.ts";
 import { json, queue, session } from "../../src/client/definitions.ts";
 import type { Truba } from "../../src/client/truba.ts";
-import { Gate, refusal, until } from "../checks.ts";
-import { open } from "../engine.ts";
-import { TemporaryDirectory } from "../resources.ts";
+import { Gate, refusal, until } from "../support/checks.ts";
+import { open } from "../support/engine.ts";
+import { TemporaryDirectory } from "../support/resources.ts";
 import { TestNode } from "./test-node.ts";
 import { suiteWorld, ways } from "./ways.ts";
 

@@ -6,7 +6,7 @@ import { dirname, join, relative } from "node:path";
 import { suite, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { parseSync, Visitor } from "oxc-parser";
-import { replacedInBrowsers } from "../../scripts/bundle.mjs";
+import { replacedInBrowsers } from "../../scripts/build/bundle.mjs";
 
 // @inputs src/
 

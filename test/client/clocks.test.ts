@@ -15,8 +15,8 @@ import { RespChannel } from "../../src/client/resp/resp-channel.ts";
 import type { Task } from "../../src/client/queues/task.ts";
 import { Truba } from "../../src/client/truba.ts";
 import { open } from "../../src/embedded/open.ts";
-import { Gate } from "../checks.ts";
-import { notThroughGateway } from "../tested-node.ts";
+import { Gate } from "../support/checks.ts";
+import { notThroughGateway } from "../support/tested-node.ts";
 import { TestNode } from "./test-node.ts";
 import { noTasks, type Way, ways } from "./ways.ts";
 

@@ -7,7 +7,7 @@ import { connect as connectHttp } from "../../src/client/http/connect-http.ts";
 import { connect } from "../../src/embedded/connect.ts";
 import type { Truba } from "../../src/client/truba.ts";
 import { ScriptedCluster, ScriptedNode } from "../cli/repl/scripted-node.ts";
-import { withoutStall } from "../durations.ts";
+import { withoutStall } from "../support/durations.ts";
 
 const key = "0d5d3807-5fbf-4228-a657-5a091c4e497f";
 interface Options {

@@ -9,9 +9,9 @@ import { connect as connectHttp } from "../../src/client/http/connect-http.ts";
 import { connect } from "../../src/embedded/connect.ts";
 import { EventStreamDecoder } from "../../src/client/http/event-stream.ts";
 import { RequestIds } from "../../src/client/request-ids.ts";
-import { Certificates, noOpenssl } from "../certificates.ts";
-import { pluck, until } from "../checks.ts";
-import { closedPort } from "../resources.ts";
+import { Certificates, noOpenssl } from "../support/certificates.ts";
+import { pluck, until } from "../support/checks.ts";
+import { closedPort } from "../support/resources.ts";
 import { tokenOf } from "../server/ports.ts";
 import { TestNode } from "./test-node.ts";
 

@@ -4,7 +4,7 @@ import { suite, test } from "node:test";
 import { queue, session } from "../../src/client/definitions.ts";
 import { open } from "../../src/embedded/open.ts";
 import { silentLogger } from "../../src/base/logger.ts";
-import { until } from "../checks.ts";
+import { until } from "../support/checks.ts";
 
 const backoff = { first: "1ms", max: "1ms" } as const;
 

@@ -13,7 +13,7 @@ import { KnownNodes } from "../../src/client/known-nodes.ts";
 import { RespChannel } from "../../src/client/resp/resp-channel.ts";
 import { Truba } from "../../src/client/truba.ts";
 import { open } from "../../src/embedded/open.ts";
-import { until } from "../checks.ts";
+import { until } from "../support/checks.ts";
 import { ScriptedCluster, ScriptedNode } from "../cli/repl/scripted-node.ts";
 import { TestNode } from "./test-node.ts";
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { FatalError, queue, session, workflow } from "../../src/index.ts";
-import { pluck, until } from "../checks.ts";
+import { pluck, until } from "../support/checks.ts";
 import { TestNode } from "./test-node.ts";
 import { clientOf, suiteWorld, ways } from "./ways.ts";
 import { failing, workshop } from "./workflows/workshop.ts";

@@ -8,7 +8,7 @@ import { isNodeFull } from "../../src/client/caller.ts";
 import { json, queue, session } from "../../src/client/definitions.ts";
 import type { Task } from "../../src/client/queues/task.ts";
 import { connect } from "../../src/embedded/connect.ts";
-import { Gate, until } from "../checks.ts";
+import { Gate, until } from "../support/checks.ts";
 import { enough, none } from "../node/disk-space.ts";
 import { TestNode } from "./test-node.ts";
 

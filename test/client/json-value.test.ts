@@ -5,7 +5,7 @@ import fc from "fast-check";
 import { queue, records, session } from "../../src/client/definitions.ts";
 import { jsonText } from "../../src/client/json-value.ts";
 import { open } from "../../src/embedded/open.ts";
-import { refusal } from "../checks.ts";
+import { refusal } from "../support/checks.ts";
 
 const anything = {
   "~standard": { version: 1 as const, vendor: "own", validate: (value: unknown) => ({ value }) },

@@ -1,7 +1,7 @@
 /** A proxy in front of a node. It can drop one response and close the connection, or hang. */
 import { connect as dial, createServer, type Server, type Socket } from "node:net";
 import type { AddressInfo } from "node:net";
-import { listenLocally } from "../resources.ts";
+import { listenLocally } from "../support/resources.ts";
 
 export class LossyProxy implements AsyncDisposable {
   readonly #server: Server;

@@ -1,7 +1,7 @@
 /** The metrics that users of TaskFlux look for. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { until } from "../checks.ts";
+import { until } from "../support/checks.ts";
 import { TestNode } from "./test-node.ts";
 
 /** Maps each metric of TaskFlux to its equivalent in Truba. */

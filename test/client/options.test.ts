@@ -8,8 +8,8 @@ import { connect } from "../../src/embedded/connect.ts";
 import { queue, records, session, json } from "../../src/client/definitions.ts";
 import type { Truba } from "../../src/client/truba.ts";
 import { open } from "../../src/embedded/open.ts";
-import { refusal, until } from "../checks.ts";
-import { closedPort } from "../resources.ts";
+import { refusal, until } from "../support/checks.ts";
+import { closedPort } from "../support/resources.ts";
 import { noTasks, suiteWorld, ways } from "./ways.ts";
 
 /** An object as untyped JavaScript sees it. */

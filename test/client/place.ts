@@ -1,8 +1,8 @@
 /** A test's data directory on the real disk. */
 import { cpSync } from "node:fs";
 import { join } from "node:path";
-import { copiedFrom } from "../engine.ts";
-import { TemporaryDirectory } from "../resources.ts";
+import { copiedFrom } from "../support/engine.ts";
+import { TemporaryDirectory } from "../support/resources.ts";
 
 export class Place extends TemporaryDirectory {
   #deaths = 0;

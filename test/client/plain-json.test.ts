@@ -5,8 +5,8 @@ import { must } from "../../src/base/assert.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { VirtualClock } from "../../src/base/time/virtual-clock.ts";
 import { json, queue } from "../../src/client/definitions.ts";
-import { Gate, refusal } from "../checks.ts";
-import { open } from "../engine.ts";
+import { Gate, refusal } from "../support/checks.ts";
+import { open } from "../support/engine.ts";
 import { suiteWorld, ways } from "./ways.ts";
 
 for (const way of ways) {

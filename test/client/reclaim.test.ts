@@ -4,7 +4,7 @@ import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
 import { session } from "../../src/client/definitions.ts";
-import { Gate, pluck } from "../checks.ts";
+import { Gate, pluck } from "../support/checks.ts";
 import { RunningWork } from "./running-work.ts";
 import { nameOn, partitions, SpreadWorld } from "./spread-world.ts";
 

@@ -9,7 +9,7 @@ import type { TrubaError } from "../../src/base/errors.ts";
 import { chance, randomBelow } from "../../src/base/random.ts";
 import type { Task } from "../../src/client/queues/task.ts";
 import { kindDefaults } from "../../src/machines/sessions/kinds.ts";
-import { assertAscending, Gate, refusal } from "../checks.ts";
+import { assertAscending, Gate, refusal } from "../support/checks.ts";
 import { simulatedPair } from "./simulated-pair.ts";
 import { noTasks } from "./ways.ts";
 

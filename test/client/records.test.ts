@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { connect } from "../../src/index.ts";
 import { TestNode } from "./test-node.ts";
-import { open } from "../engine.ts";
+import { open } from "../support/engine.ts";
 import { TestServer } from "../server/test-server.ts";
 import { LossyProxy } from "./lossy-proxy.ts";
 import { Place, textOf } from "./place.ts";

@@ -6,7 +6,7 @@ import { type ErrorCode, TrubaError } from "../../src/base/errors.ts";
 import { queue, records, session } from "../../src/client/definitions.ts";
 import type { Group } from "../../src/client/group.ts";
 import type { Truba } from "../../src/client/truba.ts";
-import { engineLog } from "../engine.ts";
+import { engineLog } from "../support/engine.ts";
 import { noTasks, suiteWorld, ways } from "./ways.ts";
 
 const schema = z.object({ tags: z.array(z.string()) });

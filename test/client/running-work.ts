@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { queue, session } from "../../src/client/definitions.ts";
 import type { Truba } from "../../src/client/truba.ts";
-import { Gate } from "../checks.ts";
+import { Gate } from "../support/checks.ts";
 
 interface WorkSetup {
   /** The work of each tag is one task, one session and one run. */

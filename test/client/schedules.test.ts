@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { z } from "zod";
 import { queue, session } from "../../src/client/definitions.ts";
-import { until } from "../checks.ts";
+import { until } from "../support/checks.ts";
 import { suiteWorld, ways } from "./ways.ts";
 
 const schema = z.object({ due: z.string() });

@@ -19,7 +19,7 @@ import { CommandIndex } from "../../src/server/resp/command-index.ts";
 import { commandTable } from "../../src/server/resp/command-table.ts";
 import type { Command } from "../../src/server/resp/command.ts";
 import type { ServerContext } from "../../src/server/server-context.ts";
-import { type NodeSetup, openNode, stopNode } from "../node-builder.ts";
+import { type NodeSetup, openNode, stopNode } from "../support/node-builder.ts";
 import { serverContext } from "../server/ports.ts";
 
 export const partitions = [0, 1, 2, 3];

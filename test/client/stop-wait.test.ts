@@ -7,7 +7,7 @@ import type { TrubaError } from "../../src/base/errors.ts";
 import { limits } from "../../src/base/limits.ts";
 import { RespChannel } from "../../src/client/resp/resp-channel.ts";
 import { Truba } from "../../src/client/truba.ts";
-import { Gate } from "../checks.ts";
+import { Gate } from "../support/checks.ts";
 import { withPendingTimers } from "./pending-timers.ts";
 import { RunningWork } from "./running-work.ts";
 import { SpreadWorld } from "./spread-world.ts";

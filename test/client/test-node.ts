@@ -15,10 +15,10 @@ import type { Node, NodeOptions } from "../../src/node/node.ts";
 import type { ClientPort } from "../../src/server/resp/client-port.ts";
 import { HttpPort } from "../../src/server/http/http-port.ts";
 import type { ServerContext } from "../../src/server/server-context.ts";
-import { engineLog } from "../engine.ts";
+import { engineLog } from "../support/engine.ts";
 import { clientPort, type ContextOptions, serverContext } from "../server/ports.ts";
-import { type GatewayChoice, TestedNode } from "../tested-node.ts";
-import { freePort } from "../resources.ts";
+import { type GatewayChoice, TestedNode } from "../support/tested-node.ts";
+import { freePort } from "../support/resources.ts";
 
 export interface TestNodeOptions extends ContextOptions, GatewayChoice {
   readonly partitions?: number;

@@ -9,12 +9,12 @@ import { connect as connectHttp } from "../../src/client/http/connect-http.ts";
 import { connect } from "../../src/embedded/connect.ts";
 import type { Truba } from "../../src/client/truba.ts";
 import { LossyProxy } from "./lossy-proxy.ts";
-import { pluck, refusal } from "../checks.ts";
-import { listenLocally } from "../resources.ts";
+import { pluck, refusal } from "../support/checks.ts";
+import { listenLocally } from "../support/resources.ts";
 import { TestNode } from "./test-node.ts";
-import { withoutStall, ticksDuring } from "../durations.ts";
+import { withoutStall, ticksDuring } from "../support/durations.ts";
 import { withLimits } from "../../simulator/cluster/small-limits.ts";
-import { byRound } from "../round.ts";
+import { byRound } from "../support/round.ts";
 
 const timeout = "1s";
 

@@ -10,9 +10,9 @@ import { session } from "../../src/client/definitions.ts";
 import type { Truba } from "../../src/client/truba.ts";
 import { workflow } from "../../src/client/workflows/definition.ts";
 import { open } from "../../src/embedded/open.ts";
-import { pluck, until } from "../checks.ts";
-import { PostgresServer, noPostgres } from "../postgres/postgres-server.ts";
-import { committed } from "../postgres/transactions.ts";
+import { pluck, until } from "../support/checks.ts";
+import { PostgresServer, noPostgres } from "../support/postgres/postgres-server.ts";
+import { committed } from "../support/postgres/transactions.ts";
 import { TestNode } from "./test-node.ts";
 import { ways, world } from "./ways.ts";
 

@@ -7,8 +7,8 @@ import { connect } from "../../src/embedded/connect.ts";
 import type { QueueDefinition, SessionDefinition } from "../../src/client/definitions.ts";
 import { Truba, type TrubaOptions } from "../../src/client/truba.ts";
 import { LocalChannel } from "../../src/node/local-channel.ts";
-import { open } from "../engine.ts";
-import { type GatewayChoice, isGatewayRun } from "../tested-node.ts";
+import { open } from "../support/engine.ts";
+import { type GatewayChoice, isGatewayRun } from "../support/tested-node.ts";
 import { TestNode } from "./test-node.ts";
 
 export type Way = "in process" | "over RESP" | "over HTTP";

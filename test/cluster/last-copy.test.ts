@@ -14,7 +14,7 @@ import {
 } from "../../simulator/damage/damaged-files.ts";
 import type { MemberHost } from "../../simulator/members/member-host.ts";
 import { must } from "../../src/base/assert.ts";
-import { byRound } from "../round.ts";
+import { byRound } from "../support/round.ts";
 
 type Scene = { world: DamageWorld } & Record<"a" | "b" | "c", MemberHost>;
 

@@ -4,7 +4,7 @@ import { suite, test } from "node:test";
 import { fileKinds, imageOf } from "../../simulator/damage/damaged-files.ts";
 import { MemberLoad } from "../../simulator/members/member-load.ts";
 import { must } from "../../src/base/assert.ts";
-import { byRound } from "../round.ts";
+import { byRound } from "../support/round.ts";
 import { type Scene, leaveFree, nodeOf, queue, replicasOf, withCluster } from "./full-world.ts";
 
 /** Fills the hosts with a backlog, and then takes their last free byte. */

@@ -5,7 +5,7 @@ import { must } from "../../src/base/assert.ts";
 import { randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import type { LogEntry, Position, SharedLog } from "../../src/log/shared-log.ts";
-import { pluck, oneTo } from "../lists.ts";
+import { pluck, oneTo } from "../support/lists.ts";
 
 export interface LogUnderTest {
   readonly log: SharedLog;

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { queue } from "../../src/client/definitions.ts";
-import { until } from "../checks.ts";
+import { until } from "../support/checks.ts";
 import { deliveryWorld, type Received } from "./delivery-world.ts";
 
 type Settings = Readonly<Record<string, string | number>>;

@@ -11,8 +11,8 @@ import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
 import { queue } from "../../src/client/definitions.ts";
 import { LocalChannel } from "../../src/node/local-channel.ts";
-import { Certificates, noOpenssl } from "../certificates.ts";
-import { until } from "../checks.ts";
+import { Certificates, noOpenssl } from "../support/certificates.ts";
+import { until } from "../support/checks.ts";
 import { enough, none } from "../node/disk-space.ts";
 import { deliveryWorld } from "./delivery-world.ts";
 

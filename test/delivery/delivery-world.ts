@@ -11,10 +11,10 @@ import { NodeDeliveries } from "../../src/cli/node-deliveries.ts";
 import { Truba } from "../../src/client/truba.ts";
 import { LocalChannel } from "../../src/node/local-channel.ts";
 import { load } from "../cli/config/configuration-fixture.ts";
-import { engineLog } from "../engine.ts";
-import { eventually } from "../processes/fixtures/eventually.ts";
-import { listenLocally } from "../resources.ts";
-import { type GatewayChoice, TestedNode } from "../tested-node.ts";
+import { engineLog } from "../support/engine.ts";
+import { eventually } from "../support/eventually.ts";
+import { listenLocally } from "../support/resources.ts";
+import { type GatewayChoice, TestedNode } from "../support/tested-node.ts";
 
 /** A request that waits for the test to respond. */
 export interface Received {

@@ -5,7 +5,7 @@ import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
 import { freshSource } from "../../src/documents/source-name.ts";
 import { assertSettled, type Machine, MemberWorld, Roster } from "./links/member-world.ts";
-import { byRound } from "../round.ts";
+import { byRound } from "../support/round.ts";
 
 /** Strips the transactions of `c` from a message. */
 function withoutC(text: string): readonly string[] {

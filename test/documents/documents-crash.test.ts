@@ -14,7 +14,7 @@ import { loseAll, randomChooser, type CrashChooser } from "../../simulator/crash
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { SimulatedFileSystem } from "../../simulator/simulated-file-system.ts";
 import { openWorld, bareReplica } from "./documents-world.ts";
-import { byRound } from "../round.ts";
+import { byRound } from "../support/round.ts";
 
 const names = ["one", "two", "default"];
 /** Every `stride`-th disk operation is tried as a crash point. */

@@ -7,7 +7,7 @@ import { SystemClock } from "../../src/base/time/system-clock.ts";
 import { documentsGroup } from "../../src/documents/storage/journal.ts";
 import type { Node } from "../../src/node/node.ts";
 import { carry, openWorld, until, add } from "./documents-world.ts";
-import { pluck, oneTo } from "../lists.ts";
+import { pluck, oneTo } from "../support/lists.ts";
 
 /** Counts the journal entries that are still in the log. */
 function journalOf(node: Node): number {

@@ -6,8 +6,8 @@ import type { Replica } from "../../src/documents/order/replica.ts";
 import type { WireTransaction } from "../../src/documents/exchange.ts";
 import type { Json } from "../../src/base/json.ts";
 import { Follower, openWorld, until, add, bareReplica } from "./documents-world.ts";
-import { oneTo } from "../lists.ts";
-import { byRound } from "../round.ts";
+import { oneTo } from "../support/lists.ts";
+import { byRound } from "../support/round.ts";
 
 /** A remote writer that issues transactions without contacting the node. */
 class Elsewhere {

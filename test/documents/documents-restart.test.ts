@@ -4,7 +4,7 @@ import { suite, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { Follower, openWorld, until, add, exchange } from "./documents-world.ts";
-import { pluck } from "../lists.ts";
+import { pluck } from "../support/lists.ts";
 
 suite("finality across restarts (D10)", () => {
   for (const way of ["stopped", "killed", "stopped after a checkpoint"] as const)

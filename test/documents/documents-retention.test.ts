@@ -6,7 +6,7 @@ import { directoryOf } from "../../src/documents/document-name.ts";
 import type { Node } from "../../src/node/node.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { openWorld, add } from "./documents-world.ts";
-import { pluck } from "../lists.ts";
+import { pluck } from "../support/lists.ts";
 
 const dayMs = 86_400_000;
 

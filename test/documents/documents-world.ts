@@ -18,7 +18,7 @@ import { canonicalText } from "../../src/patch/canonical.ts";
 import type { Json } from "../../src/base/json.ts";
 import { decodePatch } from "../../src/patch/patch.ts";
 import { Tree } from "../../src/patch/tree.ts";
-import { type NodeSetup, openNode } from "../node-builder.ts";
+import { type NodeSetup, openNode } from "../support/node-builder.ts";
 
 export interface World {
   readonly files: FileSystem;

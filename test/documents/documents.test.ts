@@ -4,7 +4,7 @@ import { suite, test } from "node:test";
 import { TrubaError } from "../../src/base/errors.ts";
 import type { Documents } from "../../src/documents/documents.ts";
 import { Follower, carry, openWorld, until, add, exchange } from "./documents-world.ts";
-import { pluck, oneTo } from "../lists.ts";
+import { pluck, oneTo } from "../support/lists.ts";
 
 /** The documents of a new node. `await using` stops the node. */
 async function openDocuments() {

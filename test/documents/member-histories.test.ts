@@ -6,7 +6,7 @@ import { randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { freshSource } from "../../src/documents/source-name.ts";
 import { assertSettled, type Machine, MemberWorld } from "./links/member-world.ts";
-import { byRound } from "../round.ts";
+import { byRound } from "../support/round.ts";
 
 const names = ["notes", "plans"];
 

@@ -12,9 +12,9 @@ import { silentLogger } from "../../src/base/logger.ts";
 import { recordedOwner } from "../../src/base/ownership/owner-files.ts";
 import { SharedDirectory } from "../../src/base/ownership/shared-directory.ts";
 import { type EmbeddedTruba, open, type OpenOptions } from "../../src/index.ts";
-import { refusal, until } from "../checks.ts";
-import { replaceFileCall } from "../file-calls.ts";
-import { TemporaryDirectory } from "../resources.ts";
+import { refusal, until } from "../support/checks.ts";
+import { replaceFileCall } from "../support/file-calls.ts";
+import { TemporaryDirectory } from "../support/resources.ts";
 
 // @inputs test/stored/
 

@@ -11,8 +11,8 @@ import { must } from "../../src/base/assert.ts";
 import { TrubaError, systemError } from "../../src/base/errors.ts";
 import { Caller } from "../../src/client/caller.ts";
 import { type Truba, open, queue, session } from "../../src/index.ts";
-import { refusal, until } from "../checks.ts";
-import { TemporaryDirectory, freePort } from "../resources.ts";
+import { refusal, until } from "../support/checks.ts";
+import { TemporaryDirectory, freePort } from "../support/resources.ts";
 
 /** Also records what is printed to standard error. */
 class FailingFolder extends TemporaryDirectory {

@@ -11,9 +11,9 @@ import { BackupReader } from "../../src/node/backup/backup-reader.ts";
 import { lackingLines } from "../../src/node/backup/lacking-items.ts";
 import { restoreBackup } from "../../src/node/backup/restore.ts";
 import { saveBackup, wholeBackup } from "../../src/node/backup/whole-backup.ts";
-import { refusal } from "../checks.ts";
+import { refusal } from "../support/checks.ts";
 import { bytesOf, environmentOf } from "../node/backup/backup-world.ts";
-import { TemporaryDirectory, freePort } from "../resources.ts";
+import { TemporaryDirectory, freePort } from "../support/resources.ts";
 
 const doomed = "doomed".padEnd(1_000);
 const incomplete = { code: "DATADAMAGED", message: /^the backup is incomplete: it lacks/ };

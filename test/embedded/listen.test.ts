@@ -8,9 +8,9 @@ import { connect } from "../../src/embedded/connect.ts";
 import type { ListenOptions } from "../../src/embedded/embedded-truba.ts";
 import { open } from "../../src/embedded/open.ts";
 import type { NodeStatus } from "../../src/protocol/node-status.ts";
-import { refusal } from "../checks.ts";
+import { refusal } from "../support/checks.ts";
 import { noTasks } from "../client/ways.ts";
-import { freePort, TemporaryDirectory, listenLocally } from "../resources.ts";
+import { freePort, TemporaryDirectory, listenLocally } from "../support/resources.ts";
 
 const text = (bytes: Uint8Array | undefined): string => Buffer.from(bytes ?? "").toString();
 

@@ -14,8 +14,8 @@ import { SystemRandom } from "../../src/base/system-random.ts";
 import { VirtualClock } from "../../src/base/time/virtual-clock.ts";
 import { Node } from "../../src/node/node.ts";
 import { open } from "../../src/embedded/open.ts";
-import { assertAscending } from "../checks.ts";
-import { TemporaryDirectory } from "../resources.ts";
+import { assertAscending } from "../support/checks.ts";
+import { TemporaryDirectory } from "../support/resources.ts";
 
 const refuses = (options: object, message: RegExp) =>
   assert.rejects(open({ memory: true, clock: new VirtualClock(), ...options }), message);

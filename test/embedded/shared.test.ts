@@ -8,9 +8,9 @@ import { maxLevel } from "../../src/base/feature-level.ts";
 import { limits } from "../../src/base/limits.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { connect, type EmbeddedTruba, open, type OpenOptions, session } from "../../src/index.ts";
-import { Gate, pluck, refusal, until } from "../checks.ts";
+import { Gate, pluck, refusal, until } from "../support/checks.ts";
 import { noTasks } from "../client/ways.ts";
-import { freePort, TemporaryDirectory } from "../resources.ts";
+import { freePort, TemporaryDirectory } from "../support/resources.ts";
 
 // @inputs test/stored/
 

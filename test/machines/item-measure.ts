@@ -8,8 +8,8 @@ import { getHeapSpaceStatistics } from "node:v8";
 import { must } from "../../src/base/assert.ts";
 import { NodeFileSystem } from "../../src/base/files/node-file-system.ts";
 import { bytesOf } from "../../src/cluster/partition-totals.ts";
-import { keepAlive, openNode, stopNode } from "../node-builder.ts";
-import { TemporaryDirectory } from "../resources.ts";
+import { keepAlive, openNode, stopNode } from "../support/node-builder.ts";
+import { TemporaryDirectory } from "../support/resources.ts";
 import { Draws } from "../state/draws.ts";
 import { RestlessClock } from "../state/restless-clock.ts";
 import {

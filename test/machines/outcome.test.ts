@@ -12,7 +12,7 @@ import {
   sessionStatuses,
 } from "../../src/machines/outcome.ts";
 import { decodeOutcome, encodeOutcome } from "../../src/machines/outcome-codec.ts";
-import { byRound } from "../round.ts";
+import { byRound } from "../support/round.ts";
 
 const version = fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER });
 const code = fc.constantFrom(...errorCodes);

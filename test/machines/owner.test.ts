@@ -12,7 +12,7 @@ import {
 } from "../../src/machines/owner.ts";
 import { HeapMeter } from "../../src/state/heap-meter.ts";
 import { forSeeds } from "../state/draws.ts";
-import { byRound } from "../round.ts";
+import { byRound } from "../support/round.ts";
 
 suite("owners", () => {
   test("an owner takes 24 bytes and round-trips up to the largest safe integer", () => {

@@ -23,7 +23,7 @@ import {
   versionSeven,
 } from "./replica.ts";
 import { DiskReplica } from "./disk-replica.ts";
-import { byRound } from "../round.ts";
+import { byRound } from "../support/round.ts";
 
 const start = 1_700_000_000_000;
 

@@ -6,7 +6,7 @@ import { NumberSet } from "../../src/machines/number-set.ts";
 import { SortedRows } from "../../src/machines/sorted-rows.ts";
 import { HeapMeter } from "../../src/state/heap-meter.ts";
 import { type Draws, forSeeds } from "../state/draws.ts";
-import { byRound } from "../round.ts";
+import { byRound } from "../support/round.ts";
 
 type Row = readonly [number, number, number];
 

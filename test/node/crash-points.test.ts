@@ -13,7 +13,7 @@ import type { CrashChooser } from "../../simulator/crash-chooser.ts";
 import type { PlainOperation } from "../../simulator/node-operations.ts";
 import { NodeSimulation } from "../../simulator/node-simulation.ts";
 import { keyOf, set } from "./node-world.ts";
-import { byRound } from "../round.ts";
+import { byRound } from "../support/round.ts";
 
 type Step =
   | { readonly partition: number; readonly operation: PlainOperation; readonly requestId?: string }

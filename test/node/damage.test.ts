@@ -6,7 +6,7 @@ import { TrubaError } from "../../src/base/errors.ts";
 import { dataDirectory } from "../../simulator/node-simulation.ts";
 import type { NodeSimulation } from "../../simulator/node-simulation.ts";
 import { contentsOf, fill, openDirectly, set, startNode } from "./node-world.ts";
-import { byRound } from "../round.ts";
+import { byRound } from "../support/round.ts";
 
 /** Multiplies the distance between two flipped bits. */
 const stride = byRound({ short: 7, long: 1 });

@@ -14,7 +14,7 @@ import type { Message } from "../../src/raft/vocabulary.ts";
 import { Machines, dataDirectory, emptyCluster, summaryOf } from "../cluster/machines.ts";
 import { copyCheckpoint } from "./checkpoint-copy.ts";
 import { codeOf, set } from "./node-world.ts";
-import { byRound } from "../round.ts";
+import { byRound } from "../support/round.ts";
 
 type Story = Awaited<ReturnType<typeof farBehind>>;
 

@@ -9,7 +9,7 @@ import { delay } from "../../src/base/time/clock.ts";
 import { Truba } from "../../src/client/truba.ts";
 import { workflow } from "../../src/index.ts";
 import { LocalChannel } from "../../src/node/local-channel.ts";
-import type { NodeSetup } from "../node-builder.ts";
+import type { NodeSetup } from "../support/node-builder.ts";
 import { bytesOf, restored } from "./backup/backup-world.ts";
 import { RequestsWorld, codeOf } from "./requests/requests-world.ts";
 

@@ -5,12 +5,12 @@ import { RaftLog } from "../../src/log/raft/raft-log.ts";
 import { Once } from "../../src/machines/once/once.ts";
 import { Outbox } from "../../src/partition/outbox.ts";
 import { UndoList } from "../../src/state/undo-list.ts";
-import { mutate } from "../mutate.ts";
+import { mutate } from "../support/mutate.ts";
 import { crashRun } from "../../simulator/node-crash.ts";
 import { SimulatedFileHandle } from "../../simulator/simulated-file-handle.ts";
 import { SimulatedFileSystem } from "../../simulator/simulated-file-system.ts";
-import { byRound } from "../round.ts";
-import { findFailure, playUntil } from "../seed-search.ts";
+import { byRound } from "../support/round.ts";
+import { findFailure, playUntil } from "../support/seed-search.ts";
 
 const seeds = byRound({ short: 3, long: 50 });
 

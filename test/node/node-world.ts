@@ -5,7 +5,7 @@ import type { Node } from "../../src/node/node.ts";
 import type { Outcome } from "../../src/machines/outcome.ts";
 import { NodeSimulation, dataDirectory } from "../../simulator/node-simulation.ts";
 import type { Issued } from "../../simulator/node-simulation.ts";
-import { type NodeSetup, openNode } from "../node-builder.ts";
+import { type NodeSetup, openNode } from "../support/node-builder.ts";
 
 export function keyOf(number: number): string {
   return `00000000000040008000${number.toString(16).padStart(12, "0")}`;

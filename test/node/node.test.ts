@@ -5,7 +5,7 @@ import { must } from "../../src/base/assert.ts";
 import { dataDirectory, NodeSimulation } from "../../simulator/node-simulation.ts";
 import { codeOf, fill, keyOf, openDirectly, set, startNode } from "./node-world.ts";
 import { withLimits } from "../../simulator/cluster/small-limits.ts";
-import { byRound } from "../round.ts";
+import { byRound } from "../support/round.ts";
 
 suite("one turn serves all partitions", () => {
   test("an idle node commits a single operation immediately, with one sync", async () => {

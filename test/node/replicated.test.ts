@@ -7,7 +7,7 @@ import { type KindSettings, kindDefaults } from "../../src/machines/sessions/kin
 import { type Asked, type Machine, emptyCluster } from "../cluster/machines.ts";
 import { codeOf as codeOfOutcome, set } from "./node-world.ts";
 import { withLimits } from "../../simulator/cluster/small-limits.ts";
-import { byRound } from "../round.ts";
+import { byRound } from "../support/round.ts";
 
 function codeOf({ answers }: Asked): string {
   assert.ok(answers.length <= 1, `answered ${answers.length} times`);

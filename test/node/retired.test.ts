@@ -16,7 +16,7 @@ import {
   renumber,
   settleWithout,
 } from "./replica-changes.ts";
-import { byRound } from "../round.ts";
+import { byRound } from "../support/round.ts";
 
 function pathsOf(host: Machine, pattern: RegExp): string[] {
   return host.files.paths().filter((path) => pattern.test(path));

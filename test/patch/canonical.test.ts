@@ -7,7 +7,7 @@ import { canonicalText, jsonEqual } from "../../src/patch/canonical.ts";
 import type { Json } from "../../src/base/json.ts";
 import { isLighter, weightOf } from "../../src/patch/weight.ts";
 import { randomJson } from "./random-json.ts";
-import { byRound } from "../round.ts";
+import { byRound } from "../support/round.ts";
 
 suite("canonical JSON (RFC 8785)", () => {
   test("canonicalizes the example of §3.2.2 and §3.2.4", () => {

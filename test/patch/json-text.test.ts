@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";
 import { inexactNumber, parseJson, repeatedName } from "../../src/patch/json-text.ts";
-import { cpuMsOf } from "../durations.ts";
+import { cpuMsOf } from "../support/durations.ts";
 
 suite("parsing JSON text", () => {
   test("keeps __proto__ as an own member, and the last value of a duplicate name", () => {

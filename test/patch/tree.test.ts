@@ -12,7 +12,7 @@ import { Tree } from "../../src/patch/tree.ts";
 import { Undo } from "../../src/patch/undo.ts";
 import { weightOf } from "../../src/patch/weight.ts";
 import { plainNames, randomJson, randomPatch, structuredCloneOf } from "./random-json.ts";
-import { byRound } from "../round.ts";
+import { byRound } from "../support/round.ts";
 
 /** The short round runs a tenth of the seeds. */
 const share = byRound({ short: 0.1, long: 1 });

@@ -9,10 +9,10 @@ import type { Json } from "../../src/base/json.ts";
 import { decodePatch, type Patch } from "../../src/patch/patch.ts";
 import { Tree } from "../../src/patch/tree.ts";
 import { upsertPatch } from "../../src/patch/upsert.ts";
-import { pluck } from "../checks.ts";
+import { pluck } from "../support/checks.ts";
 import { randomJson, randomPatch, structuredCloneOf } from "./random-json.ts";
 import { add, copy, remove, replace } from "./trees.ts";
-import { byRound } from "../round.ts";
+import { byRound } from "../support/round.ts";
 
 const strict = { upsert: false, maxWeight: limits.documentMaxBytes };
 const lenient = { ...strict, upsert: true };

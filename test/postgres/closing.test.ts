@@ -15,9 +15,9 @@ import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { delay } from "../../src/base/time/clock.ts";
 import { Truba } from "../../src/client/truba.ts";
 import { LocalChannel } from "../../src/node/local-channel.ts";
-import { openNode, stopNode } from "../node-builder.ts";
-import { eventually } from "../processes/fixtures/eventually.ts";
-import { storeOf } from "./instances.ts";
+import { openNode, stopNode } from "../support/node-builder.ts";
+import { eventually } from "../support/eventually.ts";
+import { storeOf } from "../support/postgres/instances.ts";
 
 for (const waiter of ["its client", "its grace period"])
   test(`the node does not wait for a database that ${waiter} has waited for in vain`, async () => {

@@ -11,9 +11,9 @@ import { open } from "../../src/embedded/open.ts";
 import type { OpenOptions } from "../../src/embedded/open-options.ts";
 import { hostOf, newClient } from "../../src/postgres/driver.ts";
 import { connectPrimary } from "../../src/postgres/primary.ts";
-import { Certificates, noOpenssl } from "../certificates.ts";
-import { eventually } from "../processes/fixtures/eventually.ts";
-import { PostgresServer, noPostgres, urlOf } from "./postgres-server.ts";
+import { Certificates, noOpenssl } from "../support/certificates.ts";
+import { eventually } from "../support/eventually.ts";
+import { PostgresServer, noPostgres, urlOf } from "../support/postgres/postgres-server.ts";
 
 const clock = new SystemClock();
 

@@ -5,7 +5,7 @@ import { silentLogger } from "../../src/base/logger.ts";
 import { SystemClock } from "../../src/base/time/system-clock.ts";
 import { readPostgresAddress } from "../../src/postgres/address.ts";
 import { PostgresStore } from "../../src/postgres/postgres-database.ts";
-import { PostgresServer, noPostgres } from "./postgres-server.ts";
+import { PostgresServer, noPostgres } from "../support/postgres/postgres-server.ts";
 
 test("a reconnect accepts only the same cluster and settings", { skip: noPostgres }, async (t) => {
   await using server = await PostgresServer.create();

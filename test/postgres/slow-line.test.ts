@@ -8,10 +8,10 @@ import { after, before, suite, test, type TestContext } from "node:test";
 import { VirtualClock } from "../../src/base/time/virtual-clock.ts";
 import { newClient } from "../../src/postgres/driver.ts";
 import { PostgresSession } from "../../src/postgres/session.ts";
-import { Certificates, noOpenssl } from "../certificates.ts";
-import { eventually } from "../processes/fixtures/eventually.ts";
-import { listenLocally } from "../resources.ts";
-import { PostgresServer, noPostgres } from "./postgres-server.ts";
+import { Certificates, noOpenssl } from "../support/certificates.ts";
+import { eventually } from "../support/eventually.ts";
+import { listenLocally } from "../support/resources.ts";
+import { PostgresServer, noPostgres } from "../support/postgres/postgres-server.ts";
 
 const large = 2_000_000;
 const silence = { message: /did not respond within 10000 ms/ };

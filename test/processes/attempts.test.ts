@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { dirname, join } from "node:path";
 import { suite, test } from "node:test";
 import { pathToFileURL } from "node:url";
-import { attemptRounds } from "./fixtures/attempt-rounds.ts";
-import { TemporaryDirectory, main, notBuilt, runTool } from "./fixtures/program.ts";
+import { attemptRounds } from "../long/attempts/attempt-rounds.ts";
+import { TemporaryDirectory, main, notBuilt, runTool } from "../support/processes/program.ts";
 
 /** Works until no task or session is left. The payload "poison" kills the process. */
 const program = `

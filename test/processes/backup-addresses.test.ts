@@ -6,10 +6,10 @@ import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { parseAddress } from "../../src/base/network/addresses.ts";
 import { encodeRequest } from "../../src/protocol/resp/resp-request-writer.ts";
-import { ProcessCluster } from "./fixtures/cluster.ts";
-import { ends } from "./fixtures/command-end.ts";
-import { notBuilt } from "./fixtures/program.ts";
-import { restoreOnto } from "./fixtures/restored-cluster.ts";
+import { ProcessCluster } from "../support/processes/cluster.ts";
+import { ends } from "../support/processes/command-end.ts";
+import { notBuilt } from "../support/processes/program.ts";
+import { restoreOnto } from "../support/processes/restored-cluster.ts";
 
 test("a backup skips a node that responds but cannot begin one", { skip: notBuilt }, async () => {
   await using cluster = new ProcessCluster();

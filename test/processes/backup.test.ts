@@ -7,13 +7,13 @@ import { after, before, suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { silentLogger } from "../../src/base/logger.ts";
 import { type Truba, connect, open } from "../../src/index.ts";
-import { freshLog } from "../postgres/instances.ts";
-import { PostgresServer, noPostgres } from "../postgres/postgres-server.ts";
-import { sameDigests } from "./fixtures/cluster-rounds.ts";
-import { ProcessCluster } from "./fixtures/cluster.ts";
-import { eventually } from "./fixtures/eventually.ts";
-import { FaultShim, noShim } from "./fixtures/fault-shim.ts";
-import { fingerprint } from "./fixtures/log-damage.ts";
+import { freshLog } from "../support/postgres/instances.ts";
+import { PostgresServer, noPostgres } from "../support/postgres/postgres-server.ts";
+import { sameDigests } from "../long/cluster/cluster-rounds.ts";
+import { ProcessCluster } from "../support/processes/cluster.ts";
+import { eventually } from "../support/eventually.ts";
+import { FaultShim, noShim } from "../support/processes/fault-shim.ts";
+import { fingerprint } from "../support/processes/log-damage.ts";
 import {
   type Ended,
   type ProcessOptions,
@@ -24,9 +24,9 @@ import {
   notBuilt,
   run,
   runServe,
-} from "./fixtures/program.ts";
-import { PseudoTerminal, noTerminal } from "./fixtures/pseudo-terminal.ts";
-import { tokenOf, tokensYaml } from "./fixtures/tokens.ts";
+} from "../support/processes/program.ts";
+import { PseudoTerminal, noTerminal } from "../support/processes/pseudo-terminal.ts";
+import { tokenOf, tokensYaml } from "../support/processes/tokens.ts";
 
 const large = Buffer.alloc(50_000, "large");
 const add = (path: string, value: number) => [{ op: "add", path, value }] as const;

@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect, open, queue, session, workflow } from "../../src/index.ts";
-import { until } from "../checks.ts";
-import { notBuilt, ServerProcess, TemporaryDirectory } from "./fixtures/program.ts";
+import { until } from "../support/checks.ts";
+import { notBuilt, ServerProcess, TemporaryDirectory } from "../support/processes/program.ts";
 
 function block(ms: number): void {
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);

@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { cpSync, mkdirSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { Project, repository } from "../applications/project.ts";
-import { launch, noChromium, shoot } from "./fixtures/chromium.ts";
-import { freePort, notBuilt } from "./fixtures/program.ts";
+import { Project, repository } from "../long/applications/project.ts";
+import { launch, noChromium, shoot } from "../support/processes/chromium.ts";
+import { freePort, notBuilt } from "../support/processes/program.ts";
 
 // @inputs examples/chat/
 

@@ -5,8 +5,8 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { after, before, suite, test } from "node:test";
-import { notBuilt, ServerProcess } from "./fixtures/program.ts";
-import { type AnyClient, clients, errors, fieldOf } from "./fixtures/redis-clients.ts";
+import { notBuilt, ServerProcess } from "../support/processes/program.ts";
+import { type AnyClient, clients, errors, fieldOf } from "../support/processes/redis-clients.ts";
 
 const settings = `sessions:
   payment:

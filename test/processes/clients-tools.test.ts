@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { dirname } from "node:path";
 import { after, before, suite, test } from "node:test";
-import { byRound } from "../round.ts";
-import { keyOf } from "./fixtures/client.ts";
-import { eventually } from "./fixtures/eventually.ts";
+import { byRound } from "../support/round.ts";
+import { keyOf } from "../support/processes/client.ts";
+import { eventually } from "../support/eventually.ts";
 import {
   notBuilt,
   type Ended,
@@ -12,7 +12,7 @@ import {
   RunningProcess,
   runTool,
   ServerProcess,
-} from "./fixtures/program.ts";
+} from "../support/processes/program.ts";
 
 /** The program that runs a command in a pseudo terminal. */
 const terminal = "script";

@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import { setTimeout as wait } from "node:timers/promises";
 import { Redis as Redis6 } from "ioredis6";
-import { byRound } from "../round.ts";
-import { keyOf, textOf } from "./fixtures/client.ts";
-import { notBuilt, ServerProcess } from "./fixtures/program.ts";
-import { clients, errors, fieldOf } from "./fixtures/redis-clients.ts";
+import { byRound } from "../support/round.ts";
+import { keyOf, textOf } from "../support/processes/client.ts";
+import { notBuilt, ServerProcess } from "../support/processes/program.ts";
+import { clients, errors, fieldOf } from "../support/processes/redis-clients.ts";
 
 suite("records through Redis clients", { skip: notBuilt }, () => {
   const server = new ServerProcess();

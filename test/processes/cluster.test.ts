@@ -9,16 +9,22 @@ import { connect as connectHttp } from "../../src/client/http/connect-http.ts";
 import { connect } from "../../src/embedded/connect.ts";
 import type { Truba } from "../../src/client/truba.ts";
 import type { Heartbeat } from "../../src/protocol/heartbeat.ts";
-import { Certificates, noOpenssl } from "../certificates.ts";
-import { freePort } from "../resources.ts";
-import { Client, keyOf, textOf } from "./fixtures/client.ts";
-import { openLines } from "./fixtures/cluster-load.ts";
-import { runClusterRounds, sameDigests } from "./fixtures/cluster-rounds.ts";
-import { ProcessCluster } from "./fixtures/cluster.ts";
-import { eventually } from "./fixtures/eventually.ts";
-import { notBuilt, run, missing, runTool, type ServerProcess } from "./fixtures/program.ts";
-import { clients } from "./fixtures/redis-clients.ts";
-import { makeToken, tokensYaml } from "./fixtures/tokens.ts";
+import { Certificates, noOpenssl } from "../support/certificates.ts";
+import { freePort } from "../support/resources.ts";
+import { Client, keyOf, textOf } from "../support/processes/client.ts";
+import { openLines } from "../long/cluster/cluster-load.ts";
+import { runClusterRounds, sameDigests } from "../long/cluster/cluster-rounds.ts";
+import { ProcessCluster } from "../support/processes/cluster.ts";
+import { eventually } from "../support/eventually.ts";
+import {
+  notBuilt,
+  run,
+  missing,
+  runTool,
+  type ServerProcess,
+} from "../support/processes/program.ts";
+import { clients } from "../support/processes/redis-clients.ts";
+import { makeToken, tokensYaml } from "../support/processes/tokens.ts";
 
 // @inputs test/stored/
 

@@ -4,11 +4,11 @@ import { createServer, request } from "node:http";
 import { suite, test } from "node:test";
 import { fastify, type FastifyReply, type FastifyRequest } from "fastify";
 import { connect } from "../../src/index.ts";
-import { listenLocally } from "../resources.ts";
-import { launch, noChromium, shoot } from "./fixtures/chromium.ts";
-import { ConsolePage } from "./fixtures/console.ts";
-import { apply, row } from "./fixtures/documents-page.ts";
-import { anyPort, notBuilt, ServerProcess } from "./fixtures/program.ts";
+import { listenLocally } from "../support/resources.ts";
+import { launch, noChromium, shoot } from "../support/processes/chromium.ts";
+import { ConsolePage } from "../support/processes/console.ts";
+import { apply, row } from "../support/processes/documents-page.ts";
+import { anyPort, notBuilt, ServerProcess } from "../support/processes/program.ts";
 
 const sections = [
   "queues",

@@ -5,10 +5,10 @@ import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { type Truba, json, queue } from "../../src/client/public-names.ts";
 import type { Activity } from "../../src/protocol/overview.ts";
-import { checkPage, noChromium } from "./fixtures/chromium.ts";
-import { markup, sharedConsole } from "./fixtures/console.ts";
-import { eventually } from "./fixtures/eventually.ts";
-import { notBuilt } from "./fixtures/program.ts";
+import { checkPage, noChromium } from "../support/processes/chromium.ts";
+import { markup, sharedConsole } from "../support/processes/console.ts";
+import { eventually } from "../support/eventually.ts";
+import { notBuilt } from "../support/processes/program.ts";
 
 /** Creates a queue with dead tasks that failed with `reason`. Resolves with their numbers. */
 async function deadTasks(db: Truba, name: string, payloads: readonly string[], reason: string) {

@@ -2,12 +2,12 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { FatalError } from "../../src/index.ts";
-import { Gate } from "../checks.ts";
-import { checkPage, noChromium } from "./fixtures/chromium.ts";
-import { sharedConsole } from "./fixtures/console.ts";
-import { eventually } from "./fixtures/eventually.ts";
-import { Bank, payAll, payroll } from "./fixtures/payroll.ts";
-import { notBuilt } from "./fixtures/program.ts";
+import { Gate } from "../support/checks.ts";
+import { checkPage, noChromium } from "../support/processes/chromium.ts";
+import { sharedConsole } from "../support/processes/console.ts";
+import { eventually } from "../support/eventually.ts";
+import { Bank, payAll, payroll } from "../support/processes/payroll.ts";
+import { notBuilt } from "../support/processes/program.ts";
 
 const quiet = { onError: () => {} };
 const people = Array.from({ length: 100 }, (_, at) => `p${String(at).padStart(2, "0")}`);

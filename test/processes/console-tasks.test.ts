@@ -5,11 +5,11 @@ import { suite, test } from "node:test";
 import type { Response } from "playwright-core";
 import { must } from "../../src/base/assert.ts";
 import { FatalError, type Truba, json, queue, workflow } from "../../src/client/public-names.ts";
-import { byRound } from "../round.ts";
-import { checkPage, noChromium } from "./fixtures/chromium.ts";
-import { type ConsolePage, markup, sharedConsole } from "./fixtures/console.ts";
-import { eventually } from "./fixtures/eventually.ts";
-import { notBuilt } from "./fixtures/program.ts";
+import { byRound } from "../support/round.ts";
+import { checkPage, noChromium } from "../support/processes/chromium.ts";
+import { type ConsolePage, markup, sharedConsole } from "../support/processes/console.ts";
+import { eventually } from "../support/eventually.ts";
+import { notBuilt } from "../support/processes/program.ts";
 
 const mailsCount = byRound({ short: 11_000, long: 100_000 });
 const quiet = { onError: () => {} };

@@ -9,11 +9,11 @@ import {
   session as kind,
   workflow,
 } from "../../src/client/public-names.ts";
-import { Gate } from "../checks.ts";
-import { checkPage, noChromium } from "./fixtures/chromium.ts";
-import { markup, sharedConsole } from "./fixtures/console.ts";
-import { eventually } from "./fixtures/eventually.ts";
-import { notBuilt } from "./fixtures/program.ts";
+import { Gate } from "../support/checks.ts";
+import { checkPage, noChromium } from "../support/processes/chromium.ts";
+import { markup, sharedConsole } from "../support/processes/console.ts";
+import { eventually } from "../support/eventually.ts";
+import { notBuilt } from "../support/processes/program.ts";
 
 const text = (bytes: Uint8Array | undefined) => new TextDecoder().decode(bytes);
 const quiet = { onError: () => {} };

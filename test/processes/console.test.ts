@@ -11,14 +11,20 @@ import { connect, open, workflow } from "../../src/index.ts";
 import { detached } from "../../src/machines/owner.ts";
 import { HttpPort } from "../../src/server/http/http-port.ts";
 import { matchesPath } from "../../src/server/http/route.ts";
-import { openNode, stopNode } from "../node-builder.ts";
+import { openNode, stopNode } from "../support/node-builder.ts";
 import { serverContext } from "../server/ports.ts";
-import { checkPage, launch, noChromium, overflowOf } from "./fixtures/chromium.ts";
-import { ProcessCluster } from "./fixtures/cluster.ts";
-import { ConsolePage } from "./fixtures/console.ts";
-import { eventually } from "./fixtures/eventually.ts";
-import { ServerProcess, TemporaryDirectory, anyPort, notBuilt, run } from "./fixtures/program.ts";
-import { tokenOf, tokensYaml } from "./fixtures/tokens.ts";
+import { checkPage, launch, noChromium, overflowOf } from "../support/processes/chromium.ts";
+import { ProcessCluster } from "../support/processes/cluster.ts";
+import { ConsolePage } from "../support/processes/console.ts";
+import { eventually } from "../support/eventually.ts";
+import {
+  ServerProcess,
+  TemporaryDirectory,
+  anyPort,
+  notBuilt,
+  run,
+} from "../support/processes/program.ts";
+import { tokenOf, tokensYaml } from "../support/processes/tokens.ts";
 
 // These scripts run in the page.
 const focused = `document.activeElement.getAttribute("aria-label") ?? document.activeElement.textContent`;

@@ -1,9 +1,9 @@
 /** Kills a node repeatedly under load. `npm run crash -- --rounds 200` runs more rounds. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { seedOfRound, byRound } from "../round.ts";
-import { runCrashRounds } from "./fixtures/crash-rounds.ts";
-import { notBuilt, TemporaryDirectory } from "./fixtures/program.ts";
+import { seedOfRound, byRound } from "../support/round.ts";
+import { runCrashRounds } from "../long/crash/crash-rounds.ts";
+import { notBuilt, TemporaryDirectory } from "../support/processes/program.ts";
 
 /** The short round writes too little for a second segment or checkpoint. */
 const size = byRound({

@@ -7,9 +7,15 @@ import { must } from "../../src/base/assert.ts";
 import { NodeFileSystem } from "../../src/base/files/node-file-system.ts";
 import { checkCheckpoints } from "../../src/state/checkpoint-check.ts";
 import { kinds } from "../../src/wal/format.ts";
-import { keyOf, textOf } from "./fixtures/client.ts";
-import { commitOffset, fingerprint, StoppedNode } from "./fixtures/log-damage.ts";
-import { notBuilt, run, TemporaryDirectory, runServe, ServerProcess } from "./fixtures/program.ts";
+import { keyOf, textOf } from "../support/processes/client.ts";
+import { commitOffset, fingerprint, StoppedNode } from "../support/processes/log-damage.ts";
+import {
+  notBuilt,
+  run,
+  TemporaryDirectory,
+  runServe,
+  ServerProcess,
+} from "../support/processes/program.ts";
 
 const flags = ["--partitions", "2"];
 const keys = Array.from({ length: 300 }, (_, number) => keyOf(number));

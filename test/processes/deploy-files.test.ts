@@ -16,10 +16,10 @@ import {
   kubernetesNodes,
   repository,
   systemdNodes,
-} from "./fixtures/deploy-files.ts";
-import { Deployment, assertLifecycle } from "./fixtures/deployment.ts";
-import { eventually } from "./fixtures/eventually.ts";
-import { nodePools, poolNodes, poolPods } from "./fixtures/node-pools.ts";
+} from "../support/processes/deploy-files.ts";
+import { Deployment, assertLifecycle } from "../support/processes/deployment.ts";
+import { eventually } from "../support/eventually.ts";
+import { nodePools, poolNodes, poolPods } from "../support/processes/node-pools.ts";
 import {
   RunningProcess,
   TemporaryDirectory,
@@ -27,7 +27,7 @@ import {
   missing,
   notBuilt,
   runTool,
-} from "./fixtures/program.ts";
+} from "../support/processes/program.ts";
 
 // @inputs .dockerignore scripts/build.mjs
 

@@ -5,10 +5,10 @@ import { join } from "node:path";
 import { suite, test } from "node:test";
 import { parse } from "yaml";
 import { must } from "../../src/base/assert.ts";
-import { closedPort } from "../resources.ts";
-import { composeNodes, deployText, repository } from "./fixtures/deploy-files.ts";
-import { Deployment, assertLifecycle } from "./fixtures/deployment.ts";
-import { missing, notBuilt } from "./fixtures/program.ts";
+import { closedPort } from "../support/resources.ts";
+import { composeNodes, deployText, repository } from "../support/processes/deploy-files.ts";
+import { Deployment, assertLifecycle } from "../support/processes/deployment.ts";
+import { missing, notBuilt } from "../support/processes/program.ts";
 
 // @inputs docs/operations/runbook.md
 

@@ -5,10 +5,10 @@ import { join } from "node:path";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { connect } from "../../src/embedded/connect.ts";
-import { Deadline } from "../durations.ts";
-import { eventually } from "./fixtures/eventually.ts";
-import { freePort, notBuilt, run, TemporaryDirectory } from "./fixtures/program.ts";
-import { noTerminal, PseudoTerminal } from "./fixtures/pseudo-terminal.ts";
+import { Deadline } from "../support/durations.ts";
+import { eventually } from "../support/eventually.ts";
+import { freePort, notBuilt, run, TemporaryDirectory } from "../support/processes/program.ts";
+import { noTerminal, PseudoTerminal } from "../support/processes/pseudo-terminal.ts";
 
 suite("truba dev", { skip: notBuilt || noTerminal }, () => {
   test("dev runs three nodes, keeps serving when one is killed, and stops all on Ctrl-C", async () => {

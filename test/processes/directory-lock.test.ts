@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { NodeFileSystem } from "../../src/base/files/node-file-system.ts";
-import { Program } from "./fixtures/library-program.ts";
-import { TemporaryDirectory } from "./fixtures/program.ts";
+import { Program } from "../support/processes/library-program.ts";
+import { TemporaryDirectory } from "../support/processes/program.ts";
 
 // @inputs src/base/files/node-file-system.ts
 

@@ -3,9 +3,15 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, suite, test } from "node:test";
-import { closedPort } from "../resources.ts";
-import { eventually } from "./fixtures/eventually.ts";
-import { notBuilt, run, begin, type RunningProcess, ServerProcess } from "./fixtures/program.ts";
+import { closedPort } from "../support/resources.ts";
+import { eventually } from "../support/eventually.ts";
+import {
+  notBuilt,
+  run,
+  begin,
+  type RunningProcess,
+  ServerProcess,
+} from "../support/processes/program.ts";
 
 const flags = ["--partitions", "2", "--name", "n1"];
 

@@ -1,9 +1,9 @@
 /** An `Idempotency-Key` is replicated to other nodes together with its change. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ProcessCluster } from "./fixtures/cluster.ts";
-import { eventually } from "./fixtures/eventually.ts";
-import { notBuilt } from "./fixtures/program.ts";
+import { ProcessCluster } from "../support/processes/cluster.ts";
+import { eventually } from "../support/eventually.ts";
+import { notBuilt } from "../support/processes/program.ts";
 
 async function append(url: string, value: string): Promise<void> {
   const headers = { "content-type": "application/json-patch+json", "idempotency-key": value };

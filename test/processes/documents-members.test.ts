@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { cpSync, renameSync, rmSync } from "node:fs";
 import { suite, test } from "node:test";
 import { connect } from "../../src/embedded/connect.ts";
-import { ProcessCluster } from "./fixtures/cluster.ts";
-import { eventually } from "./fixtures/eventually.ts";
-import { Deadline } from "../durations.ts";
-import { notBuilt, type ServerProcess } from "./fixtures/program.ts";
+import { ProcessCluster } from "../support/processes/cluster.ts";
+import { eventually } from "../support/eventually.ts";
+import { Deadline } from "../support/durations.ts";
+import { notBuilt, type ServerProcess } from "../support/processes/program.ts";
 
 async function add(node: ServerProcess, key: string, options: { until?: "final" } = {}) {
   await using db = await connect(node.address);

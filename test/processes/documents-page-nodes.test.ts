@@ -3,7 +3,14 @@ import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import type { Browser } from "playwright-core";
 import type { DocumentStatus } from "../../src/documents/vocabulary.ts";
-import { checkPage, closePage, launch, noChromium, openPage, shoot } from "./fixtures/chromium.ts";
+import {
+  checkPage,
+  closePage,
+  launch,
+  noChromium,
+  openPage,
+  shoot,
+} from "../support/processes/chromium.ts";
 import {
   append,
   apply,
@@ -14,10 +21,10 @@ import {
   row,
   selectedPointer,
   shows,
-} from "./fixtures/documents-page.ts";
-import { eventually } from "./fixtures/eventually.ts";
-import { notBuilt } from "./fixtures/program.ts";
-import { documentNode } from "./fixtures/document-node.ts";
+} from "../support/processes/documents-page.ts";
+import { eventually } from "../support/eventually.ts";
+import { notBuilt } from "../support/processes/program.ts";
+import { documentNode } from "../support/processes/document-node.ts";
 
 suite("the document page with several nodes", { skip: notBuilt || noChromium }, () => {
   let browser: Browser;

@@ -13,7 +13,7 @@ import {
   overflowOf,
   processorTimeOf,
   shoot,
-} from "./fixtures/chromium.ts";
+} from "../support/processes/chromium.ts";
 import {
   append,
   apply,
@@ -26,10 +26,10 @@ import {
   selectedPointer,
   shows,
   transactions,
-} from "./fixtures/documents-page.ts";
-import { notBuilt } from "./fixtures/program.ts";
-import { documentNode } from "./fixtures/document-node.ts";
-import { tokenOf, tokensYaml } from "./fixtures/tokens.ts";
+} from "../support/processes/documents-page.ts";
+import { notBuilt } from "../support/processes/program.ts";
+import { documentNode } from "../support/processes/document-node.ts";
+import { tokenOf, tokensYaml } from "../support/processes/tokens.ts";
 
 suite("the document page", { skip: notBuilt || noChromium }, () => {
   let browser: Browser;

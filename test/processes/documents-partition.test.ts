@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { converged, add } from "./fixtures/document-node.ts";
-import { eventually } from "./fixtures/eventually.ts";
-import { TwoMachines, noNamespaces } from "./fixtures/namespaces.ts";
-import { missing, notBuilt } from "./fixtures/program.ts";
+import { converged, add } from "../support/processes/document-node.ts";
+import { eventually } from "../support/eventually.ts";
+import { TwoMachines, noNamespaces } from "../support/processes/namespaces.ts";
+import { missing, notBuilt } from "../support/processes/program.ts";
 
 const isUp = ({ state }: { state: string }): boolean => state === "up";
 

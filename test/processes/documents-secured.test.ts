@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { request } from "node:https";
 import { basename } from "node:path";
 import { suite, test } from "node:test";
-import { Certificates, noOpenssl } from "../certificates.ts";
-import { eventually } from "./fixtures/eventually.ts";
-import { notBuilt, anyPort, ServerProcess } from "./fixtures/program.ts";
-import { type Token, makeToken, tokensYaml } from "./fixtures/tokens.ts";
+import { Certificates, noOpenssl } from "../support/certificates.ts";
+import { eventually } from "../support/eventually.ts";
+import { notBuilt, anyPort, ServerProcess } from "../support/processes/program.ts";
+import { type Token, makeToken, tokensYaml } from "../support/processes/tokens.ts";
 
 interface Asked {
   readonly port: number;

@@ -2,17 +2,17 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Deadline } from "../durations.ts";
-import { byRound } from "../round.ts";
+import { Deadline } from "../support/durations.ts";
+import { byRound } from "../support/round.ts";
 import {
   PlainPeer,
   converged,
   add,
   type DocumentNode,
   documentNode,
-} from "./fixtures/document-node.ts";
-import { eventually } from "./fixtures/eventually.ts";
-import { notBuilt, freePort } from "./fixtures/program.ts";
+} from "../support/processes/document-node.ts";
+import { eventually } from "../support/eventually.ts";
+import { notBuilt, freePort } from "../support/processes/program.ts";
 
 /** Starts two nodes that list each other as peers. */
 async function pair() {

@@ -2,12 +2,12 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { digestsOf, fieldsOf, keyOf, Lost, textOf } from "./fixtures/client.ts";
-import type { Client } from "./fixtures/client.ts";
-import { eventually } from "./fixtures/eventually.ts";
-import { FaultShim, noShim } from "./fixtures/fault-shim.ts";
-import type { Fault } from "./fixtures/fault-shim.ts";
-import { notBuilt, run, TemporaryDirectory, ServerProcess } from "./fixtures/program.ts";
+import { digestsOf, fieldsOf, keyOf, Lost, textOf } from "../support/processes/client.ts";
+import type { Client } from "../support/processes/client.ts";
+import { eventually } from "../support/eventually.ts";
+import { FaultShim, noShim } from "../support/processes/fault-shim.ts";
+import type { Fault } from "../support/processes/fault-shim.ts";
+import { notBuilt, run, TemporaryDirectory, ServerProcess } from "../support/processes/program.ts";
 
 const skip = notBuilt === false ? noShim : notBuilt;
 

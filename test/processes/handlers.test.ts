@@ -6,10 +6,10 @@ import { join } from "node:path";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { connect } from "../../src/embedded/connect.ts";
-import { handlerSecret } from "./fixtures/delivering-nodes.ts";
-import { eventually } from "./fixtures/eventually.ts";
-import { assertInfoMatchesStatus } from "./fixtures/older-status.ts";
-import { handlerRounds } from "./fixtures/handler-rounds.ts";
+import { handlerSecret } from "../support/processes/delivering-nodes.ts";
+import { eventually } from "../support/eventually.ts";
+import { assertInfoMatchesStatus } from "../support/processes/older-status.ts";
+import { handlerRounds } from "../long/handlers/handler-rounds.ts";
 import {
   TemporaryDirectory,
   notBuilt,
@@ -18,7 +18,7 @@ import {
   freePort,
   RunningProcess,
   ServerProcess,
-} from "./fixtures/program.ts";
+} from "../support/processes/program.ts";
 
 // @inputs docs/guides/handlers.md examples/handler.mjs
 

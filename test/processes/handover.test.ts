@@ -15,8 +15,8 @@ import {
   replaceContainers,
   replaceWorkers,
   tasksIn,
-} from "./fixtures/handover.ts";
-import { Program } from "./fixtures/library-program.ts";
+} from "../long/handover/handover.ts";
+import { Program } from "../support/processes/library-program.ts";
 import {
   main,
   notBuilt,
@@ -24,7 +24,7 @@ import {
   runServe,
   ServerProcess,
   TemporaryDirectory,
-} from "./fixtures/program.ts";
+} from "../support/processes/program.ts";
 
 const library = JSON.stringify(pathToFileURL(join(main, "../../index.js")).href);
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { after, before, suite, test } from "node:test";
-import { eventually } from "./fixtures/eventually.ts";
+import { eventually } from "../support/eventually.ts";
 import {
   notBuilt,
   anyPort,
@@ -11,7 +11,7 @@ import {
   patientStop,
   RunningProcess,
   ServerProcess,
-} from "./fixtures/program.ts";
+} from "../support/processes/program.ts";
 
 // @inputs none
 

@@ -10,11 +10,11 @@ import { must } from "../../src/base/assert.ts";
 import { randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { encodeRequest } from "../../src/protocol/resp/resp-request-writer.ts";
-import { seedOfRound, byRound } from "../round.ts";
-import { Deadline } from "../durations.ts";
-import { digestsOf, keyOf, textOf } from "./fixtures/client.ts";
-import { eventually } from "./fixtures/eventually.ts";
-import { notBuilt, ServerProcess } from "./fixtures/program.ts";
+import { seedOfRound, byRound } from "../support/round.ts";
+import { Deadline } from "../support/durations.ts";
+import { digestsOf, keyOf, textOf } from "../support/processes/client.ts";
+import { eventually } from "../support/eventually.ts";
+import { notBuilt, ServerProcess } from "../support/processes/program.ts";
 
 const mebibyte = 1_048_576;
 

@@ -3,10 +3,10 @@
  */
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
-import { closePage, launch, noChromium, openPage } from "./fixtures/chromium.ts";
-import { ProcessCluster } from "./fixtures/cluster.ts";
-import { eventually } from "./fixtures/eventually.ts";
-import { begin, notBuilt, run } from "./fixtures/program.ts";
+import { closePage, launch, noChromium, openPage } from "../support/processes/chromium.ts";
+import { ProcessCluster } from "../support/processes/cluster.ts";
+import { eventually } from "../support/eventually.ts";
+import { begin, notBuilt, run } from "../support/processes/program.ts";
 
 suite("truba member", { skip: notBuilt }, () => {
   let cluster: ProcessCluster;

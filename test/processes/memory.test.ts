@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { type Truba, TrubaError, connect, open } from "../../src/index.ts";
-import { eventually } from "./fixtures/eventually.ts";
-import { ServerProcess, anyPort, notBuilt, run } from "./fixtures/program.ts";
+import { eventually } from "../support/eventually.ts";
+import { ServerProcess, anyPort, notBuilt, run } from "../support/processes/program.ts";
 
 const mib = 1_048_576;
 /** A larger one would stay on disk. */

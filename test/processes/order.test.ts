@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { suite, test } from "node:test";
 import { promisify } from "node:util";
-import { TemporaryDirectory } from "../resources.ts";
+import { TemporaryDirectory } from "../support/resources.ts";
 
 // @inputs examples/order.ts
 

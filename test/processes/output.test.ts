@@ -6,9 +6,15 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Client, textOf } from "./fixtures/client.ts";
-import { eventually } from "./fixtures/eventually.ts";
-import { main, notBuilt, TemporaryDirectory, freePort, runTool } from "./fixtures/program.ts";
+import { Client, textOf } from "../support/processes/client.ts";
+import { eventually } from "../support/eventually.ts";
+import {
+  main,
+  notBuilt,
+  TemporaryDirectory,
+  freePort,
+  runTool,
+} from "../support/processes/program.ts";
 
 const skip = notBuilt === false && !existsSync("/dev/full") ? "there is no /dev/full" : notBuilt;
 

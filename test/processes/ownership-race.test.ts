@@ -1,13 +1,13 @@
-/** A few rounds of scripts/ownership-rounds.ts, and the rules by which they are judged. */
+/** A few rounds of test/long/ownership/main.ts, and the rules by which they are judged. */
 import assert from "node:assert/strict";
 import { appendFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
-import { seedOfRound } from "../round.ts";
-import { noIsolation } from "./fixtures/contender.ts";
-import { OwnershipJournal } from "./fixtures/ownership-journal.ts";
-import { ownershipRounds } from "./fixtures/ownership-rounds.ts";
-import { notBuilt } from "./fixtures/program.ts";
+import { seedOfRound } from "../support/round.ts";
+import { noIsolation } from "../long/ownership/contender.ts";
+import { OwnershipJournal } from "../long/ownership/ownership-journal.ts";
+import { ownershipRounds } from "../long/ownership/ownership-rounds.ts";
+import { notBuilt } from "../support/processes/program.ts";
 
 function ownerAfter(...events: readonly string[]): string | undefined {
   using journal = new OwnershipJournal();

@@ -8,12 +8,18 @@ import { after, before, suite, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 import { publint } from "publint";
-import { tourProgram } from "../applications/tools.ts";
+import { tourProgram } from "../long/applications/tools.ts";
 import { connect, type Truba, workflow } from "../../src/index.ts";
 import { typedUsage } from "../client/workflows/typed-usage.ts";
-import { closePage, launch, noChromium, openPage } from "./fixtures/chromium.ts";
-import { graphOf } from "./fixtures/module-graph.ts";
-import { browserUsage, bundlePage, eventsPage, page, usage } from "./fixtures/package-usage.ts";
+import { closePage, launch, noChromium, openPage } from "../support/processes/chromium.ts";
+import { graphOf } from "../support/processes/module-graph.ts";
+import {
+  browserUsage,
+  bundlePage,
+  eventsPage,
+  page,
+  usage,
+} from "../support/processes/package-usage.ts";
 import {
   install,
   ofRepository,
@@ -21,8 +27,13 @@ import {
   type Packed,
   packageRoot,
   runNode,
-} from "./fixtures/packed.ts";
-import { notBuilt, TemporaryDirectory, anyPort, ServerProcess } from "./fixtures/program.ts";
+} from "../support/processes/packed.ts";
+import {
+  notBuilt,
+  TemporaryDirectory,
+  anyPort,
+  ServerProcess,
+} from "../support/processes/program.ts";
 
 // @inputs dist docs/README.md
 

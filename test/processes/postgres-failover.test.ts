@@ -7,11 +7,11 @@ import { must } from "../../src/base/assert.ts";
 import { textOf } from "../client/place.ts";
 import { ask, shop } from "../contract/log-database.ts";
 import { batch, codeOf, textsOf } from "../contract/shared-log.ts";
-import { freshLog, instance, storeOf } from "../postgres/instances.ts";
-import { PostgresServer, noPostgres, urlOf } from "../postgres/postgres-server.ts";
-import { playRounds } from "../postgres/rounds.ts";
-import { eventually } from "./fixtures/eventually.ts";
-import { notBuilt } from "./fixtures/program.ts";
+import { freshLog, instance, storeOf } from "../support/postgres/instances.ts";
+import { PostgresServer, noPostgres, urlOf } from "../support/postgres/postgres-server.ts";
+import { playRounds } from "../long/postgres/postgres-rounds.ts";
+import { eventually } from "../support/eventually.ts";
+import { notBuilt } from "../support/processes/program.ts";
 
 const waiters = "FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
 

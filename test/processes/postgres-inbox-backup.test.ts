@@ -15,11 +15,11 @@ import { readPostgresAddress } from "../../src/postgres/address.ts";
 import { PostgresImport } from "../../src/postgres/postgres-import.ts";
 import { bytesOf, environmentOf, restored } from "../node/backup/backup-world.ts";
 import { payloadsOf } from "../node/requests/requests-world.ts";
-import { type Instance, type Log, freshLog, instance } from "../postgres/instances.ts";
-import { PostgresServer, noPostgres, sql, urlOf } from "../postgres/postgres-server.ts";
-import { begun, committed, untilRows } from "../postgres/transactions.ts";
-import { eventually } from "./fixtures/eventually.ts";
-import { ServerProcess, TemporaryDirectory, notBuilt, run } from "./fixtures/program.ts";
+import { type Instance, type Log, freshLog, instance } from "../support/postgres/instances.ts";
+import { PostgresServer, noPostgres, sql, urlOf } from "../support/postgres/postgres-server.ts";
+import { begun, committed, untilRows } from "../support/postgres/transactions.ts";
+import { eventually } from "../support/eventually.ts";
+import { ServerProcess, TemporaryDirectory, notBuilt, run } from "../support/processes/program.ts";
 
 const numbers = (count: number): string[] => Array.from({ length: count }, (_, n) => String(n));
 

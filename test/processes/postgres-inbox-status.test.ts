@@ -5,12 +5,18 @@ import { limits } from "../../src/base/limits.ts";
 import { databaseLines } from "../../src/server/resp/commands/info.ts";
 import { databaseStatus, inboxWarnings } from "../../src/server/status/database-status.ts";
 import { postgresMetrics } from "../../src/server/metrics/postgres-metrics.ts";
-import { type Instance, freshLog, instance } from "../postgres/instances.ts";
-import { PostgresServer, noPostgres, urlOf } from "../postgres/postgres-server.ts";
-import { checkPage, closePage, launch, noChromium, openPage } from "./fixtures/chromium.ts";
-import { eventually } from "./fixtures/eventually.ts";
-import { assertInfoMatchesStatus } from "./fixtures/older-status.ts";
-import { ServerProcess, anyPort, notBuilt, run } from "./fixtures/program.ts";
+import { type Instance, freshLog, instance } from "../support/postgres/instances.ts";
+import { PostgresServer, noPostgres, urlOf } from "../support/postgres/postgres-server.ts";
+import {
+  checkPage,
+  closePage,
+  launch,
+  noChromium,
+  openPage,
+} from "../support/processes/chromium.ts";
+import { eventually } from "../support/eventually.ts";
+import { assertInfoMatchesStatus } from "../support/processes/older-status.ts";
+import { ServerProcess, anyPort, notBuilt, run } from "../support/processes/program.ts";
 
 async function untilWarning({ node }: Instance, expected: RegExp): Promise<void> {
   const text = (): string => inboxWarnings(node).join("\n");

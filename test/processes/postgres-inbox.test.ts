@@ -6,12 +6,12 @@ import { Pool } from "pg";
 import { silentLogger } from "../../src/base/logger.ts";
 import { type Truba, connect, json, open, queue, session } from "../../src/index.ts";
 import { inboxWarnings } from "../../src/server/status/database-status.ts";
-import { ExampleFolder, examplesOf } from "../docs-examples.ts";
-import { type Instance, type Log, freshLog, instance } from "../postgres/instances.ts";
-import { PostgresServer, noPooler, noPostgres, sql } from "../postgres/postgres-server.ts";
-import { begun, committed, untilRows } from "../postgres/transactions.ts";
-import { eventually } from "./fixtures/eventually.ts";
-import { ServerProcess, TemporaryDirectory, notBuilt } from "./fixtures/program.ts";
+import { ExampleFolder, examplesOf } from "../support/docs/docs-examples.ts";
+import { type Instance, type Log, freshLog, instance } from "../support/postgres/instances.ts";
+import { PostgresServer, noPooler, noPostgres, sql } from "../support/postgres/postgres-server.ts";
+import { begun, committed, untilRows } from "../support/postgres/transactions.ts";
+import { eventually } from "../support/eventually.ts";
+import { ServerProcess, TemporaryDirectory, notBuilt } from "../support/processes/program.ts";
 
 // @inputs docs/guides/transactions.md
 

@@ -7,9 +7,15 @@ import { after, before, suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client } from "pg";
 import { shop } from "../contract/log-database.ts";
-import { type Instance, type Log, freshLog, instance, storeOf } from "../postgres/instances.ts";
-import { PostgresServer, noPostgres } from "../postgres/postgres-server.ts";
-import { eventually } from "./fixtures/eventually.ts";
+import {
+  type Instance,
+  type Log,
+  freshLog,
+  instance,
+  storeOf,
+} from "../support/postgres/instances.ts";
+import { PostgresServer, noPostgres } from "../support/postgres/postgres-server.ts";
+import { eventually } from "../support/eventually.ts";
 
 // @inputs docs/operations/engines.md
 

@@ -8,9 +8,9 @@ import { join } from "node:path";
 import { after, before, suite, test } from "node:test";
 import { silentLogger } from "../../src/base/logger.ts";
 import { type OpenOptions, connect, open } from "../../src/index.ts";
-import { freshLog } from "../postgres/instances.ts";
-import { PostgresServer, noPostgres, urlOf } from "../postgres/postgres-server.ts";
-import { eventually } from "./fixtures/eventually.ts";
+import { freshLog } from "../support/postgres/instances.ts";
+import { PostgresServer, noPostgres, urlOf } from "../support/postgres/postgres-server.ts";
+import { eventually } from "../support/eventually.ts";
 import {
   TemporaryDirectory,
   notBuilt,
@@ -19,7 +19,7 @@ import {
   freePort,
   runServe,
   ServerProcess,
-} from "./fixtures/program.ts";
+} from "../support/processes/program.ts";
 
 const patch = [{ op: "add", path: "/a", value: 1 }] as const;
 

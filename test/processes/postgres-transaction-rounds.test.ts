@@ -1,10 +1,10 @@
-/** The short form of scripts/transaction-rounds.ts. */
+/** The short form of test/long/transactions/main.ts. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { noPostgres } from "../postgres/postgres-server.ts";
-import { playTransactionRounds } from "../postgres/transaction-rounds.ts";
-import { byRound } from "../round.ts";
-import { notBuilt } from "./fixtures/program.ts";
+import { noPostgres } from "../support/postgres/postgres-server.ts";
+import { playTransactionRounds } from "../long/transactions/transaction-rounds.ts";
+import { byRound } from "../support/round.ts";
+import { notBuilt } from "../support/processes/program.ts";
 
 test(
   "each committed row gets one task while instances and the database are killed",

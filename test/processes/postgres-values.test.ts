@@ -8,11 +8,17 @@ import { MemoryFileSystem } from "../../src/base/files/memory-file-system.ts";
 import { queue } from "../../src/index.ts";
 import { finishUpgrade } from "../../src/node/upgrade.ts";
 import { bytesOf, restored } from "../node/backup/backup-world.ts";
-import { type Instance, type Log, freshLog, instance, restoreInto } from "../postgres/instances.ts";
-import { PostgresServer, noPostgres, urlOf } from "../postgres/postgres-server.ts";
+import {
+  type Instance,
+  type Log,
+  freshLog,
+  instance,
+  restoreInto,
+} from "../support/postgres/instances.ts";
+import { PostgresServer, noPostgres, urlOf } from "../support/postgres/postgres-server.ts";
 import { upTo, valueOf } from "../values/value-world.ts";
-import { eventually } from "./fixtures/eventually.ts";
-import { ServerProcess, notBuilt, run } from "./fixtures/program.ts";
+import { eventually } from "../support/eventually.ts";
+import { ServerProcess, notBuilt, run } from "../support/processes/program.ts";
 
 const valueBytes = 10_000;
 const all = upTo(200);

@@ -13,10 +13,16 @@ import { textOf } from "../client/place.ts";
 import { inboxContract } from "../contract/inbox.ts";
 import { ask, logStoreContract, shop } from "../contract/log-database.ts";
 import { batch } from "../contract/shared-log.ts";
-import { inboxUnderTest } from "../postgres/inbox-under-test.ts";
-import { type Instance, type Log, freshLog, instance, storeOf } from "../postgres/instances.ts";
-import { PostgresServer, noPooler, noPostgres } from "../postgres/postgres-server.ts";
-import { eventually } from "./fixtures/eventually.ts";
+import { inboxUnderTest } from "../support/postgres/inbox-under-test.ts";
+import {
+  type Instance,
+  type Log,
+  freshLog,
+  instance,
+  storeOf,
+} from "../support/postgres/instances.ts";
+import { PostgresServer, noPooler, noPostgres } from "../support/postgres/postgres-server.ts";
+import { eventually } from "../support/eventually.ts";
 
 // @inputs test/postgres/format-1.sql
 

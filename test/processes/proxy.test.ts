@@ -6,8 +6,8 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, suite, test } from "node:test";
 import { WebSocket } from "ws";
-import { Deadline } from "../durations.ts";
-import { eventually } from "./fixtures/eventually.ts";
+import { Deadline } from "../support/durations.ts";
+import { eventually } from "../support/eventually.ts";
 import {
   notBuilt,
   TemporaryDirectory,
@@ -15,7 +15,7 @@ import {
   freePort,
   missing,
   ServerProcess,
-} from "./fixtures/program.ts";
+} from "../support/processes/program.ts";
 
 // @inputs docs/operations/behind-a-proxy.md
 

@@ -7,12 +7,12 @@ import { connect as connectHttp } from "../../src/browser.ts";
 import { queue as defineQueue } from "../../src/client/public-names.ts";
 import { connect } from "../../src/embedded/connect.ts";
 import type { QueueWorkers } from "../../src/protocol/overview.ts";
-import { freshLog } from "../postgres/instances.ts";
-import { PostgresServer, noPostgres } from "../postgres/postgres-server.ts";
-import { freePort } from "../resources.ts";
-import { textOf } from "./fixtures/client.ts";
-import { eventually } from "./fixtures/eventually.ts";
-import { ServerProcess, anyPort, notBuilt } from "./fixtures/program.ts";
+import { freshLog } from "../support/postgres/instances.ts";
+import { PostgresServer, noPostgres } from "../support/postgres/postgres-server.ts";
+import { freePort } from "../support/resources.ts";
+import { textOf } from "../support/processes/client.ts";
+import { eventually } from "../support/eventually.ts";
+import { ServerProcess, anyPort, notBuilt } from "../support/processes/program.ts";
 
 function start(name: string, flags: readonly string[], settings = ""): Promise<ServerProcess> {
   return ServerProcess.start({ flags: ["--name", name, ...flags], http: anyPort, settings });

@@ -3,11 +3,11 @@ import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
-import { Project, repository } from "../applications/project.ts";
-import { blocksOf, readme, runReadme } from "../applications/readme.ts";
-import { byRound } from "../round.ts";
-import { pack } from "./fixtures/packed.ts";
-import { freePort } from "./fixtures/program.ts";
+import { Project, repository } from "../long/applications/project.ts";
+import { blocksOf, readme, runReadme } from "../long/applications/readme.ts";
+import { byRound } from "../support/round.ts";
+import { pack } from "../support/processes/packed.ts";
+import { freePort } from "../support/processes/program.ts";
 
 // @inputs docs/README.md
 

@@ -1,6 +1,6 @@
-/** Handlers outlive restarts of real nodes. `scripts/deploy-rounds.ts` has all deployments. */
+/** Handlers outlive restarts of real nodes. `test/long/deploys/main.ts` has all deployments. */
 import { suite, test } from "node:test";
-import { deployRound } from "./fixtures/deploy-rounds.ts";
+import { deployRound } from "../long/deploys/deploy-rounds.ts";
 
 const small = { count: 4, handlerMs: 0, flags: ["--shutdown-seconds", "4"] };
 

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { open } from "../../src/embedded/open.ts";
-import { fingerprint } from "./fixtures/log-damage.ts";
+import { fingerprint } from "../support/processes/log-damage.ts";
 import {
   TemporaryDirectory,
   missing,
@@ -13,7 +13,7 @@ import {
   quickMain,
   run,
   runTool,
-} from "./fixtures/program.ts";
+} from "../support/processes/program.ts";
 
 const keys = Array.from({ length: 12 }, (_, number) => `key ${number}`);
 

@@ -3,10 +3,10 @@ import * as fs from "node:fs";
 import { createConnection, createServer } from "node:net";
 import { join } from "node:path";
 import { suite, test } from "node:test";
-import { Certificates, noOpenssl } from "../certificates.ts";
-import { ends } from "./fixtures/command-end.ts";
-import { ServerProcess, freePort, notBuilt } from "./fixtures/program.ts";
-import { tokenOf, tokensYaml } from "./fixtures/tokens.ts";
+import { Certificates, noOpenssl } from "../support/certificates.ts";
+import { ends } from "../support/processes/command-end.ts";
+import { ServerProcess, freePort, notBuilt } from "../support/processes/program.ts";
+import { tokenOf, tokensYaml } from "../support/processes/tokens.ts";
 
 /**
  * A node accepts plain text from its own machine. This proxy on `port` requires TLS, as if the node

@@ -4,10 +4,10 @@ import * as fs from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { connect } from "../../src/embedded/connect.ts";
-import { ProcessCluster } from "./fixtures/cluster.ts";
-import { ends } from "./fixtures/command-end.ts";
-import { fingerprint } from "./fixtures/log-damage.ts";
-import { type ServerProcess, notBuilt } from "./fixtures/program.ts";
+import { ProcessCluster } from "../support/processes/cluster.ts";
+import { ends } from "../support/processes/command-end.ts";
+import { fingerprint } from "../support/processes/log-damage.ts";
+import { type ServerProcess, notBuilt } from "../support/processes/program.ts";
 
 suite("truba recover", { skip: notBuilt }, () => {
   test("recover builds a cluster from the survivors' data that starts with the old --join list", async () => {

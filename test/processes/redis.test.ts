@@ -1,11 +1,11 @@
 /** The same commands go to redis-server and to Truba; errors are compared by their codes. */
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
-import { redisArguments } from "../../bench/redis.ts";
+import { redisArguments } from "../../bench/harness/redis.ts";
 import { RespError, type RespReply } from "../../src/protocol/resp/resp-reply.ts";
-import { Client, textOf } from "./fixtures/client.ts";
-import { ProcessCluster } from "./fixtures/cluster.ts";
-import { eventually } from "./fixtures/eventually.ts";
+import { Client, textOf } from "../support/processes/client.ts";
+import { ProcessCluster } from "../support/processes/cluster.ts";
+import { eventually } from "../support/eventually.ts";
 import {
   notBuilt,
   anyPort,
@@ -13,8 +13,12 @@ import {
   missing,
   RunningProcess,
   ServerProcess,
-} from "./fixtures/program.ts";
-import { allowedDifferences, sameScripts, sameTextScripts } from "./fixtures/redis-scripts.ts";
+} from "../support/processes/program.ts";
+import {
+  allowedDifferences,
+  sameScripts,
+  sameTextScripts,
+} from "../support/processes/redis-scripts.ts";
 
 function shown(reply: RespReply): string {
   if (reply instanceof RespError) return `-${reply.code}`;

@@ -10,12 +10,12 @@ import { suite, test } from "node:test";
 import { connect as connectTls } from "node:tls";
 import { Webhook } from "standardwebhooks";
 import { connect } from "../../src/embedded/connect.ts";
-import { Certificates, type Issued, noOpenssl } from "../certificates.ts";
-import { textOf } from "./fixtures/client.ts";
-import { ProcessCluster } from "./fixtures/cluster.ts";
-import { eventually } from "./fixtures/eventually.ts";
-import { ServerProcess, anyPort, notBuilt, run } from "./fixtures/program.ts";
-import { tokenOf, tokensYaml } from "./fixtures/tokens.ts";
+import { Certificates, type Issued, noOpenssl } from "../support/certificates.ts";
+import { textOf } from "../support/processes/client.ts";
+import { ProcessCluster } from "../support/processes/cluster.ts";
+import { eventually } from "../support/eventually.ts";
+import { ServerProcess, anyPort, notBuilt, run } from "../support/processes/program.ts";
+import { tokenOf, tokensYaml } from "../support/processes/tokens.ts";
 
 const admin = tokenOf("admin", "admin-secret");
 const environment = { TRUBA_TOKEN: admin.secret };

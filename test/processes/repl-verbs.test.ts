@@ -1,11 +1,11 @@
 /** `truba repl` against a real node: queues, sessions, completion, tokens and TLS. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { Certificates, noOpenssl } from "../certificates.ts";
-import { notBuilt, run } from "./fixtures/program.ts";
-import { noTerminal } from "./fixtures/pseudo-terminal.ts";
-import { Place } from "./fixtures/repl-place.ts";
-import { tokenOf, tokensYaml } from "./fixtures/tokens.ts";
+import { Certificates, noOpenssl } from "../support/certificates.ts";
+import { notBuilt, run } from "../support/processes/program.ts";
+import { noTerminal } from "../support/processes/pseudo-terminal.ts";
+import { Place } from "../support/processes/repl-place.ts";
+import { tokenOf, tokensYaml } from "../support/processes/tokens.ts";
 
 const key = "0d5d3807-5fbf-4228-a657-5a091c4e497f";
 

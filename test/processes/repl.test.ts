@@ -4,12 +4,12 @@ import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
-import { textOf } from "./fixtures/client.ts";
-import { ProcessCluster } from "./fixtures/cluster.ts";
-import { eventually } from "./fixtures/eventually.ts";
-import { notBuilt, run, type ServerProcess } from "./fixtures/program.ts";
-import { noTerminal, PseudoTerminal } from "./fixtures/pseudo-terminal.ts";
-import { Place } from "./fixtures/repl-place.ts";
+import { textOf } from "../support/processes/client.ts";
+import { ProcessCluster } from "../support/processes/cluster.ts";
+import { eventually } from "../support/eventually.ts";
+import { notBuilt, run, type ServerProcess } from "../support/processes/program.ts";
+import { noTerminal, PseudoTerminal } from "../support/processes/pseudo-terminal.ts";
+import { Place } from "../support/processes/repl-place.ts";
 
 // @inputs docs/reference/repl.md
 

@@ -1,9 +1,9 @@
 /** A rollout that replaces every machine, with real processes. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { byRound } from "../round.ts";
-import { notBuilt } from "./fixtures/program.ts";
-import { replaceRounds } from "./fixtures/replace-rounds.ts";
+import { byRound } from "../support/round.ts";
+import { notBuilt } from "../support/processes/program.ts";
+import { replaceRounds } from "../long/replace/replace-rounds.ts";
 
 const restMs = byRound({ short: 100, long: 10 });
 

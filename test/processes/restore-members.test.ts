@@ -4,9 +4,9 @@ import { rmSync } from "node:fs";
 import { suite, test } from "node:test";
 import { connect } from "../../src/embedded/connect.ts";
 import type { PlacementStatus } from "../../src/protocol/cluster-status.ts";
-import { ProcessCluster } from "./fixtures/cluster.ts";
-import { notBuilt } from "./fixtures/program.ts";
-import { assertAll, restoreOnto, setAll } from "./fixtures/restored-cluster.ts";
+import { ProcessCluster } from "../support/processes/cluster.ts";
+import { notBuilt } from "../support/processes/program.ts";
+import { assertAll, restoreOnto, setAll } from "../support/processes/restored-cluster.ts";
 
 suite("truba restore --members", { skip: notBuilt }, () => {
   test("restore --members creates a fully replicated cluster that serves all data at each node", async () => {

@@ -6,10 +6,10 @@ import { join } from "node:path";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { queue } from "../../src/index.ts";
-import { Certificates, noOpenssl } from "../certificates.ts";
-import { repository, systemdNodes } from "./fixtures/deploy-files.ts";
-import { type DeployedNode, Deployment, assertOrderKept } from "./fixtures/deployment.ts";
-import { missing, notBuilt } from "./fixtures/program.ts";
+import { Certificates, noOpenssl } from "../support/certificates.ts";
+import { repository, systemdNodes } from "../support/processes/deploy-files.ts";
+import { type DeployedNode, Deployment, assertOrderKept } from "../support/processes/deployment.ts";
+import { missing, notBuilt } from "../support/processes/program.ts";
 
 // @inputs docs/operations/runbook.md
 

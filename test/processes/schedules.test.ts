@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { connect } from "../../src/embedded/connect.ts";
-import { ProcessCluster } from "./fixtures/cluster.ts";
-import { eventually } from "./fixtures/eventually.ts";
-import { ServerProcess, anyPort, run } from "./fixtures/program.ts";
+import { ProcessCluster } from "../support/processes/cluster.ts";
+import { eventually } from "../support/eventually.ts";
+import { ServerProcess, anyPort, run } from "../support/processes/program.ts";
 
 test("each due time fires once, although the leader and then all nodes are killed", async () => {
   await using cluster = await ProcessCluster.start({ flags: ["--partitions", "1"] });

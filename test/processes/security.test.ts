@@ -11,8 +11,8 @@ import { Redis as Redis5 } from "ioredis5";
 import { Redis as Redis6 } from "ioredis6";
 import * as nodeRedis5 from "redis5";
 import * as nodeRedis6 from "redis6";
-import { keyOf, textOf } from "./fixtures/client.ts";
-import { noNamespaces, onWildcard, pingInside } from "./fixtures/namespaces.ts";
+import { keyOf, textOf } from "../support/processes/client.ts";
+import { noNamespaces, onWildcard, pingInside } from "../support/processes/namespaces.ts";
 import {
   notBuilt,
   run,
@@ -22,9 +22,9 @@ import {
   runServe,
   runTool,
   ServerProcess,
-} from "./fixtures/program.ts";
-import { makeToken, tokenOf, tokensYaml } from "./fixtures/tokens.ts";
-import type { Token } from "./fixtures/tokens.ts";
+} from "../support/processes/program.ts";
+import { makeToken, tokenOf, tokensYaml } from "../support/processes/tokens.ts";
+import type { Token } from "../support/processes/tokens.ts";
 
 /** The methods that ioredis 5 and 6 share. */
 interface IoRedis {

@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { chmodSync, existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
-import { keyOf, Lost, textOf } from "./fixtures/client.ts";
-import type { Client } from "./fixtures/client.ts";
-import { eventually } from "./fixtures/eventually.ts";
+import { keyOf, Lost, textOf } from "../support/processes/client.ts";
+import type { Client } from "../support/processes/client.ts";
+import { eventually } from "../support/eventually.ts";
 import {
   notBuilt,
   patientStop,
@@ -13,7 +13,7 @@ import {
   TemporaryDirectory,
   runServe,
   ServerProcess,
-} from "./fixtures/program.ts";
+} from "../support/processes/program.ts";
 
 suite("starting truba serve", { skip: notBuilt }, () => {
   test("serve prints exactly one ready line with its address", async () => {

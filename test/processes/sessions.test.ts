@@ -10,11 +10,11 @@ import { randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { partitionOfSlot, slotOf } from "../../src/slots/slots.ts";
 import { open } from "../../src/embedded/open.ts";
-import { seedOfRound, byRound } from "../round.ts";
-import { TemporaryDirectory } from "./fixtures/program.ts";
-import { effectKey, jobs } from "./fixtures/session-job.ts";
+import { seedOfRound, byRound } from "../support/round.ts";
+import { TemporaryDirectory } from "../support/processes/program.ts";
+import { effectKey, jobs } from "../support/processes/session-job.ts";
 
-// @inputs test/processes/fixtures/session-handlers.ts
+// @inputs test/support/processes/session-handlers.ts
 
 const sessionsCount = byRound({ short: 300, long: 10_000 });
 const dueMaxSeconds = byRound({ short: 2, long: 6 });
@@ -50,7 +50,7 @@ async function handleUntilKilled(
   random: SeededRandom,
   isEarly: boolean,
 ): Promise<void> {
-  const fixture = join(import.meta.dirname, "fixtures", "session-handlers.ts");
+  const fixture = join(import.meta.dirname, "../support/processes/session-handlers.ts");
   const child = spawn(
     process.execPath,
     ["--import", "tsx", fixture, directory, log, String(random.u32())],

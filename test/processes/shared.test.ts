@@ -7,15 +7,21 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "../../src/base/assert.ts";
 import { recordedOwner } from "../../src/base/ownership/owner-files.ts";
 import { open } from "../../src/index.ts";
-import { refusal, until } from "../checks.ts";
-import { noPostgres, PostgresServer } from "../postgres/postgres-server.ts";
-import { freePort } from "../resources.ts";
-import { byRound } from "../round.ts";
-import { ProcessCluster } from "./fixtures/cluster.ts";
-import { FaultShim, noShim } from "./fixtures/fault-shim.ts";
-import { Program } from "./fixtures/library-program.ts";
-import { main, notBuilt, run, RunningProcess, TemporaryDirectory } from "./fixtures/program.ts";
-import { takeoverRounds } from "./fixtures/takeover-rounds.ts";
+import { refusal, until } from "../support/checks.ts";
+import { noPostgres, PostgresServer } from "../support/postgres/postgres-server.ts";
+import { freePort } from "../support/resources.ts";
+import { byRound } from "../support/round.ts";
+import { ProcessCluster } from "../support/processes/cluster.ts";
+import { FaultShim, noShim } from "../support/processes/fault-shim.ts";
+import { Program } from "../support/processes/library-program.ts";
+import {
+  main,
+  notBuilt,
+  run,
+  RunningProcess,
+  TemporaryDirectory,
+} from "../support/processes/program.ts";
+import { takeoverRounds } from "../long/takeovers/takeover-rounds.ts";
 
 class Place extends TemporaryDirectory {
   readonly data = join(this.path, "data");

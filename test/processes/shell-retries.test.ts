@@ -3,11 +3,11 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { after, before, suite, test } from "node:test";
 import { connect } from "../../src/embedded/connect.ts";
-import { Gate } from "../checks.ts";
-import { eventually } from "./fixtures/eventually.ts";
-import { Bank, payAll, payroll } from "./fixtures/payroll.ts";
-import { ServerProcess, TemporaryDirectory, notBuilt, run } from "./fixtures/program.ts";
-import { PseudoTerminal, noTerminal } from "./fixtures/pseudo-terminal.ts";
+import { Gate } from "../support/checks.ts";
+import { eventually } from "../support/eventually.ts";
+import { Bank, payAll, payroll } from "../support/processes/payroll.ts";
+import { ServerProcess, TemporaryDirectory, notBuilt, run } from "../support/processes/program.ts";
+import { PseudoTerminal, noTerminal } from "../support/processes/pseudo-terminal.ts";
 
 /** More than a refusal lists, and some that need quotes. */
 const unlucky = ["O'Neil", '"Bo" $HOME', "zoë", "c", "d", "e", "f", "g", "h"];

@@ -7,7 +7,7 @@ import { after, before, describe, test } from "node:test";
 import { splitWords } from "../../src/cli/repl/words.ts";
 import { workflow, FatalError, queue } from "../../src/client/public-names.ts";
 import { connect } from "../../src/embedded/connect.ts";
-import { until } from "../checks.ts";
+import { until } from "../support/checks.ts";
 import {
   type Ended,
   freePort,
@@ -16,7 +16,7 @@ import {
   run,
   ServerProcess,
   TemporaryDirectory,
-} from "./fixtures/program.ts";
+} from "../support/processes/program.ts";
 
 function decline(): never {
   throw new FatalError("declined");

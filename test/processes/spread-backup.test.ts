@@ -4,10 +4,10 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { connect, open } from "../../src/index.ts";
-import { ProcessCluster } from "./fixtures/cluster.ts";
-import { ends } from "./fixtures/command-end.ts";
-import { notBuilt, run } from "./fixtures/program.ts";
-import { assertAll, restoreOnto, setAll } from "./fixtures/restored-cluster.ts";
+import { ProcessCluster } from "../support/processes/cluster.ts";
+import { ends } from "../support/processes/command-end.ts";
+import { notBuilt, run } from "../support/processes/program.ts";
+import { assertAll, restoreOnto, setAll } from "../support/processes/restored-cluster.ts";
 
 suite("a spread cluster", { skip: notBuilt }, () => {
   test("a spread cluster is backed up through one node, and recovered from two directories", async () => {

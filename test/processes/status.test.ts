@@ -7,9 +7,9 @@ import type { Socket } from "node:net";
 import { join } from "node:path";
 import { after, before, suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
-import { keyOf, textOf } from "./fixtures/client.ts";
-import { eventually } from "./fixtures/eventually.ts";
-import { fingerprint, StoppedNode } from "./fixtures/log-damage.ts";
+import { keyOf, textOf } from "../support/processes/client.ts";
+import { eventually } from "../support/eventually.ts";
+import { fingerprint, StoppedNode } from "../support/processes/log-damage.ts";
 import {
   main,
   notBuilt,
@@ -18,7 +18,7 @@ import {
   freePort,
   runTool,
   ServerProcess,
-} from "./fixtures/program.ts";
+} from "../support/processes/program.ts";
 
 const flags = ["--partitions", "2", "--name", "the-node"];
 

@@ -5,9 +5,9 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { withoutStall } from "../durations.ts";
-import { Program } from "./fixtures/library-program.ts";
-import { main, notBuilt, ServerProcess } from "./fixtures/program.ts";
+import { withoutStall } from "../support/durations.ts";
+import { Program } from "../support/processes/library-program.ts";
+import { main, notBuilt, ServerProcess } from "../support/processes/program.ts";
 
 // @inputs src/cli/stop-signals.ts
 

@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { suite, test } from "node:test";
 import { connect as connectHttp } from "../../src/client/http/connect-http.ts";
-import { ProcessCluster } from "./fixtures/cluster.ts";
-import { notBuilt } from "./fixtures/program.ts";
+import { ProcessCluster } from "../support/processes/cluster.ts";
+import { notBuilt } from "../support/processes/program.ts";
 
 /** Blocks this process until the child has exited. It stays a zombie until the event loop runs. */
 function stallUntilExit(pid: number): void {

@@ -4,8 +4,8 @@ import { test } from "node:test";
 import { z } from "zod";
 import { queue } from "../../src/client/definitions.ts";
 import { connect } from "../../src/embedded/connect.ts";
-import { ProcessCluster } from "./fixtures/cluster.ts";
-import { notBuilt, run } from "./fixtures/program.ts";
+import { ProcessCluster } from "../support/processes/cluster.ts";
+import { notBuilt, run } from "../support/processes/program.ts";
 
 test(
   "results and events are complete when the observer's node is killed",

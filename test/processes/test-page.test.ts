@@ -17,10 +17,10 @@ import {
   openPage,
   overflowOf,
   shoot,
-} from "./fixtures/chromium.ts";
-import { notBuilt } from "./fixtures/program.ts";
-import { documentNode } from "./fixtures/document-node.ts";
-import { tokenOf, tokensYaml } from "./fixtures/tokens.ts";
+} from "../support/processes/chromium.ts";
+import { notBuilt } from "../support/processes/program.ts";
+import { documentNode } from "../support/processes/document-node.ts";
+import { tokenOf, tokensYaml } from "../support/processes/tokens.ts";
 
 // @inputs dist
 

@@ -6,9 +6,14 @@ import { after, before, suite, test } from "node:test";
 import { connect as connectTls } from "node:tls";
 import type { ConnectionOptions } from "node:tls";
 import { Redis as Redis6 } from "ioredis6";
-import { Certificates, noOpenssl } from "../certificates.ts";
-import { keyOf } from "./fixtures/client.ts";
-import { noNamespaces, onWildcard, outerAddress, pingInside } from "./fixtures/namespaces.ts";
+import { Certificates, noOpenssl } from "../support/certificates.ts";
+import { keyOf } from "../support/processes/client.ts";
+import {
+  noNamespaces,
+  onWildcard,
+  outerAddress,
+  pingInside,
+} from "../support/processes/namespaces.ts";
 import {
   notBuilt,
   run,
@@ -18,8 +23,8 @@ import {
   runServe,
   runTool,
   ServerProcess,
-} from "./fixtures/program.ts";
-import { makeToken, tokensYaml } from "./fixtures/tokens.ts";
+} from "../support/processes/program.ts";
+import { makeToken, tokensYaml } from "../support/processes/tokens.ts";
 
 /** Returns the reply to a PING, or the error code. */
 async function ping(port: number, options: ConnectionOptions): Promise<string> {

@@ -3,11 +3,17 @@ import assert from "node:assert/strict";
 import { readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
-import { until } from "../checks.ts";
-import { seedOfRound } from "../round.ts";
-import { textOf } from "./fixtures/client.ts";
-import { ServerProcess, TemporaryDirectory, anyPort, notBuilt, run } from "./fixtures/program.ts";
-import { runValueRounds } from "./fixtures/value-rounds.ts";
+import { until } from "../support/checks.ts";
+import { seedOfRound } from "../support/round.ts";
+import { textOf } from "../support/processes/client.ts";
+import {
+  ServerProcess,
+  TemporaryDirectory,
+  anyPort,
+  notBuilt,
+  run,
+} from "../support/processes/program.ts";
+import { runValueRounds } from "../long/crash/value-rounds.ts";
 
 const environment = { TRUBA_TEST_VALUES: "512,0" };
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CoreFuzz } from "./fuzz.ts";
-import { byRound } from "../round.ts";
+import { byRound } from "../support/round.ts";
 
 test("thesis figure 3.2: the invariants hold under random faults and membership changes", () => {
   const first = Number(process.env["RAFT_FUZZ_SEED"] ?? 1);

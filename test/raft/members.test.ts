@@ -14,7 +14,7 @@ import type { Configuration, ReplicaId } from "../../src/raft/vocabulary.ts";
 import { runFile } from "../raft-scenarios/configuration-tables.ts";
 import { changesOf } from "../raft-scenarios/changes.ts";
 import { publishedFiles } from "../raft-scenarios/published-files.ts";
-import { byRound } from "../round.ts";
+import { byRound } from "../support/round.ts";
 
 const empty: Configuration = {
   voters: [],

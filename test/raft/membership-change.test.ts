@@ -9,7 +9,7 @@ import {
   leaveJoint,
   type ConfigurationChange,
 } from "../../src/raft/membership-change.ts";
-import { byRound } from "../round.ts";
+import { byRound } from "../support/round.ts";
 
 const plain = { noNullPrototype: true };
 const change: fc.Arbitrary<ConfigurationChange> = fc.record(

@@ -4,7 +4,7 @@ import fc from "fast-check";
 import { TrubaError } from "../../src/base/errors.ts";
 import { decodeMessage, encodeMessage, messageBytes } from "../../src/raft/message-codec.ts";
 import { type Message, messageTypes } from "../../src/raft/vocabulary.ts";
-import { byRound } from "../round.ts";
+import { byRound } from "../support/round.ts";
 
 /** Generates objects with the usual prototype, so that they compare equal to decoded ones. */
 function plain<T>(fields: { [K in keyof T]: fc.Arbitrary<T[K]> }): fc.Arbitrary<T> {

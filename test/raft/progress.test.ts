@@ -6,7 +6,7 @@ import { suite, test } from "node:test";
 import fc from "fast-check";
 import { Inflights } from "../../src/raft/inflights.ts";
 import { Progress } from "../../src/raft/progress.ts";
-import { byRound } from "../round.ts";
+import { byRound } from "../support/round.ts";
 
 function newProgress(next = 1, messages = 3, bytes = Infinity): Progress {
   return new Progress({ next, maxInflightMessages: messages, maxInflightBytes: bytes });

@@ -6,7 +6,7 @@ import { committedIndex, voteResult } from "../../src/raft/quorum.ts";
 import type { ReplicaId } from "../../src/raft/vocabulary.ts";
 import { publishedFiles } from "../raft-scenarios/published-files.ts";
 import { runFile } from "../raft-scenarios/quorum-tables.ts";
-import { byRound } from "../round.ts";
+import { byRound } from "../support/round.ts";
 
 const ids = fc.uniqueArray(fc.integer({ min: 1, max: 9 }), { maxLength: 9 });
 const matches = fc.array(fc.option(fc.integer({ min: 0, max: 6 }), { nil: undefined }), {

@@ -22,8 +22,8 @@ import { Field, type FieldFacts, type Fields } from "../../src/protocol/verbs/fi
 import { verbs } from "../../src/protocol/verbs/verbs.ts";
 import { commandTable } from "../../src/server/resp/command-table.ts";
 import { jsonSchemaOf } from "../../src/server/http/json-schema.ts";
-import { metricsTable } from "../../scripts/docs-http.ts";
-import { exportsOf, libraryDeclarations } from "../../scripts/library-declarations.ts";
+import { metricsTable } from "../../scripts/docs/http-tables.ts";
+import { exportsOf, libraryDeclarations } from "../../scripts/docs/library-declarations.ts";
 import { HttpWorld } from "../server/http/http-world.ts";
 
 // @inputs src/ test/released/command-line.ts

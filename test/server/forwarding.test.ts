@@ -11,7 +11,7 @@ import { HttpPort } from "../../src/server/http/http-port.ts";
 import { type Machine, Machines } from "../cluster/machines.ts";
 import { type MemberClient, MemberClients, oneLine } from "./member-clients.ts";
 import { TestServer, keyOf, request } from "./test-server.ts";
-import { byRound } from "../round.ts";
+import { byRound } from "../support/round.ts";
 
 const spread = { placement: "spread", partitions: 4, walSegmentBytes: 16_777_216 } as const;
 const soon = { cluster: { rebalanceAfterMs: 1_000 } };

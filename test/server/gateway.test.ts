@@ -11,7 +11,7 @@ import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { ClusterMessages } from "../../src/cli/repl/cluster-messages.ts";
 import { CommandSender } from "../../src/cli/repl/command-sender.ts";
 import { LineRunner } from "../../src/cli/repl/line-runner.ts";
-import { pluck, until } from "../checks.ts";
+import { pluck, until } from "../support/checks.ts";
 import { noTasks, ways, world } from "../client/ways.ts";
 import { deliveryWorld } from "../delivery/delivery-world.ts";
 import { EventReader } from "./http/event-reader.ts";

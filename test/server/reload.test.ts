@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { suite, test } from "node:test";
 import { WebSocket } from "ws";
 import type { Access, TokenSettings } from "../../src/server/access.ts";
-import { until } from "../checks.ts";
+import { until } from "../support/checks.ts";
 import { EventReader } from "./http/event-reader.ts";
 import { get, post } from "./http/exchanges.ts";
 import { HttpWorld } from "./http/http-world.ts";

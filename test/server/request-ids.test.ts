@@ -9,8 +9,8 @@ import { queue, session } from "../../src/client/definitions.ts";
 import { readTypedLine } from "../../src/cli/repl/typed-line.ts";
 import { withLimits } from "../../simulator/cluster/small-limits.ts";
 import { TestNode } from "../client/test-node.ts";
-import { keepAlive } from "../node-builder.ts";
-import { Client, fieldsOf, textOf } from "../processes/fixtures/client.ts";
+import { keepAlive } from "../support/node-builder.ts";
+import { Client, fieldsOf, textOf } from "../support/processes/client.ts";
 
 const id = "0190a0b0-0000-4abc-8def-00000000000a";
 const spellings = [id, `"${id}"`, id.toUpperCase(), `"${id.toUpperCase()}"`];

@@ -16,7 +16,7 @@ import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { SimulatedFileSystem } from "../../simulator/simulated-file-system.ts";
 import { SimulatedNetwork } from "../../simulator/simulated-network.ts";
 import type { ValueOptions } from "../../src/values/value-options.ts";
-import { type GatewayChoice, TestedNode, isGatewayRun } from "../tested-node.ts";
+import { type GatewayChoice, TestedNode, isGatewayRun } from "../support/tested-node.ts";
 import { advertised, clientPort, type ContextOptions, serverContext } from "./ports.ts";
 
 /** The server's end of a fake connection. The test plays the client. */

@@ -7,7 +7,7 @@ import { readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { type KindSettings, kindDefaults } from "../../src/machines/sessions/kinds.ts";
-import { isGatewayRun, notThroughGateway } from "../tested-node.ts";
+import { isGatewayRun, notThroughGateway } from "../support/tested-node.ts";
 import { TestServer } from "./test-server.ts";
 import { type Play, playTranscript } from "./transcript.ts";
 

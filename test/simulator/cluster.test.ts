@@ -13,7 +13,7 @@ import { Trace } from "../../simulator/cluster/trace.ts";
 import { UnreliableSender } from "../../simulator/cluster/network/unreliable-sender.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { messageOf } from "../raft/cores.ts";
-import { playUntil } from "../seed-search.ts";
+import { playUntil } from "../support/seed-search.ts";
 import { faultsFor } from "./run-length.ts";
 
 /** A sender from host 0 to host 1, with the indexes of the messages that it has delivered. */

@@ -13,8 +13,8 @@ import { kindDefaults } from "../../src/machines/sessions/kinds.ts";
 import { restarted } from "../../src/partition/own-operations.ts";
 import type { RequestOf, Verb } from "../../src/protocol/verbs/requests.ts";
 import { codeOf } from "../node/requests/requests-world.ts";
-import { byRound } from "../round.ts";
-import { playUntil } from "../seed-search.ts";
+import { byRound } from "../support/round.ts";
+import { playUntil } from "../support/seed-search.ts";
 
 const kind = { ...kindDefaults, name: "job", number: 2, silenceMs: 3_600_000 };
 const newSession = { kind: kind.name, data: Buffer.from("data") };

@@ -6,7 +6,7 @@ import { drawDocuments } from "../../simulator/cluster/workloads/document-shape.
 import { must } from "../../src/base/assert.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { faultsFor } from "./run-length.ts";
-import { byRound } from "../round.ts";
+import { byRound } from "../support/round.ts";
 
 const seeds = byRound({ short: [2], long: [1, 2, 4] });
 const options = { documents: true, adjust: faultsFor(3_000) };

@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { runSeed } from "../../simulator/cluster/run.ts";
 import { faultsFor } from "./run-length.ts";
-import { byRound } from "../round.ts";
-import { playUntil } from "../seed-search.ts";
+import { byRound } from "../support/round.ts";
+import { playUntil } from "../support/seed-search.ts";
 
 suite("simulated nodes that deliver to a handler", () => {
   test("P4: every job finishes, and each step is recorded once and never delivered early", async () => {

@@ -1,5 +1,5 @@
 /** How long a simulated cluster runs under faults in the short and long test rounds. */
-import { byRound } from "../round.ts";
+import { byRound } from "../support/round.ts";
 
 /** An `adjust` option that limits the fault phase to `shortMs` in the short round. */
 export function faultsFor(shortMs: number) {

@@ -14,9 +14,9 @@ import type { WorkloadOptions } from "../../simulator/cluster/workloads/workload
 import { ProcessClock } from "../../simulator/process-clock.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { SimulatedFileSystem } from "../../simulator/simulated-file-system.ts";
-import { openNode } from "../node-builder.ts";
-import { byRound } from "../round.ts";
-import { findFailure, playUntil } from "../seed-search.ts";
+import { openNode } from "../support/node-builder.ts";
+import { byRound } from "../support/round.ts";
+import { findFailure, playUntil } from "../support/seed-search.ts";
 
 const partitions = 2;
 const kinds = [

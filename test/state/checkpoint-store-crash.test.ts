@@ -23,8 +23,8 @@ import {
   crashedClone,
 } from "./sorted-file-rows.ts";
 import type { Rows, World } from "./sorted-file-rows.ts";
-import { labelled } from "../labelled.ts";
-import { byRound } from "../round.ts";
+import { labelled } from "../support/labelled.ts";
+import { byRound } from "../support/round.ts";
 
 const first = rows({ "1/a": "a", "1/b": "b".repeat(3_000), "2/c": "c" });
 const second = rows({ "1/a": undefined, "1/d": "d".repeat(1_500) });

@@ -16,7 +16,7 @@ import {
 } from "./sorted-file-rows.ts";
 import type { Rows, World } from "./sorted-file-rows.ts";
 import { adoptedText, copyWith, first, found, second, sentOf, take } from "./transfer-world.ts";
-import { byRound } from "../round.ts";
+import { byRound } from "../support/round.ts";
 
 suite(
   "P1, P7: a crash or an error during a transfer leaves the old checkpoint or the new one",

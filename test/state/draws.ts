@@ -1,7 +1,7 @@
 /** Random values for tests, generated from one seed that a failure reports. */
 import { must } from "../../src/base/assert.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
-import { labelled } from "../labelled.ts";
+import { labelled } from "../support/labelled.ts";
 
 export class Draws {
   readonly seed: number;

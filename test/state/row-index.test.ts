@@ -3,7 +3,7 @@ import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { RowIndex } from "../../src/state/row-index.ts";
 import { type Draws, forSeeds } from "./draws.ts";
-import { byRound } from "../round.ts";
+import { byRound } from "../support/round.ts";
 
 /** Returns the slot of the row with this hash and address, or -1 if there is none. */
 function slotOf(index: RowIndex, hash: number, address: number): number {

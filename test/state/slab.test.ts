@@ -3,7 +3,7 @@ import { suite, test } from "node:test";
 import { AssertionError, must } from "../../src/base/assert.ts";
 import { Slab } from "../../src/state/slab.ts";
 import { type Draws, forSeeds } from "./draws.ts";
-import { byRound } from "../round.ts";
+import { byRound } from "../support/round.ts";
 
 const chunkBytes = 65_536;
 

@@ -13,7 +13,7 @@ import {
   newStore,
 } from "./sorted-file-rows.ts";
 import type { Rows } from "./sorted-file-rows.ts";
-import { byRound } from "../round.ts";
+import { byRound } from "../support/round.ts";
 
 const KB = 1_000;
 const MB = 1_000 * KB;

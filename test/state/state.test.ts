@@ -7,7 +7,7 @@ import { CheckedSlab } from "./checked-slab.ts";
 import { type Draws, forSeedsAsync } from "./draws.ts";
 import { RestlessClock } from "./restless-clock.ts";
 import { type World, newWorld, openStore } from "./sorted-file-rows.ts";
-import { byRound } from "../round.ts";
+import { byRound } from "../support/round.ts";
 
 function put(table: Table, name: string, text: string): void {
   const key = Buffer.from(name);

@@ -6,7 +6,7 @@ import { orderHash } from "../../src/state/sorted-file-format.ts";
 import { type Draws, forSeedsAsync } from "./draws.ts";
 import { RestlessClock } from "./restless-clock.ts";
 import { type RunRow, World, assertSame, bodiesOf, writeRun } from "./table-world.ts";
-import { byRound } from "../round.ts";
+import { byRound } from "../support/round.ts";
 
 /** Every world uses this seed, so that {@link collidingKeys} also collide in its indexes. */
 const indexSeed = 12_345;

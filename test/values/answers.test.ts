@@ -8,7 +8,7 @@ import { checksum } from "../../src/base/checksum.ts";
 import { detached } from "../../src/machines/owner.ts";
 import { plainSet } from "../../src/machines/records/record-encoding.ts";
 import { RecordOperation } from "../../src/machines/records/record-request.ts";
-import { pluck } from "../checks.ts";
+import { pluck } from "../support/checks.ts";
 import { ValueWorld, upTo, valueOf } from "./value-world.ts";
 
 const cached = { values: { minBytes: 512 } };

@@ -7,7 +7,7 @@ import { bundleReferences } from "../../src/machines/queues/rows/bundle-row.ts";
 import { referringTables } from "../../src/machines/threshold.ts";
 import { restoreBackup } from "../../src/node/backup/restore.ts";
 import { eachReference } from "../../src/values/files/durable-references.ts";
-import { pluck } from "../checks.ts";
+import { pluck } from "../support/checks.ts";
 import { bytesOf, environmentOf } from "../node/backup/backup-world.ts";
 import { ValueWorld, upTo, valueOf } from "./value-world.ts";
 

@@ -7,9 +7,9 @@ import type { SimulatedFileSystem } from "../../simulator/simulated-file-system.
 import { valueFileBytes } from "../../simulator/values/value-host.ts";
 import { valueRun } from "../../simulator/values/value-run.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
-import { refusal } from "../checks.ts";
-import { byRound } from "../round.ts";
-import { playUntil } from "../seed-search.ts";
+import { refusal } from "../support/checks.ts";
+import { byRound } from "../support/round.ts";
+import { playUntil } from "../support/seed-search.ts";
 import { ValueWorld, segmentBytes, upTo, valueOf } from "./value-world.ts";
 
 const fifths = upTo(100).filter((number) => number % 5 === 0);

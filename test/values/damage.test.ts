@@ -6,7 +6,7 @@ import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
 import { RecordOperation } from "../../src/machines/records/record-request.ts";
 import { encodeCheckedJson } from "../../src/state/checked-json.ts";
-import { pluck } from "../checks.ts";
+import { pluck } from "../support/checks.ts";
 import { ValueWorld, upTo, valueOf } from "./value-world.ts";
 
 const all = upTo(150);

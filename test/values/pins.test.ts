@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { decodeBlock } from "../../src/values/value-block.ts";
-import { pluck } from "../checks.ts";
+import { pluck } from "../support/checks.ts";
 import { bytesOf } from "../node/backup/backup-world.ts";
 import { ValueWorld, valueOf } from "./value-world.ts";
 

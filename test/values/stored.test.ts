@@ -1,4 +1,4 @@
-/** The stored samples of values, which scripts/store-values.ts has written. */
+/** The stored samples of values, which scripts/release/store-values.ts has written. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join, posix } from "node:path";
@@ -6,10 +6,10 @@ import { test } from "node:test";
 import { gunzipSync } from "node:zlib";
 import { auditValues } from "../../simulator/values/value-audit.ts";
 import { restoreBackup } from "../../src/node/backup/restore.ts";
-import { pluck } from "../checks.ts";
+import { pluck } from "../support/checks.ts";
 import { environmentOf } from "../node/backup/backup-world.ts";
-import { instance } from "../postgres/instances.ts";
-import { PostgresServer, noPostgres } from "../postgres/postgres-server.ts";
+import { instance } from "../support/postgres/instances.ts";
+import { PostgresServer, noPostgres } from "../support/postgres/postgres-server.ts";
 import { ValueWorld, valueOf } from "./value-world.ts";
 
 // @inputs test/stored/

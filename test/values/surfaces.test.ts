@@ -1,6 +1,6 @@
 /**
  * Values on disk through the library and the ports. The long round also runs all their ordinary
- * suites that way: see test/values-on-disk.ts.
+ * suites that way: see test/support/values-on-disk.ts.
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
@@ -8,7 +8,7 @@ import { must } from "../../src/base/assert.ts";
 import type { FileSystem } from "../../src/base/files/file-system.ts";
 import { MemoryFileSystem } from "../../src/base/files/memory-file-system.ts";
 import { type WorkflowFunction, session, workflow } from "../../src/index.ts";
-import { Gate, pluck, until } from "../checks.ts";
+import { Gate, pluck, until } from "../support/checks.ts";
 import { TestNode } from "../client/test-node.ts";
 import { type Way, clientOf, ways } from "../client/ways.ts";
 import { TestServer, keyOf, request } from "../server/test-server.ts";

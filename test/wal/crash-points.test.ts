@@ -9,8 +9,8 @@ import { copyOf, newDisk, WalRun, openRun } from "./wal-disk.ts";
 import type { WalDisk } from "./wal-disk.ts";
 import { bodyOf, describeWal, stageOperation, WalModel } from "./wal-model.ts";
 import type { Operation } from "./wal-model.ts";
-import { labelled } from "../labelled.ts";
-import { byRound } from "../round.ts";
+import { labelled } from "../support/labelled.ts";
+import { byRound } from "../support/round.ts";
 
 /** The number of disk operations between the crash points that are tried. */
 const stride = byRound({ short: 11, long: 1 });

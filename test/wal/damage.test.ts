@@ -8,7 +8,7 @@ import { readLog } from "../../src/wal/recovery.ts";
 import { batchesOf, pathOfSegment, zero } from "./damage.ts";
 import { copyOf, directory, nodeId, openRun, segmentBytes } from "./wal-disk.ts";
 import type { WalDisk } from "./wal-disk.ts";
-import { byRound } from "../round.ts";
+import { byRound } from "../support/round.ts";
 
 /** The distance between flipped bits. */
 const stride = byRound({ short: 13, long: 1 });

@@ -7,8 +7,8 @@ import { newDisk, segmentBytes, WalRun } from "./wal-disk.ts";
 import type { WalDisk } from "./wal-disk.ts";
 import { describeWal, drawOperation, stageOperation, WalModel } from "./wal-model.ts";
 import type { Operation } from "./wal-model.ts";
-import { labelled } from "../labelled.ts";
-import { byRound } from "../round.ts";
+import { labelled } from "../support/labelled.ts";
+import { byRound } from "../support/round.ts";
 
 const seeds = Number(process.env["SEEDS"] ?? byRound({ short: 10, long: 150 }));
 const firstSeed = Number(process.env["SEED"] ?? 1);

@@ -12,8 +12,8 @@ import { die } from "./logs-at-rest.ts";
 import { copyOf, directory, nodeId, openRun, segmentBytes, WalRun } from "./wal-disk.ts";
 import type { WalDisk } from "./wal-disk.ts";
 import { groupLines } from "./wal-model.ts";
-import { labelled } from "../labelled.ts";
-import { byRound } from "../round.ts";
+import { labelled } from "../support/labelled.ts";
+import { byRound } from "../support/round.ts";
 
 const retire = { onDamage: "retire" } as const;
 const defaultSeeds = byRound({ short: 10, long: 100 });

@@ -5,7 +5,7 @@ import { must } from "../../src/base/assert.ts";
 import { SalvagedLog } from "../../src/wal/salvaged-log.ts";
 import { pathOf, segmentFile } from "../../src/wal/segment.ts";
 import type { Wal } from "../../src/wal/wal.ts";
-import { pluck } from "../checks.ts";
+import { pluck } from "../support/checks.ts";
 import { type WalDisk, copyOf, directory, nodeId, openRun } from "./wal-disk.ts";
 
 type Batch = (wal: Wal) => void;

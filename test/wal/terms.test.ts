@@ -7,8 +7,8 @@ import { openRun } from "./wal-disk.ts";
 import type { WalRun } from "./wal-disk.ts";
 import { bodyOf, describeWal, stageOperation, WalModel } from "./wal-model.ts";
 import type { Operation } from "./wal-model.ts";
-import { labelled } from "../labelled.ts";
-import { byRound } from "../round.ts";
+import { labelled } from "../support/labelled.ts";
+import { byRound } from "../support/round.ts";
 
 /** Fills the log with entries of another group until it rotates to a new segment. */
 async function rotate(run: WalRun): Promise<void> {

@@ -1,4 +1,4 @@
-/** Replaces `worker.ts` in the bundles for browsers (scripts/bundle.mjs). */
+/** Replaces `worker.ts` in the bundles for browsers (scripts/build/bundle.mjs). */
 import { TrubaError } from "../../base/errors.ts";
 
 function notInBrowsers(): never {

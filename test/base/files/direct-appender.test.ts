@@ -10,7 +10,7 @@ import { DirectAppender } from "../../../src/base/files/direct-appender.ts";
 import { MemoryFileSystem } from "../../../src/base/files/memory-file-system.ts";
 import { NodeFileSystem } from "../../../src/base/files/node-file-system.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
-import { TemporaryDirectory } from "../../resources.ts";
+import { TemporaryDirectory } from "../../support/resources.ts";
 
 /**
  * Creates a file of four pages of ".". Its direct writes record the pages that they cover, and fail

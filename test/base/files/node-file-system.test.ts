@@ -7,7 +7,7 @@ import { suite, test } from "node:test";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { NodeFileSystem } from "../../../src/base/files/node-file-system.ts";
 import { fileSystemContract } from "../../contract/file-system.ts";
-import { TemporaryDirectory } from "../../resources.ts";
+import { TemporaryDirectory } from "../../support/resources.ts";
 
 function temporary(): { root: string; dispose: () => void } {
   const root = fs.mkdtempSync(join(tmpdir(), "truba-files-"));

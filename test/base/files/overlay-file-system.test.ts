@@ -6,7 +6,7 @@ import { MemoryFileSystem } from "../../../src/base/files/memory-file-system.ts"
 import { OverlayFileSystem } from "../../../src/base/files/overlay-file-system.ts";
 import { randomBelow } from "../../../src/base/random.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
-import { byRound } from "../../round.ts";
+import { byRound } from "../../support/round.ts";
 
 function filled(): FileSystem {
   const files = new MemoryFileSystem();

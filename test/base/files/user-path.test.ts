@@ -5,7 +5,7 @@ import { pathToFileURL } from "node:url";
 import fc from "fast-check";
 import { intendedPath, readPath } from "../../../src/base/files/user-path.ts";
 import type { PathSurroundings } from "../../../src/base/files/user-path.ts";
-import { byRound } from "../../round.ts";
+import { byRound } from "../../support/round.ts";
 
 function machine(changes: Partial<PathSurroundings> = {}): PathSurroundings {
   return { platform: "linux", home: () => "/home/ada", exists: () => false, ...changes };

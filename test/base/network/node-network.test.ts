@@ -6,7 +6,7 @@ import { setTimeout as wait } from "node:timers/promises";
 import { acceptedConnection } from "../../../src/base/network/accepted-connection.ts";
 import { NodeNetwork } from "../../../src/base/network/node-network.ts";
 import { networkContract, RecordingEnd } from "../../contract/network.ts";
-import { freePort, listenLocally } from "../../resources.ts";
+import { freePort, listenLocally } from "../../support/resources.ts";
 
 networkContract("NodeNetwork", () => ({
   network: new NodeNetwork(),

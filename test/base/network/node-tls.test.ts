@@ -18,10 +18,10 @@ import type {
 import { NodeNetwork } from "../../../src/base/network/node-network.ts";
 import { NodeTlsNetwork } from "../../../src/base/network/node-tls-network.ts";
 import { NodeTls } from "../../../src/base/network/node-tls.ts";
-import { Certificates, countTlsContexts, noOpenssl } from "../../certificates.ts";
-import type { Issued } from "../../certificates.ts";
+import { Certificates, countTlsContexts, noOpenssl } from "../../support/certificates.ts";
+import type { Issued } from "../../support/certificates.ts";
 import { networkContract, RecordingEnd } from "../../contract/network.ts";
-import { closedPort, listenLocally } from "../../resources.ts";
+import { closedPort, listenLocally } from "../../support/resources.ts";
 
 /** Accepts plain connections and starts TLS on the first bytes, as the client port does. */
 class EncryptedNetwork implements Network {

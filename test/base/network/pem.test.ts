@@ -10,7 +10,7 @@ import {
   readCertificates,
   readKey,
 } from "../../../src/base/network/pem.ts";
-import { Certificates, noOpenssl } from "../../certificates.ts";
+import { Certificates, noOpenssl } from "../../support/certificates.ts";
 
 const bytes = (text: string): Buffer => Buffer.from(text, "utf8");
 const mark = "\ufeff";

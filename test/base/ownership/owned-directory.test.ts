@@ -15,8 +15,8 @@ import { listenAt, probe } from "../../../src/base/ownership/local-socket.ts";
 import { type LockOptions, OwnedDirectory } from "../../../src/base/ownership/owned-directory.ts";
 import { ownerLine, thisProcess } from "../../../src/base/ownership/owner.ts";
 import { lockForReading, userOfDirectory } from "../../../src/base/ownership/read-lock.ts";
-import { until } from "../../checks.ts";
-import { replaceFileCall } from "../../file-calls.ts";
+import { until } from "../../support/checks.ts";
+import { replaceFileCall } from "../../support/file-calls.ts";
 
 const timing = { ownerCheckMs: 10, ownerHeartbeatMs: 20, ownerSilenceMs: 200 };
 const run = "0123456789abcdef";

@@ -8,7 +8,7 @@ import { openDataDirectory } from "../../../src/cli/commands/data-directory.ts";
 import { type Verification, verifyData } from "../../../src/cli/commands/verify/verify.ts";
 import type { Node } from "../../../src/node/node.ts";
 import { openWorld, add } from "../../documents/documents-world.ts";
-import { keepAlive } from "../../node-builder.ts";
+import { keepAlive } from "../../support/node-builder.ts";
 
 const sink = { isTTY: false, write: () => true };
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { after, suite, test } from "node:test";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { advertisedHttp } from "../../../src/cli/config/cluster-options.ts";
-import { Certificates, noOpenssl } from "../../certificates.ts";
+import { Certificates, noOpenssl } from "../../support/certificates.ts";
 
 suite("the advertised HTTP address", { skip: noOpenssl }, () => {
   const certificates = new Certificates();

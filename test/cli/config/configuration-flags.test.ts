@@ -5,7 +5,7 @@ import { Command } from "@commander-js/extra-typings";
 import { configurationFlags, flagTexts } from "../../../src/cli/config/configuration-flags.ts";
 import { loadConfiguration } from "../../../src/cli/config/configuration.ts";
 import { environmentNameOf, keyOf, optionNames } from "../../../src/cli/config/options.ts";
-import { pluck } from "../../checks.ts";
+import { pluck } from "../../support/checks.ts";
 
 function command(): Command {
   const serve = new Command("serve").exitOverride().allowUnknownOption().allowExcessArguments();

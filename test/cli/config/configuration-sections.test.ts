@@ -4,7 +4,7 @@ import { suite, test } from "node:test";
 import fc from "fast-check";
 import { checkKinds } from "../../../src/machines/sessions/kinds.ts";
 import { load, problems, refuses } from "./configuration-fixture.ts";
-import { byRound } from "../../round.ts";
+import { byRound } from "../../support/round.ts";
 
 const hash = "0123456789abcdef".repeat(4);
 const otherHash = "fedcba9876543210".repeat(4);

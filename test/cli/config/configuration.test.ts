@@ -5,7 +5,7 @@ import fc from "fast-check";
 import { problemsText } from "../../../src/cli/config/configuration-problem.ts";
 import { environmentNameOf, keyOf, optionNames, options } from "../../../src/cli/config/options.ts";
 import { load, problems, refuses } from "./configuration-fixture.ts";
-import { byRound } from "../../round.ts";
+import { byRound } from "../../support/round.ts";
 
 suite("configuration", () => {
   test("every option has its default when nothing is configured", () => {

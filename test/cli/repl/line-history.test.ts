@@ -4,7 +4,7 @@ import * as fs from "node:fs";
 import { dirname, join } from "node:path";
 import { suite, test } from "node:test";
 import { historyPath, isKept, LineHistory } from "../../../src/cli/repl/line-history.ts";
-import { TemporaryDirectory } from "../../resources.ts";
+import { TemporaryDirectory } from "../../support/resources.ts";
 
 class Place extends TemporaryDirectory {
   readonly file = historyPath({ XDG_STATE_HOME: this.path });

@@ -7,7 +7,7 @@ import { must } from "../../../src/base/assert.ts";
 import { NodeNetwork } from "../../../src/base/network/node-network.ts";
 import { addressText } from "../../../src/base/network/addresses.ts";
 import { RespReplyDecoder } from "../../../src/protocol/resp/resp-reply-decoder.ts";
-import { freePort } from "../../resources.ts";
+import { freePort } from "../../support/resources.ts";
 
 /** The state that all nodes of a cluster share. */
 export class ScriptedCluster {

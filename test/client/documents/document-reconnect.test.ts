@@ -6,7 +6,7 @@ import { TrubaError } from "../../../src/base/errors.ts";
 import { chance, randomBelow } from "../../../src/base/random.ts";
 import type { Json } from "../../../src/base/json.ts";
 import { canonicalText } from "../../../src/patch/canonical.ts";
-import { until } from "../../checks.ts";
+import { until } from "../../support/checks.ts";
 import { documentWorld } from "./document-ways.ts";
 import { simulatedPair } from "../simulated-pair.ts";
 

@@ -8,7 +8,7 @@ import { connect as connectHttp } from "../../../src/client/http/connect-http.ts
 import { HttpChannel } from "../../../src/client/http/http-channel.ts";
 import { Truba } from "../../../src/client/truba.ts";
 import { connect } from "../../../src/embedded/connect.ts";
-import { pluck, until } from "../../checks.ts";
+import { pluck, until } from "../../support/checks.ts";
 import { clientPort } from "../../server/ports.ts";
 import { simulatedPair } from "../simulated-pair.ts";
 import { TestNode } from "../test-node.ts";

@@ -6,7 +6,7 @@ import { BrowserRandom } from "../../../src/base/browser-random.ts";
 import { SystemClock } from "../../../src/base/time/system-clock.ts";
 import { HttpChannel } from "../../../src/client/http/http-channel.ts";
 import { Truba } from "../../../src/client/truba.ts";
-import { Gate, until } from "../../checks.ts";
+import { Gate, until } from "../../support/checks.ts";
 import { withPendingTimers } from "../pending-timers.ts";
 import { TestNode } from "../test-node.ts";
 

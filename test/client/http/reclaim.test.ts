@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import { connect as connectHttp } from "../../../src/browser.ts";
-import { pluck, until } from "../../checks.ts";
+import { pluck, until } from "../../support/checks.ts";
 import { RunningWork } from "../running-work.ts";
 import { TestNode } from "../test-node.ts";
 

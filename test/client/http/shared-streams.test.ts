@@ -4,7 +4,7 @@ import { suite, test } from "node:test";
 import { SystemClock } from "../../../src/base/time/system-clock.ts";
 import { connect } from "../../../src/client/http/connect-http.ts";
 import { HttpChannel } from "../../../src/client/http/http-channel.ts";
-import { until } from "../../checks.ts";
+import { until } from "../../support/checks.ts";
 import { HttpWorld } from "../../server/http/http-world.ts";
 
 suite("event streams of a browser page", () => {

@@ -9,11 +9,11 @@ import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect, queue, type Queue, TrubaError, VirtualClock } from "../../../src/index.ts";
 import { TestNode } from "../test-node.ts";
-import { open } from "../../engine.ts";
+import { open } from "../../support/engine.ts";
 import { request, TestServer } from "../../server/test-server.ts";
 import { LossyProxy } from "../lossy-proxy.ts";
 import { Place, textOf } from "../place.ts";
-import { ticksDuring } from "../../durations.ts";
+import { ticksDuring } from "../../support/durations.ts";
 
 type Bytes = Queue<Uint8Array | string, Uint8Array>;
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import { json, queue, type Queue } from "../../../src/index.ts";
-import { pluck } from "../../checks.ts";
+import { pluck } from "../../support/checks.ts";
 import { TestNode } from "../test-node.ts";
 import { clientOf, noTasks, suiteWorld, ways } from "../ways.ts";
 

@@ -9,7 +9,7 @@ import { Caller } from "../../../src/client/caller.ts";
 import type { Channel, SendReclaim } from "../../../src/protocol/channel.ts";
 import { LeaseKeeper, type NackFields } from "../../../src/client/queues/lease-keeper.ts";
 import type { DeliveredTask, Lease } from "../../../src/protocol/verbs/requests.ts";
-import { pluck } from "../../checks.ts";
+import { pluck } from "../../support/checks.ts";
 
 const hourMs = 3_600_000;
 

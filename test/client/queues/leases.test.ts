@@ -10,7 +10,7 @@ import type { Task } from "../../../src/client/queues/task.ts";
 import type { Truba } from "../../../src/client/truba.ts";
 import { open } from "../../../src/embedded/open.ts";
 import { LocalChannel } from "../../../src/node/local-channel.ts";
-import { Gate, pluck } from "../../checks.ts";
+import { Gate, pluck } from "../../support/checks.ts";
 import { noTasks } from "../ways.ts";
 
 const jobsDefinition = queue("jobs", { schema: z.number(), lease: "30s", maxDeliveries: 5 });

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { z } from "zod";
 import { must } from "../../../src/base/assert.ts";
 import { queue } from "../../../src/client/definitions.ts";
-import { until } from "../../checks.ts";
+import { until } from "../../support/checks.ts";
 import { suiteWorld, ways } from "../ways.ts";
 
 const numbers = queue("numbers", { schema: z.number(), lease: "1h" });

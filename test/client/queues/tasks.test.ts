@@ -4,7 +4,7 @@ import { suite, test } from "node:test";
 import { z } from "zod";
 import { must } from "../../../src/base/assert.ts";
 import { queue, type QueueOptions } from "../../../src/client/definitions.ts";
-import { until } from "../../checks.ts";
+import { until } from "../../support/checks.ts";
 import { suiteWorld, ways } from "../ways.ts";
 
 const schema = z.string();

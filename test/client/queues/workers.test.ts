@@ -6,9 +6,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { z } from "zod";
 import { TrubaError } from "../../../src/base/errors.ts";
 import { queue } from "../../../src/client/definitions.ts";
-import { until } from "../../checks.ts";
+import { until } from "../../support/checks.ts";
 import { noTasks, suiteWorld, ways } from "../ways.ts";
-import { withoutStall } from "../../durations.ts";
+import { withoutStall } from "../../support/durations.ts";
 
 const numbers = queue("numbers", { schema: z.number(), lease: "1h" });
 const quick = { first: "1ms", max: "5ms" } as const;

@@ -9,12 +9,12 @@ import { NodeTls } from "../../../src/base/network/node-tls.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { SystemClock } from "../../../src/base/time/system-clock.ts";
 import { connect } from "../../../src/embedded/connect.ts";
-import { Certificates, noOpenssl } from "../../certificates.ts";
-import { until } from "../../checks.ts";
-import { keepAlive, stopNode } from "../../node-builder.ts";
-import { closedPort } from "../../resources.ts";
+import { Certificates, noOpenssl } from "../../support/certificates.ts";
+import { until } from "../../support/checks.ts";
+import { keepAlive, stopNode } from "../../support/node-builder.ts";
+import { closedPort } from "../../support/resources.ts";
 import { type Member, nameOn, partitions, startMember } from "../spread-world.ts";
-import { Deadline } from "../../durations.ts";
+import { Deadline } from "../../support/durations.ts";
 
 suite("a routing client over TLS", { skip: noOpenssl }, () => {
   test("a routing client reaches a leader over TLS, and close aborts a hanging handshake", async (t) => {

@@ -1,7 +1,7 @@
 /** What a worker's tasks cost in log entries, and that reused buffers do not change them. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { notThroughGateway } from "../../tested-node.ts";
+import { notThroughGateway } from "../../support/tested-node.ts";
 import { upTo, valueOf } from "../../values/value-world.ts";
 import { simulatedPair } from "../simulated-pair.ts";
 

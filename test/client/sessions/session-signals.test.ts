@@ -4,7 +4,7 @@ import { suite, test } from "node:test";
 import { z } from "zod";
 import { must } from "../../../src/base/assert.ts";
 import { session } from "../../../src/client/definitions.ts";
-import { pluck, until } from "../../checks.ts";
+import { pluck, until } from "../../support/checks.ts";
 import { suiteWorld, ways } from "../ways.ts";
 
 const waiting = session("waiting", { record: z.string() });

@@ -10,9 +10,9 @@ import { json, session } from "../../../src/client/definitions.ts";
 import { Truba } from "../../../src/client/truba.ts";
 import { kindDefaults } from "../../../src/machines/sessions/kinds.ts";
 import { LocalChannel } from "../../../src/node/local-channel.ts";
-import { Gate, pluck, refusal, until } from "../../checks.ts";
-import { open } from "../../engine.ts";
-import { openNode } from "../../node-builder.ts";
+import { Gate, pluck, refusal, until } from "../../support/checks.ts";
+import { open } from "../../support/engine.ts";
+import { openNode } from "../../support/node-builder.ts";
 import { suiteWorld, ways } from "../ways.ts";
 
 for (const way of ways) {

@@ -5,7 +5,7 @@ import { suite, test } from "node:test";
 import { z } from "zod";
 import type { TrubaError } from "../../../src/base/errors.ts";
 import { session } from "../../../src/client/definitions.ts";
-import { pluck, until } from "../../checks.ts";
+import { pluck, until } from "../../support/checks.ts";
 import { suiteWorld, ways } from "../ways.ts";
 
 const step = z.object({ step: z.string() });

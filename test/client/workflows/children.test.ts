@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { workflow, type WorkflowFunction } from "../../../src/index.ts";
-import { pluck } from "../../checks.ts";
+import { pluck } from "../../support/checks.ts";
 import { failing, workshop } from "./workshop.ts";
 
 describe("child workflows", () => {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { workflow } from "../../../src/index.ts";
-import { pluck } from "../../checks.ts";
+import { pluck } from "../../support/checks.ts";
 import { failing, workshop } from "./workshop.ts";
 
 describe("a signal with start", () => {

@@ -8,7 +8,7 @@ import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { Truba } from "../../../src/client/truba.ts";
 import { json, queue, VirtualClock, workflow, type WorkflowContext } from "../../../src/index.ts";
 import { LocalChannel } from "../../../src/node/local-channel.ts";
-import { openNode, stopNode } from "../../node-builder.ts";
+import { openNode, stopNode } from "../../support/node-builder.ts";
 import { WorkerProcess } from "./random-process.ts";
 import { workshop } from "./workshop.ts";
 

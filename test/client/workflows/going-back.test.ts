@@ -8,7 +8,7 @@ import {
   workflow,
   type WorkflowFunction,
 } from "../../../src/index.ts";
-import { pluck } from "../../checks.ts";
+import { pluck } from "../../support/checks.ts";
 import { failing, hanging, undoable, workshop } from "./workshop.ts";
 
 const timeline = ({ steps = [] }: SeenRun) =>

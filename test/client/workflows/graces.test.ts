@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import type { WorkflowContext } from "../../../src/index.ts";
-import { pluck } from "../../checks.ts";
+import { pluck } from "../../support/checks.ts";
 import { TestNode } from "../test-node.ts";
 import { clientOf, ways } from "../ways.ts";
 import { hanging, undoable, workshop } from "./workshop.ts";

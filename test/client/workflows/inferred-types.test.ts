@@ -1,8 +1,8 @@
 /** Checks workflow types in the source. test/processes/package.test.ts checks the built ones. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ExampleFolder } from "../../docs-examples.ts";
-import { TemporaryDirectory } from "../../resources.ts";
+import { ExampleFolder } from "../../support/docs/docs-examples.ts";
+import { TemporaryDirectory } from "../../support/resources.ts";
 import { typedUsage } from "./typed-usage.ts";
 
 test("a workflow infers the types of its values, and wrong uses do not compile", async () => {

@@ -5,8 +5,8 @@ import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { delay } from "../../../src/base/time/clock.ts";
 import { Truba } from "../../../src/client/truba.ts";
 import type { Owner } from "../../../src/machines/owner.ts";
-import { pluck } from "../../checks.ts";
-import { keepAlive } from "../../node-builder.ts";
+import { pluck } from "../../support/checks.ts";
+import { keepAlive } from "../../support/node-builder.ts";
 import { WorkerProcess } from "./random-process.ts";
 import { sampleWorld } from "./stored-workflow.ts";
 

@@ -8,7 +8,7 @@ import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { VirtualClock } from "../../../src/base/time/virtual-clock.ts";
 import { Truba } from "../../../src/client/truba.ts";
 import { LocalChannel } from "../../../src/node/local-channel.ts";
-import { keepAlive, openNode, stopNode } from "../../node-builder.ts";
+import { keepAlive, openNode, stopNode } from "../../support/node-builder.ts";
 import { WorkerProcess } from "./random-process.ts";
 
 /** A run that loses more workers in a row makes the next one pause all others. */

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { FatalError, type WorkflowContext } from "../../../src/index.ts";
-import { pluck } from "../../checks.ts";
+import { pluck } from "../../support/checks.ts";
 import { failing, undoable, workshop } from "./workshop.ts";
 
 type Workshop = Awaited<ReturnType<typeof workshop>>;

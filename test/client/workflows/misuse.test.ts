@@ -3,10 +3,10 @@ import { describe, test } from "node:test";
 import * as z from "zod";
 import { limits } from "../../../src/base/limits.ts";
 import { workflow, type WorkflowContext } from "../../../src/index.ts";
-import { refusal } from "../../checks.ts";
+import { refusal } from "../../support/checks.ts";
 import { workshop } from "./workshop.ts";
 import { withLimits } from "../../../simulator/cluster/small-limits.ts";
-import { byRound } from "../../round.ts";
+import { byRound } from "../../support/round.ts";
 
 type Mistake = (ctx: WorkflowContext, pause: (ms: number) => Promise<void>) => Promise<unknown>;
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { FatalError, type RunOptions, type StepContext } from "../../../src/index.ts";
-import { pluck } from "../../checks.ts";
+import { pluck } from "../../support/checks.ts";
 import { workshop } from "./workshop.ts";
 
 /** Starts "r" with a message. Each answer takes 28 s, and ignores its signal. */

@@ -6,7 +6,7 @@ import { VirtualClock } from "../../../src/base/time/virtual-clock.ts";
 import { FatalError } from "../../../src/client/fatal-error.ts";
 import { Truba } from "../../../src/client/truba.ts";
 import { LocalChannel } from "../../../src/node/local-channel.ts";
-import { keepAlive, openNode, stopNode } from "../../node-builder.ts";
+import { keepAlive, openNode, stopNode } from "../../support/node-builder.ts";
 import { checkRuns } from "./random-oracle.ts";
 import { type Plan, Play, type Stage, taskQueueOf } from "./random-play.ts";
 import { forGood } from "./random-program.ts";

@@ -16,7 +16,7 @@ import {
 } from "./random-play.ts";
 import { type Program, randomProgram } from "./random-program.ts";
 import { playRound } from "./random-round.ts";
-import { byRound } from "../../round.ts";
+import { byRound } from "../../support/round.ts";
 
 const seedsCount = Number(process.env["SEEDS"] ?? byRound({ short: 1, long: 3 }));
 const firstSeed = Number(process.env["SEED"] ?? 1);

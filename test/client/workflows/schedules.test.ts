@@ -4,7 +4,7 @@ import { suite, test } from "node:test";
 import * as z from "zod";
 import { must } from "../../../src/base/assert.ts";
 import { workflow } from "../../../src/index.ts";
-import { pluck, until } from "../../checks.ts";
+import { pluck, until } from "../../support/checks.ts";
 import { suiteWorld, ways } from "../ways.ts";
 
 const past = "2020-02-29T12:00:00.000Z";

@@ -6,7 +6,7 @@ import {
   TimeoutError,
   type WorkflowFunction,
 } from "../../../src/index.ts";
-import { pluck } from "../../checks.ts";
+import { pluck } from "../../support/checks.ts";
 import { failing, hanging, undoable, workshop } from "./workshop.ts";
 
 const once = { attempts: 1 };

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import { workflow } from "../../../src/client/workflows/definition.ts";
-import { until } from "../../checks.ts";
+import { until } from "../../support/checks.ts";
 import { TestNode } from "../test-node.ts";
 import { clientOf, ways } from "../ways.ts";
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import * as z from "zod";
 import { workflow, type WorkflowFunction } from "../../../src/index.ts";
-import { pluck, refusal } from "../../checks.ts";
+import { pluck, refusal } from "../../support/checks.ts";
 import { workshop } from "./workshop.ts";
 
 const waitAnHour: WorkflowFunction = async (ctx) =>

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import { workflow } from "../../../src/index.ts";
-import { pluck, refusal } from "../../checks.ts";
+import { pluck, refusal } from "../../support/checks.ts";
 import { nameOn, SpreadWorld } from "../spread-world.ts";
 
 const id = nameOn(0, "run");

@@ -7,7 +7,7 @@ import {
   type StepContext,
   type WorkflowFunction,
 } from "../../../src/index.ts";
-import { pluck, refusal } from "../../checks.ts";
+import { pluck, refusal } from "../../support/checks.ts";
 import { failing, workshop } from "./workshop.ts";
 
 describe("a step", () => {

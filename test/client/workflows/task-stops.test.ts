@@ -11,7 +11,7 @@ import {
   type WorkflowContext,
   type WorkflowFunction,
 } from "../../../src/index.ts";
-import { Gate, refusal, until } from "../../checks.ts";
+import { Gate, refusal, until } from "../../support/checks.ts";
 import { deliveryWorld } from "../../delivery/delivery-world.ts";
 import { nameOn, SpreadWorld } from "../spread-world.ts";
 import { TestNode } from "../test-node.ts";

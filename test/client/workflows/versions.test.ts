@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import * as z from "zod";
 import { workflow, type WorkflowFunction } from "../../../src/index.ts";
-import { pluck } from "../../checks.ts";
+import { pluck } from "../../support/checks.ts";
 import { failing, workshop } from "./workshop.ts";
 
 /** Returns code that runs a step for each name. The name "wait" waits for a signal instead. */

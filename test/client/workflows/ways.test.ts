@@ -5,7 +5,7 @@ import * as z from "zod";
 import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
 import { Cancelled, FatalError, json, queue, workflow } from "../../../src/index.ts";
-import { Gate, pluck, refusal, until } from "../../checks.ts";
+import { Gate, pluck, refusal, until } from "../../support/checks.ts";
 import { suiteWorld, ways } from "../ways.ts";
 
 const quiet = { onError() {} };

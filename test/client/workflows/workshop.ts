@@ -11,7 +11,7 @@ import {
   type WorkflowWorker,
   type WorkflowWorkOptions,
 } from "../../../src/index.ts";
-import "../../values-on-disk.ts";
+import "../../support/values-on-disk.ts";
 
 export async function workshop(definition: WorkflowDefinition = workflow("w")) {
   const clock = new VirtualClock();

@@ -13,7 +13,7 @@ import {
   targetVoterCount,
 } from "../../../src/cluster/roster/roster.ts";
 import { PlannedCluster, factsOf } from "./planned-cluster.ts";
-import { byRound } from "../../round.ts";
+import { byRound } from "../../support/round.ts";
 
 interface Options extends Partial<Roster> {
   readonly isCalm?: boolean;

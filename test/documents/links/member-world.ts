@@ -11,7 +11,7 @@ import type { ClusterPeer } from "../../../src/documents/links/cluster-peers.ts"
 import { Links } from "../../../src/documents/links/links.ts";
 import type { Accepted } from "../../../src/documents/vocabulary.ts";
 import type { Node } from "../../../src/node/node.ts";
-import { openNode } from "../../node-builder.ts";
+import { openNode } from "../../support/node-builder.ts";
 import { add } from "../documents-world.ts";
 import { peerAt } from "./linked-nodes.ts";
 import { MemoryNetwork } from "./memory-links.ts";

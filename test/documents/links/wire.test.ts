@@ -12,7 +12,7 @@ import {
 import { isDocumentName } from "../../../src/documents/document-name.ts";
 import { isSource } from "../../../src/documents/source-name.ts";
 import { countIn } from "../../../src/documents/vector-clock.ts";
-import { byRound } from "../../round.ts";
+import { byRound } from "../../support/round.ts";
 
 const source = fc.oneof(
   fc.constantFrom("a", "__proto__", "constructor", "узел 7", "😀"),

@@ -8,7 +8,7 @@ import { findConflicts } from "../../../src/documents/order/conflicts.ts";
 import type { PlacedTransaction } from "../../../src/documents/vocabulary.ts";
 import type { Json } from "../../../src/base/json.ts";
 import { brief, conflicts, placed, type Step, by } from "./conflicts-world.ts";
-import { cpuMsOf } from "../../durations.ts";
+import { cpuMsOf } from "../../support/durations.ts";
 
 suite("limits of the conflict search (P8)", () => {
   test("reports only the last 1,000 conflicts, and omits large values", () => {

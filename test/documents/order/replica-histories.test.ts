@@ -7,7 +7,7 @@ import { suite, test } from "node:test";
 import { expected, World } from "./replica-world.ts";
 import type { WorldOptions } from "./replica-world.ts";
 import { sameEverywhere } from "./replica-invariants.ts";
-import { byRound } from "../../round.ts";
+import { byRound } from "../../support/round.ts";
 
 /** `SEED=n` runs a single history; `HISTORIES=n` sets the number of histories of each kind. */
 const seedGiven = process.env["SEED"];

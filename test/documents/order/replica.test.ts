@@ -8,7 +8,7 @@ import type { ReplicaBase } from "../../../src/documents/order/replica-base.ts";
 import type { Json } from "../../../src/base/json.ts";
 import { add, issue, open, plain, replace } from "./open-replica.ts";
 import { orderText, sameEverywhere } from "./replica-invariants.ts";
-import { pluck } from "../../lists.ts";
+import { pluck } from "../../support/lists.ts";
 
 suite("local transactions of a replica", () => {
   test("Ids count from 1, and the payload is the patch with metadata in its first operation", () => {

@@ -7,7 +7,7 @@ import { loseAll } from "../../../simulator/crash-chooser.ts";
 import { batch, put } from "../../contract/shared-log.ts";
 import { messageOf, changeOf, configurationOf } from "../../raft/cores.ts";
 import { LogCluster } from "./log-cluster.ts";
-import { pluck } from "../../lists.ts";
+import { pluck } from "../../support/lists.ts";
 
 /** Cuts a replica's power, so its unsynced data is lost. */
 async function losePower(cluster: LogCluster, replica: ReplicaId): Promise<void> {

@@ -10,7 +10,7 @@ import { fullPressure, pressureFlags, pressureOperation } from "../../../src/mac
 import { thresholdOperation } from "../../../src/machines/threshold.ts";
 import type { DeliveredTask, Lease, RequestOf } from "../../../src/protocol/verbs/requests.ts";
 import { Slab } from "../../../src/state/slab.ts";
-import { pluck } from "../../checks.ts";
+import { pluck } from "../../support/checks.ts";
 import { forSeeds } from "../../state/draws.ts";
 import { write } from "../base-replica.ts";
 import { QueueWorld, ask, codeOf, pictureOf } from "./queue-world.ts";

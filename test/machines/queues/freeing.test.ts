@@ -10,7 +10,7 @@ import { eventReferences } from "../../../src/machines/queues/rows/event-rows.ts
 import { purgeOperation } from "../../../src/machines/queues/queue-operation.ts";
 import { thresholdOperation } from "../../../src/machines/threshold.ts";
 import { Slab } from "../../../src/state/slab.ts";
-import { pluck } from "../../checks.ts";
+import { pluck } from "../../support/checks.ts";
 import { write } from "../base-replica.ts";
 import { QueueWorld, ask, codeOf, counted } from "./queue-world.ts";
 

@@ -23,7 +23,7 @@ import type { Int64, QueueOrder } from "../../../src/protocol/verbs/requests.ts"
 import { HeapMeter } from "../../../src/state/heap-meter.ts";
 import { type Draws, forSeeds } from "../../state/draws.ts";
 import { edges } from "./queue-world.ts";
-import { byRound } from "../../round.ts";
+import { byRound } from "../../support/round.ts";
 
 /** Returns the task numbers in delivery order. */
 function sorted(standing: ReadonlyMap<number, Int64>, order: QueueOrder): number[] {

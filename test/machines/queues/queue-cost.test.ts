@@ -4,7 +4,7 @@ import { suite, test } from "node:test";
 import type { Owner } from "../../../src/machines/owner.ts";
 import { Slab } from "../../../src/state/slab.ts";
 import { newWorld, QueueWorld } from "./queue-world.ts";
-import { byRound } from "../../round.ts";
+import { byRound } from "../../support/round.ts";
 
 class CountingSlab extends Slab {
   reads = 0;

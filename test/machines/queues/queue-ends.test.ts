@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
-import { pluck } from "../../checks.ts";
+import { pluck } from "../../support/checks.ts";
 import { QueueWorld, codeOf, fail, newWorld } from "./queue-world.ts";
 
 const withDeadLetters = { implementation: "priority", deadLetter: "{jobs}.dead" } as const;

@@ -13,7 +13,7 @@ import {
   pictureOf,
   textOf,
 } from "./queue-world.ts";
-import { byRound } from "../../round.ts";
+import { byRound } from "../../support/round.ts";
 
 const empty = Buffer.alloc(0);
 /** A push that always fails, and so aborts its group. */

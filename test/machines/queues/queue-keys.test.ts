@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { reworded } from "../../../src/machines/error-wording.ts";
 import { Slab } from "../../../src/state/slab.ts";
-import { pluck } from "../../checks.ts";
+import { pluck } from "../../support/checks.ts";
 import { RestlessClock } from "../../state/restless-clock.ts";
 import { QueueWorld, ask, changed, codeOf, counted, newWorld, pictureOf } from "./queue-world.ts";
 

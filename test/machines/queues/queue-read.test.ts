@@ -8,7 +8,7 @@ import type { Order } from "../../../src/machines/queues/order.ts";
 import { PriorityOrder } from "../../../src/machines/queues/priority-order.ts";
 import { queueResponse } from "../../../src/machines/queues/queue-response.ts";
 import { RangeOrder } from "../../../src/machines/queues/range-order.ts";
-import { pluck } from "../../checks.ts";
+import { pluck } from "../../support/checks.ts";
 import { QueueWorld, changed, codeOf, counted, newWorld, start } from "./queue-world.ts";
 
 type EachArguments = Parameters<Order["each"]>;

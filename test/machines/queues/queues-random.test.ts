@@ -14,7 +14,7 @@ import type {
   QueueSettings,
   TaskState,
 } from "../../../src/protocol/verbs/requests.ts";
-import { pluck } from "../../checks.ts";
+import { pluck } from "../../support/checks.ts";
 import { type Draws, forSeedsAsync } from "../../state/draws.ts";
 import type { RunRow } from "../../state/table-world.ts";
 import { QueueModel } from "./queue-model.ts";
@@ -28,7 +28,7 @@ import {
   start,
   textOf,
 } from "./queue-world.ts";
-import { byRound } from "../../round.ts";
+import { byRound } from "../../support/round.ts";
 
 const names = ["default", "jobs", "{jobs}.dead", "mail", "{mail}.dead"] as const;
 /** Queue names, weighted so that a few queues get most of the traffic. */

@@ -1,7 +1,7 @@
 /** The queue's part of stopping a run's task. The run's part is in `task-stops.test.ts`. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { SceneLog } from "../../../scripts/sample/scene-log.ts";
+import { SceneLog } from "../../../scripts/release/sample/scene-log.ts";
 import { maxLevel } from "../../../src/base/feature-level.ts";
 
 const address = { queue: "q", session: "{r}0000000000000003", restarts: 0, call: "key+7" };

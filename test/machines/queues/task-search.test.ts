@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { RequestOf, ResponseOf } from "../../../src/protocol/verbs/requests.ts";
 import { Slab } from "../../../src/state/slab.ts";
-import { pluck } from "../../checks.ts";
+import { pluck } from "../../support/checks.ts";
 import { QueueWorld, newWorld } from "./queue-world.ts";
 
 const queue = "jobs";

@@ -10,7 +10,7 @@ import { detached } from "../../../src/machines/owner.ts";
 import { queueOperation } from "../../../src/machines/queues/queue-operation.ts";
 import { CheckedSlab } from "../../state/checked-slab.ts";
 import { codeOf, newWorld, QueueReplica, QueueWorld, start, textOf } from "./queue-world.ts";
-import { cpuMsOf } from "../../durations.ts";
+import { cpuMsOf } from "../../support/durations.ts";
 
 /** Validates the creation of a range queue. Throws if the range is invalid. */
 function create(priorityMin: number | bigint, priorityMax: number | bigint): void {

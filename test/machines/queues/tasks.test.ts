@@ -16,7 +16,7 @@ import {
   pictureOf,
   textOf,
 } from "./queue-world.ts";
-import { byRound } from "../../round.ts";
+import { byRound } from "../../support/round.ts";
 
 const queue = "jobs";
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import type { SessionHandle } from "../../../src/protocol/verbs/requests.ts";
-import { pluck } from "../../checks.ts";
+import { pluck } from "../../support/checks.ts";
 import {
   SessionReplica,
   alice,

@@ -10,7 +10,7 @@ import {
 } from "../../../src/machines/sessions/kinds.ts";
 import { kindsOperation } from "../../../src/machines/sessions/session-operation.ts";
 import { isKindName } from "../../../src/protocol/text-formats.ts";
-import { pluck } from "../../checks.ts";
+import { pluck } from "../../support/checks.ts";
 import { SessionReplica, kind } from "./session-replica.ts";
 
 const mail = kind("mail", { number: 1, delayMs: 1_000 });

@@ -4,7 +4,7 @@ import { suite, test } from "node:test";
 import { limits } from "../../../src/base/limits.ts";
 import type { Outcome } from "../../../src/machines/outcome.ts";
 import type { Owner } from "../../../src/machines/owner.ts";
-import { pluck } from "../../checks.ts";
+import { pluck } from "../../support/checks.ts";
 import {
   SessionReplica,
   alice,

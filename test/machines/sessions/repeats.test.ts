@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import { kindsOperation } from "../../../src/machines/sessions/session-operation.ts";
-import { pluck } from "../../checks.ts";
+import { pluck } from "../../support/checks.ts";
 import { SessionReplica, bob, kind } from "./session-replica.ts";
 
 function newReplica(maxRepeats: number): SessionReplica {

@@ -13,7 +13,7 @@ import {
   sessionOperation,
 } from "../../../src/machines/sessions/session-operation.ts";
 import { closed } from "../../../src/partition/own-operations.ts";
-import { pluck } from "../../checks.ts";
+import { pluck } from "../../support/checks.ts";
 import { type Draws, forSeedsAsync } from "../../state/draws.ts";
 import { outcomesText } from "../replica.ts";
 import { DiskReplica } from "../disk-replica.ts";
@@ -27,7 +27,7 @@ import {
   restarted,
   start,
 } from "./session-replica.ts";
-import { byRound } from "../../round.ts";
+import { byRound } from "../../support/round.ts";
 
 interface Step {
   readonly timestamp: number;

@@ -11,7 +11,7 @@ import type { Moment } from "../../../src/machines/machine.ts";
 import { dueAfter, kindDelayMs } from "../../../src/machines/sessions/repeat-time.ts";
 import { type Draws, forSeeds } from "../../state/draws.ts";
 import { SessionReplica, alice, bob, disconnected, due, kind, start } from "./session-replica.ts";
-import { byRound } from "../../round.ts";
+import { byRound } from "../../support/round.ts";
 
 const closed = { closed: false } as const;
 const longest = limits.delayMaxMs;

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { withLimits } from "../../../simulator/cluster/small-limits.ts";
 import { must } from "../../../src/base/assert.ts";
-import { pluck } from "../../checks.ts";
+import { pluck } from "../../support/checks.ts";
 import { start } from "../sessions/session-replica.ts";
 import { RunReplica, declined, named, record } from "./run-replica.ts";
 

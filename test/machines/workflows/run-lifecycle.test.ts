@@ -4,7 +4,7 @@ import { suite, test } from "node:test";
 import { withLimits } from "../../../simulator/cluster/small-limits.ts";
 import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
-import { pluck } from "../../checks.ts";
+import { pluck } from "../../support/checks.ts";
 import { disconnected } from "../base-replica.ts";
 import { alice, start } from "../sessions/session-replica.ts";
 import { RunReplica, declined, named, record } from "./run-replica.ts";

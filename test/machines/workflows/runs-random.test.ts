@@ -9,7 +9,7 @@ import { runTurnEnds } from "../../../src/protocol/verbs/workflow-verbs.ts";
 import { disconnected } from "../base-replica.ts";
 import { alice } from "../sessions/session-replica.ts";
 import { type Held, RunReplica, declined, named, operation, record } from "./run-replica.ts";
-import { byRound } from "../../round.ts";
+import { byRound } from "../../support/round.ts";
 
 const settings = { keepMs: 5_000, keepBytes: 100, maxBytes: 1_024, silenceMs: 20_000 };
 const refused = operation("workflow.retry", named("missing"));

@@ -9,7 +9,7 @@ import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { recordKinds } from "../../../src/node/backup/backup-format.ts";
 import { BackupReader } from "../../../src/node/backup/backup-reader.ts";
 import { unpackBackup } from "../../../src/node/backup/unpacking.ts";
-import { refusal } from "../../checks.ts";
+import { refusal } from "../../support/checks.ts";
 import {
   type PlainRecord,
   assertFilled,
@@ -19,7 +19,7 @@ import {
   forged,
   restored,
 } from "./backup-world.ts";
-import { byRound } from "../../round.ts";
+import { byRound } from "../../support/round.ts";
 
 async function sample(): Promise<Buffer> {
   await using world = await filledWorld({ values: { minBytes: 1 } });

@@ -15,7 +15,7 @@ import {
   startBytes,
 } from "../../../src/node/backup/backup-format.ts";
 import { type RestoreOptions, restoreBackup } from "../../../src/node/backup/restore.ts";
-import type { NodeSetup } from "../../node-builder.ts";
+import type { NodeSetup } from "../../support/node-builder.ts";
 import { RequestsWorld, payloadsOf, textOf } from "../requests/requests-world.ts";
 
 export function environmentOf(parts: Partial<Environment> = {}): Environment {

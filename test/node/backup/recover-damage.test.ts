@@ -10,7 +10,7 @@ import { readOrMakeIdentity } from "../../../src/node/identity.ts";
 import { RetiredFiles } from "../../../src/node/retired-files.ts";
 import { partitionOfSlot, slotOfAscii } from "../../../src/slots/slots.ts";
 import { withLimits } from "../../../simulator/cluster/small-limits.ts";
-import { pluck } from "../../checks.ts";
+import { pluck } from "../../support/checks.ts";
 import { threeNodes } from "../../cluster/machines.ts";
 import { ValueWorld, segmentBytes, upTo, valueOf } from "../../values/value-world.ts";
 import { add, bytesOf, environmentOf } from "./backup-world.ts";

@@ -7,7 +7,7 @@ import { directoryOf } from "../../../src/documents/document-name.ts";
 import { backUpFolder } from "../../../src/node/backup/folder-backup.ts";
 import { type Recovery, recoverCluster } from "../../../src/node/backup/recover.ts";
 import { readOrMakeIdentity } from "../../../src/node/identity.ts";
-import { pluck } from "../../checks.ts";
+import { pluck } from "../../support/checks.ts";
 import { type Machine, Machines, threeNodes } from "../../cluster/machines.ts";
 import { add, bytesOf, environmentOf } from "./backup-world.ts";
 

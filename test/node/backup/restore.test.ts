@@ -14,7 +14,7 @@ import { backUpFolder } from "../../../src/node/backup/folder-backup.ts";
 import { restoreBackup } from "../../../src/node/backup/restore.ts";
 import { readOrMakeIdentity } from "../../../src/node/identity.ts";
 import { type Machine, threeNodes } from "../../cluster/machines.ts";
-import { openNode } from "../../node-builder.ts";
+import { openNode } from "../../support/node-builder.ts";
 import {
   type RequestsWorld,
   codeOf,
@@ -30,7 +30,7 @@ import {
   filledWorld,
   restored,
 } from "./backup-world.ts";
-import { byRound } from "../../round.ts";
+import { byRound } from "../../support/round.ts";
 
 // @inputs test/stored/
 

@@ -13,7 +13,7 @@ import { recordKinds } from "../../../src/node/backup/backup-format.ts";
 import { encodePage } from "../../../src/node/backup/inbox-pages.ts";
 import { restoreBackup } from "../../../src/node/backup/restore.ts";
 import { refusedPushesName } from "../../../src/node/backup/restored-inbox.ts";
-import type { NodeSetup } from "../../node-builder.ts";
+import type { NodeSetup } from "../../support/node-builder.ts";
 import { RequestsWorld, payloadsOf } from "../requests/requests-world.ts";
 import { bytesOf, environmentOf, forged, restored } from "./backup-world.ts";
 import { keys, membersOf, restoredCluster } from "./spread-world.ts";

@@ -8,7 +8,7 @@ import {
 import type { NewMembers } from "../../../src/node/backup/restored-members.ts";
 import { readinessError } from "../../../src/node/readiness.ts";
 import { type Machine, Machines, dataDirectory } from "../../cluster/machines.ts";
-import type { NodeSetup } from "../../node-builder.ts";
+import type { NodeSetup } from "../../support/node-builder.ts";
 import { bytesOf, environmentOf, filledWorld } from "./backup-world.ts";
 
 /** Enough keys to reach each of 12 partitions. */

@@ -12,7 +12,7 @@ import { MemoryFileSystem } from "../../../src/base/files/memory-file-system.ts"
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { Truba } from "../../../src/client/truba.ts";
 import { LocalChannel } from "../../../src/node/local-channel.ts";
-import { openNode, stopNode } from "../../node-builder.ts";
+import { openNode, stopNode } from "../../support/node-builder.ts";
 
 const taskBytes = 10_000;
 /** Ten tasks trigger a checkpoint, and uploading its hundred pieces takes about ten seconds. */

@@ -9,7 +9,7 @@ import { silentLogger } from "../../../src/base/logger.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { InboxReader } from "../../../src/node/database/inbox-reader.ts";
 import type { Partition } from "../../../src/partition/partition.ts";
-import { pluck } from "../../checks.ts";
+import { pluck } from "../../support/checks.ts";
 import { BaseReplica } from "../../machines/base-replica.ts";
 
 /** An exchange takes 1 ms. The partition accepts every push. */

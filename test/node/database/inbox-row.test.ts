@@ -10,7 +10,7 @@ import { operationOf } from "../../../src/node/requests/request-operation.ts";
 import { claimsOf } from "../../../src/node/database/inbox-entries.ts";
 import { inboxPushOf, operationOfPush } from "../../../src/node/database/inbox-row.ts";
 import type { AnyRequest } from "../../../src/protocol/verbs/requests.ts";
-import { byRound } from "../../round.ts";
+import { byRound } from "../../support/round.ts";
 
 const id = "0123abcd-0000-4000-8000-000000000000";
 const plain = inboxPushOf(

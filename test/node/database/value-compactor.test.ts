@@ -5,7 +5,7 @@ import { withLimits } from "../../../simulator/cluster/small-limits.ts";
 import { SimulatedDatabase } from "../../../simulator/database/simulated-database.ts";
 import { SimulatedStore } from "../../../simulator/database/database-connection.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
-import { pluck } from "../../checks.ts";
+import { pluck } from "../../support/checks.ts";
 import { ValueWorld, upTo, valueOf } from "../../values/value-world.ts";
 
 test("a range of live values never ends inside an entry, whose other values would be deleted", (t) =>

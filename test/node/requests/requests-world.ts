@@ -8,7 +8,7 @@ import { type Owner, detached } from "../../../src/machines/owner.ts";
 import type { KindSettings } from "../../../src/machines/sessions/kinds.ts";
 import type { Node } from "../../../src/node/node.ts";
 import type { RequestOf, ResponseOf, Verb } from "../../../src/protocol/verbs/requests.ts";
-import { type NodeSetup, openNode, stopNode } from "../../node-builder.ts";
+import { type NodeSetup, openNode, stopNode } from "../../support/node-builder.ts";
 
 const shared = { delayMs: 2_000, spreadMs: 0, maxBytes: 100, silenceMs: 5_000 };
 export const kinds: readonly KindSettings[] = [

@@ -6,7 +6,7 @@ import { limits } from "../../../src/base/limits.ts";
 import { detached } from "../../../src/machines/owner.ts";
 import type { DeliveredTask, DeliveredSession } from "../../../src/protocol/verbs/requests.ts";
 import { RequestsWorld, codeOf, turn, worldWithQueue, payloadsOf } from "./requests-world.ts";
-import { pluck } from "../../lists.ts";
+import { pluck } from "../../support/lists.ts";
 
 suite("a waiting pop", () => {
   test("Q25: a waiting pop writes nothing to the log, and gets a pushed task immediately", async () => {

@@ -4,7 +4,7 @@ import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
 import type { Outcome } from "../../../src/machines/outcome.ts";
 import { detached } from "../../../src/machines/owner.ts";
-import { pluck, refusal } from "../../checks.ts";
+import { pluck, refusal } from "../../support/checks.ts";
 import { kinds } from "../requests/requests-world.ts";
 import { GatewayWorld, counted } from "./gateway-world.ts";
 

@@ -5,7 +5,7 @@ import type { Owner } from "../../../src/machines/owner.ts";
 import { slotOfAscii } from "../../../src/slots/slots.ts";
 import type { Notice } from "../../../src/protocol/notice.ts";
 import type { DeliveredTask } from "../../../src/protocol/verbs/requests.ts";
-import { refusal } from "../../checks.ts";
+import { refusal } from "../../support/checks.ts";
 import { kinds } from "../requests/requests-world.ts";
 import { GatewayWorld } from "./gateway-world.ts";
 

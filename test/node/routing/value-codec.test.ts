@@ -4,7 +4,7 @@ import fc from "fast-check";
 import { OperationReader, OperationWriter } from "../../../src/machines/operation.ts";
 import { isLaterId, nextId } from "../../../src/node/routing/forward-link.ts";
 import { readValue, writeValue } from "../../../src/node/routing/value-codec.ts";
-import { byRound } from "../../round.ts";
+import { byRound } from "../../support/round.ts";
 
 function encode(value: unknown): Buffer {
   const writer = new OperationWriter();

@@ -5,7 +5,7 @@ import * as fc from "fast-check";
 import { limits } from "../../../src/base/limits.ts";
 import { LineDecoder } from "../../../src/protocol/resp/line-decoder.ts";
 import { LineRequest } from "../../../src/protocol/resp/line-request.ts";
-import { assertAscending } from "../../checks.ts";
+import { assertAscending } from "../../support/checks.ts";
 import { anyCuts, cutAt, cutEvery } from "./streams.ts";
 
 const latin1 = (text: string) => Buffer.from(text, "latin1");

@@ -7,7 +7,7 @@ import { RespDecoder } from "../../../src/protocol/resp/resp-decoder.ts";
 import { encodeRequest } from "../../../src/protocol/resp/resp-request-writer.ts";
 import { anyCuts, cutAt, cutEvery, decodeAll } from "./streams.ts";
 import type { Decoded } from "./streams.ts";
-import { byRound } from "../../round.ts";
+import { byRound } from "../../support/round.ts";
 
 const latin1 = (text: string) => Buffer.from(text, "latin1");
 const decode = (text: string) => decodeAll(new RespDecoder(), [latin1(text)]);

@@ -7,7 +7,7 @@ import { RespReplyDecoder } from "../../../src/protocol/resp/resp-reply-decoder.
 import { RespError, RespPush } from "../../../src/protocol/resp/resp-reply.ts";
 import type { RespReply } from "../../../src/protocol/resp/resp-reply.ts";
 import { anyCuts, cutAt, cutEvery } from "./streams.ts";
-import { byRound } from "../../round.ts";
+import { byRound } from "../../support/round.ts";
 
 /** Returns the decoded replies, and the error text if decoding failed. */
 function decodeAll(chunks: readonly Uint8Array[], decoder = new RespReplyDecoder()) {

@@ -7,7 +7,7 @@ import { Conditions } from "../../../src/server/http/document-conditions.ts";
 import { changeIf } from "../../../src/server/http/document-forms.ts";
 import { type Headers, del, get, patch, put, suiteNode } from "./exchanges.ts";
 import { type Asked } from "./http-world.ts";
-import { cpuMsOf } from "../../durations.ts";
+import { cpuMsOf } from "../../support/durations.ts";
 
 const match = (field: string) => ({ "if-match": field });
 const noneMatch = (field: string) => ({ "if-none-match": field });

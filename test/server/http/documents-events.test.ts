@@ -4,7 +4,7 @@ import { after, before, suite, test } from "node:test";
 import type { DocumentEvent } from "../../../src/documents/vocabulary.ts";
 import { limits } from "../../../src/base/limits.ts";
 import type { Address } from "../../../src/base/network/network.ts";
-import { until } from "../../checks.ts";
+import { until } from "../../support/checks.ts";
 import { EventReader } from "./event-reader.ts";
 import { get, patch } from "./exchanges.ts";
 import { HttpWorld } from "./http-world.ts";

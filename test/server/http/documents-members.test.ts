@@ -12,7 +12,7 @@ import type {
   DocumentStatus,
   HistoryPage,
 } from "../../../src/documents/vocabulary.ts";
-import { until } from "../../checks.ts";
+import { until } from "../../support/checks.ts";
 import { HttpWorld } from "./http-world.ts";
 import { get, patch, put } from "./exchanges.ts";
 

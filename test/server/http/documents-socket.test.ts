@@ -3,7 +3,7 @@ import { after, before, suite, test } from "node:test";
 import { WebSocket } from "ws";
 import type { Address } from "../../../src/base/network/network.ts";
 import type { DocumentEvent } from "../../../src/documents/vocabulary.ts";
-import { until } from "../../checks.ts";
+import { until } from "../../support/checks.ts";
 import { tokenOf } from "../ports.ts";
 import { HttpWorld } from "./http-world.ts";
 import { patched } from "./independent-patch.ts";

@@ -9,8 +9,8 @@ import { silentLogger } from "../../../src/base/logger.ts";
 import type { Address } from "../../../src/base/network/network.ts";
 import { ResponseEvents } from "../../../src/server/http/event-output.ts";
 import { UnreadAnswers } from "../../../src/server/unread-answers.ts";
-import { until } from "../../checks.ts";
-import { listenLocally } from "../../resources.ts";
+import { until } from "../../support/checks.ts";
+import { listenLocally } from "../../support/resources.ts";
 import { EventReader } from "./event-reader.ts";
 
 const soon = (holds: () => boolean) => until(holds, String(holds), 1_500);

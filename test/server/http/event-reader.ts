@@ -4,7 +4,7 @@ import { request } from "node:http";
 import type { IncomingMessage } from "node:http";
 import { must } from "../../../src/base/assert.ts";
 import type { Address } from "../../../src/base/network/network.ts";
-import { until } from "../../checks.ts";
+import { until } from "../../support/checks.ts";
 
 export interface ReadEvent {
   readonly event: string;

@@ -4,7 +4,7 @@ import { after, before, suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Address } from "../../../src/base/network/network.ts";
 import type { Problem } from "../../../src/server/http/problem.ts";
-import { pluck, until } from "../../checks.ts";
+import { pluck, until } from "../../support/checks.ts";
 import { EventReader } from "./event-reader.ts";
 import { del, post, put } from "./exchanges.ts";
 import { HttpWorld, base64 } from "./http-world.ts";

@@ -13,10 +13,10 @@ import type { ServerContext } from "../../../src/server/server-context.ts";
 import { errorsOf } from "../../../src/server/http/openapi.ts";
 import type { Problem } from "../../../src/server/http/problem.ts";
 import type { Route } from "../../../src/server/http/route.ts";
-import { keepAlive } from "../../node-builder.ts";
-import { type GatewayChoice, TestedNode } from "../../tested-node.ts";
+import { keepAlive } from "../../support/node-builder.ts";
+import { type GatewayChoice, TestedNode } from "../../support/tested-node.ts";
 import { type ContextOptions, serverContext } from "../ports.ts";
-import { Deadline } from "../../durations.ts";
+import { Deadline } from "../../support/durations.ts";
 import { assertMatches } from "./schema-check.ts";
 
 /** Fails a request that unexpectedly starts a stream, which would otherwise never end. */

@@ -7,7 +7,7 @@ import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
 import type { Lease, SessionHandle } from "../../../src/protocol/verbs/requests.ts";
-import { until } from "../../checks.ts";
+import { until } from "../../support/checks.ts";
 import { del, get, http, post, put, suiteNode } from "./exchanges.ts";
 import { type Asked, base64 } from "./http-world.ts";
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import { EventStreamDecoder, type ServerEvent } from "../../../src/client/http/event-stream.ts";
-import { until } from "../../checks.ts";
+import { until } from "../../support/checks.ts";
 import { del, post, put } from "./exchanges.ts";
 import { HttpWorld } from "./http-world.ts";
 

@@ -4,7 +4,7 @@ import { type RequestOptions, request } from "node:https";
 import { text } from "node:stream/consumers";
 import { after, before, suite, test } from "node:test";
 import type { Address } from "../../../src/base/network/network.ts";
-import { Certificates, noOpenssl } from "../../certificates.ts";
+import { Certificates, noOpenssl } from "../../support/certificates.ts";
 import { HttpWorld } from "./http-world.ts";
 
 async function get(address: Address, options: RequestOptions) {

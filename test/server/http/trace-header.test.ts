@@ -1,8 +1,8 @@
 /** The `traceparent` header on the routes that push a task or open a session. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { until } from "../../checks.ts";
-import { isGatewayRun } from "../../tested-node.ts";
+import { until } from "../../support/checks.ts";
+import { isGatewayRun } from "../../support/tested-node.ts";
 import { HttpWorld } from "./http-world.ts";
 
 const trace = (digit: string): string => `00-${digit.repeat(32)}-${digit.repeat(16)}-01`;

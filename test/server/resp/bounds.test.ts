@@ -6,8 +6,8 @@ import { limits } from "../../../src/base/limits.ts";
 import { randomBelow } from "../../../src/base/random.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { TestServer, type Wire, keyOf, request } from "../test-server.ts";
-import { notThroughGateway } from "../../tested-node.ts";
-import { byRound } from "../../round.ts";
+import { notThroughGateway } from "../../support/tested-node.ts";
+import { byRound } from "../../support/round.ts";
 
 const key = keyOf(1);
 

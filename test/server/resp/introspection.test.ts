@@ -4,7 +4,7 @@ import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { commandTable } from "../../../src/server/resp/command-table.ts";
 import { readUsage } from "../../../src/server/resp/command-usage.ts";
-import { notThroughGateway } from "../../tested-node.ts";
+import { notThroughGateway } from "../../support/tested-node.ts";
 import { TestServer, type Wire, keyOf, request } from "../test-server.ts";
 
 async function info(wire: Wire, ...sections: readonly string[]): Promise<Map<string, string>> {

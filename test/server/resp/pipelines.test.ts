@@ -6,9 +6,9 @@ import { suite, test } from "node:test";
 import { randomBelow } from "../../../src/base/random.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { limits } from "../../../src/base/limits.ts";
-import { notThroughGateway } from "../../tested-node.ts";
+import { notThroughGateway } from "../../support/tested-node.ts";
 import { TestServer, type Wire, keyOf, request } from "../test-server.ts";
-import { byRound } from "../../round.ts";
+import { byRound } from "../../support/round.ts";
 
 function bulk(found: string | undefined): string {
   return found === undefined ? "$-1\r\n" : `$${found.length}\r\n${found}\r\n`;

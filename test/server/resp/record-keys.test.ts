@@ -4,7 +4,7 @@ import { suite, test } from "node:test";
 import fc from "fast-check";
 import { limits } from "../../../src/base/limits.ts";
 import { TestServer, keyOf, request } from "../test-server.ts";
-import { byRound } from "../../round.ts";
+import { byRound } from "../../support/round.ts";
 
 const bulk = (text: string): string => `$${text.length}\r\n${text}\r\n`;
 

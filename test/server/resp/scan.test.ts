@@ -4,7 +4,7 @@ import { suite, test } from "node:test";
 import { randomBelow } from "../../../src/base/random.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { TestServer, type Wire, keyOf, request } from "../test-server.ts";
-import { byRound } from "../../round.ts";
+import { byRound } from "../../support/round.ts";
 
 async function page(wire: Wire, ...words: readonly string[]) {
   const answer = await wire.call("SCAN", ...words);

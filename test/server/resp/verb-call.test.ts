@@ -11,7 +11,7 @@ import { requestIdOf } from "../../../src/server/resp/command.ts";
 import { commandTable } from "../../../src/server/resp/command-table.ts";
 import { type ParsedRequest, VerbParser } from "../../../src/server/resp/verb-call.ts";
 import { request } from "../test-server.ts";
-import { byRound } from "../../round.ts";
+import { byRound } from "../../support/round.ts";
 
 function callOf(verb: TableVerb, words: readonly string[]): Call {
   const decoder = new RespDecoder();

@@ -15,7 +15,7 @@ import { HttpPort } from "../../../src/server/http/http-port.ts";
 import { metricsText } from "../../../src/server/metrics/metrics-text.ts";
 import { searchQueues } from "../../../src/server/status/queue-search.ts";
 import { activityOfQueue, workersOfQueue } from "../../../src/server/status/queue-status.ts";
-import { TestedNode } from "../../tested-node.ts";
+import { TestedNode } from "../../support/tested-node.ts";
 import { MemberWorld } from "../member-world.ts";
 import { serverContext } from "../ports.ts";
 

@@ -6,11 +6,11 @@ import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
-import { until } from "../../checks.ts";
+import { until } from "../../support/checks.ts";
 import { idsOf } from "../../documents/links/linked-nodes.ts";
 import { tokenOf } from "../ports.ts";
 import { type Client, SocketWorld } from "./socket-world.ts";
-import { ticksDuring } from "../../durations.ts";
+import { ticksDuring } from "../../support/durations.ts";
 
 const show = (secret: string) => ({ authorization: `Bearer ${secret}` });
 

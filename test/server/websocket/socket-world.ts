@@ -16,7 +16,7 @@ import { documentUpgrades } from "../../../src/server/websocket/document-upgrade
 import { Upgrades } from "../../../src/server/websocket/upgrades.ts";
 import { WebSocketDialer } from "../../../src/server/websocket/web-socket-dialer.ts";
 import { MemoryExchange } from "../../documents/links/memory-exchange.ts";
-import { listenLocally } from "../../resources.ts";
+import { listenLocally } from "../../support/resources.ts";
 
 export interface SocketWorldOptions {
   readonly source?: string;

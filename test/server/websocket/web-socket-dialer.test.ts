@@ -10,10 +10,10 @@ import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
 import type { Dialed, MessageLinkEvents } from "../../../src/documents/links/message-link.ts";
 import { WebSocketDialer, urlOf } from "../../../src/server/websocket/web-socket-dialer.ts";
-import { Certificates, noOpenssl } from "../../certificates.ts";
-import { until } from "../../checks.ts";
+import { Certificates, noOpenssl } from "../../support/certificates.ts";
+import { until } from "../../support/checks.ts";
 import { idsOf } from "../../documents/links/linked-nodes.ts";
-import { closedPort, listenLocally } from "../../resources.ts";
+import { closedPort, listenLocally } from "../../support/resources.ts";
 import { tokenOf } from "../ports.ts";
 import { SocketWorld, peerAt } from "./socket-world.ts";
 

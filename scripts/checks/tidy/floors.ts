@@ -1,0 +1,140 @@
+/**
+ * Import layers ("floors"): a file may import its own directory and lower floors. Import cycles are
+ * forbidden.
+ */
+import type { Finding, ImportOf, Source } from "./source.ts";
+
+/** The floor of each folder of src/. Folders on one floor do not import each other. */
+const floors: Readonly<Record<string, number>> = {
+  base: 0,
+  raft: 1,
+  protocol: 1,
+  slots: 1,
+  patch: 1,
+  wal: 2,
+  state: 2,
+  client: 2,
+  values: 3,
+  log: 4,
+  machines: 4,
+  partition: 5,
+  documents: 5,
+  postgres: 5,
+  cluster: 6,
+  delivery: 6,
+  node: 7,
+  server: 8,
+  embedded: 9,
+  cli: 9,
+};
+
+/** Folders that may import less than their floor allows. The client runs in browsers. */
+const narrow: Readonly<Record<string, readonly string[]>> = {
+  client: ["base", "protocol", "slots", "patch"],
+};
+
+/**
+ * Directories that may load another one only lazily, by `import()`, so that the library's entry
+ * point stays one file without the servers.
+ */
+const onDemand: Readonly<Record<string, string>> = { embedded: "server" };
+
+/**
+ * The entry points src/index.ts and src/browser.ts, and simulator/, rank above the node. An entry
+ * point may also import the embedded database.
+ */
+const nodeFloor = 7;
+const doors = ["src/index.ts", "src/browser.ts"];
+const behindDoors = "embedded";
+
+/** The demo is an application, so it imports the library only through its entry point. */
+const demo = /^src\/cli\/(demo\/|commands\/dev-demo\.ts$)/;
+
+/** These parts of the simulator run the library, which needs the client port. */
+const withClientPort = /^simulator\/(outage\/|cluster\/network\/client-network\.ts$)/;
+
+/** Folders beside src/ that may import anything. */
+const free = ["test", "bench", "scripts"];
+
+/**
+ * Finds imports from a higher floor, from another directory on the same floor, or from outside
+ * src/.
+ */
+export function checkFloors(source: Source): Finding[] {
+  const findings: Finding[] = [];
+  const [place = "", folder = ""] = source.path.split("/");
+  if (free.includes(place)) return findings;
+  if (place === "src" && !doors.includes(source.path) && floors[folder] === undefined) {
+    const text = `src/${folder} has no floor; give it one in scripts/checks/tidy/floors.ts, or move the file`;
+    findings.push({ path: source.path, line: 1, rule: "floor", text });
+    return findings;
+  }
+  for (const one of source.imports) {
+    const text =
+      one.target === undefined ? undefined : refusal(source.path, one.target, one.onDemand);
+    if (text !== undefined)
+      findings.push({ path: source.path, line: one.line, rule: "floor", text });
+  }
+  return findings;
+}
+
+function refusal(from: string, to: string, isOnDemand: boolean): string | undefined {
+  const [fromPlace = "", fromFolder = ""] = from.split("/");
+  const [toPlace = "", toFolder = ""] = to.split("/");
+  if (toPlace !== "src") {
+    if (fromPlace === toPlace) return undefined;
+    return `${fromPlace}/ must not import ${toPlace}/; move what is needed into src/`;
+  }
+  if (demo.test(from) && to === "src/index.ts") return undefined;
+  if (withClientPort.test(from) && toFolder === "server") return undefined;
+  const toFloor = floors[toFolder];
+  if (toFloor === undefined) return `${to} must not be imported; import the defining file`;
+  if (fromPlace !== "src" || doors.includes(from)) {
+    if (toFloor <= nodeFloor || (doors.includes(from) && toFolder === behindDoors))
+      return undefined;
+    return `${from} may import floors 0 to ${nodeFloor}; src/${toFolder} is on floor ${toFloor}`;
+  }
+  if (fromFolder === toFolder) return undefined;
+  const only = narrow[fromFolder];
+  if (only !== undefined && !only.includes(toFolder)) {
+    return `src/${fromFolder} may import ${only.join(", ")} only, not src/${toFolder}`;
+  }
+  if (onDemand[fromFolder] === toFolder && !isOnDemand)
+    return `src/${fromFolder} loads src/${toFolder} only lazily, by import()`;
+  const fromFloor = floors[fromFolder] ?? 0;
+  if (toFloor < fromFloor) return undefined;
+  const how = toFloor === fromFloor ? "the same floor" : `the higher floor ${toFloor}`;
+  return (
+    `src/${fromFolder} (floor ${fromFloor}) must not import src/${toFolder} on ${how}; ` +
+    `declare a port in src/${fromFolder}, or move the code to a lower floor`
+  );
+}
+
+/** Finds import cycles, including type imports. Each is reported once, with its full path. */
+export function checkCycles(sources: readonly Source[]): Finding[] {
+  const byPath = new Map(sources.map((source) => [source.path, source]));
+  const findings: Finding[] = [];
+  const done = new Set<string>();
+  const way: string[] = [];
+
+  const visit = (source: Source): void => {
+    way.push(source.path);
+    for (const one of source.imports) {
+      const next = one.target === undefined ? undefined : byPath.get(one.target);
+      if (next === undefined || done.has(next.path)) continue;
+      const at = way.indexOf(next.path);
+      if (at >= 0) findings.push(cycle(source, one, [...way.slice(at), next.path]));
+      else visit(next);
+    }
+    way.pop();
+    done.add(source.path);
+  };
+
+  for (const source of sources) if (!done.has(source.path)) visit(source);
+  return findings;
+}
+
+function cycle(source: Source, closing: ImportOf, way: readonly string[]): Finding {
+  const text = `import cycle: ${way.join(" → ")}; move what both need into a file of its own`;
+  return { path: source.path, line: closing.line, rule: "cycle", text };
+}

@@ -1,0 +1,133 @@
+/**
+ * Checks that every page, heading, promise (`P1` to `P10`) and numbered statement cited by code,
+ * tests or docs exists. Code cites a heading as `docs/inside/raft.md#invariants`, and a promise or
+ * statement by its number alone.
+ */
+import { existsSync, readFileSync, readdirSync } from "node:fs";
+import { join, posix } from "node:path";
+import type { Finding, Source } from "./source.ts";
+
+/** A text that may refer to pages. */
+type Text = Pick<Source, "path" | "lines">;
+
+/** Where numbered things are defined: promises as headings, statements in bold. */
+const definitions = [
+  { letter: "P", page: "docs/reference/guarantees.md", defined: /^## (P\d+) /gm },
+  { letter: "Q", page: "docs/reference/queues-and-sessions.md", defined: /\*\*(Q\d+)\*\*/g },
+  { letter: "S", page: "docs/reference/queues-and-sessions.md", defined: /\*\*(S\d+)\*\*/g },
+  { letter: "D", page: "docs/reference/documents.md", defined: /\*\*(D\d+)\*\*/g },
+] as const;
+
+/** Checks the references of sources and pages in `root`. */
+export function checkReferences(root: string, sources: readonly Source[]): Finding[] {
+  const pages = new Pages(root);
+  const known = new Set(ruleIds(pages));
+  return [...sources, ...pages.all()]
+    .filter(({ path }) => !path.startsWith("scripts/checks/tidy/") && path !== "test/tidy.test.ts")
+    .flatMap((text) =>
+      text.lines.flatMap((line, at) =>
+        problemsOf(line, text, pages, known).map((problem) => ({
+          path: text.path,
+          line: at + 1,
+          rule: "reference",
+          text: problem,
+        })),
+      ),
+    );
+}
+
+/** The ids of all numbered rules that the pages define. */
+export function ruleIds(pages: Pages): readonly string[] {
+  const ids = definitions.flatMap(({ page, defined }) =>
+    [...pages.text(page).matchAll(defined)].map(([, id = ""]) => id),
+  );
+  return [...new Set(ids)];
+}
+
+function problemsOf(
+  line: string,
+  { path }: Text,
+  pages: Pages,
+  known: ReadonlySet<string>,
+): readonly string[] {
+  const found: string[] = [];
+  if (/\bDESIGN\b/.test(line)) found.push("there is no page DESIGN; name one of docs/, or nothing");
+  // A string that begins with a slash is an HTTP route, not a page.
+  const links = path.endsWith(".md")
+    ? [...line.matchAll(/\]\(([^()\s:]*\.md)?(#[^()\s]+)?\)/g)].map(([, file, heading = ""]) => ({
+        page: file === undefined ? path : posix.join(posix.dirname(path), file),
+        heading,
+      }))
+    : [...line.matchAll(/(?<!["`]\/)\b(docs\/[\w/-]+\.md)(#[\w-]+)?/g)].map(
+        ([, page = "", heading = ""]) => ({
+          page,
+          heading,
+        }),
+      );
+  for (const { page, heading } of links) {
+    if (page === path && heading === "") continue;
+    if (!pages.has(page)) found.push(`there is no page ${page}`);
+    else if (heading !== "" && !pages.headings(page).has(heading.slice(1)))
+      found.push(`${page} has no heading ${heading}`);
+  }
+  for (const [, name = ""] of line.matchAll(/[(,;`*] ?([PQSD]\d{1,2})(?=[,;:)]| [a-z])/g)) {
+    const page = definitions.find(({ letter }) => name.startsWith(letter))?.page ?? "";
+    if (!known.has(name)) found.push(`${page} does not define ${name}`);
+  }
+  return found;
+}
+
+/** The project's Markdown, read once. */
+export class Pages {
+  readonly #root: string;
+  readonly #texts = new Map<string, string>();
+
+  constructor(root: string) {
+    this.#root = root;
+  }
+
+  has(path: string): boolean {
+    return existsSync(join(this.#root, path));
+  }
+
+  text(path: string): string {
+    const known = this.#texts.get(path);
+    if (known !== undefined) return known;
+    const text = readFileSync(join(this.#root, path), "utf8");
+    this.#texts.set(path, text);
+    return text;
+  }
+
+  /** The anchors that GitHub generates for headings, plus named anchors within tables. */
+  headings(path: string): ReadonlySet<string> {
+    const places = [...this.text(path).matchAll(/<a id="([^"]+)">/g)].map(([, id = ""]) => id);
+    const titles = [...this.text(path).matchAll(/^#+ (.*)$/gm)].map(([, title = ""]) => title);
+    return new Set([
+      ...places,
+      ...titles.map((title) =>
+        title
+          .toLowerCase()
+          .replaceAll(/[^\p{L}\p{N}\s_-]/gu, "")
+          .replaceAll(" ", "-"),
+      ),
+    ]);
+  }
+
+  all(): readonly Text[] {
+    const own = ["README.md", "CONTRIBUTING.md", "bench/README.md"];
+    const docs = readdirSync(join(this.#root, "docs"), {
+      recursive: true,
+      encoding: "utf8",
+    }).filter((name) => name.endsWith(".md"));
+    return [...own, ...docs.map((name) => `docs/${name.replaceAll("\\", "/")}`)].map((path) => ({
+      path,
+      lines: this.text(path).split("\n"),
+    }));
+  }
+}
+
+/** The titles of the tests and suites in a file's source. */
+export function titlesOf(source: string): readonly string[] {
+  const calls = source.matchAll(/\b(?:test|suite)\(\s*(["'`])(.*?)\1\s*,/gs);
+  return [...calls].map(([, , title = ""]) => title);
+}

@@ -1,2 +1,0 @@
-/** The entry point of dist/fastify.cjs. scripts/bundle.mjs explains why Fastify is bundled. */
-export { fastify } from "fastify";

@@ -1,0 +1,195 @@
+/** The scenes of queues. */
+import { must } from "../../../src/base/assert.ts";
+import { limits } from "../../../src/base/limits.ts";
+import { fullPressure, pressureOperation } from "../../../src/machines/pressure.ts";
+import {
+  popOperation,
+  purgeOperation,
+  reviveFoundOperation,
+  reviveOperation,
+} from "../../../src/machines/queues/queue-operation.ts";
+import { disconnected } from "../../../src/partition/own-operations.ts";
+import type { RequestOf } from "../../../src/protocol/verbs/requests.ts";
+import { type Scene, type SceneLog, hourMs, large, small, traceparent } from "./scene-log.ts";
+
+const queue = "q";
+
+function push(log: SceneLog, options: Partial<RequestOf<"queue.push">> = {}): number {
+  return log.call("queue.push", { queue, payload: large, ...options }).task;
+}
+
+/** Returns the fields that settle the popped tasks. */
+export function pop(log: SceneLog, options: Partial<RequestOf<"queue.pop">> = {}) {
+  const request = { queue, ...options };
+  const { tasks } = log.call("queue.pop", request);
+  return { queue: request.queue, leases: tasks.map(({ task, lease }) => ({ task, lease })) };
+}
+
+function pushDead(log: SceneLog, options: Partial<RequestOf<"queue.push">> = {}): number {
+  const task = push(log, options);
+  log.call("queue.nack", { ...pop(log, { count: 9 }), dead: true, reason: "broken" });
+  return task;
+}
+
+function revive(log: SceneLog): void {
+  log.call("queue.revive", { queue, task: pushDead(log) });
+  pushDead(log);
+  log.call("queue.revive", { queue });
+  log.apply(reviveOperation({ queue }, pushDead(log) - 1));
+  log.call("queue.purge", { queue, state: "dead" });
+  const found = pushDead(log);
+  log.call("queue.revive", { queue, match: "broken" });
+  log.once(reviveFoundOperation({ queue, match: "broken" }, [found], undefined));
+  log.once(reviveOperation({ queue }, pushDead(log), found));
+  pushDead(log, { key: "k" });
+  log.call("queue.revive", { queue, key: "k" });
+}
+
+export const queueScenes: Readonly<Record<string, Scene>> = {
+  "orders and options of pushes"(log) {
+    const range = { implementation: "range", priorityMin: -5, priorityMax: 5 } as const;
+    log.call("queue.create", { queue: "range", ...range, ifAbsent: true });
+    log.call("queue.create", { queue: "highest", implementation: "priority", order: "highest" });
+    log.refuse("QUEUEEXISTS", "queue.create", { queue: "range" });
+    log.refuse("QUEUEEXISTS", "queue.create", { queue: "range", ifAbsent: true });
+    log.refuse("PRIORITYOUTOFRANGE", "queue.push", { queue: "range", payload: small, priority: 6 });
+    push(log, { queue: "highest", priority: -(2n ** 63n) });
+    for (const name of ["range", "highest"]) {
+      for (const options of [
+        { priority: -2, delayMs: 500, group: "g" },
+        { priority: 3, atMs: log.nowMs + 500, traceparent },
+        { priority: 0, expiryMs: 700, dedup: "d" },
+      ]) {
+        push(log, { queue: name, ...options });
+        log.call("queue.pushmany", { queue: name, payloads: [small, large], ...options });
+      }
+      log.pass(1_000);
+      pop(log, { queue: name, count: 9, leaseMs: 5_000, waitMs: 0, detached: true });
+    }
+    log.call("queue.delete", { queue: "range" });
+    log.refuse("NOQUEUE", "queue.push", { queue: "range", payload: small });
+  },
+  policies(log) {
+    const sizes = { maxSize: 3, maxPayloadBytes: 80, maxDeliveries: 1, concurrency: 2, rate: 4 };
+    const times = { leaseMs: 2_000, dedupMs: 3_000, ratePeriodMs: 9_000, keepMs: hourMs };
+    const policies = { ...sizes, ...times, deadLetter: "{q}.dead" };
+    log.call("queue.create", { queue: "{q}.other", ...policies });
+    for (let round = 0; round < 2; round++) {
+      log.call("queue.alter", { queue, ...policies });
+      for (const dedup of "abc") push(log, { dedup });
+      log.refuse("QUEUEFULL", "queue.push", { queue, payload: small });
+      log.once(log.operation("queue.push", { queue, payload: Buffer.alloc(81) }));
+      log.call("queue.ack", pop(log, { count: 3 }));
+      pop(log, { count: 3 });
+      log.pass(3_000);
+    }
+    log.call("queue.alter", { queue, maxSize: null, rate: null, deadLetter: null });
+    log.call("queue.create", { queue: "kept", keepMs: hourMs, keepValues: true });
+    for (const keepValues of [true, false]) {
+      log.call("queue.alter", { queue, keepValues });
+      log.call("queue.ack", { ...pop(log), result: large });
+    }
+  },
+  leases(log) {
+    log.call("queue.alter", { queue, keepMs: hourMs, maxDeliveries: 9 });
+    for (const payload of [small, large, small]) push(log, { payload });
+    const held = pop(log, { count: 2 });
+    const first = must(held.leases[0]);
+    log.call("queue.check", held);
+    log.call("queue.extend", { ...held, leaseMs: hourMs });
+    log.call("queue.progress", { queue, ...first, progress: "50" });
+    log.call("queue.ack", { queue, leases: [first], result: small });
+    log.call("queue.extend", held);
+    log.call("queue.nack", { ...held, uncounted: true });
+    log.refuse("LEASELOST", "queue.ack", { queue, leases: [first] });
+    log.call("queue.nack", { ...pop(log), delayMs: 500, reason: "busy" });
+    log.pass(500);
+    log.needLevel(2);
+    for (let round = 0; round < 3; round++) {
+      log.apply(popOperation({ queue, count: 2 }, log.owner, 1));
+      log.apply(disconnected(log.owner));
+    }
+    log.call("queue.nack", { ...pop(log), reason: "thrown", stack: "at a:1" });
+  },
+  "pause, move, cancel and purge"(log) {
+    const task = push(log);
+    for (const verb of ["queue.pause", "queue.resume"] as const) {
+      log.call(verb, { queue });
+      pop(log);
+    }
+    log.call("queue.cancel", { queue, task });
+    log.call("queue.create", { queue: "{q}.other", implementation: "priority" });
+    for (const change of [
+      { to: "{q}.other", priority: 4 },
+      { delayMs: 900 },
+      { atMs: log.nowMs + hourMs },
+    ])
+      log.call("queue.move", { queue, task: push(log), ...change });
+    log.apply(purgeOperation({ queue }, push(log) - 1));
+    log.call("queue.purge", { queue });
+  },
+  "dead tasks": revive,
+  "dead letters"(log) {
+    log.call("queue.alter", { queue, deadLetter: "{q}.dead" });
+    revive(log);
+  },
+  "keys of tasks"(log) {
+    for (const verb of ["queue.nack", "queue.ack"] as const) {
+      for (const ifExists of ["keep", "keep", "replace"] as const)
+        push(log, { key: "k", ifExists });
+      const held = pop(log);
+      push(log, { key: "k", ifExists: "replace", payload: small });
+      pop(log);
+      log.call(verb, held);
+    }
+    log.call("queue.move", { queue, key: "k", delayMs: 900 });
+    log.call("queue.create", { queue: "{q}.other" });
+    push(log, { queue: "{q}.other", key: "k" });
+    log.once(log.operation("queue.move", { queue, key: "k", to: "{q}.other" }));
+    log.call("queue.cancel", { queue, key: "k" });
+    log.once(log.operation("queue.revive", { queue, key: "k" }));
+  },
+  "failures near a limit"(log) {
+    log.needLevel(4);
+    log.apply(pressureOperation(fullPressure));
+    const payloads = Array.from({ length: limits.failureCredit + 2 }, () => small);
+    log.call("queue.pushmany", { queue, payloads });
+    log.call("queue.nack", { ...pop(log, { count: payloads.length }), reason: "order 1 failed" });
+    log.pass(limits.failureProbeMs);
+    log.call("queue.nack", { ...pop(log), reason: `order ${"2".repeat(20)} failed` });
+    log.pass(limits.failureProbeMs);
+    log.call("queue.ack", pop(log));
+    log.apply(pressureOperation(0));
+  },
+  "bundled events, and the removal of what is kept"(log) {
+    log.needLevel(4);
+    log.call("queue.alter", { queue, keepMs: hourMs, keepValues: true });
+    const payloads = Array.from({ length: 2 * limits.bundleEventsCount }, () => small);
+    for (const verb of ["queue.purge", "queue.delete"] as const) {
+      push(log, { dedup: verb });
+      log.call("queue.ack", pop(log));
+      push(log, { key: "k" });
+      log.apply(log.operation("queue.pushmany", { queue, payloads }));
+      log.call("queue.purge", { queue });
+      log.call(verb, { queue, ...(verb === "queue.purge" && { state: "done" }) });
+    }
+    log.pass(1);
+  },
+  "bundles with expiries and trace contexts"(log) {
+    log.needLevel(3);
+    const payloads = Array.from({ length: 1_100 }, () => large);
+    for (const options of [{}, {}, {}, {}, { traceparent, expiryMs: 900 }, { expiryMs: hourMs }])
+      log.apply(log.operation("queue.pushmany", { queue, payloads, ...options }));
+    log.pass(1_000);
+  },
+  bundles(log) {
+    log.needLevel(3);
+    const payloads = Array.from({ length: 1_000 }, () => large);
+    for (let count = 0; count <= limits.bundleAfterTasks; count += payloads.length)
+      log.apply(log.operation("queue.pushmany", { queue, payloads }));
+    const last = push(log);
+    log.call("queue.cancel", { queue, task: last - 5 });
+    for (let left = 5; left > 0; left--) log.apply(purgeOperation({ queue }, last - 10));
+    pop(log, { count: 3 });
+  },
+};

@@ -1,0 +1,278 @@
+/** The scenes of workflow runs. They take the part of the worker. */
+import { must } from "../../../src/base/assert.ts";
+import { fullPressure, pressureFlags, pressureOperation } from "../../../src/machines/pressure.ts";
+import { checkedRuns, emitOperation } from "../../../src/machines/workflows/output-operation.ts";
+import { disconnected } from "../../../src/partition/own-operations.ts";
+import type { RequestOf } from "../../../src/protocol/verbs/requests.ts";
+import { kindOfWorkflow, takenKind } from "../../../src/protocol/workflow-names.ts";
+import { pop } from "./queue-scenes.ts";
+import { type Scene, type SceneLog, hourMs, large, traceparent } from "./scene-log.ts";
+
+const workflow = "w";
+const named = (id: string) => ({ workflow, id });
+const json = JSON.stringify(String(large));
+const error = '{"name":"Error","message":"declined"}';
+const failed = { next: "failed", data: error } as const;
+
+function event(type: string, name: string, fields: object = {}): Buffer {
+  const facts = { type, name, occurrence: 1, atMs: 1, rules: 2, event: "done" };
+  return Buffer.from(JSON.stringify({ ...facts, ...fields }));
+}
+
+/** Takes all due runs, and returns the fields for a turn of this one. */
+function take(log: SceneLog, id: string, kind = kindOfWorkflow(workflow)) {
+  const { sessions } = log.call("session.take", { kinds: [kind], count: 9 });
+  const { session, epoch, run } = must(sessions.find((each) => each.run?.id === id));
+  return { session, epoch, seen: must(run).sent };
+}
+
+function begin(log: SceneLog, id: string, options: Partial<RequestOf<"workflow.start">> = {}) {
+  log.call("workflow.start", { ...named(id), create: true, ...options });
+  return take(log, id);
+}
+
+function deliverMessages(log: SceneLog): void {
+  const { messages } = log.stack;
+  for (const keys of messages.bySlot.values())
+    for (const key of keys) {
+      const { operation, deletion } = messages.read(key);
+      for (const each of [operation, operation, deletion]) log.apply(each);
+    }
+}
+
+export const runScenes: Readonly<Record<string, Scene>> = {
+  "definitions of workflows"(log) {
+    log.refuse("NOWORKFLOW", "workflow.start", { workflow });
+    const settings = {
+      version: 2,
+      keepMs: hourMs,
+      keepBytes: 9_000,
+      maxBytes: 8_000,
+      silenceMs: 7_000,
+    };
+    log.call("workflow.define", { workflow, ...settings });
+    for (const alter of [false, true])
+      log.call("workflow.define", { workflow, version: 3, keepMs: 5_000, alter });
+    const { id } = log.call("workflow.start", { workflow, version: 1, input: json, traceparent });
+    log.call("workflow.start", { ...named("new"), version: 3 });
+    log.refuse("RUNSTATE", "workflow.delete", { workflow });
+    log.call("workflow.turn", { ...take(log, id, takenKind(workflow, 2)), next: "done" });
+    log.call("workflow.turn", { ...take(log, "new"), next: "done" });
+    log.call("workflow.define", { workflow, eventsBytes: 70_000, alter: true });
+    log.pass(hourMs);
+    log.call("workflow.delete", { workflow });
+  },
+  "runs that need rules 3"(log) {
+    const records = [event("step", "pay", { rules: 3 })];
+    log.call("workflow.turn", { ...begin(log, "r"), records, rules: 3, ...failed });
+    log.call("workflow.retry", named("r"));
+    log.call("session.take", { kinds: [takenKind(workflow, 1)] });
+    log.call("workflow.turn", { ...take(log, "r", takenKind(workflow, 1, true)), next: "restart" });
+    take(log, "r");
+  },
+  "runs near a limit"(log) {
+    log.needLevel(4);
+    const thrown = { name: "Error", message: "order 12345", stack: "Error\n    at pay (a.js:1:1)" };
+    const records = [event("step", "a", { event: "attempt", error: thrown })];
+    log.call("workflow.turn", { ...begin(log, "whole"), records, next: "waiting" });
+    log.apply(pressureOperation(fullPressure));
+    log.call("workflow.turn", { ...begin(log, "short"), records, next: "waiting" });
+    log.apply(pressureOperation(fullPressure | pressureFlags.refusesResults));
+    const parent = begin(log, "{p}");
+    log.call("workflow.turn", { ...begin(log, "{p}child", { parent: parent.session }), ...failed });
+    log.call("workflow.turn", { ...parent, next: "done" });
+    log.apply(pressureOperation(0));
+  },
+  "turns of runs"(log) {
+    const run = named("r");
+    const turn = (fields: Partial<RequestOf<"workflow.turn">>) =>
+      log.call("workflow.turn", { ...take(log, "r"), ...fields });
+    const records = [event("step", "a", { value: String(large) })];
+    log.call("workflow.turn", { ...begin(log, "r"), records, next: "waiting" });
+    for (const input of [{}, { input: "1" }])
+      log.once(log.operation("workflow.start", { ...run, ...input }));
+    for (const data of ["1", json]) log.call("workflow.signal", { ...run, name: "go", data });
+    turn({ records: [event("waitFor", "go")], used: "[0]", next: "release" });
+    turn({ next: "blocked", data: error, untilMs: log.nowMs + 900 });
+    log.pass(1_000);
+    turn({ next: "restart", data: json, version: 2 });
+    turn(failed);
+    log.call("workflow.retry", run);
+    const held = take(log, "r");
+    log.call("workflow.cancel", run);
+    log.refuse("SIGNALLED", "workflow.turn", { ...held, next: "done" });
+    log.call("workflow.turn", { ...held, seen: held.seen + 1, next: "cancelled" });
+    log.refuse("RUNSTATE", "workflow.retry", run);
+    log.call("workflow.remove", run);
+    log.refuse("NORUN", "workflow.cancel", run);
+    log.call("workflow.turn", { ...begin(log, "r"), ...failed, final: true });
+    log.refuse("RUNSTATE", "workflow.retry", run);
+    const data = '{"name":"Error","message":"bug","needsNewCode":true}';
+    log.call("workflow.turn", { ...begin(log, "bug"), ...failed, data });
+    log.needLevel(3);
+    log.refuse("RUNSTATE", "workflow.retry", named("bug"));
+    log.call("workflow.retry", { ...named("bug"), force: true });
+    const waiting = take(log, "bug");
+    log.call("workflow.turn", { ...waiting, next: "waiting" });
+    log.call("workflow.fail", { session: waiting.session, data: error });
+    log.call("workflow.cancel", { ...named("bug"), graceMs: 5_000 });
+    take(log, "bug");
+  },
+  "graces, and a signal after a cancel"(log) {
+    if (log.level < 4) return;
+    const run = named("r");
+    const held = begin(log, "r", { timeoutMs: 1_000 });
+    const signal = { ...run, name: "go", start: json };
+    log.pass(1_000);
+    log.call("workflow.signal", signal);
+    log.call("workflow.cancel", run);
+    log.call("workflow.signal", signal);
+    log.call("workflow.cancel", { ...run, graceMs: 5_000, defaultGraceMs: 2_000 });
+    log.call("workflow.turn", { ...held, used: "[0]" });
+    log.call("workflow.turn", { ...held, next: "cancelled" });
+    take(log, "r");
+  },
+  children(log) {
+    const held = begin(log, "p");
+    const child = (id: string) => begin(log, `{p}${id}`, { parent: held.session });
+    log.call("workflow.turn", { ...child("done"), next: "done", data: json });
+    log.call("workflow.turn", { ...child("failed"), ...failed });
+    log.call("workflow.turn", { ...child("open"), next: "waiting" });
+    const data = JSON.stringify({ name: "Error", message: "no", child: named("{p}failed") });
+    log.call("workflow.turn", { ...held, seen: 2, used: "[0,1]", ...failed, data });
+    log.call("workflow.retry", named("p"));
+    const handled = log.level >= 3 && { handled: JSON.stringify([named("{p}handled")]) };
+    const retried = take(log, "p");
+    log.call("workflow.turn", { ...child("handled"), ...failed });
+    log.call("workflow.turn", { ...retried, seen: retried.seen + 1, ...handled, next: "done" });
+  },
+  receipts(log) {
+    const receipt = { receipt: "key", slot: 7, untilMs: log.nowMs + hourMs };
+    log.call("workflow.receipt", { ...receipt, fence: true });
+    log.refuse("FENCED", "workflow.receipt", { ...receipt, untilMs: receipt.untilMs - 1 });
+    log.call("workflow.receipt", receipt);
+    log.refuse("EXISTS", "workflow.receipt", receipt);
+    log.call("workflow.receipt", { ...receipt, expire: true });
+  },
+  "delays, groups and starting signals"(log) {
+    log.call("workflow.start", { ...named("late"), create: true, delayMs: 900, timeoutMs: 5_000 });
+    const first = begin(log, "{g}1", { group: "g" });
+    for (const id of ["{g}2", "{g}3"]) log.call("workflow.start", { ...named(id), group: "g" });
+    log.call("workflow.cancel", named("{g}2"));
+    log.call("workflow.turn", { ...first, next: "done" });
+    log.pass(1_000);
+    log.call("workflow.turn", { ...take(log, "late"), next: "waiting" });
+    log.pass(5_000);
+    log.call("workflow.turn", { ...take(log, "late"), next: "cancelled" });
+    const signal = { ...named("s"), name: "go", data: "1", start: json, version: 2, create: true };
+    for (let round = 0; round < 2; round++) log.call("workflow.signal", signal);
+    // The unused signal starts the next run.
+    log.call("workflow.turn", { ...take(log, "s"), used: "[0]", next: "done" });
+    log.call("workflow.turn", { ...take(log, "s"), next: "done" });
+    log.call("workflow.signal", signal);
+  },
+  "events of runs, and going back"(log) {
+    const held = begin(log, "r");
+    const running = '[{"type":"step","name":"a","attempt":1,"startedAtMs":5}]';
+    const value = ["value", "step 1 a", 1, "é"];
+    log.call("workflow.turn", { ...held, running, output: JSON.stringify([0, value]) });
+    log.apply(emitOperation(checkedRuns([[held.session, held.epoch, [0, value, value]]])));
+    log.apply(disconnected(log.owner));
+    log.pass(hourMs);
+    const child = named("{r}child");
+    const task = { queue: "q", call: "ask" };
+    const records = [
+      event("scope", "s", { event: "begun" }),
+      event("step", "a", { scope: "scope 1 s", hasUndo: true }),
+      event("waitFor", "go", { signal: "go", value: 1 }),
+      event("child", "c", { event: "begun", child }),
+      event("task", "t", { event: "begun", task }),
+      event("undo", "a"),
+    ];
+    const output = JSON.stringify([0, value, ["commit", "step 1 a", 1]]);
+    log.call("workflow.turn", { ...take(log, "r"), records, output, next: "waiting" });
+    log.call("workflow.start", { ...child, parent: held.session });
+    log.call("workflow.pushtask", { ...task, session: held.session, restarts: 0, payload: large });
+    for (const from of ["missing", "go"])
+      log.once(log.operation("workflow.retry", { ...named("r"), from }));
+    log.call("workflow.retry", { ...named("r"), from: "a" });
+    deliverMessages(log);
+    const again = take(log, "r");
+    log.refuse("RUNSTATE", "workflow.retry", { ...named("r"), from: "s" });
+    log.call("workflow.turn", { ...again, next: "done" });
+    log.call("workflow.signal", { ...named("r"), name: "go", start: "null" });
+  },
+  "exact retries"(log) {
+    log.needLevel(4);
+    const held = begin(log, "r");
+    const child = named("{r}child");
+    const retry = (options = {}) =>
+      log.once(log.operation("workflow.retry", { ...named("r"), ...options }));
+    const again = (id = "r") => take(log, id, takenKind(workflow, 1, true));
+    const begun = event("child", "c", { event: "begun", child, cause: -1 });
+    const records = [
+      begun,
+      event("step", "a", { event: "error", error: JSON.parse(error) as object, cause: -1 }),
+      event("step", "b", { cause: -1, hasUndo: true }),
+      event("step", "alert", { cause: 1 }),
+    ];
+    log.call("workflow.turn", { ...held, records, ...failed, final: true });
+    log.call("workflow.turn", { ...begin(log, child.id, { parent: held.session }), ...failed });
+    for (const options of [{}, { only: '["missing"]' }, { only: '["a"]', force: true }])
+      retry(options);
+    const reuse =
+      '{"event":"failed","skips":[],"note":"reuse","places":[2],"causes":[-1],"rules":3}';
+    log.call("workflow.turn", { ...again(), records: [Buffer.from(reuse)], ...failed });
+    retry();
+    log.call("workflow.turn", { ...again(), records: [begun], ...failed });
+    retry({ from: "c" });
+    log.call("workflow.start", { ...child, parent: held.session, input: "1" });
+    log.call("workflow.turn", { ...again(child.id), next: "cancelled" });
+  },
+  "stopped tasks of runs"(log) {
+    log.needLevel(4);
+    const { session } = begin(log, "r");
+    const address = (call: string) => ({ queue: "q", session, restarts: 0, call });
+    const stopped = (call: string) => {
+      log.call("workflow.pushtask", { ...address(call), payload: large });
+      log.call("queue.nack", pop(log, { queue: "q" }));
+      const leased = pop(log, { queue: "q" });
+      log.call("workflow.checktask", { ...address(call), stop: true });
+      return leased;
+    };
+    log.call("queue.ack", stopped("done+2"));
+    log.call("queue.nack", {
+      ...stopped("failed"),
+      reason: "no",
+      traits: '{"class":"FatalError"}',
+    });
+    log.call("queue.extend", stopped("given up"));
+    log.call("workflow.checktask", { ...address("given up"), cancel: true });
+    log.call("workflow.pushtask", { ...address("waiting"), payload: large });
+    for (const call of ["given up", "waiting", "lost"])
+      log.call("workflow.checktask", { ...address(call), stop: true, graceMs: 500 });
+    log.pass(1_000);
+    deliverMessages(log);
+  },
+  "tasks of runs"(log) {
+    const held = begin(log, "r");
+    const queue = "asked";
+    const address = (call: string) => ({ queue, session: held.session, restarts: 0, call });
+    const ask = (call: string, options: Partial<RequestOf<"workflow.pushtask">> = {}) =>
+      log.call("workflow.pushtask", { ...address(call), payload: large, ...options });
+    log.call("queue.create", { queue, implementation: "priority" });
+    for (const result of [large, Buffer.of(255)]) {
+      ask(`done ${result.length}`, { priority: 2, group: "g", traceparent });
+      log.call("queue.ack", { ...pop(log, { queue }), result });
+    }
+    ask("dead");
+    log.call("queue.nack", { ...pop(log, { queue }), dead: true, reason: "no", stack: "at c:3" });
+    ask("expired", { delayMs: 100, expiryMs: 500 });
+    ask("cancelled", { atMs: log.nowMs + hourMs });
+    for (const call of ["cancelled", "lost"]) log.call("workflow.checktask", address(call));
+    log.call("workflow.checktask", { ...address("cancelled"), cancel: true });
+    log.pass(1_000);
+    deliverMessages(log);
+    log.call("workflow.turn", held);
+  },
+};

@@ -1,0 +1,87 @@
+/**
+ * Stores histories of workflows as this version writes them, with every kind of event. Every later
+ * version must replay and show them. A stored file is never regenerated.
+ *
+ *     node --import tsx scripts/release/store-histories.ts test/stored/histories-VERSION.json [RUN…]
+ */
+import { writeFileSync } from "node:fs";
+import { delay } from "../../src/base/time/clock.ts";
+import { FatalError } from "../../src/index.ts";
+import { bookingCode, correctedIds } from "../../test/client/workflows/stored-corrections.ts";
+import {
+  type StoredRun,
+  questions,
+  rareSample,
+  sample,
+  sampleCode,
+  sampleWorld,
+} from "../../test/client/workflows/stored-workflow.ts";
+import { keepAlive } from "../../test/support/node-builder.ts";
+
+const [target, ...chosen] = process.argv.slice(2);
+if (target === undefined) {
+  console.error("usage: node --import tsx scripts/release/store-histories.ts FILE [RUN…]");
+  process.exit(2);
+}
+// Stack frames would store the paths of this checkout.
+Error.stackTraceLimit = 0;
+using _ = keepAlive();
+await using opened = await sampleWorld();
+const { world, db } = opened;
+const runs = db.workflows(sample);
+const worker = runs.work(sampleCode([]));
+db.workflows("part").work((_ctx, fails) =>
+  fails ? Promise.reject(new FatalError("out of stock")) : Promise.resolve({ parts: 2 }),
+);
+await Promise.all([db.queue(questions).create(), db.queue("bytes").create()]);
+db.queue(questions).work({ onError() {} }, ({ value }) =>
+  value === "bad" ? Promise.reject(new FatalError("no answer")) : Number(value),
+);
+db.queue("bytes").work((task) => task.ack({ result: Uint8Array.of(255, 0) }));
+
+const ids = ["retried", "cancelled", "scoped", "rewound"];
+for (const id of ids) await runs.start({ sku: "pear" }, { id });
+await world.clock.advance("2m");
+await runs.cancel("cancelled");
+await runs.signal("rewound", "approved", "ann");
+await runs.signal("scoped", "dated", { at: 7 });
+// The first one does not fit its schema.
+for (const value of [7, "ann"]) await db.workflows("sample").signal("retried", "approved", value);
+await world.clock.advance("1m");
+await runs.retry("retried");
+await runs.retry("rewound", { from: "quote" });
+await runs.signal("rewound", "dated", { at: 7 });
+await world.clock.advance("1m");
+
+db.workflows("booking").work({ onError() {} }, bookingCode);
+await db.queue("slow").create();
+db.queue("slow").work({ onError() {} }, () => delay(world.clock, 2_000));
+for (const id of correctedIds) await runs.start({ sku: "pear" }, { id });
+await world.clock.advance("1m");
+await runs.cancel("failed-child");
+await runs.retry("gone-back", { from: "pay#2" });
+await world.clock.advance("1m");
+ids.push(...correctedIds);
+
+// The signal arrives while there is no worker, so the code receives it late.
+await worker.stop();
+await world.call("workflow.define", { workflow: "sample", maxBytes: 8_000, alter: true });
+const rare = db.workflows(rareSample);
+const early = rare.work({ onError() {} }, sampleCode([]));
+await runs.start({ sku: "pear" }, { id: "rare" });
+await world.clock.advance("1s");
+await early.stop();
+await db.workflows("sample").signal("rare", "list", [1, "2"]);
+await world.clock.advance("1m");
+rare.work({ onError() {} }, sampleCode([]));
+await world.clock.advance("1h");
+ids.push("rare");
+
+const stored: StoredRun[] = [];
+for (const id of chosen.length > 0 ? chosen : ids) {
+  const { state, result, steps } = await runs.get(id);
+  const { records } = await world.call("workflow.history", { workflow: "sample", id });
+  const events = records.map((record): unknown => JSON.parse(Buffer.from(record).toString()));
+  stored.push({ id, state, result, records: events, steps });
+}
+writeFileSync(target, `${JSON.stringify(stored).replaceAll("},{", "},\n{")}\n`, { flag: "wx" });

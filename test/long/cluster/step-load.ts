@@ -1,0 +1,126 @@
+/** Generates sessions, records and document changes through the library. Each must apply once. */
+import assert from "node:assert/strict";
+import { setTimeout as sleep } from "node:timers/promises";
+import { must } from "../../../src/base/assert.ts";
+import { connect as connectHttp } from "../../../src/client/http/connect-http.ts";
+import { connect } from "../../../src/embedded/connect.ts";
+import type { Truba } from "../../../src/client/truba.ts";
+import type { ProcessCluster } from "../../support/processes/cluster.ts";
+import { eventually } from "../../support/eventually.ts";
+
+/** The signal that stops nodes during this load. */
+type EndSignal = "SIGTERM" | "SIGKILL";
+
+export class StepLoad implements AsyncDisposable {
+  readonly #signal: EndSignal;
+  readonly #libraries: Truba[] = [];
+  readonly #loops: Promise<void>[] = [];
+  readonly #done: Record<"sessions" | "records" | "changes", string[]> = {
+    sessions: [],
+    records: [],
+    changes: [],
+  };
+  readonly #errors: unknown[] = [];
+  /** Document changes whose node was killed before it responded. */
+  readonly #unknown = new Set<string>();
+  #count = 0;
+  #isOver = false;
+
+  constructor(signal: EndSignal) {
+    this.#signal = signal;
+  }
+
+  async start(cluster: ProcessCluster): Promise<void> {
+    this.#libraries.push(await connect(cluster.node(0).address));
+    this.#libraries.push(await connectHttp(cluster.node(1).url));
+    const first = must(this.#libraries[0]);
+    await first.sessions("steps").create();
+    await first.document("changes").put({ list: [] }, { until: "final" });
+    const { sessions, records, changes } = this.#done;
+    for (const db of this.#libraries) {
+      // `onError` ignores a handler's lost connection, which is not a failed call.
+      const handling = db
+        .sessions("steps")
+        .handle({ concurrency: 4, backoff: { max: "100ms" }, onError() {} }, (session) =>
+          session.records.length < 3 ? { append: `${session.records.length}` } : { sleep: "1d" },
+        );
+      handling.finished().catch((error: unknown) => this.#errors.push(error));
+      this.#repeat(sessions, (word) => db.sessions("steps").start(word));
+      this.#repeat(records, (word) => db.records().set(word, word));
+      this.#repeat(changes, (word) => this.#change(db, word));
+    }
+  }
+
+  /** Stops the load. Throws unless everything was done once. */
+  async check(cluster: ProcessCluster): Promise<string> {
+    this.#isOver = true;
+    await Promise.all(this.#loops);
+    assert.deepEqual(this.#errors, []);
+    const { sessions, records, changes } = this.#done;
+    const db = must(this.#libraries[0]);
+    for (const word of records) assert.equal(textOf((await db.records().get(word))?.value), word);
+    let found: string[] = [];
+    const areFinished = async (): Promise<boolean> => {
+      found = await this.#sessions(db);
+      return found.every((text) => text.split(" ").length >= 3);
+    };
+    await eventually(areFinished, () => "sessions are unfinished", 90_000);
+    assert.deepEqual(found.toSorted(), sessions.map((word) => `${word} 1 2`).toSorted());
+    await db.document("changes").patch([{ op: "add", path: "/end", value: 1 }], { until: "final" });
+    for (const { url } of cluster.running) {
+      const { list } = (await (await fetch(`${url}/v1/documents/changes`)).json()) as {
+        list: string[];
+      };
+      assert.equal(new Set(list).size, list.length, "a change was made twice");
+      const known = (words: string[]) => words.filter((word) => !this.#unknown.has(word));
+      assert.deepEqual(known(list).toSorted(), known(changes).toSorted());
+    }
+    return `${sessions.length} sessions, ${records.length} records, ${changes.length} document changes (${this.#unknown.size} of unknown outcome)`;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#isOver = true;
+    await Promise.all(this.#libraries.map((db) => db.close()));
+  }
+
+  /** A killed node cannot hand over its changes, so under SIGKILL the writer waits for finality. */
+  async #change(db: Truba, word: string): Promise<void> {
+    const isKilled = this.#signal === "SIGKILL";
+    const until = isKilled ? "final" : "durable";
+    try {
+      await db.document("changes").patch([{ op: "add", path: "/list/-", value: word }], { until });
+    } catch (error) {
+      if (!isKilled || (error as { code?: string }).code !== "UNKNOWNOUTCOME") throw error;
+      this.#unknown.add(word);
+    }
+  }
+
+  async #sessions(db: Truba): Promise<string[]> {
+    const texts: string[] = [];
+    for (let after: string | undefined; ;) {
+      const page = await db
+        .sessions("steps")
+        .list({ steps: true, count: 500, ...(after && { after }) });
+      if (page.length === 0) return texts;
+      texts.push(...page.map(({ records }) => records.map(textOf).join(" ")));
+      after = page.at(-1)?.session;
+    }
+  }
+
+  #repeat(done: string[], call: (word: string) => Promise<unknown>): void {
+    const loop = async (): Promise<void> => {
+      for (; !this.#isOver; await sleep(40)) {
+        const word = `w${++this.#count}`;
+        await call(word).then(
+          () => done.push(word),
+          (error: unknown) => this.#errors.push(error),
+        );
+      }
+    };
+    this.#loops.push(loop());
+  }
+}
+
+function textOf(bytes: Uint8Array | undefined): string {
+  return Buffer.from(bytes ?? []).toString();
+}

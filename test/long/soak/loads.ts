@@ -1,0 +1,236 @@
+/**
+ * The loads of the soak, written as an application would use the library. Each operation leaves
+ * nothing behind for longer than `keep`, except for the history of documents. It resolves only when
+ * its work has been done and checked.
+ */
+import assert from "node:assert/strict";
+import { randomBytes, randomInt, randomUUID } from "node:crypto";
+import { EventEmitter, once } from "node:events";
+import { setTimeout as sleep } from "node:timers/promises";
+import { Ticker } from "../../../bench/harness/workflows/ticker.ts";
+import type * as library from "../../../src/index.ts";
+import type { LoadName } from "./scenarios.ts";
+
+/** What each operation writes to the log. Few large operations turn the log over cheaply. */
+export const operationBytes = 96_000;
+/** Long enough for a client to fetch its result on a busy machine. */
+const keep = "10s";
+const ticker = new Ticker();
+
+export interface LoadContext {
+  /** The library of the build under test. */
+  readonly truba: typeof library;
+  readonly db: library.Truba;
+  /** A `{tag}` that selects the lane's partition. */
+  readonly tag: string;
+  readonly onError: (error: unknown) => void;
+}
+
+/** A load runs in several lanes, each with one operation in flight. */
+export interface Lane {
+  operate(): Promise<void>;
+  /** Ends the work that the node does for the lane on its own. Workers keep waiting. */
+  rest?(): Promise<void>;
+  /** Stops the lane's workers. */
+  stop?(): Promise<void>;
+}
+
+export const loads: Record<LoadName, (context: LoadContext) => Promise<Lane>> = {
+  tasks,
+  workflows,
+  streams,
+  sessions,
+  schedules,
+  records,
+  documents,
+};
+
+async function tasks({ truba, db, tag, onError }: LoadContext): Promise<Lane> {
+  const text = truba.json<string>();
+  const queue = db.queue(
+    truba.queue(`${tag}tasks`, { schema: text, result: text, keep, keepValues: true }),
+  );
+  await queue.create();
+  const worker = queue.work({ onError }, ({ value }) => value);
+  return {
+    async operate() {
+      const value = payload(1 / 2);
+      const key = randomUUID();
+      await queue.push(value, { key });
+      assert.ok((await queue.result({ key })) === value, "a task has a wrong result");
+    },
+    stop: () => worker.stop(),
+  };
+}
+
+async function workflows({ truba, db, tag, onError }: LoadContext): Promise<Lane> {
+  const text = truba.json<string>();
+  const definition = truba.workflow(`flow-${nameOf(tag)}`, { input: text, result: text, keep });
+  const declining = truba.workflow(`child-${nameOf(tag)}`, { keep });
+  const runs = db.workflows(definition);
+  const children = db
+    .workflows(declining)
+    .work({ onError() {} }, () => Promise.reject(new Error("declined")));
+  const reviews = truba.queue(`${tag}reviews`);
+  await db.queue(reviews).create();
+  const reviewer = db.queue(reviews).work({ onError }, () => {});
+  const worker = runs.work({ onError }, async (context, input) => {
+    const copy = await context.step("copy", () => input);
+    await context.sleep(1);
+    // One run in sixteen also has output, a task, a failed child, and a scope that stops a wait.
+    if (context.id.endsWith("0")) {
+      await context.step("say", ({ emit }) => emit(copy.slice(0, 100)));
+      await context.task("review", reviews, "text");
+      await context.child("offer", declining).catch(() => {});
+      await context.scope("reply", { timeout: "1h" }, (inner) =>
+        Promise.race([inner.waitFor("reply"), inner.waitFor("never")]),
+      );
+    }
+    return copy.slice(0, 100);
+  });
+  return {
+    async operate() {
+      const input = payload(1 / 2);
+      const id = `${tag}${randomUUID()}`;
+      await (id.endsWith("0")
+        ? runs.signal(id, "reply", true, { start: input })
+        : runs.start(input, { id, timeout: "1h", group: nameOf(tag) }));
+      assert.equal(await runs.result(id), input.slice(0, 100));
+    },
+    stop: () =>
+      worker
+        .stop()
+        .then(() => children.stop())
+        .then(() => reviewer.stop()),
+  };
+}
+
+/** Each of the eight lanes streams 125 runs. Its operations are runs that emit one large value. */
+async function streams({ truba, db, tag, onError }: LoadContext): Promise<Lane> {
+  const runs = db.workflows(truba.workflow(`stream-${nameOf(tag)}`, { keep }));
+  const worker = runs.work({ onError, concurrency: 128 }, (context, count: number) =>
+    context.step("emit", async ({ emit }) => {
+      if (count === 1) return emit(payload(1));
+      let left = count;
+      await ticker.repeat(() => {
+        void emit("word ");
+        return --left > 0;
+      });
+    }),
+  );
+  const stream = async (count: number): Promise<void> => {
+    const { id } = await runs.start(count, { id: `${tag}${randomUUID()}` });
+    let read = 0;
+    for await (const { type } of runs.events(id))
+      assert.equal(type, read++ < count ? "value" : "commit");
+    assert.equal(read, count + 1);
+  };
+  const rested = new AbortController();
+  const repeat = async (): Promise<void> => {
+    while (!rested.signal.aborted) await stream(randomInt(2, 400));
+  };
+  const streaming = Promise.all(Array.from({ length: 125 }, repeat)).catch(onError);
+  return {
+    operate: () => stream(1),
+    async rest() {
+      rested.abort();
+      await streaming;
+    },
+    stop: () => worker.stop(),
+  };
+}
+
+async function sessions({ truba, db, tag, onError }: LoadContext): Promise<Lane> {
+  const name = nameOf(tag);
+  const kind = db.sessions(truba.session(`kind-${name}`, { record: truba.json<string>() }));
+  await kind.create();
+  const handled = new EventEmitter();
+  const handling = kind.handle({ onError }, async (session) => {
+    const { id, records: written } = session;
+    const length = written.join("").length;
+    await session.delete();
+    handled.emit(id, length);
+  });
+  return {
+    async operate() {
+      const session = await kind.new(payload(1 / 2), { tag: name });
+      await session.append(payload(1 / 2));
+      const [[length]] = await Promise.all([once(handled, session.id), session.sleep(1)]);
+      assert.equal(length, operationBytes);
+    },
+    stop: () => handling.stop(),
+  };
+}
+
+/** A firing writes no payload to the log, so each operation creates schedules that fire once. */
+async function schedules({ truba, db, tag, onError }: LoadContext): Promise<Lane> {
+  const queue = db.queue(truba.queue(`${tag}fired`, { schema: truba.json<string>() }));
+  await queue.create();
+  const fired = new EventEmitter();
+  const worker = queue.work({ onError }, ({ value }) => {
+    fired.emit(value === "tick" ? "tick" : "single", value);
+  });
+  await queue.schedules.create(`${tag}ticks`, "tick", { cron: "* * * * * *" });
+  const fireOnce = async (value: string): Promise<void> => {
+    const name = `${tag}${randomUUID()}`;
+    const [[received]] = await Promise.all([
+      once(fired, "single"),
+      queue.schedules.create(name, value, { at: Date.now() }),
+    ]);
+    assert.ok(received === value, "a schedule has fired a wrong payload");
+    await queue.schedules.delete(name);
+  };
+  return {
+    async operate() {
+      // A schedule's payload is limited to 64 KiB.
+      await fireOnce(payload(1 / 2));
+      await fireOnce(payload(1 / 2));
+    },
+    async rest() {
+      // The pattern must still be firing.
+      await once(fired, "tick");
+      await queue.schedules.delete(`${tag}ticks`);
+    },
+    stop: () => worker.stop(),
+  };
+}
+
+/** Each operation overwrites one record, and adds one that expires. */
+async function records({ db, tag }: LoadContext): Promise<Lane> {
+  const store = db.records();
+  return {
+    async operate() {
+      const [key, value] = [`${tag}fixed-${randomInt(4)}`, payload(1 / 2)];
+      await Promise.all([
+        store.set(key, value),
+        store.set(`${tag}${randomUUID()}`, payload(1 / 2), { expiry: keep }),
+      ]);
+      assert.ok((await store.get(key))?.text() === value, "a record has a wrong value");
+    },
+  };
+}
+
+async function documents({ db, tag }: LoadContext): Promise<Lane> {
+  const document = db.document(`notes-${nameOf(tag)}`);
+  return {
+    async operate() {
+      const { verdict } = await document.patch([{ op: "add", path: "/text", value: payload(1) }]);
+      assert.equal(verdict.kind, "ok");
+    },
+    async rest() {
+      const last = await document.patch([{ op: "remove", path: "/text" }], { until: "final" });
+      assert.equal(last.verdict.kind, "ok");
+      // A final change may not have reached the other members yet.
+      while ((await document.status()).agreement !== "converged") await sleep(500);
+    },
+  };
+}
+
+/** Random text, which PostgreSQL cannot compress. `share` is its part of an operation's bytes. */
+function payload(share: number): string {
+  return randomBytes((operationBytes * share * 3) / 4).toString("base64");
+}
+
+function nameOf(tag: string): string {
+  return tag.slice(1, -1);
+}

@@ -1,0 +1,50 @@
+/**
+ * Sagas under kills of workers and nodes, with a deploy of changed code in the middle. With
+ * `--signals`, conversations instead: embedded, unless an engine is named.
+ *
+ *     npm run build && node --import tsx test/long/workflows/main.ts
+ *         [--runs 10000 | --signals SECONDS] [--seed N] [--spread | --postgres]
+ */
+import assert from "node:assert/strict";
+import { parseArgs } from "node:util";
+import { noPostgres, PostgresServer } from "../../support/postgres/postgres-server.ts";
+import { signalRounds } from "./signal-rounds.ts";
+import { workflowRounds } from "./workflow-rounds.ts";
+
+const { values } = parseArgs({
+  options: {
+    runs: { type: "string", default: "10000" },
+    signals: { type: "string" },
+    seed: { type: "string", default: String(Math.floor(Date.now() / 1_000)) },
+    spread: { type: "boolean", default: false },
+    postgres: { type: "boolean", default: false },
+  },
+});
+
+function wholeNumber(name: "runs" | "signals" | "seed", min: number): number {
+  const value = Number(values[name]);
+  assert.ok(
+    Number.isInteger(value) && value >= min,
+    `--${name} is ${values[name]}; it must be a whole number from ${min} on`,
+  );
+  return value;
+}
+
+const runs = wholeNumber("runs", 100);
+const seed = wholeNumber("seed", 1);
+assert.ok(!(values.spread && values.postgres), "choose either --spread or --postgres");
+if (values.postgres && noPostgres !== false) console.log(`skipped: ${noPostgres}`);
+else {
+  console.log(`seed ${seed}`);
+  await using server = values.postgres ? await PostgresServer.create() : undefined;
+  const flags = ["--dead-after", "2s"];
+  if (server !== undefined) flags.push("--log", server.url);
+  if (values.spread) flags.push("--placement", "spread", "--partitions", "6");
+  if (values.signals === undefined)
+    console.log(await workflowRounds({ runs, seed, flags, say: console.log }));
+  else {
+    const hasNodes = values.spread || values.postgres;
+    const seconds = wholeNumber("signals", 5);
+    console.log(await signalRounds({ seconds, seed, flags: hasNodes ? flags : undefined }));
+  }
+}
