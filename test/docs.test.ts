@@ -62,9 +62,9 @@ suite("the reference pages", () => {
 
   test("the metrics reference has every metric that the source or an alert names", () => {
     const listed = rows("docs/reference/metrics.md").map(([name = ""]) => name);
-    const sources = readdirSync(join(root, "src/server/http"))
+    const sources = readdirSync(join(root, "src/server/metrics"))
       .filter((name) => name.endsWith("-metrics.ts"))
-      .map((name) => `src/server/http/${name}`);
+      .map((name) => `src/server/metrics/${name}`);
     const text = [...sources, "deploy/alerts.yaml"].map(read).join();
     const named = text.match(/\btruba_[a-z]+_\w+/g) ?? [];
     assert.ok(named.length > 50);
