@@ -58,7 +58,7 @@ export class SimulatedStore implements LogStore {
     isUsable: true,
     read: (state, references) => this.#call(() => this.#database.readValues(state, references)),
     keptBytes: (log) => this.#call(() => this.#database.tables(log).kept?.bytes ?? 0),
-    reclaim: (checkpoint, range) => this.#call(() => this.#database.reclaim(checkpoint, range)),
+    compact: (checkpoint, range) => this.#call(() => this.#database.compact(checkpoint, range)),
   };
   /** No call gets through. */
   isCut = false;

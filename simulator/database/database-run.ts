@@ -92,7 +92,7 @@ async function play(
   must(cluster.machines[0]).die("wipe");
   await until(cluster, "a node with an empty disk has the same state", () => isConverged(cluster));
   await requireValues(world);
-  await until(cluster, "the database has reclaimed its dead values", () => isReclaimed(cluster));
+  await until(cluster, "the database has compacted its values", () => isCompacted(cluster));
   return undecided;
 }
 
@@ -138,7 +138,7 @@ function allServe({ machines, database }: StoreCluster): boolean {
   );
 }
 
-function isReclaimed({ database, machines }: StoreCluster): boolean {
+function isCompacted({ database, machines }: StoreCluster): boolean {
   return machines.some(({ node }) =>
     node?.partitions.every(({ id, stack, checkpointer }) => {
       const slackBytes = checkpointer.runBytes + limits.storeCheckpointBytes;

@@ -215,12 +215,12 @@ export class SimulatedDatabase {
     return { hasPoint, checkpoint: checkpoint?.position ?? 0, values };
   }
 
-  reclaim({ log, position, mark }: LogPoint, range: LiveRange): number | undefined {
+  compact({ log, position, mark }: LogPoint, range: LiveRange): number | undefined {
     const { checkpoint, first, kept } = this.tables(log);
     const upTo = Math.min(range.upTo, position - 1, first - 1);
     if (upTo <= range.after || (checkpoint?.position ?? 0) < position) return undefined;
     if (this.#entryAt(log, position)?.mark !== mark) return undefined;
-    return kept?.reclaim({ ...range, upTo });
+    return kept?.compact({ ...range, upTo });
   }
 
   #entryAt(log: number, position: number): StoreEntry | undefined {

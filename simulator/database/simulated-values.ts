@@ -24,7 +24,7 @@ export class KeptValues {
   }
 
   /** Returns the position that it has reached. */
-  reclaim({ after, upTo, references }: LiveRange): number {
+  compact({ after, upTo, references }: LiveRange): number {
     const step = [...this.entries.values()]
       .filter(({ position }) => position > after && position <= upTo)
       .slice(0, stepMaxEntries);

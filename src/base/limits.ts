@@ -905,7 +905,7 @@ export const limits = {
   /** Checkpoint data stored in one database row. */
   storePieceBytes: 1_048_576,
   /** Live values that a node names in one request to delete the dead ones between them. */
-  storeReclaimCount: 2_048,
+  storeCompactionCount: 2_048,
   /** Largest table that a node vacuums on the connection of its heartbeats. */
   storeVacuumMaxBytes: 134_217_728,
   /** The same while it cannot vacuum on another connection. */

@@ -60,7 +60,7 @@ export class StuckReplicas {
     const { node, checkpoints } = this.#parts;
     if (checkpoints.lacksSpace) return true;
     if (node.condition !== "diskfull") return false;
-    // No file is reclaimed beside a damaged replica, and its retirement needs a new `node.json`.
+    // No file is compacted beside a damaged replica, and its retirement needs a new `node.json`.
     return node.isLogFull || !node.checkpoints.durable || node.damaged.size > 0;
   }
 

@@ -110,7 +110,7 @@ export class MemoryLimit {
   /** The local sizes just before each report from another member arrived. */
   readonly #sizesAt = new WeakMap<MemoryReport, Sizes>();
   #measuredSize = 0;
-  #isReclaiming = false;
+  #isCompacting = false;
   #hasWarned = false;
 
   constructor(parts: MemoryLimitParts) {
@@ -167,9 +167,9 @@ export class MemoryLimit {
     const { warning } = this;
     if (warning !== undefined && !this.#hasWarned) this.#parts.logger.warn({}, warning);
     this.#hasWarned = warning !== undefined;
-    if (this.ratio < warnRatio || this.#isReclaiming) return;
-    this.#isReclaiming = true;
-    void this.#reclaim().finally(() => (this.#isReclaiming = false));
+    if (this.ratio < warnRatio || this.#isCompacting) return;
+    this.#isCompacting = true;
+    void this.#compact().finally(() => (this.#isCompacting = false));
   }
 
   get #size(): number {
@@ -332,7 +332,7 @@ export class MemoryLimit {
   }
 
   /** Deleted rows and the recent changes of documents stay in memory until a checkpoint. */
-  async #reclaim(): Promise<void> {
+  async #compact(): Promise<void> {
     const { node, clock } = this.#parts;
     const hasChanges = node.partitions.some(({ state }) => state.changedRows > 0);
     if (node.documents.hasTail || (this.#isFull && hasChanges)) await node.checkpoint();

@@ -156,7 +156,7 @@ export class Checkpointer {
     queued,
   }: Record<"cut" | "queued", Promise<unknown>>): Promise<ExportedPartition | undefined> {
     const { position } = this.#parts.moment;
-    // In a database, another node could reclaim the values while the checkpoint is being written.
+    // In a database, another node could delete the values while the checkpoint is being written.
     const pinned = this.#parts.values?.pin(position);
     try {
       const isDurable = await this.#occupy(cut.then(() => !this.#stopped && this.#write(queued)));

@@ -107,7 +107,7 @@ export class CheckpointTables implements StoredCheckpoints {
        AND EXISTS (SELECT FROM ${s}.checkpoints WHERE log = $1 AND position > 0)`,
       [log],
     );
-    // Kept entries are vacuumed when they have been reclaimed.
+    // Kept entries are vacuumed when they have been compacted.
     await this.#vacuum.run(keepsValues ? ["runs"] : ["runs", "entries"]);
     return true;
   }

@@ -1,5 +1,5 @@
 /**
- * Reclaims the space of deleted rows for the next writes. Autovacuum runs once a minute at best,
+ * Frees the space of deleted rows for the next writes. Autovacuum runs once a minute at best,
  * and the tables would grow by everything written in between. It still handles tables that the role
  * does not own, and any failure here. Truncation is off because its lock would block appends.
  *

@@ -9,7 +9,7 @@ import { keptEntryMinRatio } from "../log/database/stored-values.ts";
 import { sumBytes } from "./exchange-call.ts";
 import { append, byIndex, commitCheckpoint, quoted, unsynced } from "./schema.ts";
 
-/** One call of `reclaim` handles this many rows of each table, and fewer if they are large. */
+/** One step of compaction handles this many rows of each table, and fewer if they are large. */
 const stepMaxRows = 4_096;
 const stepMaxBytes = 16_777_216;
 
@@ -22,7 +22,7 @@ export function valueSql(schema: string): string {
 ALTER TABLE ${s}.pieces ALTER piece SET STORAGE EXTERNAL, SET (toast_tuple_target = 8160);`,
     append(s, trimPosition(s)),
     commitCheckpoint(s, commit),
-    reclaim(s),
+    compact(s),
   ].join("\n\n");
 }
 
@@ -57,7 +57,8 @@ function trim(s: string): string {
     END IF;`;
 }
 
-function reclaim(s: string): string {
+/** The procedure keeps its released name, `reclaim`, by which older nodes call it. */
+function compact(s: string): string {
   const inRange = "log = l AND position > above AND position <= reached";
   const live = "unnest(positions, starts, lengths) w(at, start, bytes)";
   const stepEnd = (table: string, column: string): string => `(SELECT min(position) FROM (

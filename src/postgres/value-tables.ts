@@ -1,4 +1,4 @@
-/** Reads and reclaims the values that stay in PostgreSQL. See value-schema.ts. */
+/** Reads and compacts the values that stay in PostgreSQL. See value-schema.ts. */
 import { must } from "../base/assert.ts";
 import { errorText, systemErrorCode } from "../base/errors.ts";
 import {
@@ -56,7 +56,7 @@ export class ValueTables implements StoredValues {
     return Number(bytes ?? 0);
   }
 
-  async reclaim(checkpoint: LogPoint, range: LiveRange): Promise<number | undefined> {
+  async compact(checkpoint: LogPoint, range: LiveRange): Promise<number | undefined> {
     const { log, position, mark } = checkpoint;
     const [[reached] = []] = await this.#lanes.side.query(
       `CALL ${this.#schema}.reclaim($1, $2, $3, $4, $5, $6, $7, $8, NULL)`,

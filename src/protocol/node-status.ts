@@ -57,7 +57,7 @@ const handler = {
 
 const values = {
   liveBytes: count("size of the values that are stored on disk instead of in memory"),
-  deadBytes: count("space in value files that is not reclaimed yet"),
+  deadBytes: count("space in value files that compaction has not freed yet"),
   files: count("value files beside the log"),
   fileBytes: count("their size, without their indexes"),
   cacheBytes: count("memory used by cached values"),
@@ -65,7 +65,7 @@ const values = {
   misses: count("values that a request had to wait for"),
   waitedMs: count("total duration of those waits"),
   readBytes: count("size of the values read for requests, or ahead of them"),
-  copiedBytes: count("bytes written to reclaim space"),
+  copiedBytes: count("bytes written to compact value files"),
   receivedBytes: count("size of the values received with checkpoints of other nodes"),
   repaired: count("damaged values that were replaced with the copy of another replica"),
   scrubbedBytes: count("size of the values that the scrub has checked"),

@@ -188,7 +188,7 @@ export class State {
         from = to;
         if (slice.isOver()) await slice.yieldToEventLoop();
       } while (from < addresses.length);
-      while (table.reclaim(1_024)) if (slice.isOver()) await slice.yieldToEventLoop();
+      while (table.freeKept(1_024)) if (slice.isOver()) await slice.yieldToEventLoop();
     }
     this.#frozen = false;
   }

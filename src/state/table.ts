@@ -315,7 +315,7 @@ export class Table {
   }
 
   /** Frees up to `count` blocks kept for the last checkpoint; returns whether more remain. */
-  reclaim(count: number): boolean {
+  freeKept(count: number): boolean {
     if (this.#frozen !== undefined) return false;
     for (let i = 0; i < count; i++) {
       const address = this.#freeLater.pop();

@@ -182,30 +182,30 @@ export function logStoreContract(name: string, make: MakeStore): void {
       assert.equal((await store.values.read({ ...point, mark: 8 }, references)).hasPoint, false);
     });
 
-    test("reclaiming keeps dense entries, copies the values of sparse ones, and deletes the rest", async (t) => {
+    test("compaction keeps dense entries, copies the values of sparse ones, and deletes the rest", async (t) => {
       const { values } = await withKeptEntries(t);
       const entryBytes = (await values.keptBytes(0)) / 4;
       const references = [at(1, 5, 90), at(2, 10, 10), at(2, 30, 20)];
       const dead = [at(1, 0, 5), at(2, 0, 10), at(3, 0, 10), at(5, 0, 10)];
       const read = async () => (await values.read(point, [...references, ...dead])).values;
       const before = await read();
-      assert.equal(await values.reclaim(point, { after: 0, upTo: 6, references }), 4);
+      assert.equal(await values.compact(point, { after: 0, upTo: 6, references }), 4);
       assert.deepEqual(await read(), before.with(4, undefined).with(5, undefined));
       assert.equal(await values.keptBytes(0), entryBytes + 30);
-      await values.reclaim(point, { after: 0, upTo: 6, references: references.slice(2) });
+      await values.compact(point, { after: 0, upTo: 6, references: references.slice(2) });
       assert.deepEqual((await read()).slice(0, 3), [undefined, undefined, before[2]]);
       assert.equal(await values.keptBytes(0), 20);
     });
 
-    test("reclaims nothing outside the range, nor for a checkpoint that is lost or not stored", async (t) => {
+    test("compacts nothing outside the range, nor for a checkpoint that is lost or not stored", async (t) => {
       const store = await withKeptEntries(t);
       const { values } = store;
       await ask(store, { cursor: point, batches: [entryOf(7)] });
       const bytes = await values.keptBytes(0);
       const all = { after: 0, upTo: 6, references: [] };
       for (const fault of [{ mark: 8 }, { position: 7 }, { position: 1 }, { log: 1 }])
-        assert.equal(await values.reclaim({ ...point, ...fault }, all), undefined);
-      assert.equal(await values.reclaim(point, { ...all, after: 1, upTo: 2 }), 2);
+        assert.equal(await values.compact({ ...point, ...fault }, all), undefined);
+      assert.equal(await values.compact(point, { ...all, after: 1, upTo: 2 }), 2);
       assert.equal(await values.keptBytes(0), (3 / 4) * bytes);
     });
 

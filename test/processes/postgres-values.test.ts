@@ -83,7 +83,7 @@ describe("values in PostgreSQL", { skip: noPostgres }, () => {
     body: (first: Instance, log: Log, last: number) => Promise<void>,
   ) =>
     test(title, () =>
-      withLimits({ storeCheckpointBytes, storeReclaimCount: 4 }, async () => {
+      withLimits({ storeCheckpointBytes, storeCompactionCount: 4 }, async () => {
         const log = freshLog(server);
         await using first = await instance(log);
         await set(first, all);
@@ -173,7 +173,7 @@ describe("values in PostgreSQL", { skip: noPostgres }, () => {
     },
   );
 
-  withRecords("a restore fills pieces, also in a split, and they are reclaimed", async (first) => {
+  withRecords("a restore fills pieces, also in a split, and they are compacted", async (first) => {
     const log = freshLog(server);
     await restoreInto(log, { chunks: first.node.backups.stream(), partitions: 2 });
     assert.equal(await bytesIn(log, "pieces"), all.length * valueBytes);
@@ -183,7 +183,7 @@ describe("values in PostgreSQL", { skip: noPostgres }, () => {
     await eventually(async () => (await bytesIn(log, "pieces")) <= 2 * storeCheckpointBytes);
   });
 
-  withRecords("bundled tasks keep their payloads when the entries are reclaimed", (first, log) =>
+  withRecords("bundled tasks keep their payloads when the entries are compacted", (first, log) =>
     withLimits({ bundleAfterTasks: 0, bundleMaxTasks: 4 }, async () => {
       const payloads = upTo(12).map((number) => valueOf(number));
       for (const payload of payloads)

@@ -310,7 +310,7 @@ export class World {
     for (const table of this.tables) {
       while (table.thaw(durable, sliceRows)) between();
       between();
-      while (table.table.reclaim(sliceRows)) between();
+      while (table.table.freeKept(sliceRows)) between();
     }
     this.#frozen = false;
   }

@@ -159,7 +159,7 @@ suite("the value stream", () => {
       [peers.checkpoints.installed, bytes() + statusOf(d).liveBytes],
       [1, 3 * count * valueBytes],
     );
-    await cluster.until("its space is reclaimed", () =>
+    await cluster.until("its space is freed", () =>
       [a, b, c].some(({ files }) => valueFileBytes(files) < 0.9 * count * valueBytes),
     );
   });

@@ -31,7 +31,7 @@ async function drain(world: ValueWorld, numbers: readonly number[]): Promise<voi
   }
 }
 
-suite("P8: reclaiming the space of values", () => {
+suite("P8: compaction of value files", () => {
   test("a drained queue gives its files back without further writes, and the node then rests", async () => {
     const world = await ValueWorld.open();
     await world.push(upTo(300));

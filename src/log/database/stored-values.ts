@@ -48,5 +48,5 @@ export interface StoredValues {
    * `undefined` if there is none, if the store lacks the entry of `checkpoint`, or if the stored
    * checkpoint is older.
    */
-  reclaim(checkpoint: LogPoint, range: LiveRange): Promise<Position | undefined>;
+  compact(checkpoint: LogPoint, range: LiveRange): Promise<Position | undefined>;
 }

@@ -117,7 +117,7 @@ class DirectoryReplay {
       ...parts,
       others: noOtherReplicas,
       directory: `${folder.path}/wal`,
-      // It is never started, so it reclaims nothing.
+      // It is never started, so it compacts nothing.
       rows: { tables: [], each: async () => {} },
       checkpoint: async () => false,
       onFailure(error) {

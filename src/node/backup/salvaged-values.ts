@@ -107,7 +107,7 @@ export function valuesFrom(
 ): PartitionValues {
   const damage = { damage: "no file has the value intact", mayPass: false };
   const storage: ValueStorage = {
-    // Nothing is reclaimed, so nothing needs to be counted.
+    // Nothing is compacted, so nothing needs to be counted.
     open() {},
     close() {},
     count() {},

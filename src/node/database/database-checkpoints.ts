@@ -25,7 +25,7 @@ import type { DatabaseValues } from "./database-values.ts";
 import type { LostWrites } from "./lost-writes.ts";
 import type { StoreNodes } from "./database-nodes.ts";
 import { download, sweep, upload } from "./database-transfer.ts";
-import { ValueReclaimer } from "./value-compactor.ts";
+import { ValueCompactor } from "./value-compactor.ts";
 
 interface StoreCheckpointsParts {
   readonly store: LogStore;
@@ -70,7 +70,7 @@ export async function finishUploads(
 
 export class StoreCheckpoints {
   readonly #parts: StoreCheckpointsParts;
-  readonly #reclaimer: ValueReclaimer;
+  readonly #compactor: ValueCompactor;
   /** The positions of the latest local checkpoints considered for upload, newest first. */
   #offered: number[] = [];
   /** The position of the second newest local checkpoint. */
@@ -94,14 +94,14 @@ export class StoreCheckpoints {
 
   constructor(parts: StoreCheckpointsParts) {
     this.#parts = parts;
-    this.#reclaimer = new ValueReclaimer({ ...parts, log: parts.log.id, nodes: parts.view });
+    this.#compactor = new ValueCompactor({ ...parts, log: parts.log.id, nodes: parts.view });
   }
 
   /** Called every second. */
   tick(): void {
     const { log } = this.#parts;
     if (!this.#stopped && log.leadingTerm > 0)
-      this.#reclaimer.tick(must(this.#parts.replicas().partitions[log.id]));
+      this.#compactor.tick(must(this.#parts.replicas().partitions[log.id]));
   }
 
   /** Starts the job that is due, if any. Called in every turn. */
@@ -110,7 +110,7 @@ export class StoreCheckpoints {
     if (this.#job !== undefined || this.#stopped || this.#isFinishing) return;
     const isDue =
       this.#hasGrown ||
-      this.#reclaimer.needsCheckpoint ||
+      this.#compactor.needsCheckpoint ||
       this.#checkpointer.position > (this.#offered[0] ?? 0);
     if (log.adrift === undefined && !((isDue || this.#isOverdue) && log.leadingTerm > 0)) return;
     if (clock.monotonicMs() < this.#notBeforeMs) return;
@@ -132,7 +132,7 @@ export class StoreCheckpoints {
   async stop(): Promise<void> {
     this.#stopped = true;
     await this.#job;
-    await this.#reclaimer.stop();
+    await this.#compactor.stop();
   }
 
   get #checkpointer(): Checkpointer {
@@ -167,7 +167,7 @@ export class StoreCheckpoints {
     const { store, log, view } = this.#parts;
     const checkpointer = this.#checkpointer;
     const previous = checkpointer.position;
-    const { needsCheckpoint } = this.#reclaimer;
+    const { needsCheckpoint } = this.#compactor;
     if ((this.#hasGrown || needsCheckpoint) && !(await checkpointer.run())) return this.#backOff();
     const { position } = checkpointer;
     if (position > previous) this.#previous = previous;
@@ -185,7 +185,7 @@ export class StoreCheckpoints {
       storedPosition < wanted && (isNew || needsCheckpoint || inherits || this.#isFinishing);
     const isStored = sends && (await this.#upload(checkpointer, stored));
     if (isStored) this.#sawStored(position);
-    if (isStored || needsCheckpoint) await this.#reclaimer.offer();
+    if (isStored || needsCheckpoint) await this.#compactor.offer();
     if (isNew) this.#offered = [position, ...this.#offered].slice(0, takeoverLagCount);
     this.#heldSinceMs = undefined;
     this.#isOverdue = isBehind && !isOldest;
@@ -229,7 +229,7 @@ export class StoreCheckpoints {
       lost.restartsAt(position);
       this.#offered = [position];
       this.#previous = 0;
-      this.#reclaimer.clear();
+      this.#compactor.clear();
       this.#sawStored(position);
       // A failure is fatal, because the state may be only partly replaced.
       await this.#parts

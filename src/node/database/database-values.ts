@@ -3,7 +3,7 @@
  * cached is read from the store, together with all others that are waiting.
  *
  * Each heartbeat names the oldest state whose values this node may still read, and the node that
- * reclaims values waits for it (value-compactor.ts). So only a node that has been silent, or whose
+ * compacts values waits for it (value-compactor.ts). So only a node that has been silent, or whose
  * entries were lost, can find that an intact value is gone.
  */
 import { must } from "../../base/assert.ts";

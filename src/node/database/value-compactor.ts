@@ -21,7 +21,7 @@ import { type ReferenceScan, sortedReferences } from "../../values/sorted-refere
 import type { DiskReplicas } from "../disk-replicas.ts";
 import type { StoreNodes } from "./database-nodes.ts";
 
-interface ReclaimerParts {
+interface CompactorParts {
   readonly store: LogStore;
   readonly log: number;
   readonly disk: DiskReplicas;
@@ -32,24 +32,24 @@ interface ReclaimerParts {
 
 /** Kept bytes per live byte that start a pass. At most 1 / `keptEntryMinRatio` remain after it. */
 const beginRatio = 7 / 4;
-/** Short-lived processes must reclaim too, so a stop lets a pass continue this long. */
+/** Short-lived processes must compact too, so a stop lets a pass continue this long. */
 const finishMaxMs = 1_000;
 const checkEveryTicks = 5;
 
-export class ValueReclaimer {
+export class ValueCompactor {
   /** Whether a stored checkpoint of the current state would free much. Cleared by {@link offer}. */
   needsCheckpoint = false;
-  readonly #parts: ReclaimerParts;
+  readonly #parts: CompactorParts;
   /** The next checkpoint and the newest. Under load, some node is always behind the newest. */
   readonly #checkpoints: ExportedCheckpoint[] = [];
   #job: Promise<void> | undefined;
   #lastError: string | undefined;
   #ticks = 0;
-  /** The position at which a check last found nothing to reclaim. */
+  /** The position at which a check last found nothing to compact. */
   #cleanPosition: number | undefined;
   #endMs = Infinity;
 
-  constructor(parts: ReclaimerParts) {
+  constructor(parts: CompactorParts) {
     this.#parts = parts;
   }
 
@@ -99,7 +99,7 @@ export class ValueReclaimer {
   async #work(): Promise<void> {
     for (let next = this.#checkpoints[0]; next !== undefined; next = this.#checkpoints[0]) {
       try {
-        if (!(await this.#maybeReclaim(next))) return;
+        if (!(await this.#maybeCompact(next))) return;
         this.#lastError = undefined;
       } catch (error) {
         this.#failed(errorText(error));
@@ -111,7 +111,7 @@ export class ValueReclaimer {
   }
 
   /** Resolves with `false` if it must be repeated later. */
-  async #maybeReclaim(runs: ExportedCheckpoint): Promise<boolean> {
+  async #maybeCompact(runs: ExportedCheckpoint): Promise<boolean> {
     const { store, log, nodes, clock } = this.#parts;
     const { position, token, valueBytes } = stateOfManifest(runs.manifest, "the manifest", log);
     const point = { log, position, mark: markOfToken(Buffer.from(token, "hex")) };
@@ -123,7 +123,7 @@ export class ValueReclaimer {
     for await (const range of liveRanges(scan, position))
       while (after < range.upTo) {
         if (clock.monotonicMs() >= this.#endMs) return false;
-        after = await store.values.reclaim(point, { ...range, after });
+        after = await store.values.compact(point, { ...range, after });
         if (after === undefined) return true;
       }
     return true;
@@ -152,7 +152,7 @@ async function* liveRanges(
   for await (const window of sortedReferences(scan))
     for (const reference of window) {
       const upTo = references.at(-1)?.position ?? 0;
-      if (references.length >= limits.storeReclaimCount && reference.position > upTo) {
+      if (references.length >= limits.storeCompactionCount && reference.position > upTo) {
         yield { upTo, references };
         references = [];
       }

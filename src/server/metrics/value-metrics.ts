@@ -11,7 +11,7 @@ export function valueMetrics(values: ValueStore): readonly Metric[] {
     ),
     metric(
       "truba_values_dead_bytes",
-      "Space in value files that is not reclaimed yet.",
+      "Space in value files that compaction has not freed yet.",
       () => values.status.deadBytes,
     ),
     metric("truba_values_files", "Value files beside the log.", () => values.status.files),
@@ -38,7 +38,7 @@ export function valueMetrics(values: ValueStore): readonly Metric[] {
     ),
     metric(
       "truba_values_copied_bytes_total",
-      "Bytes written to reclaim space in value files.",
+      "Bytes written to compact value files.",
       () => values.status.copiedBytes,
     ),
     metric(

@@ -77,7 +77,7 @@ export class FileKeeper {
   #isWoken = false;
   #isRunning = false;
   #keepsAll = false;
-  /** The files that a crash has left, until reclaiming begins. */
+  /** The files that a crash has left, until compaction begins. */
   #leftovers: string[] = [];
 
   constructor(parts: KeeperParts) {
@@ -107,7 +107,7 @@ export class FileKeeper {
   }
 
   /**
-   * Suspends or resumes reclaiming. The references of a damaged or retired replica are not counted,
+   * Suspends or resumes compaction. The references of a damaged or retired replica are not counted,
    * so any segment or value file may hold the last copy of its data.
    */
   keepAll(keepsAll: boolean): void {
@@ -149,7 +149,7 @@ export class FileKeeper {
     if (files.length > 0) this.wake();
   }
 
-  /** Whether a checkpoint would let space be reclaimed. Deletions hardly make the log grow. */
+  /** Whether a checkpoint would let compaction free space. Deletions hardly make the log grow. */
   get needsCheckpoint(): boolean {
     if (this.#keepsAll) return false;
     const shrunk = this.#parts.map.released.filter(

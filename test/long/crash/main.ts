@@ -1,7 +1,7 @@
 /**
  * `npm run crash -- --rounds 200 --seed N`: runs the crash test of test/processes for any number of
  * rounds. The seed fixes the load and the steps before each kill, but the exact point at which the
- * process dies depends on the machine. `--values` kills a node that reclaims values on disk
+ * process dies depends on the machine. `--values` kills a node that compacts values on disk
  * instead.
  */
 import { mkdtempSync, rmSync } from "node:fs";

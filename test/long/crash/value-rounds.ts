@@ -1,5 +1,5 @@
 /**
- * Rounds of kill -9 while values on disk are being reclaimed. Most kills come when a pack, an index
+ * Rounds of kill -9 while values on disk are being compacted. Most kills come when a pack, an index
  * or the catalog is being written. After each, every acknowledged value reads back right (P1).
  */
 import assert from "node:assert/strict";

@@ -9,7 +9,7 @@ import { pluck } from "../../support/checks.ts";
 import { ValueWorld, upTo, valueOf } from "../../values/value-world.ts";
 
 test("a range of live values never ends inside an entry, whose other values would be deleted", (t) =>
-  withLimits({ storeReclaimCount: 2, storeCheckpointBytes: 10_000 }, async () => {
+  withLimits({ storeCompactionCount: 2, storeCheckpointBytes: 10_000 }, async () => {
     const world = new ValueWorld();
     const { clock } = world;
     const database = new SimulatedDatabase(clock);
@@ -21,7 +21,7 @@ test("a range of live values never ends inside an entry, whose other values woul
       random: new SeededRandom(1),
       weather,
     });
-    const reclaim = t.mock.method(store.values, "reclaim");
+    const compact = t.mock.method(store.values, "compact");
     await world.start({ log: { store } });
     await world.call("queue.create", { queue: "q" });
     const payloads = upTo(9).map((number) => valueOf(number));
@@ -34,7 +34,7 @@ test("a range of live values never ends inside an entry, whose other values woul
 
     const { tasks } = await world.call("queue.peek", { queue: "q", count: 9 });
     assert.deepEqual(pluck(tasks, "payload"), payloads);
-    const sizes = reclaim.mock.calls.map(({ arguments: [, range] }) => range.references.length);
+    const sizes = compact.mock.calls.map(({ arguments: [, range] }) => range.references.length);
     assert.deepEqual(sizes.slice(0, 3), [3, 3, 3]);
     assert.ok((await clock.drive(store.values.keptBytes(0))) < 10_000, "the dead values are gone");
   }));
