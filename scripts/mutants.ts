@@ -3,7 +3,7 @@
  * bundle of the source, and plays seeds or runs tests until it is caught.
  *
  *     npm run mutants                        all of them, two at a time
- *     npm run mutants -- --only 'aba|^store' --jobs 1
+ *     npm run mutants -- --only 'aba|^database' --jobs 1
  *     npm run mutants -- --search            also replaces the seeds that have moved
  *     npm run mutants -- --only aba --search --seed 30 --minutes 10      a longer search
  *
@@ -60,7 +60,7 @@ const modes: Readonly<Record<string, readonly string[]>> = {
   outage: ["--outage"],
   placement: ["--placement"],
   runs: ["--workflows"],
-  store: ["--store"],
+  database: ["--database"],
   transfer: ["--transfers"],
   value: ["--values"],
 };
@@ -100,7 +100,7 @@ const all = readdirSync(folder)
   .sort()
   .map((name) => parseMutant(name.slice(0, -6), readFileSync(join(folder, name), "utf8")))
   .flatMap((mutant) =>
-    onBoth.has(mutant.name) ? [mutant, { ...mutant, name: `store-${mutant.name}` }] : mutant,
+    onBoth.has(mutant.name) ? [mutant, { ...mutant, name: `database-${mutant.name}` }] : mutant,
   );
 const names = all.map(({ name }) => name);
 const mutants = all.filter(({ name }) => new RegExp(values.only).test(name));

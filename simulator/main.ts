@@ -16,7 +16,7 @@
  *     npm run simulate -- --damage --seeds 50       several members lose and damage files at once
  *     npm run simulate -- --outage --seeds 50       handlers fail until memory or disk is full
  *     npm run simulate -- --network streams         every run has this network, or `datagrams`
- *     npm run simulate -- --store --seeds 50        nodes on one database, instead of Raft
+ *     npm run simulate -- --database --seeds 50     nodes on one database, instead of Raft
  *
  * Exits with code 1 at the first violation, and prints it with its replay command and last events.
  * `--brief` leaves out those events, which cost a second run of the seed. `--keep-going` is brief
@@ -31,7 +31,7 @@ import { type DamageReport, runDamageSeed } from "./damage/damage-run.ts";
 import { type MemberReport, runMemberSeed } from "./members/member-run.ts";
 import { type OutageReport, runOutageSeed } from "./outage/outage-run.ts";
 import { type PlacementReport, runPlacementSeed } from "./placement/placement-run.ts";
-import { type StoreReport, runStoreSeed } from "./database/database-run.ts";
+import { type DatabaseReport, runDatabaseSeed } from "./database/database-run.ts";
 import { type TransferReport, runTransferSeed } from "./transfers/transfer-run.ts";
 
 const progressEveryMs = 15_000;
@@ -63,6 +63,8 @@ const { values } = parseArgs({
     transfers: { type: "boolean", default: false },
     damage: { type: "boolean", default: false },
     outage: { type: "boolean", default: false },
+    database: { type: "boolean", default: false },
+    // The former name of --database.
     store: { type: "boolean", default: false },
     documents: { type: "boolean", default: false },
   },
@@ -70,13 +72,14 @@ const { values } = parseArgs({
 const first = Number(values.seed ?? 1);
 const count = values.seeds === undefined ? Infinity : Number(values.seeds);
 const { documents, handlers, attempts, workflows, lifecycle } = values;
-const { members, placement, transfers, damage, outage, store } = values;
+const { members, placement, transfers, damage, outage } = values;
+const database = values.database || values.store;
 const network = (["streams", "datagrams"] as const).find((one) => one === values.network);
 if (network !== values.network)
   throw new Error(`--network is streams or datagrams, not ${values.network}`);
 const options = { documents, handlers, attempts, workflows, lifecycle, network };
 const runs = [
-  [store, runStoreSeed],
+  [database, runDatabaseSeed],
   [transfers, runTransferSeed],
   [damage, runDamageSeed],
   [outage, runOutageSeed],
@@ -95,7 +98,7 @@ const modes = {
   transfers,
   damage,
   outage,
-  store,
+  database,
 };
 const wanted = [
   ...Object.entries(modes).flatMap(([name, isOn]) => (isOn ? ` --${name}` : [])),
@@ -151,7 +154,7 @@ const numbers = [
   "deadJobs",
   "undecided",
 ] as const satisfies readonly (keyof (SeedReport &
-  StoreReport &
+  DatabaseReport &
   MemberReport &
   PlacementReport &
   DamageReport &

@@ -170,7 +170,7 @@ export const simulations = {
   simulate: { flags: "", share: 3, fullSeeds: 1_000 },
   placement: { flags: "--placement", share: 3, fullSeeds: 1_000 },
   members: { flags: "--members", share: 2, fullSeeds: 1_000 },
-  store: { flags: "--store", share: 2, fullSeeds: 1_000 },
+  database: { flags: "--database", share: 2, fullSeeds: 1_000 },
   lifecycle: { flags: "--lifecycle", share: 2, fullSeeds: 300 },
   transfers: { flags: "--transfers", share: 1, fullSeeds: 1_000 },
   damage: { flags: "--damage", share: 1, fullSeeds: 1_000 },

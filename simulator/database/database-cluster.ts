@@ -13,24 +13,24 @@ import type { SimulationError } from "../node-state.ts";
 import type { SimulatedClock } from "../simulated-clock.ts";
 import { auditValues, damageReport } from "../values/value-audit.ts";
 import { SimulatedDatabase } from "./simulated-database.ts";
-import type { StoreWeather } from "./database-connection.ts";
-import { StoreHost, type StoreWorld } from "./database-host.ts";
-import type { StoreFault, StoreSwarm } from "./database-swarm.ts";
+import type { DatabaseWeather } from "./database-connection.ts";
+import { DatabaseHost, type DatabaseWorld } from "./database-host.ts";
+import type { DatabaseFault, DatabaseSwarm } from "./database-swarm.ts";
 
 const stepMs = 50;
 /** The maximum error that a fault gives the database's clock. */
 const databaseOffMaxMs = 2_000;
 
-export class StoreCluster implements ClusterPort, StoreWorld {
+export class DatabaseCluster implements ClusterPort, DatabaseWorld {
   readonly time: SimulatedClock;
   readonly random: Random;
   readonly trace: Trace;
-  readonly swarm: StoreSwarm;
-  readonly weather: StoreWeather;
+  readonly swarm: DatabaseSwarm;
+  readonly weather: DatabaseWeather;
   readonly database: SimulatedDatabase;
   readonly partitions: number;
   readonly hosts: readonly number[];
-  readonly machines: readonly StoreHost[];
+  readonly machines: readonly DatabaseHost[];
   readonly oracle: Oracle;
   /**
    * `snapshots`: states that were replaced while their node ran. `losses`: reports of lost writes.
@@ -48,7 +48,7 @@ export class StoreCluster implements ClusterPort, StoreWorld {
   activeFaultsCount = 0;
   #isHealed = false;
 
-  constructor(parts: Pick<StoreWorld, "time" | "random" | "trace" | "swarm">) {
+  constructor(parts: Pick<DatabaseWorld, "time" | "random" | "trace" | "swarm">) {
     const { time, swarm } = parts;
     this.time = time;
     this.random = parts.random;
@@ -59,7 +59,7 @@ export class StoreCluster implements ClusterPort, StoreWorld {
     this.database.onViolation = (text) => this.violate(new Violation(-1, text));
     this.partitions = swarm.partitions;
     this.hosts = Array.from({ length: swarm.hosts }, (_, host) => host);
-    this.machines = this.hosts.map((number) => new StoreHost(number, this));
+    this.machines = this.hosts.map((number) => new DatabaseHost(number, this));
     this.oracle = {
       committed: (partition) =>
         Math.min(
@@ -112,14 +112,14 @@ export class StoreCluster implements ClusterPort, StoreWorld {
     this.#suspectedListeners.push(listener);
   }
 
-  ranTask({ node, number }: StoreHost): void {
+  ranTask({ node, number }: DatabaseHost): void {
     if (node === undefined) return;
     const seen = this.#seen.get(node) ?? [];
     this.#seen.set(node, seen);
     for (const replica of node.partitions) {
       const { id, position } = replica;
       // Its log is ahead of its state, so the mark is not that of this position.
-      if (node.store?.logs[id]?.point.position !== position) continue;
+      if (node.database?.logs[id]?.point.position !== position) continue;
       if (seen[id]?.replica !== replica)
         auditValues(node).catch((error: Violation) => this.violate(error));
       if (seen[id] !== undefined && seen[id].replica !== replica) this.counts.snapshots++;
@@ -129,7 +129,7 @@ export class StoreCluster implements ClusterPort, StoreWorld {
     }
   }
 
-  complained(host: StoreHost, text: string): void {
+  complained(host: DatabaseHost, text: string): void {
     this.trace.say("host", -1, `h${host.number}: ${text}`);
     const isLoss = text.startsWith("the database has lost");
     if (isLoss) this.counts.losses++;
@@ -138,7 +138,7 @@ export class StoreCluster implements ClusterPort, StoreWorld {
       this.violate(new Violation(-1, `host ${host.number} says: ${text}`));
   }
 
-  died(host: StoreHost): void {
+  died(host: DatabaseHost): void {
     this.counts.deaths++;
     for (const listener of this.#downListeners) listener(host.number);
     this.time.after(this.#isHealed ? 10 : drawInterval(this.random, 1_000), () => host.start());
@@ -152,7 +152,7 @@ export class StoreCluster implements ClusterPort, StoreWorld {
   #reportSilentHosts(): void {
     const sinceMs = this.time.monotonicMs() - this.swarm.deadAfterMs;
     for (const { number, process } of this.machines)
-      if (process !== undefined && process.store.heartbeatAtMs <= sinceMs)
+      if (process !== undefined && process.connection.heartbeatAtMs <= sinceMs)
         for (const listener of this.#suspectedListeners) listener(number);
   }
 
@@ -193,16 +193,16 @@ export class StoreCluster implements ClusterPort, StoreWorld {
     });
   }
 
-  #strikeAnyHost(fault: StoreFault): void {
+  #strikeAnyHost(fault: DatabaseFault): void {
     const host = pick(this.random, this.machines);
     if (host.process !== undefined)
       this.strike(fault, host, pick(this.random, [200, 2_000, 6_000]));
   }
 
   /** The host must be running. `forMs` is the length of a pause or cut, or a restored dump's age. */
-  strike(fault: StoreFault, host: StoreHost, forMs: number): void {
+  strike(fault: DatabaseFault, host: DatabaseHost, forMs: number): void {
     const { random, time, database } = this;
-    const { clock, store } = must(host.process);
+    const { clock, connection } = must(host.process);
     const offBy = (maxMs: number): number => randomBelow(random, 2 * maxMs) - maxMs;
     this.trace.say("fault", -1, `${fault}, h${host.number}, ${forMs} ms`);
     const endLater = (end: () => void): void => {
@@ -216,8 +216,8 @@ export class StoreCluster implements ClusterPort, StoreWorld {
       clock.pause();
       endLater(() => clock.resume());
     } else if (fault === "cut") {
-      store.isCut = true;
-      endLater(() => (store.isCut = false));
+      connection.isCut = true;
+      endLater(() => (connection.isCut = false));
     } else if (fault === "failover") database.failOver();
     else if (fault === "restore") this.#restoreAfter(forMs);
     else if (fault === "redeploy") host.redeploy();

@@ -1,24 +1,24 @@
 /**
- * One process's connection to a {@link SimulatedDatabase}, with every anomaly that `LogStore`
+ * One process's connection to a {@link SimulatedDatabase}, with every anomaly that `LogDatabase`
  * allows.
  */
 import { type Clock, delay } from "../../src/base/time/clock.ts";
 import { TrubaError } from "../../src/base/errors.ts";
 import { type Random, chance, randomBelow } from "../../src/base/random.ts";
-import type { StoreInbox } from "../../src/log/database/inbox.ts";
+import type { DatabaseInbox } from "../../src/log/database/inbox.ts";
 import type {
   Exchange,
   ExchangeAnswer,
-  LogStore,
+  LogDatabase,
   NodeRow,
-  StoreCluster,
+  DatabaseCluster,
 } from "../../src/log/database/log-database.ts";
 import type { PiecePlace, StoredCheckpoint } from "../../src/log/database/stored-checkpoints.ts";
 import type { StoredValues } from "../../src/log/database/stored-values.ts";
 import type { SimulatedDatabase } from "./simulated-database.ts";
 
 /** Shared by all connections; the run changes it. */
-export interface StoreWeather {
+export interface DatabaseWeather {
   /** The maximum one-way latency of a call. */
   latencyMs: number;
   /**
@@ -32,22 +32,22 @@ export interface StoreWeather {
   isSynchronous: boolean;
 }
 
-interface SimulatedStoreParts {
+interface DatabaseConnectionParts {
   readonly database: SimulatedDatabase;
   /** The global clock, since a call continues after its process has died. */
   readonly time: Clock;
   /** The process's clock, so responses wait while it is paused. */
   readonly clock: Clock;
   readonly random: Random;
-  readonly weather: StoreWeather;
+  readonly weather: DatabaseWeather;
 }
 
 const lateMaxMs = 3_000;
 
-export class SimulatedStore implements LogStore {
+export class DatabaseConnection implements LogDatabase {
   readonly name = "the simulated database";
   readonly checkpoints = this;
-  readonly inbox: StoreInbox = {
+  readonly inbox: DatabaseInbox = {
     schema: "simulated",
     isUsable: true,
     page: (after) => this.#call(() => this.#database.inbox.page(after)),
@@ -64,13 +64,13 @@ export class SimulatedStore implements LogStore {
   isCut = false;
   /** When a heartbeat last reached the database, by the global clock. */
   heartbeatAtMs = Infinity;
-  readonly #parts: SimulatedStoreParts;
+  readonly #parts: DatabaseConnectionParts;
   readonly #database: SimulatedDatabase;
   /** This connection's entry in each of the database's listener sets. */
   readonly #subscriptions = new Map<Set<() => void>, () => void>();
   #isClosed = false;
 
-  constructor(parts: SimulatedStoreParts) {
+  constructor(parts: DatabaseConnectionParts) {
     this.#parts = parts;
     this.#database = parts.database;
   }
@@ -80,9 +80,9 @@ export class SimulatedStore implements LogStore {
   }
 
   open(
-    founded: StoreCluster,
-    check?: (found: StoreCluster | undefined) => void,
-  ): Promise<StoreCluster & { wallMs: number }> {
+    founded: DatabaseCluster,
+    check?: (found: DatabaseCluster | undefined) => void,
+  ): Promise<DatabaseCluster & { wallMs: number }> {
     const database = this.#database;
     return this.#call(() => ({ ...database.found(founded, check), wallMs: database.wallMs }));
   }

@@ -11,31 +11,33 @@ import type { SimulatedClock } from "../simulated-clock.ts";
 import { SimulatedFileSystem } from "../simulated-file-system.ts";
 import { SimulatedNetwork } from "../simulated-network.ts";
 import type { SimulatedDatabase } from "./simulated-database.ts";
-import { SimulatedStore, type StoreWeather } from "./database-connection.ts";
-import { type StoreSwarm, inboxKind } from "./database-swarm.ts";
+import { DatabaseConnection, type DatabaseWeather } from "./database-connection.ts";
+import { type DatabaseSwarm, inboxKind } from "./database-swarm.ts";
 
-export interface StoreWorld {
+export interface DatabaseWorld {
   readonly time: SimulatedClock;
   readonly random: Random;
   readonly trace: Trace;
-  readonly swarm: StoreSwarm;
-  readonly weather: StoreWeather;
+  readonly swarm: DatabaseSwarm;
+  readonly weather: DatabaseWeather;
   readonly database: SimulatedDatabase;
-  ranTask(host: StoreHost): void;
+  ranTask(host: DatabaseHost): void;
   /** The node has logged an error. */
-  complained(host: StoreHost, text: string): void;
-  died(host: StoreHost): void;
+  complained(host: DatabaseHost, text: string): void;
+  died(host: DatabaseHost): void;
   violate(error: SimulationError): void;
 }
 
-export class StoreHost {
+export class DatabaseHost {
   readonly number: number;
   /** `node` is set once the node has opened. */
-  process: { clock: HostClock; store: SimulatedStore; node?: Node; isStopping?: true } | undefined;
-  readonly #world: StoreWorld;
+  process:
+    | { clock: HostClock; connection: DatabaseConnection; node?: Node; isStopping?: true }
+    | undefined;
+  readonly #world: DatabaseWorld;
   #files: SimulatedFileSystem;
 
-  constructor(number: number, world: StoreWorld) {
+  constructor(number: number, world: DatabaseWorld) {
     this.number = number;
     this.#world = world;
     this.#files = this.#newDisk();
@@ -52,8 +54,8 @@ export class StoreHost {
     if (!files.alive) files.restart();
     const wallOffsetMs = randomBelow(random, 2 * swarm.wallOffsetMaxMs + 1) - swarm.wallOffsetMaxMs;
     const clock = new HostClock(time, { wallOffsetMs, onTask: () => world.ranTask(this) });
-    const store = new SimulatedStore({ database, time, clock, random, weather });
-    const process: StoreHost["process"] = { clock, store };
+    const connection = new DatabaseConnection({ database, time, clock, random, weather });
+    const process: DatabaseHost["process"] = { clock, connection };
     this.process = process;
     trace.say("host", -1, `h${this.number} starts`);
     const ended = (cause: unknown): void => {
@@ -84,7 +86,7 @@ export class StoreHost {
         partitions: swarm.partitions,
         walSegmentBytes: 32_768,
         kinds: [...swarm.kinds, inboxKind],
-        log: { store, deadAfterMs: swarm.deadAfterMs },
+        log: { database: connection, deadAfterMs: swarm.deadAfterMs },
       },
     ).then((node) => {
       process.node = node;
@@ -106,7 +108,7 @@ export class StoreHost {
   die(how: "kill" | "powerLoss" | "wipe"): void {
     if (this.process === undefined) return;
     this.process.clock.kill();
-    this.process.store.close();
+    this.process.connection.close();
     this.process = undefined;
     if (how === "powerLoss") this.#files.crash(new SeededRandom(this.#world.random.u32()));
     else this.#files.kill();

@@ -16,10 +16,10 @@ import { Workload } from "../cluster/workloads/workload.ts";
 import { SimulatedClock } from "../simulated-clock.ts";
 import { cacheAllValues, drawValueLimits, requireValues } from "../values/value-audit.ts";
 import { InboxWorkload } from "./inbox-workload.ts";
-import { StoreCluster } from "./database-cluster.ts";
-import { drawStoreSwarm } from "./database-swarm.ts";
+import { DatabaseCluster } from "./database-cluster.ts";
+import { drawDatabaseSwarm } from "./database-swarm.ts";
 
-export type StoreReport = StoreCluster["counts"] &
+export type DatabaseReport = DatabaseCluster["counts"] &
   InboxWorkload["counts"] &
   Pick<
     SeedReport,
@@ -29,17 +29,17 @@ export type StoreReport = StoreCluster["counts"] &
 /** The virtual time limit for each step of the final phase. */
 const stepMaxMs = 120_000;
 
-export async function runStoreSeed(
+export async function runDatabaseSeed(
   seed: number,
   { onLine }: Pick<RunOptions, "onLine"> = {},
-): Promise<StoreReport> {
+): Promise<DatabaseReport> {
   const random = new SeededRandom(seed);
-  const drawn = drawStoreSwarm(random);
+  const drawn = drawDatabaseSwarm(random);
   const swarm = { ...drawn, limits: { ...drawValueLimits(seed), ...drawn.limits } };
   const time = new SimulatedClock();
   const trace = new Trace(() => time.monotonicMs(), onLine);
   trace.say("fault", -1, `seed ${seed}: ${JSON.stringify(swarm)}`);
-  const cluster = new StoreCluster({ time, random, trace, swarm });
+  const cluster = new DatabaseCluster({ time, random, trace, swarm });
   const workload = new Workload({
     random: new SeededRandom(random.u32()),
     clock: time,
@@ -68,7 +68,7 @@ export async function runStoreSeed(
 
 /** Returns the number of keys whose history was too long to judge. */
 async function play(
-  cluster: StoreCluster,
+  cluster: DatabaseCluster,
   workload: Workload,
   inbox: InboxWorkload,
 ): Promise<number> {
@@ -97,13 +97,13 @@ async function play(
 }
 
 /** Waits until the final checks can trust every node of a healed cluster. Throws Violation. */
-export async function untilRecovered(cluster: StoreCluster): Promise<void> {
+export async function untilRecovered(cluster: DatabaseCluster): Promise<void> {
   await until(cluster, "the last pause or cut has ended", () => cluster.activeFaultsCount === 0);
   await until(cluster, "all nodes serve the database's log", () => allServe(cluster));
 }
 
 async function checkInbox(
-  cluster: StoreCluster,
+  cluster: DatabaseCluster,
   inbox: InboxWorkload,
   cacheValues: () => Promise<void>,
 ): Promise<void> {
@@ -128,7 +128,7 @@ async function checkInbox(
  * After a failover or restore, a node keeps the lost entries until its next response from the
  * database. Its position may even be beyond the end of the log, so only the mark identifies it.
  */
-function allServe({ machines, database }: StoreCluster): boolean {
+function allServe({ machines, database }: DatabaseCluster): boolean {
   return machines.every(({ node }) =>
     node?.partitions.every(
       ({ id, ledTerm, position, log }) =>
@@ -138,16 +138,16 @@ function allServe({ machines, database }: StoreCluster): boolean {
   );
 }
 
-function isCompacted({ database, machines }: StoreCluster): boolean {
+function isCompacted({ database, machines }: DatabaseCluster): boolean {
   return machines.some(({ node }) =>
     node?.partitions.every(({ id, stack, checkpointer }) => {
-      const slackBytes = checkpointer.runBytes + limits.storeCheckpointBytes;
+      const slackBytes = checkpointer.runBytes + limits.databaseCheckpointBytes;
       return (database.tables(id).kept?.bytes ?? 0) <= 2 * stack.values.liveBytes + slackBytes;
     }),
   );
 }
 
-function isConverged({ machines, database }: StoreCluster): boolean {
+function isConverged({ machines, database }: DatabaseCluster): boolean {
   const first = machines[0]?.node;
   return machines.every(({ node }) =>
     node?.partitions.every(
@@ -159,7 +159,7 @@ function isConverged({ machines, database }: StoreCluster): boolean {
   );
 }
 
-async function until(cluster: StoreCluster, goal: string, holds: () => boolean): Promise<void> {
+async function until(cluster: DatabaseCluster, goal: string, holds: () => boolean): Promise<void> {
   for (let waitedMs = 0; !holds(); waitedMs += 100) {
     if (waitedMs > stepMaxMs) throw new Violation(-1, `liveness: timed out waiting until ${goal}`);
     await cluster.pass(100);

@@ -4,7 +4,7 @@ import type { KindSettings } from "../../src/machines/sessions/kinds.ts";
 import { drawKinds } from "../cluster/workloads/session-shape.ts";
 import { type DrawnLimits, drawLimits } from "../cluster/small-limits.ts";
 import { pick } from "../cluster/swarm.ts";
-import type { StoreWeather } from "./database-connection.ts";
+import type { DatabaseWeather } from "./database-connection.ts";
 
 const faultNames = [
   "kill",
@@ -18,7 +18,7 @@ const faultNames = [
   "nodeClock",
   "databaseClock",
 ] as const;
-export type StoreFault = (typeof faultNames)[number];
+export type DatabaseFault = (typeof faultNames)[number];
 
 /** The nodes have this kind too. Only the sessions that come through the inbox use it. */
 export const inboxKind: KindSettings = {
@@ -31,13 +31,13 @@ export const inboxKind: KindSettings = {
   silenceMs: 1_000,
 };
 
-export interface StoreSwarm {
+export interface DatabaseSwarm {
   readonly hosts: number;
   readonly partitions: number;
-  readonly weather: Readonly<StoreWeather>;
+  readonly weather: Readonly<DatabaseWeather>;
   readonly limits: DrawnLimits;
   /** Each fault kind with its mean interval. */
-  readonly faults: readonly (readonly [StoreFault, number])[];
+  readonly faults: readonly (readonly [DatabaseFault, number])[];
   /** The maximum error of the hosts' clocks. */
   readonly wallOffsetMaxMs: number;
   readonly deadAfterMs: number;
@@ -46,7 +46,7 @@ export interface StoreSwarm {
   readonly kinds: readonly KindSettings[];
 }
 
-export function drawStoreSwarm(random: Random): StoreSwarm {
+export function drawDatabaseSwarm(random: Random): DatabaseSwarm {
   const isSynchronous = chance(random, 0.75);
   return {
     hosts: pick(random, [1, 2, 3, 3, 4]),
@@ -60,9 +60,9 @@ export function drawStoreSwarm(random: Random): StoreSwarm {
     limits: {
       ...drawLimits(random),
       batchMaxOperations: pick(random, [2, 8_192]),
-      storeExchangeBytes: pick(random, [20_000, 4_194_304]),
-      storeCheckpointBytes: pick(random, [5_000, 50_000, 16_777_216]),
-      storePieceBytes: pick(random, [4_096, 1_048_576]),
+      databaseExchangeBytes: pick(random, [20_000, 4_194_304]),
+      databaseCheckpointBytes: pick(random, [5_000, 50_000, 16_777_216]),
+      databasePieceBytes: pick(random, [4_096, 1_048_576]),
     },
     faults: faultNames
       .filter((name) => chance(random, 0.5) || (name === "failover" && !isSynchronous))

@@ -15,7 +15,7 @@ import type { AnyRequest } from "../../src/protocol/verbs/requests.ts";
 import { drawInterval, pick } from "../cluster/swarm.ts";
 import { Violation } from "../cluster/violation.ts";
 import type { TableRow } from "./simulated-inbox.ts";
-import type { StoreCluster } from "./database-cluster.ts";
+import type { DatabaseCluster } from "./database-cluster.ts";
 import { inboxKind } from "./database-swarm.ts";
 
 const open = ["inbox.a", "inbox.b", "inbox.c"];
@@ -41,7 +41,7 @@ const rowsMaxCount = limits.listMaxCount / 2;
 export class InboxWorkload {
   /** `pushes`: rows that became tasks or sessions. */
   readonly counts = { pushes: 0 };
-  readonly #cluster: StoreCluster;
+  readonly #cluster: DatabaseCluster;
   readonly #random: Random;
   readonly #targets: readonly string[];
   /** The payloads of each row, by its id. No two are equal. */
@@ -53,7 +53,7 @@ export class InboxWorkload {
   #openCount = 0;
   #phase: "pushing" | "draining" | "cleaning" | "stopped" = "pushing";
 
-  constructor(cluster: StoreCluster, random: Random) {
+  constructor(cluster: DatabaseCluster, random: Random) {
     this.#cluster = cluster;
     this.#random = random;
     this.#targets = [pick(random, queues), ...targets.filter(() => chance(random, 0.6))];

@@ -9,8 +9,8 @@ import type {
   LogAnswer,
   LogRequest,
   NodeRow,
-  StoreCluster,
-  StoreEntry,
+  DatabaseCluster,
+  DatabaseEntry,
 } from "../../src/log/database/log-database.ts";
 import type { PiecePlace, StoredCheckpoint } from "../../src/log/database/stored-checkpoints.ts";
 import type { FoundValues, LiveRange, LogPoint } from "../../src/log/database/stored-values.ts";
@@ -20,7 +20,7 @@ import { KeptValues, valueIn } from "./simulated-values.ts";
 
 interface LogTables {
   /** By position, from 0. Those below `first` count as deleted, unless they are kept. */
-  readonly entries: StoreEntry[];
+  readonly entries: DatabaseEntry[];
   first: number;
   kept?: KeptValues | undefined;
   /** The standby has the entries up to here. */
@@ -45,7 +45,7 @@ export class SimulatedDatabase {
   readonly #time: Clock;
   readonly #logs: LogTables[] = [];
   readonly #nodes = new Map<number, { facts: string; beatMs: number }>();
-  #cluster: StoreCluster | undefined;
+  #cluster: DatabaseCluster | undefined;
 
   constructor(time: Clock) {
     this.#time = time;
@@ -60,7 +60,10 @@ export class SimulatedDatabase {
     return this.#logs.map(({ entries }) => entries.length - 1);
   }
 
-  found(cluster: StoreCluster, check?: (found: StoreCluster | undefined) => void): StoreCluster {
+  found(
+    cluster: DatabaseCluster,
+    check?: (found: DatabaseCluster | undefined) => void,
+  ): DatabaseCluster {
     check?.(this.#cluster);
     this.#cluster ??= cluster;
     while (this.#logs.length < this.#cluster.partitions) {
@@ -107,9 +110,9 @@ export class SimulatedDatabase {
     });
   }
 
-  read({ log, cursor, maxBytes }: LogRequest, last: number): StoreEntry[] {
+  read({ log, cursor, maxBytes }: LogRequest, last: number): DatabaseEntry[] {
     const { entries, first } = this.tables(log);
-    const read: StoreEntry[] = [];
+    const read: DatabaseEntry[] = [];
     for (
       let at = Math.max(first, cursor.position + 1), bytes = 0;
       at <= last && bytes < maxBytes;
@@ -223,7 +226,7 @@ export class SimulatedDatabase {
     return kept?.compact({ ...range, upTo });
   }
 
-  #entryAt(log: number, position: number): StoreEntry | undefined {
+  #entryAt(log: number, position: number): DatabaseEntry | undefined {
     const { entries, first, kept } = this.tables(log);
     return position >= first ? entries[position] : kept?.entries.get(position);
   }

@@ -1,6 +1,6 @@
 /** The kept entries and the pieces of one log, as in src/postgres/value-schema.ts. */
 import { must } from "../../src/base/assert.ts";
-import type { StoreEntry } from "../../src/log/database/log-database.ts";
+import type { DatabaseEntry } from "../../src/log/database/log-database.ts";
 import { type LiveRange, keptEntryMinRatio } from "../../src/log/database/stored-values.ts";
 import { type Reference, referenceKey } from "../../src/values/reference.ts";
 
@@ -9,7 +9,7 @@ const stepMaxEntries = 50;
 
 export class KeptValues {
   /** The entries below the trim position that still exist. */
-  readonly entries: Map<number, StoreEntry>;
+  readonly entries: Map<number, DatabaseEntry>;
   readonly pieces: Map<string, { readonly position: number; readonly bytes: Buffer }>;
 
   constructor(dumped?: KeptValues) {

@@ -9,7 +9,7 @@ import { RespChannel } from "../../src/client/resp/resp-channel.ts";
 import { Truba } from "../../src/client/truba.ts";
 import type { Node } from "../../src/node/node.ts";
 import { healthError } from "../../src/node/readiness.ts";
-import type { StoreOptions } from "../../src/node/database/database-start.ts";
+import type { DatabaseOptions } from "../../src/node/database/database-start.ts";
 import { ClientPort } from "../../src/server/resp/client-port.ts";
 import { CommandIndex } from "../../src/server/resp/command-index.ts";
 import { commandTable } from "../../src/server/resp/command-table.ts";
@@ -21,7 +21,7 @@ import { Violation } from "../cluster/violation.ts";
 import type { MemberHost } from "../members/member-host.ts";
 import { MemberWorld } from "../members/member-world.ts";
 import { SimulatedDatabase } from "../database/simulated-database.ts";
-import { SimulatedStore } from "../database/database-connection.ts";
+import { DatabaseConnection } from "../database/database-connection.ts";
 import { auditValues } from "../values/value-audit.ts";
 import { withFixedStacks } from "./fixed-stacks.ts";
 import { type OutageShape, drawShape } from "./outage-shape.ts";
@@ -95,12 +95,12 @@ class OutageWorld extends MemberWorld implements Site {
     this.rosters.opened(node);
   }
 
-  logOf(clock: Clock): StoreOptions | undefined {
-    if (this.#shape.layout !== "store") return undefined;
+  logOf(clock: Clock): DatabaseOptions | undefined {
+    if (this.#shape.layout !== "database") return undefined;
     const { time, random } = this;
     const weather = { latencyMs: 2, failures: 0, newsMs: 2, isSynchronous: true };
     return {
-      store: new SimulatedStore({ database: this.#database, time, clock, random, weather }),
+      database: new DatabaseConnection({ database: this.#database, time, clock, random, weather }),
     };
   }
 

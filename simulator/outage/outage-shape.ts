@@ -21,7 +21,7 @@ const diskShares = {
   cluster: [1, 1, 1],
   spread: [1, 1, 1, 1],
   unequal: [0.7, 1, 2],
-  store: [1, 1],
+  database: [1, 1],
 };
 
 /** A small disk, with the sizes that depend on it, is this many times smaller than a real one. */
@@ -46,7 +46,7 @@ export function drawShape(seed: number): OutageShape {
     "single",
     "cluster",
     "spread",
-    isDisk ? "unequal" : "store",
+    isDisk ? "unequal" : "database",
   ] as const);
   const diskBytes = isDisk ? (pick(random, [200, 256, 400]) * 2 ** 20) / diskScale : 2 ** 40;
   const all = Object.keys(flows) as FlowName[];

@@ -29,7 +29,7 @@ export function drawValueLimits(seed: number): DrawnLimits {
     valueCacheDefaultBytes: cacheBytes,
     valueBlockBytes: pick(random, [2_000, 10_000, limits.valueBlockBytes]),
     valueWindowCount: pick(random, [100, limits.valueWindowCount]),
-    storeCompactionCount: pick(random, [8, limits.storeCompactionCount]),
+    databaseCompactionCount: pick(random, [8, limits.databaseCompactionCount]),
     bundleAfterTasks: pick(random, [0, 0, 3, limits.bundleAfterTasks]),
     bundleMaxTasks: pick(random, [2, 3, 8]),
     walSparseBatchBytes: pick(random, [1, limits.walSparseBatchBytes]),

@@ -899,33 +899,33 @@ export const limits = {
 
   // PostgreSQL log (internal)
   /** Data appended, and data read, per round trip. At least one entry per partition always fits. */
-  storeExchangeBytes: 4_194_304,
+  databaseExchangeBytes: 4_194_304,
   /** How much a partition's log grows between two checkpoints. */
-  storeCheckpointBytes: 16_777_216,
+  databaseCheckpointBytes: 16_777_216,
   /** Checkpoint data stored in one database row. */
-  storePieceBytes: 1_048_576,
+  databasePieceBytes: 1_048_576,
   /** Live values that a node names in one request to delete the dead ones between them. */
-  storeCompactionCount: 2_048,
+  databaseCompactionCount: 2_048,
   /** Largest table that a node vacuums on the connection of its heartbeats. */
-  storeVacuumMaxBytes: 134_217_728,
+  databaseVacuumMaxBytes: 134_217_728,
   /** The same while it cannot vacuum on another connection. */
-  storeVacuumFallbackBytes: 1_073_741_824,
+  databaseVacuumFallbackBytes: 1_073_741_824,
   /** Time after which the connection that vacuums a larger table counts as broken. */
-  storeVacuumMaxMs: 3_600_000,
+  databaseVacuumMaxMs: 3_600_000,
   /** Maximum time that a checkpoint is deferred for a node that is catching up. */
-  storeHoldBackMaxMs: 600_000,
+  databaseHoldBackMaxMs: 600_000,
   /** Polling interval when LISTEN/NOTIFY is unavailable. */
-  storePollMs: 50,
+  databasePollMs: 50,
   /** Behind a proxy: how long a new connection waits for its test notification to be sent. */
-  storeProbeSendMaxMs: 2_000,
+  databaseProbeSendMaxMs: 2_000,
   /** How long it then waits for the notification to arrive, before it decides to poll. */
-  storeProbeWaitMs: 200,
+  databaseProbeWaitMs: 200,
   /** Maximum delay between attempts to reconnect to the database. */
-  storeRetryMaxMs: 500,
+  databaseRetryMaxMs: 500,
   /** Largest query that a connection sends before it has measured its upload speed. */
-  storeUnmeasuredBytes: 131_072,
+  databaseUnmeasuredBytes: 131_072,
   /** How long a dead node stays in the node list. */
-  storeNodeKeptMs: 600_000,
+  databaseNodeKeptMs: 600_000,
   /** How long a push with `tx` that breaks its definition waits for the settings of its queue. */
   inboxSettingsWaitMs: 3_000,
   /** How long a lookup by key waits for the inbox rows that committed before it. */

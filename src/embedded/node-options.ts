@@ -13,9 +13,9 @@ import { optionalMs } from "../client/duration.ts";
 import { type NamesOf, optionsOf } from "../client/options.ts";
 import { checkedOpenTelemetry } from "../client/traced-caller.ts";
 import { clientTimeoutMs, trubaNames } from "../client/truba.ts";
-import type { StoreOptions } from "../node/database/database-start.ts";
+import type { DatabaseOptions } from "../node/database/database-start.ts";
 import { defaultSchema, readSchemaName } from "../postgres/address.ts";
-import { PostgresStore } from "../postgres/postgres-database.ts";
+import { PostgresDatabase } from "../postgres/postgres-database.ts";
 import { defaultLogger } from "./default-logger.ts";
 import { readLogOption } from "./log-option.ts";
 import type { MemoryOptions, OpenOptions } from "./open-options.ts";
@@ -58,14 +58,14 @@ export function checkedOpenOptions(given: MemoryOptions | undefined): Partial<Me
   return options;
 }
 
-/** Each call creates a store of its own for a PostgreSQL log. Throws TrubaError BADCONFIG. */
+/** Each call creates its own `LogDatabase` for a PostgreSQL log. Throws TrubaError BADCONFIG. */
 export function nodeOptionsOf(
   options: Partial<MemoryOptions>,
   parts: { clock: Clock; logger: Logger },
 ) {
   return {
     memory: { maxBytes: maxMemoryOf(options), machineBytes: machineBytes() },
-    log: storeOptionsOf(options, parts),
+    log: databaseOptionsOf(options, parts),
     partitions: options.partitions,
     walSegmentBytes: options.segmentBytes ?? embeddedSegmentBytes,
     diskReserveBytes: options.diskReserveBytes,
@@ -105,10 +105,10 @@ export function maxMemoryOf({ maxMemory }: OpenOptions): number | undefined {
 }
 
 /** Returns `undefined` unless the log is in PostgreSQL. Throws TrubaError BADCONFIG. */
-function storeOptionsOf(
+function databaseOptionsOf(
   given: Partial<MemoryOptions>,
   parts: { clock: Clock; logger: Logger },
-): StoreOptions | undefined {
+): DatabaseOptions | undefined {
   const { log = "own", logSchema = defaultSchema }: { log?: unknown; logSchema?: unknown } = given;
   const { keep } = optionsOf(given.documents, { keep: true }, "documents", "BADCONFIG");
   if (keep !== undefined && keep !== "disk")
@@ -125,8 +125,8 @@ function storeOptionsOf(
   const connection = readLogOption(log);
   if (given.clock !== undefined)
     refuse("clock cannot be used with a PostgreSQL log, which takes its time from the database");
-  const store = new PostgresStore({ ...connection, schema, hasDurableStorage }, parts);
-  return { store, deadAfterMs, keepsDocuments: keep === "disk" };
+  const database = new PostgresDatabase({ ...connection, schema, hasDurableStorage }, parts);
+  return { database, deadAfterMs, keepsDocuments: keep === "disk" };
 }
 
 const postgresNames = ["logSchema", "logDurableStorage", "deadAfter", "documents"] as const;

@@ -30,7 +30,7 @@ export async function openShared(path: string, options: OpenOptions): Promise<Em
   const logger = unfailingLogger(options.logger ?? consoleLogger);
   const environment = { clock, random, network: new NodeNetwork(), logger: nodeLoggerOf(options) };
   // Invalid options must fail now, and not at a takeover.
-  const log = nodeOptionsOf(options, environment).log?.store.name;
+  const log = nodeOptionsOf(options, environment).log?.database.name;
   const timeoutMs = clientTimeoutMs(options);
   const waitMs = Math.max(timeoutMs, optionalMs(options.waitForData, "waitForData") ?? 0);
   const directory = new SharedDirectory(path);

@@ -73,7 +73,7 @@ export class SharedChannel extends RespChannel {
   }
 
   giveUp(): void {
-    this.#folder.abandonStore();
+    this.#folder.abandonDatabase();
   }
 
   override async close(): Promise<void> {

@@ -98,7 +98,7 @@ export interface SharedLog {
   readonly dropsGivenBatches?: boolean;
   /** Explains why {@link reachedTerm} is 0. Only for engines that do not rely on a majority. */
   readonly outage?: string;
-  /** Whether the cause of {@link outage} is that the log was deleted from its store. */
+  /** Whether the cause of {@link outage} is that the log was deleted from its database. */
   readonly isMissing?: boolean;
   /**
    * Sets the listener for new committed entries and for changes of role, leader or term. It may

@@ -29,7 +29,7 @@ export function documentLinks(
     removed: () => node.cluster.removedSources,
     dialer: dialers.members,
     members: () =>
-      node.store?.documentRefusal === undefined ? otherMembers(node, dialers.usesTls) : [],
+      node.database?.documentRefusal === undefined ? otherMembers(node, dialers.usesTls) : [],
   };
   const links = new Links({
     exchange: node.documents,
@@ -44,10 +44,10 @@ export function documentLinks(
   return links;
 }
 
-function otherMembers({ cluster, store }: Node, tls: boolean): readonly ClusterPeer[] {
+function otherMembers({ cluster, database }: Node, tls: boolean): readonly ClusterPeer[] {
   return cluster.nodes().flatMap(({ isSelf, node, source, http, isUp, removal }) => {
     // On PostgreSQL an instance without an HTTP port is an application, which has no links.
-    if (isSelf || (http === undefined && store !== undefined)) return [];
+    if (isSelf || (http === undefined && database !== undefined)) return [];
     const peer = http && { ...http, tls, document: defaultDocument, text: addressText(http) };
     return [{ node, source, peer, isUp, isLeaving: removal !== undefined }];
   });

@@ -114,7 +114,7 @@ export const identityDefaults = { clusterName: "Truba", partitions: 4 } as const
 
 /**
  * Reads or creates the directory's identity. The caller must then call {@link confirmIdentity}.
- * `joined` holds the fields of a new identity that the cluster or store determines. Throws
+ * `joined` holds the fields of a new identity that the cluster or database determines. Throws
  * TrubaError DATADAMAGED, DATAVERSION, or BADCONFIG if an option differs from the stored setting.
  */
 export function readOrMakeIdentity(

@@ -7,7 +7,7 @@ import type { OpenedDirectory } from "./node-start.ts";
 /** Throws TrubaError DATADAMAGED or DATAVERSION if the document journal cannot be read. */
 export function openDocuments(
   { files, clock, random, logger }: Environment,
-  { path, wal, identity, entryMaxBytes, historyDays, store }: OpenedDirectory,
+  { path, wal, identity, entryMaxBytes, historyDays, database }: OpenedDirectory,
   wake: () => void,
 ): Promise<Documents> {
   return Documents.open({
@@ -22,6 +22,6 @@ export function openDocuments(
     entryMaxBytes,
     wake,
     historyDays,
-    log: store === undefined ? "directory" : "database",
+    log: database === undefined ? "directory" : "database",
   });
 }

@@ -29,7 +29,11 @@ import { identify } from "./joining.ts";
 import type { MemoryOptions } from "./memory-budget.ts";
 import { lockOutOlder } from "./older-versions.ts";
 import { type ReplicaPlan, memberReplica, soleReplica } from "./replication.ts";
-import { type OpenedStore, type StoreOptions, openStore } from "./database/database-start.ts";
+import {
+  type OpenedDatabase,
+  type DatabaseOptions,
+  openDatabase,
+} from "./database/database-start.ts";
 
 export interface DocumentOptions {
   /** Days to keep document history after all members have it. If absent, it is kept forever. */
@@ -59,7 +63,7 @@ export interface NodeOptions extends BootstrapOptions {
   /** If absent, other nodes cannot join, and a cluster member's data directory is rejected. */
   readonly cluster?: ClusterOptions | undefined;
   /** Keeps the log in a database and uses the directory as a cache. Excludes `cluster`. */
-  readonly log?: StoreOptions | undefined;
+  readonly log?: DatabaseOptions | undefined;
   /** A standalone node raises the feature level of existing data only by `finishUpgrade`. */
   readonly keepsLevel?: boolean;
 }
@@ -104,7 +108,7 @@ export interface OpenedDirectory {
    */
   readonly mayRetire: boolean;
   /** `undefined` unless the log is in a database. */
-  readonly store: OpenedStore | undefined;
+  readonly database: OpenedDatabase | undefined;
   /** Sets the single listener for disk events. Earlier events are delivered immediately. */
   watch(listener: (event: DiskEvent) => void): void;
   /** Releases the directory without writing anything. */
@@ -188,17 +192,17 @@ async function openWritable(
     // The next steps may wait for a database or for other nodes.
     if (isConfirmed(files, path))
       await lockOutOlder(lock, readIdentity(files, `${path}/node.json`));
-    const store =
+    const database =
       options.log &&
-      (await openStore(environment, { ...options, ...ownBuild(options) }, options.log));
+      (await openDatabase(environment, { ...options, ...ownBuild(options) }, options.log));
     const cluster = options.cluster && { ...options.cluster, ...ownBuild(options) };
-    const stored = store?.identity ?? (await identify(environment, { ...options, cluster }));
+    const stored = database?.identity ?? (await identify(environment, { ...options, cluster }));
     await lockOutOlder(lock, stored);
     const mayRetire = stored.membership?.isReplaceable === true;
     const isNew = !isConfirmed(files, path);
     if (!isNew) mustHoldLog(files, path);
-    await disk.openStores(stored.partitions, mayRetire || store !== undefined);
-    if (store !== undefined) await disk.dropDamaged(damage);
+    await disk.openStores(stored.partitions, mayRetire || database !== undefined);
+    if (database !== undefined) await disk.dropDamaged(damage);
     const hasPeers = mayRetire || (stored.membership?.roster.members.length ?? 0) > 1;
     const catalog = openCatalog(files, `${path}/wal`, hasPeers ? "retire" : "refuse");
     if (catalog.repair !== undefined) environment.logger.warn({}, catalog.repair);
@@ -235,8 +239,8 @@ async function openWritable(
       isNew,
       historyDays,
       plans,
-      mayRetire: mayRetire || store !== undefined,
-      store,
+      mayRetire: mayRetire || database !== undefined,
+      database,
       watch,
       abandon,
     };

@@ -19,7 +19,7 @@ import type { ClusterOptions, Removal } from "../cluster/cluster-parts.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import { Cluster } from "../cluster/cluster.ts";
 import type { Documents } from "../documents/documents.ts";
-import type { StoreInbox } from "../log/database/inbox.ts";
+import type { DatabaseInbox } from "../log/database/inbox.ts";
 import type { RaftGroup } from "../log/raft/raft-group.ts";
 import { RaftLogs } from "../log/raft/raft-logs.ts";
 import { errorOf } from "../machines/outcome.ts";
@@ -55,7 +55,7 @@ import type { RoutedNode } from "./routing/route-parts.ts";
 import type { PartitionRoute } from "./routing/route.ts";
 import { maybeRaiseFormat } from "./older-versions.ts";
 import { Routing } from "./routing/routing.ts";
-import { StoreEngine } from "./database/database-engine.ts";
+import { DatabaseEngine } from "./database/database-engine.ts";
 import { type TurnCallbacks, TurnLoop } from "./turns.ts";
 import { WorkWatch } from "./work-watch.ts";
 import { WorkerLists } from "./worker-lists.ts";
@@ -89,9 +89,9 @@ export class Node {
   /** The links to the other nodes. The server that owns the client port starts them. */
   readonly peers: Cluster;
   /** `undefined` unless the log is in a database. */
-  readonly store: StoreEngine | undefined;
-  /** The store's inbox, if there is a store. */
-  readonly inbox: StoreInbox | undefined;
+  readonly database: DatabaseEngine | undefined;
+  /** The database's inbox, if there is a database. */
+  readonly inbox: DatabaseInbox | undefined;
   readonly backups: Backups;
   readonly memory: MemoryLimit;
   readonly logWatch: LogWatch;
@@ -116,12 +116,12 @@ export class Node {
 
   private constructor(environment: Environment, directory: OpenedDirectory, options: NodeOptions) {
     const { random, logger } = environment;
-    const { wal, disk, store } = directory;
-    const { clock } = store ?? environment;
+    const { wal, disk, database } = directory;
+    const { clock } = database ?? environment;
     const plans = [...directory.plans];
     this.#environment = environment;
     this.#directory = directory;
-    this.#replicated = (directory.identity.membership ?? store) !== undefined;
+    this.#replicated = (directory.identity.membership ?? database) !== undefined;
     this.identity = directory.identity;
     this.build = ownBuild(options);
     this.keepsLevel =
@@ -129,7 +129,7 @@ export class Node {
       !directory.isNew &&
       levelOfFormat(this.identity) < this.build.maxLevel;
     this.wal = wal;
-    this.inbox = store?.store.inbox;
+    this.inbox = database?.database.inbox;
     this.backups = new Backups({ ...environment, clock }, this, directory.path);
     this.retired = disk.retired;
     this.damaged = disk.damaged;
@@ -144,9 +144,9 @@ export class Node {
     const idRoom = new RequestIdBudget(clock, options.requestIdsBytes);
     const logClock = new LogClock(clock, this.identity.membership !== undefined);
     this.peers = this.#makePeers(options.cluster ?? closedCluster(environment), logClock);
-    this.store = this.#makeStore(logClock);
+    this.database = this.#makeDatabase(logClock);
     this.values = this.#makeValues(clock, options);
-    this.cluster = this.store?.nodes ?? this.peers.view;
+    this.cluster = this.database?.nodes ?? this.peers.view;
     const wake = (): void => this.#turns.schedule.wake();
     const guest = (): Documents | undefined => this.#documents;
     this.#logs = new RaftLogs({
@@ -163,7 +163,7 @@ export class Node {
     });
     this.#replicas = new Replicas({
       plans,
-      storeLogs: this.store?.logs,
+      databaseLogs: this.database?.logs,
       logs: this.#logs,
       wal,
       disk,
@@ -190,11 +190,11 @@ export class Node {
         targetLevel: () => this.cluster.level,
         nameOf: (id) => {
           // The cluster's view needs open replicas, but the log is already applied at the start.
-          const known = this.store?.nodes.nodes() ?? this.identity.membership?.roster.members;
+          const known = this.database?.nodes.nodes() ?? this.identity.membership?.roster.members;
           return known?.find(({ node }) => node === id)?.name ?? String(id);
         },
         referenceMinBytes: (current) => options.values?.minBytes ?? this.#defaultMinBytes(current),
-        watch: this.store?.nodes ?? this.peers,
+        watch: this.database?.nodes ?? this.peers,
         idRoom,
         wake,
         onNotice: (partition, owner, notice) => this.routing.notice(partition, owner, notice),
@@ -205,7 +205,7 @@ export class Node {
       },
     });
     this.#turns = new TurnLoop({
-      store: this.store,
+      database: this.database,
       clock,
       logs: this.#logs,
       wal,
@@ -237,7 +237,7 @@ export class Node {
       identity,
       run,
       pipelineMaxBytes,
-      store: this.store,
+      database: this.database,
     };
     const replicaCount = (): number => this.cluster.replicas;
     const documents = (): Documents => this.documents;
@@ -256,7 +256,7 @@ export class Node {
         return await Node.#open(environment, options, damage);
       } catch (error) {
         if (!(error instanceof ReplicaDamage)) {
-          options.log?.store.close();
+          options.log?.database.close();
           throw options.log === undefined
             ? withDamageRemedy(error, environment.files, options.dataDirectory)
             : error;
@@ -389,7 +389,7 @@ export class Node {
   /** Rejects new data while disk space is low, and all writes once the log cannot grow. */
   setDiskSpace(space: DiskSpace): void {
     // A member needs the end of its log to remove its replicas.
-    const isMember = this.#replicated && this.store === undefined;
+    const isMember = this.#replicated && this.database === undefined;
     const isLogFull = isMember && space.isLogAtEnd === true && this.wal.entryRoomBytes <= 0;
     this.#condition.setDiskSpace(isLogFull ? { ...space, level: "none" } : space);
     this.#rounds.isDiskFull = this.#condition.diskFull;
@@ -398,15 +398,15 @@ export class Node {
   }
 
   /**
-   * Before a stop: disconnects from a store that does not respond, so that no stage of the stop
+   * Before a stop: disconnects from a database that does not respond, so that no stage of the stop
    * waits for it. Does nothing if the node has its own log.
    */
-  abandonStore(): void {
-    this.store?.fail(new Error("the node has stopped"));
+  abandonDatabase(): void {
+    this.database?.fail(new Error("the node has stopped"));
   }
 
   get #canCommit(): boolean {
-    return this.#failure === undefined && this.store?.hasFailed !== true;
+    return this.#failure === undefined && this.database?.hasFailed !== true;
   }
 
   /** Stops delivering work, and gives workers up to `graceMs` to settle the work that they hold. */
@@ -421,8 +421,9 @@ export class Node {
     do await delay(clock, limits.finishWorkCheckMs);
     while (this.#canCommit && (await owners.holdsAnyWork(over.signal)));
     timer.cancel();
-    // The later stages of the stop would each wait for an absent store again.
-    if (over.signal.aborted && this.store?.nodes.isStoreSilent === true) this.abandonStore();
+    // The later stages of the stop would each wait for an absent database again.
+    if (over.signal.aborted && this.database?.nodes.isDatabaseSilent === true)
+      this.abandonDatabase();
   }
 
   /** Rejects new operations, waits for those in flight, and releases the work that clients hold. */
@@ -465,7 +466,7 @@ export class Node {
     try {
       const documents = this.#documents?.stopCheckpoints();
       await Promise.all([documents, this.#rounds.stop(), this.values.files.stop()]);
-      await this.store?.stop();
+      await this.database?.stop();
       // A backup may be writing checkpoints outside of a round.
       for (const { checkpointer } of this.partitions) checkpointer.stop();
       await this.backups.stop();
@@ -564,7 +565,7 @@ export class Node {
     this.#environment.logger.error({ error: errorText(error) }, why);
     this.#condition.stop();
     this.#logs.fail(error);
-    this.store?.fail(error);
+    this.database?.fail(error);
     this.#environment.clock.soon(() => this.peers.stop());
     for (const partition of this.partitions) partition.fail();
     this.routing.stop();
@@ -659,13 +660,13 @@ export class Node {
       onFailure: (error) => this.fail(error),
     });
     const cacheBytes = options.values?.cacheBytes;
-    return new ValueStore({ clock, files, database: this.store?.values, cacheBytes });
+    return new ValueStore({ clock, files, database: this.database?.values, cacheBytes });
   }
 
   /** In files that are in memory, values would only escape the memory limit. */
   #defaultMinBytes(current: number): number {
     const canKeep =
-      this.store?.values.isUsable ?? !(this.#environment.files instanceof MemoryFileSystem);
+      this.database?.values.isUsable ?? !(this.#environment.files instanceof MemoryFileSystem);
     return canKeep && current === Infinity ? limits.referenceMinBytes : current;
   }
 
@@ -682,10 +683,10 @@ export class Node {
     });
   }
 
-  #makeStore(logClock: LogClock): StoreEngine | undefined {
-    const { store, disk } = this.#directory;
-    if (store === undefined) return undefined;
-    return new StoreEngine(this.#environment, store, {
+  #makeDatabase(logClock: LogClock): DatabaseEngine | undefined {
+    const { database, disk } = this.#directory;
+    if (database === undefined) return undefined;
+    return new DatabaseEngine(this.#environment, database, {
       build: this.build,
       memory: this.memory,
       workers: this.workers,
@@ -709,7 +710,8 @@ export class Node {
   #refuseDocuments(): void {
     const { refusal } = this.#condition;
     if (this.#documents === undefined) return;
-    this.#documents.refusal = this.store?.documentRefusal ?? (refusal && errorOf(refusal.outcome));
+    this.#documents.refusal =
+      this.database?.documentRefusal ?? (refusal && errorOf(refusal.outcome));
   }
 
   async #start(): Promise<void> {
@@ -730,8 +732,8 @@ export class Node {
     this.routing.tick(0);
     // This must precede the first turn, and therefore the first checkpoint.
     await this.#directory.disk.removeLeftovers();
-    this.#turns.begin(this.#replicated && this.store === undefined);
-    await this.store?.serving().catch(async (error: unknown) => {
+    this.#turns.begin(this.#replicated && this.database === undefined);
+    await this.database?.serving().catch(async (error: unknown) => {
       this.fail(asError(error));
       await this.#replicas.settled();
       throw error;

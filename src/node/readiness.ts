@@ -41,7 +41,7 @@ export function readinessError(node: Node): TrubaError | undefined {
  */
 export function healthError(node: Node): TrubaError | undefined {
   const error = readinessError(node);
-  if (error !== undefined || node.store !== undefined) return error;
+  if (error !== undefined || node.database !== undefined) return error;
   const { cluster } = node;
   for (const place of cluster.places()) {
     const { partition, replicas } = place;

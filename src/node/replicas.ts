@@ -57,8 +57,8 @@ interface ReplicasParts {
   /** Indexed by partition. Updated when replicas are added or removed. */
   readonly plans: (ReplicaPlan | undefined)[];
   readonly logs: RaftLogs;
-  /** The logs by partition, if they are in a store. In that case there are no plans or groups. */
-  readonly storeLogs: readonly SharedLog[] | undefined;
+  /** The logs by partition, if they are in a database. In that case there are no plans or groups. */
+  readonly databaseLogs: readonly SharedLog[] | undefined;
   readonly wal: Wal;
   readonly disk: DiskReplicas;
   readonly values: ValueStore;
@@ -185,7 +185,7 @@ export class Replicas {
   }
 
   /**
-   * Replaces a partition's state with the store's checkpoint, which may be older, or with an empty
+   * Replaces a partition's state with the database's checkpoint, which may be older, or with an empty
    * state. A rejection is fatal for the node.
    */
   restart(id: number, received: ReceivedCheckpoint | undefined): Promise<void> {
@@ -337,7 +337,7 @@ export class Replicas {
 
   #partsOf(id: number): PartitionParts {
     const { shared, disk, plans } = this.#parts;
-    const log = this.#logs[id] ?? this.#parts.storeLogs?.[id] ?? new AbsentLog();
+    const log = this.#logs[id] ?? this.#parts.databaseLogs?.[id] ?? new AbsentLog();
     const { logClock } = this;
     const releasedMaxBytes = Math.floor(releasedOutcomesMaxBytes / plans.length);
     const kinds = this.#withoutKinds.has(id) ? undefined : shared.kinds;

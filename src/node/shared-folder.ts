@@ -102,9 +102,9 @@ export class SharedFolder {
     void this.#track(this.#release().then(wait, wait));
   }
 
-  /** See {@link Node.abandonStore}. */
-  abandonStore(): void {
-    this.#ownership?.node.abandonStore();
+  /** See {@link Node.abandonDatabase}. */
+  abandonDatabase(): void {
+    this.#ownership?.node.abandonDatabase();
   }
 
   async close(): Promise<void> {

@@ -42,8 +42,8 @@ export interface TurnParticipant {
   confirm(): void;
 }
 
-/** The engine for a log in a store. With it, the write-ahead log holds only documents. */
-interface TurningStore {
+/** The engine for a log in a database. With it, the write-ahead log holds only documents. */
+interface TurningDatabase {
   readonly busy: boolean;
   flush(): void;
   look(): void;
@@ -54,7 +54,7 @@ const checkEveryMs = logClockTickMs;
 export class TurnLoop {
   readonly #clock: Clock;
   readonly #logs: RaftLogs;
-  readonly #store: TurningStore | undefined;
+  readonly #database: TurningDatabase | undefined;
   readonly #wal: Wal;
   readonly #replicas: Replicas;
   readonly #load: PipelineLoad;
@@ -78,7 +78,7 @@ export class TurnLoop {
   constructor(parts: {
     clock: Clock;
     logs: RaftLogs;
-    store?: TurningStore | undefined;
+    database?: TurningDatabase | undefined;
     wal: Wal;
     replicas: Replicas;
     load: PipelineLoad;
@@ -88,7 +88,7 @@ export class TurnLoop {
   }) {
     this.#clock = parts.clock;
     this.#logs = parts.logs;
-    this.#store = parts.store;
+    this.#database = parts.database;
     this.#wal = parts.wal;
     this.#replicas = parts.replicas;
     this.#load = parts.load;
@@ -125,7 +125,7 @@ export class TurnLoop {
   }
 
   get #hasOthers(): boolean {
-    return this.#isTicking || this.#store !== undefined;
+    return this.#isTicking || this.#database !== undefined;
   }
 
   /**
@@ -139,7 +139,7 @@ export class TurnLoop {
 
   /** Whether a turn would pass the buffered operations to the local log. */
   get #sealsNow(): boolean {
-    return this.#store === undefined && !this.#logs.busy && !this.#holdsBatches;
+    return this.#database === undefined && !this.#logs.busy && !this.#holdsBatches;
   }
 
   #turn(): void {
@@ -148,7 +148,7 @@ export class TurnLoop {
     const guest = this.#guest();
     try {
       const holds = this.#holdsBatches;
-      if (!holds && !(this.#store ?? this.#logs).busy) {
+      if (!holds && !(this.#database ?? this.#logs).busy) {
         for (const partition of partitions) {
           if (!partition.gathered) continue;
           partition.waiters.popBeforeSeal();
@@ -157,7 +157,7 @@ export class TurnLoop {
         this.#mayHold = this.#isTicking;
       }
       if (!this.#logs.busy && guest?.gathered === true) guest.seal();
-      this.#store?.flush();
+      this.#database?.flush();
       if (this.#logs.ready) {
         // Entries that a fast disk commits within this call are applied below, in this turn.
         const { isScheduled: asked } = this.schedule;
@@ -212,7 +212,7 @@ export class TurnLoop {
       for (const partition of this.#replicas.partitions) partition.tick();
       if (this.#isTicking) for (const each of this.#replicas.partitions) each.checkProgress();
       this.#node.secondPassed();
-      this.#store?.look();
+      this.#database?.look();
       // In a cluster, watch only the local disk. Unreachable peers are no reason to stop.
       const hasOthers = this.#hasOthers;
       const waiting = hasOthers

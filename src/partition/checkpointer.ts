@@ -8,7 +8,7 @@ import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
 import { decodeToken } from "../log/raft/log-token.ts";
 import type { SharedLog } from "../log/shared-log.ts";
-import { isStoreToken } from "../log/database/database-token.ts";
+import { isDatabaseToken } from "../log/database/database-token.ts";
 import type { Moment } from "../machines/machine.ts";
 import type { MachineStack } from "../machines/stack.ts";
 import type { CheckpointStore } from "../state/checkpoint-store.ts";
@@ -337,7 +337,7 @@ export class Checkpointer {
     const { token, term } = log.status();
     return {
       position: moment.position,
-      term: token.length > 0 && !isStoreToken(token) ? decodeToken(token).term : term,
+      term: token.length > 0 && !isDatabaseToken(token) ? decodeToken(token).term : term,
       number: moment.number,
       timestamp: moment.timestamp,
       horizon: stack.releasedOnce.horizon,

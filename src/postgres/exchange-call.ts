@@ -11,7 +11,7 @@ import type {
   Exchange,
   ExchangeAnswer,
   LogAnswer,
-  StoreEntry,
+  DatabaseEntry,
 } from "../log/database/log-database.ts";
 import { type Row, jsonOf } from "./session.ts";
 
@@ -158,8 +158,8 @@ function inboxAnswer(column: string | null | undefined): InboxAnswer | undefined
   };
 }
 
-function fetchedEntries({ logs }: Exchange, list: number[], bytes: Buffer): StoreEntry[][] {
-  const entries = logs.map((): StoreEntry[] => []);
+function fetchedEntries({ logs }: Exchange, list: number[], bytes: Buffer): DatabaseEntry[][] {
+  const entries = logs.map((): DatabaseEntry[] => []);
   for (let i = 0, at = 0; i < list.length; i += 5) {
     const [index = 0, position = 0, mark = 0, stampMs = 0, length = 0] = list.slice(i, i + 5);
     const batch = bytes.subarray(at + sumBytes, at + length);

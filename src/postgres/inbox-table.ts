@@ -6,7 +6,7 @@ import type {
   InboxPage,
   InboxSummary,
   RefusedRows,
-  StoreInbox,
+  DatabaseInbox,
   StoredRow,
 } from "../log/database/inbox.ts";
 import type { ExchangeVersion } from "./exchange-call.ts";
@@ -29,7 +29,7 @@ export function inboxRightSql(right: "SELECT" | "INSERT"): string {
     WHERE (relnamespace, relname) = (to_regnamespace($1), 'inbox'))`;
 }
 
-export class InboxTable implements StoreInbox {
+export class InboxTable implements DatabaseInbox {
   readonly schema: string;
   /** The newest exchange procedure that the schema has and the role may use. */
   version: ExchangeVersion = 1;

@@ -27,9 +27,9 @@ export async function receivesNotifications(
         timer = afterSilence(clock, ms, () => resolve(false));
       };
       session.onNotification(() => resolve(true));
-      giveUpAfter(limits.storeProbeSendMaxMs);
+      giveUpAfter(limits.databaseProbeSendMaxMs);
       sender.query(`SELECT ${unsynced}, pg_notify($1, '')`, [channel]).then(
-        () => giveUpAfter(limits.storeProbeWaitMs),
+        () => giveUpAfter(limits.databaseProbeWaitMs),
         () => resolve(false),
       );
     });

@@ -1,5 +1,5 @@
 /**
- * PostgreSQL as the {@link LogStore}. A node has two connections: one for exchanges and
+ * PostgreSQL as the {@link LogDatabase}. A node has two connections: one for exchanges and
  * notifications, and one for heartbeats and checkpoints, so that those never delay a write. It
  * opens a third when it first reads a value that is not cached, and another while it vacuums a
  * large table.
@@ -13,10 +13,10 @@ import type { Logger } from "../base/logger.ts";
 import {
   type Exchange,
   type ExchangeAnswer,
-  type LogStore,
+  type LogDatabase,
   MissingLogError,
   type NodeRow,
-  type StoreCluster,
+  type DatabaseCluster,
 } from "../log/database/log-database.ts";
 import { CheckpointTables } from "./checkpoint-tables.ts";
 import { exchangeAnswer, exchangeCall } from "./exchange-call.ts";
@@ -41,7 +41,7 @@ import { ValueTables } from "./value-tables.ts";
 /** Every heartbeat sends a notification. NOTIFY counts as working for this long after each one. */
 const notifiedMs = 2_500;
 
-export class PostgresStore implements LogStore {
+export class PostgresDatabase implements LogDatabase {
   readonly name: string;
   readonly checkpoints: CheckpointTables;
   readonly values: ValueTables;
@@ -80,9 +80,9 @@ export class PostgresStore implements LogStore {
   }
 
   open(
-    founded: StoreCluster,
-    check: (found: StoreCluster | undefined) => void = () => {},
-  ): Promise<StoreCluster & { wallMs: number }> {
+    founded: DatabaseCluster,
+    check: (found: DatabaseCluster | undefined) => void = () => {},
+  ): Promise<DatabaseCluster & { wallMs: number }> {
     const { schema } = this.#options;
     return this.#side.run(async (session) => {
       const primary = { session, facts: await readFacts(session, schema) };
@@ -131,7 +131,7 @@ export class PostgresStore implements LogStore {
            SELECT node FROM ${nodes} WHERE node <> $1 AND abs((TABLE written) - beat) > $4
            FOR UPDATE SKIP LOCKED))
        SELECT node, facts, abs((TABLE written) - beat) FROM ${nodes}`,
-      [node, facts, this.#options.schema, limits.storeNodeKeptMs],
+      [node, facts, this.#options.schema, limits.databaseNodeKeptMs],
     );
     return rows.map(([id, text, age]) => ({
       node: Number(id),
@@ -185,7 +185,9 @@ export class PostgresStore implements LogStore {
     throw new MissingLogError("BADCONFIG", text);
   }
 
-  async #findCluster(primary: Primary): Promise<(StoreCluster & { wallMs: number }) | undefined> {
+  async #findCluster(
+    primary: Primary,
+  ): Promise<(DatabaseCluster & { wallMs: number }) | undefined> {
     await checkSchemaComplete(primary.session, { schema: this.#options.schema, mayBeNew: true });
     if (!primary.facts.hasTables) return undefined;
     await checkFormat(primary, this.#options.schema);
@@ -196,8 +198,8 @@ export class PostgresStore implements LogStore {
   /** Creates the cluster. Entry 0 is never applied; it records the initial feature level. */
   async #createCluster(
     session: PostgresSession,
-    { clusterId, clusterName, partitions, level = firstLevel }: StoreCluster,
-  ): Promise<StoreCluster & { wallMs: number }> {
+    { clusterId, clusterName, partitions, level = firstLevel }: DatabaseCluster,
+  ): Promise<DatabaseCluster & { wallMs: number }> {
     const s = this.#schema;
     await session.query(
       `WITH founded AS (
@@ -238,7 +240,7 @@ export class PostgresStore implements LogStore {
     await session.query(`LISTEN ${this.#schema}`);
   }
 
-  async #readCluster(session: PostgresSession): Promise<StoreCluster & { wallMs: number }> {
+  async #readCluster(session: PostgresSession): Promise<DatabaseCluster & { wallMs: number }> {
     const [[id, name, partitions, wallMs, level] = []] = await session.query(
       `SELECT id, name, partitions, ${wallMsSql}::bigint, (
          SELECT get_byte(batch, 0) FROM ${this.#schema}.entries

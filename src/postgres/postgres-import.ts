@@ -3,7 +3,7 @@ import { must } from "../base/assert.ts";
 import type { Clock } from "../base/time/clock.ts";
 import { TrubaError, errorText } from "../base/errors.ts";
 import type { InboxPush } from "../log/database/inbox.ts";
-import type { StoreCluster, StoreImport } from "../log/database/log-database.ts";
+import type { DatabaseCluster, DatabaseImport } from "../log/database/log-database.ts";
 import type { PiecePlace, StoredCheckpoint } from "../log/database/stored-checkpoints.ts";
 import type { StreamedValue } from "../values/value-block.ts";
 import { inboxRightSql } from "./inbox-table.ts";
@@ -15,7 +15,7 @@ import type { Row } from "./session.ts";
 import { valuesUsableSql } from "./value-schema.ts";
 import { referenceArrays } from "./value-tables.ts";
 
-export class PostgresImport implements StoreImport {
+export class PostgresImport implements DatabaseImport {
   readonly #options: PostgresOptions;
   readonly #schema: string;
   readonly #clock: Clock;
@@ -30,7 +30,7 @@ export class PostgresImport implements StoreImport {
     this.#clock = clock;
   }
 
-  async begin({ clusterId, clusterName, partitions }: StoreCluster): Promise<void> {
+  async begin({ clusterId, clusterName, partitions }: DatabaseCluster): Promise<void> {
     this.#primary = await connectPrimary(this.#options, this.#clock);
     await checkSchemaComplete(this.#primary.session, {
       schema: this.#options.schema,

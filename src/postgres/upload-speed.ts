@@ -17,7 +17,7 @@ const margin = 3;
 
 export class UploadSpeed {
   readonly #clock: Clock;
-  #knownBytes: number = limits.storeUnmeasuredBytes;
+  #knownBytes: number = limits.databaseUnmeasuredBytes;
   #msPerByte = 0;
 
   constructor(clock: Clock) {

@@ -42,9 +42,9 @@ export class Vacuum {
     const work = async (session: PostgresSession): Promise<void> => {
       for (const table of names.map((name) => `${this.#schema}.${name}`)) {
         const [[bytes] = []] = await session.query("SELECT pg_total_relation_size($1)", [table]);
-        const isLarge = Number(bytes) > limits.storeVacuumMaxBytes;
+        const isLarge = Number(bytes) > limits.databaseVacuumMaxBytes;
         if (isLarge) this.#due.add(table);
-        if (!isLarge || (this.#hasFailed && Number(bytes) <= limits.storeVacuumFallbackBytes))
+        if (!isLarge || (this.#hasFailed && Number(bytes) <= limits.databaseVacuumFallbackBytes))
           await session.query(`${command} ${table}`);
       }
     };
@@ -60,7 +60,7 @@ export class Vacuum {
     this.#due.clear();
     const startMs = this.#clock.monotonicMs();
     this.#hasFailed = await background
-      .run((session) => session.slowCommand(text, limits.storeVacuumMaxMs))
+      .run((session) => session.slowCommand(text, limits.databaseVacuumMaxMs))
       .then(
         () => false,
         () => true,

@@ -5,7 +5,7 @@ import {
   type FoundValues,
   type LiveRange,
   type LogPoint,
-  StoreReadError,
+  DatabaseReadError,
   type StoredValues,
 } from "../log/database/stored-values.ts";
 import type { Reference } from "../values/reference.ts";
@@ -87,7 +87,7 @@ export class ValueTables implements StoredValues {
        FROM unnest($4::bigint[], $5::int[], $6::int[]) WITH ORDINALITY w(at, start, bytes, place)`,
       [log, position, mark, ...referenceArrays(references)],
     );
-    if (rows instanceof StoreReadError) throw rows;
+    if (rows instanceof DatabaseReadError) throw rows;
     const [, , incomplete, hasPoint, checkpoint] = must(rows[0]);
     refuseIncomplete(this.#name, incomplete);
     const values = references.map((): Buffer | undefined => undefined);
@@ -97,12 +97,12 @@ export class ValueTables implements StoredValues {
   }
 
   /** A limit on connections may allow only the two that earlier versions needed. */
-  #query(text: string, values: unknown[]): Promise<Row[] | StoreReadError> {
+  #query(text: string, values: unknown[]): Promise<Row[] | DatabaseReadError> {
     // A read error is returned, because a rejection would close the connection.
     const query = (session: PostgresSession) =>
       session.query(text, values).catch((cause: unknown) => {
         if (!readErrorCodes.test(systemErrorCode(cause) ?? "")) throw cause;
-        return new StoreReadError(errorText(cause), { cause });
+        return new DatabaseReadError(errorText(cause), { cause });
       });
     if (this.#sharedReads-- > 0) return this.#lanes.side.run(query);
     return this.#lanes.reads.run(query).catch(() => {

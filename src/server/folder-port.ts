@@ -36,7 +36,7 @@ export async function ownFolder(parts: OwnerParts): Promise<Ownership> {
     // It must not matter which process wins, and some may still run an older version.
     { ...options, dataDirectory: directory.path, keepsLevel: true },
   );
-  const facts = { partitions: node.identity.partitions, log: options.log?.store.name, settings };
+  const facts = { partitions: node.identity.partitions, log: options.log?.database.name, settings };
   const commands = new CommandIndex([
     ...commandTable(),
     textCommand("TRUBA.OWNER", "Return the owner's settings.", async () => JSON.stringify(facts)),

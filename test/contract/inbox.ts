@@ -1,4 +1,4 @@
-/** The contract tests for the inbox of every `LogStore` (src/log/database/inbox.ts). */
+/** The contract tests for the inbox of every `LogDatabase` (src/log/database/inbox.ts). */
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { type TestContext, suite, test } from "node:test";
@@ -11,13 +11,13 @@ import type {
   InboxRequest,
   InboxSettlement,
 } from "../../src/log/database/inbox.ts";
-import type { Cursor, LogStore } from "../../src/log/database/log-database.ts";
+import type { Cursor, LogDatabase } from "../../src/log/database/log-database.ts";
 import { ask, shop } from "./log-database.ts";
 import { textsOf } from "./shared-log.ts";
 
-/** An empty store, with the operations that user transactions perform on it. */
+/** An empty database, with the operations that user transactions perform on it. */
 export interface InboxUnderTest {
-  readonly store: LogStore;
+  readonly database: LogDatabase;
   /** Commits the rows. */
   insert(pushes: readonly InboxPush[]): Promise<void>;
   /** Locks the row in an open transaction, until the result is disposed of. */
@@ -31,12 +31,12 @@ const full = "QUEUEFULL it is full";
 const missing = "NOQUEUE it is missing";
 
 export function inboxContract(name: string, make: () => InboxUnderTest): void {
-  /** Opens a store with the given rows, numbered from 1. */
+  /** Opens a database with the given rows, numbered from 1. */
   async function filled(t: TestContext, given: number | readonly Partial<InboxPush>[]) {
     const made = make();
-    const { store } = made;
-    t.after(() => store.close());
-    await store.open(shop);
+    const { database } = made;
+    t.after(() => database.close());
+    await database.open(shop);
     const parts = typeof given === "number" ? Array.from({ length: given }, () => ({})) : given;
     const plain = { verb: "queue.push", target: "jobs", options: "{}", payload: Buffer.of(1) };
     const pushes = parts.map((part): InboxPush => ({ ...plain, id: randomUUID(), ...part }));
@@ -44,7 +44,7 @@ export function inboxContract(name: string, make: () => InboxUnderTest): void {
     const row = (number: number) => ({ number, id: pushes[number - 1]?.id ?? randomUUID() });
     const exchange = async (part: Partial<InboxRequest>, cursor = start) => {
       const read = { after: 0, count: 1_000, retries: [] };
-      const { inbox } = await store.exchange({
+      const { inbox } = await database.exchange({
         node: 1,
         mark: 7,
         floorMs: 0,
@@ -64,7 +64,7 @@ export function inboxContract(name: string, make: () => InboxUnderTest): void {
       row,
       exchange,
       claimOf,
-      store,
+      database,
       lock: (number: number) => made.lock(number),
       /** Resolves with the position of the entry. */
       claim: async (numbers: readonly number[], cursor?: Cursor) =>
@@ -78,9 +78,9 @@ export function inboxContract(name: string, make: () => InboxUnderTest): void {
         const { rows } = await exchange({ read: { after: 0, count: 1_000, retries: [], ...part } });
         return rows.map(({ number }) => number);
       },
-      entries: async () => textsOf((await ask(store)).entries),
+      entries: async () => textsOf((await ask(database)).entries),
       summary: async () => {
-        const { waiting, first, oldestMs, refused, claimed } = must(await store.inbox.summary());
+        const { waiting, first, oldestMs, refused, claimed } = must(await database.inbox.summary());
         return {
           waiting,
           first,
@@ -232,7 +232,7 @@ export function inboxContract(name: string, make: () => InboxUnderTest): void {
       assert.deepEqual(await it.read(), [5]);
       assert.deepEqual(await it.read({ after: 9, retries: [["jobs", 2]] }), [1, 3]);
       await it.claim([3]);
-      // Rows are ordered by number until the store's clock advances.
+      // Rows are ordered by number until the database's clock advances.
       while ((await it.read({ count: 0, retries: [["jobs", 1]] }))[0] === 1) await refuse(1, full);
       const retries = [
         ["other", 9],
@@ -275,8 +275,8 @@ export function inboxContract(name: string, make: () => InboxUnderTest): void {
       await it.exchange({ invalid: [{ ...it.row(3), error: full }], claims: [it.claimOf([2])] });
       const [, claimed, ...others] = it.pushes.map((push, i) => ({ ...push, number: i + 1 }));
       const rows = [{ ...claimed, log: 0, position: 1 }, ...others];
-      assert.deepEqual(await it.store.inbox.page(1), { rows, last: 4 });
-      assert.deepEqual((await it.store.inbox.page(4)).rows, []);
+      assert.deepEqual(await it.database.inbox.page(1), { rows, last: 4 });
+      assert.deepEqual((await it.database.inbox.page(4)).rows, []);
     });
 
     test("the summary of an empty inbox is empty", async (t) => {

@@ -9,7 +9,7 @@ import type { Random } from "../../src/base/random.ts";
 import type { LogEntry, LogStatus, Position, SharedLog } from "../../src/log/shared-log.ts";
 import { stampBatch } from "../../src/partition/batch.ts";
 
-export class CommonStore {
+export class CommonDatabase {
   readonly batches: Buffer[] = [];
   readonly clock: Clock;
   readonly random: Random;
@@ -23,7 +23,7 @@ export class CommonStore {
 }
 
 export class CommonLog implements SharedLog {
-  readonly #store: CommonStore;
+  readonly #database: CommonDatabase;
   /** Counts connections. Batches sent on an earlier connection may be lost. */
   #term = 1;
   /** The log's end when the connection opened. A replica leads once it has read this far. */
@@ -32,8 +32,8 @@ export class CommonLog implements SharedLog {
   #read: Position = 0;
   #listener: () => void = () => {};
 
-  constructor(store: CommonStore) {
-    this.#store = store;
+  constructor(database: CommonDatabase) {
+    this.#database = database;
     this.#hear();
   }
 
@@ -42,7 +42,7 @@ export class CommonLog implements SharedLog {
 
   append(batch: Buffer): TrubaError | undefined {
     if (this.isCut) return undefined;
-    const { clock, random, batches, unknown } = this.#store;
+    const { clock, random, batches, unknown } = this.#database;
     const term = this.#term;
     const isUnknown = chance(random, unknown);
     const isLost = isUnknown && chance(random, 0.5);
@@ -62,12 +62,12 @@ export class CommonLog implements SharedLog {
   }
 
   committed(): readonly LogEntry[] {
-    const batch = this.#read < this.#known ? this.#store.batches[this.#read] : undefined;
+    const batch = this.#read < this.#known ? this.#database.batches[this.#read] : undefined;
     return batch === undefined ? [] : [{ position: ++this.#read, batch }];
   }
 
   async barrier(): Promise<Position> {
-    return this.#store.batches.length;
+    return this.#database.batches.length;
   }
 
   trim(): void {}
@@ -77,7 +77,7 @@ export class CommonLog implements SharedLog {
   }
 
   status(): LogStatus {
-    const { length } = this.#store.batches;
+    const { length } = this.#database.batches;
     const token = new Uint8Array(0);
     const role = this.leadingTerm > 0 ? "leader" : "follower";
     return {
@@ -105,13 +105,13 @@ export class CommonLog implements SharedLog {
 
   #connect(): void {
     this.#term++;
-    this.#begunAt = this.#store.batches.length;
+    this.#begunAt = this.#database.batches.length;
     this.#listener();
   }
 
   /** Notices new entries after a random delay. */
   #hear(): void {
-    const { clock, random, batches } = this.#store;
+    const { clock, random, batches } = this.#database;
     clock.after(1 + randomBelow(random, 20), () => {
       if (!this.isCut && this.#known < batches.length) {
         this.#known = batches.length;

@@ -11,7 +11,7 @@ import { detached } from "../../src/machines/owner.ts";
 import type { Outcome } from "../../src/machines/outcome.ts";
 import { queueOperation } from "../../src/machines/queues/queue-operation.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
-import { CommonLog, CommonStore } from "./common-log.ts";
+import { CommonLog, CommonDatabase } from "./common-log.ts";
 import { PartitionWorld } from "./partition-world.ts";
 
 const queue = "default";
@@ -56,11 +56,11 @@ suite("replicas that write to one log as equals", () => {
       for (let seed = 1; seed <= 5; seed++) {
         const clock = new SimulatedClock();
         const random = new SeededRandom(seed);
-        const store = new CommonStore(clock, random);
-        store.unknown = unknown;
+        const database = new CommonDatabase(clock, random);
+        database.unknown = unknown;
         const worlds: PartitionWorld<CommonLog>[] = [];
         for (let node = 1; node <= replicas; node++)
-          worlds.push(await PartitionWorld.over(new CommonLog(store), clock, node, node));
+          worlds.push(await PartitionWorld.over(new CommonLog(database), clock, node, node));
         await clock.advanceSettled(3_000);
         const done: string[] = [];
         for (const world of worlds) work(world, done);

@@ -10,7 +10,7 @@ import { detached } from "../../src/machines/owner.ts";
 import { queueOperation } from "../../src/machines/queues/queue-operation.ts";
 import { ended } from "../../src/partition/own-operations.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
-import { CommonLog, CommonStore } from "./common-log.ts";
+import { CommonLog, CommonDatabase } from "./common-log.ts";
 import { PartitionWorld } from "./partition-world.ts";
 
 const queue = "default";
@@ -25,10 +25,10 @@ class Nodes {
 
   static async open(count: number, level = 1): Promise<Nodes> {
     const nodes = new Nodes();
-    const store = new CommonStore(nodes.clock, new SeededRandom(1));
+    const database = new CommonDatabase(nodes.clock, new SeededRandom(1));
     const watch = { heard: (node: number) => !nodes.#silent.has(node), deadAfterTicks };
     for (let node = 1; node <= count; node++) {
-      const log = new CommonLog(store);
+      const log = new CommonLog(database);
       nodes.worlds.push(await PartitionWorld.over(log, nodes.clock, node * 100, node, watch));
     }
     if (level > 1) nodes.world(1).partition.propose(levelOperation(level));

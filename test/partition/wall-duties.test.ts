@@ -8,15 +8,15 @@ import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { errorOutcome } from "../../src/machines/outcome.ts";
 import { WallClockDuties } from "../../src/partition/wall-duties.ts";
-import { CommonLog, CommonStore } from "./common-log.ts";
+import { CommonLog, CommonDatabase } from "./common-log.ts";
 import { PartitionWorld } from "./partition-world.ts";
 
 test("P5: a due time that three replicas propose fires once", async () => {
   const clock = new SimulatedClock();
-  const store = new CommonStore(clock, new SeededRandom(1));
+  const database = new CommonDatabase(clock, new SeededRandom(1));
   const worlds: PartitionWorld<CommonLog>[] = [];
   for (const node of [1, 2, 3])
-    worlds.push(await PartitionWorld.over(new CommonLog(store), clock, node, node));
+    worlds.push(await PartitionWorld.over(new CommonLog(database), clock, node, node));
   await clock.advanceSettled(3_000);
   const first = must(worlds[0]).partition;
   const request = {
@@ -27,7 +27,7 @@ test("P5: a due time that three replicas propose fires once", async () => {
   } as const;
   first.submit(scheduleOperation({ verb: "schedule.create", request }), { settle: () => {} }, 0);
   await clock.advanceSettled(1_000);
-  store.unknown = 0.2;
+  database.unknown = 0.2;
   await clock.advanceSettled(50_000);
   assert.ok(first.number > 40, "several replicas proposed");
   for (const { partition } of worlds) {
@@ -38,7 +38,7 @@ test("P5: a due time that three replicas propose fires once", async () => {
 
 test("a firing that fails is retried once per tick, and logged once", async (context) => {
   const clock = new SimulatedClock();
-  const log = new CommonLog(new CommonStore(clock, new SeededRandom(1)));
+  const log = new CommonLog(new CommonDatabase(clock, new SeededRandom(1)));
   const { partition } = await PartitionWorld.over(log, clock, 1, 1);
   await clock.advanceSettled(3_000);
   const { stack, time: logClock } = partition;

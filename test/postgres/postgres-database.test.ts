@@ -1,10 +1,10 @@
-/** The checks that the store makes when it reconnects, against a real PostgreSQL. */
+/** The checks that `PostgresDatabase` makes when it reconnects, against a real PostgreSQL. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { silentLogger } from "../../src/base/logger.ts";
 import { SystemClock } from "../../src/base/time/system-clock.ts";
 import { readPostgresAddress } from "../../src/postgres/address.ts";
-import { PostgresStore } from "../../src/postgres/postgres-database.ts";
+import { PostgresDatabase } from "../../src/postgres/postgres-database.ts";
 import { PostgresServer, noPostgres } from "../support/postgres/postgres-server.ts";
 
 test("a reconnect accepts only the same cluster and settings", { skip: noPostgres }, async (t) => {
@@ -12,14 +12,14 @@ test("a reconnect accepts only the same cluster and settings", { skip: noPostgre
   const address = readPostgresAddress(server.url);
   assert.ok(!("problem" in address));
   const world = { clock: new SystemClock({ keepsAlive: true }), logger: silentLogger };
-  const store = new PostgresStore({ address, schema: "truba" }, world);
-  t.after(() => store.close());
-  await store.open({ clusterId: "first", clusterName: "name", partitions: 1 });
+  const database = new PostgresDatabase({ address, schema: "truba" }, world);
+  t.after(() => database.close());
+  await database.open({ clusterId: "first", clusterName: "name", partitions: 1 });
 
-  /** Sends a heartbeat on a new connection. The store closes the old one after a failed query. */
+  /** Sends a heartbeat on a new connection. The old one is closed after a failed query. */
   const reconnect = async (): Promise<unknown> => {
-    await assert.rejects(store.beat(0.5, "{}"));
-    return store.beat(1, "{}");
+    await assert.rejects(database.beat(0.5, "{}"));
+    return database.beat(1, "{}");
   };
   await reconnect();
 

@@ -7,7 +7,7 @@ import { must } from "../../src/base/assert.ts";
 import { textOf } from "../client/place.ts";
 import { ask, shop } from "../contract/log-database.ts";
 import { batch, codeOf, textsOf } from "../contract/shared-log.ts";
-import { freshLog, instance, storeOf } from "../support/postgres/instances.ts";
+import { freshLog, instance, databaseOf } from "../support/postgres/instances.ts";
 import { PostgresServer, noPostgres, urlOf } from "../support/postgres/postgres-server.ts";
 import { playRounds } from "../long/postgres/postgres-rounds.ts";
 import { eventually } from "../support/eventually.ts";
@@ -22,19 +22,19 @@ suite("PostgreSQL failovers", { skip: noPostgres, concurrency: true }, () => {
     await server.sql(
       "ALTER ROLE postgres SET client_min_messages = error; ALTER ROLE postgres SET synchronous_commit = off",
     );
-    const store = storeOf(freshLog(server));
-    t.after(() => store.close());
-    await store.open(shop);
+    const database = databaseOf(freshLog(server));
+    t.after(() => database.close());
+    await database.open(shop);
     await server.set("synchronous_standby_names", "away");
     // The checkpointer passes that setting on to the commits.
     await server.sql("CHECKPOINT");
     for (const request of [{ batches: [batch(1)] }, {}, { log: 1, isBarrier: true }]) {
-      const outcome = codeOf(ask(store, request));
+      const outcome = codeOf(ask(database, request));
       await server.until(`SELECT count(pg_cancel_backend(pid)) ${waiters}`, "1");
       assert.equal(await outcome, "UNKNOWNOUTCOME");
     }
     await server.set("synchronous_standby_names", "");
-    assert.deepEqual(textsOf((await ask(store)).entries), ["batch 1"]);
+    assert.deepEqual(textsOf((await ask(database)).entries), ["batch 1"]);
   });
 
   test("reports the writes that are lost with an asynchronous standby, and the nodes converge", async () => {

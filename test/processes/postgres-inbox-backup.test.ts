@@ -53,10 +53,10 @@ async function restoreInto({ url, schema }: Log, backup: Buffer): Promise<void> 
   const address = readPostgresAddress(url);
   assert.ok("urls" in address);
   const [clock, files] = [new SystemClock(), new MemoryFileSystem()];
-  const store = new PostgresImport({ address, schema }, clock);
+  const database = new PostgresImport({ address, schema }, clock);
   files.makeDirectorySync("data");
-  const options = { chunks: [backup], directory: "data", store };
-  await restoreBackup(environmentOf({ clock, files }), options).finally(() => store.close());
+  const options = { chunks: [backup], directory: "data", database };
+  await restoreBackup(environmentOf({ clock, files }), options).finally(() => database.close());
 }
 
 /** Runs `work` between the next backup's first read of the inbox and its cuts. */

@@ -12,7 +12,7 @@ import {
   type Log,
   freshLog,
   instance,
-  storeOf,
+  databaseOf,
 } from "../support/postgres/instances.ts";
 import { PostgresServer, noPostgres } from "../support/postgres/postgres-server.ts";
 import { eventually } from "../support/eventually.ts";
@@ -126,19 +126,19 @@ suite("restoring a schema dump", { skip: noPostgres, concurrency: true }, () => 
       await using a = await instance(log);
       await dump(a, log);
     }
-    const stores = Array.from({ length: 3 }, () => storeOf(log));
-    t.after(() => stores.forEach((store) => store.close()));
+    const databases = Array.from({ length: 3 }, () => databaseOf(log));
+    t.after(() => databases.forEach((database) => database.close()));
     const statements = await statementsOf(log, "--clean");
     const firstRows = statements.findIndex((text) => text.startsWith("COPY"));
     const lastKey = statements.findLastIndex((text) => text.includes("PRIMARY KEY"));
-    const [first] = stores;
-    await Promise.all(stores.map((store) => store.open(shop)));
+    const [first] = databases;
+    await Promise.all(databases.map((database) => database.open(shop)));
     const key = (await first?.checkpoints.checkpoint(0))?.files[0]?.key ?? "";
     const place = { log: 0, key, offset: 0 };
     // These connections see nothing of the restore until its tables exist.
     await psql(log, statements.slice(0, firstRows).join(""));
     for (const [at, text] of statements.slice(firstRows, lastKey + 1).entries()) {
-      const calls = stores.map(({ checkpoints }, n) => {
+      const calls = databases.map(({ checkpoints }, n) => {
         if (n === 0) return checkpoints.writePiece(place, Buffer.of(1));
         return n === 1 ? checkpoints.readPiece(place) : checkpoints.checkpoint(0);
       });

@@ -22,7 +22,7 @@ import { ServerProcess, notBuilt, run } from "../support/processes/program.ts";
 
 const valueBytes = 10_000;
 const all = upTo(200);
-const storeCheckpointBytes = 100_000;
+const databaseCheckpointBytes = 100_000;
 
 const place = (n: number) =>
   `position('\\x${valueOf(n, valueBytes).toString("hex", 0, 32)}' IN batch)`;
@@ -53,7 +53,7 @@ describe("values in PostgreSQL", { skip: noPostgres }, () => {
     Number(await server.sql(`SELECT coalesce(sum(length(${column})), 0) FROM ${schema}.${table}`));
   const untilEntriesAreGone = ({ schema }: Log, last: number) =>
     server.until(
-      `SELECT min(position) > ${last} AND sum(length(batch)) < ${4 * storeCheckpointBytes}
+      `SELECT min(position) > ${last} AND sum(length(batch)) < ${4 * databaseCheckpointBytes}
         FROM ${schema}.entries WHERE position > 0`,
       "true",
     );
@@ -83,7 +83,7 @@ describe("values in PostgreSQL", { skip: noPostgres }, () => {
     body: (first: Instance, log: Log, last: number) => Promise<void>,
   ) =>
     test(title, () =>
-      withLimits({ storeCheckpointBytes, storeCompactionCount: 4 }, async () => {
+      withLimits({ databaseCheckpointBytes, databaseCompactionCount: 4 }, async () => {
         const log = freshLog(server);
         await using first = await instance(log);
         await set(first, all);
@@ -92,12 +92,12 @@ describe("values in PostgreSQL", { skip: noPostgres }, () => {
     );
 
   test("P8: deleting a queue frees its kept tasks, and a large table is vacuumed", () =>
-    withLimits({ storeCheckpointBytes, storeVacuumMaxBytes: 0 }, async () => {
+    withLimits({ databaseCheckpointBytes, databaseVacuumMaxBytes: 0 }, async () => {
       const log = freshLog(server);
       await using first = await instance(log);
       const scans = first.db.queue(queue("scans", { keepValues: true, keep: "7d" }));
       await scans.create();
-      for (const number of upTo(10)) await scans.push(valueOf(number, storeCheckpointBytes));
+      for (const number of upTo(10)) await scans.push(valueOf(number, databaseCheckpointBytes));
       for (const _ of upTo(10)) await must(await scans.pop()).ack();
       const last = await trimLog(first, log);
       await scans.delete();
@@ -110,7 +110,7 @@ describe("values in PostgreSQL", { skip: noPostgres }, () => {
     }));
 
   test("a role with only two connections still vacuums a table of medium size", () =>
-    withLimits({ storeVacuumMaxBytes: 0 }, async () => {
+    withLimits({ databaseVacuumMaxBytes: 0 }, async () => {
       const { url, schema } = freshLog(server);
       await server.sql(`CREATE ROLE ${schema} LOGIN CONNECTION LIMIT 2`);
       await server.sql(`CREATE SCHEMA AUTHORIZATION ${schema}`);
@@ -180,7 +180,7 @@ describe("values in PostgreSQL", { skip: noPostgres }, () => {
     await using copy = await instance(log, { partitions: 2 });
     await assertValues(copy, all);
     await remove(copy, all);
-    await eventually(async () => (await bytesIn(log, "pieces")) <= 2 * storeCheckpointBytes);
+    await eventually(async () => (await bytesIn(log, "pieces")) <= 2 * databaseCheckpointBytes);
   });
 
   withRecords("bundled tasks keep their payloads when the entries are compacted", (first, log) =>

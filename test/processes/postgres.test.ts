@@ -11,7 +11,7 @@ import { SystemClock } from "../../src/base/time/system-clock.ts";
 import { LossyProxy } from "../client/lossy-proxy.ts";
 import { textOf } from "../client/place.ts";
 import { inboxContract } from "../contract/inbox.ts";
-import { ask, logStoreContract, shop } from "../contract/log-database.ts";
+import { ask, logDatabaseContract, shop } from "../contract/log-database.ts";
 import { batch } from "../contract/shared-log.ts";
 import { inboxUnderTest } from "../support/postgres/inbox-under-test.ts";
 import {
@@ -19,7 +19,7 @@ import {
   type Log,
   freshLog,
   instance,
-  storeOf,
+  databaseOf,
 } from "../support/postgres/instances.ts";
 import { PostgresServer, noPooler, noPostgres } from "../support/postgres/postgres-server.ts";
 import { eventually } from "../support/eventually.ts";
@@ -49,15 +49,15 @@ suite("the log on PostgreSQL", { skip: noPostgres }, () => {
     await server[Symbol.asyncDispose]();
   });
 
-  logStoreContract("PostgreSQL", () => {
+  logDatabaseContract("PostgreSQL", () => {
     const log = freshLog(server);
-    return () => storeOf(log);
+    return () => databaseOf(log);
   });
 
   inboxContract("PostgreSQL", () => inboxUnderTest(freshLog(server)));
 
   test("checkpoints trim a growing log, and digests match with several writers", () =>
-    withLimits({ storeCheckpointBytes: 4_096, digestEveryOperations: 8 }, async () => {
+    withLimits({ databaseCheckpointBytes: 4_096, digestEveryOperations: 8 }, async () => {
       const log = freshLog(server);
       await using a = await instance(log);
       await using b = await instance(log);
@@ -194,8 +194,8 @@ suite("the log on PostgreSQL", { skip: noPostgres }, () => {
 
     test("appends update no row, and reach the other nodes by notification", async (t) => {
       const log = freshLog(server);
-      const [writer, reader] = [storeOf(log), storeOf(log)];
-      t.after(() => [writer, reader].forEach((store) => store.close()));
+      const [writer, reader] = [databaseOf(log), databaseOf(log)];
+      t.after(() => [writer, reader].forEach((database) => database.close()));
       await Promise.all([writer.open(shop), reader.open(shop)]);
       await ask(reader, { node: 2 });
       let news = 0;

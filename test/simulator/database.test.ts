@@ -4,8 +4,8 @@ import { suite, test } from "node:test";
 import { HostLives } from "../../simulator/cluster/host-lives.ts";
 import { Trace } from "../../simulator/cluster/trace.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
-import { StoreCluster } from "../../simulator/database/database-cluster.ts";
-import { runStoreSeed, untilRecovered } from "../../simulator/database/database-run.ts";
+import { DatabaseCluster } from "../../simulator/database/database-cluster.ts";
+import { runDatabaseSeed, untilRecovered } from "../../simulator/database/database-run.ts";
 import { requireValues } from "../../simulator/values/value-audit.ts";
 import { must } from "../../src/base/assert.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
@@ -38,7 +38,12 @@ async function calm({ hosts = 2, isSynchronous = true, deadAfterMs = 1_000 } = {
     wallOffsetMaxMs: 0,
     safetyMs: 0,
   };
-  const cluster = new StoreCluster({ time, random, swarm, trace: new Trace(() => 0, undefined) });
+  const cluster = new DatabaseCluster({
+    time,
+    random,
+    swarm,
+    trace: new Trace(() => 0, undefined),
+  });
   cluster.start();
   // Set after the start, which would let the standby catch up at random times.
   cluster.weather.isSynchronous = isSynchronous;
@@ -53,7 +58,7 @@ async function calm({ hosts = 2, isSynchronous = true, deadAfterMs = 1_000 } = {
     },
     write: (host: number) => copy(host).propose(restarted(1, 1)),
     cut: (host: number, isCut: boolean) =>
-      (must(cluster.machines[host]?.process).store.isCut = isCut),
+      (must(cluster.machines[host]?.process).connection.isCut = isCut),
   };
 }
 
@@ -61,11 +66,11 @@ suite("nodes on a simulated database", () => {
   test("seeded runs on the database pass all checks under faults, and are reproducible", async () => {
     const totals = { deaths: 1, snapshots: 1, losses: 1, writes: 1, pushes: 1 };
     const [first] = await playUntil(totals, byRound({ short: 2, long: 7 }), async (seed) => {
-      const report = await runStoreSeed(seed);
+      const report = await runDatabaseSeed(seed);
       assert.equal(report.violation?.text, undefined);
       return report;
     });
-    assert.equal((await runStoreSeed(1)).hash, first?.hash);
+    assert.equal((await runDatabaseSeed(1)).hash, first?.hash);
   });
 
   test("no client gets NOKIND after a database failover has lost the session kinds", async () => {
@@ -113,7 +118,7 @@ suite("nodes on a simulated database", () => {
     cluster.heal();
     await untilRecovered(cluster);
     await requireValues({ nodes: () => [must(host.node)], pass: (ms) => cluster.pass(ms) });
-    assert.equal(host.process?.store.isCut, false);
+    assert.equal(host.process?.connection.isCut, false);
   });
 
   test("the checks allow a node that is cut off from the database to lose its sessions", async () => {

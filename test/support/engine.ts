@@ -6,9 +6,9 @@ import type { EmbeddedTruba } from "../../src/embedded/embedded-truba.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import type { MemoryOptions, OpenOptions } from "../../src/embedded/open-options.ts";
 import { open as openOwn } from "../../src/embedded/open.ts";
-import type { StoreOptions } from "../../src/node/database/database-start.ts";
+import type { DatabaseOptions } from "../../src/node/database/database-start.ts";
 import { schemaSql } from "../../src/postgres/schema.ts";
-import { freshLog, storeOf } from "./postgres/instances.ts";
+import { freshLog, databaseOf } from "./postgres/instances.ts";
 import { sql } from "./postgres/postgres-server.ts";
 
 const url = process.env["TRUBA_TEST_LOG"];
@@ -18,10 +18,10 @@ const schemas = new Map<string, string>();
 export const copiedFrom = new Map<string, string>();
 
 /** The option `log` of a new node. */
-export function engineLog(): StoreOptions | undefined {
+export function engineLog(): DatabaseOptions | undefined {
   return url === undefined
     ? undefined
-    : { store: storeOf(freshLog({ url })), keepsDocuments: true };
+    : { database: databaseOf(freshLog({ url })), keepsDocuments: true };
 }
 
 export async function open(

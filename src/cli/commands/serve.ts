@@ -22,7 +22,7 @@ import type { Links } from "../../documents/links/links.ts";
 import { documentLinks } from "../../node/document-links.ts";
 import { Node } from "../../node/node.ts";
 import { warnOfUpgrade } from "../../node/upgrade.ts";
-import { PostgresStore } from "../../postgres/postgres-database.ts";
+import { PostgresDatabase } from "../../postgres/postgres-database.ts";
 import { isLoopback } from "../../server/access.ts";
 import { ClientPort } from "../../server/resp/client-port.ts";
 import { CommandIndex } from "../../server/resp/command-index.ts";
@@ -130,7 +130,7 @@ export async function runServe({ flags, unplaced, version }: ServeArguments): Pr
       },
       cluster: clusterOptions(values, credentials, { version, showWaiting: () => notice.show() }),
       log: loaded.postgres && {
-        store: new PostgresStore(loaded.postgres, environment),
+        database: new PostgresDatabase(loaded.postgres, environment),
         deadAfterMs: values.deadAfter,
         // Half of the timeout is reserved for requests, and stopping the node takes up to 4 s.
         finishMaxMs: (values.shutdownSeconds * 1_000) / 2 - 4_000,
@@ -293,10 +293,10 @@ async function contactPeers(
   node: Node,
   own: { address: Address; http: Address | undefined },
 ): Promise<void> {
-  if (node.store === undefined) {
+  if (node.database === undefined) {
     node.peers.start(own);
     await node.peers.settled(limits.peerSilenceMaxMs);
-  } else if (!isWildcard(own.address)) await node.store.advertise(own);
+  } else if (!isWildcard(own.address)) await node.database.advertise(own);
 }
 
 /** A hint for an error caused by an option that conflicts with the stored identity. */
@@ -390,7 +390,7 @@ async function stopGracefully(
     waitFor("another member to receive the documents");
     await node.peers.own.handOverDocuments();
     if (
-      node.store === undefined &&
+      node.database === undefined &&
       node.cluster.nodes().some(({ isSelf, isUp }) => isUp && !isSelf)
     ) {
       waitFor("clients to move to another node");

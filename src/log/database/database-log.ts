@@ -1,16 +1,16 @@
 /**
- * One node's view of a partition's log in a {@link LogStore}. It does no I/O: it contributes a
+ * One node's view of a partition's log in a {@link LogDatabase}. It does no I/O: it contributes a
  * request to each of the node's exchanges (database-logs.ts), and processes the response.
  *
  *     follows   disconnected, or not yet caught up with the log as of the time it connected
  *     leads     connected and caught up; the logs of all nodes lead at the same time
- *     adrift    the store lacks this node's last entry; waits for a checkpoint and `resetTo`
+ *     adrift    the database lacks this node's last entry; waits for a checkpoint and `resetTo`
  */
 import { assert } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { Fifo } from "../../base/fifo.ts";
 import { limits } from "../../base/limits.ts";
-import type { Cursor, LogAnswer, LogRequest, StoreEntry } from "./log-database.ts";
+import type { Cursor, LogAnswer, LogRequest, DatabaseEntry } from "./log-database.ts";
 import type { LogEntry, LogStatus, Position, SharedLog } from "../shared-log.ts";
 import { markOfToken, tokenOfMark } from "./database-token.ts";
 import type { LogPoint } from "./stored-values.ts";
@@ -27,27 +27,27 @@ class Barrier {
     this.reject = reject;
   });
   isAsked = false;
-  /** The last position of the log, once the store has reported it. */
+  /** The last position of the log, once the database has reported it. */
   position: Position = Infinity;
   ticks = 0;
 }
 
-export interface StoreLogHost {
+export interface DatabaseLogHost {
   /** Requests an exchange. */
   want(): void;
   /** Explains why the log cannot be read or written at the moment. */
   outage(): string;
-  /** Whether the store no longer holds the log. */
+  /** Whether the database no longer holds the log. */
   isMissing(): boolean;
 }
 
-export class StoreLog implements SharedLog {
+export class DatabaseLog implements SharedLog {
   readonly id: number;
-  readonly #host: StoreLogHost;
+  readonly #host: DatabaseLogHost;
   /** Batches stay here until an exchange that includes them has succeeded. */
   #unsent: Buffer[] = [];
   /** Fetched entries that {@link committed} has not returned yet. */
-  readonly #held = new Fifo<StoreEntry>();
+  readonly #held = new Fifo<DatabaseEntry>();
   #heldBytes = 0;
   #returned: Cursor = { position: 0, mark: 0 };
   #fetched = this.#returned;
@@ -62,7 +62,7 @@ export class StoreLog implements SharedLog {
   #failure: TrubaError | undefined;
   #listener: () => void = () => {};
 
-  constructor(id: number, host: StoreLogHost) {
+  constructor(id: number, host: DatabaseLogHost) {
     this.id = id;
     this.#host = host;
   }
@@ -93,7 +93,7 @@ export class StoreLog implements SharedLog {
     const from = this.#returned.position;
     if (from < this.#checkpointed)
       throw new TrubaError("DATADAMAGED", `entry ${from + 1} of partition ${this.id} was trimmed`);
-    const entries: StoreEntry[] = [];
+    const entries: DatabaseEntry[] = [];
     let bytes = 0;
     while (bytes < maxBytes) {
       const entry = this.#held.shift();
@@ -120,7 +120,7 @@ export class StoreLog implements SharedLog {
     return barrier.promise;
   }
 
-  /** Deletes nothing: other nodes need the entries until a checkpoint in the store covers them. */
+  /** Deletes nothing: other nodes need the entries until a checkpoint in the database covers them. */
   trim(upTo: Position): void {
     if (this.#failure !== undefined || upTo <= this.#checkpointed) return;
     assert(upTo <= this.#returned.position, "cannot trim entries that were not read");
@@ -182,7 +182,7 @@ export class StoreLog implements SharedLog {
     return this.#adrift;
   }
 
-  /** The number of entries known to be in the store that were not returned to the reader yet. */
+  /** The number of entries known to be in the database that were not returned to the reader yet. */
   get lag(): number {
     return this.#last - this.#returned.position;
   }
@@ -212,7 +212,7 @@ export class StoreLog implements SharedLog {
     return { log: this.id, cursor: this.#fetched, batches, maxBytes: capacity };
   }
 
-  /** Processes the store's response to {@link request}. */
+  /** Processes the database's response to {@link request}. */
   answered(request: LogRequest, { cursor, last, entries }: LogAnswer): void {
     this.#unsent.splice(0, request.batches.length);
     // The reader's position changed during the exchange, so the response is stale.
@@ -237,7 +237,7 @@ export class StoreLog implements SharedLog {
     if (beginsTerm || entries.length > 0) this.#listener();
   }
 
-  /** Called when the store lacks something that this node needs in order to continue. */
+  /** Called when the database lacks something that this node needs in order to continue. */
   setAdrift(why: "trimmed" | "lost"): void {
     this.#adrift ??= why;
     for (const barrier of this.#barriers) barrier.position = Infinity;

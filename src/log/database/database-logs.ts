@@ -1,8 +1,8 @@
 /**
- * All logs of a node in a {@link LogStore}. One round trip, called an exchange, serves them all.
+ * All logs of a node in a {@link LogDatabase}. One round trip, called an exchange, serves them all.
  *
  * An exchange appends the sealed batches, fetches the entries of other nodes, resolves barriers,
- * and checks that the store still has each log's last entry. Only one runs at a time, and new
+ * and checks that the database still has each log's last entry. Only one runs at a time, and new
  * operations accumulate meanwhile. Retrying a failed exchange is safe, because the state applies a
  * duplicated batch only once.
  */
@@ -16,14 +16,14 @@ import type { InboxAnswer, InboxRequest } from "./inbox.ts";
 import {
   type Exchange,
   type ExchangeAnswer,
-  type LogStore,
+  type LogDatabase,
   MissingLogError,
-  type StoreEntry,
+  type DatabaseEntry,
 } from "./log-database.ts";
-import { StoreLog } from "./database-log.ts";
+import { DatabaseLog } from "./database-log.ts";
 
-export interface StoreLogsParts {
-  readonly store: LogStore;
+export interface DatabaseLogsParts {
+  readonly database: LogDatabase;
   readonly partitions: number;
   readonly node: number;
   readonly clock: Clock;
@@ -31,25 +31,25 @@ export interface StoreLogsParts {
   readonly logger: Logger;
   /** This node's estimate of log time. */
   now(): number;
-  /** Receives the store's clock from each response. */
+  /** Receives the database's clock from each response. */
   onTime(wallMs: number): void;
   /** Receives each entry before its log does. `isOwn` means that this exchange appended it. */
-  onEntry(log: number, entry: StoreEntry, isOwn: boolean): void;
+  onEntry(log: number, entry: DatabaseEntry, isOwn: boolean): void;
   readonly inbox: {
     request(): InboxRequest | undefined;
     answered(request: InboxRequest, answer: InboxAnswer): void;
-    /** Called when the store may have returned to an earlier state. */
+    /** Called when the database may have returned to an earlier state. */
     rewind(): void;
   };
-  /** Requests a call of {@link StoreLogs.flush} soon. */
+  /** Requests a call of {@link DatabaseLogs.flush} soon. */
   wake(): void;
   /** Called with an error that the node cannot recover from. */
   onFatal(error: unknown): void;
 }
 
-export class StoreLogs {
-  readonly logs: readonly StoreLog[];
-  readonly #parts: StoreLogsParts;
+export class DatabaseLogs {
+  readonly logs: readonly DatabaseLog[];
+  readonly #parts: DatabaseLogsParts;
   #isWanted = true;
   /** Whether an exchange, or the backoff after a failed one, is in progress. */
   #busy = false;
@@ -60,15 +60,15 @@ export class StoreLogs {
   #poll: Timer | undefined;
   #stopped = false;
 
-  constructor(parts: StoreLogsParts) {
+  constructor(parts: DatabaseLogsParts) {
     this.#parts = parts;
     const host = {
       want: () => this.want(),
       outage: () => this.#outage(),
       isMissing: () => this.#isMissing,
     };
-    this.logs = Array.from({ length: parts.partitions }, (_, id) => new StoreLog(id, host));
-    parts.store.onNews(host.want);
+    this.logs = Array.from({ length: parts.partitions }, (_, id) => new DatabaseLog(id, host));
+    parts.database.onNews(host.want);
   }
 
   get busy(): boolean {
@@ -83,11 +83,11 @@ export class StoreLogs {
   /** Starts an exchange if one was requested and none is in progress. */
   flush(): void {
     if (this.#busy || !this.#isWanted || this.#stopped) return;
-    const { store, node, random } = this.#parts;
+    const { database, node, random } = this.#parts;
     this.#isWanted = false;
     this.#busy = true;
     const logs = this.logs.filter(({ adrift }) => adrift === undefined);
-    const maxBytes = Math.ceil(limits.storeExchangeBytes / this.logs.length);
+    const maxBytes = Math.ceil(limits.databaseExchangeBytes / this.logs.length);
     const exchange: Exchange = {
       node,
       mark: randomSafeInteger(random),
@@ -96,7 +96,7 @@ export class StoreLogs {
       logs: logs.map((log) => log.request(maxBytes)),
       inbox: this.#parts.inbox.request(),
     };
-    store
+    database
       .exchange(exchange)
       .then(
         (answer) => this.#answered(exchange, answer),
@@ -128,8 +128,8 @@ export class StoreLogs {
 
   #answered(exchange: Exchange, answer: ExchangeAnswer): void {
     if (this.#stopped) return;
-    const { store, logger, clock } = this.#parts;
-    if (this.#trouble !== undefined) logger.info({}, `${store.name} is available again`);
+    const { database, logger, clock } = this.#parts;
+    if (this.#trouble !== undefined) logger.info({}, `${database.name} is available again`);
     this.#trouble = undefined;
     this.#isMissing = false;
     this.#failures = 0;
@@ -148,8 +148,8 @@ export class StoreLogs {
       this.#parts.inbox.answered(exchange.inbox, answer.inbox);
     if (isNewServer || answer.logs.some(({ cursor }) => cursor === "lost"))
       this.#parts.inbox.rewind();
-    if (!store.notifies) {
-      this.#poll ??= clock.after(limits.storePollMs, () => {
+    if (!database.notifies) {
+      this.#poll ??= clock.after(limits.databasePollMs, () => {
         this.#poll = undefined;
         this.want();
       });
@@ -167,14 +167,17 @@ export class StoreLogs {
     this.#isMissing = error instanceof MissingLogError;
     if (isNew) logger.warn({}, `${this.#outage()}; retrying`);
     for (const log of this.logs) log.endTerm();
-    clock.after(Math.min(this.#failures++ * limits.storePollMs, limits.storeRetryMaxMs), () => {
-      this.#busy = false;
-      this.want();
-    });
+    clock.after(
+      Math.min(this.#failures++ * limits.databasePollMs, limits.databaseRetryMaxMs),
+      () => {
+        this.#busy = false;
+        this.want();
+      },
+    );
   }
 
   #outage(): string {
-    const { name } = this.#parts.store;
+    const { name } = this.#parts.database;
     if (this.#trouble === undefined) return `this node is waiting for the log in ${name}`;
     return `${name} is unavailable: ${this.#trouble}`;
   }

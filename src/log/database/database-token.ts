@@ -1,5 +1,5 @@
 /**
- * The token of a checkpoint whose log is in a store: the mark of its last entry.
+ * The token of a checkpoint whose log is in a database: the mark of its last entry.
  *
  *     0   u8   format (128; lower numbers are those of log-token.ts)
  *     1   u64  mark, little-endian
@@ -10,7 +10,7 @@ import { TrubaError } from "../../base/errors.ts";
 const format = 128;
 const tokenBytes = 9;
 
-export function isStoreToken(token: Uint8Array): boolean {
+export function isDatabaseToken(token: Uint8Array): boolean {
   return token[0] === format && token.length === tokenBytes;
 }
 
@@ -22,6 +22,6 @@ export function tokenOfMark(mark: number): Buffer {
 
 /** Throws TrubaError DATADAMAGED for a token of another engine. */
 export function markOfToken(token: Uint8Array): number {
-  if (isStoreToken(token)) return readU64(Buffer.from(token), 1);
+  if (isDatabaseToken(token)) return readU64(Buffer.from(token), 1);
   throw new TrubaError("DATADAMAGED", "the checkpoint does not belong to a log in a database");
 }

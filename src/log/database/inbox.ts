@@ -1,12 +1,12 @@
 /**
- * The inbox of a `LogStore`: pushes that committed in the users' own SQL transactions, and are not
+ * The inbox of a `LogDatabase`: pushes that committed in the users' own SQL transactions, and are not
  * in a log yet. docs/inside/inbox.md explains why each becomes exactly one task.
  *
  *     waiting ── claim ──► claimed ── settle ──► deleted, if its push was accepted
  *                   ▲                    │
  *                   └────── refused ◄────┘
  *
- * A claim or settlement takes effect only if the store finds the cursor of its log's `LogRequest`.
+ * A claim or settlement takes effect only if the database finds the cursor of its log's `LogRequest`.
  */
 import type { Position } from "../shared-log.ts";
 
@@ -24,7 +24,7 @@ export interface InboxPush {
 export interface InboxRow extends InboxPush {
   /** Ascends in insertion order, not commit order. After a failover, another id may reuse it. */
   readonly number: number;
-  /** Whether the store holds an error from an earlier attempt to push this row. */
+  /** Whether the database holds an error from an earlier attempt to push this row. */
   readonly wasRefused: boolean;
 }
 
@@ -68,7 +68,7 @@ export interface InboxRead {
   readonly retries: readonly (readonly [target: string, count: number])[];
 }
 
-/** The inbox's part of an exchange. The store performs the read after committing the rest. */
+/** The inbox's part of an exchange. The database performs the read after committing the rest. */
 export interface InboxRequest {
   readonly settlements: readonly InboxSettlement[];
   /** Rows that cannot be encoded. They become refused, unless they are claimed. */
@@ -128,7 +128,7 @@ export interface InboxPage {
   readonly last: number;
 }
 
-export interface StoreInbox {
+export interface DatabaseInbox {
   /** False if the schema has no inbox yet, or the database role may not use it. */
   readonly isUsable: boolean;
   /** The schema that contains the inbox, for use by pushes. */

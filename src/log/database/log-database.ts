@@ -8,7 +8,7 @@
  */
 import { TrubaError } from "../../base/errors.ts";
 import type { StreamedValue } from "../../values/value-block.ts";
-import type { InboxAnswer, InboxPush, InboxRequest, StoreInbox } from "./inbox.ts";
+import type { InboxAnswer, InboxPush, InboxRequest, DatabaseInbox } from "./inbox.ts";
 import type { LogEntry, Position } from "../shared-log.ts";
 import type { CheckpointTarget, StoredCheckpoints } from "./stored-checkpoints.ts";
 import type { StoredValues } from "./stored-values.ts";
@@ -20,7 +20,7 @@ export interface Cursor {
   readonly mark: number | undefined;
 }
 
-export interface StoreEntry extends LogEntry {
+export interface DatabaseEntry extends LogEntry {
   /** The mark of the exchange that appended the entry. */
   readonly mark: number;
   /** Log time, in ms since 1970. It never decreases within a log. */
@@ -29,7 +29,7 @@ export interface StoreEntry extends LogEntry {
 
 export interface LogRequest {
   readonly log: number;
-  /** The node's last entry. Nothing is appended or read unless the store has that entry too. */
+  /** The node's last entry. Nothing is appended or read unless the database has that entry too. */
   readonly cursor: Cursor;
   readonly batches: readonly Buffer[];
   /** Reading stops after the entry that reaches this total size; 0 reads nothing. */
@@ -41,7 +41,7 @@ export interface Exchange {
   /** A random number that is stored with the new entries. */
   readonly mark: number;
   /**
-   * The lowest stamp for new entries, so that log time advances if the store's clock is set back.
+   * The lowest stamp for new entries, so that log time advances if the database's clock is set back.
    */
   readonly floorMs: number;
   /** Whether the response serves linearizable reads. If so, a deposed primary must not respond. */
@@ -60,26 +60,26 @@ export interface LogAnswer {
   /** The last position of the log at some moment during the exchange, including the new entries. */
   readonly last: Position;
   /** Entries after the cursor, in order. A concurrent trim may have removed the first ones. */
-  readonly entries: readonly StoreEntry[];
+  readonly entries: readonly DatabaseEntry[];
 }
 
 export interface ExchangeAnswer {
   /** Identifies the server. It changes with every restart and failover, even behind a pooler. */
   readonly server: string;
-  /** The store's clock, in ms since 1970. */
+  /** The database's clock, in ms since 1970. */
   readonly wallMs: number;
   /** One result for each log request. */
   readonly logs: readonly LogAnswer[];
-  /** Absent if there was no request, or if the store has no usable inbox. */
+  /** Absent if there was no request, or if the database has no usable inbox. */
   readonly inbox?: InboxAnswer | undefined;
 }
 
-export interface StoreCluster {
+export interface DatabaseCluster {
   readonly clusterId: string;
   readonly clusterName: string;
   readonly partitions: number;
   /**
-   * The cluster's initial feature level. The store drops it once a checkpoint records the level.
+   * The cluster's initial feature level. The database drops it once a checkpoint records the level.
    */
   readonly level?: number;
 }
@@ -88,31 +88,31 @@ export interface NodeRow {
   readonly node: number;
   /** The text of the node's last heartbeat. */
   readonly facts: string;
-  /** The time since that heartbeat, by the store's clock. */
+  /** The time since that heartbeat, by the database's clock. */
   readonly ageMs: number;
 }
 
-export interface LogStore {
-  /** The store's name in messages. It contains no secrets. */
+export interface LogDatabase {
+  /** The database's name in messages. It contains no secrets. */
   readonly name: string;
   readonly checkpoints: StoredCheckpoints;
   readonly values: StoredValues;
-  readonly inbox: StoreInbox;
+  readonly inbox: DatabaseInbox;
   /** Whether {@link onNews} notifications currently work. If not, the node polls. */
   readonly notifies: boolean;
   /**
-   * Connects to the service and checks it. An empty store is initialized with the cluster
-   * `founded`. Resolves with the store's cluster and clock. Rejects with TrubaError BADCONFIG,
-   * DATAVERSION or NOQUORUM. `check` receives the store's cluster before anything is written, and
+   * Connects to the service and checks it. An empty database is initialized with the cluster
+   * `founded`. Resolves with the database's cluster and clock. Rejects with TrubaError BADCONFIG,
+   * DATAVERSION or NOQUORUM. `check` receives the database's cluster before anything is written, and
    * may throw to reject it.
    */
   open(
-    founded: StoreCluster,
-    check?: (found: StoreCluster | undefined) => void,
-  ): Promise<StoreCluster & { readonly wallMs: number }>;
+    founded: DatabaseCluster,
+    check?: (found: DatabaseCluster | undefined) => void,
+  ): Promise<DatabaseCluster & { readonly wallMs: number }>;
   /**
    * Appends and reads in one round trip. Calls must not overlap. Every returned entry is as durable
-   * as the store can make it. Rejects with TrubaError DATADAMAGED for an unreadable entry.
+   * as the database can make it. Rejects with TrubaError DATADAMAGED for an unreadable entry.
    */
   exchange(exchange: Exchange): Promise<ExchangeAnswer>;
   /** Sets the listener for possible appends by other nodes. Notifications can be late or lost. */
@@ -126,12 +126,12 @@ export interface LogStore {
 }
 
 /**
- * Fills an empty store with a cluster whose logs begin at their checkpoints. Nothing is visible or
+ * Fills an empty database with a cluster whose logs begin at their checkpoints. Nothing is visible or
  * durable before {@link commit}.
  */
-export interface StoreImport extends CheckpointTarget {
-  /** Rejects with TrubaError BADCONFIG if the store already holds a cluster. */
-  begin(cluster: StoreCluster): Promise<void>;
+export interface DatabaseImport extends CheckpointTarget {
+  /** Rejects with TrubaError BADCONFIG if the database already holds a cluster. */
+  begin(cluster: DatabaseCluster): Promise<void>;
   /** Appends waiting rows to the inbox. Rejects with TrubaError BADCONFIG if there is no inbox. */
   addToInbox(rows: readonly InboxPush[]): Promise<void>;
   /** Rejects with TrubaError BADCONFIG unless `StoredValues.isUsable` will be true. */
@@ -142,5 +142,5 @@ export interface StoreImport extends CheckpointTarget {
   commit(): Promise<void>;
 }
 
-/** The store responds, but no longer holds this log. Unlike an outage, that may never end. */
+/** The database responds, but no longer holds this log. Unlike an outage, that may never end. */
 export class MissingLogError extends TrubaError {}

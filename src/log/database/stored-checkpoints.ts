@@ -1,5 +1,5 @@
 /**
- * The checkpoints of a `LogStore`, one per log. Calls may reject like those of the store itself.
+ * The checkpoints of a `LogDatabase`, one per log. Calls may reject like those of the database itself.
  */
 import type { Position } from "../shared-log.ts";
 

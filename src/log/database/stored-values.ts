@@ -1,5 +1,5 @@
 /**
- * The values that rows refer to, in a {@link LogStore}. Entries below the trim position are kept
+ * The values that rows refer to, in a {@link LogDatabase}. Entries below the trim position are kept
  * for them. A *piece* is a value that was copied out of its entry, or restored from a backup.
  */
 import type { Reference } from "../../values/reference.ts";
@@ -14,7 +14,7 @@ export interface LogPoint {
 
 /** All of it is from one moment. */
 export interface FoundValues {
-  /** Whether the store has the entry of the reader's state. */
+  /** Whether the database has the entry of the reader's state. */
   readonly hasPoint: boolean;
   /** The position of the stored checkpoint. Values that were dead by then may be gone. */
   readonly checkpoint: Position;
@@ -32,20 +32,20 @@ export interface LiveRange {
 /** An entry with less than this share of live bytes is replaced by pieces. */
 export const keptEntryMinRatio = 3 / 4;
 
-/** The store responds, but its disk does not return some of the requested data. */
-export class StoreReadError extends Error {}
+/** The database responds, but its disk does not return some of the requested data. */
+export class DatabaseReadError extends Error {}
 
 export interface StoredValues {
-  /** False if the store lacks the migration for values, or the role lacks its privileges. */
+  /** False if the database lacks the migration for values, or the role lacks its privileges. */
   readonly isUsable: boolean;
-  /** Rejects with {@link StoreReadError}, or with any other error during an outage. */
+  /** Rejects with {@link DatabaseReadError}, or with any other error during an outage. */
   read(state: LogPoint, references: readonly Reference[]): Promise<FoundValues>;
   /** The size of the kept entries and the pieces. */
   keptBytes(log: number): Promise<number>;
   /**
    * Atomically deletes the dead values of a first part of the range, and resolves with the end of
    * that part. Only entries below `checkpoint` and the trim position count. Resolves with
-   * `undefined` if there is none, if the store lacks the entry of `checkpoint`, or if the stored
+   * `undefined` if there is none, if the database lacks the entry of `checkpoint`, or if the stored
    * checkpoint is older.
    */
   compact(checkpoint: LogPoint, range: LiveRange): Promise<Position | undefined>;

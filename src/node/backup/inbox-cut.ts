@@ -13,7 +13,7 @@
  */
 import { must } from "../../base/assert.ts";
 import { TrubaError, errorText } from "../../base/errors.ts";
-import type { InboxPage, InboxPush, StoreInbox, StoredRow } from "../../log/database/inbox.ts";
+import type { InboxPage, InboxPush, DatabaseInbox, StoredRow } from "../../log/database/inbox.ts";
 import { stateOfManifest } from "../../partition/manifest-state.ts";
 import type { Partition } from "../../partition/partition.ts";
 import type { InboxSpool, SpooledPage } from "./inbox-pages.ts";
@@ -21,7 +21,7 @@ import type { Cut, CutSource } from "./local-cut.ts";
 
 export interface InboxSource extends CutSource {
   /** `undefined` unless the log is in a database. */
-  readonly inbox: StoreInbox | undefined;
+  readonly inbox: DatabaseInbox | undefined;
 }
 
 export class InboxCut {

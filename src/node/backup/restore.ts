@@ -3,7 +3,7 @@
  * cluster may also get more partitions (split.ts) or start as several nodes (restored-members.ts).
  *
  *     1. mark the directory as incomplete        2. unpack, and detach each partition
- *     3. commit the checkpoints to the store     4. remove the mark
+ *     3. commit the checkpoints to the database     4. remove the mark
  *
  * A crash before step 4 leaves a directory that nodes refuse to use. Step 3 ends the one
  * transaction that has also received the values.
@@ -11,7 +11,7 @@
 import { assert, must } from "../../base/assert.ts";
 import type { Environment } from "../../base/environment.ts";
 import { randomHex, randomSafeInteger } from "../../base/random.ts";
-import type { StoreImport } from "../../log/database/log-database.ts";
+import type { DatabaseImport } from "../../log/database/log-database.ts";
 import { encodeToken } from "../../log/raft/log-token.ts";
 import { tokenOfMark } from "../../log/database/database-token.ts";
 import type { OfflinePartition } from "../../partition/offline-partition.ts";
@@ -47,15 +47,15 @@ export interface RestoreOptions extends BackupInput {
   readonly directory: string;
   /** If it throws, the restore stays unfinished. */
   readonly beforeFinish?: () => void;
-  /** An empty store for the log. If absent, the log is kept in the data directory. */
-  readonly store?: StoreImport | undefined;
+  /** An empty database for the log. If absent, the log is kept in the data directory. */
+  readonly database?: DatabaseImport | undefined;
   /** The least count of operation numbers to skip. See restored-number.ts. */
   readonly bump?: number | undefined;
   /** Must be a multiple of the backup's partition count. Defaults to that count. */
   readonly partitions?: number | undefined;
   /**
    * The initial nodes of the new cluster. The directory receives one node's share. Excludes
-   * `store`.
+   * `database`.
    */
   readonly members?: NewMembers | undefined;
   /**
@@ -75,8 +75,8 @@ export interface Restored extends Unpacked {
 
 /**
  * Rejects with TrubaError BADVALUE if `bump`, `partitions` or `members` is invalid, or with an
- * error of `unpackBackup` or `StoreImport`. The caller must then empty the directory, except after
- * UNKNOWNOUTCOME, when the store may have committed the restore.
+ * error of `unpackBackup` or `DatabaseImport`. The caller must then empty the directory, except after
+ * UNKNOWNOUTCOME, when the database may have committed the restore.
  */
 export async function restoreBackup(
   environment: Environment,
@@ -98,12 +98,15 @@ async function restore(
   { inbox, packs }: { inbox: RestoredInbox; packs: RestoredPacks },
 ): Promise<Omit<Restored, "refusals">> {
   const { files, random } = environment;
-  const { directory, store, members, bump } = options;
-  assert(store === undefined || members === undefined, "store and members are mutually exclusive");
+  const { directory, database, members, bump } = options;
+  assert(
+    database === undefined || members === undefined,
+    "database and members are mutually exclusive",
+  );
   if (members !== undefined) checkMembers(members);
   const term = 1;
   const token =
-    store === undefined
+    database === undefined
       ? encodeToken({ ...soleReplica.bootstrap, term, configurationIndex: 0 })
       : tokenOfMark(randomSafeInteger(random));
   let made: StoredIdentity | undefined;
@@ -114,14 +117,14 @@ async function restore(
   let hasThreshold = false;
   let importing: Promise<void> | undefined;
   // As late as possible, since an open transaction holds back the database's vacuum.
-  const beginImport = (target: StoreImport): Promise<void> =>
+  const beginImport = (target: DatabaseImport): Promise<void> =>
     (importing ??= target.begin(must(made)).then(async () => {
       if (hasThreshold) await target.mustKeepValues();
     }));
   const isKept = (partition: number): boolean => share?.keeps(partition) ?? true;
   const write = async (partition: OfflinePartition): Promise<void> => {
     share?.addRoster(partition);
-    if (store === undefined) await inbox.pushInto(partition, createdAtMs);
+    if (database === undefined) await inbox.pushInto(partition, createdAtMs);
     // Mark it as installed: like a peer's checkpoint, it is ahead of the node's empty log.
     await partition.write({ term, token: token.toString("hex"), installed: 1 });
     kept++;
@@ -137,13 +140,13 @@ async function restore(
       const settings = { ...header, partitions: counts.to };
       share = members && new MemberShare(members, settings, header.level);
       const placed =
-        store === undefined ? { placement: header.placement } : { log: "store" as const };
+        database === undefined ? { placement: header.placement } : { log: "store" as const };
       const fresh = newIdentity(environment, settings);
       made = { ...fresh, ...(share?.identity(random, fresh.nodeId) ?? placed) };
       beginRestore(files, directory, made);
     },
-    // A store has one inbox for all partitions.
-    inbox: (rows) => inbox.add(rows, store === undefined ? counts.to : 1),
+    // A database has one inbox for all partitions.
+    inbox: (rows) => inbox.add(rows, database === undefined ? counts.to : 1),
     directoryOf: (parent) =>
       childrenOf(parent, counts).some(isKept)
         ? parentDirectory(directory, parent, counts)
@@ -157,9 +160,9 @@ async function restore(
     ownersOf: (parent, slot) =>
       counts.to === counts.from ? [parent] : ownersOf(parent, slot, counts).filter(isKept),
     async values(values) {
-      if (store === undefined) return packs.add(values);
-      await beginImport(store);
-      await store.addValues(values);
+      if (database === undefined) return packs.add(values);
+      await beginImport(database);
+      await database.addValues(values);
     },
   });
   await packs.finish();
@@ -174,9 +177,9 @@ async function restore(
   const wal = await openOfflineWal(environment, { path: directory, nodeId: identity.nodeId });
   await wal.close();
   await inbox.sync();
-  if (store !== undefined) {
-    await beginImport(store);
-    await importIntoStore(store, environment, { directory, identity, inbox });
+  if (database !== undefined) {
+    await beginImport(database);
+    await importIntoDatabase(database, environment, { directory, identity, inbox });
   }
   options.beforeFinish?.();
   finishRestore(files, directory);
@@ -197,8 +200,8 @@ function newIdentity({ random }: Environment, header: BackupHeader): StoredIdent
   };
 }
 
-async function importIntoStore(
-  store: StoreImport,
+async function importIntoDatabase(
+  database: DatabaseImport,
   environment: Environment,
   {
     directory,
@@ -210,10 +213,10 @@ async function importIntoStore(
   const disk = new DiskReplicas(environment, directory);
   try {
     await disk.openStores(partitions, false);
-    for await (const rows of inbox.pages(0)) await store.addToInbox(rows);
+    for await (const rows of inbox.pages(0)) await database.addToInbox(rows);
     for (let log = 0; log < partitions; log++)
-      await upload({ store, log, node, disk: disk.store(log) });
-    await store.commit();
+      await upload({ database, log, node, disk: disk.store(log) });
+    await database.commit();
   } finally {
     await disk.close();
   }

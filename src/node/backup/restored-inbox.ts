@@ -1,5 +1,5 @@
 /**
- * Restores a backup's inbox rows. A store receives them as inbox rows again. A local log has no
+ * Restores a backup's inbox rows. A database receives them as inbox rows again. A local log has no
  * inbox, so the rows are applied as pushes, and rejected rows are written to a file.
  */
 import { must } from "../../base/assert.ts";

@@ -6,7 +6,7 @@
 import type { Environment } from "../../base/environment.ts";
 import { TrubaError } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/files/file-system.ts";
-import { isStoreToken } from "../../log/database/database-token.ts";
+import { isDatabaseToken } from "../../log/database/database-token.ts";
 import { readManifestState } from "../../partition/manifest-state.ts";
 import { readManifest } from "../../state/manifest.ts";
 import { readHeader } from "../../wal/evidence.ts";
@@ -47,7 +47,7 @@ export async function salvageIdentity(
     partitions: ids.length,
     ...firstReplicationFactor(undefined),
   };
-  if (ids.some((id) => isFromStore(files, path, id))) return { ...identity, log: "store" };
+  if (ids.some((id) => isFromDatabase(files, path, id))) return { ...identity, log: "store" };
   const values = { async read() {} };
   const salvage = new SalvagedPartitions(environment, { folder: { path, identity }, disk, values });
   await salvage.replicasOf(0).finally(() => salvage.close());
@@ -75,10 +75,10 @@ function nodeIdIn(files: FileSystem, directory: string): number | undefined {
   return undefined;
 }
 
-function isFromStore(files: FileSystem, path: string, id: number): boolean {
+function isFromDatabase(files: FileSystem, path: string, id: number): boolean {
   try {
     const state = readManifest(files, partitionDirectory(path, id), id)?.state;
-    return isStoreToken(Buffer.from(state ? readManifestState(state, id).token : "", "hex"));
+    return isDatabaseToken(Buffer.from(state ? readManifestState(state, id).token : "", "hex"));
   } catch (error) {
     if (isDamage(error)) return false;
     throw error;

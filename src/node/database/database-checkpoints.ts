@@ -1,9 +1,9 @@
 /**
- * Manages the checkpoints of one partition whose log is in a store. Runs one job at a time.
+ * Manages the checkpoints of one partition whose log is in a database. Runs one job at a time.
  *
  * Every node writes checkpoints to its own disk as the log grows. The oldest live node also uploads
- * them to the store. That node rarely changes, so it uploads only new runs. Another node takes over
- * if the stored checkpoint falls far behind. A node that cannot continue from the store's log (it
+ * them to the database. That node rarely changes, so it uploads only new runs. Another node takes over
+ * if the stored checkpoint falls far behind. A node that cannot continue from the database's log (it
  * is "adrift") downloads the stored checkpoint.
  *
  * Stopping a node interrupts its upload, and the next upload deletes the pieces. However, a node
@@ -15,24 +15,24 @@ import type { Clock, Timer } from "../../base/time/clock.ts";
 import { TrubaError, errorText } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { Logger } from "../../base/logger.ts";
-import type { LogStore } from "../../log/database/log-database.ts";
-import type { StoreLog } from "../../log/database/database-log.ts";
+import type { LogDatabase } from "../../log/database/log-database.ts";
+import type { DatabaseLog } from "../../log/database/database-log.ts";
 import type { StoredCheckpoint } from "../../log/database/stored-checkpoints.ts";
 import type { Checkpointer } from "../../partition/checkpointer.ts";
 import type { Replicas } from "../replicas.ts";
 import type { DiskReplicas } from "../disk-replicas.ts";
 import type { DatabaseValues } from "./database-values.ts";
 import type { LostWrites } from "./lost-writes.ts";
-import type { StoreNodes } from "./database-nodes.ts";
+import type { DatabaseNodes } from "./database-nodes.ts";
 import { download, sweep, upload } from "./database-transfer.ts";
 import { ValueCompactor } from "./value-compactor.ts";
 
-interface StoreCheckpointsParts {
-  readonly store: LogStore;
-  readonly log: StoreLog;
+interface DatabaseCheckpointsParts {
+  readonly database: LogDatabase;
+  readonly log: DatabaseLog;
   readonly node: number;
   readonly disk: DiskReplicas;
-  readonly view: StoreNodes;
+  readonly view: DatabaseNodes;
   readonly values: DatabaseValues;
   readonly lost: LostWrites;
   readonly clock: Clock;
@@ -49,8 +49,8 @@ const takeoverLagCount = 4;
  * failure. The node keeps sending heartbeats, so that no other node starts the same uploads.
  */
 export async function finishUploads(
-  partitions: readonly StoreCheckpoints[],
-  { nodes, clock, maxMs }: { nodes: StoreNodes; clock: Clock; maxMs: number },
+  partitions: readonly DatabaseCheckpoints[],
+  { nodes, clock, maxMs }: { nodes: DatabaseNodes; clock: Clock; maxMs: number },
 ): Promise<void> {
   const endMs = clock.monotonicMs() + maxMs;
   let timer: Timer | undefined;
@@ -68,8 +68,8 @@ export async function finishUploads(
   timer?.cancel();
 }
 
-export class StoreCheckpoints {
-  readonly #parts: StoreCheckpointsParts;
+export class DatabaseCheckpoints {
+  readonly #parts: DatabaseCheckpointsParts;
   readonly #compactor: ValueCompactor;
   /** The positions of the latest local checkpoints considered for upload, newest first. */
   #offered: number[] = [];
@@ -83,7 +83,7 @@ export class StoreCheckpoints {
   #storedPosition: number | undefined;
   #hasSeenAdvance = false;
   /**
-   * Set if the last upload was left to the oldest node, and the store also lacks the previous one.
+   * Set if the last upload was left to the oldest node, and the database also lacks the previous one.
    */
   #isOverdue = false;
   #isUploading = false;
@@ -92,7 +92,7 @@ export class StoreCheckpoints {
   #lastError: string | undefined;
   #stopped = false;
 
-  constructor(parts: StoreCheckpointsParts) {
+  constructor(parts: DatabaseCheckpointsParts) {
     this.#parts = parts;
     this.#compactor = new ValueCompactor({ ...parts, log: parts.log.id, nodes: parts.view });
   }
@@ -141,7 +141,7 @@ export class StoreCheckpoints {
 
   get #hasGrown(): boolean {
     const bytes = Math.max(this.#parts.log.grownBytes, this.#checkpointer.eventBytes);
-    return bytes >= limits.storeCheckpointBytes;
+    return bytes >= limits.databaseCheckpointBytes;
   }
 
   /** Whether an upload is due and there is no evidence that a later node will perform it. */
@@ -164,14 +164,14 @@ export class StoreCheckpoints {
   }
 
   async #save(): Promise<void> {
-    const { store, log, view } = this.#parts;
+    const { database, log, view } = this.#parts;
     const checkpointer = this.#checkpointer;
     const previous = checkpointer.position;
     const { needsCheckpoint } = this.#compactor;
     if ((this.#hasGrown || needsCheckpoint) && !(await checkpointer.run())) return this.#backOff();
     const { position } = checkpointer;
     if (position > previous) this.#previous = previous;
-    const stored = await store.checkpoints.checkpoint(log.id);
+    const stored = await database.checkpoints.checkpoint(log.id);
     const storedPosition = stored?.position ?? 0;
     this.#sawStored(storedPosition);
     const { isOldest } = view;
@@ -194,8 +194,8 @@ export class StoreCheckpoints {
 
   async #upload(checkpointer: Checkpointer, stored?: StoredCheckpoint): Promise<boolean> {
     const { log, node, view, values, logger } = this.#parts;
-    const store = this.#parts.store.checkpoints;
-    const shared = { store, log: log.id, node, disk: this.#parts.disk.store(log.id), stored };
+    const database = this.#parts.database.checkpoints;
+    const shared = { database, log: log.id, node, disk: this.#parts.disk.store(log.id), stored };
     this.#isUploading = true;
     const { present, dropped } = await sweep(shared, (other) => view.mayBeRunning(other));
     if (dropped > 0) {
@@ -217,12 +217,12 @@ export class StoreCheckpoints {
     const { view, log, clock } = this.#parts;
     if (this.#isFinishing || !view.isAnyBelow(log.id, Math.max(storedPosition, 1))) return false;
     this.#heldSinceMs ??= clock.monotonicMs();
-    return clock.monotonicMs() - this.#heldSinceMs < limits.storeHoldBackMaxMs;
+    return clock.monotonicMs() - this.#heldSinceMs < limits.databaseHoldBackMaxMs;
   }
 
   async #restore(): Promise<void> {
-    const { store, log, disk, lost, logger } = this.#parts;
-    await download({ store, log: log.id, disk: disk.store(log.id) }, async (received) => {
+    const { database, log, disk, lost, logger } = this.#parts;
+    await download({ database, log: log.id, disk: disk.store(log.id) }, async (received) => {
       if (this.#stopped) return;
       const position = Number(received?.state["position"] ?? 0);
       logger.info({ partition: log.id, position }, "loading the checkpoint from the database");
@@ -257,6 +257,6 @@ export class StoreCheckpoints {
   }
 
   #backOff(): void {
-    this.#notBeforeMs = this.#parts.clock.monotonicMs() + limits.storeRetryMaxMs;
+    this.#notBeforeMs = this.#parts.clock.monotonicMs() + limits.databaseRetryMaxMs;
   }
 }

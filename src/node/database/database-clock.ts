@@ -1,7 +1,7 @@
-/** A clock that takes its wall time from the store, so that a wrong local clock has no effect. */
+/** A clock that takes its wall time from the database, so that a wrong local clock has no effect. */
 import type { Clock, Timer } from "../../base/time/clock.ts";
 
-export class StoreClock implements Clock {
+export class DatabaseClock implements Clock {
   readonly #clock: Clock;
   #offsetMs = 0;
 
@@ -11,7 +11,7 @@ export class StoreClock implements Clock {
   }
 
   /**
-   * Sets the time reported by the store. Response latency means this clock is never ahead of it.
+   * Sets the time reported by the database. Response latency means this clock is never ahead of it.
    */
   set(wallMs: number): void {
     this.#offsetMs = wallMs - this.#clock.monotonicMs();

@@ -1,4 +1,4 @@
-/** Everything that a node does differently when its log is in a store. */
+/** Everything that a node does differently when its log is in a database. */
 import { must } from "../../base/assert.ts";
 import { delay } from "../../base/time/clock.ts";
 import type { Environment } from "../../base/environment.ts";
@@ -6,8 +6,8 @@ import { TrubaError, asError } from "../../base/errors.ts";
 import type { Build } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import type { DatabaseState, KnownNode, MemoryReport } from "../../cluster/cluster-view.ts";
-import type { StoreLog } from "../../log/database/database-log.ts";
-import { StoreLogs } from "../../log/database/database-logs.ts";
+import type { DatabaseLog } from "../../log/database/database-log.ts";
+import { DatabaseLogs } from "../../log/database/database-logs.ts";
 import { stampBatch } from "../../partition/batch.ts";
 import type { LogClock } from "../../partition/log-clock.ts";
 import { ended } from "../../partition/own-operations.ts";
@@ -17,12 +17,12 @@ import type { WorkerLists } from "../worker-lists.ts";
 import { DatabaseValues } from "./database-values.ts";
 import { InboxReader } from "./inbox-reader.ts";
 import { LostWrites } from "./lost-writes.ts";
-import { StoreCheckpoints, finishUploads } from "./database-checkpoints.ts";
-import { type StoreNodeFacts, StoreNodes } from "./database-nodes.ts";
-import type { OpenedStore } from "./database-start.ts";
+import { DatabaseCheckpoints, finishUploads } from "./database-checkpoints.ts";
+import { type DatabaseNodeFacts, DatabaseNodes } from "./database-nodes.ts";
+import type { OpenedDatabase } from "./database-start.ts";
 
 /** The parts of the node that the engine uses. */
-export interface StoreHost {
+export interface DatabaseHost {
   readonly build: Build;
   readonly memory: { readonly report: MemoryReport | undefined };
   readonly workers: WorkerLists;
@@ -38,26 +38,26 @@ type Addresses = Pick<KnownNode, "address" | "http">;
 const noDocuments =
   "documents are stored only on this node's disk, not in the database; to accept that, set `documents: {keep: disk}` in truba.yaml or in the options of open()";
 
-export class StoreEngine {
-  readonly nodes: StoreNodes;
+export class DatabaseEngine {
+  readonly nodes: DatabaseNodes;
   readonly values: DatabaseValues;
   /** The error returned for every document write, or `undefined` if writes are accepted. */
   readonly documentRefusal: TrubaError | undefined;
-  readonly #opened: OpenedStore;
-  readonly #host: StoreHost;
-  readonly #logs: StoreLogs;
+  readonly #opened: OpenedDatabase;
+  readonly #host: DatabaseHost;
+  readonly #logs: DatabaseLogs;
   readonly #inbox: InboxReader;
   readonly #lost: readonly LostWrites[];
-  readonly #checkpoints: readonly StoreCheckpoints[];
+  readonly #checkpoints: readonly DatabaseCheckpoints[];
   readonly #startedMs: number;
   #addresses: Addresses = { address: undefined, http: undefined };
   #failure: Error | undefined;
 
-  constructor({ random, logger }: Environment, opened: OpenedStore, host: StoreHost) {
-    const { store, clock, identity, deadAfterMs = limits.deadAfterMs } = opened;
+  constructor({ random, logger }: Environment, opened: OpenedDatabase, host: DatabaseHost) {
+    const { database, clock, identity, deadAfterMs = limits.deadAfterMs } = opened;
     const { logClock, disk, replicas, wake } = host;
     const onFatal = (error: unknown): void => host.fail(asError(error));
-    const shared = { store, clock, logger, node: identity.nodeId, onFatal };
+    const shared = { database, clock, logger, node: identity.nodeId, onFatal };
     this.#opened = opened;
     this.#host = host;
     this.#startedMs = clock.wallMs();
@@ -65,14 +65,14 @@ export class StoreEngine {
       this.documentRefusal = new TrubaError("DOCUMENTSOFF", noDocuments);
     this.#inbox = new InboxReader({
       ...shared,
-      inbox: store.inbox,
+      inbox: database.inbox,
       random,
       partitions: () => replicas().partitions,
       isOldest: () => this.nodes.nodes().find(isCaughtUp)?.isSelf === true,
-      notifies: () => store.notifies,
+      notifies: () => database.notifies,
       want: () => this.#logs.want(),
     });
-    this.#logs = new StoreLogs({
+    this.#logs = new DatabaseLogs({
       ...shared,
       inbox: this.#inbox,
       partitions: identity.partitions,
@@ -86,14 +86,14 @@ export class StoreEngine {
         must(this.#lost[log]).fetched(entry, isOwn);
       },
     });
-    this.nodes = new StoreNodes({
+    this.nodes = new DatabaseNodes({
       ...shared,
       deadAfterMs,
       level: () => Math.max(opened.level, ...replicas().partitions.map(({ level }) => level)),
       partitions: () => replicas().partitions,
       facts: () => this.#facts(),
       workers: host.workers,
-      database: () => this.#database(),
+      state: () => this.#state(),
     });
     const positionOf = (id: number): number => must(replicas().partitions[id]).position;
     this.values = new DatabaseValues({ ...shared, logs: this.logs, positionOf });
@@ -101,12 +101,12 @@ export class StoreEngine {
     this.#checkpoints = this.logs.map((log) => {
       const lost = must(this.#lost[log.id]);
       const { nodes: view, values } = this;
-      return new StoreCheckpoints({ ...shared, log, disk, replicas, lost, view, values });
+      return new DatabaseCheckpoints({ ...shared, log, disk, replicas, lost, view, values });
     });
   }
 
   /** The logs, by partition number. */
-  get logs(): readonly StoreLog[] {
+  get logs(): readonly DatabaseLog[] {
     return this.#logs.logs;
   }
 
@@ -159,12 +159,12 @@ export class StoreEngine {
 
   /** Finishes or briefly waits for uploads, deregisters the node, and disconnects. */
   async stop(): Promise<void> {
-    const { store, clock, identity, finishMaxMs = Infinity } = this.#opened;
+    const { database, clock, identity, finishMaxMs = Infinity } = this.#opened;
     await finishUploads(this.#checkpoints, { nodes: this.nodes, clock, maxMs: finishMaxMs });
     const end = (): void => this.fail(new Error("the node has stopped"));
     const deadline = clock.after(limits.peerSilenceMaxMs, end, true);
     await Promise.all(this.#checkpoints.map((checkpoints) => checkpoints.stop()));
-    if (this.#logs.trouble === undefined) await store.leave(identity.nodeId).catch(() => {});
+    if (this.#logs.trouble === undefined) await database.leave(identity.nodeId).catch(() => {});
     deadline.cancel();
     end();
   }
@@ -179,7 +179,7 @@ export class StoreEngine {
     this.#inbox.stop();
     this.values.stop();
     for (const checkpoints of this.#checkpoints) void checkpoints.stop();
-    this.#opened.store.close();
+    this.#opened.database.close();
   }
 
   /** Ends the writers of unlisted nodes. Short-lived processes exit before those would time out. */
@@ -193,9 +193,9 @@ export class StoreEngine {
         if (this.nodes.isUnlisted(writer.node)) partition.propose(ended(writer));
   }
 
-  #facts(): StoreNodeFacts {
+  #facts(): DatabaseNodeFacts {
     const leads = this.logs.every(({ leadingTerm }) => leadingTerm > 0);
-    const reached = ({ adrift, id }: StoreLog): number =>
+    const reached = ({ adrift, id }: DatabaseLog): number =>
       adrift === undefined ? must(this.#host.replicas().partitions[id]).position : 0;
     return {
       ...this.#addresses,
@@ -212,8 +212,8 @@ export class StoreEngine {
     };
   }
 
-  #database(): DatabaseState {
-    const { name, notifies, inbox } = this.#opened.store;
+  #state(): DatabaseState {
+    const { name, notifies, inbox } = this.#opened.database;
     return {
       name,
       notifies,

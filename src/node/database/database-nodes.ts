@@ -1,4 +1,4 @@
-/** The nodes that share a store. Once a second, each writes its own row and reads the others. */
+/** The nodes that share a database. Once a second, each writes its own row and reads the others. */
 import type { Clock } from "../../base/time/clock.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { type Build, buildOf } from "../../base/feature-level.ts";
@@ -12,19 +12,19 @@ import type {
 } from "../../cluster/cluster-view.ts";
 import { bytesOf, totalsOf } from "../../cluster/partition-totals.ts";
 import { checkUpgrade } from "../../cluster/roster/upgrade-check.ts";
-import type { LogStore, NodeRow } from "../../log/database/log-database.ts";
+import type { LogDatabase, NodeRow } from "../../log/database/log-database.ts";
 import type { Partition } from "../../partition/partition.ts";
 import type { NodeWatch } from "../../partition/failure-detector.ts";
 import type { WorkerLists } from "../worker-lists.ts";
 
 /** The content of a row, as JSON. */
-export interface StoreNodeFacts
+export interface DatabaseNodeFacts
   extends
     Partial<Build>,
     Pick<KnownNode, "name" | "address" | "http" | "role" | "term" | "lag" | "memory" | "workers"> {
   /** The node's name as a document author. Default: `name`. */
   readonly source?: string | undefined;
-  /** When this run of the node started, by the store's clock. */
+  /** When this run of the node started, by the database's clock. */
   readonly startedMs: number;
   /** Set while the node catches up: its position in each log, or 0 while loading the checkpoint. */
   readonly reached?: readonly number[] | undefined;
@@ -32,20 +32,20 @@ export interface StoreNodeFacts
   readonly needed?: readonly (number | null)[] | undefined;
 }
 
-interface StoreNodesParts {
-  readonly store: LogStore;
+interface DatabaseNodesParts {
+  readonly database: LogDatabase;
   readonly clock: Clock;
   readonly node: number;
   readonly deadAfterMs: number;
   readonly workers: WorkerLists;
   level(): number;
   partitions(): readonly Partition[];
-  facts(): StoreNodeFacts;
-  database(): DatabaseState;
+  facts(): DatabaseNodeFacts;
+  state(): DatabaseState;
   onFatal(error: Error): void;
 }
 
-interface Member extends StoreNodeFacts {
+interface Member extends DatabaseNodeFacts {
   readonly node: number;
   readonly ageMs: number;
 }
@@ -53,7 +53,7 @@ interface Member extends StoreNodeFacts {
 /** A heartbeat older than this is overdue. */
 const overdueMs = 1_500;
 
-export class StoreNodes implements ClusterView, NodeWatch {
+export class DatabaseNodes implements ClusterView, NodeWatch {
   /** The database replicates the data, so Truba counts it as one replica. */
   readonly replicationFactor = 1;
   readonly replicas = 1;
@@ -61,7 +61,7 @@ export class StoreNodes implements ClusterView, NodeWatch {
   readonly placementVersion = 0;
   readonly removedSources = [];
   readonly deadAfterTicks: number;
-  readonly #parts: StoreNodesParts;
+  readonly #parts: DatabaseNodesParts;
   #others: readonly Member[] = [];
   #readAtMs = -Infinity;
   /** The time since which every read of the rows has been on time. */
@@ -70,19 +70,19 @@ export class StoreNodes implements ClusterView, NodeWatch {
   /** The number of heartbeats that found a later run in this node's row. */
   #overwritten = 0;
 
-  constructor(parts: StoreNodesParts) {
+  constructor(parts: DatabaseNodesParts) {
     this.#parts = parts;
     this.deadAfterTicks = Math.ceil(parts.deadAfterMs / 1_000);
   }
 
   /** Sends a heartbeat, or joins one in flight. Never rejects: the exchanges report outages. */
   sendHeartbeat(): Promise<void> {
-    const { store, node, clock } = this.#parts;
+    const { database, node, clock } = this.#parts;
     const askedMs = clock.monotonicMs();
     const workers = this.#parts.workers.report(
       this.#others.filter(({ ageMs }) => ageMs <= limits.peerSilenceMaxMs),
     );
-    this.#beating ??= store
+    this.#beating ??= database
       .beat(node, JSON.stringify({ ...this.#parts.facts(), workers }))
       .then((rows) => this.#read(rows, askedMs))
       .catch(() => {})
@@ -100,7 +100,7 @@ export class StoreNodes implements ClusterView, NodeWatch {
   }
 
   /** Whether no heartbeat has succeeded for as long as a stop waits. */
-  get isStoreSilent(): boolean {
+  get isDatabaseSilent(): boolean {
     return this.#sinceReadMs >= limits.clientStopMaxMs;
   }
 
@@ -141,13 +141,13 @@ export class StoreNodes implements ClusterView, NodeWatch {
     return this.nodes().find(({ isUp }) => isUp)?.isSelf === true;
   }
 
-  /** A store has no roster, so the cluster's feature level is the highest of any partition. */
+  /** A database has no roster, so the cluster's feature level is the highest of any partition. */
   get level(): number {
     return this.#parts.level();
   }
 
   get database(): DatabaseState {
-    return this.#parts.database();
+    return this.#parts.state();
   }
 
   nodes(): readonly KnownNode[] {
@@ -181,7 +181,7 @@ export class StoreNodes implements ClusterView, NodeWatch {
   }
 
   setPlacement(): Promise<void> {
-    const text = `the log is in ${this.#parts.store.name}: every instance holds all partitions`;
+    const text = `the log is in ${this.#parts.database.name}: every instance holds all partitions`;
     return Promise.reject(new TrubaError("BADVALUE", text));
   }
 
@@ -190,12 +190,12 @@ export class StoreNodes implements ClusterView, NodeWatch {
   }
 
   setReplicationFactor(): Promise<void> {
-    const text = `the log is in ${this.#parts.store.name}: configure replication in the database`;
+    const text = `the log is in ${this.#parts.database.name}: configure replication in the database`;
     return Promise.reject(new TrubaError("BADVALUE", text));
   }
 
   removeMember(): Promise<number> {
-    const text = `the log is in ${this.#parts.store.name}: to remove an instance, stop it`;
+    const text = `the log is in ${this.#parts.database.name}: to remove an instance, stop it`;
     return Promise.reject(new TrubaError("BADVALUE", text));
   }
 
@@ -204,7 +204,7 @@ export class StoreNodes implements ClusterView, NodeWatch {
     if (!(await this.#maybeReadAgain()))
       throw new TrubaError(
         "NOQUORUM",
-        `cannot read the list of instances from ${this.#parts.store.name}`,
+        `cannot read the list of instances from ${this.#parts.database.name}`,
       );
     checkUpgrade(this.nodes(), upgrade);
   }
@@ -223,7 +223,7 @@ export class StoreNodes implements ClusterView, NodeWatch {
 
   #read(rows: readonly NodeRow[], askedMs: number): void {
     const members = rows.map(({ facts, ...row }): Member =>
-      Object.assign(JSON.parse(facts) as StoreNodeFacts, row),
+      Object.assign(JSON.parse(facts) as DatabaseNodeFacts, row),
     );
     this.#others = members.filter(({ node }) => node !== this.#parts.node);
     if (askedMs - this.#readAtMs > overdueMs) this.#steadySinceMs = askedMs;

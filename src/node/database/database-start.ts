@@ -1,10 +1,10 @@
-/** Connects a data directory to a store. The store determines which cluster the node belongs to. */
+/** Connects a data directory to a database, which determines the cluster of the node. */
 import type { Environment } from "../../base/environment.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { type Build, firstLevel } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import { randomHex } from "../../base/random.ts";
-import type { LogStore, StoreCluster } from "../../log/database/log-database.ts";
+import type { LogDatabase, DatabaseCluster } from "../../log/database/log-database.ts";
 import {
   type BootstrapOptions,
   type StoredIdentity,
@@ -13,11 +13,11 @@ import {
   isConfirmed,
   readOrMakeIdentity,
 } from "../identity.ts";
-import { StoreClock } from "./database-clock.ts";
+import { DatabaseClock } from "./database-clock.ts";
 
-export interface StoreOptions {
-  /** The node takes ownership of the store and closes it. */
-  readonly store: LogStore;
+export interface DatabaseOptions {
+  /** The node takes ownership of these connections and closes them. */
+  readonly database: LogDatabase;
   /** Default `limits.deadAfterMs`. */
   readonly deadAfterMs?: number | undefined;
   /** How long a stop may wait for an upload that no later node might finish. Default: no limit. */
@@ -28,23 +28,23 @@ export interface StoreOptions {
   readonly keepsDocuments?: boolean | undefined;
 }
 
-export interface OpenedStore extends StoreOptions {
+export interface OpenedDatabase extends DatabaseOptions {
   readonly identity: StoredIdentity;
-  readonly clock: StoreClock;
-  /** See `StoreCluster.level`. */
+  readonly clock: DatabaseClock;
+  /** See `DatabaseCluster.level`. */
   readonly level: number;
 }
 
-/** Rejects like `LogStore.open`, or with BADCONFIG if the options, directory and store disagree. */
-export async function openStore(
+/** Rejects like `LogDatabase.open`, or with BADCONFIG if the options, directory and database disagree. */
+export async function openDatabase(
   environment: Environment,
   options: BootstrapOptions & Build & { readonly dataDirectory: string },
-  log: StoreOptions,
-): Promise<OpenedStore> {
+  log: DatabaseOptions,
+): Promise<OpenedDatabase> {
   const { dataDirectory: path } = options;
-  const { store } = log;
+  const { database } = log;
   if (options.placement === "spread") {
-    const text = `placement is spread, but the log is in ${store.name}, where every instance holds all partitions; omit the option`;
+    const text = `placement is spread, but the log is in ${database.name}, where every instance holds all partitions; omit the option`;
     throw new TrubaError("BADCONFIG", text);
   }
   const isUsed = isConfirmed(environment.files, path);
@@ -53,8 +53,8 @@ export async function openStore(
     const text = `the data directory ${path} has its own log, which cannot be moved into a database; use an empty directory`;
     throw new TrubaError("BADCONFIG", text);
   }
-  const check = (found: StoreCluster | undefined): void => {
-    const problem = mismatch(found, { options, known, name: store.name });
+  const check = (found: DatabaseCluster | undefined): void => {
+    const problem = mismatch(found, { options, known, name: database.name });
     if (problem !== undefined) throw new TrubaError("BADCONFIG", problem);
   };
   const founded = {
@@ -63,11 +63,11 @@ export async function openStore(
     partitions: options.partitions ?? identityDefaults.partitions,
     level: options.maxLevel,
   };
-  const { wallMs, level = firstLevel, ...cluster } = await store.open(founded, check);
+  const { wallMs, level = firstLevel, ...cluster } = await database.open(founded, check);
   // Check again, because another node may have created the cluster meanwhile.
   check(cluster);
   warnOfClock(environment, wallMs);
-  const clock = new StoreClock(environment.clock, wallMs);
+  const clock = new DatabaseClock(environment.clock, wallMs);
   const identity =
     known ??
     readOrMakeIdentity(environment, path, options, {
@@ -81,7 +81,7 @@ export async function openStore(
 interface Expected {
   readonly options: BootstrapOptions & { readonly dataDirectory: string };
   readonly known: StoredIdentity | undefined;
-  /** The name of the store. */
+  /** The name of the database. */
   readonly name: string;
 }
 
@@ -89,7 +89,7 @@ interface Expected {
  * Describes any conflict. A used directory never founds a cluster: a dump may be awaiting restore.
  */
 function mismatch(
-  found: StoreCluster | undefined,
+  found: DatabaseCluster | undefined,
   { options, known, name }: Expected,
 ): string | undefined {
   const belongs = `the data directory ${options.dataDirectory} belongs to`;
@@ -106,8 +106,8 @@ function mismatch(
   return `${belongs} a different log than the one in ${name}; specify the matching database, or use an empty directory`;
 }
 
-function warnOfClock({ clock, logger }: Environment, storeMs: number): void {
-  const aheadMs = clock.wallMs() - storeMs;
+function warnOfClock({ clock, logger }: Environment, databaseMs: number): void {
+  const aheadMs = clock.wallMs() - databaseMs;
   if (Math.abs(aheadMs) <= limits.logTimeJumpMs) return;
   const seconds = (Math.abs(aheadMs) / 1_000).toFixed(1);
   const side = aheadMs > 0 ? "ahead of" : "behind";

@@ -1,5 +1,5 @@
 /**
- * Uploads and downloads checkpoints between a node's disk and the store, in pieces.
+ * Uploads and downloads checkpoints between a node's disk and the database, in pieces.
  *
  * A run is stored under a key that starts with the uploading node's id. A node that downloads the
  * run gives it a new run id, but records the key in its manifest. Its own checkpoints can then
@@ -7,7 +7,7 @@
  */
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
-import type { LogStore } from "../../log/database/log-database.ts";
+import type { LogDatabase } from "../../log/database/log-database.ts";
 import type {
   CheckpointTarget,
   PiecePlace,
@@ -23,13 +23,13 @@ import { type Manifest, decodeManifest, encodeManifest } from "../../state/manif
 import { type RunInfo, runFileName } from "../../state/sorted-file-format.ts";
 
 interface Upload {
-  readonly store: CheckpointTarget;
+  readonly database: CheckpointTarget;
   readonly log: number;
   readonly node: number;
   readonly disk: CheckpointStore;
   /** Omit it if the runs have just been verified. */
   readonly checkpointer?: Checkpointer;
-  /** The store's current checkpoint, whose runs are not uploaded again. */
+  /** The database's current checkpoint, whose runs are not uploaded again. */
   readonly stored?: StoredCheckpoint | undefined;
   /** Whether older states may have had values, even if the checkpoint has none. */
   readonly keepsValues?: boolean;
@@ -38,7 +38,7 @@ interface Upload {
 }
 
 interface Download {
-  readonly store: LogStore;
+  readonly database: LogDatabase;
   readonly log: number;
   readonly disk: CheckpointStore;
 }
@@ -50,22 +50,22 @@ type KeyedRun = Required<RunInfo>;
  * still finish. Resolves with the remaining unfinished pieces and the number of deleted ones.
  */
 export async function sweep(
-  { store, log, node, disk, stored }: Upload & { readonly store: StoredCheckpoints },
+  { database, log, node, disk, stored }: Upload & { readonly database: StoredCheckpoints },
   isRunning: (node: number) => boolean,
 ): Promise<{ present: PiecePlace[]; dropped: number }> {
   const named = new Set(stored?.files.map(({ key }) => key));
-  const unfinished = (await store.pieces(log)).filter(({ key }) => !named.has(key));
+  const unfinished = (await database.pieces(log)).filter(({ key }) => !named.has(key));
   const own = new Set(disk.runs.map((run) => ownKey(node, run)));
   const present = unfinished.filter(({ key }) => own.has(key) || isRunning(Number.parseInt(key)));
   const keys = new Set(unfinished.map(({ key }) => key));
   for (const { key } of present) keys.delete(key);
-  if (keys.size > 0) await store.dropFiles(log, [...keys]);
+  if (keys.size > 0) await database.dropFiles(log, [...keys]);
   return { present, dropped: unfinished.length - present.length };
 }
 
-/** Uploads the newest local checkpoint. Resolves with whether the store accepted it. */
+/** Uploads the newest local checkpoint. Resolves with whether the database accepted it. */
 export async function upload(given: Upload): Promise<boolean> {
-  const { store, log, node, disk, checkpointer, stored, present = [] } = given;
+  const { database, log, node, disk, checkpointer, stored, present = [] } = given;
   const known = new Map(stored && keyed(stored, log).runs.map((run) => [run.key, run]));
   const asStored = (run: RunInfo): KeyedRun =>
     known.get(run.key ?? "") ?? { ...run, key: ownKey(node, run) };
@@ -78,10 +78,10 @@ export async function upload(given: Upload): Promise<boolean> {
     const own = decodeManifest(exported.manifest, "the manifest to store", log);
     for (const run of own.runs.filter(isNew)) {
       const key = ownKey(node, run);
-      for (let offset = 0; offset < run.bytes; offset += limits.storePieceBytes) {
+      for (let offset = 0; offset < run.bytes; offset += limits.databasePieceBytes) {
         if (sent.has(`${key} ${offset}`)) continue;
-        const piece = await exported.read(runFileName(run.id), offset, limits.storePieceBytes);
-        await store.writePiece({ log, key, offset }, piece);
+        const piece = await exported.read(runFileName(run.id), offset, limits.databasePieceBytes);
+        await database.writePiece({ log, key, offset }, piece);
       }
     }
     const runs = own.runs.map(asStored);
@@ -90,7 +90,7 @@ export async function upload(given: Upload): Promise<boolean> {
     const keepsValues = given.keepsValues === true || valueBytes > 0;
     const mark = markOfToken(Buffer.from(token, "hex"));
     const files = runs.map(({ key, bytes }) => ({ key, bytes }));
-    return await store.commitCheckpoint(log, { position, mark, manifest, files }, keepsValues);
+    return await database.commitCheckpoint(log, { position, mark, manifest, files }, keepsValues);
   } finally {
     exported.release();
   }
@@ -98,22 +98,22 @@ export async function upload(given: Upload): Promise<boolean> {
 
 /**
  * Downloads the stored checkpoint and passes it to `adopt`. Passes `undefined` if there is none, in
- * which case the store has the complete log. Rejects with TrubaError DATADAMAGED.
+ * which case the database has the complete log. Rejects with TrubaError DATADAMAGED.
  */
 export async function download(
   given: Download,
   adopt: (received: ReceivedCheckpoint | undefined) => Promise<void>,
 ): Promise<void> {
-  const { store, log, disk } = given;
-  const stored = await store.checkpoints.checkpoint(log);
+  const { database, log, disk } = given;
+  const stored = await database.checkpoints.checkpoint(log);
   if (stored === undefined) return adopt(undefined);
-  const manifest = keyed(stored, log, store.name);
+  const manifest = keyed(stored, log, database.name);
   // This node's later runs will share a manifest with the stored ones, so their ids must differ.
   const receiver = disk.receive(manifest.nextRun);
   try {
     await receiver.begin(encodeManifest(manifest));
     if (!(await copyRuns(given, manifest.runs, receiver))) {
-      const now = await store.checkpoints.checkpoint(log);
+      const now = await database.checkpoints.checkpoint(log);
       if (now?.manifest.equals(stored.manifest) !== true)
         throw new Error("the checkpoint was replaced during the download");
     }
@@ -126,13 +126,13 @@ export async function download(
 
 /** Resolves with `false` at the first missing piece. */
 async function copyRuns(
-  { store, log }: Download,
+  { database, log }: Download,
   runs: readonly KeyedRun[],
   receiver: CheckpointReceiver,
 ): Promise<boolean> {
   for (const { id, key, bytes } of runs) {
     for (let offset = 0; offset < bytes;) {
-      const piece = await store.checkpoints.readPiece({ log, key, offset });
+      const piece = await database.checkpoints.readPiece({ log, key, offset });
       if (piece === undefined || piece.length === 0) return false;
       await receiver.write(runFileName(id), piece);
       offset += piece.length;

@@ -1,6 +1,6 @@
 /**
- * The storage of values on a node whose log is in a store. It has no files: a value that is not
- * cached is read from the store, together with all others that are waiting.
+ * The storage of values on a node whose log is in a database. It has no files: a value that is not
+ * cached is read from the database, together with all others that are waiting.
  *
  * Each heartbeat names the oldest state whose values this node may still read, and the node that
  * compacts values waits for it (value-compactor.ts). So only a node that has been silent, or whose
@@ -12,9 +12,9 @@ import { TrubaError, errorText } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { Logger } from "../../base/logger.ts";
 import { type Clock, delay, nextTurn } from "../../base/time/clock.ts";
-import type { LogStore } from "../../log/database/log-database.ts";
-import type { StoreLog } from "../../log/database/database-log.ts";
-import { type FoundValues, StoreReadError } from "../../log/database/stored-values.ts";
+import type { LogDatabase } from "../../log/database/log-database.ts";
+import type { DatabaseLog } from "../../log/database/database-log.ts";
+import { type FoundValues, DatabaseReadError } from "../../log/database/stored-values.ts";
 import { FailedValues } from "../../values/failed-values.ts";
 import { replacedText } from "../../values/partition-values.ts";
 import { ReadRetries } from "../../values/read-retries.ts";
@@ -23,8 +23,8 @@ import type { ReadPurpose, ValueDamage, ValueSink } from "../../values/value-sou
 import type { PinnedValues, UnreadableValues, ValueStorage } from "../../values/value-storage.ts";
 
 interface DatabaseValuesParts {
-  readonly store: LogStore;
-  readonly logs: readonly StoreLog[];
+  readonly database: LogDatabase;
+  readonly logs: readonly DatabaseLog[];
   readonly clock: Clock;
   readonly logger: Logger;
   /** The position of the entry that the partition has applied last, or is applying. */
@@ -77,7 +77,7 @@ export class DatabaseValues implements ValueStorage {
   }
 
   get isUsable(): boolean {
-    return this.#parts.store.values.isUsable;
+    return this.#parts.database.values.isUsable;
   }
 
   isUsed(partition: number): boolean {
@@ -212,26 +212,29 @@ export class DatabaseValues implements ValueStorage {
       this.#trouble = this.#failedAlone = undefined;
       for (const [index, read] of part.entries()) {
         if (!reads.has(read)) continue;
-        if (found instanceof StoreReadError)
+        if (found instanceof DatabaseReadError)
           this.#end(read, this.#noteError(read.reference, found));
         else this.#judge(read, found.values[index], found);
       }
     }
     if (!batch.some((read) => reads.has(read))) return;
-    await delay(clock, this.outage === undefined ? limits.storePollMs : limits.storeRetryMaxMs);
+    await delay(
+      clock,
+      this.outage === undefined ? limits.databasePollMs : limits.databaseRetryMaxMs,
+    );
   }
 
   /** One bad page fails a whole query, so a batch with a read error is halved until it is found. */
   async *#fetch<Item extends Pick<Read, "reference">>(
     partition: number,
     part: readonly Item[],
-  ): AsyncIterable<{ part: readonly Item[]; found: FoundValues | StoreReadError | string }> {
-    const { store, logs } = this.#parts;
+  ): AsyncIterable<{ part: readonly Item[]; found: FoundValues | DatabaseReadError | string }> {
+    const { database, logs } = this.#parts;
     const references = part.map(({ reference }) => reference);
-    const found = await store.values
+    const found = await database.values
       .read(must(logs[partition]).point, references)
-      .catch((error: unknown) => (error instanceof StoreReadError ? error : errorText(error)));
-    if (found instanceof StoreReadError && part.length > 1) {
+      .catch((error: unknown) => (error instanceof DatabaseReadError ? error : errorText(error)));
+    if (found instanceof DatabaseReadError && part.length > 1) {
       yield* this.#fetch(partition, part.slice(0, part.length >> 1));
       yield* this.#fetch(partition, part.slice(part.length >> 1));
     } else yield { part, found };
@@ -246,7 +249,7 @@ export class DatabaseValues implements ValueStorage {
       if (typeof found === "string") return;
       for (const { reference } of part) {
         if (failures.sinceMs(reference) === undefined) continue;
-        if (found instanceof StoreReadError) this.#noteError(reference, found);
+        if (found instanceof DatabaseReadError) this.#noteError(reference, found);
         else failures.delete(reference);
       }
     }
@@ -254,16 +257,16 @@ export class DatabaseValues implements ValueStorage {
 
   /** Reads a byte of the newest entry in the same way as a value. */
   #canReadLog(): Promise<boolean> {
-    const { store, logs } = this.#parts;
+    const { database, logs } = this.#parts;
     const { point } = must(logs[0]);
     const byte = { position: point.position, offset: 0, length: 1, checksum: 0 };
-    return store.values.read(point, [byte]).then(
+    return database.values.read(point, [byte]).then(
       () => true,
       () => false,
     );
   }
 
-  #noteError(reference: NodeReference, { message }: StoreReadError): ValueDamage {
+  #noteError(reference: NodeReference, { message }: DatabaseReadError): ValueDamage {
     const { clock, logger } = this.#parts;
     const { failures } = this.#of(reference.partition);
     const damage = `${this.#placeOf(reference)}: ${message}`;
@@ -282,11 +285,11 @@ export class DatabaseValues implements ValueStorage {
   }
 
   #placeOf({ partition, position, offset }: NodeReference): string {
-    return `${this.#parts.store.name}, entry ${position} of partition ${partition} at offset ${offset}`;
+    return `${this.#parts.database.name}, entry ${position} of partition ${partition} at offset ${offset}`;
   }
 
   #judge(read: Read, bytes: Buffer | undefined, { hasPoint, checkpoint }: FoundValues): void {
-    const { store, logs, logger } = this.#parts;
+    const { database, logs, logger } = this.#parts;
     const { reference } = read;
     const { partition } = reference;
     if (bytes?.length === reference.length && checksum(bytes) === reference.checksum) {
@@ -296,9 +299,9 @@ export class DatabaseValues implements ValueStorage {
     if (checkpoint > read.position && (bytes === undefined || !hasPoint)) {
       // This state cannot apply its next entry any more.
       if (read.purpose === "comparison") must(logs[partition]).setAdrift("trimmed");
-      return this.#end(read, { outage: `${store.name} no longer has it; this node was behind` });
+      return this.#end(read, { outage: `${database.name} no longer has it; this node was behind` });
     }
-    // The store has lost entries. The next exchange notices that, and the state is closed.
+    // The database has lost entries. The next exchange notices that, and the state is closed.
     if (!hasPoint) return;
     const fault = bytes === undefined ? "it is missing" : "checksum mismatch";
     const damage = `${this.#placeOf(reference)}: ${fault}`;
@@ -309,11 +312,11 @@ export class DatabaseValues implements ValueStorage {
   }
 
   #failed(partition: number, batch: readonly Read[], why: string): void {
-    const { store, logs, clock, logger } = this.#parts;
+    const { database, logs, clock, logger } = this.#parts;
     const lastMs = clock.monotonicMs();
     const firstMs = this.#failedAlone?.firstMs ?? lastMs;
     this.#failedAlone = must(logs[partition]).reachedTerm > 0 ? { firstMs, lastMs } : undefined;
-    const text = `reading values from ${store.name} failed: ${why}`;
+    const text = `reading values from ${database.name} failed: ${why}`;
     if (text !== this.#trouble?.text && !this.#isStopped) logger.warn({}, `${text}; retrying`);
     this.#trouble = { text, sinceMs: this.#trouble?.sinceMs ?? clock.monotonicMs() };
     const outage = this.#troubleLasting(limits.storeAnswerMaxMs);

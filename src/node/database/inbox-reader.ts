@@ -22,7 +22,7 @@ import type {
   InboxRow,
   InboxSettlement,
   InboxSummary,
-  StoreInbox,
+  DatabaseInbox,
 } from "../../log/database/inbox.ts";
 import type { Partition } from "../../partition/partition.ts";
 import { InboxBarriers } from "./inbox-barriers.ts";
@@ -31,7 +31,7 @@ import { announce, awaitsLevel, claimsOf, settlementOf } from "./inbox-entries.t
 import { InboxRetries } from "./inbox-retries.ts";
 
 interface InboxReaderParts {
-  readonly inbox: StoreInbox;
+  readonly inbox: DatabaseInbox;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -113,14 +113,14 @@ export class InboxReader {
   request(): InboxRequest | undefined {
     const { clock, random } = this.#parts;
     const nowMs = clock.monotonicMs();
-    const polls = !this.#parts.notifies() && nowMs - this.#askedAtMs >= limits.storePollMs / 2;
+    const polls = !this.#parts.notifies() && nowMs - this.#askedAtMs >= limits.databasePollMs / 2;
     if (!this.#isDue && !(polls && this.summary !== undefined)) return undefined;
     this.#isDue = false;
     this.#askedAtMs = nowMs;
     const partitions = this.#parts.partitions();
     const rows = this.#rows;
     this.#rows = [];
-    // A state that is being replaced may not match the cursor that the store will check.
+    // A state that is being replaced may not match the cursor that the database will check.
     if (!partitions.every(({ mayPropose, level }) => mayPropose && supports(level, "inbox"))) {
       this.#claimed = [];
       return undefined;

@@ -4,8 +4,8 @@
  */
 import { Fifo } from "../../base/fifo.ts";
 import type { Logger } from "../../base/logger.ts";
-import type { StoreEntry } from "../../log/database/log-database.ts";
-import type { StoreLog } from "../../log/database/database-log.ts";
+import type { DatabaseEntry } from "../../log/database/log-database.ts";
+import type { DatabaseLog } from "../../log/database/database-log.ts";
 import { readBatchHeader } from "../../partition/batch.ts";
 
 const rememberedMaxCount = 16_384;
@@ -23,18 +23,18 @@ export class LostWrites {
    * The number of lost operations. A lower bound: entries below the checkpoint cannot be compared.
    */
   operations = 0;
-  readonly #log: StoreLog;
+  readonly #log: DatabaseLog;
   readonly #logger: Logger;
   readonly #written = new Fifo<Written>();
   /** The entries not yet found again, by position. Set only while the log is being reread. */
   #missing: Map<number, Written> | undefined;
 
-  constructor(log: StoreLog, logger: Logger) {
+  constructor(log: DatabaseLog, logger: Logger) {
     this.#log = log;
     this.#logger = logger;
   }
 
-  fetched({ position, mark, batch }: StoreEntry, isOwn: boolean): void {
+  fetched({ position, mark, batch }: DatabaseEntry, isOwn: boolean): void {
     const isFound = this.#missing?.get(position)?.mark === mark && this.#missing.delete(position);
     if (!isOwn && !isFound) return;
     const { writer, count } = readBatchHeader(batch);
@@ -42,7 +42,7 @@ export class LostWrites {
     if (this.#written.length > rememberedMaxCount) this.#written.shift();
   }
 
-  /** Called when the log has lost its place in the store and will be reread after `position`. */
+  /** Called when the log has lost its place in the database and will be reread after `position`. */
   restartsAt(position: number): void {
     if (this.#log.adrift === "lost") this.#missing ??= new Map();
     for (let each = this.#written.shift(); each !== undefined; each = this.#written.shift())

@@ -1,6 +1,6 @@
 /**
- * Deletes the dead values of one log from the store. The node that has stored a checkpoint sends
- * its references, range by range, and the store deletes everything else. That happens once all
+ * Deletes the dead values of one log from the database. The node that has stored a checkpoint sends
+ * its references, range by range, and the database deletes everything else. That happens once all
  * running nodes have passed the checkpoint, and only if it frees enough to be worth a scan of the
  * rows. No node keeps any state for it, so any other can take over.
  */
@@ -9,7 +9,7 @@ import { errorText } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Clock } from "../../base/time/clock.ts";
-import type { LogStore } from "../../log/database/log-database.ts";
+import type { LogDatabase } from "../../log/database/log-database.ts";
 import { markOfToken } from "../../log/database/database-token.ts";
 import type { LiveRange } from "../../log/database/stored-values.ts";
 import { exportedBytesOf, referenceScan } from "../../partition/exported-partition.ts";
@@ -19,13 +19,13 @@ import type { ExportedCheckpoint } from "../../state/checkpoint-transfer.ts";
 import type { Reference } from "../../values/reference.ts";
 import { type ReferenceScan, sortedReferences } from "../../values/sorted-references.ts";
 import type { DiskReplicas } from "../disk-replicas.ts";
-import type { StoreNodes } from "./database-nodes.ts";
+import type { DatabaseNodes } from "./database-nodes.ts";
 
 interface CompactorParts {
-  readonly store: LogStore;
+  readonly database: LogDatabase;
   readonly log: number;
   readonly disk: DiskReplicas;
-  readonly nodes: StoreNodes;
+  readonly nodes: DatabaseNodes;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -55,9 +55,9 @@ export class ValueCompactor {
 
   /** Schedules a pass with the newest local checkpoint. */
   async offer(): Promise<void> {
-    const { store, disk, log } = this.#parts;
+    const { database, disk, log } = this.#parts;
     this.needsCheckpoint = false;
-    if (!store.values.isUsable || disk.store(log).state === undefined) return;
+    if (!database.values.isUsable || disk.store(log).state === undefined) return;
     const newest = await disk.store(log).exportFiles();
     for (const replaced of this.#checkpoints.splice(1, 1, newest)) replaced.release();
     this.#begin(() => this.#work());
@@ -86,13 +86,13 @@ export class ValueCompactor {
 
   /** Deletions hardly make the log grow, and an earlier node may have stopped before its pass. */
   async #check({ position, stack, checkpointer }: Partition): Promise<void> {
-    const { store, log, nodes } = this.#parts;
-    if (!store.values.isUsable || position === this.#cleanPosition || !nodes.isOldest) return;
+    const { database, log, nodes } = this.#parts;
+    if (!database.values.isUsable || position === this.#cleanPosition || !nodes.isOldest) return;
     const maxBytes = keptMaxBytes(stack.values.liveBytes, checkpointer.runBytes);
     // The exchanges report an outage.
-    const bytes = await store.values.keptBytes(log).catch(() => undefined);
+    const bytes = await database.values.keptBytes(log).catch(() => undefined);
     if (bytes === undefined) return;
-    if (bytes <= maxBytes + limits.storeCheckpointBytes) this.#cleanPosition = position;
+    if (bytes <= maxBytes + limits.databaseCheckpointBytes) this.#cleanPosition = position;
     else this.needsCheckpoint = this.#checkpoints.length === 0;
   }
 
@@ -112,18 +112,18 @@ export class ValueCompactor {
 
   /** Resolves with `false` if it must be repeated later. */
   async #maybeCompact(runs: ExportedCheckpoint): Promise<boolean> {
-    const { store, log, nodes, clock } = this.#parts;
+    const { database, log, nodes, clock } = this.#parts;
     const { position, token, valueBytes } = stateOfManifest(runs.manifest, "the manifest", log);
     const point = { log, position, mark: markOfToken(Buffer.from(token, "hex")) };
     const maxBytes = keptMaxBytes(valueBytes, exportedBytesOf([runs]));
-    if ((await store.values.keptBytes(log)) <= maxBytes) return true;
+    if ((await database.values.keptBytes(log)) <= maxBytes) return true;
     if (!(await nodes.haveAllPassed(log, position))) return false;
     const scan = valueBytes === 0 ? () => {} : referenceScan(runs, log);
     let after: number | undefined = 0;
     for await (const range of liveRanges(scan, position))
       while (after < range.upTo) {
         if (clock.monotonicMs() >= this.#endMs) return false;
-        after = await store.values.compact(point, { ...range, after });
+        after = await database.values.compact(point, { ...range, after });
         if (after === undefined) return true;
       }
     return true;
@@ -152,7 +152,7 @@ async function* liveRanges(
   for await (const window of sortedReferences(scan))
     for (const reference of window) {
       const upTo = references.at(-1)?.position ?? 0;
-      if (references.length >= limits.storeCompactionCount && reference.position > upTo) {
+      if (references.length >= limits.databaseCompactionCount && reference.position > upTo) {
         yield { upTo, references };
         references = [];
       }

@@ -79,7 +79,7 @@ export interface RequestedNode {
   readonly load: PipelineLoad;
   readonly pipelineMaxBytes: number;
   /** Set if the log is in a database. */
-  readonly store?: { inboxBarrier(): Promise<void> } | undefined;
+  readonly database?: { inboxBarrier(): Promise<void> } | undefined;
   /** Whether no other node accepts writes, so that the local state has every acknowledged write. */
   isAlone(): boolean;
   /** The number of nodes that are guaranteed to hold a committed write. */
@@ -171,15 +171,15 @@ export class Requests {
     signal?.throwIfAborted();
     const isLocal = context.consistency === "local" && !("waitMs" in request);
     const asked = { verb, request } as AnyRequest;
-    const { routes, store } = this.#node;
+    const { routes, database } = this.#node;
     // An SQL transaction that has just committed may have pushed a task with this key.
     if (
-      store !== undefined &&
+      database !== undefined &&
       verb === "queue.task" &&
       "key" in request &&
       supports(this.level, "taskKeys")
     )
-      await store.inboxBarrier();
+      await database.inboxBarrier();
     if (isLocal)
       try {
         const response = await queryRequest(asked, routes, { isLocal, signal });

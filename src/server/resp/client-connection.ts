@@ -245,7 +245,7 @@ export abstract class ClientConnection implements Reader, ListedClient {
     barrier: Promise<void> | (() => Promise<void> | undefined) | undefined,
     ways: TurnRead,
   ): void {
-    const { requests, routing, store } = this.context.node;
+    const { requests, routing, database } = this.context.node;
     const holdsWrites = this.order.readWaits(
       scope,
       barrier !== undefined || this.context.node.hasReferences,
@@ -273,7 +273,8 @@ export abstract class ClientConnection implements Reader, ListedClient {
       if (isHere())
         outcome = await (typeof early === "function" ? outcomeOfBarrier(early()) : early);
       // A read without a single key may not need the partition that failed the barrier.
-      if (scope === "all" && outcome?.kind === "error" && store === undefined) outcome = undefined;
+      if (scope === "all" && outcome?.kind === "error" && database === undefined)
+        outcome = undefined;
       if (outcome === undefined || !isHere()) {
         try {
           if (!this.#closed) queried = await ways.query();

@@ -47,9 +47,9 @@ function valueWarningOf(node: ServerContext["node"], damaged: number): string | 
   return warnings.join("; ") || undefined;
 }
 
-function remedyOf({ store, peers }: ServerContext["node"]): string {
+function remedyOf({ database, peers }: ServerContext["node"]): string {
   const source =
-    store === undefined
+    database === undefined
       ? 'with the node stopped, "truba verify" names'
       : "the errors of reads name";
   const condition = peers.repairs.exist ? " if no other replica can repair them" : "";

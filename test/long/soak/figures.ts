@@ -22,7 +22,7 @@ const table = {
   // The base, the deltas, the delta that starts a merge, its output, and a delta written meanwhile.
   runs: { title: "most checkpoint files in a partition", max: limits.deltasMaxCount + 4 },
   files: { title: "other files, less history", unit: 8 },
-  tables: { title: "PostgreSQL tables", isBytes: true, unit: limits.storeCheckpointBytes },
+  tables: { title: "PostgreSQL tables", isBytes: true, unit: limits.databaseCheckpointBytes },
   history: { title: "history of documents", isBytes: true },
   resident: { title: "resident memory", isBytes: true, unit: "segment" },
   heap: { title: "heap after GC", isBytes: true, unit: 2 * mebibyte },

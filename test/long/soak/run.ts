@@ -186,7 +186,7 @@ class Observation {
 
 /** On PostgreSQL, each of the four partitions has a log of its own to replay. */
 function logStepBytesOf(plan: Plan): number {
-  return plan.target === "postgres" ? 4 * limits.storeCheckpointBytes : segmentBytesOf(plan);
+  return plan.target === "postgres" ? 4 * limits.databaseCheckpointBytes : segmentBytesOf(plan);
 }
 
 function conditionsOf(plan: Plan): Conditions {

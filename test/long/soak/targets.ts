@@ -47,7 +47,7 @@ export function bytesPerSecondOf(plan: Plan): number {
   // A spread node has three of the four partitions.
   const ofLog = (4.5 * segmentBytesOf(plan)) / (plan.target === "spread" ? 3 / 4 : 1);
   // The tables are full once each of the four partitions has stored two checkpoints.
-  const ofTables = plan.target === "postgres" ? 8 * limits.storeCheckpointBytes : 0;
+  const ofTables = plan.target === "postgres" ? 8 * limits.databaseCheckpointBytes : 0;
   const minimum = 500_000;
   return Math.max(minimum, Math.max(ofLog, ofTables) / (plan.loadMs / 3_000));
 }

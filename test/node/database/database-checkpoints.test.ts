@@ -5,7 +5,7 @@ import { HostClock } from "../../../simulator/cluster/host-clock.ts";
 import { withLimits } from "../../../simulator/cluster/small-limits.ts";
 import { SimulatedClock } from "../../../simulator/simulated-clock.ts";
 import { SimulatedDatabase } from "../../../simulator/database/simulated-database.ts";
-import { SimulatedStore } from "../../../simulator/database/database-connection.ts";
+import { DatabaseConnection } from "../../../simulator/database/database-connection.ts";
 import { delay } from "../../../src/base/time/clock.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { MemoryFileSystem } from "../../../src/base/files/memory-file-system.ts";
@@ -16,7 +16,7 @@ import { openNode, stopNode } from "../../support/node-builder.ts";
 
 const taskBytes = 10_000;
 /** Ten tasks trigger a checkpoint, and uploading its hundred pieces takes about ten seconds. */
-const small = { storeCheckpointBytes: 10 * taskBytes, storePieceBytes: 1_000 };
+const small = { databaseCheckpointBytes: 10 * taskBytes, databasePieceBytes: 1_000 };
 const weather = { latencyMs: 100, failures: 0, newsMs: 2, isSynchronous: true };
 
 class World {
@@ -39,19 +39,19 @@ class World {
     const { time, database } = this;
     const clock = new HostClock(time, { wallOffsetMs: 0, onTask() {} });
     const random = new SeededRandom(this.#random.u32());
-    const store = new SimulatedStore({ database, time, clock, random, weather });
+    const connection = new DatabaseConnection({ database, time, clock, random, weather });
     const warn = (_fields: object, text: string): void => void this.warnings.push(text);
     const logger = { ...silentLogger, warn, error: warn };
     const setup = { clock, files, random, logger, partitions: 1, walSegmentBytes: 262_144 };
     // The payloads stay in their rows, so that few tasks make a large checkpoint.
     const values = { minBytes: Infinity };
-    const node = await openNode({ ...setup, values, log: { store, finishMaxMs } });
+    const node = await openNode({ ...setup, values, log: { database: connection, finishMaxMs } });
     const channel = new LocalChannel(node, clock, () => stopNode(node));
     const db = new Truba(channel, { clock, random, logger });
     const tasks = db.queue("default");
     return {
       node,
-      store,
+      connection,
       db,
       close: () => db.close(),
       count: async () => (await tasks.count()).waiting,
@@ -59,7 +59,7 @@ class World {
         tasks.pushMany(Array.from({ length: count }, () => Buffer.alloc(taskBytes))),
       kill(): void {
         clock.kill();
-        store.close();
+        connection.close();
       },
     };
   }
@@ -154,9 +154,9 @@ scenario("an upload resumes after an outage and sends only the missing pieces", 
   const node = await world.start();
   await node.push(11);
   await world.until(() => world.database.writtenBytes > 8 * taskBytes);
-  node.store.isCut = true;
+  node.connection.isCut = true;
   await delay(world.time, 2_000);
-  node.store.isCut = false;
+  node.connection.isCut = false;
   await world.until(() => world.storedPosition > 0);
   assert.ok(world.database.writtenBytes < 13 * taskBytes, "one upload");
 });
@@ -165,7 +165,7 @@ scenario("a stop does not wait for an upload while the database is unreachable",
   const node = await world.start();
   await node.push(11);
   await world.until(() => world.orphans.length > 0);
-  node.store.isCut = true;
+  node.connection.isCut = true;
   await node.close();
   assert.equal(world.storedPosition, 0);
 });

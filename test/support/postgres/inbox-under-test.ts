@@ -1,12 +1,12 @@
 /** Adapts a real PostgreSQL inbox to the inbox contract suite. */
 import { inboxAddCall } from "../../../src/postgres/inbox-schema.ts";
 import type { InboxUnderTest } from "../../contract/inbox.ts";
-import { type Log, storeOf } from "./instances.ts";
+import { type Log, databaseOf } from "./instances.ts";
 import { begun, committed } from "./transactions.ts";
 
 export function inboxUnderTest(log: Log): InboxUnderTest {
   return {
-    store: storeOf(log),
+    database: databaseOf(log),
     insert: (pushes) =>
       committed(log, async (tx) => {
         for (const { id, verb, target, options, payload = null } of pushes)

@@ -12,7 +12,7 @@ import { LocalChannel } from "../../../src/node/local-channel.ts";
 import type { Node } from "../../../src/node/node.ts";
 import { readPostgresAddress } from "../../../src/postgres/address.ts";
 import { PostgresImport } from "../../../src/postgres/postgres-import.ts";
-import { PostgresStore } from "../../../src/postgres/postgres-database.ts";
+import { PostgresDatabase } from "../../../src/postgres/postgres-database.ts";
 import { environmentOf } from "../../node/backup/backup-world.ts";
 import { type NodeSetup, openNode, stopNode } from "../node-builder.ts";
 
@@ -50,17 +50,17 @@ function optionsOf({ url, schema }: Log) {
   return { address, schema };
 }
 
-export function storeOf(log: Log, logger: Logger = silentLogger): PostgresStore {
-  return new PostgresStore(optionsOf(log), { clock: new SystemClock(), logger });
+export function databaseOf(log: Log, logger: Logger = silentLogger): PostgresDatabase {
+  return new PostgresDatabase(optionsOf(log), { clock: new SystemClock(), logger });
 }
 
 /** Restores a backup into the database, and discards the data directory. */
 export async function restoreInto(log: Log, options: Omit<RestoreOptions, "directory">) {
   const environment = environmentOf({ clock: new SystemClock() });
-  const store = new PostgresImport(optionsOf(log), environment.clock);
+  const database = new PostgresImport(optionsOf(log), environment.clock);
   environment.files.makeDirectorySync("data");
-  await restoreBackup(environment, { ...options, directory: "data", store }).finally(() =>
-    store.close(),
+  await restoreBackup(environment, { ...options, directory: "data", database }).finally(() =>
+    database.close(),
   );
 }
 
@@ -84,7 +84,7 @@ export async function instance(log: Log, given: InstanceSetup = {}): Promise<Ins
     partitions: 1,
     ...setup,
     walSegmentBytes: 262_144,
-    log: { store: storeOf(log, logger), deadAfterMs },
+    log: { database: databaseOf(log, logger), deadAfterMs },
   });
   const channel = new LocalChannel(node, clock, () => stopNode(node));
   const db = new Truba(channel, { clock, random, logger }, { timeout: timeoutMs });

@@ -17,7 +17,7 @@ import { ProcessClock } from "../../../simulator/process-clock.ts";
 import { TestNode, type TestNodeOptions } from "../../client/test-node.ts";
 import { keepAlive } from "../node-builder.ts";
 import { environmentOf } from "../../node/backup/backup-world.ts";
-import { storeOf } from "../postgres/instances.ts";
+import { databaseOf } from "../postgres/instances.ts";
 import { PostgresServer } from "../postgres/postgres-server.ts";
 import { eventually } from "../eventually.ts";
 
@@ -179,8 +179,8 @@ async function withSchema(
   const states = `SELECT concat_ws(' ', count(*), count(error), count(position)
     FILTER (WHERE error IS NULL)) FROM stored.inbox`;
   if (hasInbox) assert.equal(await server.sql(states), "5 1 1", "rows, refused and claimed");
-  const store = storeOf({ url: server.url, schema: "stored" });
-  const log = { store, deadAfterMs: limits.deadAfterMs, keepsDocuments: true };
+  const database = databaseOf({ url: server.url, schema: "stored" });
+  const log = { database, deadAfterMs: limits.deadAfterMs, keepsDocuments: true };
   await using node = await start({ files: storedFiles(name), log });
   if (hasInbox) await server.until(inboxDrained, "true");
   await task({ node, nodes: [node], database: server });

@@ -8,7 +8,7 @@ import { backUpFolder } from "../../../node/backup/folder-backup.ts";
 import type { BackupStream } from "../../../node/backup/online-backup.ts";
 import { Node } from "../../../node/node.ts";
 import { storedClusterId } from "../../../postgres/postgres-import.ts";
-import { PostgresStore } from "../../../postgres/postgres-database.ts";
+import { PostgresDatabase } from "../../../postgres/postgres-database.ts";
 import { CommandFailure, badUsage } from "../../command-failure.ts";
 import { badConfigurationExitCode, processConfiguration } from "../../config/configuration.ts";
 import type { NodeFlags } from "../../connection-flags.ts";
@@ -90,10 +90,10 @@ export async function* backupOfDatabase(
   if (postgres === undefined)
     throw badUsage("the log is in PostgreSQL; specify it with --log postgres://USER@HOST/DATABASE");
   const system = systemEnvironment();
-  const store = new PostgresStore(postgres, system);
+  const database = new PostgresDatabase(postgres, system);
   // Opening a node on an empty schema would create a new cluster there.
   if ((await storedClusterId(postgres, system.clock)) === undefined)
-    throw new CommandFailure(`${store.name} contains no Truba log`);
+    throw new CommandFailure(`${database.name} contains no Truba log`);
   if ("file" in place)
     notes.push(
       "documents are not stored in the database; to include them, use --address or add --data",
@@ -107,7 +107,7 @@ export async function* backupOfDatabase(
     {
       dataDirectory,
       walSegmentBytes: limits.walSegmentMinBytes,
-      log: { store, deadAfterMs: values.deadAfter },
+      log: { database, deadAfterMs: values.deadAfter },
     },
   );
   try {

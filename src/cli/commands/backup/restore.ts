@@ -104,11 +104,11 @@ export async function runRestore(file: string, flags: RestoreFlags): Promise<voi
       return "completed the earlier restore, which the database had already committed\n";
     }
     target.begin();
-    const store = postgres && new PostgresImport(postgres, environment.clock);
+    const database = postgres && new PostgresImport(postgres, environment.clock);
     // Once the commit starts, the database may hold the restore, so keep the restored documents.
-    store?.onCommit(() => target.keep());
-    const options = { ...shape, chunks, onProgress, directory, store, withoutDocuments };
-    const summary = await restoreBackup(environment, options).finally(() => store?.close());
+    database?.onCommit(() => target.keep());
+    const options = { ...shape, chunks, onProgress, directory, database, withoutDocuments };
+    const summary = await restoreBackup(environment, options).finally(() => database?.close());
     warnings.push(
       ...refusalWarnings(summary, directory),
       ...damageWarnings(summary),
