@@ -268,10 +268,10 @@ class Run {
     if (node.wal.diskBytes > logMax)
       throw new SimulationError(`the log has ${node.wal.diskBytes} bytes, not at most ${logMax}`);
     for (const { id, state, checkpointer } of node.partitions) {
-      const runsMax = 3 * state.liveBytes + 1_572_864;
-      if (checkpointer.runBytes > runsMax)
+      const checkpointMaxBytes = 3 * state.liveBytes + 1_572_864;
+      if (checkpointer.checkpointBytes > checkpointMaxBytes)
         throw new SimulationError(
-          `partition ${id} has ${checkpointer.runBytes} bytes of runs, not at most ${runsMax}`,
+          `partition ${id} has ${checkpointer.checkpointBytes} bytes of sorted files, not at most ${checkpointMaxBytes}`,
         );
     }
   }

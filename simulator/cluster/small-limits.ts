@@ -21,10 +21,10 @@ const small = {
   raftUncommittedMaxBytes: 100_000,
   raftApplyingMaxBytes: 20_000,
   raftCacheBytes: 2_000,
-  runWriteBytes: 4_096,
+  sortedFileWriteBytes: 4_096,
   mergeMinBytes: 4_096,
   deltasMaxCount: 3,
-  mergeRunsMaxCount: 4,
+  mergeFilesMaxCount: 4,
   backgroundSliceMs: 0,
   walBatchMaxBytes: 16_384,
 } as const satisfies DrawnLimits;

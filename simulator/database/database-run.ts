@@ -141,7 +141,7 @@ function allServe({ machines, database }: DatabaseCluster): boolean {
 function isCompacted({ database, machines }: DatabaseCluster): boolean {
   return machines.some(({ node }) =>
     node?.partitions.every(({ id, stack, checkpointer }) => {
-      const slackBytes = checkpointer.runBytes + limits.databaseCheckpointBytes;
+      const slackBytes = checkpointer.checkpointBytes + limits.databaseCheckpointBytes;
       return (database.tables(id).kept?.bytes ?? 0) <= 2 * stack.values.liveBytes + slackBytes;
     }),
   );

@@ -686,20 +686,20 @@ export const limits = {
   pacedSliceMs: 10,
   /** Maximum length of one such pause. */
   pacedPauseMaxMs: 250,
-  /** Size of one block in a checkpoint file (run), including row headers. */
-  runBlockBytes: 65_536,
+  /** Size of one block in a sorted file, including row headers. */
+  sortedFileBlockBytes: 65_536,
   /** Size of one write to a checkpoint file. */
-  runWriteBytes: 1_048_576,
+  sortedFileWriteBytes: 1_048_576,
   /** Size of one read from a checkpoint file. Each reader uses two buffers of this size. */
-  runReadBytes: 524_288,
+  sortedFileReadBytes: 524_288,
   /** A checkpoint file is synced each time this much is written, so that no sync takes long. */
-  runSyncEveryBytes: 2_097_152,
+  fileSyncEveryBytes: 2_097_152,
   /** Delta checkpoints that a partition accumulates before the small ones are merged. */
   deltasMaxCount: 16,
   /** If the latest delta checkpoint is at least this large, `deltasMaxCount` is doubled. */
   deltaLargeBytes: 8_388_608,
   /** Maximum checkpoint files that one merge reads at a time. */
-  mergeRunsMaxCount: 64,
+  mergeFilesMaxCount: 64,
   /** Maximum size of a partition's checkpoint manifest. */
   manifestMaxBytes: 1_048_576,
   /** A partition's checkpoint files are merged once they exceed twice its live data plus this. */

@@ -104,8 +104,11 @@ export class StuckReplicas {
   /** The space that new replicas would have, beside the reserve and a log of the usual length. */
   get #capacityBytes(): number {
     const { wal, values, partitions, isLogFull } = this.#parts.node;
-    const runBytes = partitions.reduce((sum, { checkpointer }) => sum + checkpointer.runBytes, 0);
-    const ownBytes = wal.diskBytes + values.files.status.fileBytes + runBytes;
+    const checkpointBytes = partitions.reduce(
+      (sum, { checkpointer }) => sum + checkpointer.checkpointBytes,
+      0,
+    );
+    const ownBytes = wal.diskBytes + values.files.status.fileBytes + checkpointBytes;
     const { freeBytes = 0, reserveBytes = 0 } = wal.diskFacts ?? {};
     // Under a quota, the free space of the disk is not this node's.
     const usableBytes = Math.min(freeBytes, isLogFull ? wal.segmentBytes : Infinity) - reserveBytes;

@@ -514,7 +514,7 @@ export class Node {
     return this.#replicas.exportCheckpoint(partition, minPosition);
   }
 
-  /** Returns a receiver that stores the runs of a peer's checkpoint. */
+  /** Returns a receiver that stores the sorted files of a peer's checkpoint. */
   receiveCheckpoint(partition: number): CheckpointReceiver {
     return this.#directory.disk.store(partition).receive();
   }

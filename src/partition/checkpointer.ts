@@ -1,5 +1,5 @@
 /**
- * Loads and writes a partition's checkpoints, one at a time, then trims the log and merges runs.
+ * Loads and writes a partition's checkpoints, one at a time, then trims the log and merges sorted files.
  */
 import { assert } from "../base/assert.ts";
 import type { Clock } from "../base/time/clock.ts";
@@ -13,8 +13,8 @@ import type { Moment } from "../machines/machine.ts";
 import type { MachineStack } from "../machines/stack.ts";
 import type { CheckpointStore } from "../state/checkpoint-store.ts";
 import type { DiskShortage } from "../state/disk-shortage.ts";
-import type { RunInfo } from "../state/sorted-file-format.ts";
-import type { RunRow } from "../state/sorted-file-merge.ts";
+import type { SortedFile } from "../state/sorted-file-format.ts";
+import type { SortedFileRow } from "../state/sorted-file-merge.ts";
 import type { State } from "../state/state.ts";
 import type { PartitionValues } from "../values/partition-values.ts";
 import type { DigestCheck } from "./digest-check.ts";
@@ -60,7 +60,7 @@ export class Checkpointer {
    * False for a manifest of an early version. It lists no members, so no peer can start from it.
    */
   #hasToken = true;
-  /** Whether a run on disk is damaged. If so, the next checkpoint is a full one, from memory. */
+  /** Whether a sorted file on disk is damaged. If so, the next checkpoint is a full one, from memory. */
   #isDamaged = false;
   /** Only the first failure of a series is an error, since a full disk is retried every second. */
   #isFailing = false;
@@ -79,9 +79,9 @@ export class Checkpointer {
     return this.#isDamaged;
   }
 
-  /** The disk space used by the partition's runs. */
-  get runBytes(): number {
-    return this.#parts.store.runBytes;
+  /** The disk space used by the partition's sorted files. */
+  get checkpointBytes(): number {
+    return this.#parts.store.checkpointBytes;
   }
 
   /** The space that the changes since the last durable checkpoint need, as a delta or in a base. */
@@ -187,7 +187,7 @@ export class Checkpointer {
    * Verifies the checkpoint before it is sent to a peer, and rewrites a damaged one from memory.
    * Throws TrubaError STOPPED if it cannot be rewritten now.
    */
-  async check(only?: (run: RunInfo) => boolean): Promise<void> {
+  async check(only?: (file: SortedFile) => boolean): Promise<void> {
     try {
       await this.#parts.store.check(only);
       return;
@@ -206,7 +206,7 @@ export class Checkpointer {
   }
 
   /** See `CheckpointStore.eachRow`. After damage, the checkpoint is written again from memory. */
-  async eachDurableRow(visit: (row: RunRow) => void): Promise<void> {
+  async eachDurableRow(visit: (row: SortedFileRow) => void): Promise<void> {
     try {
       await this.#parts.store.eachRow(visit);
     } catch (error) {

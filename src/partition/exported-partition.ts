@@ -38,24 +38,28 @@ export async function exportPartition({
 }: Exporter): Promise<ExportedPartition> {
   const { position, valueBytes } = readManifestState(must(store.state), partition);
   const pinned = valueBytes === 0 ? undefined : must(values).pin(position);
-  const runs = await store.exportFiles();
+  const exported = await store.exportFiles();
   return {
-    manifest: runs.manifest,
-    files: runs.files,
+    manifest: exported.manifest,
+    files: exported.files,
     valueBytes,
-    read: (name, offset, length) => runs.read(name, offset, length),
+    read: (name, offset, length) => exported.read(name, offset, length),
     async *values(after = 0) {
-      if (pinned !== undefined) yield* valueStream(referenceScan(runs, partition), pinned, after);
+      if (pinned !== undefined)
+        yield* valueStream(referenceScan(exported, partition), pinned, after);
     },
     release() {
-      runs.release();
+      exported.release();
       pinned?.release();
     },
   };
 }
 
-export function referenceScan(runs: ExportedCheckpoint, partition: number): ReferenceScan {
-  const rows: DurableRows = { tables: referringTables, each: (_, visit) => runs.eachRow(visit) };
+export function referenceScan(exported: ExportedCheckpoint, partition: number): ReferenceScan {
+  const rows: DurableRows = {
+    tables: referringTables,
+    each: (_, visit) => exported.eachRow(visit),
+  };
   return (visit) => eachReference(rows, partition, visit);
 }
 

@@ -1,5 +1,5 @@
 /**
- * Stores checkpoints in PostgreSQL: one row per log, and the run files split into pieces.
+ * Stores checkpoints in PostgreSQL: one row per log, and the sorted files split into pieces.
  *
  * A database restore may run between any two statements. So reads check that the schema is
  * complete, writes fail if their primary key is missing, and tables are locked in the same order as

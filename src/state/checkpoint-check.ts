@@ -7,9 +7,9 @@ import type { FileSystem } from "../base/files/file-system.ts";
 import { limits } from "../base/limits.ts";
 import { manifestName, manifestNewName, readManifest } from "./manifest.ts";
 import type { Manifest } from "./manifest.ts";
-import { damaged, incomingName, runFileName, runIdOf } from "./sorted-file-format.ts";
-import type { RunInfo } from "./sorted-file-format.ts";
-import { RunReader } from "./sorted-file-reader.ts";
+import { damaged, incomingName, sortedFileName, fileIdOf } from "./sorted-file-format.ts";
+import type { SortedFile } from "./sorted-file-format.ts";
+import { SortedFileReader } from "./sorted-file-reader.ts";
 
 export interface CheckpointDamage {
   /** DATADAMAGED or DATAVERSION. The message names the file, and the block and offset if known. */
@@ -21,9 +21,9 @@ export interface CheckpointDamage {
 export interface CheckpointReport {
   /** `undefined` if the manifest is missing or unreadable. */
   readonly manifest: Manifest | undefined;
-  /** The number of rows in intact runs, including deletions. */
+  /** The number of rows in intact sorted files, including deletions. */
   readonly rows: number;
-  /** The total size of the intact runs. */
+  /** The total size of the intact sorted files. */
   readonly bytes: number;
   /** Files that the manifest does not refer to. The next start removes them. */
   readonly leftovers: readonly string[];
@@ -47,7 +47,7 @@ export async function checkCheckpoints(options: CheckpointCheckOptions): Promise
   let manifest: Manifest | undefined;
   try {
     manifest = readManifest(files, directory, partition);
-    if (manifest === undefined) checkNoRuns(directory, names);
+    if (manifest === undefined) checkNoSortedFiles(directory, names);
   } catch (error) {
     const lost = "every record of the partition that is not in the log";
     damage.push({ error: asTrubaError(error), lost });
@@ -55,13 +55,13 @@ export async function checkCheckpoints(options: CheckpointCheckOptions): Promise
   }
   let rows = 0;
   let bytes = 0;
-  for (const run of manifest?.runs ?? []) {
+  for (const file of manifest?.sortedFiles ?? []) {
     try {
-      await checkWholeRun(options, run);
-      rows += run.rows;
-      bytes += run.bytes;
+      await checkWholeFile(options, file);
+      rows += file.rows;
+      bytes += file.bytes;
     } catch (error) {
-      const lost = `up to ${run.rows.toLocaleString("en-US")} rows: records, deletions and request ids`;
+      const lost = `up to ${file.rows.toLocaleString("en-US")} rows: records, deletions and request ids`;
       damage.push({ error: asTrubaError(error), lost });
     }
   }
@@ -72,21 +72,24 @@ export async function checkCheckpoints(options: CheckpointCheckOptions): Promise
   return { manifest, rows, bytes, leftovers, damage };
 }
 
-/** Runs without a manifest mean that it was lost: it is durable before the first run is created. */
-function checkNoRuns(directory: string, names: readonly string[]): void {
-  const run = names.find((name) => runIdOf(name) !== undefined);
-  if (run === undefined) return;
-  const text = `the manifest is missing, although run files exist (${run})`;
+/** Sorted files without a manifest mean that it was lost: it is durable before the first file is created. */
+function checkNoSortedFiles(directory: string, names: readonly string[]): void {
+  const file = names.find((name) => fileIdOf(name) !== undefined);
+  if (file === undefined) return;
+  const text = `the manifest is missing, although run files exist (${file})`;
   throw damaged(`${directory}/${manifestName}`, text);
 }
 
 /**
- * Reads an entire run. Throws TrubaError DATADAMAGED or DATAVERSION unless it is intact and matches
- * `run`.
+ * Reads an entire sorted file. Throws TrubaError DATADAMAGED or DATAVERSION unless it is intact and matches
+ * `file`.
  */
-export async function checkWholeRun(options: CheckpointCheckOptions, run: RunInfo): Promise<void> {
+export async function checkWholeFile(
+  options: CheckpointCheckOptions,
+  file: SortedFile,
+): Promise<void> {
   const { files, directory, partition, onBytes } = options;
-  const reader = new RunReader(files, directory, partition, run);
+  const reader = new SortedFileReader(files, directory, partition, file);
   let reported = 0;
   let blocks = 0;
   try {
@@ -94,20 +97,20 @@ export async function checkWholeRun(options: CheckpointCheckOptions, run: RunInf
       while (reader.nextRow());
       blocks++;
       // Estimate progress from the usual block size; the remainder is reported at the end.
-      const read = Math.min(run.bytes, blocks * limits.runBlockBytes);
+      const read = Math.min(file.bytes, blocks * limits.sortedFileBlockBytes);
       onBytes?.(read - reported);
       reported = read;
     }
   } finally {
-    onBytes?.(run.bytes - reported);
+    onBytes?.(file.bytes - reported);
     await reader.close();
   }
 }
 
 function leftoversOf(manifest: Manifest | undefined, names: readonly string[]): string[] {
-  const named = new Set(manifest?.runs.map((run) => runFileName(run.id)));
+  const named = new Set(manifest?.sortedFiles.map((file) => sortedFileName(file.id)));
   return names.filter(
-    (name) => name === manifestNewName || (runIdOf(name) !== undefined && !named.has(name)),
+    (name) => name === manifestNewName || (fileIdOf(name) !== undefined && !named.has(name)),
   );
 }
 

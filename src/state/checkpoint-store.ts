@@ -1,10 +1,10 @@
 /**
- * One partition's checkpoints on disk: immutable runs, and a manifest that lists the current ones.
- * One `addDelta` and one `maybeMerge` may run concurrently; the delta follows the merged run.
+ * One partition's checkpoints on disk: immutable sorted files, and a manifest that lists the current ones.
+ * One `addDelta` and one `maybeMerge` may run concurrently; the delta follows the merged file.
  *
  * Invariants
- * 1. Every run in the manifest on disk is complete; after an uncertain replacement, in either one.
- * 2. A run id is never reused, even after a failed attempt.
+ * 1. Every file in the manifest on disk is complete; after an uncertain replacement, in either one.
+ * 2. A file id is never reused, even after a failed attempt.
  * 3. After an error the store is as it was before the call.
  */
 import { dirname } from "node:path";
@@ -15,16 +15,16 @@ import type { FileSystem } from "../base/files/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import { CheckpointReceiver, ExportedCheckpoint } from "./checkpoint-transfer.ts";
 import type { ReceivedCheckpoint } from "./checkpoint-transfer.ts";
-import { checkWholeRun } from "./checkpoint-check.ts";
+import { checkWholeFile } from "./checkpoint-check.ts";
 import { CurrentManifest } from "./current-manifest.ts";
 import { type DiskShortage, isWorthRewriting } from "./disk-shortage.ts";
 import { sortedJson } from "./manifest.ts";
 import type { Manifest } from "./manifest.ts";
-import { incomingName, runFileName } from "./sorted-file-format.ts";
-import type { RowSink, RowSource, RunInfo } from "./sorted-file-format.ts";
-import { type RunRow, bounded, mergeRuns, planMerge } from "./sorted-file-merge.ts";
-import { RunReader } from "./sorted-file-reader.ts";
-import { encodeRows, RunWriter } from "./sorted-file-writer.ts";
+import { incomingName, sortedFileName } from "./sorted-file-format.ts";
+import type { RowSink, RowSource, SortedFile } from "./sorted-file-format.ts";
+import { type SortedFileRow, bounded, mergeSortedFiles, planMerge } from "./sorted-file-merge.ts";
+import { SortedFileReader } from "./sorted-file-reader.ts";
+import { encodeRows, SortedFileWriter } from "./sorted-file-writer.ts";
 import { inspectCheckpointDirectory, makeDirectoryDurably } from "./store-directory.ts";
 import { StrayFiles } from "./stray-files.ts";
 import { TimeSlice } from "./time-slice.ts";
@@ -51,7 +51,7 @@ export class CheckpointStore {
   readonly #partition: number;
 
   readonly #current: CurrentManifest;
-  #nextRun: number;
+  #nextFileId: number;
   readonly #strays: StrayFiles;
   #adding: Promise<void> | undefined;
   #merging: Promise<boolean> | undefined;
@@ -61,32 +61,32 @@ export class CheckpointStore {
   readonly #exports = new Set<ExportedCheckpoint>();
   /** The open receivers, each with its checkpoint once that is complete. */
   readonly #receivers = new Map<CheckpointReceiver, ReceivedCheckpoint | undefined>();
-  /** The runs that are being written, or were until their step ends. */
-  readonly #writers = new Set<RunWriter>();
+  /** The sorted files that are being written, or were until their step ends. */
+  readonly #writers = new Set<SortedFileWriter>();
   #closed = false;
 
   private constructor(
     options: CheckpointStoreOptions,
     manifest: Manifest | undefined,
-    nextRun: number,
+    nextFileId: number,
   ) {
     this.#files = options.files;
     this.#clock = options.clock;
     this.#logger = options.logger;
     this.#directory = options.directory;
     this.#partition = options.partition;
-    this.#nextRun = nextRun;
+    this.#nextFileId = nextFileId;
     this.#strays = new StrayFiles(options.files, options.logger);
     this.#current = new CurrentManifest({
       ...options,
       manifest,
       strays: this.#strays,
-      nextRun: () => this.#nextRun,
+      nextFileId: () => this.#nextFileId,
     });
   }
 
   /**
-   * Opens or creates the directory, and checks the manifest's runs. `manifest` is undefined if
+   * Opens or creates the directory, and checks the manifest's sorted files. `manifest` is undefined if
    * there is no checkpoint. Throws system errors, or TrubaError DATADAMAGED (naming the file) or
    * DATAVERSION without changing anything.
    */
@@ -95,7 +95,7 @@ export class CheckpointStore {
   ): Promise<{ store: CheckpointStore; manifest: Manifest | undefined }> {
     const { files, directory, partition } = options;
     makeDirectoryDurably(files, directory);
-    const { manifest, nextRun, leftovers } = inspectCheckpointDirectory(
+    const { manifest, nextFileId, leftovers } = inspectCheckpointDirectory(
       files,
       directory,
       partition,
@@ -103,7 +103,7 @@ export class CheckpointStore {
     // A killed process may have left the manifest's or the directory's name unsynced. Sync it now:
     // startup trims the log on the assumption that the checkpoint is durable.
     await files.syncDirectory(manifest === undefined ? dirname(directory) : directory);
-    const store = new CheckpointStore(options, manifest, nextRun);
+    const store = new CheckpointStore(options, manifest, nextFileId);
     for (const path of leftovers) store.#strays.add(path);
     return { store, manifest: manifest?.state === null ? undefined : manifest };
   }
@@ -113,17 +113,17 @@ export class CheckpointStore {
     return this.#strays.removeAll();
   }
 
-  /** The current runs, oldest first: the base, then the deltas. */
-  get runs(): readonly RunInfo[] {
-    return this.#current.runs;
+  /** The current sorted files, oldest first: the base, then the deltas. */
+  get sortedFiles(): readonly SortedFile[] {
+    return this.#current.sortedFiles;
   }
 
-  /** The total size of the current runs. */
-  get runBytes(): number {
-    return this.runs.reduce((bytes, run) => bytes + run.bytes, 0);
+  /** The total size of the current sorted files. */
+  get checkpointBytes(): number {
+    return this.sortedFiles.reduce((bytes, file) => bytes + file.bytes, 0);
   }
 
-  /** The size of the new runs of the checkpoint or merge in progress. */
+  /** The size of the new sorted files of the checkpoint or merge in progress. */
   get unfinishedBytes(): number {
     return [...this.#writers].reduce((sum, { bytes }) => sum + bytes, 0);
   }
@@ -134,7 +134,7 @@ export class CheckpointStore {
   }
 
   /**
-   * Passes all rows to `sink` in time slices, oldest run first, so a key's last row wins. Throws
+   * Passes all rows to `sink` in time slices, oldest sorted file first, so a key's last row wins. Throws
    * TrubaError DATADAMAGED with file, block and offset; the caller must then discard the rows.
    */
   load(sink: RowSink): Promise<void> {
@@ -149,8 +149,8 @@ export class CheckpointStore {
   }
 
   /**
-   * Makes rows and their `state` (JSON, copied) durable: writes a run if there are rows, then
-   * replaces the manifest. The first run omits deletions, since there are no older rows to hide.
+   * Makes rows and their `state` (JSON, copied) durable: writes a sorted file if there are rows, then
+   * replaces the manifest. The first file omits deletions, since there are no older rows to hide.
    *
    * Throws system errors (ENOSPC, EIO, …). The store is then unchanged, and the next call must
    * include these rows again. After a crash the new state may nevertheless be on disk.
@@ -159,7 +159,7 @@ export class CheckpointStore {
     return this.#begin(source, state, false);
   }
 
-  /** Like {@link addDelta}, but with all live rows, replacing all runs. Not during a merge. */
+  /** Like {@link addDelta}, but with all live rows, replacing all sorted files. Not during a merge. */
   addBase(source: RowSource, state: object): Promise<void> {
     assert(this.#merging === undefined, "cannot add a base during a merge");
     return this.#begin(source, state, true);
@@ -178,19 +178,19 @@ export class CheckpointStore {
   }
 
   /**
-   * Verifies all runs, or those that `only` selects, even if they are replaced meanwhile. A
+   * Verifies all sorted files, or those that `only` selects, even if they are replaced meanwhile. A
    * checkpoint must exist. Throws TrubaError DATADAMAGED with file, block and offset.
    */
-  check(only: (run: RunInfo) => boolean = () => true): Promise<void> {
-    this.#checking ??= this.#check(this.runs.filter(only)).finally(() => {
+  check(only: (file: SortedFile) => boolean = () => true): Promise<void> {
+    this.#checking ??= this.#check(this.sortedFiles.filter(only)).finally(() => {
       this.#checking = undefined;
     });
     return this.#checking;
   }
 
   /**
-   * Merges runs if they are too large or too many; resolves with whether it did. `liveBytes` counts
-   * the live rows' keys, bodies and `runRowHeaderBytes`. If called after each delta, it keeps runs
+   * Merges sorted files if they are too large or too many; resolves with whether it did. `liveBytes` counts
+   * the live rows' keys, bodies and `fileRowHeaderBytes`. If called after each delta, it keeps files
    * below 2 × `liveBytes` + `mergeMinBytes`, or 3 × during a merge, not counting newer deltas.
    *
    * Does nothing during another merge, a load or an adoption, without disk space, or on `close`.
@@ -200,11 +200,13 @@ export class CheckpointStore {
     const busy = this.#merging !== undefined || this.#loading !== undefined;
     if (this.#closed || busy || this.#adopting !== undefined) return Promise.resolve(false);
     const isUrgent = this.canFreeSpace(liveBytes, shortage);
-    const plan = isUrgent ? bounded(0, this.runs.length) : planMerge(this.runs, liveBytes);
+    const plan = isUrgent
+      ? bounded(0, this.sortedFiles.length)
+      : planMerge(this.sortedFiles, liveBytes);
     if (plan === undefined) return Promise.resolve(false);
-    const merged = this.runs.slice(plan.from, plan.to);
+    const merged = this.sortedFiles.slice(plan.from, plan.to);
     const withOldest = plan.from === 0;
-    const bytes = merged.reduce((sum, run) => sum + run.bytes, 0);
+    const bytes = merged.reduce((sum, file) => sum + file.bytes, 0);
     // Estimate from live bytes, so that deleting data eventually allows a merge on a full disk.
     const resultBytes = withOldest ? Math.min(bytes, liveBytes) : bytes;
     if (isUrgent) shortage?.makeSpace(resultBytes * blocksRatio);
@@ -216,10 +218,10 @@ export class CheckpointStore {
     return this.#merging;
   }
 
-  /** Whether the disk is short, and a merge of all runs is worthwhile and fits. */
+  /** Whether the disk is short, and a merge of all sorted files is worthwhile and fits. */
   canFreeSpace(liveBytes: number, shortage: DiskShortage | undefined): boolean {
-    if (shortage === undefined || this.runs.length < 2) return false;
-    if (!isWorthRewriting({ bytes: this.runBytes, liveBytes }, shortage)) return false;
+    if (shortage === undefined || this.sortedFiles.length < 2) return false;
+    if (!isWorthRewriting({ bytes: this.checkpointBytes, liveBytes }, shortage)) return false;
     return liveBytes * blocksRatio < shortage.usableBytes();
   }
 
@@ -238,7 +240,7 @@ export class CheckpointStore {
    * Visits the live rows of the newest checkpoint, even if it is replaced meanwhile. Throws
    * TrubaError DATADAMAGED, STOPPED if the replica was removed, or system errors.
    */
-  async eachRow(visit: (row: RunRow) => void): Promise<void> {
+  async eachRow(visit: (row: SortedFileRow) => void): Promise<void> {
     if (this.#closed || this.state === undefined)
       throw new TrubaError("STOPPED", `partition ${this.#partition} has no checkpoint`);
     const exported = await this.exportFiles();
@@ -250,8 +252,8 @@ export class CheckpointStore {
     assert(!this.#closed, "the checkpoint store is closed");
     const manifest = must(this.#current.manifest, "there is no checkpoint to export");
     assert(manifest.state !== null, "there is no checkpoint to export");
-    const { runs } = manifest;
-    for (const run of runs) this.#strays.pin(this.#current.pathOf(run));
+    const { sortedFiles } = manifest;
+    for (const file of sortedFiles) this.#strays.pin(this.#current.pathOf(file));
     const exported = new ExportedCheckpoint(
       {
         files: this.#files,
@@ -262,7 +264,7 @@ export class CheckpointStore {
       manifest,
       () => {
         this.#exports.delete(exported);
-        for (const run of runs) this.#strays.unpin(this.#current.pathOf(run));
+        for (const file of sortedFiles) this.#strays.unpin(this.#current.pathOf(file));
         // After an uncertain replacement, the manifest on disk may still list these files.
         if (!this.#closed && !this.#current.isInDoubt) void this.#strays.removeAll();
       },
@@ -271,14 +273,14 @@ export class CheckpointStore {
     return Promise.resolve(exported);
   }
 
-  /** Starts receiving a checkpoint, kept apart until adopted. Its run ids are at least `minRun`. */
-  receive(minRun = 0): CheckpointReceiver {
+  /** Starts receiving a checkpoint, kept apart until adopted. Its file ids are at least `minFileId`. */
+  receive(minFileId = 0): CheckpointReceiver {
     assert(!this.#closed, "the checkpoint store is closed");
     const receiver = new CheckpointReceiver({
       files: this.#files,
       directory: this.#directory,
       partition: this.#partition,
-      nextRun: () => (this.#nextRun = Math.max(this.#nextRun, minRun) + 1) - 1,
+      nextFileId: () => (this.#nextFileId = Math.max(this.#nextFileId, minFileId) + 1) - 1,
       remove: (path) => this.#strays.remove(path),
       received: (checkpoint) => this.#receivers.set(receiver, checkpoint),
       ended: () => this.#receivers.delete(receiver),
@@ -288,7 +290,7 @@ export class CheckpointStore {
   }
 
   /**
-   * Atomically replaces this checkpoint with a received one, then removes the old runs. `fields`
+   * Atomically replaces this checkpoint with a received one, then removes the old sorted files. `fields`
    * override its state; the default marks it as installed. No delta or load may run meanwhile; a
    * merge is cancelled. After a crash, either the old or the new checkpoint is found intact.
    *
@@ -302,7 +304,7 @@ export class CheckpointStore {
     const receiver = [...this.#receivers].find(([, checkpoint]) => checkpoint === received)?.[0];
     must(receiver, "the checkpoint was already adopted, or is another store's").adopted();
     const state = copyOf({ ...received.state, ...fields });
-    this.#adopting = this.#adopt(received.runs, state).finally(() => {
+    this.#adopting = this.#adopt(received.sortedFiles, state).finally(() => {
       this.#adopting = undefined;
     });
     return this.#adopting;
@@ -320,8 +322,8 @@ export class CheckpointStore {
 
   async #load(sink: RowSink): Promise<void> {
     const slice = new TimeSlice(this.#clock);
-    for (const run of this.runs) {
-      const reader = new RunReader(this.#files, this.#directory, this.#partition, run);
+    for (const file of this.sortedFiles) {
+      const reader = new SortedFileReader(this.#files, this.#directory, this.#partition, file);
       try {
         while (await reader.nextBlock()) {
           while (!reader.deliver(sink, slice)) await slice.yieldToEventLoop();
@@ -339,73 +341,79 @@ export class CheckpointStore {
     isBase: boolean,
   ): Promise<void> {
     await this.#makeFirstManifest();
-    const first = isBase || this.runs.length === 0;
-    let run: RunInfo | undefined;
+    const first = isBase || this.sortedFiles.length === 0;
+    let file: SortedFile | undefined;
     if (source.next()) {
-      run = await this.#writeRun(first ? "base" : "delta", (writer, slice) =>
+      file = await this.#writeSortedFile(first ? "base" : "delta", (writer, slice) =>
         encodeRows({ source, writer, slice, dropDeleted: first }),
       );
     }
-    const added = run === undefined ? [] : [run];
-    await this.#current.replace(added, (runs) => ({
-      runs: isBase ? added : [...runs, ...added],
+    const added = file === undefined ? [] : [file];
+    await this.#current.replace(added, (sortedFiles) => ({
+      sortedFiles: isBase ? added : [...sortedFiles, ...added],
       state,
     }));
   }
 
-  async #check(runs: readonly RunInfo[]): Promise<void> {
+  async #check(sortedFiles: readonly SortedFile[]): Promise<void> {
     const exported = await this.exportFiles();
     const place = { files: this.#files, directory: this.#directory, partition: this.#partition };
     try {
-      for (const run of runs) if (!this.#closed) await checkWholeRun(place, run);
+      for (const file of sortedFiles) if (!this.#closed) await checkWholeFile(place, file);
     } finally {
       exported.release();
     }
   }
 
-  /** Writes an empty manifest before the first run, so that runs without one prove it was lost. */
+  /** Writes an empty manifest before the first sorted file, so that files without one prove it was lost. */
   async #makeFirstManifest(): Promise<void> {
     if (this.#current.manifest !== undefined) return;
-    await this.#current.replace([], (runs) => ({ runs, state: null }));
+    await this.#current.replace([], (sortedFiles) => ({ sortedFiles, state: null }));
   }
 
-  async #adopt(runs: readonly RunInfo[], state: Readonly<Record<string, unknown>>): Promise<void> {
+  async #adopt(
+    sortedFiles: readonly SortedFile[],
+    state: Readonly<Record<string, unknown>>,
+  ): Promise<void> {
     const incoming = `${this.#directory}/${incomingName}`;
     try {
       // A running merge cancels itself. If it has already installed its result, that is replaced.
       await this.#merging?.catch(() => {});
       await this.#makeFirstManifest();
-      for (const run of runs)
-        await this.#files.rename(`${incoming}/${runFileName(run.id)}`, this.#current.pathOf(run));
+      for (const file of sortedFiles)
+        await this.#files.rename(
+          `${incoming}/${sortedFileName(file.id)}`,
+          this.#current.pathOf(file),
+        );
     } catch (error) {
-      for (const run of runs) {
-        await this.#strays.remove(`${incoming}/${runFileName(run.id)}`);
-        await this.#strays.remove(this.#current.pathOf(run));
+      for (const file of sortedFiles) {
+        await this.#strays.remove(`${incoming}/${sortedFileName(file.id)}`);
+        await this.#strays.remove(this.#current.pathOf(file));
       }
       throw error;
     }
-    await this.#current.replace(runs, () => ({ runs, state }));
+    await this.#current.replace(sortedFiles, () => ({ sortedFiles, state }));
   }
 
-  async #merge(merged: readonly RunInfo[], withOldest: boolean): Promise<boolean> {
-    const readers: RunReader[] = [];
-    let run: RunInfo | undefined;
+  async #merge(merged: readonly SortedFile[], withOldest: boolean): Promise<boolean> {
+    const readers: SortedFileReader[] = [];
+    let file: SortedFile | undefined;
     try {
       for (const info of merged) {
-        readers.push(new RunReader(this.#files, this.#directory, this.#partition, info));
+        readers.push(new SortedFileReader(this.#files, this.#directory, this.#partition, info));
       }
       const isCancelled = (): boolean => this.#closed || this.#adopting !== undefined;
-      run = await this.#writeRun(withOldest ? "base" : "delta", async (writer, slice) =>
-        mergeRuns({ readers, writer, dropDeleted: withOldest, slice, isCancelled }),
+      file = await this.#writeSortedFile(withOldest ? "base" : "delta", async (writer, slice) =>
+        mergeSortedFiles({ readers, writer, dropDeleted: withOldest, slice, isCancelled }),
       );
     } finally {
       for (const reader of readers) await reader.close();
     }
-    if (run === undefined) return false;
-    const into = run;
+    if (file === undefined) return false;
+    const into = file;
     const ids = new Set(merged.map((info) => info.id));
-    await this.#current.replace([into], (runs, state) => ({
-      runs: runs.flatMap((info) => {
+    await this.#current.replace([into], (sortedFiles, state) => ({
+      sortedFiles: sortedFiles.flatMap((info) => {
         if (!ids.has(info.id)) return [info];
         return info.id === merged[0]?.id ? [into] : [];
       }),
@@ -418,22 +426,22 @@ export class CheckpointStore {
   }
 
   /**
-   * Writes a run under a new id and syncs the file, but not the directory. Returns `undefined` if
+   * Writes a sorted file under a new id and syncs the file, but not the directory. Returns `undefined` if
    * `fill` returns false. On any failure the file is removed and never written again.
    */
-  async #writeRun(
-    kind: RunInfo["kind"],
-    fill: (writer: RunWriter, slice: TimeSlice) => Promise<boolean>,
-  ): Promise<RunInfo | undefined> {
-    const identity = { id: this.#nextRun++, partition: this.#partition };
-    const writer = new RunWriter(this.#files, this.#directory, identity);
+  async #writeSortedFile(
+    kind: SortedFile["kind"],
+    fill: (writer: SortedFileWriter, slice: TimeSlice) => Promise<boolean>,
+  ): Promise<SortedFile | undefined> {
+    const identity = { id: this.#nextFileId++, partition: this.#partition };
+    const writer = new SortedFileWriter(this.#files, this.#directory, identity);
     this.#writers.add(writer);
-    let run: RunInfo | undefined;
+    let file: SortedFile | undefined;
     try {
-      if (await fill(writer, new TimeSlice(this.#clock))) run = await writer.finish(kind);
-      return run;
+      if (await fill(writer, new TimeSlice(this.#clock))) file = await writer.finish(kind);
+      return file;
     } finally {
-      if (run === undefined) {
+      if (file === undefined) {
         writer.abandon();
         await this.#strays.remove(writer.path);
       }

@@ -6,22 +6,22 @@ import { assert, must } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
 import type { FileHandle, FileSystem } from "../base/files/file-system.ts";
 import { limits } from "../base/limits.ts";
-import { checkWholeRun } from "./checkpoint-check.ts";
+import { checkWholeFile } from "./checkpoint-check.ts";
 import { decodeManifest, encodeManifest } from "./manifest.ts";
 import type { Manifest } from "./manifest.ts";
 import {
-  checkRunHeader,
+  checkFileHeader,
   damaged,
   incomingName,
-  readRunFooter,
-  runFileName,
-  runFooterBytes,
-  runHeaderBytes,
-  writeRunFooter,
-  writeRunHeader,
+  readFileFooter,
+  sortedFileName,
+  fileFooterBytes,
+  fileHeaderBytes,
+  writeFileFooter,
+  writeFileHeader,
 } from "./sorted-file-format.ts";
-import type { RunInfo } from "./sorted-file-format.ts";
-import { type RunPlace, type RunRow, eachLiveRow } from "./sorted-file-merge.ts";
+import type { SortedFile } from "./sorted-file-format.ts";
+import { type SortedFilePlace, type SortedFileRow, eachLiveRow } from "./sorted-file-merge.ts";
 
 export interface ExportedFile {
   readonly name: string;
@@ -34,10 +34,10 @@ export interface ExportedFile {
 export class ExportedCheckpoint {
   /** The encoded manifest, to be passed to {@link CheckpointReceiver.begin}. */
   readonly manifest: Buffer;
-  /** The run files, in the order in which the receiver must write them. */
+  /** The sorted files, in the order in which the receiver must write them. */
   readonly files: readonly ExportedFile[];
-  readonly #source: RunPlace;
-  readonly #runs: readonly RunInfo[];
+  readonly #source: SortedFilePlace;
+  readonly #sortedFiles: readonly SortedFile[];
   readonly #onRelease: () => void;
   readonly #handles = new Map<string, FileHandle>();
   /** The reads in progress. */
@@ -46,11 +46,11 @@ export class ExportedCheckpoint {
   #closed = false;
 
   /** Use `CheckpointStore.exportFiles` to create one. */
-  constructor(source: RunPlace, manifest: Manifest, onRelease: () => void) {
+  constructor(source: SortedFilePlace, manifest: Manifest, onRelease: () => void) {
     this.#source = source;
-    this.#runs = manifest.runs;
+    this.#sortedFiles = manifest.sortedFiles;
     this.manifest = encodeManifest(manifest);
-    this.files = manifest.runs.map(({ id, bytes }) => ({ name: runFileName(id), bytes }));
+    this.files = manifest.sortedFiles.map(({ id, bytes }) => ({ name: sortedFileName(id), bytes }));
     this.#onRelease = onRelease;
   }
 
@@ -77,9 +77,9 @@ export class ExportedCheckpoint {
   /**
    * Visits the live rows. Throws TrubaError DATADAMAGED, STOPPED after a release, or system errors.
    */
-  async eachRow(visit: (row: RunRow) => void): Promise<void> {
+  async eachRow(visit: (row: SortedFileRow) => void): Promise<void> {
     this.#mustBeHeld();
-    const scan = eachLiveRow(this.#source, this.#runs, (row) => {
+    const scan = eachLiveRow(this.#source, this.#sortedFiles, (row) => {
       this.#mustBeHeld();
       visit(row);
     });
@@ -125,8 +125,8 @@ export class ExportedCheckpoint {
 export interface ReceivedCheckpoint {
   /** The state stored in the sender's manifest. */
   readonly state: Readonly<Record<string, unknown>>;
-  /** The runs, renumbered with ids of this store. */
-  readonly runs: readonly RunInfo[];
+  /** The sorted files, renumbered with ids of this store. */
+  readonly sortedFiles: readonly SortedFile[];
 }
 
 /** The parts of the checkpoint store that a receiver uses. */
@@ -134,8 +134,8 @@ export interface ReceiverStore {
   readonly files: FileSystem;
   readonly directory: string;
   readonly partition: number;
-  /** Returns an unused run id. */
-  nextRun(): number;
+  /** Returns an unused file id. */
+  nextFileId(): number;
   /** Removes a file. A failed removal is retried later. */
   remove(path: string): Promise<void>;
   /** Called when the entire checkpoint has been received and verified. */
@@ -144,16 +144,16 @@ export interface ReceiverStore {
   ended(): void;
 }
 
-/** A run that is being received. */
+/** A sorted file that is being received. */
 interface Arrival {
-  readonly sent: RunInfo;
-  /** The run's id in this store. */
+  readonly sent: SortedFile;
+  /** The sorted file's id in this store. */
   readonly id: number;
   written: number;
 }
 
 /**
- * Writes an incoming checkpoint into `incoming/`, under this store's run ids. Calls must not
+ * Writes an incoming checkpoint into `incoming/`, under this store's file ids. Calls must not
  * overlap: first `begin`, then `write` for every piece of every file in order, then `finish`. After
  * any error the checkpoint must be fetched again; `abandon` or the next start removes the files.
  */
@@ -237,12 +237,16 @@ export class CheckpointReceiver {
     if (manifest.state === null)
       throw damaged("the received manifest", "it contains no checkpoint");
     this.#manifest = manifest;
-    this.#arrivals = manifest.runs.map((sent) => ({ sent, id: this.#store.nextRun(), written: 0 }));
+    this.#arrivals = manifest.sortedFiles.map((sent) => ({
+      sent,
+      id: this.#store.nextFileId(),
+      written: 0,
+    }));
     files.makeDirectorySync(this.#directory);
   }
 
   async #write(name: string, chunk: Uint8Array): Promise<void> {
-    const arrival = this.#arrivals.find(({ sent }) => runFileName(sent.id) === name);
+    const arrival = this.#arrivals.find(({ sent }) => sortedFileName(sent.id) === name);
     if (arrival === undefined) throw damaged(name, "the received manifest does not list this run");
     const { sent, written } = arrival;
     if (written + chunk.length > sent.bytes) {
@@ -254,14 +258,17 @@ export class CheckpointReceiver {
     arrival.written += chunk.length;
     this.#unsynced += chunk.length;
     if (arrival.written === sent.bytes) await this.#complete(arrival, handle);
-    else if (this.#unsynced >= limits.runSyncEveryBytes) await this.#sync(handle);
+    else if (this.#unsynced >= limits.fileSyncEveryBytes) await this.#sync(handle);
   }
 
   #handleOf(arrival: Arrival): FileHandle {
     const open = this.#open;
     if (open?.arrival === arrival) return open.handle;
     if (open !== undefined || arrival.written > 0)
-      throw damaged(runFileName(arrival.sent.id), "the pieces of different files were interleaved");
+      throw damaged(
+        sortedFileName(arrival.sent.id),
+        "the pieces of different files were interleaved",
+      );
     const handle = this.#store.files.openSync(this.#pathOf(arrival.id), "create");
     this.#open = { arrival, handle };
     return handle;
@@ -272,19 +279,19 @@ export class CheckpointReceiver {
     await handle.syncData();
   }
 
-  /** Rewrites the run with its local id. Only the id and the header and footer checksums change. */
+  /** Rewrites the sorted file with its local id. Only the id and the header and footer checksums change. */
   async #complete({ sent, id }: Arrival, handle: FileHandle): Promise<void> {
     const { partition } = this.#store;
     const path = this.#pathOf(id);
-    const header = Buffer.alloc(runHeaderBytes);
+    const header = Buffer.alloc(fileHeaderBytes);
     await handle.read(header, 0);
-    checkRunHeader(header, path, { id: sent.id, partition });
-    const footer = Buffer.alloc(runFooterBytes);
-    const footerAt = sent.bytes - runFooterBytes;
+    checkFileHeader(header, path, { id: sent.id, partition });
+    const footer = Buffer.alloc(fileFooterBytes);
+    const footerAt = sent.bytes - fileFooterBytes;
     await handle.read(footer, footerAt);
-    const content = readRunFooter(footer, path, sent);
-    writeRunHeader(header, { id, partition });
-    writeRunFooter(footer, 0, { ...content, id });
+    const content = readFileFooter(footer, path, sent);
+    writeFileHeader(header, { id, partition });
+    writeFileFooter(footer, 0, { ...content, id });
     await handle.write(header, 0);
     await handle.write(footer, footerAt);
     await this.#sync(handle);
@@ -295,39 +302,39 @@ export class CheckpointReceiver {
   async #finish(): Promise<ReceivedCheckpoint> {
     const { files, partition } = this.#store;
     const manifest = must(this.#manifest, "begin() must be called before finish()");
-    const runs: RunInfo[] = [];
+    const sortedFiles: SortedFile[] = [];
     for (const { sent, id, written } of this.#arrivals) {
       if (written < sent.bytes) {
         const text = `${written} bytes were received; the manifest specifies ${sent.bytes}`;
-        throw damaged(runFileName(sent.id), text);
+        throw damaged(sortedFileName(sent.id), text);
       }
-      const run = { ...sent, id, checksum: this.#checksumOf(sent, id) };
-      await checkWholeRun({ files, directory: this.#directory, partition }, run);
-      runs.push(run);
+      const file = { ...sent, id, checksum: this.#checksumOf(sent, id) };
+      await checkWholeFile({ files, directory: this.#directory, partition }, file);
+      sortedFiles.push(file);
     }
     await files.syncDirectory(this.#directory);
     // The receiver may have been abandoned during the awaits above.
     if (this.#state !== "arriving")
       throw new TrubaError("STOPPED", "the checkpoint transfer has ended");
     this.#state = "received";
-    const checkpoint = { state: must(manifest.state), runs };
+    const checkpoint = { state: must(manifest.state), sortedFiles };
     this.#store.received(checkpoint);
     return checkpoint;
   }
 
   /** Reads the footer checksum of the local file. */
-  #checksumOf(sent: RunInfo, id: number): number {
-    const footer = Buffer.alloc(runFooterBytes);
+  #checksumOf(sent: SortedFile, id: number): number {
+    const footer = Buffer.alloc(fileFooterBytes);
     const handle = this.#store.files.openSync(this.#pathOf(id), "read");
     try {
-      handle.readSync(footer, sent.bytes - runFooterBytes);
+      handle.readSync(footer, sent.bytes - fileFooterBytes);
     } finally {
       handle.closeSync();
     }
-    return footer.readUInt32LE(runFooterBytes - 4);
+    return footer.readUInt32LE(fileFooterBytes - 4);
   }
 
   #pathOf(id: number): string {
-    return `${this.#directory}/${runFileName(id)}`;
+    return `${this.#directory}/${sortedFileName(id)}`;
   }
 }

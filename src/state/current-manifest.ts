@@ -5,10 +5,10 @@
 import type { FileSystem } from "../base/files/file-system.ts";
 import { type Manifest, encodeManifest, manifestName } from "./manifest.ts";
 import { commitFile, prepareFile } from "./replaced-file.ts";
-import { type RunInfo, runFileName } from "./sorted-file-format.ts";
+import { type SortedFile, sortedFileName } from "./sorted-file-format.ts";
 import type { StrayFiles } from "./stray-files.ts";
 
-export type ManifestContent = Pick<Manifest, "runs" | "state">;
+export type ManifestContent = Pick<Manifest, "sortedFiles" | "state">;
 
 export interface CurrentManifestParts {
   readonly files: FileSystem;
@@ -17,8 +17,8 @@ export interface CurrentManifestParts {
   /** `undefined` before the first manifest is written. */
   readonly manifest: Manifest | undefined;
   readonly strays: StrayFiles;
-  /** The id of the next run. */
-  readonly nextRun: () => number;
+  /** The id of the next sorted file. */
+  readonly nextFileId: () => number;
 }
 
 export class CurrentManifest {
@@ -38,8 +38,8 @@ export class CurrentManifest {
     return this.#manifest;
   }
 
-  get runs(): readonly RunInfo[] {
-    return this.#manifest?.runs ?? [];
+  get sortedFiles(): readonly SortedFile[] {
+    return this.#manifest?.sortedFiles ?? [];
   }
 
   /** Whether the last replacement failed at a point where either manifest may be on disk. */
@@ -47,47 +47,47 @@ export class CurrentManifest {
     return this.#isInDoubt;
   }
 
-  pathOf(run: RunInfo): string {
-    return `${this.#parts.directory}/${runFileName(run.id)}`;
+  pathOf(file: SortedFile): string {
+    return `${this.#parts.directory}/${sortedFileName(file.id)}`;
   }
 
   /**
    * Replaces the manifest with the result of `change`, then removes the files that it no longer
-   * lists. Calls are serialized. On a system error nothing has changed, and the `added` runs are
+   * lists. Calls are serialized. On a system error nothing has changed, and the `added` sorted files are
    * removed.
    */
   replace(
-    added: readonly RunInfo[],
-    change: (runs: readonly RunInfo[], state: Manifest["state"]) => ManifestContent,
+    added: readonly SortedFile[],
+    change: (sortedFiles: readonly SortedFile[], state: Manifest["state"]) => ManifestContent,
   ): Promise<void> {
     const { strays } = this.#parts;
     const replacement = this.#replaced.then(async () => {
-      const before = this.runs;
+      const before = this.sortedFiles;
       const changed = change(before, this.#manifest?.state ?? null);
       await this.#put(added, changed);
-      const kept = new Set(changed.runs.map((run) => run.id));
-      for (const run of before) if (!kept.has(run.id)) strays.add(this.pathOf(run));
+      const kept = new Set(changed.sortedFiles.map((file) => file.id));
+      for (const file of before) if (!kept.has(file.id)) strays.add(this.pathOf(file));
       await strays.removeAll();
     });
     this.#replaced = replacement.catch(() => {});
     return replacement;
   }
 
-  async #put(added: readonly RunInfo[], changed: ManifestContent): Promise<void> {
-    const { files, directory, partition, strays, nextRun } = this.#parts;
-    const manifest = { partition, nextRun: nextRun(), ...changed };
+  async #put(added: readonly SortedFile[], changed: ManifestContent): Promise<void> {
+    const { files, directory, partition, strays, nextFileId } = this.#parts;
+    const manifest = { partition, nextFileId: nextFileId(), ...changed };
     const path = `${directory}/${manifestName}`;
     try {
       await prepareFile(files, path, encodeManifest(manifest));
     } catch (error) {
-      for (const run of added) await strays.remove(this.pathOf(run));
+      for (const file of added) await strays.remove(this.pathOf(file));
       throw error;
     }
     try {
       await commitFile(files, path);
     } catch (error) {
-      // The new manifest may be on disk, so keep its runs until a later manifest is durable.
-      for (const run of added) strays.add(this.pathOf(run));
+      // The new manifest may be on disk, so keep its sorted files until a later manifest is durable.
+      for (const file of added) strays.add(this.pathOf(file));
       this.#isInDoubt = true;
       throw error;
     }

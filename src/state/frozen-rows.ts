@@ -1,5 +1,5 @@
 /**
- * A snapshot of a partition's changed rows, sorted for a run by table, order hash and key. The
+ * A snapshot of a partition's changed rows, sorted for a checkpoint by table, order hash and key. The
  * rows' memory stays unchanged until the freeze ends, so sorting and writing can run in time
  * slices.
  *

@@ -1,5 +1,5 @@
 /**
- * The manifest lists a partition's current runs, and holds the small part of its state that is not
+ * The manifest lists a partition's current sorted files, and holds the small part of its state that is not
  * in tables. docs/inside/checkpoint-format.md shows the format. It is replaced atomically, so it is
  * valid even after a crash.
  */
@@ -8,8 +8,8 @@ import { errorText, systemErrorCode, TrubaError } from "../base/errors.ts";
 import type { FileSystem } from "../base/files/file-system.ts";
 import { limits } from "../base/limits.ts";
 import { decodeCheckedJson, encodeCheckedJson, isCount, isObject } from "./checked-json.ts";
-import { damaged, runFooterBytes, runHeaderBytes } from "./sorted-file-format.ts";
-import type { RunInfo } from "./sorted-file-format.ts";
+import { damaged, fileFooterBytes, fileHeaderBytes } from "./sorted-file-format.ts";
+import type { SortedFile } from "./sorted-file-format.ts";
 
 export const manifestFormatVersion = 1;
 export const manifestName = "manifest";
@@ -17,17 +17,23 @@ export const manifestNewName = "manifest.new";
 
 export interface Manifest {
   readonly partition: number;
-  /** Greater than every run id used so far. */
-  readonly nextRun: number;
+  /** Greater than every file id used so far. */
+  readonly nextFileId: number;
   /** Oldest first: a base, then deltas. */
-  readonly runs: readonly RunInfo[];
+  readonly sortedFiles: readonly SortedFile[];
   /** The state that is not in tables; `null` before the first checkpoint. */
   readonly state: Readonly<Record<string, unknown>> | null;
 }
 
 /** Encodes a manifest as one line of JSON, followed by one line with its checksum. */
-export function encodeManifest({ partition, nextRun, runs, state }: Manifest): Buffer {
-  const json = sortedJson({ format: manifestFormatVersion, partition, nextRun, runs, state });
+export function encodeManifest({ partition, nextFileId, sortedFiles, state }: Manifest): Buffer {
+  const json = sortedJson({
+    format: manifestFormatVersion,
+    partition,
+    nextRun: nextFileId,
+    runs: sortedFiles,
+    state,
+  });
   const bytes = encodeCheckedJson(json);
   assert(bytes.length <= limits.manifestMaxBytes, "the manifest exceeds its size limit");
   return bytes;
@@ -48,11 +54,11 @@ export function decodeManifest(bytes: Buffer, path: string, partition: number): 
     const found = JSON.stringify(content["partition"]);
     throw damaged(path, `the manifest belongs to partition ${found}, not ${partition}`);
   }
-  const { nextRun, runs, state } = content;
-  if (!isCount(nextRun)) throw damaged(path, "nextRun is not a non-negative integer");
-  if (!isRunList(runs, nextRun)) throw damaged(path, "the list of runs is invalid");
+  const { nextRun: nextFileId, runs: sortedFiles, state } = content;
+  if (!isCount(nextFileId)) throw damaged(path, "nextRun is not a non-negative integer");
+  if (!isFileList(sortedFiles, nextFileId)) throw damaged(path, "the list of runs is invalid");
   if (state !== null && !isObject(state)) throw damaged(path, "the state is not an object");
-  return { partition, nextRun, runs, state };
+  return { partition, nextFileId, sortedFiles, state };
 }
 
 /** Reads the directory's manifest, if any. Throws the same errors as {@link decodeManifest}. */
@@ -101,17 +107,19 @@ function isJson(value: unknown): boolean {
   return typeof value === "string" || typeof value === "boolean" || typeof value === "object";
 }
 
-function isRunList(value: unknown, nextRun: number): value is readonly RunInfo[] {
+function isFileList(value: unknown, nextFileId: number): value is readonly SortedFile[] {
   if (!Array.isArray(value)) return false;
-  const runs: readonly unknown[] = value;
-  if (!runs.every((run, place) => isRun(run, place, nextRun))) return false;
-  return new Set(runs.map((run) => isObject(run) && run["id"])).size === runs.length;
+  const sortedFiles: readonly unknown[] = value;
+  if (!sortedFiles.every((file, place) => isSortedFile(file, place, nextFileId))) return false;
+  return (
+    new Set(sortedFiles.map((file) => isObject(file) && file["id"])).size === sortedFiles.length
+  );
 }
 
-function isRun(value: unknown, place: number, nextRun: number): boolean {
+function isSortedFile(value: unknown, place: number, nextFileId: number): boolean {
   if (!isObject(value)) return false;
   const { id, kind, rows, bytes, checksum: sum } = value;
   if (kind !== (place === 0 ? "base" : "delta")) return false;
   if (!isCount(id) || !isCount(rows) || !isCount(bytes) || !isCount(sum)) return false;
-  return id < nextRun && bytes >= runHeaderBytes + runFooterBytes && sum <= 0xffff_ffff;
+  return id < nextFileId && bytes >= fileHeaderBytes + fileFooterBytes && sum <= 0xffff_ffff;
 }

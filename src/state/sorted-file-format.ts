@@ -1,5 +1,5 @@
 /**
- * The binary format of a run file. docs/inside/checkpoint-format.md shows it in full.
+ * The binary format of a sorted file. docs/inside/checkpoint-format.md shows it in full.
  *
  *     header 32 | block: header 24, rows | block … | footer 48
  *
@@ -10,18 +10,18 @@ import { readU64, writeU64 } from "../base/bytes.ts";
 import { checksum } from "../base/checksum.ts";
 import { TrubaError } from "../base/errors.ts";
 
-export const runFormatVersion = 1;
-export const runHeaderBytes = 32;
+export const sortedFileFormatVersion = 1;
+export const fileHeaderBytes = 32;
 export const blockHeaderBytes = 24;
-export const runFooterBytes = 48;
-/** The size of a row's header in a run. A partition's live bytes include it. */
-export const runRowHeaderBytes = 10;
+export const fileFooterBytes = 48;
+/** The size of a row's header in a file. A partition's live bytes include it. */
+export const fileRowHeaderBytes = 10;
 /** Stored instead of the body length to mark a deleted row. */
 export const deletedBody = 0xffff_ffff;
 export const keyMaxBytes = 255;
 export const tableMaxNumber = 255;
 
-const runMagic = Buffer.from("TRUBARUN", "latin1");
+const fileMagic = Buffer.from("TRUBARUN", "latin1");
 const blockMagic = 0x4b4c_4254;
 const footerMagic = 0x544f_4f46;
 
@@ -46,7 +46,7 @@ export interface RowSource {
   readonly deleted: boolean;
 }
 
-/** Receives one row of a run. The buffer is valid only during the call. */
+/** Receives one row of a file. The buffer is valid only during the call. */
 export type RowSink = (
   table: number,
   buffer: Buffer,
@@ -57,10 +57,10 @@ export type RowSink = (
   deleted: boolean,
 ) => void;
 
-/** A run as the manifest describes it. */
-export interface RunInfo {
+/** A file as the manifest describes it. */
+export interface SortedFile {
   readonly id: number;
-  /** A base is self-contained and has no deletions. A delta overrides all older runs. */
+  /** A base is self-contained and has no deletions. A delta overrides all older files. */
   readonly kind: "base" | "delta";
   /** The number of rows, including deletions. */
   readonly rows: number;
@@ -68,14 +68,14 @@ export interface RunInfo {
   readonly bytes: number;
   /** The footer's checksum. Through the block checksums, it covers every byte of every row. */
   readonly checksum: number;
-  /** The run's key in the database, if it was loaded from one. */
+  /** The file's key in the database, if it was loaded from one. */
   readonly key?: string;
 }
 
-/** The partition's subdirectory for runs received from another replica. */
+/** The partition's subdirectory for files received from another replica. */
 export const incomingName = "incoming";
 
-/** The 32-bit FNV-1a hash of a key. It determines the order of a table's rows in a run. */
+/** The 32-bit FNV-1a hash of a key. It determines the order of a table's rows in a file. */
 export function orderHash(source: Uint8Array, start: number, bytes: number): number {
   let hash = 0x811c_9dc5;
   for (let i = start; i < start + bytes; i++)
@@ -83,17 +83,17 @@ export function orderHash(source: Uint8Array, start: number, bytes: number): num
   return hash >>> 0;
 }
 
-/** The file name of a run, such as `00000012.run`. */
-export function runFileName(id: number): string {
+/** The name of a file, such as `00000012.run`. */
+export function sortedFileName(id: number): string {
   return `${String(id).padStart(8, "0")}.run`;
 }
 
-/** Parses the id from a run's file name; `undefined` for any other name. */
-export function runIdOf(fileName: string): number | undefined {
+/** Parses the id from a file's name; `undefined` for any other name. */
+export function fileIdOf(fileName: string): number | undefined {
   const digits = /^(\d{8,15})\.run$/.exec(fileName)?.[1];
   if (digits === undefined) return undefined;
   const id = Number(digits);
-  return runFileName(id) === fileName ? id : undefined;
+  return sortedFileName(id) === fileName ? id : undefined;
 }
 
 /** Creates the DATADAMAGED error for a corrupt file. */
@@ -101,34 +101,38 @@ export function damaged(path: string, what: string, cause?: unknown): TrubaError
   return new TrubaError("DATADAMAGED", `${path}: ${what}`, { cause });
 }
 
-export interface RunIdentity {
+export interface SortedFileIdentity {
   readonly id: number;
   readonly partition: number;
 }
 
-export function writeRunHeader(target: Buffer, { id, partition }: RunIdentity): void {
-  runMagic.copy(target, 0);
-  target.writeUInt32LE(runFormatVersion, 8);
+export function writeFileHeader(target: Buffer, { id, partition }: SortedFileIdentity): void {
+  fileMagic.copy(target, 0);
+  target.writeUInt32LE(sortedFileFormatVersion, 8);
   target.writeUInt32LE(partition, 12);
   writeU64(target, id, 16);
   target.writeUInt32LE(0, 24);
   target.writeUInt32LE(checksum(target.subarray(0, 28)), 28);
 }
 
-/** Throws TrubaError DATADAMAGED or DATAVERSION unless the bytes are the header of this run. */
-export function checkRunHeader(bytes: Buffer, path: string, { id, partition }: RunIdentity): void {
-  assert(bytes.length === runHeaderBytes, "wrong buffer size for a run header");
+/** Throws TrubaError DATADAMAGED or DATAVERSION unless the bytes are the header of this file. */
+export function checkFileHeader(
+  bytes: Buffer,
+  path: string,
+  { id, partition }: SortedFileIdentity,
+): void {
+  assert(bytes.length === fileHeaderBytes, "wrong buffer size for a run header");
   if (
     checksum(bytes.subarray(0, 28)) !== bytes.readUInt32LE(28) ||
-    !bytes.subarray(0, 8).equals(runMagic)
+    !bytes.subarray(0, 8).equals(fileMagic)
   ) {
     throw damaged(path, "offset 0: the header of the run file is damaged");
   }
   const version = bytes.readUInt32LE(8);
-  if (version !== runFormatVersion) {
+  if (version !== sortedFileFormatVersion) {
     throw new TrubaError(
       "DATAVERSION",
-      `${path}: the run file has format ${version}; this version reads ${runFormatVersion}`,
+      `${path}: the run file has format ${version}; this version reads ${sortedFileFormatVersion}`,
     );
   }
   if (bytes.readUInt32LE(12) !== partition) {
@@ -145,7 +149,7 @@ export interface BlockHeader {
   /** The size of the rows that follow the header. */
   readonly bytes: number;
   readonly rows: number;
-  /** The block's index in the run, starting at 0. */
+  /** The block's index in the file, starting at 0. */
   readonly number: number;
   /** The checksum of the rows. */
   readonly checksum: number;
@@ -173,7 +177,7 @@ export function readBlockHeader(source: Buffer, offset: number): BlockHeader | u
   };
 }
 
-export interface RunFooter {
+export interface SortedFileFooter {
   readonly blocks: number;
   readonly rows: number;
   /** The size of the file, including this footer. */
@@ -184,7 +188,7 @@ export interface RunFooter {
 }
 
 /** Writes the footer and returns the checksum that ends it. */
-export function writeRunFooter(target: Buffer, offset: number, footer: RunFooter): number {
+export function writeFileFooter(target: Buffer, offset: number, footer: SortedFileFooter): number {
   target.writeUInt32LE(footerMagic, offset);
   target.writeUInt32LE(footer.blocks, offset + 4);
   writeU64(target, footer.rows, offset + 8);
@@ -197,15 +201,19 @@ export function writeRunFooter(target: Buffer, offset: number, footer: RunFooter
   return sum;
 }
 
-/** Throws TrubaError DATADAMAGED unless the footer is intact and matches the manifest's run. */
-export function readRunFooter(bytes: Buffer, path: string, expected: RunInfo): RunFooter {
-  assert(bytes.length === runFooterBytes, "wrong buffer size for a run footer");
-  const offset = expected.bytes - runFooterBytes;
+/** Throws TrubaError DATADAMAGED unless the footer is intact and matches the manifest's file. */
+export function readFileFooter(
+  bytes: Buffer,
+  path: string,
+  expected: SortedFile,
+): SortedFileFooter {
+  assert(bytes.length === fileFooterBytes, "wrong buffer size for a run footer");
+  const offset = expected.bytes - fileFooterBytes;
   const sum = checksum(bytes.subarray(0, 44));
   if (sum !== bytes.readUInt32LE(44) || bytes.readUInt32LE(0) !== footerMagic) {
     throw damaged(path, `offset ${offset}: the footer of the run file is damaged`);
   }
-  const footer: RunFooter = {
+  const footer: SortedFileFooter = {
     blocks: bytes.readUInt32LE(4),
     rows: readU64(bytes, 8),
     bytes: readU64(bytes, 16),

@@ -1,9 +1,9 @@
 /**
- * Plans and executes merges of runs, from file to file in one pass. The newest row of each key
+ * Plans and executes merges of sorted files, from file to file in one pass. The newest row of each key
  * wins. A merge has one of two triggers:
  *
- * - Space: the runs exceed twice the live bytes. All are merged into one base, without deletions.
- * - Count: there are too many deltas. The newest runs that together outweigh an older one are
+ * - Space: the files exceed twice the live bytes. All are merged into one base, without deletions.
+ * - Count: there are too many deltas. The newest files that together outweigh an older one are
  *   merged with it. So a row is rewritten about once per doubling, and small deltas leave a large
  *   base alone. Such a merge may free nothing, so twice as many deltas are allowed while they are
  *   large.
@@ -12,46 +12,49 @@ import { must } from "../base/assert.ts";
 import type { FileSystem } from "../base/files/file-system.ts";
 import { limits } from "../base/limits.ts";
 import type { Clock } from "../base/time/clock.ts";
-import type { RunInfo } from "./sorted-file-format.ts";
-import { RunReader } from "./sorted-file-reader.ts";
-import type { RunWriter } from "./sorted-file-writer.ts";
+import type { SortedFile } from "./sorted-file-format.ts";
+import { SortedFileReader } from "./sorted-file-reader.ts";
+import type { SortedFileWriter } from "./sorted-file-writer.ts";
 import { TimeSlice } from "./time-slice.ts";
 
 /** The number of rows processed between two checks of the clock. */
 const rowsPerClockCheck = 16;
 
-/** The runs to merge: those at indexes [`from`, `to`). */
+/** The files to merge: those at indexes [`from`, `to`). */
 export interface MergePlan {
   readonly from: number;
   readonly to: number;
 }
 
-/** The runs to merge now, if any. `liveBytes` counts keys, bodies and headers of the live rows. */
-export function planMerge(runs: readonly RunInfo[], liveBytes: number): MergePlan | undefined {
-  if (runs.length < 2) return undefined;
-  const total = runs.reduce((bytes, run) => bytes + run.bytes, 0);
-  if (total > 2 * liveBytes + limits.mergeMinBytes) return bounded(0, runs.length);
-  const isLarge = must(runs.at(-1)).bytes >= limits.deltaLargeBytes;
-  if (runs.length - 1 <= limits.deltasMaxCount * (isLarge ? 2 : 1)) return undefined;
+/** The files to merge now, if any. `liveBytes` counts keys, bodies and headers of the live rows. */
+export function planMerge(
+  sortedFiles: readonly SortedFile[],
+  liveBytes: number,
+): MergePlan | undefined {
+  if (sortedFiles.length < 2) return undefined;
+  const total = sortedFiles.reduce((bytes, file) => bytes + file.bytes, 0);
+  if (total > 2 * liveBytes + limits.mergeMinBytes) return bounded(0, sortedFiles.length);
+  const isLarge = must(sortedFiles.at(-1)).bytes >= limits.deltaLargeBytes;
+  if (sortedFiles.length - 1 <= limits.deltasMaxCount * (isLarge ? 2 : 1)) return undefined;
   let newer = total;
-  for (const [place, run] of runs.entries()) {
-    newer -= run.bytes;
-    if (run.bytes < newer) return bounded(place, runs.length);
+  for (const [place, file] of sortedFiles.entries()) {
+    newer -= file.bytes;
+    if (file.bytes < newer) return bounded(place, sortedFiles.length);
   }
-  // Each run outweighs all newer ones together, so their number is logarithmic and needs no merge.
+  // Each file outweighs all newer ones together, so their number is logarithmic and needs no merge.
   return undefined;
 }
 
-/** Limits a merge to its oldest runs, in case failed merges have let many runs accumulate. */
+/** Limits a merge to its oldest files, in case failed merges have let many files accumulate. */
 export function bounded(from: number, to: number): MergePlan {
-  return { from, to: Math.min(to, from + limits.mergeRunsMaxCount) };
+  return { from, to: Math.min(to, from + limits.mergeFilesMaxCount) };
 }
 
-export interface RunMerge {
-  /** One reader per run, oldest first, each positioned at the start. */
-  readonly readers: readonly RunReader[];
-  readonly writer: Pick<RunWriter, "add" | "isFull" | "flush">;
-  /** Allowed only if the oldest run is being merged, since deletions then have nothing to hide. */
+export interface SortedFileMerge {
+  /** One reader per file, oldest first, each positioned at the start. */
+  readonly readers: readonly SortedFileReader[];
+  readonly writer: Pick<SortedFileWriter, "add" | "isFull" | "flush">;
+  /** Allowed only if the oldest file is being merged, since deletions then have nothing to hide. */
   readonly dropDeleted: boolean;
   readonly slice: TimeSlice;
   isCancelled(): boolean;
@@ -61,7 +64,7 @@ export interface RunMerge {
  * Writes the merged rows, and returns `false` if cancelled. Throws DATADAMAGED or file system
  * errors. The caller must finish or abandon the writer.
  */
-export async function mergeRuns(merge: RunMerge): Promise<boolean> {
+export async function mergeSortedFiles(merge: SortedFileMerge): Promise<boolean> {
   const { writer, slice } = merge;
   const heads = new Heads(merge.readers);
   for (;;) {
@@ -76,47 +79,51 @@ export async function mergeRuns(merge: RunMerge): Promise<boolean> {
   }
 }
 
-/** A row of a run. Its buffer is valid during the visit only. */
-export type RunRow = Pick<RunReader, "table" | "buffer" | "keyStart" | "bodyStart" | "bodyBytes">;
+/** A row of a file. Its buffer is valid during the visit only. */
+export type SortedFileRow = Pick<
+  SortedFileReader,
+  "table" | "buffer" | "keyStart" | "bodyStart" | "bodyBytes"
+>;
 
-export interface RunPlace {
+export interface SortedFilePlace {
   readonly files: FileSystem;
   readonly clock: Clock;
   readonly directory: string;
   readonly partition: number;
 }
 
-/** Visits the live rows of a checkpoint. Throws like {@link mergeRuns}. */
+/** Visits the live rows of a checkpoint. Throws like {@link mergeSortedFiles}. */
 export async function eachLiveRow(
-  { files, clock, directory, partition }: RunPlace,
-  runs: readonly RunInfo[],
-  visit: (row: RunRow) => void,
+  { files, clock, directory, partition }: SortedFilePlace,
+  sortedFiles: readonly SortedFile[],
+  visit: (row: SortedFileRow) => void,
 ): Promise<void> {
-  const writer: RunMerge["writer"] = {
+  const writer: SortedFileMerge["writer"] = {
     add: (table, _hash, buffer, keyStart, _keyBytes, bodyStart, bodyBytes) =>
       visit({ table, buffer, keyStart, bodyStart, bodyBytes }),
     isFull: () => false,
     flush: async () => {},
   };
-  const readers: RunReader[] = [];
+  const readers: SortedFileReader[] = [];
   try {
-    for (const run of runs) readers.push(new RunReader(files, directory, partition, run));
+    for (const file of sortedFiles)
+      readers.push(new SortedFileReader(files, directory, partition, file));
     const slice = new TimeSlice(clock);
-    await mergeRuns({ readers, writer, dropDeleted: true, slice, isCancelled: () => false });
+    await mergeSortedFiles({ readers, writer, dropDeleted: true, slice, isCancelled: () => false });
   } finally {
     for (const reader of readers) await reader.close();
   }
 }
 
-/** The next row of each run. */
+/** The next row of each file. */
 class Heads {
-  readonly #readers: readonly RunReader[];
-  /** The sort order of each reader's current row; Infinity at the end of its run. */
+  readonly #readers: readonly SortedFileReader[];
+  /** The sort order of each reader's current row; Infinity at the end of its file. */
   readonly #orders: Float64Array;
   /** Readers that need their next block. */
   #waiting: number[] = [];
 
-  constructor(readers: readonly RunReader[]) {
+  constructor(readers: readonly SortedFileReader[]) {
     this.#readers = readers;
     this.#orders = new Float64Array(readers.length);
     this.#waiting = readers.map((_, place) => place);
@@ -128,7 +135,7 @@ class Heads {
   }
 
   /** Writes rows until a block ends, the writer is full or the slice is over; `false` when done. */
-  writeSome({ writer, dropDeleted, slice }: RunMerge): boolean {
+  writeSome({ writer, dropDeleted, slice }: SortedFileMerge): boolean {
     for (let count = 1; ; count++) {
       const newest = this.#lowest();
       if (newest < 0) return false;
@@ -180,20 +187,20 @@ class Heads {
     else this.#waiting.push(place);
   }
 
-  #at(place: number): RunReader {
-    return this.#readers[place] as RunReader;
+  #at(place: number): SortedFileReader {
+    return this.#readers[place] as SortedFileReader;
   }
 }
 
 /** Moves to the next non-empty block's first row. Returns its order, or Infinity at the end. */
-async function firstOrder(reader: RunReader): Promise<number> {
+async function firstOrder(reader: SortedFileReader): Promise<number> {
   while (await reader.nextBlock()) {
     if (reader.nextRow()) return reader.order;
   }
   return Infinity;
 }
 
-function compareKeys(a: RunReader, b: RunReader): number {
+function compareKeys(a: SortedFileReader, b: SortedFileReader): number {
   return a.buffer.compare(
     b.buffer,
     b.keyStart,

@@ -1,5 +1,5 @@
 /**
- * Reads a run file in order, one verified block at a time. Only the end shows whether the whole
+ * Reads a sorted file in order, one verified block at a time. Only the end shows whether the whole
  * file is intact, so the caller must be prepared to discard earlier rows.
  *
  * One buffer is consumed while the other is filled. When a block straddles two reads, its first
@@ -12,21 +12,21 @@ import type { FileHandle, FileSystem } from "../base/files/file-system.ts";
 import { limits } from "../base/limits.ts";
 import {
   blockHeaderBytes,
-  checkRunHeader,
+  checkFileHeader,
   damaged,
   deletedBody,
   readBlockHeader,
-  readRunFooter,
-  runFileName,
-  runFooterBytes,
-  runHeaderBytes,
-  runRowHeaderBytes,
+  readFileFooter,
+  sortedFileName,
+  fileFooterBytes,
+  fileHeaderBytes,
+  fileRowHeaderBytes,
 } from "./sorted-file-format.ts";
-import type { RowSink, RunFooter, RunInfo } from "./sorted-file-format.ts";
+import type { RowSink, SortedFileFooter, SortedFile } from "./sorted-file-format.ts";
 import type { TimeSlice } from "./time-slice.ts";
 
 /** Space reserved at a buffer's front for the first part of a block of the usual size. */
-const frontBytes = limits.runBlockBytes + blockHeaderBytes;
+const frontBytes = limits.sortedFileBlockBytes + blockHeaderBytes;
 /** The number of rows processed between two checks of the clock. */
 const rowsPerClockCheck = 64;
 
@@ -36,11 +36,11 @@ interface ReadAhead {
   readonly read: Promise<number>;
 }
 
-export class RunReader {
-  readonly info: RunInfo;
+export class SortedFileReader {
+  readonly info: SortedFile;
   readonly path: string;
   readonly #handle: FileHandle;
-  readonly #footer: RunFooter;
+  readonly #footer: SortedFileFooter;
 
   /** The row that {@link nextRow} moved to; valid until {@link nextBlock}. */
   table = 0;
@@ -60,11 +60,11 @@ export class RunReader {
   #spare: Buffer;
   #ahead: ReadAhead | undefined;
   /** The file offset of the next read. */
-  #readPosition = runHeaderBytes;
+  #readPosition = fileHeaderBytes;
   /** The file offset at which the blocks end and the footer begins. */
   readonly #blocksEnd: number;
   /** The file offset of the next block. */
-  #blockPosition = runHeaderBytes;
+  #blockPosition = fileHeaderBytes;
 
   #rowAt = 0;
   #rowsEnd = 0;
@@ -74,21 +74,21 @@ export class RunReader {
   #blocksChecksum = checksum(new Uint8Array(0));
 
   /**
-   * Opens the run and checks its length, header and footer. Throws TrubaError DATADAMAGED if it is
+   * Opens the file and checks its length, header and footer. Throws TrubaError DATADAMAGED if it is
    * missing or differs from the manifest, and DATAVERSION if a newer version wrote it.
    */
-  constructor(files: FileSystem, directory: string, partition: number, info: RunInfo) {
+  constructor(files: FileSystem, directory: string, partition: number, info: SortedFile) {
     this.info = info;
-    this.path = `${directory}/${runFileName(info.id)}`;
-    this.#blocksEnd = info.bytes - runFooterBytes;
-    this.#handle = openRun(files, this.path);
+    this.path = `${directory}/${sortedFileName(info.id)}`;
+    this.#blocksEnd = info.bytes - fileFooterBytes;
+    this.#handle = openFile(files, this.path);
     try {
       this.#footer = checkEnds(this.#handle, this.path, partition, info);
     } catch (error) {
       this.#handle.closeSync();
       throw error;
     }
-    const bufferBytes = frontBytes + Math.min(limits.runReadBytes, info.bytes);
+    const bufferBytes = frontBytes + Math.min(limits.sortedFileReadBytes, info.bytes);
     this.buffer = Buffer.allocUnsafe(bufferBytes);
     this.#spare = Buffer.allocUnsafe(bufferBytes);
     this.#next = frontBytes;
@@ -96,7 +96,7 @@ export class RunReader {
   }
 
   /**
-   * Verifies and enters the next block; `false` at the end of an intact run. Throws DATADAMAGED.
+   * Verifies and enters the next block; `false` at the end of an intact file. Throws DATADAMAGED.
    */
   async nextBlock(): Promise<boolean> {
     assert(this.#rowsLeft === 0, "all rows of a block must be read before the next block");
@@ -140,7 +140,7 @@ export class RunReader {
     }
     const at = this.#rowAt;
     const buffer = this.buffer;
-    if (this.#rowsEnd - at < runRowHeaderBytes) throw this.#damageBefore("a row is truncated");
+    if (this.#rowsEnd - at < fileRowHeaderBytes) throw this.#damageBefore("a row is truncated");
     const body = buffer.readUInt32LE(at);
     const hash = buffer.readUInt32LE(at + 4);
     const table = buffer[at + 8] as number;
@@ -150,7 +150,7 @@ export class RunReader {
     this.table = table;
     this.orderHash = hash;
     this.keyBytes = keyBytes;
-    this.keyStart = at + runRowHeaderBytes;
+    this.keyStart = at + fileRowHeaderBytes;
     this.bodyStart = this.keyStart + keyBytes;
     this.#rowAt = this.bodyStart + this.bodyBytes;
     if (this.#rowAt > this.#rowsEnd) throw this.#damageBefore("a row is truncated");
@@ -228,7 +228,7 @@ export class RunReader {
     }
     // The row is larger than a block. Its beginning is copied once, however many reads it spans.
     if (this.#end + bytes > this.buffer.length) {
-      const joined = Buffer.allocUnsafe(neededBytes + limits.runReadBytes);
+      const joined = Buffer.allocUnsafe(neededBytes + limits.sortedFileReadBytes);
       this.buffer.copy(joined, 0, this.#next, this.#end);
       this.buffer = joined;
       this.#next = 0;
@@ -240,7 +240,7 @@ export class RunReader {
 
   /** Starts the next read into the spare buffer, unless one is pending or everything was read. */
   #readAhead(): void {
-    const bytes = Math.min(limits.runReadBytes, this.#blocksEnd - this.#readPosition);
+    const bytes = Math.min(limits.sortedFileReadBytes, this.#blocksEnd - this.#readPosition);
     if (this.#ahead !== undefined || bytes === 0) return;
     const buffer = this.#spare;
     const read = this.#handle.read(
@@ -274,15 +274,15 @@ export class RunReader {
   }
 }
 
-/** Checks a run's length, header and footer against the manifest. Throws like {@link RunReader}. */
-export function checkRun(
+/** Checks a file's length, header and footer against the manifest. Throws like {@link SortedFileReader}. */
+export function checkSortedFile(
   files: FileSystem,
   directory: string,
   partition: number,
-  info: RunInfo,
+  info: SortedFile,
 ): void {
-  const path = `${directory}/${runFileName(info.id)}`;
-  const handle = openRun(files, path);
+  const path = `${directory}/${sortedFileName(info.id)}`;
+  const handle = openFile(files, path);
   try {
     checkEnds(handle, path, partition, info);
   } finally {
@@ -290,7 +290,7 @@ export function checkRun(
   }
 }
 
-function openRun(files: FileSystem, path: string): FileHandle {
+function openFile(files: FileSystem, path: string): FileHandle {
   try {
     return files.openSync(path, "read");
   } catch (error) {
@@ -299,18 +299,23 @@ function openRun(files: FileSystem, path: string): FileHandle {
   }
 }
 
-function checkEnds(handle: FileHandle, path: string, partition: number, info: RunInfo): RunFooter {
+function checkEnds(
+  handle: FileHandle,
+  path: string,
+  partition: number,
+  info: SortedFile,
+): SortedFileFooter {
   const size = handle.sizeSync();
   if (size !== info.bytes) {
     throw damaged(path, `the run file has ${size} bytes; the manifest specifies ${info.bytes}`);
   }
-  const header = readPiece(handle, path, { position: 0, bytes: runHeaderBytes });
-  checkRunHeader(header, path, { id: info.id, partition });
+  const header = readPiece(handle, path, { position: 0, bytes: fileHeaderBytes });
+  checkFileHeader(header, path, { id: info.id, partition });
   const footer = readPiece(handle, path, {
-    position: info.bytes - runFooterBytes,
-    bytes: runFooterBytes,
+    position: info.bytes - fileFooterBytes,
+    bytes: fileFooterBytes,
   });
-  return readRunFooter(footer, path, info);
+  return readFileFooter(footer, path, info);
 }
 
 function readPiece(

@@ -1,5 +1,5 @@
 /**
- * Writes one run file. Rows are encoded into blocks, which are written in large asynchronous
+ * Writes one sorted file. Rows are encoded into blocks, which are written in large asynchronous
  * writes. After a failure the caller abandons the file and starts another under a new id.
  */
 import { assert } from "../base/assert.ts";
@@ -10,16 +10,16 @@ import {
   blockHeaderBytes,
   deletedBody,
   keyMaxBytes,
-  runFileName,
-  runFooterBytes,
-  runHeaderBytes,
-  runRowHeaderBytes,
+  sortedFileName,
+  fileFooterBytes,
+  fileHeaderBytes,
+  fileRowHeaderBytes,
   tableMaxNumber,
   writeBlockHeader,
-  writeRunFooter,
-  writeRunHeader,
+  writeFileFooter,
+  writeFileHeader,
 } from "./sorted-file-format.ts";
-import type { RowSource, RunIdentity, RunInfo } from "./sorted-file-format.ts";
+import type { RowSource, SortedFileIdentity, SortedFile } from "./sorted-file-format.ts";
 import type { TimeSlice } from "./time-slice.ts";
 
 /** Up to this many bytes, a loop is faster than `Buffer.copy`. */
@@ -27,17 +27,19 @@ const copyByLoopMaxBytes = 48;
 /** The number of rows processed between two checks of the clock. */
 const rowsPerClockCheck = 16;
 
-export class RunWriter {
+export class SortedFileWriter {
   readonly path: string;
-  readonly #identity: RunIdentity;
+  readonly #identity: SortedFileIdentity;
   readonly #handle: FileHandle;
   /**
    * [0, #sealed) holds complete, unwritten blocks. [#sealed, #end) is the open block, whose header
    * is filled in when it is sealed.
    */
-  #buffer: Buffer = Buffer.allocUnsafe(limits.runWriteBytes + 2 * limits.runBlockBytes);
-  #sealed = runHeaderBytes;
-  #end = runHeaderBytes + blockHeaderBytes;
+  #buffer: Buffer = Buffer.allocUnsafe(
+    limits.sortedFileWriteBytes + 2 * limits.sortedFileBlockBytes,
+  );
+  #sealed = fileHeaderBytes;
+  #end = fileHeaderBytes + blockHeaderBytes;
   #blockRows = 0;
   #blocks = 0;
   #rows = 0;
@@ -50,16 +52,16 @@ export class RunWriter {
   #lastKeyBytes = 0;
 
   /** Creates the file; throws the operating system's error. */
-  constructor(files: FileSystem, directory: string, identity: RunIdentity) {
-    this.path = `${directory}/${runFileName(identity.id)}`;
+  constructor(files: FileSystem, directory: string, identity: SortedFileIdentity) {
+    this.path = `${directory}/${sortedFileName(identity.id)}`;
     this.#identity = identity;
     this.#handle = files.openSync(this.path, "create");
-    writeRunHeader(this.#buffer, identity);
+    writeFileHeader(this.#buffer, identity);
   }
 
   /** Whether enough is buffered that {@link flush} should be called before the next row. */
   isFull(): boolean {
-    return this.#sealed >= limits.runWriteBytes;
+    return this.#sealed >= limits.sortedFileWriteBytes;
   }
 
   /** The size of the file, once the complete blocks are written. */
@@ -85,10 +87,10 @@ export class RunWriter {
     assert(table >= 0 && table <= tableMaxNumber, "a table id must fit in one byte");
     assert(keyBytes <= keyMaxBytes, "a key must be at most 255 bytes");
     const body = deleted ? 0 : bodyBytes;
-    const rowBytes = runRowHeaderBytes + keyBytes + body;
+    const rowBytes = fileRowHeaderBytes + keyBytes + body;
     if (
       this.#blockRows > 0 &&
-      this.#end - this.#sealed - blockHeaderBytes + rowBytes > limits.runBlockBytes
+      this.#end - this.#sealed - blockHeaderBytes + rowBytes > limits.sortedFileBlockBytes
     ) {
       this.#seal();
     }
@@ -100,7 +102,7 @@ export class RunWriter {
     buffer.writeUInt32LE(orderHash, at + 4);
     buffer[at + 8] = table;
     buffer[at + 9] = keyBytes;
-    at += runRowHeaderBytes;
+    at += fileRowHeaderBytes;
     if (bodyStart === keyStart + keyBytes) {
       copy(source, keyStart, buffer, at, keyBytes + body);
     } else {
@@ -121,26 +123,26 @@ export class RunWriter {
     this.#buffer.copyWithin(0, bytes, this.#end);
     this.#end -= bytes;
     this.#sealed = 0;
-    if (this.#unsynced < limits.runSyncEveryBytes) return;
+    if (this.#unsynced < limits.fileSyncEveryBytes) return;
     // Sync incrementally: syncing hundreds of megabytes at once would delay the log's own syncs.
     await this.#handle.syncData();
     this.#unsynced = 0;
   }
 
   /** Writes the rest, syncs the file and closes it. Throws the same errors as {@link flush}. */
-  async finish(kind: RunInfo["kind"]): Promise<RunInfo> {
+  async finish(kind: SortedFile["kind"]): Promise<SortedFile> {
     if (this.#blockRows > 0) this.#seal();
-    this.#reserve(runFooterBytes);
-    const bytes = this.#written + this.#sealed + runFooterBytes;
+    this.#reserve(fileFooterBytes);
+    const bytes = this.#written + this.#sealed + fileFooterBytes;
     const id = this.#identity.id;
-    const sum = writeRunFooter(this.#buffer, this.#sealed, {
+    const sum = writeFileFooter(this.#buffer, this.#sealed, {
       blocks: this.#blocks,
       rows: this.#rows,
       bytes,
       id,
       blocksChecksum: this.#blocksChecksum,
     });
-    this.#sealed += runFooterBytes;
+    this.#sealed += fileFooterBytes;
     this.#end = this.#sealed;
     await this.flush();
     await this.#handle.syncData();
@@ -180,7 +182,7 @@ export class RunWriter {
   #reserve(bytes: number): void {
     const needed = this.#end + bytes;
     if (needed <= this.#buffer.length) return;
-    const larger = Buffer.allocUnsafe(needed + limits.runBlockBytes);
+    const larger = Buffer.allocUnsafe(needed + limits.sortedFileBlockBytes);
     this.#buffer.copy(larger, 0, 0, this.#end);
     this.#buffer = larger;
   }
@@ -206,14 +208,14 @@ export class RunWriter {
 interface Encoding {
   /** Must be positioned on its first row. */
   readonly source: RowSource;
-  readonly writer: RunWriter;
+  readonly writer: SortedFileWriter;
   readonly slice: TimeSlice;
   readonly dropDeleted: boolean;
 }
 
 /**
  * Adds the source's rows in time slices. Returns `false` if it added none. Throws the same errors
- * as {@link RunWriter.flush}.
+ * as {@link SortedFileWriter.flush}.
  */
 export async function encodeRows(encoding: Encoding): Promise<boolean> {
   const { writer, slice } = encoding;

@@ -9,7 +9,7 @@ import { DigestSum } from "./digest-sum.ts";
 import { FrozenRows } from "./frozen-rows.ts";
 import { HeapMeter } from "./heap-meter.ts";
 import { type KeyOrder, keyOrder } from "./key-order.ts";
-import { type RowSink, runRowHeaderBytes } from "./sorted-file-format.ts";
+import { type RowSink, fileRowHeaderBytes } from "./sorted-file-format.ts";
 import { Slab } from "./slab.ts";
 import { Table } from "./table.ts";
 import { TimeSlice } from "./time-slice.ts";
@@ -73,9 +73,9 @@ export class State {
     return this.#sum.value;
   }
 
-  /** The size that all live rows would have in a run. */
+  /** The size that all live rows would have in a sorted file. */
   get liveBytes(): number {
-    return this.#sum.liveBytes + this.rows * runRowHeaderBytes;
+    return this.#sum.liveBytes + this.rows * fileRowHeaderBytes;
   }
 
   /** The size of the keys and bodies of the live rows. It takes constant time. */
@@ -83,9 +83,9 @@ export class State {
     return this.#sum.liveBytes;
   }
 
-  /** Estimates the size of a run with the changes since the last freeze. */
+  /** Estimates the size of a sorted file with the changes since the last freeze. */
   get changedBytes(): number {
-    let bytes = this.changedRows * (runRowHeaderBytes + deletedKeyBytes);
+    let bytes = this.changedRows * (fileRowHeaderBytes + deletedKeyBytes);
     for (const table of this.#tables.values()) bytes += table.changedBytes;
     return bytes;
   }
@@ -117,7 +117,7 @@ export class State {
     return bytes;
   }
 
-  /** Loads a checkpoint row, oldest run first. Throws TrubaError DATAVERSION for unknown tables. */
+  /** Loads a checkpoint row, oldest sorted file first. Throws TrubaError DATAVERSION for unknown tables. */
   readonly load: RowSink = (table, source, keyStart, keyBytes, bodyStart, bodyBytes, deleted) => {
     const target = this.#tables.get(table);
     if (target === undefined) {

@@ -1,15 +1,15 @@
-/** Inspects a partition's directory at startup: the manifest, its runs, and a crash's leftovers. */
+/** Inspects a partition's directory at startup: the manifest, its sorted files, and a crash's leftovers. */
 import type { FileSystem } from "../base/files/file-system.ts";
 import { manifestName, manifestNewName, readManifest } from "./manifest.ts";
 import type { Manifest } from "./manifest.ts";
-import { damaged, incomingName, runFileName, runIdOf } from "./sorted-file-format.ts";
-import { checkRun } from "./sorted-file-reader.ts";
+import { damaged, incomingName, sortedFileName, fileIdOf } from "./sorted-file-format.ts";
+import { checkSortedFile } from "./sorted-file-reader.ts";
 
 export interface FoundCheckpoint {
   /** `undefined` before the first manifest is written. */
   readonly manifest: Manifest | undefined;
-  /** Greater than the id of every past or present run. */
-  readonly nextRun: number;
+  /** Greater than the id of every past or present sorted file. */
+  readonly nextFileId: number;
   /** Paths of files that the manifest does not refer to. */
   readonly leftovers: readonly string[];
 }
@@ -24,28 +24,29 @@ export function inspectCheckpointDirectory(
 ): FoundCheckpoint {
   const names = files.listSync(directory);
   const manifest = readManifest(files, directory, partition);
-  const named = new Set(manifest?.runs.map((run) => runFileName(run.id)));
-  let nextRun = manifest?.nextRun ?? 1;
+  const named = new Set(manifest?.sortedFiles.map((file) => sortedFileName(file.id)));
+  let nextFileId = manifest?.nextFileId ?? 1;
   const leftovers: string[] = [];
   for (const name of names) {
-    const id = runIdOf(name);
+    const id = fileIdOf(name);
     if (id === undefined || named.has(name)) continue;
     if (manifest === undefined) {
-      // The manifest was lost, since it is durable before the first run is created.
+      // The manifest was lost, since it is durable before the first sorted file is created.
       const text = `the manifest is missing, although run files exist (${name})`;
       throw damaged(`${directory}/${manifestName}`, text);
     }
-    nextRun = Math.max(nextRun, id + 1);
+    nextFileId = Math.max(nextFileId, id + 1);
     leftovers.push(`${directory}/${name}`);
   }
   const incoming = `${directory}/${incomingName}`;
   for (const name of names.includes(incomingName) ? files.listSync(incoming) : []) {
-    nextRun = Math.max(nextRun, (runIdOf(name) ?? 0) + 1);
+    nextFileId = Math.max(nextFileId, (fileIdOf(name) ?? 0) + 1);
     leftovers.push(`${incoming}/${name}`);
   }
-  for (const run of manifest?.runs ?? []) checkRun(files, directory, partition, run);
+  for (const file of manifest?.sortedFiles ?? [])
+    checkSortedFile(files, directory, partition, file);
   if (names.includes(manifestNewName)) leftovers.push(`${directory}/${manifestNewName}`);
-  return { manifest, nextRun, leftovers };
+  return { manifest, nextFileId, leftovers };
 }
 
 /** Creates the directory and any missing parents, and syncs each new directory entry. */

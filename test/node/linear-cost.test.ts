@@ -72,8 +72,12 @@ async function transfer({ node }: RequestsWorld): Promise<void> {
   ];
   await receiver.begin(exported.manifest);
   for (const { name, bytes } of exported.files) {
-    for (let offset = 0; offset < bytes; offset += limits.runWriteBytes) {
-      writer.add(sectionKinds.piece, 0, await exported.read(name, offset, limits.runWriteBytes));
+    for (let offset = 0; offset < bytes; offset += limits.sortedFileWriteBytes) {
+      writer.add(
+        sectionKinds.piece,
+        0,
+        await exported.read(name, offset, limits.sortedFileWriteBytes),
+      );
       for (const chunk of split(writer.take())) reader.push(chunk);
       await receiver.write(name, must(pieces.pop()));
     }
@@ -122,8 +126,14 @@ async function copiesAt(valueBytes: number): Promise<Map<string, number>> {
 
 /** Value sizes on both sides of each slab, block, write and read boundary, plus random ones. */
 function sizes(): number[] {
-  const { runBlockBytes, runWriteBytes, runReadBytes, valueMaxBytes } = limits;
-  const boundaries = [8_192, runBlockBytes / 2, runBlockBytes, runWriteBytes, runReadBytes];
+  const { sortedFileBlockBytes, sortedFileWriteBytes, sortedFileReadBytes, valueMaxBytes } = limits;
+  const boundaries = [
+    8_192,
+    sortedFileBlockBytes / 2,
+    sortedFileBlockBytes,
+    sortedFileWriteBytes,
+    sortedFileReadBytes,
+  ];
   const random = new SeededRandom(22);
   const drawn = [4, 7, 10, 13, 14, 16, 17, 19].map(
     (bits) => 2 ** bits + randomBelow(random, 2 ** bits),

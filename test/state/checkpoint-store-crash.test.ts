@@ -29,7 +29,7 @@ import { byRound } from "../support/round.ts";
 const first = rows({ "1/a": "a", "1/b": "b".repeat(3_000), "2/c": "c" });
 const second = rows({ "1/a": undefined, "1/d": "d".repeat(1_500) });
 const third = rows({ "1/b": undefined, "1/a": "again", "3/e": "e".repeat(2_000) });
-/** Enough rows that three such runs trigger a merge. */
+/** Enough rows that three such sorted files trigger a merge. */
 const bulk = (body: string): Rows =>
   new Map(Array.from({ length: 60 }, (_, i) => [`1/${i}`, body.repeat(6_000)]));
 
@@ -99,7 +99,7 @@ async function recovers(world: World, allowed: readonly string[], what: string):
   assert.ok(allowed.includes(found), `${what}: found ${found.slice(0, 300)}`);
   const { store } = await openStore(world);
   await world.clock.drive(store.removeLeftovers());
-  const named = store.runs.map((run) => `${String(run.id).padStart(8, "0")}.run`);
+  const named = store.sortedFiles.map((file) => `${String(file.id).padStart(8, "0")}.run`);
   const manifest = store.state === undefined ? [] : ["manifest"];
   const files = filesOf(world).filter((name) => name !== "manifest" || manifest.length > 0);
   assert.deepEqual(files, [...named, ...manifest], what);
@@ -199,7 +199,7 @@ suite("P7: a disk error leaves the store unchanged", () => {
           } else {
             await addRows(failing, store, rows({}), { position: 3 });
           }
-          const named = store.runs.map((run) => `${String(run.id).padStart(8, "0")}.run`);
+          const named = store.sortedFiles.map((file) => `${String(file.id).padStart(8, "0")}.run`);
           assert.deepEqual(filesOf(failing), [...named, "manifest"].sort(), `${what}: left over`);
           await store.close();
           if (!attempt.name.includes("concurrent") && outcome !== undefined) {
@@ -210,16 +210,16 @@ suite("P7: a disk error leaves the store unchanged", () => {
     }
   }
 
-  test("after a failed sync, writes the run to a new file instead of retrying the sync", async () => {
+  test("after a failed sync, writes the rows to a new file instead of retrying the sync", async () => {
     const { world, store } = await newStore();
     await addRows(world, store, first);
-    world.disk.fail({ on: "sync", code: "EIO", path: /\.run$/ });
+    world.disk.fail({ on: "sync", code: "EIO", path: /\.file$/ });
     const created: string[] = [];
     world.disk.onOperation = ({ kind, path }) => void (kind === "create" && created.push(path));
     await assert.rejects(addRows(world, store, second), { code: "EIO" });
     await addRows(world, store, second);
-    const runs = created.filter((path) => path.endsWith(".run"));
-    assert.equal(new Set(runs).size, 2);
+    const sortedFiles = created.filter((path) => path.endsWith(".run"));
+    assert.equal(new Set(sortedFiles).size, 2);
     world.disk.crash(loseAll);
     world.disk.restart();
     assert.equal(await restartedOn(world), `{} ${textOf(applied(first, second))}`);
@@ -229,7 +229,7 @@ suite("P7: a disk error leaves the store unchanged", () => {
     const { world, store } = await newStore();
     await addRows(world, store, bulk("x"));
     const used = world.disk.capacityBytes - world.disk.freeBytesSync("/data");
-    const needed = store.runBytes;
+    const needed = store.checkpointBytes;
     for (const room of [0, 10, 5_000, needed - 60_000, needed - 1, needed, needed + 50]) {
       world.disk.capacityBytes = used + room;
       await assert.rejects(addRows(world, store, bulk("y")), { code: "ENOSPC" }, `${room} bytes`);
@@ -241,16 +241,16 @@ suite("P7: a disk error leaves the store unchanged", () => {
     assert.equal(textOf(await loadRows(world, store)), textOf(bulk("y")));
   });
 
-  test("a merge that finds a damaged run reports it and changes nothing", async () => {
+  test("a merge that finds a damaged sorted file reports it and changes nothing", async () => {
     const { world, store } = await newStore();
     for (const body of ["x", "y", "z"]) await addRows(world, store, bulk(body));
     world.disk.flipBit("/data/partitions/0007/00000002.run", 200_000, 3);
     await assert.rejects(world.clock.drive(store.maybeMerge(0)), {
       code: "DATADAMAGED",
-      message: /00000002\.run: block \d+ at offset \d+/,
+      message: /00000002\.file: block \d+ at offset \d+/,
     });
     assert.deepEqual(
-      store.runs.map((run) => run.id),
+      store.sortedFiles.map((file) => file.id),
       [1, 2, 3],
     );
     assert.deepEqual(filesOf(world), ["00000001.run", "00000002.run", "00000003.run", "manifest"]);

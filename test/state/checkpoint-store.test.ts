@@ -5,7 +5,7 @@ import type { Clock, Timer } from "../../src/base/time/clock.ts";
 import { limits } from "../../src/base/limits.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { CheckpointStore } from "../../src/state/checkpoint-store.ts";
-import { orderHash, runFileName } from "../../src/state/sorted-file-format.ts";
+import { orderHash, sortedFileName } from "../../src/state/sorted-file-format.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { SimulatedFileSystem } from "../../simulator/simulated-file-system.ts";
 import {
@@ -50,8 +50,11 @@ class RestlessClock implements Clock {
   }
 }
 
-function runsOf({ runs }: CheckpointStore, ...fields: ("id" | "kind" | "rows")[]): string[] {
-  return runs.map((run) => fields.map((field) => run[field]).join(" "));
+function sortedFilesOf(
+  { sortedFiles }: CheckpointStore,
+  ...fields: ("id" | "kind" | "rows")[]
+): string[] {
+  return sortedFiles.map((file) => fields.map((field) => file[field]).join(" "));
 }
 
 function manyRows(count: number, body: string): Rows {
@@ -59,13 +62,13 @@ function manyRows(count: number, body: string): Rows {
 }
 
 suite("checkpoint store", () => {
-  test("a new directory has no manifest, no runs and no state", async () => {
+  test("a new directory has no manifest, no sorted files and no state", async () => {
     const world = newWorld();
     const { store, manifest } = await openStore(world);
     assert.equal(manifest, undefined);
     assert.equal(store.state, undefined);
-    assert.deepEqual(store.runs, []);
-    assert.equal(store.runBytes, 0);
+    assert.deepEqual(store.sortedFiles, []);
+    assert.equal(store.checkpointBytes, 0);
     assert.equal((await loadRows(world, store)).size, 0);
     await store.close();
     assert.equal((await openStore(world)).manifest, undefined);
@@ -76,26 +79,33 @@ suite("checkpoint store", () => {
     await addRows(world, store, rows({ "1/a": "old", "1/b": "b", "1/gone": undefined }), { at: 1 });
     await addRows(world, store, rows({ "1/a": "new", "2/a": "other table" }), { at: 2 });
     await addRows(world, store, rows({ "1/b": undefined, "1/empty": "" }), { at: 3 });
-    assert.deepEqual(runsOf(store, "id", "kind", "rows"), ["1 base 2", "2 delta 2", "3 delta 2"]);
+    assert.deepEqual(sortedFilesOf(store, "id", "kind", "rows"), [
+      "1 base 2",
+      "2 delta 2",
+      "3 delta 2",
+    ]);
     await store.close();
     const again = await openStore(world);
     assert.deepEqual(again.manifest?.state, { at: 3 });
-    assert.deepEqual(again.store.runs, store.runs);
+    assert.deepEqual(again.store.sortedFiles, store.sortedFiles);
     const files = filesOf(world).map((name) => world.disk.contents(`${directory}/${name}`).length);
     const manifestBytes = world.disk.contents(`${directory}/manifest`).length;
-    assert.equal(again.store.runBytes, files.reduce((sum, size) => sum + size) - manifestBytes);
+    assert.equal(
+      again.store.checkpointBytes,
+      files.reduce((sum, size) => sum + size) - manifestBytes,
+    );
     const expected = rows({ "1/a": "new", "2/a": "other table", "1/empty": "" });
     assert.equal(textOf(await loadRows(world, again.store)), textOf(expected));
   });
 
-  test("a checkpoint without rows writes no run but still updates the manifest's state", async () => {
+  test("a checkpoint without rows writes no sorted file but still updates the manifest's state", async () => {
     const { world, store } = await newStore();
     await addRows(world, store, rows({}), { position: 10 });
     await addRows(world, store, rows({ "1/never there": undefined }), { position: 11 });
     assert.deepEqual(filesOf(world), ["manifest"]);
     await addRows(world, store, rows({ "1/a": "a" }), { position: 12 });
     await addRows(world, store, rows({}), { position: 13 });
-    assert.equal(store.runs.length, 1);
+    assert.equal(store.sortedFiles.length, 1);
     await store.close();
     assert.deepEqual((await openStore(world)).manifest?.state, { position: 13 });
   });
@@ -122,7 +132,7 @@ suite("checkpoint store", () => {
     await world.clock.drive(again.store.removeLeftovers());
     assert.deepEqual(filesOf(world), ["00000001.run", "manifest", "notes.txt"]);
     await addRows(world, again.store, rows({ "1/b": "b" }));
-    assert.equal(again.store.runs[1]?.id, 10, "an id that was used is not used again");
+    assert.equal(again.store.sortedFiles[1]?.id, 10, "an id that was used is not used again");
   });
 
   test("a full merge writes a base with only the live rows and removes the old files", async () => {
@@ -136,7 +146,7 @@ suite("checkpoint store", () => {
       await addRows(world, store, changes, { rows: live.size });
     }
     assert.equal(await world.clock.drive(store.maybeMerge(liveBytesOf(live))), true);
-    assert.deepEqual(runsOf(store, "id", "kind", "rows"), ["4 base 150"]);
+    assert.deepEqual(sortedFilesOf(store, "id", "kind", "rows"), ["4 base 150"]);
     assert.deepEqual(filesOf(world), ["00000004.run", "manifest"]);
     assert.deepEqual(store.state, { rows: 150 });
     assert.equal(textOf(await loadRows(world, store)), textOf(live));
@@ -156,11 +166,11 @@ suite("checkpoint store", () => {
       await addRows(world, store, changes);
     }
     assert.equal(await world.clock.drive(store.maybeMerge(liveBytesOf(live))), true);
-    assert.deepEqual(runsOf(store, "kind", "rows"), [
+    assert.deepEqual(sortedFilesOf(store, "kind", "rows"), [
       "base 1000",
       `delta ${limits.deltasMaxCount + 2}`,
     ]);
-    assert.equal(store.runs[0]?.id, 1);
+    assert.equal(store.sortedFiles[0]?.id, 1);
     assert.equal(textOf(await loadRows(world, store)), textOf(live));
   });
 
@@ -187,20 +197,20 @@ suite("checkpoint store", () => {
     assert.equal(textOf(await loadRows(world, store)), textOf(live));
   });
 
-  test("check names a damaged run, and a new base replaces all runs without reading them", async () => {
+  test("check names a damaged sorted file, and a new base replaces all files without reading them", async () => {
     const { world, store } = await newStore();
     await addRows(world, store, rows({ "1/a": "a", "1/b": "b" }), { at: 1 });
     await addRows(world, store, rows({ "1/a": "new" }), { at: 2 });
     await world.clock.drive(store.check());
-    world.disk.flipBit(`${directory}/${runFileName(1)}`, 70, 3);
+    world.disk.flipBit(`${directory}/${sortedFileName(1)}`, 70, 3);
     await assert.rejects(world.clock.drive(store.check()), {
       code: "DATADAMAGED",
-      message: /00000001\.run/,
+      message: /00000001\.file/,
     });
     const all = new SortedRows(rows({ "1/a": "new", "1/b": "b", "1/gone": undefined }));
     await world.clock.drive(store.addBase(all, { at: 3 }));
     await world.clock.drive(store.check());
-    assert.deepEqual(runsOf(store, "kind", "rows"), ["base 2"]);
+    assert.deepEqual(sortedFilesOf(store, "kind", "rows"), ["base 2"]);
     assert.deepEqual(await loadRows(world, store), rows({ "1/a": "new", "1/b": "b" }));
     await store.close();
     const again = await openStore(world);
@@ -209,7 +219,7 @@ suite("checkpoint store", () => {
     await again.store.close();
   });
 
-  test("a delta added during a merge is ordered after the merged run", async () => {
+  test("a delta added during a merge is ordered after the merged sorted file", async () => {
     const { world, store } = await newStore();
     let live = manyRows(300, "x".repeat(6_000));
     await addRows(world, store, live, { at: 1 });
@@ -225,14 +235,14 @@ suite("checkpoint store", () => {
     assert.equal(await world.clock.drive(merging), true);
     await world.clock.drive(added);
     assert.deepEqual(ended, ["delta", "merge"]);
-    assert.deepEqual(runsOf(store, "id", "kind"), ["3 base", "4 delta"]);
+    assert.deepEqual(sortedFilesOf(store, "id", "kind"), ["3 base", "4 delta"]);
     assert.deepEqual(store.state, { at: 3 });
     await store.close();
     const again = await openStore(world);
     assert.equal(textOf(await loadRows(world, again.store)), textOf(live));
   });
 
-  test("close aborts a merge, keeps the existing runs and waits for a pending delta", async () => {
+  test("close aborts a merge, keeps the existing sorted files and waits for a pending delta", async () => {
     const { world, store } = await newStore();
     await addRows(world, store, manyRows(300, "x".repeat(6_000)));
     await addRows(world, store, manyRows(300, "y".repeat(6_000)));
@@ -279,7 +289,7 @@ suite("checkpoint store", () => {
     assert.ok(turns > count / 40, `${turns} turns while ${count} rows were merged`);
   });
 
-  test("writes rows in large blocks and syncs a large run incrementally", async () => {
+  test("writes rows in large blocks and syncs a large sorted file incrementally", async () => {
     const { world, store } = await newStore();
     const writes: number[] = [];
     let unsynced = 0;
@@ -295,10 +305,12 @@ suite("checkpoint store", () => {
     };
     await addRows(world, store, manyRows(2_000, "z".repeat(10_000)));
     writes.pop();
-    assert.ok(Math.min(...writes) >= limits.runWriteBytes);
-    assert.ok(Math.max(...writes) <= limits.runWriteBytes + limits.runBlockBytes + 24);
+    assert.ok(Math.min(...writes) >= limits.sortedFileWriteBytes);
     assert.ok(
-      longest <= limits.runSyncEveryBytes + 2 * limits.runWriteBytes,
+      Math.max(...writes) <= limits.sortedFileWriteBytes + limits.sortedFileBlockBytes + 24,
+    );
+    assert.ok(
+      longest <= limits.fileSyncEveryBytes + 2 * limits.sortedFileWriteBytes,
       `${longest} unsynced`,
     );
     assert.equal(unsynced, 0);

@@ -109,7 +109,7 @@ async function recovers(world: World, allowed: readonly string[], what: string):
   const { store } = await openStore(world);
   await world.clock.drive(store.removeLeftovers());
   const files = filesOf(world).filter((name) => name !== "manifest");
-  const named = store.runs.map((run) => `${String(run.id).padStart(8, "0")}.run`);
+  const named = store.sortedFiles.map((file) => `${String(file.id).padStart(8, "0")}.run`);
   assert.deepEqual(files, named, what);
   await world.clock.drive(store.addDelta(new SortedRows(rows({ "9/z": "z" })), { position: 99 }));
   await world.clock.drive(store.close());

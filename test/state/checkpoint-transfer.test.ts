@@ -33,14 +33,14 @@ import {
 import type { Sent } from "./transfer-world.ts";
 
 suite("P1, P5: transferring a checkpoint between replicas", () => {
-  test("adoption replaces the receiver's rows and state with the sender's, under new run ids", async () => {
+  test("adoption replaces the receiver's rows and state with the sender's, under new file ids", async () => {
     const sent = await sentOf(bulk("w"), second, bulk("x"));
     const { world, store } = await copyWith(bulk("y"), bulk("z"));
-    const before = store.runs.map(({ id }) => id);
+    const before = store.sortedFiles.map(({ id }) => id);
     await world.clock.drive(take(store, sent));
     assert.equal(await found({ world, store }), adoptedText(3, bulk("w"), second, bulk("x")));
-    assert.ok(store.runs.every(({ id }) => !before.includes(id)));
-    const named = store.runs.map(({ id }) => `${String(id).padStart(8, "0")}.run`);
+    assert.ok(store.sortedFiles.every(({ id }) => !before.includes(id)));
+    const named = store.sortedFiles.map(({ id }) => `${String(id).padStart(8, "0")}.run`);
     assert.deepEqual(filesOf(world), [...named, "manifest"]);
     const report = await world.clock.drive(
       checkCheckpoints({ files: world.disk, directory, partition }),
@@ -76,7 +76,7 @@ suite("P1, P5: transferring a checkpoint between replicas", () => {
     const onward = await two.world.clock.drive(two.store.exportFiles().then((e) => readAll(e)));
     await three.world.clock.drive(take(three.store, onward));
     assert.equal(await found(three), adoptedText(8, first));
-    assert.throws(() => three.store.adopt({ state: {}, runs: [] }), /or is another store's/);
+    assert.throws(() => three.store.adopt({ state: {}, sortedFiles: [] }), /or is another store's/);
   });
 
   test("adoption aborts a running merge at any point and removes the merge's output", async () => {
@@ -126,7 +126,7 @@ suite("P1: exported checkpoint files", () => {
     await world.clock.settle();
     assert.equal(filesOf(world).length, 2, filesOf(world).join());
     const { store: other } = await openStore(cloneWorld(world));
-    assert.deepEqual(other.runs, store.runs);
+    assert.deepEqual(other.sortedFiles, store.sortedFiles);
     const copy = await copyWith();
     await copy.world.clock.drive(take(copy.store, whole));
     assert.equal(await found(copy), adoptedText(3, bulk("x"), bulk("y"), second));
@@ -215,9 +215,9 @@ suite("P7: validation of a received checkpoint", () => {
     await refused({ ...sent, files: [{ ...one, name: "00000099.run" }] }, "unknown");
     await refused({ ...sent, files: [{ ...one, name: "../manifest" }] }, "elsewhere");
     await refused({ ...sent, files: [{ ...one, name: two.name }, ...rest] }, "mixed up");
-    const none = { partition, nextRun: 1, runs: [], state: null };
+    const none = { partition, nextFileId: 1, sortedFiles: [], state: null };
     await refused({ manifest: encodeManifest(none), files: [] }, "no checkpoint");
-    const other = { partition: 8, nextRun: 1, runs: [], state: {} };
+    const other = { partition: 8, nextFileId: 1, sortedFiles: [], state: {} };
     await refused({ manifest: encodeManifest(other), files: [] }, "another partition's");
     await refused({ manifest: Buffer.alloc(2_000_000), files: [] }, "a huge manifest");
     await refused({ manifest: Buffer.alloc(0), files: [] }, "no manifest");

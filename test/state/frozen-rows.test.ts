@@ -3,7 +3,7 @@ import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { orderHash } from "../../src/state/sorted-file-format.ts";
 import { RestlessClock } from "./restless-clock.ts";
-import { World, assertSame, bodiesOf, writeRun } from "./table-world.ts";
+import { World, assertSame, bodiesOf, writeSortedFile } from "./table-world.ts";
 
 /**
  * Returns distinct keys with the same order hash. In FNV-1a, colliding keys still collide after the
@@ -35,7 +35,7 @@ function collidingWords(start: Buffer): readonly [Buffer, Buffer] {
   }
 }
 
-suite("frozen rows (docs/inside/checkpoint-format.md, run)", () => {
+suite("frozen rows (docs/inside/checkpoint-format.md, sorted file)", () => {
   test("sorts 10,000 keys with the same order hash by key, in less than quadratic time", async () => {
     const keys = keysOfOneOrderHash(10_000);
     assert.equal(new Set(keys.map((key) => orderHash(key, 0, key.length))).size, 1);
@@ -48,8 +48,8 @@ suite("frozen rows (docs/inside/checkpoint-format.md, run)", () => {
       comparisons++;
       return compare(a, b);
     };
-    const run = await writeRun(world.freeze().rows, new RestlessClock(0.01));
-    assert.equal(run.length, keys.length);
+    const file = await writeSortedFile(world.freeze().rows, new RestlessClock(0.01));
+    assert.equal(file.length, keys.length);
     // Insertion sort would need 25 million key comparisons here.
     assert.ok(
       comparisons >= keys.length - 1 && comparisons < 250_000,
@@ -69,12 +69,12 @@ suite("frozen rows (docs/inside/checkpoint-format.md, run)", () => {
     world.thaw(true, 1_024, () => {});
     for (const key of keys.slice(0, 100)) high.remove(key, false);
     low.put(must(keys[200]), Buffer.from("new"));
-    const run = await writeRun(world.freeze().rows, new RestlessClock(0.01));
+    const file = await writeSortedFile(world.freeze().rows, new RestlessClock(0.01));
     assert.deepEqual(
-      run.map(({ table }) => table),
+      file.map(({ table }) => table),
       [1, ...Array.from({ length: 100 }, () => 200)],
     );
-    assert.equal(run.filter(({ body }) => body === undefined).length, 100);
+    assert.equal(file.filter(({ body }) => body === undefined).length, 100);
   });
 
   test("P8: sorting yields after each time slice, and concurrent writes do not affect the rows", async () => {
@@ -94,11 +94,11 @@ suite("frozen rows (docs/inside/checkpoint-format.md, run)", () => {
       }
       table.put(Buffer.from(`new ${next}`), Buffer.from("new"));
     };
-    const run = await writeRun(rows, clock);
+    const file = await writeSortedFile(rows, clock);
     assert.ok(clock.turns >= 10, `${clock.turns} turns of the event loop`);
     // A 2 ms slice at 0.5 ms per clock reading, plus one reading at each end of the slice.
     assert.ok(clock.mostLooks <= 6, `${clock.mostLooks} clock readings in one slice`);
-    assertSame(bodiesOf([run], 1), must(bodies[0]), "what was frozen");
+    assertSame(bodiesOf([file], 1), must(bodies[0]), "what was frozen");
     world.thaw(true, 100, clock.onTurn);
     world.check([...keys, ...Array.from({ length: next }, (_, i) => Buffer.from(`new ${i + 1}`))]);
   });
@@ -106,7 +106,7 @@ suite("frozen rows (docs/inside/checkpoint-format.md, run)", () => {
   test("freezing an unchanged state yields no rows", async () => {
     const world = new World(1);
     const { rows } = world.freeze();
-    assert.deepEqual(await writeRun(rows, new RestlessClock(1)), []);
+    assert.deepEqual(await writeSortedFile(rows, new RestlessClock(1)), []);
     assert.equal(rows.next(), false);
   });
 });

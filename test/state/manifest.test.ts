@@ -10,8 +10,8 @@ import type { Manifest } from "../../src/state/manifest.ts";
 
 const manifest: Manifest = {
   partition: 7,
-  nextRun: 13,
-  runs: [
+  nextFileId: 13,
+  sortedFiles: [
     { id: 11, kind: "base", rows: 3, bytes: 200, checksum: 4_000_000_000 },
     { id: 12, kind: "delta", rows: 1, bytes: 120, checksum: 5 },
   ],

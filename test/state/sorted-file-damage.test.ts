@@ -31,7 +31,7 @@ async function smallWorld(): Promise<World> {
   return world;
 }
 
-/** Creates a run with 30 blocks and one row that is larger than two reads. */
+/** Creates a sorted file with 30 blocks and one row that is larger than two reads. */
 async function largeWorld(): Promise<World> {
   const { world, store } = await newStore();
   const content = new Map([["1/large", "L".repeat(1_100_000)]]);
@@ -76,7 +76,7 @@ suite("P7: damaged checkpoint files are rejected and named", () => {
     });
   }
 
-  test("detects flipped bits throughout a large run and reports the offset", async () => {
+  test("detects flipped bits throughout a large sorted file and reports the offset", async () => {
     const world = await largeWorld();
     const seed = 20_260_101;
     const random = new SeededRandom(seed);
@@ -91,7 +91,7 @@ suite("P7: damaged checkpoint files are rejected and named", () => {
     }
   });
 
-  test("detects a missing run, and a missing manifest when runs exist", async () => {
+  test("detects a missing sorted file, and a missing manifest when files exist", async () => {
     for (const path of [basePath, deltaPath, manifestPath]) {
       const world = await smallWorld();
       world.disk.loseFile(path);
@@ -120,7 +120,7 @@ suite("P7: damaged checkpoint files are rejected and named", () => {
     }
   });
 
-  test("detects a run replaced by another valid run, and another partition's manifest", async () => {
+  test("detects a sorted file replaced by another valid file, and another partition's manifest", async () => {
     const world = await smallWorld();
     const swapped = world.disk.contents(basePath);
     world.disk.truncateFile(deltaPath, 0);

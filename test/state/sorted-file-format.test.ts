@@ -4,8 +4,8 @@ import fc from "fast-check";
 import { AssertionError } from "../../src/base/assert.ts";
 import { checksum } from "../../src/base/checksum.ts";
 import { limits } from "../../src/base/limits.ts";
-import { orderHash, runFileName, runIdOf } from "../../src/state/sorted-file-format.ts";
-import { RunWriter } from "../../src/state/sorted-file-writer.ts";
+import { orderHash, sortedFileName, fileIdOf } from "../../src/state/sorted-file-format.ts";
+import { SortedFileWriter } from "../../src/state/sorted-file-writer.ts";
 import {
   addRows,
   directory,
@@ -29,7 +29,7 @@ function hashOf(text: string): number {
   return orderHash(Buffer.from(`..${text}..`), 2, text.length);
 }
 
-suite("run file", () => {
+suite("sorted file", () => {
   test("the order hash is the 32-bit FNV-1a hash of the key", () => {
     // Test vectors of Fowler, Noll and Vo.
     assert.equal(hashOf(""), 0x811c9dc5);
@@ -37,10 +37,10 @@ suite("run file", () => {
     assert.equal(hashOf("foobar"), 0xbf9cf968);
   });
 
-  test("a run's file name is its id in at least eight digits, and no other name is accepted", () => {
-    assert.equal(runFileName(12), "00000012.run");
-    assert.equal(runIdOf("00000012.run"), 12);
-    assert.equal(runIdOf(runFileName(123_456_789)), 123_456_789);
+  test("a sorted file's name is its id in at least eight digits, and no other name is accepted", () => {
+    assert.equal(sortedFileName(12), "00000012.run");
+    assert.equal(fileIdOf("00000012.run"), 12);
+    assert.equal(fileIdOf(sortedFileName(123_456_789)), 123_456_789);
     for (const name of [
       "manifest",
       "12.run",
@@ -48,11 +48,11 @@ suite("run file", () => {
       "00000012.run.old",
       "0000001x.run",
     ]) {
-      assert.equal(runIdOf(name), undefined, name);
+      assert.equal(fileIdOf(name), undefined, name);
     }
   });
 
-  test("a run file has the layout shown in docs/inside/checkpoint-format.md", async () => {
+  test("a sorted file has the layout shown in docs/inside/checkpoint-format.md", async () => {
     const { world, store } = await newStore();
     await addRows(world, store, rows({ "3/a": "BODY" }));
     const bytes = Buffer.from(world.disk.contents(`${directory}/00000001.run`));
@@ -94,11 +94,11 @@ suite("run file", () => {
       part === row ? part : Buffer.concat([part, word(checksum(part))]),
     );
     assert.deepEqual(bytes, Buffer.concat(drawn));
-    assert.equal(store.runs[0]?.checksum, checksum(footer));
+    assert.equal(store.sortedFiles[0]?.checksum, checksum(footer));
     await store.close();
   });
 
-  test("random rows round-trip through a run, for any table and keys of 0 to 255 bytes", async () => {
+  test("random rows round-trip through a sorted file, for any table and keys of 0 to 255 bytes", async () => {
     const name = fc
       .tuple(fc.integer({ min: 0, max: 255 }), fc.string({ unit: "binary-ascii", maxLength: 255 }))
       .map(([table, key]) => `${table}/${key}`);
@@ -113,7 +113,13 @@ suite("run file", () => {
   });
 
   test("rows with sizes around the block size and the read size round-trip", async () => {
-    const sizes = [0, 1, limits.runBlockBytes, limits.runReadBytes, 2 * limits.runReadBytes];
+    const sizes = [
+      0,
+      1,
+      limits.sortedFileBlockBytes,
+      limits.sortedFileReadBytes,
+      2 * limits.sortedFileReadBytes,
+    ];
     const content = new Map<string, string>();
     for (const size of sizes) {
       for (const more of [-30, -11, -10, 0, 1, 25]) {
@@ -129,7 +135,7 @@ suite("run file", () => {
     disk.makeDirectorySync(directory);
     let id = 0;
     const add = (...places: readonly (readonly [number, number, string])[]): void => {
-      const writer = new RunWriter(disk, directory, { id: ++id, partition: 7 });
+      const writer = new SortedFileWriter(disk, directory, { id: ++id, partition: 7 });
       try {
         for (const [table, hash, key] of places) {
           writer.add(table, hash, Buffer.from(key), 0, key.length, key.length, 0, false);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";
-import type { RunInfo } from "../../src/state/sorted-file-format.ts";
+import type { SortedFile } from "../../src/state/sorted-file-format.ts";
 import { planMerge } from "../../src/state/sorted-file-merge.ts";
 import {
   addRows,
@@ -19,7 +19,7 @@ const KB = 1_000;
 const MB = 1_000 * KB;
 const GB = 1_000 * MB;
 
-function runsOf(...sizes: readonly number[]): RunInfo[] {
+function sortedFilesOf(...sizes: readonly number[]): SortedFile[] {
   return sizes.map((bytes, place) => ({
     id: place + 1,
     kind: place === 0 ? "base" : "delta",
@@ -31,71 +31,75 @@ function runsOf(...sizes: readonly number[]): RunInfo[] {
 
 /** Simulates deltas and merges using only their sizes. `merged` returns a merge's output size. */
 class Sizes {
-  runs: RunInfo[] = [];
+  sortedFiles: SortedFile[] = [];
   written = 0;
-  mostRuns = 0;
+  mostFiles = 0;
   readonly merged: (sizes: readonly number[], withBase: boolean) => number;
 
   constructor(base: number, merged: Sizes["merged"]) {
-    this.runs = runsOf(base);
+    this.sortedFiles = sortedFilesOf(base);
     this.merged = merged;
   }
 
   add(delta: number, liveBytes: number): void {
-    const sizes = [...this.runs.map((run) => run.bytes), delta];
+    const sizes = [...this.sortedFiles.map((file) => file.bytes), delta];
     this.written += delta;
-    const plan = planMerge(runsOf(...sizes), liveBytes);
+    const plan = planMerge(sortedFilesOf(...sizes), liveBytes);
     if (plan !== undefined) {
       const size = this.merged(sizes.slice(plan.from, plan.to), plan.from === 0);
       sizes.splice(plan.from, plan.to - plan.from, size);
       this.written += size;
     }
-    this.runs = runsOf(...sizes);
-    this.mostRuns = Math.max(this.mostRuns, sizes.length);
+    this.sortedFiles = sortedFilesOf(...sizes);
+    this.mostFiles = Math.max(this.mostFiles, sizes.length);
   }
 
   total(): number {
-    return this.runs.reduce((sum, run) => sum + run.bytes, 0);
+    return this.sortedFiles.reduce((sum, file) => sum + file.bytes, 0);
   }
 }
 
 const sum = (sizes: readonly number[]): number => sizes.reduce((all, size) => all + size, 0);
 
 suite("planning a merge", () => {
-  test("plans no merge for zero or one run, little garbage, or few deltas", () => {
+  test("plans no merge for zero or one sorted file, little garbage, or few deltas", () => {
     assert.equal(planMerge([], 0), undefined);
-    assert.equal(planMerge(runsOf(100 * MB), 0), undefined, "one run alone is not written again");
-    assert.equal(planMerge(runsOf(GB, 900 * MB), GB), undefined);
-    assert.equal(planMerge(runsOf(limits.mergeMinBytes - 1, 1), 0), undefined);
-    const few = runsOf(...Array.from({ length: limits.deltasMaxCount + 1 }, () => KB));
+    assert.equal(
+      planMerge(sortedFilesOf(100 * MB), 0),
+      undefined,
+      "one run alone is not written again",
+    );
+    assert.equal(planMerge(sortedFilesOf(GB, 900 * MB), GB), undefined);
+    assert.equal(planMerge(sortedFilesOf(limits.mergeMinBytes - 1, 1), 0), undefined);
+    const few = sortedFilesOf(...Array.from({ length: limits.deltasMaxCount + 1 }, () => KB));
     assert.equal(planMerge(few, 17 * KB), undefined);
   });
 
-  test("merges all runs into a base above twice the live bytes plus mergeMinBytes", () => {
-    const over = runsOf(GB, 900 * MB, 100 * MB + limits.mergeMinBytes, 1);
+  test("merges all sorted files into a base above twice the live bytes plus mergeMinBytes", () => {
+    const over = sortedFilesOf(GB, 900 * MB, 100 * MB + limits.mergeMinBytes, 1);
     assert.deepEqual(planMerge(over, GB), { from: 0, to: 4 });
-    assert.deepEqual(planMerge(runsOf(100 * MB, 1), 0), { from: 0, to: 2 });
+    assert.deepEqual(planMerge(sortedFilesOf(100 * MB, 1), 0), { from: 0, to: 2 });
   });
 
   test("with too many deltas, merges the small ones and leaves a large base alone", () => {
     const small = Array.from({ length: limits.deltasMaxCount }, () => 100 * KB);
-    assert.deepEqual(planMerge(runsOf(GB, 10 * MB, ...small), GB), { from: 2, to: 18 });
-    assert.deepEqual(planMerge(runsOf(GB, KB, ...small), GB), { from: 1, to: 18 });
-    assert.deepEqual(planMerge(runsOf(MB, KB, ...small), 10 * MB), { from: 0, to: 18 });
+    assert.deepEqual(planMerge(sortedFilesOf(GB, 10 * MB, ...small), GB), { from: 2, to: 18 });
+    assert.deepEqual(planMerge(sortedFilesOf(GB, KB, ...small), GB), { from: 1, to: 18 });
+    assert.deepEqual(planMerge(sortedFilesOf(MB, KB, ...small), 10 * MB), { from: 0, to: 18 });
   });
 
-  test("a merge reads at most mergeRunsMaxCount runs, oldest first", () => {
-    const many = runsOf(...Array.from({ length: 200 }, () => MB));
-    assert.deepEqual(planMerge(many, 0), { from: 0, to: limits.mergeRunsMaxCount });
+  test("a merge reads at most mergeFilesMaxCount sorted files, oldest first", () => {
+    const many = sortedFilesOf(...Array.from({ length: 200 }, () => MB));
+    assert.deepEqual(planMerge(many, 0), { from: 0, to: limits.mergeFilesMaxCount });
   });
 
-  test("doubling a 1 GB state with new rows keeps few runs and write amplification below 9", () => {
+  test("doubling a 1 GB state with new rows keeps few sorted files and write amplification below 9", () => {
     const sizes = new Sizes(GB, sum);
     const rounds = 10_000;
     for (let round = 1; round <= rounds; round++) sizes.add(100 * KB, GB + round * 100 * KB);
     const amplification = sizes.written / (rounds * 100 * KB);
     assert.ok(amplification < 9, `written ${amplification.toFixed(1)} times`);
-    assert.ok(sizes.mostRuns <= limits.deltasMaxCount + 2, `${sizes.mostRuns} runs`);
+    assert.ok(sizes.mostFiles <= limits.deltasMaxCount + 2, `${sizes.mostFiles} runs`);
   });
 
   test("does not merge large deltas until there are twice the usual maximum", () => {
@@ -103,7 +107,7 @@ suite("planning a merge", () => {
     for (let round = 1; round <= 2 * limits.deltasMaxCount; round++) sizes.add(128 * MB, 10 * GB);
     assert.equal(sizes.written, 2 * limits.deltasMaxCount * 128 * MB);
     sizes.add(128 * MB, 10 * GB);
-    assert.equal(sizes.runs.length, 1);
+    assert.equal(sizes.sortedFiles.length, 1);
   });
 
   test("overwriting a few hot rows keeps write amplification below 2 and never rewrites the base", () => {
@@ -114,7 +118,7 @@ suite("planning a merge", () => {
     for (let round = 1; round <= 10_000; round++) sizes.add(100 * KB, GB);
     const amplification = sizes.written / (10_000 * 100 * KB);
     assert.ok(amplification < 2, `written ${amplification.toFixed(1)} times`);
-    assert.ok(sizes.mostRuns <= limits.deltasMaxCount + 2);
+    assert.ok(sizes.mostFiles <= limits.deltasMaxCount + 2);
   });
 
   test("overwriting the whole state keeps write amplification below 8 and disk usage bounded", () => {
@@ -160,12 +164,15 @@ async function mostOnDisk(rounds: number, changesOf: (round: number) => Rows) {
     await world.clock.drive(store.maybeMerge(liveBytesOf(live)));
     liveBytes = liveBytesOf(live);
     const bound = 2 * liveBytes + limits.mergeMinBytes;
-    assert.ok(store.runBytes <= bound + 4_096, `round ${round}: ${store.runBytes} of ${bound}`);
+    assert.ok(
+      store.checkpointBytes <= bound + 4_096,
+      `round ${round}: ${store.checkpointBytes} of ${bound}`,
+    );
   }
   const final = await loadRows(world, store);
   assert.equal(textOf(final), textOf(live));
   await store.close();
-  return { over, written, given, final, runBytes: store.runBytes };
+  return { over, written, given, final, checkpointBytes: store.checkpointBytes };
 }
 
 function body(round: number, bytes: number): string {
@@ -176,7 +183,7 @@ suite("P8: disk usage stays below 3 × live bytes plus a constant", () => {
   const constant = 1.5 * limits.mergeMinBytes + 64 * KB;
 
   test("disk usage stays bounded with one permanent row and constant overwrites of others", async () => {
-    const { over, final, runBytes } = await mostOnDisk(
+    const { over, final, checkpointBytes } = await mostOnDisk(
       byRound({ short: 60, long: 300 }),
       (round) => {
         const changes = new Map<string, string>();
@@ -187,7 +194,7 @@ suite("P8: disk usage stays below 3 × live bytes plus a constant", () => {
     );
     assert.equal(final.get("1/immortal"), body(0, 1_000));
     assert.ok(over <= constant, `${over} bytes over three times the live bytes`);
-    assert.ok(runBytes < 1.4 * MB, `${runBytes} bytes for 100 KB that live`);
+    assert.ok(checkpointBytes < 1.4 * MB, `${checkpointBytes} bytes for 100 KB that live`);
   });
 
   test("disk usage and write amplification stay bounded when a 3 MB state is overwritten", async () => {
@@ -208,7 +215,7 @@ suite("P8: disk usage stays below 3 × live bytes plus a constant", () => {
   });
 
   test("disk usage stays bounded when the state twice grows to 3 MB and is deleted", async () => {
-    const { over, final, runBytes } = await mostOnDisk(240, (round) => {
+    const { over, final, checkpointBytes } = await mostOnDisk(240, (round) => {
       const changes = new Map<string, string | undefined>();
       const phase = round % 120;
       for (let i = 0; i < 5; i++) {
@@ -219,7 +226,7 @@ suite("P8: disk usage stays below 3 × live bytes plus a constant", () => {
     });
     assert.equal(final.size, 0);
     assert.ok(over <= constant, `${over} bytes over three times the live bytes`);
-    assert.ok(runBytes <= limits.mergeMinBytes);
+    assert.ok(checkpointBytes <= limits.mergeMinBytes);
   });
 
   test("merging small deltas does not rewrite a much larger base", async () => {
@@ -232,8 +239,8 @@ suite("P8: disk usage stays below 3 × live bytes plus a constant", () => {
       live = applied(live, changes);
       await addRows(world, store, changes);
       await world.clock.drive(store.maybeMerge(liveBytesOf(live)));
-      assert.equal(store.runs[0]?.id, 1, `round ${round}: ${directory} has a new base`);
-      assert.ok(store.runs.length <= limits.deltasMaxCount + 1);
+      assert.equal(store.sortedFiles[0]?.id, 1, `round ${round}: ${directory} has a new base`);
+      assert.ok(store.sortedFiles.length <= limits.deltasMaxCount + 1);
     }
     assert.equal(textOf(await loadRows(world, store)), textOf(live));
   });

@@ -1,4 +1,4 @@
-/** Fixtures for run files: a map as the model, row sources, and a simulated disk. */
+/** Fixtures for sorted files: a map as the model, row sources, and a simulated disk. */
 import { must } from "../../src/base/assert.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { CheckpointStore } from "../../src/state/checkpoint-store.ts";
@@ -20,7 +20,7 @@ interface Row {
   readonly body: string | undefined;
 }
 
-/** Yields rows in run order. Every second row has a gap between its key and its body. */
+/** Yields rows in sorted file order. Every second row has a gap between its key and its body. */
 export class SortedRows implements RowSource {
   readonly #rows: readonly Row[];
   #at = -1;

@@ -5,7 +5,7 @@ import { keyHash, keyHashWords } from "../../src/state/row.ts";
 import { orderHash } from "../../src/state/sorted-file-format.ts";
 import { type Draws, forSeedsAsync } from "./draws.ts";
 import { RestlessClock } from "./restless-clock.ts";
-import { type RunRow, World, assertSame, bodiesOf, writeRun } from "./table-world.ts";
+import { type SortedFileRow, World, assertSame, bodiesOf, writeSortedFile } from "./table-world.ts";
 import { byRound } from "../support/round.ts";
 
 /** Every world uses this seed, so that {@link collidingKeys} also collide in its indexes. */
@@ -79,8 +79,8 @@ class History {
   readonly draws: Draws;
   readonly keys: readonly Buffer[];
   world: World;
-  /** Runs that a durable checkpoint has written, oldest first. */
-  runs: RunRow[][] = [];
+  /** Sorted files that a durable checkpoint has written, oldest first. */
+  sortedFiles: SortedFileRow[][] = [];
   #steps = 0;
 
   constructor(draws: Draws) {
@@ -142,14 +142,14 @@ class History {
     this.#someActs();
     const clock = new RestlessClock(draws.pick([0.1, 1, 5]));
     clock.onTurn = this.#someActs;
-    const run = await writeRun(rows, clock);
+    const file = await writeSortedFile(rows, clock);
     this.#someActs();
-    const runs = whole ? [run] : [...this.runs, run];
+    const sortedFiles = whole ? [file] : [...this.sortedFiles, file];
     for (const [at, { table }] of world.tables.entries())
-      assertSame(bodiesOf(runs, table.id), bodies[at] ?? new Map(), "what the runs hold");
+      assertSame(bodiesOf(sortedFiles, table.id), bodies[at] ?? new Map(), "what the runs hold");
     const durable = !draws.oneIn(3);
     world.thaw(durable, draws.pick([1, 2, 1_024]), this.#someActs);
-    if (durable) this.runs = runs;
+    if (durable) this.sortedFiles = sortedFiles;
     world.check(this.keys);
   }
 
@@ -164,13 +164,17 @@ class History {
     }
   }
 
-  /** Simulates a restart that loads the durable runs. */
+  /** Simulates a restart that loads the durable sorted files. */
   restart(): void {
     const world = new World(indexSeed);
-    world.load(this.runs);
+    world.load(this.sortedFiles);
     for (const { table } of world.tables) {
       const held = world.tables.find((other) => other.table === table);
-      assertSame(held?.bodies() ?? new Map(), bodiesOf(this.runs, table.id), "what was loaded");
+      assertSame(
+        held?.bodies() ?? new Map(),
+        bodiesOf(this.sortedFiles, table.id),
+        "what was loaded",
+      );
     }
     world.check(this.keys);
     this.world = world;
@@ -181,14 +185,14 @@ class History {
     const { world } = this;
     for (const table of world.tables) for (const key of this.keys) table.remove(key, false);
     const { rows } = world.freeze();
-    this.runs.push(await writeRun(rows, new RestlessClock(0.1)));
+    this.sortedFiles.push(await writeSortedFile(rows, new RestlessClock(0.1)));
     world.thaw(true, 7, () => {});
     world.check(this.keys);
     if (world.slab.blocks.size > 0) throw new Error(`${world.slab.blocks.size} blocks are left`);
     for (const { table } of world.tables) {
       if (table.changedCount > 0) throw new Error("changes are left");
       if (table.indexBytes > 128) throw new Error("the index has not shrunk");
-      if (bodiesOf(this.runs, table.id).size > 0) throw new Error("rows are left on disk");
+      if (bodiesOf(this.sortedFiles, table.id).size > 0) throw new Error("rows are left on disk");
     }
   }
 }

@@ -28,8 +28,8 @@ interface Entry {
 type Entries = Map<string, Entry>;
 export type Bodies = ReadonlyMap<string, Buffer>;
 
-/** One row of a run, in the order in which it was written. */
-export interface RunRow {
+/** One row of a sorted file, in the order in which it was written. */
+export interface SortedFileRow {
   readonly table: number;
   readonly key: Buffer;
   readonly body: Buffer | undefined;
@@ -144,7 +144,7 @@ export class TableWorld {
     return to < this.#frozenList.length;
   }
 
-  load(rows: readonly RunRow[]): void {
+  load(rows: readonly SortedFileRow[]): void {
     for (const { table, key, body } of rows) {
       if (table !== this.table.id) continue;
       const source = Buffer.concat([
@@ -315,8 +315,8 @@ export class World {
     this.#frozen = false;
   }
 
-  load(runs: readonly (readonly RunRow[])[]): void {
-    for (const run of runs) for (const table of this.tables) table.load(run);
+  load(sortedFiles: readonly (readonly SortedFileRow[])[]): void {
+    for (const file of sortedFiles) for (const table of this.tables) table.load(file);
   }
 
   check(keys: readonly Buffer[]): void {
@@ -337,9 +337,9 @@ export class World {
 }
 
 /** Sorts and copies the frozen rows, and checks that they are ordered by table, hash and key. */
-export async function writeRun(frozen: FrozenRows, clock: Clock): Promise<RunRow[]> {
+export async function writeSortedFile(frozen: FrozenRows, clock: Clock): Promise<SortedFileRow[]> {
   await frozen.sort(clock);
-  const rows: RunRow[] = [];
+  const rows: SortedFileRow[] = [];
   let last: { table: number; hash: number; key: Buffer } | undefined;
   while (frozen.next()) {
     const { table, source, keyStart, keyBytes, bodyStart, bodyBytes } = frozen;
@@ -358,11 +358,11 @@ export async function writeRun(frozen: FrozenRows, clock: Clock): Promise<RunRow
   return rows;
 }
 
-/** Returns the live rows of table `id` after applying the runs, oldest first. */
-export function bodiesOf(runs: readonly (readonly RunRow[])[], id: number): Bodies {
+/** Returns the live rows of table `id` after applying the sorted files, oldest first. */
+export function bodiesOf(sortedFiles: readonly (readonly SortedFileRow[])[], id: number): Bodies {
   const live = new Map<string, Buffer>();
-  for (const run of runs) {
-    for (const { table, key, body } of run) {
+  for (const file of sortedFiles) {
+    for (const { table, key, body } of file) {
       if (table !== id) continue;
       if (body === undefined) live.delete(nameOf(key));
       else live.set(nameOf(key), body);

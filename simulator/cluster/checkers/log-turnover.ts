@@ -93,8 +93,8 @@ function requireBoundedDisk({ wal, replicas }: Node, subject: string): void {
   for (const { id, checkpointer, state } of replicas) {
     // The rows that were deleted since the last checkpoint are still in the log.
     const liveBytes = state.liveBytes + wal.liveSegments * wal.segmentBytes;
-    if (checkpointer.runBytes <= 3 * liveBytes + limits.mergeMinBytes) continue;
-    const sizes = `${checkpointer.runBytes} bytes of checkpoints for ${state.liveBytes} live bytes`;
+    if (checkpointer.checkpointBytes <= 3 * liveBytes + limits.mergeMinBytes) continue;
+    const sizes = `${checkpointer.checkpointBytes} bytes of checkpoints for ${state.liveBytes} live bytes`;
     throw new Violation(id, `${subject} keeps ${sizes}`);
   }
 }

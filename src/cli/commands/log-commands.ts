@@ -47,7 +47,7 @@ export async function runLogDump({ json, ...flags }: LogOptions): Promise<void> 
   await print(unwritten);
 }
 
-/** Checks the log, manifests, runs and values. Sets exit code 1 if anything is damaged. */
+/** Checks the log, manifests, sorted files and values. Sets exit code 1 if anything is damaged. */
 export async function runLogVerify({ json, ...flags }: LogOptions): Promise<void> {
   const data = flags.data ?? configuredData(flags);
   if (data === undefined) return;

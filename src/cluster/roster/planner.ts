@@ -324,7 +324,7 @@ export function hasCapacity(
   { isFull, isImpaired, spareBytes, spareDiskBytes = Infinity }: NodeHealth,
   { bytes, valueBytes = 0 }: Pick<PartitionHealth, "bytes" | "valueBytes">,
 ): boolean {
-  // Runs and value files both grow to twice their live bytes before space is freed.
+  // Sorted files and value files both grow to twice their live bytes before space is freed.
   const fits = spareBytes >= bytes && spareDiskBytes >= 2 * (bytes + valueBytes);
   return !isFull && isImpaired !== true && fits;
 }

@@ -7,7 +7,7 @@ export interface StoredCheckpoint {
   readonly position: Position;
   readonly mark: number;
   readonly manifest: Buffer;
-  /** The runs, in the manifest's order. Equal keys mean equal content. */
+  /** The sorted files, in the manifest's order. Equal keys mean equal content. */
   readonly files: readonly { readonly key: string; readonly bytes: number }[];
 }
 

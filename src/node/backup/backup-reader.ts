@@ -48,7 +48,7 @@ export interface BackupSummary extends BackupHeader {
   readonly sha256: string;
 }
 
-const runName = /^\d{8,15}\.run$/;
+const sortedFileName = /^\d{8,15}\.run$/;
 const documentFileName = /^(checkpoint-1|(history|order)-[1-9]\d{0,14})$/;
 
 export class BackupReader {
@@ -230,7 +230,10 @@ export class BackupReader {
 
   #beginFile(name: string): undefined {
     if (this.#hasValues) throw this.#damaged("a file follows the values of its partition");
-    if (!(this.#documents === 0 ? runName : documentFileName).test(name) || this.#files.has(name))
+    if (
+      !(this.#documents === 0 ? sortedFileName : documentFileName).test(name) ||
+      this.#files.has(name)
+    )
       throw this.#damaged(`unexpected file name ${shown(name)}`);
     this.#files.add(name);
     this.#file = name;

@@ -38,7 +38,7 @@ export async function cutReplicas(
     barriers.set(id, Math.max(asked.position, replica(id).position));
   };
   await Promise.all(ids.map((id) => pass(id).catch(failed(id))));
-  // Verify the run files. A corrupted run is rewritten from memory.
+  // Verify the sorted files. A corrupted file is rewritten from memory.
   for (const id of remaining()) {
     mustRun();
     const { checkpointer } = replica(id);

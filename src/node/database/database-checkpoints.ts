@@ -2,7 +2,7 @@
  * Manages the checkpoints of one partition whose log is in a database. Runs one job at a time.
  *
  * Every node writes checkpoints to its own disk as the log grows. The oldest live node also uploads
- * them to the database. That node rarely changes, so it uploads only new runs. Another node takes over
+ * them to the database. That node rarely changes, so it uploads only new sorted files. Another node takes over
  * if the stored checkpoint falls far behind. A node that cannot continue from the database's log (it
  * is "adrift") downloads the stored checkpoint.
  *

@@ -1,8 +1,8 @@
 /**
  * Uploads and downloads checkpoints between a node's disk and the database, in pieces.
  *
- * A run is stored under a key that starts with the uploading node's id. A node that downloads the
- * run gives it a new run id, but records the key in its manifest. Its own checkpoints can then
+ * A sorted file is stored under a key that starts with the uploading node's id. A node that downloads the
+ * file gives it a new id, but records the key in its manifest. Its own checkpoints can then
  * refer to the stored file.
  */
 import { must } from "../../base/assert.ts";
@@ -20,16 +20,16 @@ import { stateOfManifest } from "../../partition/manifest-state.ts";
 import type { CheckpointStore } from "../../state/checkpoint-store.ts";
 import type { CheckpointReceiver, ReceivedCheckpoint } from "../../state/checkpoint-transfer.ts";
 import { type Manifest, decodeManifest, encodeManifest } from "../../state/manifest.ts";
-import { type RunInfo, runFileName } from "../../state/sorted-file-format.ts";
+import { type SortedFile, sortedFileName } from "../../state/sorted-file-format.ts";
 
 interface Upload {
   readonly database: CheckpointTarget;
   readonly log: number;
   readonly node: number;
   readonly disk: CheckpointStore;
-  /** Omit it if the runs have just been verified. */
+  /** Omit it if the sorted files have just been verified. */
   readonly checkpointer?: Checkpointer;
-  /** The database's current checkpoint, whose runs are not uploaded again. */
+  /** The database's current checkpoint, whose sorted files are not uploaded again. */
   readonly stored?: StoredCheckpoint | undefined;
   /** Whether older states may have had values, even if the checkpoint has none. */
   readonly keepsValues?: boolean;
@@ -43,7 +43,7 @@ interface Download {
   readonly disk: CheckpointStore;
 }
 
-type KeyedRun = Required<RunInfo>;
+type KeyedFile = Required<SortedFile>;
 
 /**
  * Deletes the files of unfinished uploads, except those that this node or another running node may
@@ -55,7 +55,7 @@ export async function sweep(
 ): Promise<{ present: PiecePlace[]; dropped: number }> {
   const named = new Set(stored?.files.map(({ key }) => key));
   const unfinished = (await database.pieces(log)).filter(({ key }) => !named.has(key));
-  const own = new Set(disk.runs.map((run) => ownKey(node, run)));
+  const own = new Set(disk.sortedFiles.map((file) => ownKey(node, file)));
   const present = unfinished.filter(({ key }) => own.has(key) || isRunning(Number.parseInt(key)));
   const keys = new Set(unfinished.map(({ key }) => key));
   for (const { key } of present) keys.delete(key);
@@ -66,30 +66,34 @@ export async function sweep(
 /** Uploads the newest local checkpoint. Resolves with whether the database accepted it. */
 export async function upload(given: Upload): Promise<boolean> {
   const { database, log, node, disk, checkpointer, stored, present = [] } = given;
-  const known = new Map(stored && keyed(stored, log).runs.map((run) => [run.key, run]));
-  const asStored = (run: RunInfo): KeyedRun =>
-    known.get(run.key ?? "") ?? { ...run, key: ownKey(node, run) };
-  const isNew = (run: RunInfo): boolean => !known.has(asStored(run).key);
+  const known = new Map(stored && keyed(stored, log).sortedFiles.map((file) => [file.key, file]));
+  const asStored = (file: SortedFile): KeyedFile =>
+    known.get(file.key ?? "") ?? { ...file, key: ownKey(node, file) };
+  const isNew = (file: SortedFile): boolean => !known.has(asStored(file).key);
   const sent = new Set(present.map(({ key, offset }) => `${key} ${offset}`));
-  // Verify the runs first: the log entries that they replace are deleted permanently.
+  // Verify the sorted files first: the log entries that they replace are deleted permanently.
   await checkpointer?.check(isNew);
   const exported = await disk.exportFiles();
   try {
     const own = decodeManifest(exported.manifest, "the manifest to store", log);
-    for (const run of own.runs.filter(isNew)) {
-      const key = ownKey(node, run);
-      for (let offset = 0; offset < run.bytes; offset += limits.databasePieceBytes) {
+    for (const file of own.sortedFiles.filter(isNew)) {
+      const key = ownKey(node, file);
+      for (let offset = 0; offset < file.bytes; offset += limits.databasePieceBytes) {
         if (sent.has(`${key} ${offset}`)) continue;
-        const piece = await exported.read(runFileName(run.id), offset, limits.databasePieceBytes);
+        const piece = await exported.read(
+          sortedFileName(file.id),
+          offset,
+          limits.databasePieceBytes,
+        );
         await database.writePiece({ log, key, offset }, piece);
       }
     }
-    const runs = own.runs.map(asStored);
-    const manifest = encodeManifest({ ...own, runs: runs.map(withoutKey) });
+    const sortedFiles = own.sortedFiles.map(asStored);
+    const manifest = encodeManifest({ ...own, sortedFiles: sortedFiles.map(withoutKey) });
     const { position, token, valueBytes } = stateOfManifest(manifest, "the manifest to store", log);
     const keepsValues = given.keepsValues === true || valueBytes > 0;
     const mark = markOfToken(Buffer.from(token, "hex"));
-    const files = runs.map(({ key, bytes }) => ({ key, bytes }));
+    const files = sortedFiles.map(({ key, bytes }) => ({ key, bytes }));
     return await database.commitCheckpoint(log, { position, mark, manifest, files }, keepsValues);
   } finally {
     exported.release();
@@ -108,11 +112,11 @@ export async function download(
   const stored = await database.checkpoints.checkpoint(log);
   if (stored === undefined) return adopt(undefined);
   const manifest = keyed(stored, log, database.name);
-  // This node's later runs will share a manifest with the stored ones, so their ids must differ.
-  const receiver = disk.receive(manifest.nextRun);
+  // This node's later sorted files will share a manifest with the stored ones, so their ids must differ.
+  const receiver = disk.receive(manifest.nextFileId);
   try {
     await receiver.begin(encodeManifest(manifest));
-    if (!(await copyRuns(given, manifest.runs, receiver))) {
+    if (!(await copyFiles(given, manifest.sortedFiles, receiver))) {
       const now = await database.checkpoints.checkpoint(log);
       if (now?.manifest.equals(stored.manifest) !== true)
         throw new Error("the checkpoint was replaced during the download");
@@ -125,39 +129,39 @@ export async function download(
 }
 
 /** Resolves with `false` at the first missing piece. */
-async function copyRuns(
+async function copyFiles(
   { database, log }: Download,
-  runs: readonly KeyedRun[],
+  sortedFiles: readonly KeyedFile[],
   receiver: CheckpointReceiver,
 ): Promise<boolean> {
-  for (const { id, key, bytes } of runs) {
+  for (const { id, key, bytes } of sortedFiles) {
     for (let offset = 0; offset < bytes;) {
       const piece = await database.checkpoints.readPiece({ log, key, offset });
       if (piece === undefined || piece.length === 0) return false;
-      await receiver.write(runFileName(id), piece);
+      await receiver.write(sortedFileName(id), piece);
       offset += piece.length;
     }
   }
   return true;
 }
 
-/** Decodes the manifest of a stored checkpoint and adds each run's key. */
+/** Decodes the manifest of a stored checkpoint and adds each sorted file's key. */
 function keyed(
   { manifest, files }: StoredCheckpoint,
   log: number,
   place = "the database",
-): Omit<Manifest, "runs"> & { readonly runs: readonly KeyedRun[] } {
+): Omit<Manifest, "sortedFiles"> & { readonly sortedFiles: readonly KeyedFile[] } {
   const decoded = decodeManifest(manifest, `the checkpoint in ${place}`, log);
   return {
     ...decoded,
-    runs: decoded.runs.map((run, at) => ({ ...run, key: must(files[at]).key })),
+    sortedFiles: decoded.sortedFiles.map((file, at) => ({ ...file, key: must(files[at]).key })),
   };
 }
 
-function withoutKey({ id, kind, rows, bytes, checksum }: RunInfo): RunInfo {
+function withoutKey({ id, kind, rows, bytes, checksum }: SortedFile): SortedFile {
   return { id, kind, rows, bytes, checksum };
 }
 
-function ownKey(node: number, { id, bytes, checksum }: RunInfo): string {
+function ownKey(node: number, { id, bytes, checksum }: SortedFile): string {
   return `${node}-${id}-${bytes}-${checksum}`;
 }

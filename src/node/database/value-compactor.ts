@@ -88,7 +88,7 @@ export class ValueCompactor {
   async #check({ position, stack, checkpointer }: Partition): Promise<void> {
     const { database, log, nodes } = this.#parts;
     if (!database.values.isUsable || position === this.#cleanPosition || !nodes.isOldest) return;
-    const maxBytes = keptMaxBytes(stack.values.liveBytes, checkpointer.runBytes);
+    const maxBytes = keptMaxBytes(stack.values.liveBytes, checkpointer.checkpointBytes);
     // The exchanges report an outage.
     const bytes = await database.values.keptBytes(log).catch(() => undefined);
     if (bytes === undefined) return;
@@ -111,14 +111,14 @@ export class ValueCompactor {
   }
 
   /** Resolves with `false` if it must be repeated later. */
-  async #maybeCompact(runs: ExportedCheckpoint): Promise<boolean> {
+  async #maybeCompact(exported: ExportedCheckpoint): Promise<boolean> {
     const { database, log, nodes, clock } = this.#parts;
-    const { position, token, valueBytes } = stateOfManifest(runs.manifest, "the manifest", log);
+    const { position, token, valueBytes } = stateOfManifest(exported.manifest, "the manifest", log);
     const point = { log, position, mark: markOfToken(Buffer.from(token, "hex")) };
-    const maxBytes = keptMaxBytes(valueBytes, exportedBytesOf([runs]));
+    const maxBytes = keptMaxBytes(valueBytes, exportedBytesOf([exported]));
     if ((await database.values.keptBytes(log)) <= maxBytes) return true;
     if (!(await nodes.haveAllPassed(log, position))) return false;
-    const scan = valueBytes === 0 ? () => {} : referenceScan(runs, log);
+    const scan = valueBytes === 0 ? () => {} : referenceScan(exported, log);
     let after: number | undefined = 0;
     for await (const range of liveRanges(scan, position))
       while (after < range.upTo) {
@@ -138,9 +138,9 @@ export class ValueCompactor {
   }
 }
 
-/** A pass reads the runs, unless they have no reference. */
-function keptMaxBytes(valueBytes: number, runBytes: number): number {
-  return valueBytes === 0 ? 0 : beginRatio * valueBytes + runBytes;
+/** A pass reads the sorted files, unless they have no reference. */
+function keptMaxBytes(valueBytes: number, checkpointBytes: number): number {
+  return valueBytes === 0 ? 0 : beginRatio * valueBytes + checkpointBytes;
 }
 
 /** Divides the entries up to `last` into consecutive ranges. */

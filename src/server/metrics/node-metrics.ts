@@ -180,7 +180,7 @@ function partitionMetrics(node: Node): readonly Metric[] {
     each(
       "checkpoint_bytes",
       "Disk space used by the partition's checkpoints.",
-      ({ checkpointer }) => checkpointer.runBytes,
+      ({ checkpointer }) => checkpointer.checkpointBytes,
     ),
     each(
       "changed_rows",

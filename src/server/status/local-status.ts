@@ -65,7 +65,10 @@ export function usageOf(context: ServerContext): Usage {
     connectionsMaxCount: context.connectionsMaxCount,
     leaders: replicas.filter(({ ledTerm }) => ledTerm > 0).length,
     stateBytes: replicas.reduce((sum, { state }) => sum + state.memoryBytes, 0),
-    checkpointBytes: replicas.reduce((sum, { checkpointer }) => sum + checkpointer.runBytes, 0),
+    checkpointBytes: replicas.reduce(
+      (sum, { checkpointer }) => sum + checkpointer.checkpointBytes,
+      0,
+    ),
     segments: log.liveSegments,
     spareSegments: log.spareSegments,
     syncMode: log.mode,

@@ -3,7 +3,7 @@
  * returns to the checkpoint, and a scan can miss a reference that moves to another row meanwhile.
  */
 import { TrubaError } from "../../base/errors.ts";
-import type { RunRow } from "../../state/sorted-file-merge.ts";
+import type { SortedFileRow } from "../../state/sorted-file-merge.ts";
 import type { FileMap } from "./file-map.ts";
 import { ReferenceLists } from "../reference-lists.ts";
 import { type NodeReference, type ReferringTable, inPartition } from "../reference.ts";
@@ -12,7 +12,7 @@ import type { ValueFile } from "./value-file.ts";
 export interface DurableRows {
   readonly tables: readonly ReferringTable[];
   /** Visits the rows of a partition's checkpoint. Rejects with TrubaError or a system error. */
-  each(partition: number, visit: (row: RunRow) => void): Promise<void>;
+  each(partition: number, visit: (row: SortedFileRow) => void): Promise<void>;
 }
 
 /** Whether the work has ended only because its replica or node has. */

@@ -44,7 +44,7 @@ export class PackWriter {
     if (2 * this.#bufferedBytes < limits.valueReadMaxBytes) return;
     await this.#write();
     // A long sync would delay those of the log.
-    if (this.#writtenBytes - this.#syncedBytes < limits.runSyncEveryBytes) return;
+    if (this.#writtenBytes - this.#syncedBytes < limits.fileSyncEveryBytes) return;
     await this.#handle.syncData();
     this.#syncedBytes = this.#writtenBytes;
   }

@@ -5,7 +5,7 @@ import { existsSync } from "node:fs";
 import { suite, test } from "node:test";
 import { descriptorsOf } from "./sampling.ts";
 import { must } from "../../../src/base/assert.ts";
-import { runFileName } from "../../../src/state/sorted-file-format.ts";
+import { sortedFileName } from "../../../src/state/sorted-file-format.ts";
 import { TemporaryDirectory } from "../../support/resources.ts";
 
 const skip = !existsSync("/proc/self/fd") && "the soak needs Linux";
@@ -13,7 +13,7 @@ const skip = !existsSync("/proc/self/fd") && "the soak needs Linux";
 /** A shell with three standard streams and two checkpoint files. A line of input closes the files. */
 async function merging() {
   const directory = new TemporaryDirectory();
-  const opening = `exec 3>${runFileName(1)} 4>${runFileName(2)}`;
+  const opening = `exec 3>${sortedFileName(1)} 4>${sortedFileName(2)}`;
   const script = `${opening}; echo; read line; exec 3>&- 4>&-; read line`;
   const shell = spawn("sh", ["-c", script], { cwd: directory.path });
   await once(shell.stdout, "data");

@@ -2,7 +2,7 @@
 import { existsSync, readFileSync, readdirSync, readlinkSync, statSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { runIdOf } from "../../../src/state/sorted-file-format.ts";
+import { fileIdOf } from "../../../src/state/sorted-file-format.ts";
 import { eventually } from "../../support/eventually.ts";
 import type { Values } from "./figures.ts";
 
@@ -48,7 +48,7 @@ export async function sampleOf({ process: child, node }: Subject): Promise<Value
 export async function descriptorsOf(pid: number, waitMaxMs = 3_000): Promise<number> {
   for (const endMs = performance.now() + waitMaxMs; ; await sleep(20)) {
     const names = openFileNames(pid);
-    const isBetweenMerges = names.every((name) => runIdOf(name) === undefined);
+    const isBetweenMerges = names.every((name) => fileIdOf(name) === undefined);
     if (isBetweenMerges || performance.now() >= endMs) return names.length;
   }
 }
@@ -124,7 +124,7 @@ function directoryFigures(directory: string): Values {
     if (/^(history|order)-\d+$/.test(basename(path))) found.history += stat.size;
     else {
       found.disk += stat.size;
-      if (runIdOf(basename(path)) === undefined) found.files++;
+      if (fileIdOf(basename(path)) === undefined) found.files++;
       else runs.set(dirname(path), (runs.get(dirname(path)) ?? 0) + 1);
     }
   }

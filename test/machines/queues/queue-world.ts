@@ -15,7 +15,7 @@ import type {
 import type { Slab } from "../../../src/state/slab.ts";
 import { CheckedSlab } from "../../state/checked-slab.ts";
 import { RestlessClock } from "../../state/restless-clock.ts";
-import { type RunRow, writeRun } from "../../state/table-world.ts";
+import { type SortedFileRow, writeSortedFile } from "../../state/table-world.ts";
 import { BaseReplica, type Group, disconnected, due, restarted, write } from "../base-replica.ts";
 
 export const start = 1_700_000_000_000;
@@ -73,18 +73,18 @@ export class QueueReplica extends BaseReplica {
   }
 
   /** Takes a checkpoint and returns its rows. It counts as durable. */
-  async checkpoint(meanwhile: () => void = () => {}): Promise<RunRow[]> {
+  async checkpoint(meanwhile: () => void = () => {}): Promise<SortedFileRow[]> {
     const clock = new RestlessClock(1);
     const frozen = this.state.freeze();
     meanwhile();
-    const run = await writeRun(frozen, clock);
+    const run = await writeSortedFile(frozen, clock);
     meanwhile();
     await this.state.thaw(frozen, true, clock);
     return run;
   }
 
   /** Loads the runs of checkpoints, oldest first. */
-  load(runs: readonly (readonly RunRow[])[]): void {
+  load(runs: readonly (readonly SortedFileRow[])[]): void {
     for (const { table, key, body } of runs.flat()) {
       const source = Buffer.concat([key, body ?? Buffer.alloc(0)]);
       const at = key.length;

@@ -16,7 +16,7 @@ import type {
 } from "../../../src/protocol/verbs/requests.ts";
 import { pluck } from "../../support/checks.ts";
 import { type Draws, forSeedsAsync } from "../../state/draws.ts";
-import type { RunRow } from "../../state/table-world.ts";
+import type { SortedFileRow } from "../../state/table-world.ts";
 import { QueueModel } from "./queue-model.ts";
 import { short } from "./queue-model-content.ts";
 import {
@@ -309,7 +309,7 @@ async function checkRandomHistory(draws: Draws, usesKeys = false): Promise<void>
   const steady = new QueueReplica(draws.seed);
   let other = new QueueReplica(draws.seed + 1);
   const model = new QueueModel();
-  const runs: RunRow[][] = [];
+  const runs: SortedFileRow[][] = [];
   let restarts = 0;
   let behind: {
     readonly timestamp: number;

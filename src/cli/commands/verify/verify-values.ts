@@ -45,7 +45,7 @@ export async function verifyValues(
         tables: referringTables,
         each(partition, visit) {
           const place = { ...disk, directory: directory.partition(partition), partition };
-          return eachLiveRow(place, must(manifests.get(partition)).runs, visit);
+          return eachLiveRow(place, must(manifests.get(partition)).sortedFiles, visit);
         },
       },
       onProgress: (bytes, totalBytes) => progress.update(bytes, totalBytes),

@@ -1,6 +1,6 @@
 /**
  * Checks a data directory without changing it: identity, log (by the recovery table), manifests,
- * runs, gaps between log and checkpoints, and values. A fault that prevents a start or loses a
+ * sorted files, gaps between log and checkpoints, and values. A fault that prevents a start or loses a
  * value is damage; any other is a note.
  */
 import { TrubaError, errorText, systemErrorCode } from "../../../base/errors.ts";
@@ -203,7 +203,7 @@ async function verifyCheckpoints(
       },
     });
     checkpoints.partitions++;
-    checkpoints.runs += report.manifest?.runs.length ?? 0;
+    checkpoints.runs += report.manifest?.sortedFiles.length ?? 0;
     checkpoints.rows += report.rows;
     checkpoints.bytes += report.bytes;
     for (const name of report.leftovers) notes.push(`${path}/${name}: unreferenced file`);
