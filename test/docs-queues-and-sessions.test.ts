@@ -120,7 +120,7 @@ const taskEvents: Readonly<Record<string, (story: TaskStory) => Outcome | void>>
   "its owner's connection ends": ({ world }) =>
     void world.step({ verb: "disconnected", owner: alice }),
   "its owner's node starts again": ({ world }) =>
-    void world.step({ verb: "restarted", node: alice.node, run: alice.run + 1 }),
+    void world.step({ verb: "restarted", node: alice.node, run: alice.incarnation + 1 }),
   "its delay is over": pass,
   "its expiry is over": pass,
   "`purge`": ({ world }) => world.do("queue.purge", { queue: "q" }),
@@ -204,7 +204,7 @@ const sessionEvents: Readonly<Record<string, (story: SessionStory) => Outcome | 
   },
   "its owner's connection ends": ({ replica }) => void replica.apply(disconnected(alice)),
   "its owner's node starts again": ({ replica }) =>
-    void replica.apply(restarted(alice.node, alice.run + 1)),
+    void replica.apply(restarted(alice.node, alice.incarnation + 1)),
   "`revive`": ({ replica, handle: { session } }) => replica.outcome("session.revive", { session }),
   "`signal`": ({ replica, handle: { session } }) => replica.outcome("session.signal", { session }),
   "its kind is closed": ({ replica }) => void replica.apply(kindsOperation([], 1)),

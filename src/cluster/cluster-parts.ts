@@ -103,7 +103,7 @@ export interface ClusterNode {
     storeMembership(membership: ClusterMembership): void;
     storeFormerCluster(former: FormerCluster): void;
   };
-  readonly run: number;
+  readonly incarnation: number;
   readonly build: Build;
   readonly memory: { readonly report: MemoryReport | undefined; readonly spareBytes: number };
   readonly workers: { report(others: readonly Status[]): WorkerReport | undefined };
@@ -166,8 +166,8 @@ export interface ClusterParts {
   readonly refuse: (shortages: MemberShortages) => void;
   /** Creates an empty replica on this node. `order` is its rank among the partition's holders. */
   addReplica(partition: number, seat: { replica: ReplicaId; order: number }): Promise<void>;
-  /** A gateway has connected to forward requests. `run` identifies the gateway's process. */
-  hosts(link: Link, run: number): void;
+  /** A gateway has connected to forward requests. `incarnation` identifies the gateway's process. */
+  hosts(link: Link, incarnation: number): void;
   /** See `LogClock.bound`. */
   boundClock(wallMs: number): void;
   /** A leader has reported its log time. */

@@ -97,7 +97,7 @@ export class Cluster implements PeerSender, NodeWatch {
     const { node } = parts;
     const { deadAfterMs, network } = options;
     const { nodeId, clusterId, clusterName, partitions } = node.identity;
-    const self = { node: nodeId, run: node.run, clusterId, clusterName, partitions };
+    const self = { node: nodeId, run: node.incarnation, clusterId, clusterName, partitions };
     const local = new LocalReplicas(parts, environment.logger);
     const statuses = new Statuses(environment.clock);
     this.#environment = environment;
@@ -147,7 +147,7 @@ export class Cluster implements PeerSender, NodeWatch {
       down: (other, byPeer) => this.#peerDown(other, byPeer),
       section: (from, kind, partition, body) => this.#section(from, kind, partition, body),
       checkpoint: (link) => void this.checkpoints.receive(link),
-      forward: (link, run) => parts.hosts(link, run),
+      forward: (link, incarnation) => parts.hosts(link, incarnation),
       backup: (link) => node.backups.serve(link),
       repair: (link) => void this.repairs.serve(link),
       refused: (refusal, address) => this.#refused(refusal, address),

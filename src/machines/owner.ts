@@ -1,6 +1,6 @@
 /**
  * An owner holds leased tasks and active sessions. It identifies a client connection by node, node
- * run and connection number (docs/reference/queues-and-sessions.md#holders). When the client
+ * incarnation and connection number (docs/reference/queues-and-sessions.md#holders). When the client
  * goes away, its work is released immediately. *Detached* work has no owner, and is released only
  * when it times out.
  *
@@ -8,8 +8,8 @@
  * without a connection. Leases and epochs stay valid, so the client can move the work to its next
  * connection. The leader releases what is left after the grace period (partition/reservations.ts).
  *
- *                     node  run                                 connection
- *     connection      id    the node's run                      from 1; negated if it reclaims
+ *                     node  incarnation                         connection
+ *     connection      id    the node's incarnation              from 1; negated if it reclaims
  *     reservation     0     the operation that made it          1 after a crash, 2 if orderly
  *     detached        0     0                                   0
  */
@@ -22,27 +22,27 @@ import type { OperationReader, OperationWriter } from "./operation.ts";
 export interface Owner {
   readonly node: number;
   /** Identifies one start of the node. Unique across all nodes. */
-  readonly run: number;
-  /** Unique within the run. */
+  readonly incarnation: number;
+  /** Unique within the incarnation. */
   readonly connection: number;
 }
 
-/** A number that no run has. Passing it as the current run selects all runs of a node. */
-export const noRun = 0;
+/** A number that no incarnation has. Passing it as the current one selects all incarnations of a node. */
+export const noIncarnation = 0;
 
-export const detached: Owner = { node: 0, run: 0, connection: 0 };
+export const detached: Owner = { node: 0, incarnation: 0, connection: 0 };
 
 export function isDetached(owner: Owner): boolean {
   return owner.connection === 0;
 }
 
 export function isSameOwner(a: Owner, b: Owner): boolean {
-  return a.connection === b.connection && a.run === b.run && a.node === b.node;
+  return a.connection === b.connection && a.incarnation === b.incarnation && a.node === b.node;
 }
 
 /** A text that is equal for the same owner. */
-export function ownerText({ run, connection }: Owner): string {
-  return `${run}:${connection}`;
+export function ownerText({ incarnation, connection }: Owner): string {
+  return `${incarnation}:${connection}`;
 }
 
 /** Whether the owner's client has announced that it reclaims its work after reconnecting. */
@@ -57,7 +57,7 @@ const orderly = 2;
 export function reservationFor(owner: Owner, release: Release): Owner | undefined {
   if (!release.mayReserve || !isReclaiming(owner)) return undefined;
   const connection = release.isOrderly ? orderly : crashed;
-  return { node: detached.node, run: release.moment.number, connection };
+  return { node: detached.node, incarnation: release.moment.number, connection };
 }
 
 /** Whether the reservation's unclaimed deliveries do not count as attempts. */
@@ -68,15 +68,15 @@ export function isOrderlyReservation({ connection }: Owner): boolean {
 /** The number of bytes that {@link writeOwner} writes. */
 export const ownerBytes = 24;
 
-/** Writes f64 node, f64 run and f64 connection. */
+/** Writes f64 node, f64 incarnation and f64 connection. */
 export function writeOwner(writer: OperationWriter, owner: Owner): void {
   writer.f64(owner.node);
-  writer.f64(owner.run);
+  writer.f64(owner.incarnation);
   writer.f64(owner.connection);
 }
 
 export function readOwner(reader: OperationReader): Owner {
-  return { node: reader.f64(), run: reader.f64(), connection: reader.f64() };
+  return { node: reader.f64(), incarnation: reader.f64(), connection: reader.f64() };
 }
 
 /** A machine whose rows (tasks or sessions) can be held by owners. */
@@ -91,8 +91,8 @@ export interface Holder {
   reservations(): Owner[];
   /** Releases up to `maxRows` of an owner's rows, lowest numbers first. Returns how many. */
   release(owner: Owner, release: Release): number;
-  /** Like {@link release}, but for all owners on a node except those of `run`. */
-  releaseOtherRuns(node: number, run: number, release: Release): number;
+  /** Like {@link release}, but for all owners on a node except those of `incarnation`. */
+  releaseOtherIncarnations(node: number, incarnation: number, release: Release): number;
 }
 
 export interface Release {
@@ -106,33 +106,37 @@ export interface Release {
 
 /** An index of the task or session numbers that each owner holds, maintained by a table hook. */
 export class Holdings {
-  /** Maps each node and run to the numbers held. */
-  readonly #nodes = new Map<number, Map<number, HeldByRun>>();
+  /** Maps each node and incarnation to the numbers held. */
+  readonly #nodes = new Map<number, Map<number, HeldByIncarnation>>();
   /** The owner that last became empty. Its entries stay, since it usually takes more work soon. */
   #emptied: { readonly owner: Owner; readonly numbers: NumberSet } | undefined;
   readonly #newNumbers: () => NumberSet;
-  readonly #newRun: () => HeldByRun;
+  readonly #newIncarnation: () => HeldByIncarnation;
 
   constructor(heap: HeapMeter) {
     this.#newNumbers = () => new NumberSet(heap);
-    this.#newRun = () => ({
+    this.#newIncarnation = () => ({
       all: new NumberSet(heap),
       connections: new CountedMap(heap, numberSetBytes),
     });
   }
 
   add(owner: Owner, number: number): void {
-    const runs = getOrCreate(this.#nodes, owner.node, () => new Map<number, HeldByRun>());
-    const run = getOrCreate(runs, owner.run, this.#newRun);
-    run.all.add(number);
-    getOrCreate(run.connections, owner.connection, this.#newNumbers).add(number);
+    const incarnations = getOrCreate(
+      this.#nodes,
+      owner.node,
+      () => new Map<number, HeldByIncarnation>(),
+    );
+    const incarnation = getOrCreate(incarnations, owner.incarnation, this.#newIncarnation);
+    incarnation.all.add(number);
+    getOrCreate(incarnation.connections, owner.connection, this.#newNumbers).add(number);
   }
 
   remove(owner: Owner, number: number): void {
-    const run = this.#nodes.get(owner.node)?.get(owner.run);
-    const numbers = run?.connections.get(owner.connection);
-    if (run === undefined || numbers === undefined) return;
-    run.all.delete(number);
+    const incarnation = this.#nodes.get(owner.node)?.get(owner.incarnation);
+    const numbers = incarnation?.connections.get(owner.connection);
+    if (incarnation === undefined || numbers === undefined) return;
+    incarnation.all.delete(number);
     numbers.delete(number);
     if (numbers.size > 0 || numbers === this.#emptied?.numbers) return;
     if (this.#emptied?.numbers.size === 0) this.#forget(this.#emptied.owner);
@@ -140,12 +144,12 @@ export class Holdings {
   }
 
   #forget(owner: Owner): void {
-    const runs = must(this.#nodes.get(owner.node));
-    const run = must(runs.get(owner.run));
-    run.connections.delete(owner.connection);
-    if (run.connections.size > 0) return;
-    runs.delete(owner.run);
-    if (runs.size === 0) this.#nodes.delete(owner.node);
+    const incarnations = must(this.#nodes.get(owner.node));
+    const incarnation = must(incarnations.get(owner.incarnation));
+    incarnation.connections.delete(owner.connection);
+    if (incarnation.connections.size > 0) return;
+    incarnations.delete(owner.incarnation);
+    if (incarnations.size === 0) this.#nodes.delete(owner.node);
   }
 
   /** Returns up to `maxCount` of an owner's numbers, in ascending order. */
@@ -174,27 +178,27 @@ export class Holdings {
   get reservations(): Owner[] {
     const { node } = detached;
     const found: Owner[] = [];
-    for (const [run, { connections }] of this.#nodes.get(node) ?? [])
+    for (const [incarnation, { connections }] of this.#nodes.get(node) ?? [])
       for (const [connection, { size }] of connections)
-        if (size > 0) found.push({ node, run, connection });
+        if (size > 0) found.push({ node, incarnation, connection });
     return found;
   }
 
-  /** Returns the lowest `maxCount` numbers held by the node's runs other than `run`, ascending. */
-  ofOtherRuns(node: number, run: number, maxCount: number): number[] {
+  /** Returns the lowest `maxCount` numbers held by the node's incarnations other than `incarnation`, ascending. */
+  ofOtherIncarnations(node: number, incarnation: number, maxCount: number): number[] {
     const found: number[] = [];
     for (const [each, { all }] of this.#nodes.get(node) ?? [])
-      if (each !== run) found.push(...all.lowest(maxCount));
+      if (each !== incarnation) found.push(...all.lowest(maxCount));
     return found.sort((a, b) => a - b).slice(0, maxCount);
   }
 
-  #of({ node, run, connection }: Owner): NumberSet | undefined {
-    return this.#nodes.get(node)?.get(run)?.connections.get(connection);
+  #of({ node, incarnation, connection }: Owner): NumberSet | undefined {
+    return this.#nodes.get(node)?.get(incarnation)?.connections.get(connection);
   }
 }
 
-/** The numbers held by one run, in total and per connection. */
-interface HeldByRun {
+/** The numbers held by one incarnation, in total and per connection. */
+interface HeldByIncarnation {
   readonly all: NumberSet;
   readonly connections: Map<number, NumberSet>;
 }

@@ -19,7 +19,14 @@ import { Notices } from "./notices.ts";
 import { Once } from "./once/once.ts";
 import { ReleasedOutcomes } from "./once/released-outcomes.ts";
 import { OperationReader, levelOfCode, operationCodes } from "./operation.ts";
-import { type Holder, type Owner, type Release, detached, noRun, readOwner } from "./owner.ts";
+import {
+  type Holder,
+  type Owner,
+  type Release,
+  detached,
+  noIncarnation,
+  readOwner,
+} from "./owner.ts";
 import {
   type AbortedOutcome,
   type GroupOutcome,
@@ -197,12 +204,12 @@ export class MachineStack {
   /** The reservations that hold rows, each once. */
   reservations(): Owner[] {
     const all = this.#holders.flatMap((holder) => holder.reservations());
-    return [...new Map(all.map((owner) => [owner.run, owner])).values()];
+    return [...new Map(all.map((owner) => [owner.incarnation, owner])).values()];
   }
 
-  /** Releases or reserves the work held by the clients of a dead node, across all of its runs. */
+  /** Releases or reserves the work held by the clients of a dead node, across all of its incarnations. */
   releaseNode(node: number, moment: Moment): Outcome {
-    return this.#releaseOtherRuns({ node, run: noRun }, moment, false);
+    return this.#releaseOtherIncarnations({ node, incarnation: noIncarnation }, moment, false);
   }
 
   /** For a restore: clears the old cluster's members, and releases all work that was in flight. */
@@ -244,8 +251,8 @@ export class MachineStack {
       return this.#giveBack(release, (holder, how) => holder.release(owner, how));
     }
     if (code === restarted || code === stopped) {
-      const current = { node: operation.f64(), run: operation.f64() };
-      return this.#releaseOtherRuns(current, moment, code === stopped);
+      const current = { node: operation.f64(), incarnation: operation.f64() };
+      return this.#releaseOtherIncarnations(current, moment, code === stopped);
     }
     return this.#applyOne(operation, moment);
   }
@@ -327,13 +334,15 @@ export class MachineStack {
     );
   }
 
-  #releaseOtherRuns(
-    { node, run }: Omit<Owner, "connection">,
+  #releaseOtherIncarnations(
+    { node, incarnation }: Omit<Owner, "connection">,
     moment: Moment,
     isOrderly: boolean,
   ): Outcome {
     const release = { moment, isOrderly, mayReserve: supports(this.level.current, "reclaim") };
-    return this.#giveBack(release, (holder, how) => holder.releaseOtherRuns(node, run, how));
+    return this.#giveBack(release, (holder, how) =>
+      holder.releaseOtherIncarnations(node, incarnation, how),
+    );
   }
 
   /** Releases one batch of rows. If the count reaches the batch limit, more rows may remain. */

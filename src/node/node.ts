@@ -70,8 +70,8 @@ export class Node {
   readonly wal: Wal;
   readonly values: ValueStore;
   readonly startedMs: number;
-  /** A random id for this run of the node, unique across all nodes and restarts. */
-  readonly run: number;
+  /** A random id for this incarnation of the node, unique across all nodes and restarts. */
+  readonly incarnation: number;
   /** Executes requests for every surface. */
   readonly requests: Requests;
   /** Routes requests to partitions on this node or on other nodes. */
@@ -135,7 +135,7 @@ export class Node {
     this.damaged = disk.damaged;
     this.retiredFiles = disk.retiredFiles.partitions;
     this.startedMs = environment.clock.wallMs();
-    this.run = randomSafeInteger(random);
+    this.incarnation = randomSafeInteger(random);
     this.#condition = new NodeCondition(() => this.#conditionChanged());
     this.memory = this.#makeMemoryLimit(clock, options.memory);
     this.logWatch = new LogWatch(this, logger);
@@ -179,7 +179,7 @@ export class Node {
         load: this.load,
         runCounters: this.runCounters,
         node: this.identity.nodeId,
-        run: this.run,
+        incarnation: this.incarnation,
         kinds: options.kinds,
         memoryPressure: (partition) => this.memory.pressureIn(partition),
         reserve: new SharedReserve({
@@ -224,7 +224,7 @@ export class Node {
       documentBytes: () => this.#documents?.pendingBytes ?? 0,
     });
     this.routing = this.#makeRouting(clock, options);
-    const { run, identity, load, routes } = this;
+    const { incarnation, identity, load, routes } = this;
     const pipelineMaxBytes = Math.min(
       this.memory.bufferBytes(limits.pipelineMaxBytes, 1 / 64),
       (this.diskSize()?.totalBytes ?? Infinity) * limits.pipelineDiskRatio,
@@ -235,7 +235,7 @@ export class Node {
       load,
       idRoom,
       identity,
-      run,
+      incarnation,
       pipelineMaxBytes,
       database: this.database,
     };
@@ -609,7 +609,7 @@ export class Node {
         this.#turns.wake();
       },
       addReplica: (partition, seat) => this.addReplica(partition, memberReplica(seat)),
-      hosts: (link, run) => this.routing.hosting.accept(link, run),
+      hosts: (link, incarnation) => this.routing.hosting.accept(link, incarnation),
       boundClock: (wallMs) => logClock.bound(wallMs),
       heardTime: (logMs) => {
         logClock.reach(logMs);
@@ -619,10 +619,10 @@ export class Node {
   }
 
   #makeRouting(clock: Environment["clock"], options: NodeOptions): Routing {
-    const { run, load, partitions, peers } = this;
+    const { incarnation, load, partitions, peers } = this;
     const node: RoutedNode = {
       clock,
-      run,
+      incarnation,
       load,
       partitions,
       node: this.identity.nodeId,

@@ -68,7 +68,7 @@ interface ReplicasParts {
   readonly keyOrder: KeyOrder;
   readonly hasEnded: () => boolean;
   /**
-   * Whether this run of the node has set its session kinds in the partition, locally or via a host.
+   * Whether this incarnation of the node has set its session kinds in the partition, locally or via a host.
    */
   readonly hasSetKinds: (partition: number) => boolean;
 }

@@ -8,7 +8,7 @@ import { limits } from "../base/limits.ts";
 import { type OperationWriter, operationCodes } from "../machines/operation.ts";
 import type { MachineStack } from "../machines/stack.ts";
 import type { Outcome } from "../machines/outcome.ts";
-import { type Owner, noRun, writeOwner } from "../machines/owner.ts";
+import { type Owner, noIncarnation, writeOwner } from "../machines/owner.ts";
 import type { OutcomeSink } from "./answer.ts";
 import type { NotedDigest } from "./digest-check.ts";
 import type { ProposalTarget } from "./proposal-target.ts";
@@ -115,17 +115,17 @@ export function reserved(owner: Owner): OwnOperation {
 
 /** Releases all work of a node that stops cleanly, without counting deliveries. Feature level 2. */
 export function stopped(node: number): OwnOperation {
-  return { ...restarted(node, noRun), code: operationCodes.stopped };
+  return { ...restarted(node, noIncarnation), code: operationCodes.stopped };
 }
 
-/** Releases the work that a node held before it restarted. Body: f64 node, f64 run. */
-export function restarted(node: number, run: number): OwnOperation {
+/** Releases the work that a node held before it restarted. Body: f64 node, f64 incarnation. */
+export function restarted(node: number, incarnation: number): OwnOperation {
   return {
     code: operationCodes.restarted,
     rows: () => limits.sweepMaxRows,
     encode(writer) {
       writer.f64(node);
-      writer.f64(run);
+      writer.f64(incarnation);
     },
   };
 }

@@ -89,7 +89,7 @@ export interface PartitionParts {
   /** A node's name, for messages. */
   readonly nameOf?: (node: number) => string;
   /** Identifies this process of the node. It is unique across all nodes and restarts. */
-  readonly run: number;
+  readonly incarnation: number;
   /** See `MachineStack`. */
   readonly releasedMaxBytes: number;
   /** Absent without a replica. */
@@ -799,12 +799,12 @@ export class Partition implements ProposalTarget {
    * The initial operations: release work held before a restart, set the level and session kinds.
    */
   #initialOperations(): OwnOperation[] {
-    const { node, run } = this.#parts;
+    const { node, incarnation } = this.#parts;
     const kinds = this.#newKinds;
     const { queues, sessions } = this.#stack;
     const holds = queues.totals.leased + sessions.totals.active > 0;
     // Release first: the work must be released by the rules of the level at which it was taken.
-    const operations = [...(holds ? [restarted(node, run)] : []), ...this.#levelChanges()];
+    const operations = [...(holds ? [restarted(node, incarnation)] : []), ...this.#levelChanges()];
     if (kinds !== undefined) operations.push(kindsOperation(kinds, node));
     return operations;
   }

@@ -11,15 +11,17 @@ import { type OwnOperation, closed, disconnected } from "./own-operations.ts";
 const graceTicks = limits.reclaimGraceMs / 1_000 + 1;
 
 export class ReservationExpiry {
-  /** The number of ticks that each reservation has lasted, by its `run`. */
+  /** The number of ticks that each reservation has lasted, by its `incarnation`. */
   #ticks = new Map<number, number>();
 
   /** Called every second. Returns the operations that release the overdue reservations. */
   tick(reservations: readonly Owner[]): OwnOperation[] {
     const before = this.#ticks;
-    this.#ticks = new Map(reservations.map(({ run }) => [run, (before.get(run) ?? 0) + 1]));
+    this.#ticks = new Map(
+      reservations.map(({ incarnation }) => [incarnation, (before.get(incarnation) ?? 0) + 1]),
+    );
     return reservations
-      .filter(({ run }) => this.#ticks.get(run) === graceTicks)
+      .filter(({ incarnation }) => this.#ticks.get(incarnation) === graceTicks)
       .map((owner) => (isOrderlyReservation(owner) ? closed(owner) : disconnected(owner)));
   }
 }

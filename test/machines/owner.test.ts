@@ -19,8 +19,8 @@ suite("owners", () => {
     const most = Number.MAX_SAFE_INTEGER;
     for (const each of [
       detached,
-      { node: 1, run: 2, connection: 3 },
-      { node: most, run: most, connection: most },
+      { node: 1, incarnation: 2, connection: 3 },
+      { node: most, incarnation: most, connection: most },
     ]) {
       const writer = new OperationWriter();
       writer.begin(4, undefined);
@@ -37,13 +37,13 @@ suite("owners", () => {
 
   test("an owner is detached only if it has no connection", () => {
     assert.equal(isDetached(detached), true);
-    assert.equal(isDetached({ node: 0, run: 0, connection: 1 }), false);
-    assert.equal(isDetached({ node: 1, run: 1, connection: 0 }), true);
+    assert.equal(isDetached({ node: 0, incarnation: 0, connection: 1 }), false);
+    assert.equal(isDetached({ node: 1, incarnation: 1, connection: 0 }), true);
   });
 });
 
-function owner(node: number, run: number, connection: number): Owner {
-  return { node, run, connection };
+function owner(node: number, incarnation: number, connection: number): Owner {
+  return { node, incarnation, connection };
 }
 
 suite("Holdings", () => {
@@ -61,8 +61,8 @@ suite("Holdings", () => {
           const number = draws.below(1_000) * 1_000 + i;
           holdings.add(by, number);
           // Removal has no effect for an owner that holds nothing.
-          holdings.remove(owner(9, by.run, by.connection), number);
-          holdings.remove(owner(by.node, by.run, 9), number);
+          holdings.remove(owner(9, by.incarnation, by.connection), number);
+          holdings.remove(owner(by.node, by.incarnation, 9), number);
           held.push({ owner: by, number });
         }
         const count = draws.below(10);
@@ -76,12 +76,14 @@ suite("Holdings", () => {
           holdings.of(by, count),
           numbers(
             (each) =>
-              each.node === by.node && each.run === by.run && each.connection === by.connection,
+              each.node === by.node &&
+              each.incarnation === by.incarnation &&
+              each.connection === by.connection,
           ),
         );
         assert.deepEqual(
-          holdings.ofOtherRuns(by.node, by.run, count),
-          numbers((each) => each.node === by.node && each.run !== by.run),
+          holdings.ofOtherIncarnations(by.node, by.incarnation, count),
+          numbers((each) => each.node === by.node && each.incarnation !== by.incarnation),
         );
       }
     });

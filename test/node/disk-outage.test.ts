@@ -24,7 +24,7 @@ async function openWorld(segments: number, maxLevel = 3): Promise<ValueWorld> {
 
 function clientOf({ node, host }: ValueWorld): Truba {
   const channel = new LocalChannel(node, host.process, async () => {});
-  const random = new SeededRandom(node.run % 1_000);
+  const random = new SeededRandom(node.incarnation % 1_000);
   return new Truba(channel, { clock: host.process, random, logger: silentLogger });
 }
 

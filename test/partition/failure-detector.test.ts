@@ -54,7 +54,7 @@ class Nodes {
 
   /** Pops a task as a client of the node. */
   async pop(node: number): Promise<{ task: number; lease: number }[]> {
-    const owner = { node, run: node * 100, connection: 1 };
+    const owner = { node, incarnation: node * 100, connection: 1 };
     const outcome = await this.#submit(node, queueOperation("queue.pop", { queue }, owner));
     assert.equal(outcome.kind, "tasks");
     return outcome.kind === "tasks"

@@ -28,7 +28,7 @@ suite("a partition requests a turn", () => {
     assert.equal(world.partition.hasPendingWork, false);
     log.refusals = 1;
     const { number } = world.partition;
-    world.partition.propose(disconnected({ node: 1, run: 1, connection: 7 }));
+    world.partition.propose(disconnected({ node: 1, incarnation: 1, connection: 7 }));
     await world.run();
     assert.deepEqual([log.refusals, world.partition.number], [0, number]);
     await world.clock.advanceSettled(1_000);

@@ -24,7 +24,7 @@ export class PartitionWorld<L extends SharedLog = MemoryLog> implements OutcomeS
   readonly files: SimulatedFileSystem;
   readonly load: PipelineLoad = { bytes: 0, operations: 0, committed: 0 };
   readonly idRoom: RequestIdBudget;
-  /** The number of this run of the node. */
+  /** The number of this incarnation of the node. */
   readonly writer: number;
   /** All responses in order, each with its tag and outcome. */
   readonly answers: { readonly tag: number; readonly outcome: Outcome }[] = [];
@@ -156,7 +156,7 @@ export class PartitionWorld<L extends SharedLog = MemoryLog> implements OutcomeS
       logger: silentLogger,
       load: this.load,
       node: this.#node,
-      run: this.writer,
+      incarnation: this.writer,
       releasedMaxBytes: 1_048_576,
       idRoom: this.idRoom,
       watch: this.#watch,

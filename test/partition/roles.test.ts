@@ -250,8 +250,8 @@ suite("a new leader", () => {
       queueOperation("queue.create", { queue }, detached),
       queueOperation("queue.push", task, detached),
       queueOperation("queue.push", task, detached),
-      queueOperation("queue.pop", { queue }, { node: 1, run: 99, connection: 1 }),
-      queueOperation("queue.pop", { queue }, { node: 2, run: 99, connection: 1 }),
+      queueOperation("queue.pop", { queue }, { node: 1, incarnation: 99, connection: 1 }),
+      queueOperation("queue.pop", { queue }, { node: 2, incarnation: 99, connection: 1 }),
     ];
     world.log.receive(
       0,

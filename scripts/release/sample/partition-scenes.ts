@@ -37,7 +37,7 @@ const record = (key: string) => new RecordOperation().at(Buffer.from(key));
 
 /** A client of this node takes a task and a session. With a negative `connection` it reclaims. */
 function hold(log: SceneLog, node: number, connection = 1) {
-  log.owner = { node, run: 10 + node, connection };
+  log.owner = { node, incarnation: 10 + node, connection };
   log.call("queue.push", { queue, payload: small });
   const { task, lease } = must(log.call("queue.pop", { queue }).tasks[0]);
   const session = log.call("session.new", { kind: "job" });

@@ -59,7 +59,7 @@ export class SceneLog {
   readonly replica = new LogReplica();
   nowMs = Date.UTC(2027, 0, 1);
   /** The sender of the next requests. */
-  owner: Owner = { node: ownNode, run: 11, connection: 1 };
+  owner: Owner = { node: ownNode, incarnation: 11, connection: 1 };
   #sequence = 0;
 
   constructor(level: number) {

@@ -30,6 +30,7 @@ export interface PeerHello {
   /** The cluster id; empty for a data directory that does not belong to a cluster yet. */
   readonly cluster: string;
   readonly from: number;
+  /** The dialer's incarnation. */
   readonly run: number;
   /** The id of the node that the dialer expects to reach; 0 accepts any node. */
   readonly to: number;
@@ -61,6 +62,7 @@ export function helloVersion(
 
 export interface Welcome {
   readonly node: number;
+  /** The node's incarnation. */
   readonly run: number;
   readonly clusterId: string;
   readonly clusterName: string;

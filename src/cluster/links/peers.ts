@@ -47,8 +47,8 @@ export interface PeerEvents {
   section(node: number, kind: number, partition: number, body: Buffer): void;
   /** A peer has connected to send a checkpoint. */
   checkpoint(link: Link): void;
-  /** A gateway has connected to forward requests. `run` identifies the gateway's process. */
-  forward(link: Link, run: number): void;
+  /** A gateway has connected to forward requests. `incarnation` identifies the gateway's process. */
+  forward(link: Link, incarnation: number): void;
   /** A peer that is making a backup has connected to fetch partitions. */
   backup(link: Link): void;
   /** A peer has connected to fetch values that are damaged on its disk. */
@@ -68,7 +68,7 @@ export type Purpose = "link" | "checkpoint" | "forward" | "backup" | "repair" | 
 
 interface Peer {
   readonly link: Link;
-  readonly run: number;
+  readonly incarnation: number;
   readonly dialer: number;
   /** The member that the link leads through, unless it is direct. */
   readonly relay: number | undefined;
@@ -218,7 +218,7 @@ export class Peers {
     try {
       const { link, welcome } = await this.#dial(target, "link", relay);
       const dialer = this.#events.welcome().node;
-      this.#install(welcome.node, { link, run: welcome.run, dialer, relay });
+      this.#install(welcome.node, { link, incarnation: welcome.run, dialer, relay });
     } catch (error) {
       // A node that no relay reaches is reported by the direct attempts.
       if (relay === undefined) this.#reportFailure(target, attempts, error);
@@ -241,7 +241,7 @@ export class Peers {
 
   /** Checks a hello and hands the link to its user. Rejects with {@link PeerRefusal}. */
   async #admit(link: Link, hello: RelayedHello): Promise<void> {
-    const { from, run, purpose, relay } = hello;
+    const { from, run: incarnation, purpose, relay } = hello;
     checkSecret(hello, this.#credentials);
     if (relay === this.#events.welcome().node) return this.#relayFor(link, hello);
     this.#events.called(hello);
@@ -255,16 +255,16 @@ export class Peers {
       throw new PeerRefusal("BUSY", text);
     }
     const known = this.#peers.get(from);
-    // The same node id with another run is either a restart or a copied data directory, and a copy
-    // could vote twice in one term. After a power loss the previous run's link still looks open, so
+    // The same node id with another incarnation is either a restart or a copied data directory, and a copy
+    // could vote twice in one term. After a power loss the previous incarnation's link still looks open, so
     // probe it: a reply proves that both processes are alive.
-    if (known !== undefined && known.run !== run && (await known.link.probe()))
+    if (known !== undefined && known.incarnation !== incarnation && (await known.link.probe()))
       throw copiedDirectoryRefusal();
     if (!this.#isOpen) throw new PeerRefusal("BUSY", "the node is starting or stopping");
     link.sendLine(`OK ${JSON.stringify(this.#events.welcome())}`, wantsOnlyWelcome(hello));
-    if (purpose === "link") this.#install(from, { link, run, dialer: from, relay });
+    if (purpose === "link") this.#install(from, { link, incarnation, dialer: from, relay });
     else if (purpose === "checkpoint") this.#events.checkpoint(link);
-    else if (purpose === "forward") this.#events.forward(link, run);
+    else if (purpose === "forward") this.#events.forward(link, incarnation);
     else if (purpose === "backup") this.#events.backup(link);
     else if (purpose === "repair") this.#events.repair(link);
   }
@@ -297,9 +297,10 @@ export class Peers {
   #install(node: number, peer: Peer): void {
     const { link } = peer;
     const known = this.#peers.get(node);
-    // Keep an existing link from another run until it closes, so that two processes never speak for
+    // Keep an existing link from another incarnation until it closes, so that two processes never speak for
     // one node.
-    const keepsExisting = known !== undefined && (known.run !== peer.run || outranks(known, peer));
+    const keepsExisting =
+      known !== undefined && (known.incarnation !== peer.incarnation || outranks(known, peer));
     if (
       keepsExisting ||
       !this.#isOpen ||

@@ -3,11 +3,18 @@ import type { LinkHost, LinkRefusal } from "./link-host.ts";
 import { closeCodes } from "./message-link.ts";
 import { type Control, type Hello, protocolVersion } from "./wire.ts";
 
-type Speaker = Pick<LinkHost<unknown>, "exchange" | "run" | "cluster">;
+type Speaker = Pick<LinkHost<unknown>, "exchange" | "incarnation" | "cluster">;
 
-export function helloOf({ exchange, run, cluster }: Speaker, via: string): Hello {
+export function helloOf({ exchange, incarnation, cluster }: Speaker, via: string): Hello {
   const { source, nodeId: node } = exchange;
-  const hello = { type: "hello", version: protocolVersion, source, node, run, via } as const;
+  const hello = {
+    type: "hello",
+    version: protocolVersion,
+    source,
+    node,
+    run: incarnation,
+    via,
+  } as const;
   return cluster === undefined ? hello : { ...hello, cluster: cluster.id, member: cluster.source };
 }
 

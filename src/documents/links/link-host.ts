@@ -26,8 +26,8 @@ export interface LinkHost<Link> {
   readonly exchange: DocumentExchange;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** The id of this run of the node. */
-  readonly run: string;
+  /** The id of this incarnation of the node. */
+  readonly incarnation: string;
   readonly cluster: ClusterPeers | undefined;
   /** Sources of the Truba nodes that this one has links to. */
   directSources(): readonly Source[];

@@ -53,7 +53,7 @@ export class Links implements LinkHost<TrubaLink> {
   readonly exchange: DocumentExchange;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly run: string;
+  readonly incarnation: string;
   readonly cluster: ClusterPeers | undefined;
   readonly #peers: readonly DialedPeer[];
   readonly #members: MemberLinks | undefined;
@@ -74,7 +74,7 @@ export class Links implements LinkHost<TrubaLink> {
     this.exchange = exchange;
     this.clock = clock;
     this.logger = logger;
-    this.run = randomHex(random, 8);
+    this.incarnation = randomHex(random, 8);
     this.#peers = peers.map((peer) => {
       const resolved = (): void => this.#resolved(dialed);
       const dialed: DialedPeer = new DialedPeer({ peer, host: this, dialer, random, resolved });
@@ -194,7 +194,7 @@ export class Links implements LinkHost<TrubaLink> {
 
   greeted(link: TrubaLink, hello: Hello): LinkRefusal | undefined {
     const peer = this.#dialed.find((each) => each.owns(link));
-    if (hello.run === this.run) {
+    if (hello.run === this.incarnation) {
       peer?.markAsSelf();
       const trouble = "this address is the node itself";
       return { code: closeCodes.done, reason: trouble, trouble, again: "rarely" };

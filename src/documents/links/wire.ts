@@ -42,7 +42,7 @@ export interface Hello {
   readonly version: number;
   readonly source: Source;
   readonly node: number;
-  /** The id of this run of the node, which distinguishes its links from those of earlier runs. */
+  /** The node's incarnation, which distinguishes its links from those of earlier ones. */
   readonly run: string;
   /** The dialed address as configured; empty from the accepting side. */
   readonly via: string;

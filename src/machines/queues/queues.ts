@@ -297,9 +297,9 @@ export class QueueMachine implements TimedMachine, Holder {
     return this.#giveBackAll(this.#tables.holdings.of(owner, release.maxRows), release);
   }
 
-  releaseOtherRuns(node: number, run: number, release: Release): number {
+  releaseOtherIncarnations(node: number, incarnation: number, release: Release): number {
     return this.#giveBackAll(
-      this.#tables.holdings.ofOtherRuns(node, run, release.maxRows),
+      this.#tables.holdings.ofOtherIncarnations(node, incarnation, release.maxRows),
       release,
     );
   }

@@ -8,7 +8,7 @@
  *                     24  u32 number of the kind     40  u8  state: 0 active, 1 stored, 2 dead
  *                     41  u8  bytes of the tag
  *                     42      tag, [u32 lane], then the owner if it is active and not detached:
- *                             f64 node, f64 run, f64 connection
+ *                             f64 node, f64 incarnation, f64 connection
  *
  * The state has 128 added if the row has a lane other than 0 (feature level 3), and 64 if the
  * session is favoured (feature level 4).
@@ -148,7 +148,7 @@ export class SessionRows {
     if (start < body + tagStart + must(buffer[body + tagStart - 1])) return detached;
     return {
       node: buffer.readDoubleLE(start),
-      run: buffer.readDoubleLE(start + 8),
+      incarnation: buffer.readDoubleLE(start + 8),
       connection: buffer.readDoubleLE(start + 16),
     };
   }
@@ -200,7 +200,7 @@ export class SessionRows {
     if (owned) {
       const start = body + ownerStart;
       buffer.writeDoubleLE(session.owner.node, start);
-      buffer.writeDoubleLE(session.owner.run, start + 8);
+      buffer.writeDoubleLE(session.owner.incarnation, start + 8);
       buffer.writeDoubleLE(session.owner.connection, start + 16);
     }
     this.#table.put(address);

@@ -313,8 +313,11 @@ export class SessionMachine implements TimedMachine, Holder {
     return this.#releaseAll(this.#index.holdings.of(owner, release.maxRows), release);
   }
 
-  releaseOtherRuns(node: number, run: number, release: Release): number {
-    return this.#releaseAll(this.#index.holdings.ofOtherRuns(node, run, release.maxRows), release);
+  releaseOtherIncarnations(node: number, incarnation: number, release: Release): number {
+    return this.#releaseAll(
+      this.#index.holdings.ofOtherIncarnations(node, incarnation, release.maxRows),
+      release,
+    );
   }
 
   /** Stores every active session, detached ones too, without counting its repeat. */

@@ -24,7 +24,7 @@ export interface DatabaseNodeFacts
     Pick<KnownNode, "name" | "address" | "http" | "role" | "term" | "lag" | "memory" | "workers"> {
   /** The node's name as a document author. Default: `name`. */
   readonly source?: string | undefined;
-  /** When this run of the node started, by the database's clock. */
+  /** When this incarnation of the node started, by the database's clock. */
   readonly startedMs: number;
   /** Set while the node catches up: its position in each log, or 0 while loading the checkpoint. */
   readonly reached?: readonly number[] | undefined;
@@ -67,7 +67,7 @@ export class DatabaseNodes implements ClusterView, NodeWatch {
   /** The time since which every read of the rows has been on time. */
   #steadySinceMs = Infinity;
   #beating: Promise<void> | undefined;
-  /** The number of heartbeats that found a later run in this node's row. */
+  /** The number of heartbeats that found a later incarnation in this node's row. */
   #overwritten = 0;
 
   constructor(parts: DatabaseNodesParts) {

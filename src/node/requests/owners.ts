@@ -2,7 +2,7 @@
 import { assert, must } from "../../base/assert.ts";
 import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
-import { type Owner, isDetached, isReclaiming, noRun } from "../../machines/owner.ts";
+import { type Owner, isDetached, isReclaiming, noIncarnation } from "../../machines/owner.ts";
 import type { OutcomeSink } from "../../partition/answer.ts";
 import {
   closed,
@@ -43,7 +43,7 @@ export class Owners {
   #connections = 0;
   /** Maps each connection to the partitions on which it may hold work. */
   readonly #held = new Map<number, Set<number>>();
-  /** The partitions on which any connection of this run may hold work. */
+  /** The partitions on which any connection of this incarnation may hold work. */
   readonly #everHeld = new Set<number>();
   /** Keyed by connection. */
   readonly #listeners = new Map<number, OwnerListener>();
@@ -152,7 +152,7 @@ export class Owners {
       route
         .open()
         .write(
-          supports(route.level, "orderlyRelease") ? stopped(node) : restarted(node, noRun),
+          supports(route.level, "orderlyRelease") ? stopped(node) : restarted(node, noIncarnation),
           undefined,
         );
       route.enqueue(this.#releaseSink, id);

@@ -73,7 +73,7 @@ export interface RequestedNode {
   readonly clock: Clock;
   readonly random: Random;
   readonly identity: { readonly nodeId: number };
-  readonly run: number;
+  readonly incarnation: number;
   readonly idRoom: RequestIdBudget;
   /** The pending operations of all partitions. */
   readonly load: PipelineLoad;
@@ -98,7 +98,7 @@ export class Requests {
   constructor(node: RequestedNode) {
     this.#node = node;
     this.owners = new Owners(
-      { node: node.identity.nodeId, run: node.run },
+      { node: node.identity.nodeId, incarnation: node.incarnation },
       node.routes,
       () => this.logTimeMs,
     );

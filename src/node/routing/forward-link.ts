@@ -21,13 +21,15 @@
  *       answer        query     value
  *       failure       query     value: the error
  *       hint          interest  value
- *       notice        0         value: owner and notice
+ *       notice        0         value: see `NoticeMessage`
  */
 import { limits } from "../../base/limits.ts";
 import { sectionKinds } from "../../cluster/links/frames.ts";
 import type { Link } from "../../cluster/links/link.ts";
 import { OperationReader, OperationWriter } from "../../machines/operation.ts";
 import { type Outcome, recordStatuses } from "../../machines/outcome.ts";
+import type { Owner } from "../../machines/owner.ts";
+import type { Notice } from "../../protocol/notice.ts";
 import { malformed, readValue, writeValue } from "./value-codec.ts";
 
 export const messageKinds = {
@@ -53,6 +55,12 @@ export interface ForwardEvents {
   closed(): void;
   /** Requests a turn. {@link ForwardLink.flush} is called at the end of that turn. */
   wake(): void;
+}
+
+/** On the wire, an owner's incarnation is named `run`. */
+export interface NoticeMessage {
+  readonly owner: Omit<Owner, "incarnation"> & { readonly run: number };
+  readonly notice: Notice;
 }
 
 const otherOutcome = 255;

@@ -14,7 +14,13 @@ import type { Owner } from "../../machines/owner.ts";
 import type { PipelineLoad } from "../../partition/batch-builder.ts";
 import { type WorkSource, hostLost } from "../../partition/work-view.ts";
 import type { Notice } from "../../protocol/notice.ts";
-import { type ForwardLink, messageKinds, nextId, readOutcome } from "./forward-link.ts";
+import {
+  type ForwardLink,
+  type NoticeMessage,
+  messageKinds,
+  nextId,
+  readOutcome,
+} from "./forward-link.ts";
 import { ForwardedQueries, RouteChanged } from "./forwarded-queries.ts";
 import { ForwardedWrites } from "./forwarded-writes.ts";
 import { type Hint, Hints } from "./hints.ts";
@@ -142,8 +148,9 @@ export class Forwarder {
       const source = this.hints.note(id, value as Hint);
       if (source !== undefined) this.#parts.hinted(source);
     } else if (kind === messageKinds.notice) {
-      const { owner, notice } = value as { owner: Owner; notice: Notice };
-      this.#parts.notice(owner, notice);
+      const { owner, notice } = value as NoticeMessage;
+      const { node, run: incarnation, connection } = owner;
+      this.#parts.notice({ node, incarnation, connection }, notice);
     } else throw malformed(`the unknown kind ${kind}`);
   }
 }

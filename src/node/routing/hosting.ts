@@ -5,14 +5,14 @@ import type { OperationReader } from "../../machines/operation.ts";
 import type { Owner } from "../../machines/owner.ts";
 import type { WorkSource } from "../../partition/work-view.ts";
 import type { Notice } from "../../protocol/notice.ts";
-import { ForwardLink, messageKinds } from "./forward-link.ts";
+import { ForwardLink, type NoticeMessage, messageKinds } from "./forward-link.ts";
 import { HostedRoute } from "./hosted-route.ts";
 import type { QueryCall } from "./queries.ts";
 import type { PartitionRoute } from "./route.ts";
 import { malformed, readValue } from "./value-codec.ts";
 
 interface Gateway {
-  readonly run: number;
+  readonly incarnation: number;
   readonly link: ForwardLink;
   /** Keyed by partition. A route exists from the gateway's `open` until its `close`. */
   readonly routes: Map<number, HostedRoute>;
@@ -36,9 +36,9 @@ export class Hosting {
     return [...this.#gateways].every(({ routes }) => routes.size === 0);
   }
 
-  accept(link: Link, run: number): void {
+  accept(link: Link, incarnation: number): void {
     const gateway: Gateway = {
-      run,
+      incarnation,
       routes: new Map(),
       link: new ForwardLink(link, {
         message: (kind, partition, id, body) => this.#receive(gateway, kind, partition, id, body),
@@ -55,8 +55,11 @@ export class Hosting {
 
   /** Passes a notice to the owner's gateway, if that gateway uses this node as its host. */
   notice(partition: number, owner: Owner, notice: Notice): void {
-    for (const { run, routes } of this.#gateways)
-      if (run === owner.run) routes.get(partition)?.send(messageKinds.notice, 0, { owner, notice });
+    const { node, incarnation: run, connection } = owner;
+    const message: NoticeMessage = { owner: { node, run, connection }, notice };
+    for (const { incarnation, routes } of this.#gateways)
+      if (incarnation === owner.incarnation)
+        routes.get(partition)?.send(messageKinds.notice, 0, message);
   }
 
   tick(): void {

@@ -10,7 +10,7 @@ import type { Notice } from "../../protocol/notice.ts";
 export interface RoutedNode {
   readonly clock: Clock;
   readonly node: number;
-  readonly run: number;
+  readonly incarnation: number;
   readonly load: PipelineLoad;
   /** Indexed by partition number. Elements are replaced when replicas are added or removed. */
   readonly partitions: readonly Partition[];

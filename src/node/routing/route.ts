@@ -133,7 +133,7 @@ export class PartitionRoute implements ProposalTarget {
     return this.local?.level ?? this.#parts.node.level();
   }
 
-  /** Whether this run has released the work of earlier runs and set its session kinds. */
+  /** Whether this incarnation has released the work of earlier ones and set its session kinds. */
   get hasBegun(): boolean {
     return this.#hasBegun && this.#own.begun;
   }
@@ -342,7 +342,7 @@ export class PartitionRoute implements ProposalTarget {
 
   /** Stops routing requests to the local replica. */
   useHost(): void {
-    const { node, run, kinds } = this.#parts.node;
+    const { node, incarnation, kinds } = this.#parts.node;
     if (!this.#isLocal) return;
     this.#isLocal = false;
     this.#awaitsLocal = true;
@@ -350,7 +350,10 @@ export class PartitionRoute implements ProposalTarget {
     this.waiters.forwardTo({ partition: this, work: this.forwarder.hints });
     if (this.#hasBegun) return;
     this.#hasBegun = true;
-    this.#own.begin([restarted(node, run), ...(kinds ? [kindsOperation(kinds, node)] : [])]);
+    this.#own.begin([
+      restarted(node, incarnation),
+      ...(kinds ? [kindsOperation(kinds, node)] : []),
+    ]);
     // Propose these before any client write, which may depend on the kinds.
     this.#own.propose(this);
   }

@@ -82,7 +82,7 @@ export class Routing {
 
   /** Delivers a notice from a local replica to an owner on this node or on a gateway. */
   notice(partition: number, owner: Owner, notice: Notice): void {
-    if (owner.run !== this.#node.run) this.hosting.notice(partition, owner, notice);
+    if (owner.incarnation !== this.#node.incarnation) this.hosting.notice(partition, owner, notice);
     else if (this.routes[partition]?.local !== undefined) this.#node.notice(owner, notice);
   }
 

@@ -17,7 +17,7 @@ function relayedHello({ a, b, c }: Record<"a" | "b" | "c", Machine>) {
     purpose: "forward",
     cluster: a.node.identity.clusterId,
     from: b.node.identity.nodeId,
-    run: b.node.run,
+    run: b.node.incarnation,
     to: c.node.identity.nodeId,
     relay: a.node.identity.nodeId,
     roster: must(a.node.identity.membership).roster.version,

@@ -15,7 +15,7 @@ class CountingSlab extends Slab {
   }
 }
 
-const owner: Owner = { node: 1, run: 1, connection: 1 };
+const owner: Owner = { node: 1, incarnation: 1, connection: 1 };
 const queue = "jobs";
 
 function countOf(world: QueueWorld, step: Parameters<QueueWorld["step"]>[0]): number {

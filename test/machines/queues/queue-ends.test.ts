@@ -26,7 +26,7 @@ suite("a task that fails its last delivery (P4)", () => {
 
   test("Q11: a task also dies when its last lease expires or its holder disconnects", () => {
     const world = newWorld({ maxDeliveries: 1, leaseMs: 1_000, deadLetter: "{jobs}.dead" });
-    const owner = { node: 1, run: 1, connection: 1 };
+    const owner = { node: 1, incarnation: 1, connection: 1 };
     world.push({ queue: "jobs", payload: "a" });
     world.push({ queue: "jobs", payload: "b" });
     world.popOne("jobs");

@@ -100,9 +100,9 @@ suite("atomic groups", () => {
   test("an aborted group leaves state, indexes, digest, deadlines and delivery order unchanged", () => {
     forSeeds(1, byRound({ short: 20, long: 150 }), (draws) => {
       const world = withTasks();
-      const leases = [...world.pop("jobs", 4, { node: 1, run: 1, connection: 1 })];
+      const leases = [...world.pop("jobs", 4, { node: 1, incarnation: 1, connection: 1 })];
       const twin = withTasks();
-      twin.pop("jobs", 4, { node: 1, run: 1, connection: 1 });
+      twin.pop("jobs", 4, { node: 1, incarnation: 1, connection: 1 });
       const requests = Array.from({ length: 1 + draws.below(7) }, () => anyRequest(draws, leases));
       const before = textOf(pictureOf(world.replica));
       const outcome = world.group(...requests, refused);
@@ -113,7 +113,7 @@ suite("atomic groups", () => {
       for (const each of [world, twin])
         each.do("queue.nack", { queue: "jobs", leases: leases.slice(1, 3) });
       assert.deepEqual(world.drain("jobs"), twin.drain("jobs"), "the order");
-      const owner = { node: 1, run: 1, connection: 1 };
+      const owner = { node: 1, incarnation: 1, connection: 1 };
       assert.deepEqual(
         world.step({ verb: "disconnected", owner }),
         twin.step({ verb: "disconnected", owner }),

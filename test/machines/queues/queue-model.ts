@@ -84,11 +84,13 @@ export class QueueModel {
         ({ owner }) =>
           owner !== undefined &&
           owner.node === step.owner.node &&
-          owner.run === step.owner.run &&
+          owner.incarnation === step.owner.incarnation &&
           owner.connection === step.owner.connection,
       );
     if (step.verb === "restarted")
-      return this.#release(({ owner }) => owner?.node === step.node && owner.run !== step.run);
+      return this.#release(
+        ({ owner }) => owner?.node === step.node && owner.incarnation !== step.run,
+      );
     return this.#request(step);
   }
 

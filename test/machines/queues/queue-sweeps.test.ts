@@ -69,7 +69,7 @@ suite("deleting a queue", () => {
     for (let i = 0; i < count; i++)
       world.push({ queue: "jobs", priority: i % 5, ...(i % 3 === 0 ? { delayMs: 10 } : {}) });
     fail(world);
-    world.pop("jobs", 10, { node: 1, run: 1, connection: 1 });
+    world.pop("jobs", 10, { node: 1, incarnation: 1, connection: 1 });
     world.do("queue.delete", { queue: "jobs" });
     assert.equal(world.queues.readyCount("jobs"), 0);
     assert.deepEqual(world.queues.totals, {
@@ -120,7 +120,7 @@ suite("deleting a queue", () => {
 
   test("Q24: releasing a leased task of a deleted queue drops it without a dead letter", () => {
     const world = newWorld({ maxDeliveries: 1, deadLetter: "{jobs}.dead" });
-    const owner = { node: 1, run: 1, connection: 1 };
+    const owner = { node: 1, incarnation: 1, connection: 1 };
     world.push({ queue: "jobs" });
     world.popOne("jobs", owner);
     world.do("queue.delete", { queue: "jobs" });
@@ -132,15 +132,18 @@ suite("deleting a queue", () => {
 });
 
 suite("task owners (P4)", () => {
-  const a: Owner = { node: 1, run: 5, connection: 1 };
-  const b: Owner = { node: 1, run: 5, connection: 2 };
-  const old: Owner = { node: 1, run: 4, connection: 1 };
-  const elsewhere: Owner = { node: 2, run: 4, connection: 1 };
+  const a: Owner = { node: 1, incarnation: 5, connection: 1 };
+  const b: Owner = { node: 1, incarnation: 5, connection: 2 };
+  const old: Owner = { node: 1, incarnation: 4, connection: 1 };
+  const elsewhere: Owner = { node: 2, incarnation: 4, connection: 1 };
 
   function held(): QueueWorld {
     const world = newWorld();
     for (const owner of [a, b, old, elsewhere]) {
-      world.push({ queue: "jobs", payload: `${owner.node}/${owner.run}/${owner.connection}` });
+      world.push({
+        queue: "jobs",
+        payload: `${owner.node}/${owner.incarnation}/${owner.connection}`,
+      });
       world.popOne("jobs", owner);
     }
     world.push({ queue: "jobs", payload: "detached" });

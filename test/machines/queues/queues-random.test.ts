@@ -232,7 +232,11 @@ class Callers {
 
   #owner(): Owner {
     const { draws } = this;
-    return { node: 1 + draws.below(2), run: 1 + draws.below(2), connection: 1 + draws.below(2) };
+    return {
+      node: 1 + draws.below(2),
+      incarnation: 1 + draws.below(2),
+      connection: 1 + draws.below(2),
+    };
   }
 }
 

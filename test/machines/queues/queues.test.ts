@@ -5,7 +5,7 @@ import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
 import { changed, codeOf, counted, newWorld, settled, start } from "./queue-world.ts";
 
-const owner = { node: 1, run: 7, connection: 3 };
+const owner = { node: 1, incarnation: 7, connection: 3 };
 
 suite("push, pop, ack", () => {
   test("pop delivers a task with its payload, push time and lease, and ack removes it", () => {

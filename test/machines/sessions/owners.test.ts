@@ -75,11 +75,11 @@ suite("session owners", () => {
     const earlier = [
       open(replica, alice),
       open(replica, bob),
-      open(replica, { node: 1, run: 50, connection: 1 }),
+      open(replica, { node: 1, incarnation: 50, connection: 1 }),
     ];
     const others = [
-      open(replica, { node: 1, run: 200, connection: 1 }),
-      open(replica, { node: 2, run: 100, connection: 1 }),
+      open(replica, { node: 1, incarnation: 200, connection: 1 }),
+      open(replica, { node: 2, incarnation: 100, connection: 1 }),
     ];
     assert.deepEqual(replica.apply(restarted(1, 200)), { kind: "count", count: 3 });
     for (const session of earlier) assert.equal(replica.get(session).state, "stored");

@@ -28,7 +28,7 @@ export type Action =
   | { readonly does: "due" }
   | { readonly does: "level" }
   | { readonly does: "disconnected" | "closed"; readonly owner: Owner }
-  | { readonly does: "restarted"; readonly node: number; readonly run: number }
+  | { readonly does: "restarted"; readonly node: number; readonly incarnation: number }
   | { readonly does: "kinds"; readonly node: number; readonly kinds: readonly KindSettings[] }
   | { readonly does: "group"; readonly asked: readonly Asked[] };
 
@@ -79,12 +79,18 @@ export class SessionModel {
       }
       case "closed":
       case "disconnected":
-        return this.#release(({ node, run, connection }) => {
+        return this.#release(({ node, incarnation, connection }) => {
           const { owner } = action;
-          return node === owner.node && run === owner.run && connection === owner.connection;
+          return (
+            node === owner.node &&
+            incarnation === owner.incarnation &&
+            connection === owner.connection
+          );
         }, action.does === "closed");
       case "restarted":
-        return this.#release(({ node, run }) => node === action.node && run !== action.run);
+        return this.#release(
+          ({ node, incarnation }) => node === action.node && incarnation !== action.incarnation,
+        );
       case "kinds":
         for (const kind of this.kinds) {
           if (action.kinds.some(({ number }) => number === kind.number)) continue;
@@ -195,7 +201,7 @@ export class SessionModel {
       due: timestamp + kind.silenceMs,
       opened: timestamp,
       repeats: 0,
-      owner: detached === true ? { node: 0, run: 0, connection: 0 } : owner,
+      owner: detached === true ? { node: 0, incarnation: 0, connection: 0 } : owner,
       records: data === undefined ? [] : [Buffer.from(data).toString("latin1")],
     };
     if (afterMs !== undefined) Object.assign(one, { state: "stored", due: this.#after(afterMs) });
@@ -336,7 +342,7 @@ export class SessionModel {
   #putOff(one: ModelSession, due: number, cause?: string): Outcome {
     const { maxRepeats } = this.#kindOf(one);
     one.epoch = this.moment.number;
-    one.owner = { node: 0, run: 0, connection: 0 };
+    one.owner = { node: 0, incarnation: 0, connection: 0 };
     if (one.signals !== undefined) return this.#wake(one, this.moment.timestamp);
     const dead = maxRepeats > 0 && one.repeats >= maxRepeats;
     one.state = dead ? "dead" : "stored";

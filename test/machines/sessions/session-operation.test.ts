@@ -18,7 +18,7 @@ import { slotOf } from "../../../src/slots/slots.ts";
 import { bytes, kind } from "./session-replica.ts";
 import { write } from "../base-replica.ts";
 
-const context = { owner: { node: 1, run: 2, connection: 3 }, tag: "t" };
+const context = { owner: { node: 1, incarnation: 2, connection: 3 }, tag: "t" };
 const session = "{t}00000000000000ff";
 
 /** Returns the operation's body in hexadecimal. */

@@ -22,8 +22,8 @@ export { type Group, disconnected, due, restarted } from "../base-replica.ts";
 /** The initial log time of these tests. It is a whole second. */
 export const start = 1_700_000_000_000;
 
-export const alice: Owner = { node: 1, run: 100, connection: 1 };
-export const bob: Owner = { node: 1, run: 100, connection: 2 };
+export const alice: Owner = { node: 1, incarnation: 100, connection: 1 };
+export const bob: Owner = { node: 1, incarnation: 100, connection: 2 };
 export const nobody = detached;
 
 /** Builds a kind without a spread, so due times are predictable. `number` defaults to 1. */

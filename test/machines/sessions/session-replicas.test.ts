@@ -74,8 +74,8 @@ class Clients {
 
   #owner(): Owner {
     const draws = this.#draws;
-    if (draws.oneIn(8)) return { node: 0, run: 0, connection: 0 };
-    return { node: 1 + draws.below(2), run: this.#run, connection: 1 + draws.below(3) };
+    if (draws.oneIn(8)) return { node: 0, incarnation: 0, connection: 0 };
+    return { node: 1 + draws.below(2), incarnation: this.#run, connection: 1 + draws.below(3) };
   }
 
   #kinds(): Action {

@@ -8,7 +8,7 @@
  *             5  f64  log time at which the delay or the lease ends, ms; 0 = neither
  *                     for a waiting task: its turn (`task-groups.ts`); 0 = none
  *            13  f64  number of the operation that delivered it, while it is leased
- *            21       its owner, if any: f64 node, f64 run, f64 connection
+ *            21       its owner, if any: f64 node, f64 incarnation, f64 connection
  */
 import { viewOf } from "../../../base/bytes.ts";
 import type { TaskState } from "../../../protocol/verbs/requests.ts";
@@ -101,7 +101,7 @@ export class DeliveryRows {
     const at = this.table.bodyStart(address) + leasedBytes;
     return {
       node: view.getFloat64(at, true),
-      run: view.getFloat64(at + 8, true),
+      incarnation: view.getFloat64(at + 8, true),
       connection: view.getFloat64(at + 16, true),
     };
   }
@@ -165,7 +165,7 @@ export class DeliveryRows {
     view.setFloat64(body + 13, lease, true);
     if (held) {
       view.setFloat64(body + leasedBytes, owner.node, true);
-      view.setFloat64(body + leasedBytes + 8, owner.run, true);
+      view.setFloat64(body + leasedBytes + 8, owner.incarnation, true);
       view.setFloat64(body + leasedBytes + 16, owner.connection, true);
     }
     this.table.put(address);
