@@ -5,7 +5,7 @@
 import { unreachable } from "../base/assert.ts";
 import { type ErrorCode, TrubaError } from "../base/errors.ts";
 import type { DeliveredSession, DeliveredTask, WaitingSignal } from "../protocol/verbs/requests.ts";
-import type { RunInbox, RunState } from "../protocol/verbs/workflow-verbs.ts";
+import type { PendingSignals, RunState } from "../protocol/verbs/workflow-verbs.ts";
 
 /**
  * A status is stored as its index in this list. `exists`, `notfound` and `conflict` mean that a
@@ -159,14 +159,15 @@ export interface RunOutcome {
 }
 
 /** The outcome of a run's turn. The signals are never stored: the next turn returns them. */
-export interface InboxOutcome extends Omit<RunInbox, "signals"> {
+export interface PendingSignalsOutcome extends Omit<PendingSignals, "signals"> {
+  /** Nodes send outcomes to each other, so this name cannot change. */
   readonly kind: "inbox";
-  readonly signals?: RunInbox["signals"];
+  readonly signals?: PendingSignals["signals"];
 }
 
 export type Outcome =
   | RunOutcome
-  | InboxOutcome
+  | PendingSignalsOutcome
   | RecordOutcome
   | QueueOutcome
   | PushedOutcome

@@ -1,6 +1,6 @@
 /**
  * The parts of runs that contain an error, from feature level 4 on: records of the history, the
- * outcome, and the ends of children and tasks in the inbox. They are stored as changes to shared
+ * outcome, and the ends of children and tasks among the pending signals. They are stored as changes to shared
  * samples (`failures/text-codec.ts`), and read back byte for byte, since a replay depends on them.
  *
  *     key of a row     f64 number of the run, u32 place of the record, or 2^31 + place of the note

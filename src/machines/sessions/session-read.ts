@@ -43,7 +43,7 @@ export interface SessionTables {
 /** The calls that the session machine makes to the workflow layer, for sessions that are runs. */
 export interface RunLayer {
   /** Returns the bytes that a delivery carries in addition to the session's records. */
-  inboxBytes(number: number): number;
+  pendingSignalBytes(number: number): number;
   delivered(number: number, moment: Moment): DeliveredRun;
   /** Called when the session has died of `damage`, or else lost its owner too many times. */
   died(number: number, moment: Moment, damage?: string): void;

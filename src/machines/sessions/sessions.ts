@@ -477,7 +477,7 @@ export class SessionMachine implements TimedMachine, Holder {
       const session = this.#rows.read(this.#rows.find(lane.order.first(2)));
       bytes += session.bytes;
       if (this.#kinds.isWorkflow(session.kind))
-        bytes += this.#tables.runs().inboxBytes(session.number);
+        bytes += this.#tables.runs().pendingSignalBytes(session.number);
       if (sessions.length > 0 && bytes > limits.takeMaxBytes) break;
       this.#tables.breakers.delivered(lane.kind, moment.timestamp);
       const isFavoured = this.#tables.pacing.delivered(lane, moment.timestamp);

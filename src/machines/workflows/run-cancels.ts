@@ -1,5 +1,5 @@
 /**
- * Cancels and timeouts. They only add a request to the inbox, whatever its limits, since only a
+ * Cancels and timeouts. They only add a request to the pending signals, whatever their limits, since only a
  * worker knows what to undo. From feature level 4 on, a cancel keeps the run's deadline, and a
  * further one may shorten the wait for running steps.
  */

@@ -40,7 +40,7 @@ export function notRetryable(name: RunName): ErrorOutcome {
   return errorOutcome("RUNSTATE", text);
 }
 
-export function inboxFull(name: RunName, count: number, bytes: number): ErrorOutcome {
+export function tooManySignals(name: RunName, count: number, bytes: number): ErrorOutcome {
   const text = `${runText(name)} would have ${count} unused signals of ${bytes} bytes; the limits are ${limits.runSignalsMaxCount} and ${limits.runSignalsMaxBytes}`;
   return errorOutcome("TOOMANY", text);
 }

@@ -22,7 +22,13 @@ import type { SessionLifecycle } from "../sessions/session-lifecycle.ts";
 import { type NamingRetry, refusalOfPlainRetry } from "./retry/retry-check.ts";
 import { RunCancels, defaultGraces, isOverdue } from "./run-cancels.ts";
 import { RunEnds } from "./run-ends.ts";
-import { type RunName, inboxFull, noWorkflow, notSignallable, otherInput } from "./run-errors.ts";
+import {
+  type RunName,
+  tooManySignals,
+  noWorkflow,
+  notSignallable,
+  otherInput,
+} from "./run-errors.ts";
 import { type NewSignal, type SignalStart, dataBytes } from "./run-notes.ts";
 import { RunRewinds } from "./retry/run-rewinds.ts";
 import { type RunRow, extended, noExtension, slotOfRun } from "./run-row.ts";
@@ -75,7 +81,7 @@ export class RunLifecycle {
     const count = run.signalsCount + 1;
     const bytes = run.signalsBytes + dataBytes(signal);
     if (count > limits.runSignalsMaxCount || bytes > limits.runSignalsMaxBytes)
-      return inboxFull(nameOf(this.#tables, run), count, bytes);
+      return tooManySignals(nameOf(this.#tables, run), count, bytes);
     return outcomeOf(this.#wakes.send(run, signal, moment), true);
   }
 
@@ -172,7 +178,7 @@ export class RunLifecycle {
     return outcomeOf(must(this.#tables.runs.get(run.number)), true);
   }
 
-  /** Adds a task's reply to the inbox. Nothing waits for a repeated one. */
+  /** Adds a task's reply to the pending signals. Nothing waits for a repeated one. */
   reply({ number, restarts, slot, call }: ReplyAddress, data: string, moment: Moment): void {
     const run = this.#tables.runs.get(number);
     if (run === undefined || slotOfRun(run.id) !== slot) return;

@@ -1,5 +1,5 @@
 /**
- * The outcome and the inbox of a run. A signal stays here until a turn consumes it. This keeps its
+ * The outcome and the pending signals of a run. A signal stays here until a turn consumes it. This keeps its
  * log time, and lets a run with a full history still receive a cancel.
  *
  *     key of a row     f64 number of the run, u32 place
@@ -42,7 +42,7 @@ export type StoredSignal = RunSignal & {
 };
 export type NewSignal = Omit<StoredSignal, "index">;
 
-/** Methods that change the inbox return the run with its new counts, for the caller to store. */
+/** Methods that change the pending signals return the run with its new counts, for the caller to store. */
 export class RunNotes {
   /** The size of all results, and of the errors that share no text. */
   outcomesBytes = 0;
@@ -106,7 +106,7 @@ export class RunNotes {
     return this.signals(run).filter(({ type }) => type === "cancel");
   }
 
-  /** The inbox of the next run: the signal that starts it, and all later ones. */
+  /** The pending signals of the next run: the signal that starts it, and all later ones. */
   signalsOfNextRun(run: RunRow): NewSignal[] {
     const signals = this.#sentByUsers(run);
     const first = signals.findIndex(({ startsNextRun }) => startsNextRun);

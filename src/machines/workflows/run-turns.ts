@@ -3,7 +3,7 @@ import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import { without } from "../../base/present.ts";
 import { firstRecord } from "../../protocol/workflow-history.ts";
-import type { RunInbox, RunningStep } from "../../protocol/verbs/workflow-verbs.ts";
+import type { PendingSignals, RunningStep } from "../../protocol/verbs/workflow-verbs.ts";
 import type { Moment } from "../machine.ts";
 import type { Outcome } from "../outcome.ts";
 import { laneNumber } from "../sessions/lanes.ts";
@@ -89,7 +89,7 @@ export class RunTurns {
     }
     if (next !== "hold") output.discardOpen(run);
     // The worker reports the signals that a run drops at its end.
-    const { signals } = this.inbox(
+    const { signals } = this.pendingSignals(
       run,
       next === "hold" || next === "done" ? seen : Infinity,
       moment,
@@ -136,7 +136,7 @@ export class RunTurns {
     return json === undefined ? undefined : (JSON.parse(json) as RunningStep[]);
   }
 
-  inbox(run: RunRow, from: number, { timestamp }: Moment): RunInbox {
+  pendingSignals(run: RunRow, from: number, { timestamp }: Moment): PendingSignals {
     const signals = this.#tables.notes
       .signals(run, from)
       .map((each) => without(without(each, "start"), "startsNextRun"));

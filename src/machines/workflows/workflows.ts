@@ -1,6 +1,6 @@
 /**
  * Workflows, as a layer on top of sessions. A run is a session of its workflow's kind, and its
- * history is that session's records. This layer adds run ids, an inbox, child runs and the
+ * history is that session's records. This layer adds run ids, pending signals, child runs and the
  * retention of finished runs. The rules are in `run-lifecycle.ts`, and the operation layouts in
  * `workflow-bodies.ts`.
  */
@@ -198,7 +198,7 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
     return rows;
   }
 
-  inboxBytes(number: number): number {
+  pendingSignalBytes(number: number): number {
     const { signalsBytes, endsBytes } = must(this.#tables.runs.get(number));
     return signalsBytes + endsBytes;
   }
@@ -211,7 +211,7 @@ export class WorkflowMachine implements TimedMachine, RunLayer {
     const state = run.state === "waiting" ? "running" : run.state;
     if (state !== run.state) this.#tables.runs.put({ ...run, state });
     const { id, version, restarts } = run;
-    return { id, state, version, restarts, ...this.#life.turns.inbox(run, 0, moment) };
+    return { id, state, version, restarts, ...this.#life.turns.pendingSignals(run, 0, moment) };
   }
 
   died(number: number, moment: Moment, damage?: string): void {

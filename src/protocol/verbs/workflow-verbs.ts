@@ -41,7 +41,7 @@ export const runTurnEnds = [
 ] as const;
 
 /**
- * The types of entries in a run's inbox: a signal, a cancellation request, or the end of a child
+ * The types of a run's pending signals: a signal, a cancellation request, or the end of a child
  * run or task. `oversized` marks a result that did not fit. A type is stored as its index here.
  */
 export const runSignalTypes = [
@@ -104,7 +104,7 @@ const outputEvent = {
   data: json("the emitted value, as JSON").optional(),
 };
 
-const inbox = {
+const pendingSignals = {
   atMs: moment("log time of this response"),
   sent: count("number of signals sent so far, which is also the index of the next one"),
   signals: list(
@@ -125,7 +125,7 @@ const inbox = {
 };
 
 /** The run data that a worker receives with a run's session. */
-export const deliveredRun = object({ id, state, version, restarts, ...inbox });
+export const deliveredRun = object({ id, state, version, restarts, ...pendingSignals });
 
 export const runningSteps = list(
   object({
@@ -284,8 +284,8 @@ export type RunStep = ValuesOf<typeof step>;
 export type RetriedCall = ValuesOf<typeof retriedCall>;
 export type OutputEvent = ValuesOf<typeof outputEvent>;
 export type DeliveredRun = (typeof deliveredRun)["value"];
-export type RunInbox = ValuesOf<typeof inbox>;
-export type RunSignal = RunInbox["signals"][number];
+export type PendingSignals = ValuesOf<typeof pendingSignals>;
+export type RunSignal = PendingSignals["signals"][number];
 export type WorkflowSettings = ValuesOf<typeof settings>;
 /** A workflow's settings, and its run counts by state. */
 export type WorkflowInfo = ValuesOf<typeof definition>;
@@ -596,7 +596,10 @@ export const workflowVerbs = defineVerbs(group, {
         { min: 3, max: 3, example: 3 },
       ).featureOption("runRules3", "RULES"),
     },
-    response: { ...inbox, signals: inbox.signals.with({ help: "new signals" }).optional() },
+    response: {
+      ...pendingSignals,
+      signals: pendingSignals.signals.with({ help: "new signals" }).optional(),
+    },
     errors: ["NOSESSION", "FENCED", "SIGNALLED", "SESSIONTOOLONG"],
   },
   "workflow.emit": {

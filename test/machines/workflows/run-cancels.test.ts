@@ -23,7 +23,10 @@ test("a parent hears of its child's cancel, and is not the parent of the next ru
     data: '{"name":"Cancelled","message":"left"}',
   });
   assert.equal(replica.turn(parent).signals?.[0]?.type, "cancelled");
-  assert.deepEqual([replica.get("{p}c").parent, replica.take()?.inbox], [undefined, ["signal go"]]);
+  assert.deepEqual(
+    [replica.get("{p}c").parent, replica.take()?.pendingSignals],
+    [undefined, ["signal go"]],
+  );
   assert.match(String(replica.reloaded().get("{p}c").warning), /left$/);
   replica.call("workflow.remove", named("{p}c"));
   replica.checkInvariants();
@@ -36,7 +39,7 @@ test("a signal that follows the deadline of a failed run outlasts its timeout", 
   replica.call("workflow.signal", { ...named("a"), name: "go", start: "1" });
   replica.call("workflow.retry", named("a"));
   replica.turn(must(replica.take()).held, "cancelled");
-  assert.deepEqual(replica.take()?.inbox, ["signal go"]);
+  assert.deepEqual(replica.take()?.pendingSignals, ["signal go"]);
 });
 
 test("the end of a child wakes a cancelled run that its worker is just blocking", () => {

@@ -17,7 +17,7 @@ function family(settings?: { maxBytes: number }) {
     parent,
     begin: (name: string) => replica.begin(`{a}${name}`, request(name)),
     startAgain: (name: string) => replica.call("workflow.start", request(name)).created,
-    inbox: (seen = 0) =>
+    pendingSignals: (seen = 0) =>
       must(replica.turn(parent, "hold", { seen }).signals).map(({ type, name, data }) =>
         [type, name, data].join(" ").trim(),
       ),
@@ -26,19 +26,19 @@ function family(settings?: { maxBytes: number }) {
 
 suite("a child run", () => {
   test("a child run notifies its parent when it is done, fails, is cancelled or is removed", () => {
-    const { replica, begin, inbox } = family();
+    const { replica, begin, pendingSignals } = family();
     replica.turn(begin("1"), "done", { data: "7" });
     replica.turn(begin("2"), "failed");
     replica.turn(begin("3"), "cancelled");
     begin("4");
     for (const id of ["{a}4", "{a}1"]) replica.call("workflow.remove", named(id));
     const ends = ["done {a}1 7", `failed {a}2 ${declined}`, "cancelled {a}3", "removed {a}4"];
-    assert.deepEqual(inbox(), ends);
+    assert.deepEqual(pendingSignals(), ends);
     assert.deepEqual(replica.get("{a}2").parent, named("a"));
   });
 
   test("starting a child again repeats its final result, or reruns it if possible", () => {
-    const { replica, begin, startAgain, inbox } = family();
+    const { replica, begin, startAgain, pendingSignals } = family();
     replica.turn(begin("done"), "done");
     replica.turn(begin("final"), "failed", { final: true });
     replica.turn(begin("failed"), "failed");
@@ -46,16 +46,16 @@ suite("a child run", () => {
     begin("open");
     const created = ["done", "final", "failed", "cancelled", "open"].map(startAgain);
     assert.deepEqual(created, [false, false, false, true, false]);
-    assert.deepEqual(inbox(4), ["done {a}done", `failed {a}final ${declined}`]);
+    assert.deepEqual(pendingSignals(4), ["done {a}done", `failed {a}final ${declined}`]);
     const due = [replica.take()?.run.id, replica.take()?.run.id, replica.take()];
     assert.deepEqual(due, ["{a}failed", "{a}cancelled", undefined]);
   });
 
   test("a child's result that would overflow the parent's history is reported as oversized", () => {
-    const { replica, begin, inbox } = family({ maxBytes: 1_024 });
+    const { replica, begin, pendingSignals } = family({ maxBytes: 1_024 });
     const data = "1".repeat(200);
     for (const name of "123456") replica.turn(begin(name), "done", { data });
-    assert.deepEqual(inbox(4), [`done {a}5 ${data}`, "oversized {a}6"]);
+    assert.deepEqual(pendingSignals(4), [`done {a}5 ${data}`, "oversized {a}6"]);
   });
 
   for (const end of ["done", "restart", "removed"] as const)
@@ -66,7 +66,7 @@ suite("a child run", () => {
       else replica.turn(parent, end);
       replica.call("workflow.start", named("a"));
       replica.turn(child, "done");
-      assert.deepEqual(replica.take()?.inbox, end === "done" ? undefined : []);
+      assert.deepEqual(replica.take()?.pendingSignals, end === "done" ? undefined : []);
     });
 });
 

@@ -51,7 +51,7 @@ suite("a turn", () => {
     replica.turn(held, "waiting");
     assert.deepEqual([replica.get("a").state, replica.get("a").dueAtMs], ["waiting", undefined]);
     assert.deepEqual(replica.signal("a", "go", "1"), { state: "running" });
-    assert.deepEqual(replica.take()?.inbox, ["signal go 1"]);
+    assert.deepEqual(replica.take()?.pendingSignals, ["signal go 1"]);
   });
 
   test("a turn returns new signals, which stay in the inbox until a turn uses them", () => {
@@ -64,7 +64,7 @@ suite("a turn", () => {
     const second = { index: 1, type: "signal", name: "second", atMs: start };
     assert.deepEqual(replica.turn(held, "hold", { seen: 1 }).signals, [second]);
     replica.turn(held, "release", { used: "[0,0,9]" });
-    assert.deepEqual(replica.take()?.inbox, ["signal second"]);
+    assert.deepEqual(replica.take()?.pendingSignals, ["signal second"]);
   });
 
   test("a turn cannot end a run or put it to sleep while a signal is unseen", () => {
@@ -110,8 +110,8 @@ suite("a turn", () => {
       const turn = { ...held, records: [record], next: "release" } as const;
       assert.equal(replica.call("workflow.turn", turn, "turn").sent, 1);
     }
-    const { records, inbox } = must(replica.take());
-    assert.deepEqual([records.length, inbox], [2, ["signal go"]]);
+    const { records, pendingSignals } = must(replica.take());
+    assert.deepEqual([records.length, pendingSignals], [2, ["signal go"]]);
   });
 
   test("a restart keeps only the run's id, its unused signals and a pending cancel", () => {
@@ -122,9 +122,9 @@ suite("a turn", () => {
     replica.call("workflow.cancel", a);
     replica.turn(held, "hold", { records: [record] });
     replica.turn(held, "restart", { seen: 4, used: "[1]", data: "2", version: 5 });
-    const { run, records, inbox } = must(replica.take());
+    const { run, records, pendingSignals } = must(replica.take());
     assert.deepEqual([run.restarts, run.version, run.sent], [1, 5, 2]);
-    assert.deepEqual(inbox, ["signal unused", "cancel"]);
+    assert.deepEqual(pendingSignals, ["signal unused", "cancel"]);
     assert.deepEqual(records.map(String), ['{"format":1,"input":2}']);
     assert.equal(replica.call("workflow.start", { ...a, input: "1" }).created, false);
   });
@@ -159,7 +159,7 @@ suite("a run", () => {
     assert.match(replica.refusal("workflow.retry", a), /cannot be retried/);
     assert.deepEqual(replica.call("workflow.cancel", a), { cancelled: true, state: "running" });
     assert.equal(replica.call("workflow.cancel", a).cancelled, false);
-    assert.deepEqual(replica.take()?.inbox, ["signal go", "cancel"]);
+    assert.deepEqual(replica.take()?.pendingSignals, ["signal go", "cancel"]);
   });
 
   test("a run with a full inbox rejects signals until it uses one, but accepts a cancel", () =>

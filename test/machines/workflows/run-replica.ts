@@ -72,8 +72,10 @@ export class RunReplica extends BaseReplica {
     if (taken === undefined) return undefined;
     const run = must(taken.run);
     const held: Held = { session: taken.session, epoch: taken.epoch, seen: run.sent };
-    const inbox = run.signals.map(({ type, name, data }) => [type, name, data].join(" ").trim());
-    return { ...taken, run, held, inbox };
+    const pendingSignals = run.signals.map(({ type, name, data }) =>
+      [type, name, data].join(" ").trim(),
+    );
+    return { ...taken, run, held, pendingSignals };
   }
 
   /** Starts a run and takes it. No other run may be due. */

@@ -105,7 +105,10 @@ function play(seed: number, level: number): void {
     const bytes = Buffer.byteLength(
       taken.run.signals.map(({ name, data }) => (name === "starts" ? '"é"' : data)).join(""),
     );
-    assert.equal(replica.stack.workflows.inboxBytes(Number(`0x${taken.session.slice(3)}`)), bytes);
+    assert.equal(
+      replica.stack.workflows.pendingSignalBytes(Number(`0x${taken.session.slice(3)}`)),
+      bytes,
+    );
   }
   for (const id of ["{a}1", "{a}2", "{a}3", "{a}4"]) {
     replica.call("workflow.remove", named(id));

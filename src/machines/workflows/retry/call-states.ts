@@ -1,4 +1,4 @@
-/** The recorded calls of a run, with what its inbox and its children add to the history. */
+/** The recorded calls of a run, with what its pending signals and its children add to the history. */
 import type { RunSignal } from "../../../protocol/verbs/workflow-verbs.ts";
 import { isOpenRun } from "../../../protocol/verbs/workflow-verbs.ts";
 import { CallGraph, type GraphCall } from "./call-graph.ts";
@@ -11,7 +11,7 @@ export class RunCallStates {
   readonly run: RunRow;
   readonly graph: CallGraph;
   readonly #tables: RunTables;
-  /** The first end of each child and task in the inbox, which the code would receive. */
+  /** The first end of each child and task among the pending signals, which the code would receive. */
   readonly #ends = new Map<string, RunSignal>();
 
   /** `undefined` if the history cannot be read, or has been dropped. */
@@ -85,7 +85,7 @@ export class RunCallStates {
   }
 }
 
-/** The name of the inbox entry that ends this child or task. */
+/** The name of the pending signal that ends this child or task. */
 export function endNameOf({
   child,
   latest,

@@ -10,7 +10,7 @@
 import { must } from "../../../base/assert.ts";
 import { type CallGraph, type GraphCall, lowest } from "./call-graph.ts";
 
-/** What the node knows beyond the history: the inbox, and the rows of children. */
+/** What the node knows beyond the history: the pending signals, and the rows of children. */
 export interface CallStates {
   /** Also counts the end of a child or task that the code has not received. */
   stateOf(call: GraphCall): "done" | "failed" | "open";

@@ -1,5 +1,5 @@
 /**
- * Applies a retry to a run's history and inbox. It needs no worker. If going back skips open
+ * Applies a retry to a run's history and pending signals. It needs no worker. If going back skips open
  * children, the run is suspended until they have undone their steps. Its history stays as it is
  * until then, so that a cancel can still undo everything.
  */
@@ -29,7 +29,7 @@ export class RunRewinds {
     this.#wakes = wakes;
   }
 
-  /** A plain retry. The children and tasks whose failures wait in the inbox begin again too. */
+  /** A plain retry. The children and tasks whose failures are pending begin again too. */
   resume(run: RunRow, moment: Moment): RunRow {
     const { notes } = this.#tables;
     const isExact = hasFeature(this.#tables, "exactRetry") && !run.cancelRequested;
@@ -107,12 +107,12 @@ export class RunRewinds {
     // A failed child may have been retried before its parent, and may have expired since.
     const stays = ({ type, name }: NewSignal): boolean =>
       type === "signal" || !ends.has(name) || (type === "done" && plan?.mode === "only");
-    const inbox = inOrderOfTime([...signals, ...notes.signals(run).filter(stays)]);
+    const pendingSignals = inOrderOfTime([...signals, ...notes.signals(run).filter(stays)]);
     const flags = {
       hasGoneBack: plan === undefined,
       ...(event.rules === 3 && { needsRules3: true }),
     };
-    this.#wakes.wake(extended(notes.replaceSignals(run, inbox), flags), moment);
+    this.#wakes.wake(extended(notes.replaceSignals(run, pendingSignals), flags), moment);
   }
 
   #markReplaceable(run: RunRow, { repeated, event }: Rewind): void {
