@@ -120,7 +120,7 @@ export class PartitionModel {
     if (operation.kind !== "level") this.number++;
     switch (operation.kind) {
       case "group":
-        return this.#applyGroup(operation);
+        return this.#applyAtomic(operation);
       case "due":
         this.#handleDue();
         return { kind: "done" };
@@ -143,7 +143,7 @@ export class PartitionModel {
     }
   }
 
-  #applyGroup(group: PlainGroup): Outcome {
+  #applyAtomic(group: PlainGroup): Outcome {
     const before = new Map(this.#records);
     const outcomes: Outcome[] = [];
     for (const [index, operation] of group.operations.entries()) {

@@ -77,9 +77,9 @@ export function encodeOperation(
     encodeRecordOperation(writer, operation, id);
     return;
   }
-  writer.beginGroup(operation.operations.length, id);
+  writer.beginAtomic(operation.operations.length, id);
   for (const inner of operation.operations) encodeRecordOperation(writer, inner, undefined);
-  writer.endGroup();
+  writer.endAtomic();
 }
 
 function encodeRecordOperation(

@@ -108,7 +108,7 @@ export class Host {
 
   /** This host's replica of a partition, once it has started. */
   group(partition: number): RaftGroup | undefined {
-    const group = this.node?.groups[partition];
+    const group = this.node?.raftGroups[partition];
     return group?.started === true ? group : undefined;
   }
 

@@ -82,7 +82,7 @@ class DamageRun extends DamageWorld {
     super.opened(host, node, environment);
     const send = node.peers.send.bind(node.peers);
     node.peers.send = (partition, messages) => {
-      if (this.#silenced.has(`${partition} ${node.groups[partition]?.replica}`))
+      if (this.#silenced.has(`${partition} ${node.raftGroups[partition]?.replica}`))
         this.violate(
           new Violation(partition, `P7: the damaged replica on ${host.name} takes part in Raft`),
         );
@@ -130,7 +130,7 @@ class DamageRun extends DamageWorld {
 
   #damage(host: MemberHost, count: number): DamagedDisk {
     const { random, items } = this;
-    const ids = must(host.node).groups.map((group) => group?.replica);
+    const ids = must(host.node).raftGroups.map((group) => group?.replica);
     if (count > 0) host.end(pick(random, ["kill", "powerLoss"]));
     const before = imageOf(host.files);
     const chosen = Array.from({ length: count }, () =>
@@ -288,7 +288,7 @@ class DamageRun extends DamageWorld {
 }
 
 function votes({ node }: MemberHost, partition: number): boolean {
-  return node?.groups[partition]?.raft.isVoter === true;
+  return node?.raftGroups[partition]?.raft.isVoter === true;
 }
 
 function requireAll(intact: readonly Item[], saved: readonly Item[], subject: string): void {

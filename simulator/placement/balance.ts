@@ -37,9 +37,9 @@ export function imbalance(scene: Scene, goal: Goal): string | undefined {
 
 function diskFault(host: MemberHost, partition: number, roster: Roster): string | undefined {
   const { name, files, dataDirectory } = host;
-  const { groups, identity, wal, routes } = must(host.node);
+  const { raftGroups, identity, wal, routes } = must(host.node);
   const listed = memberOf(roster, identity.nodeId)?.replicas[partition];
-  const replica = groups[partition]?.replica ?? 0;
+  const replica = raftGroups[partition]?.replica ?? 0;
   if (replica !== listed) return `${name} has replica ${replica}, and the roster says ${listed}`;
   if (replica > 0)
     return routes[partition]?.local === undefined ? `${name} does not use its replica` : undefined;
@@ -51,12 +51,12 @@ function diskFault(host: MemberHost, partition: number, roster: Roster): string 
 
 function groupFault({ outages, shape }: Scene, partition: number, goal: Goal): string | undefined {
   const nodes = outages.members.map(({ node }) => must(node));
-  const holders = nodes.filter(({ groups }) => groups[partition] !== undefined);
+  const holders = nodes.filter(({ raftGroups }) => raftGroups[partition] !== undefined);
   const due = goal.isSpread ? Math.min(shape.factor | 1, nodes.length) : nodes.length;
   if (holders.length !== due) return `it has ${holders.length} replicas instead of ${due}`;
   const leader = holders.find(({ partitions }) => must(partitions[partition]).ledTerm > 0);
   if (leader === undefined) return "it has no leader";
-  const { voters, learners, outgoing } = must(leader.groups[partition]).raft.configuration;
+  const { voters, learners, outgoing } = must(leader.raftGroups[partition]).raft.configuration;
   const votersDue = Math.min(shape.factor | 1, (nodes.length - 1) | 1);
   if (voters.length !== votersDue || voters.length + learners.length + outgoing.length !== due)
     return `its voters are ${voters.join()}, and its learners ${learners.join()}`;
@@ -75,7 +75,7 @@ function leaderFault({ outages, shape }: Scene, { isSpread }: Goal): string | un
     return led.some(({ length }) => length === shape.partitions) ? undefined : text;
   const isUneven = led.some((own) =>
     own.some(({ id }) =>
-      nodes.some(({ groups }, at) => groups[id] && must(led[at]).length + 2 <= own.length),
+      nodes.some(({ raftGroups }, at) => raftGroups[id] && must(led[at]).length + 2 <= own.length),
     ),
   );
   return isUneven ? text : undefined;

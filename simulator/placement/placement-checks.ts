@@ -61,9 +61,9 @@ export class PlacementChecks {
     if (before !== undefined && this.roster !== before) this.#checkRoster(before);
   }
 
-  #noteConfigurations({ groups }: Node): void {
+  #noteConfigurations({ raftGroups }: Node): void {
     const { shape, world } = this.#scene;
-    for (const [partition, group] of groups.entries()) {
+    for (const [partition, group] of raftGroups.entries()) {
       if (group?.started !== true || this.roster === undefined) continue;
       const { configuration, configurationIndex: index } = group.raft;
       const known = this.#configurations[partition];
@@ -93,7 +93,7 @@ export class PlacementChecks {
     this.#seen.set(node, all);
     for (const [partition, seen] of all.entries()) {
       const say = (text: string): void => world.trace.say("role", partition, `${name} ${text}`);
-      const group = node.groups[partition];
+      const group = node.raftGroups[partition];
       const replica = group?.replica ?? 0;
       if (seen.replica !== replica) say(`has replica ${replica}`);
       if (seen.replica !== replica && this.#mustStay(partition, seen.replica))

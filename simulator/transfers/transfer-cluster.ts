@@ -18,7 +18,7 @@ const context = { owner: detached };
 const isSettled = ({ isReady, node }: MemberHost): boolean =>
   isReady &&
   must(node).replicas.every(({ id, serves, mayPropose }) => {
-    const { voters, learners } = must(node?.groups[id]).raft.configuration;
+    const { voters, learners } = must(node?.raftGroups[id]).raft.configuration;
     // A replica may still count as serving while it installs a checkpoint.
     return serves && mayPropose && voters.length === 3 && learners.length === 0;
   });

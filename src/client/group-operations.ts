@@ -60,7 +60,7 @@ export class Later<T> {
 }
 
 /** One recorded operation. */
-export interface GroupOperation<V extends Verb = Verb, Result = unknown> {
+export interface AtomicCall<V extends Verb = Verb, Result = unknown> {
   readonly verb: V;
   readonly request: RequestOf<V> | Promise<RequestOf<V>>;
   /** The key that decides its partition, with a label for errors; `undefined` = the group's. */
@@ -77,7 +77,7 @@ export interface GroupOperation<V extends Verb = Verb, Result = unknown> {
 }
 
 export type RecordOne = <V extends Verb, Result = ResponseOf<V>>(
-  one: GroupOperation<V, Result>,
+  one: AtomicCall<V, Result>,
 ) => Later<Result>;
 
 /** A queue in a group. */
@@ -125,7 +125,7 @@ export class GroupQueue<In> {
     this.#record({ verb: "queue.move", request, key: this.#key });
   }
 
-  get #key(): GroupOperation["key"] {
+  get #key(): AtomicCall["key"] {
     return { text: this.#definition.name, of: "queue" };
   }
 }
@@ -301,7 +301,7 @@ export class GroupSession<In, Out> {
   }
 
   /** The parts of every operation on the session. Throws TrubaError FENCED unless it is held. */
-  #owned(): Pick<GroupOperation, "key" | "undone" | "onFull"> & { request: SessionHandle } {
+  #owned(): Pick<AtomicCall, "key" | "undone" | "onFull"> & { request: SessionHandle } {
     const { held, keeper } = Session.partsOf(this.#session);
     held.mustBeHeld();
     return {
@@ -331,7 +331,7 @@ export class GroupSession<In, Out> {
     });
   }
 
-  #end<V extends Verb>(one: GroupOperation<V>, fate: "deleted" | "stored"): Later<ResponseOf<V>> {
+  #end<V extends Verb>(one: AtomicCall<V>, fate: "deleted" | "stored"): Later<ResponseOf<V>> {
     const { held, keeper } = Session.partsOf(this.#session);
     const later = this.#record<V>({
       ...one,
@@ -350,7 +350,7 @@ export class GroupSession<In, Out> {
   }
 }
 
-function tagKey(tag: string | undefined): GroupOperation["key"] {
+function tagKey(tag: string | undefined): AtomicCall["key"] {
   return tag === undefined ? undefined : { text: `{${tag}}`, of: "session tag" };
 }
 

@@ -132,7 +132,7 @@ export interface ClusterNode {
   };
   readonly routes: readonly ClusterRoute[];
   readonly partitions: readonly Partition[];
-  readonly groups: readonly (RaftGroup | undefined)[];
+  readonly raftGroups: readonly (RaftGroup | undefined)[];
   readonly retired: readonly PartitionReplica[];
   readonly damaged: ReadonlyMap<number, PartitionReplica>;
   readonly retiredFiles: ReadonlySet<number>;

@@ -376,7 +376,7 @@ export class Cluster implements PeerSender, NodeWatch {
    */
   #boundClock(): void {
     const isAlone = ({ id }: { id: number }): boolean =>
-      this.#local.group(id)?.raft.isOnlyVoter === true;
+      this.#local.raftGroup(id)?.raft.isOnlyVoter === true;
     const wallMs =
       this.#statuses.medianWallMs ?? (this.#node.partitions.some(isAlone) ? Infinity : -Infinity);
     this.#parts.boundClock(wallMs + limits.logTimeJumpMs);
@@ -398,7 +398,7 @@ export class Cluster implements PeerSender, NodeWatch {
     this.health.invalidate();
     this.#reporter.down(node);
     for (const [partition, replica] of memberOf(roster, node)?.replicas.entries() ?? []) {
-      const group = this.#local.group(partition);
+      const group = this.#local.raftGroup(partition);
       if (group === undefined || replica === 0) continue;
       group.unreachable(replica);
       const { configuration, majority, leader } = group.raft;
@@ -456,7 +456,7 @@ export class Cluster implements PeerSender, NodeWatch {
     if (isAppend && this.#stuck.report?.isDue === true) return;
     const taken = isAppend ? this.#appends.fitting(message) : message;
     try {
-      if (taken !== undefined) this.#local.group(partition)?.step(taken);
+      if (taken !== undefined) this.#local.raftGroup(partition)?.step(taken);
     } catch (error) {
       if (!(error instanceof TrubaError)) throw error;
       // BADCONFIG: this replica may hold the only copy of acknowledged writes, so keep it and stop.

@@ -48,7 +48,7 @@ export class DamagedReplicas {
   #isReplaced(partition: number): boolean {
     const { node, local } = this.#parts;
     if (local.replicaOf(local.facts.node, partition) === 0) return true;
-    return local.group(partition) !== undefined && must(node.partitions[partition]).serves;
+    return local.raftGroup(partition) !== undefined && must(node.partitions[partition]).serves;
   }
 
   #mustMakeRoom(partition: number): boolean {

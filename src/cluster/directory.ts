@@ -37,7 +37,7 @@ export class Directory {
   leaderOf(partition: number): number | undefined {
     const own = this.#local.leaderOf(partition)?.node;
     let leader = own !== undefined && this.isReachable(own) ? own : undefined;
-    let term = leader === undefined ? 0 : (this.#local.group(partition)?.raft.term ?? 0);
+    let term = leader === undefined ? 0 : (this.#local.raftGroup(partition)?.raft.term ?? 0);
     for (const { node } of this.#local.holdersOf(partition)) {
       const report = this.#statuses.report(node, partition);
       if (report?.lead === undefined || report.term <= term || !this.isReachable(node)) continue;
@@ -67,7 +67,7 @@ export class Directory {
 
   /** The partition's voters; empty if no replica has reported yet. */
   votersOf(partition: number): readonly ReplicaId[] {
-    const raft = this.#local.group(partition)?.raft;
+    const raft = this.#local.raftGroup(partition)?.raft;
     const report = this.bestReport(partition);
     // A replica that is catching up knows the leader's term, but only an old configuration.
     const isOwn = raft !== undefined && (report === undefined || raft.leader === raft.id);

@@ -70,7 +70,7 @@ export class LeaderDuties {
    */
   settledVoters(partition: number): readonly ReplicaId[] | undefined {
     const { local, statuses } = this.#parts;
-    const raft = local.group(partition)?.raft;
+    const raft = local.raftGroup(partition)?.raft;
     if (raft?.role !== roles.leader || this.#touchedInTerm.get(partition) !== raft.term)
       return undefined;
     // A majority of the voters must know the current roster. Any later leader needs a vote from one
@@ -86,7 +86,7 @@ export class LeaderDuties {
   /** Whether some partition that another voter could lead is still led by this node, or by none. */
   get awaitsSuccessor(): boolean {
     const { node, local } = this.#parts;
-    return node.groups.some((_, partition) => {
+    return node.raftGroups.some((_, partition) => {
       const leader = local.leaderOf(partition)?.node ?? local.facts.node;
       return (
         leader === local.facts.node &&
@@ -122,8 +122,8 @@ export class LeaderDuties {
 
   perform(): void {
     const { node, local } = this.#parts;
-    for (const partition of node.groups.keys()) {
-      const group = local.group(partition);
+    for (const partition of node.raftGroups.keys()) {
+      const group = local.raftGroup(partition);
       if (group?.raft.role !== roles.leader) continue;
       if (!this.#maybeTransfer(partition, group)) this.#reconcile(partition, group);
     }
@@ -190,7 +190,7 @@ export class LeaderDuties {
   #canTakeOver({ node, replicas }: Member, partition: number): boolean {
     const { local, statuses, disks } = this.#parts;
     const replica = must(replicas[partition]);
-    const voters = local.group(partition)?.raft.configuration.voters ?? [];
+    const voters = local.raftGroup(partition)?.raft.configuration.voters ?? [];
     const { mayLead = false, couldLead = false } = statuses.last(node) ?? {};
     // Among members that are all below their reserve, a leader stays for as long as it can.
     const isNeeded = !this.couldLead || disks.shouldRelieve(node);

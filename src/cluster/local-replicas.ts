@@ -95,8 +95,8 @@ export class LocalReplicas {
   }
 
   /** The local Raft group, unless it is being created or deleted. */
-  group(partition: number): RaftGroup | undefined {
-    const group = this.#node.groups[partition];
+  raftGroup(partition: number): RaftGroup | undefined {
+    const group = this.#node.raftGroups[partition];
     return group?.started === true && !this.#changing.has(partition) ? group : undefined;
   }
 
@@ -132,7 +132,7 @@ export class LocalReplicas {
 
   /** The member that the local replica believes to be the leader. */
   leaderOf(partition: number): Member | undefined {
-    return this.holderOf(partition, this.group(partition)?.raft.leader ?? 0);
+    return this.holderOf(partition, this.raftGroup(partition)?.raft.leader ?? 0);
   }
 
   /**
@@ -155,8 +155,8 @@ export class LocalReplicas {
     // files.
     if (self === undefined) return;
     for (const [partition, replica] of self.replicas.entries()) {
-      const { groups, damaged } = this.#node;
-      const currentId = (groups[partition] ?? damaged.get(partition))?.replica ?? 0;
+      const { raftGroups, damaged } = this.#node;
+      const currentId = (raftGroups[partition] ?? damaged.get(partition))?.replica ?? 0;
       if (currentId === replica || this.#changing.has(partition)) continue;
       // Removing is safe here: the roster drops an id only after the replica was drained or
       // reported as lost. A lost id is not created again; the node waits for a new one.
@@ -240,13 +240,13 @@ export class LocalReplicas {
 
   /** Writes the roster to `node.json` if it has changed. Returns whether it is on disk. */
   #store(roster: Roster): boolean {
-    const { identity, groups } = this.#node;
+    const { identity, raftGroups } = this.#node;
     const before = identity.membership;
     // Records whether the node may start with a damaged replica, and wait for its replacement. That
     // requires the other voters to form a majority without it, in both halves of a joint
     // configuration. A sole voter would wait for ever.
-    const isReplaceable = groups.every((_, partition) => {
-      const raft = this.group(partition)?.raft;
+    const isReplaceable = raftGroups.every((_, partition) => {
+      const raft = this.raftGroup(partition)?.raft;
       if (raft?.isVoter !== true) return true;
       // A pending change may make this the sole voter, even if the factor was raised again since.
       if (raft.isChanging && before?.isReplaceable !== true) return false;

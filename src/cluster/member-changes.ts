@@ -100,7 +100,7 @@ export class MemberChanges {
     if (status?.roster !== local.roster.version) return undefined;
     if (status.voters !== undefined) return status.voters[partition] ?? undefined;
     // A leader of version 0.4.0 does not report voters, and never removes a member.
-    const { configuration } = must(local.group(partition)).raft;
+    const { configuration } = must(local.raftGroup(partition)).raft;
     return configuration.outgoing.length === 0 ? configuration.voters : undefined;
   }
 

@@ -45,7 +45,7 @@ export class OwnReports {
   /** `undefined` unless the replica that the roster assigns to this node is running here. */
   of(partition: number): ReplicaReport | undefined {
     const { node, local } = this.#parts;
-    const group = local.group(partition);
+    const group = local.raftGroup(partition);
     if (group?.replica !== local.replicaOf(local.facts.node, partition)) return undefined;
     const localPartition = must(node.partitions[partition]);
     const { term, role, configuration } = group.raft;

@@ -65,8 +65,8 @@ export class StuckReplicas {
   }
 
   get #replicas(): PartitionReplica[] {
-    const { groups, damaged } = this.#parts.node;
-    return groups.flatMap((group, partition) => {
+    const { raftGroups, damaged } = this.#parts.node;
+    return raftGroups.flatMap((group, partition) => {
       const replica = (group ?? damaged.get(partition))?.replica;
       return replica === undefined ? [] : [{ partition, replica }];
     });

@@ -22,7 +22,7 @@ import { nameOfDirectory } from "./document-name.ts";
 import { firstStamp, laterStamp } from "./order/stamp.ts";
 import { childSource } from "./source-name.ts";
 import { DocumentStore, type StoreParts, noFiles } from "./storage/document-store.ts";
-import { Journal, documentsGroup } from "./storage/journal.ts";
+import { Journal, documentsWalGroup } from "./storage/journal.ts";
 import type { JournalRecord } from "./storage/journal-batch.ts";
 import { SalvagedJournal } from "./storage/journal-salvage.ts";
 import { asideOf, isGivenUp, missingCheckpoint } from "./storage/missing-files.ts";
@@ -227,7 +227,7 @@ async function beginAnew(
     await document.rescue();
   }
   const source = childSource(parts.random, parts.source);
-  let last = wal.group(documentsGroup).lastIndex;
+  let last = wal.group(documentsWalGroup).lastIndex;
   for (const document of registry.values()) last = Math.max(last, document.index);
   Journal.resetDamaged(wal, last);
   journal.continueAt(last);

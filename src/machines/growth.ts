@@ -36,7 +36,7 @@ export function growthOfOperation({ code, growth }: Pick<Operation, "code" | "gr
 }
 
 /** A group that settles a task, or advances a session or run, may add data to finish that work. */
-export function growthOfGroup(operations: Iterable<Pick<Operation, "code" | "growth">>): Growth {
+export function growthOfAtomic(operations: Iterable<Pick<Operation, "code" | "growth">>): Growth {
   let highest: Growth = growthRanks.none;
   let settles = false;
   for (const operation of operations) {

@@ -151,21 +151,21 @@ export function levelOfOperation({ code, level }: Operation): number {
 }
 
 /** Writes a whole group. Returns the feature level that it needs, and whether it only reads. */
-export function writeGroup(
+export function writeAtomic(
   writer: OperationWriter,
-  group: OperationGroup,
+  group: AtomicOperations,
   requestId: Buffer | undefined,
 ): { level: number; onlyReads: boolean } {
   let level = 1;
   let onlyReads = true;
-  writer.beginGroup(group.count, requestId);
+  writer.beginAtomic(group.count, requestId);
   for (const operation of group.operations()) {
     const { code } = operation;
     level = Math.max(level, levelOfOperation(operation));
     onlyReads &&= code === operationCodes.recordGet || code === operationCodes.recordCheck;
     writer.write(operation, undefined);
   }
-  writer.endGroup();
+  writer.endAtomic();
   return { level, onlyReads };
 }
 
@@ -198,7 +198,7 @@ export interface Operation {
 }
 
 /** Operations in one partition that are applied atomically. */
-export interface OperationGroup {
+export interface AtomicOperations {
   readonly count: number;
   /** Yields the operations in order. Each is encoded before the next is requested. */
   operations(): Iterable<Operation>;
@@ -246,7 +246,7 @@ export class OperationWriter {
   }
 
   /** Opens a group of `count` operations; each is written by {@link begin} and {@link end}. */
-  beginGroup(count: number, requestId: Buffer | undefined): void {
+  beginAtomic(count: number, requestId: Buffer | undefined): void {
     assert(this.#groupAt < 0, "groups do not nest");
     assert(this.#operationAt < 0, "a group cannot begin inside an operation");
     this.#ensureCapacity(64 + (requestId?.length ?? 0));
@@ -255,7 +255,7 @@ export class OperationWriter {
     this.u16(count);
   }
 
-  endGroup(): void {
+  endAtomic(): void {
     assert(this.#operationAt < 0, "an operation has not been ended");
     this.#setLength(this.#groupAt);
     this.#groupAt = -1;

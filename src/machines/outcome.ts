@@ -53,7 +53,7 @@ export interface ErrorOutcome {
   readonly retryAfterMs?: number;
 }
 
-export interface GroupOutcome {
+export interface AtomicOutcome {
   readonly kind: "group";
   readonly outcomes: readonly Outcome[];
 }
@@ -179,7 +179,7 @@ export type Outcome =
   | ValueOutcome
   | IntegerOutcome
   | ErrorOutcome
-  | GroupOutcome
+  | AtomicOutcome
   | AbortedOutcome
   | DoneOutcome;
 

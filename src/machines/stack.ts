@@ -29,7 +29,7 @@ import {
 } from "./owner.ts";
 import {
   type AbortedOutcome,
-  type GroupOutcome,
+  type AtomicOutcome,
   type Outcome,
   abortReason,
   done,
@@ -75,7 +75,7 @@ export class MachineStack {
   /** The machines, indexed by operation code. */
   readonly #byCode: (Machine | undefined)[] = [];
   readonly #inner = new OperationReader();
-  readonly #workBeforeGroup = new WorkCounters();
+  readonly #workBeforeAtomic = new WorkCounters();
 
   /** `releasedMaxBytes` is the size above which version 0.3.0 evicted outcomes early. */
   constructor(
@@ -235,7 +235,7 @@ export class MachineStack {
       operation.code !== operationCodes.thresholdSet
     )
       moment.number++;
-    if (operation.code === operationCodes.group) return this.#applyGroup(operation, moment);
+    if (operation.code === operationCodes.group) return this.#applyAtomic(operation, moment);
     if (operation.code === operationCodes.due) return this.#handleDue(moment);
     if (operation.code === operationCodes.dueByWall) {
       this.queues.handleWallClockDue(operation.f64(), limits.dueMaxRows);
@@ -272,15 +272,15 @@ export class MachineStack {
     return machine.apply(operation, moment);
   }
 
-  #applyGroup(operation: OperationReader, moment: Moment): GroupOutcome | AbortedOutcome {
+  #applyAtomic(operation: OperationReader, moment: Moment): AtomicOutcome | AbortedOutcome {
     const count = operation.u16();
     const outcomes: Outcome[] = [];
     const inner = this.#inner;
     let at = operation.at;
     let readBytes = 0;
     const noticesBefore = this.notices.pending.length;
-    this.#workBeforeGroup.copyFrom(this.work);
-    this.queues.activity.beginGroup();
+    this.#workBeforeAtomic.copyFrom(this.work);
+    this.queues.activity.beginAtomic();
     this.#state.undo.begin();
     for (let index = 0; index < count; index++) {
       at = inner.open(operation.buffer, at);
@@ -293,20 +293,20 @@ export class MachineStack {
       if (reason !== undefined) {
         this.#state.undo.rollback();
         this.notices.pending.length = noticesBefore;
-        this.work.copyFrom(this.#workBeforeGroup);
-        this.queues.activity.rollBackGroup();
+        this.work.copyFrom(this.#workBeforeAtomic);
+        this.queues.activity.rollBackAtomic();
         return { kind: "aborted", index, code: reason.code, text: reason.text };
       }
       outcomes.push(outcome);
     }
     assert(at === operation.end, "a group has trailing bytes");
     this.#state.undo.commit();
-    this.queues.activity.commitGroup();
+    this.queues.activity.commitAtomic();
     return { kind: "group", outcomes };
   }
 
   /** A retried group gets its original outcomes, but its reads run again: values are not stored. */
-  #readAgain(operation: OperationReader, moment: Moment, recalled: GroupOutcome): Outcome {
+  #readAgain(operation: OperationReader, moment: Moment, recalled: AtomicOutcome): Outcome {
     const outcomes = [...recalled.outcomes];
     const inner = this.#inner;
     let at = operation.bodyStart + 2;

@@ -89,10 +89,10 @@ export class CheckpointRounds {
 
   /** Called every second. */
   tick(): void {
-    const { partitions, groups } = this.#replicas;
+    const { partitions, raftGroups } = this.#replicas;
     // Only the partitions that use this log count.
     const bytes = partitions
-      .filter(({ id }) => groups[id] !== undefined)
+      .filter(({ id }) => raftGroups[id] !== undefined)
       .reduce((sum, { checkpointer }) => sum + checkpointer.eventBytes, 0);
     if (bytes >= this.#wal.segmentBytes || this.hasDamagedCheckpoint) void this.run();
   }
@@ -134,7 +134,7 @@ export class CheckpointRounds {
     const partition = this.#replicas.partitions[id];
     // The group is the guest's, which no other member can hold back.
     if (partition === undefined) return true;
-    const group = this.#replicas.groups[id];
+    const group = this.#replicas.raftGroups[id];
     if (group?.started !== true) return false;
     // In a cluster, checkpointed entries are being retained for a lagging member. A standalone node
     // has lost their trim in a crash, and has no ticks to redo it.

@@ -6,7 +6,7 @@ import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
 import { sizeText } from "../base/size.ts";
 import type { LogRetention } from "../cluster/transfer/log-retention.ts";
-import { documentsGroup } from "../documents/storage/journal.ts";
+import { documentsWalGroup } from "../documents/storage/journal.ts";
 import type { Wal } from "../wal/wal.ts";
 
 /** The parts of the node that the watch uses. */
@@ -64,7 +64,7 @@ export class LogWatch {
 
   #describe(id: number): LogPin {
     const { liveSegments, diskBytes } = this.#node.wal;
-    const group = id === documentsGroup ? "documents" : `partition ${id}`;
+    const group = id === documentsWalGroup ? "documents" : `partition ${id}`;
     const size = `${liveSegments} segments (${sizeText(diskBytes)})`;
     const bound = `its bound of ${limits.checkpointSegmentsMaxCount}`;
     const warning = `the log stays at ${size}, above ${bound}, because the entries of ${group} pin the oldest one: ${this.#cause(id)}`;

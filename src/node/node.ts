@@ -323,8 +323,8 @@ export class Node {
   }
 
   /** The Raft groups, by partition number; `undefined` where there is no local replica. */
-  get groups(): readonly (RaftGroup | undefined)[] {
-    return this.#replicas.groups;
+  get raftGroups(): readonly (RaftGroup | undefined)[] {
+    return this.#replicas.raftGroups;
   }
 
   /** The documents. They are not partitioned, and this node writes them without coordination. */

@@ -77,7 +77,7 @@ export class Replicas {
   /** The log clock shared by all partitions whose entries this node timestamps. */
   readonly logClock: LogClock;
   readonly partitions: Partition[] = [];
-  readonly groups: (RaftGroup | undefined)[] = [];
+  readonly raftGroups: (RaftGroup | undefined)[] = [];
   readonly #logs: (RaftLog | undefined)[] = [];
   readonly #parts: ReplicasParts;
   /** The pending change of each partition whose replica is being added, removed or replaced. */
@@ -153,7 +153,7 @@ export class Replicas {
    * for the node.
    */
   async add(id: number, plan: ReplicaPlan, checkpoint?: ReceivedCheckpoint): Promise<void> {
-    if (this.#changing.has(id) || this.groups[id] !== undefined)
+    if (this.#changing.has(id) || this.raftGroups[id] !== undefined)
       throw new TrubaError("BADCHANGE", `this node already has a replica of partition ${id}`);
     await this.#change(id, () => this.#add(id, plan, checkpoint));
   }
@@ -162,7 +162,7 @@ export class Replicas {
   async remove(id: number, files: Removal): Promise<void> {
     if (
       this.#changing.has(id) ||
-      (this.groups[id] ?? this.#parts.disk.damaged.get(id)) === undefined
+      (this.raftGroups[id] ?? this.#parts.disk.damaged.get(id)) === undefined
     )
       throw new TrubaError("BADCHANGE", `this node has no replica of partition ${id} to remove`);
     await this.#change(id, () => this.#remove(id, files));
@@ -266,14 +266,14 @@ export class Replicas {
     const { plans, logs, wal, disk, shared } = this.#parts;
     const before = must(this.partitions[id]);
     const damaged = disk.damaged.get(id);
-    const { replica } = must(damaged ?? this.groups[id]);
+    const { replica } = must(damaged ?? this.raftGroups[id]);
     // After a crash, the files of an earlier replica would be taken for this one's.
     if (disk.retiredFiles.partitions.has(id)) await disk.retiredFiles.delete(id);
     if (files === "keep") disk.retiredFiles.partitions.add(id);
     this.#pinSharedFiles();
     const { reset } = wal.group(id);
     plans[id] = undefined;
-    this.groups[id] = undefined;
+    this.raftGroups[id] = undefined;
     this.#logs[id] = undefined;
     this.#retire(before, "the replica was removed from this node");
     if (damaged === undefined) {
@@ -320,7 +320,7 @@ export class Replicas {
     const { plans, logs } = this.#parts;
     const plan = plans[id];
     const log = plan === undefined ? undefined : logs.open(id, plan.bootstrap);
-    this.groups[id] = log?.group;
+    this.raftGroups[id] = log?.group;
     this.#logs[id] = log;
   }
 
@@ -372,7 +372,7 @@ export class Replicas {
    */
   #checkEndOfLog(): void {
     const { disk, wal } = this.#parts;
-    const ids = this.groups.flatMap((group, id) => (group === undefined ? [] : id));
+    const ids = this.raftGroups.flatMap((group, id) => (group === undefined ? [] : id));
     for (const id of ids) {
       const { position, installed } = disk.store(id).state ?? {};
       const { lastIndex } = wal.group(id);

@@ -1,12 +1,12 @@
 /** Ranks a write for admission. Once results are refused, begun work ranks lower than its code. */
 import { supports } from "../base/feature-level.ts";
 import { type BegunWork, begunWorkOf } from "../machines/begun-work.ts";
-import { type Growth, growthOfGroup, growthOfOperation, growthRanks } from "../machines/growth.ts";
+import { type Growth, growthOfAtomic, growthOfOperation, growthRanks } from "../machines/growth.ts";
 import {
   type Operation,
-  type OperationGroup,
+  type AtomicOperations,
   OperationWriter,
-  writeGroup,
+  writeAtomic,
 } from "../machines/operation.ts";
 import type { MachineStack } from "../machines/stack.ts";
 import type { WriteRefusal } from "./proposal-target.ts";
@@ -35,11 +35,11 @@ export class LastReserve {
     return this.growthOfEncoded(writer.take(), growth);
   }
 
-  growthOfGroup(group: OperationGroup): Growth {
-    const growth = growthOfGroup(group.operations());
+  growthOfAtomic(group: AtomicOperations): Growth {
+    const growth = growthOfAtomic(group.operations());
     if (!this.#isRefusedResult(growth)) return growth;
     const writer = new OperationWriter();
-    writeGroup(writer, group, undefined);
+    writeAtomic(writer, group, undefined);
     return this.growthOfEncoded(writer.take(), growth);
   }
 

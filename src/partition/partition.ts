@@ -24,11 +24,11 @@ import type { Moment } from "../machines/machine.ts";
 import { levelOperation } from "../machines/members/level.ts";
 import {
   type Operation,
-  type OperationGroup,
+  type AtomicOperations,
   type OperationWriter,
   levelOfOperation,
   requestIdIn,
-  writeGroup,
+  writeAtomic,
 } from "../machines/operation.ts";
 import { type ErrorOutcome, type Outcome, errorOf, errorOutcome } from "../machines/outcome.ts";
 import type { KindSettings } from "../machines/sessions/kinds.ts";
@@ -521,16 +521,16 @@ export class Partition implements ProposalTarget {
   }
 
   /** Like {@link submit}, for an atomic group. The outcome is `group`, `aborted` or `error`. */
-  submitGroup(group: OperationGroup, sink: OutcomeSink, tag: number, requestId?: Buffer): void {
+  submitAtomic(group: AtomicOperations, sink: OutcomeSink, tag: number, requestId?: Buffer): void {
     const growth =
-      this.#refusal === undefined ? growthRanks.data : this.#reserve.growthOfGroup(group);
+      this.#refusal === undefined ? growthRanks.data : this.#reserve.growthOfAtomic(group);
     let refusal =
       this.admit(growth, requestId) ?? this.#disk?.refusalOf(group.operations(), requestId);
     if (this.level < maxLevel)
       for (const operation of group.operations())
         refusal ??= this.whyUnsupported(levelOfOperation(operation));
     if (refusal !== undefined) return sink.settle(tag, refusal);
-    const { onlyReads } = writeGroup(this.open(), group, requestId);
+    const { onlyReads } = writeAtomic(this.open(), group, requestId);
     this.enqueue(onlyReads ? readOnlySink(sink) : sink, tag);
   }
 

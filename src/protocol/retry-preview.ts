@@ -10,7 +10,7 @@ export interface NamedRun {
 }
 
 /** The calls on which a retry has the same effect. */
-export interface EffectGroup {
+export interface EffectSection {
   /** Describes each one of them. */
   readonly text: string;
   /** Whether such a call may take effect a second time, or loses its undo. */
@@ -36,8 +36,8 @@ const keyTexts = {
 } as const;
 
 /** The most dangerous groups come first, and the kept ones last. */
-export function effectGroups({ calls }: DryRun): EffectGroup[] {
-  const groups = new Map<string, EffectGroup>();
+export function effectSections({ calls }: DryRun): EffectSection[] {
+  const groups = new Map<string, EffectSection>();
   for (const call of calls.toSorted((a, b) => severityOf(b) - severityOf(a))) {
     const text = effectText(call);
     const isDangerous = isDangerousCall(call);

@@ -195,7 +195,7 @@ suite("cluster: failover", () => {
     c.clock.jumpWall(3_600_000);
     await world.within(1_000, () => spreadMs() < 100);
     b.clock.jumpWall(-3_600_000);
-    must(a.node.groups[1]).transferLeadership(must(b.node.groups[1]).raft.id);
+    must(a.node.raftGroups[1]).transferLeadership(must(b.node.raftGroups[1]).raft.id);
     await world.within(1_000, () => must(b.node.partitions[1]).ledTerm > 0);
     a.clock.jumpWall(60_000);
     await world.pass(1_500);

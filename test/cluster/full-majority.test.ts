@@ -7,8 +7,8 @@ import { must } from "../../src/base/assert.ts";
 import { growthRanks } from "../../src/machines/growth.ts";
 import { type Scene, leaveFree, nodeOf, queue, reserveBytes, withCluster } from "./full-world.ts";
 
-const holds = (host: MemberHost, id: number) => nodeOf(host).groups[id] !== undefined;
-const termsOf = (host: MemberHost) => nodeOf(host).groups.map((group) => group?.raft.term);
+const holds = (host: MemberHost, id: number) => nodeOf(host).raftGroups[id] !== undefined;
+const termsOf = (host: MemberHost) => nodeOf(host).raftGroups.map((group) => group?.raft.term);
 
 async function shrink(world: Scene["world"], hosts: readonly MemberHost[], bytes = 400_000) {
   // A short node frees some space at first.
@@ -103,7 +103,7 @@ suite("P8: a majority with small disks", () => {
       a.files.fail({ on: "write", code: "ENOSPC", times: Infinity });
       await world.call(b, "queue.purge", { queue });
       await world.pass(2_000);
-      assert.ok(nodeOf(a).groups.every((group) => group?.raft.leader !== group?.replica));
+      assert.ok(nodeOf(a).raftGroups.every((group) => group?.raft.leader !== group?.replica));
       assert.deepEqual([a.isReady, b.isReady, c.isReady], [false, true, true]);
     }));
 

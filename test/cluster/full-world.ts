@@ -15,7 +15,7 @@ import type { RequestOf, ResponseOf, Verb } from "../../src/protocol/verbs/reque
 export const queue = "default";
 export const reserveBytes = 65_536;
 export const nodeOf = ({ node }: MemberHost) => must(node);
-export const replicasOf = (host: MemberHost) => nodeOf(host).groups.map((it) => it?.replica);
+export const replicasOf = (host: MemberHost) => nodeOf(host).raftGroups.map((it) => it?.replica);
 
 export type Scene = { world: FullWorld } & Record<"a" | "b" | "c", MemberHost>;
 

@@ -115,7 +115,7 @@ suite("P7: the last copy is never deleted", () => {
     withCluster(async ({ world, a }) => {
       const followers = world.hosts.filter((host) => nodeOf(host).partitions[1]?.ledTerm === 0);
       // The leader must not notice their absence.
-      for (const host of world.hosts) must(nodeOf(host).groups[1]).stepDown = () => {};
+      for (const host of world.hosts) must(nodeOf(host).raftGroups[1]).stepDown = () => {};
       const [putBack] = followers.map((host) => damage(host, "run", "missing"));
       world.start(followers);
       await world.pass(5_000);

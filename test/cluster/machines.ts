@@ -277,7 +277,8 @@ export class Machines {
   async outgrowLog(operation: PlainOperation): Promise<void> {
     const linked = this.all.filter(({ cutOff }) => !cutOff);
     const behind = Math.max(...linked.map((each) => each.partition().position));
-    const holds = (each: Machine): boolean => must(each.node.groups[0]).raft.baseIndex <= behind;
+    const holds = (each: Machine): boolean =>
+      must(each.node.raftGroups[0]).raft.baseIndex <= behind;
     for (let count = 0; linked.some(holds); count++) {
       assert.ok(count < 100, "the log is never trimmed");
       await this.ask(operation);

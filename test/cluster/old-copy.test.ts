@@ -6,7 +6,7 @@ import { TrubaError } from "../../src/base/errors.ts";
 import { type Machine, Machines } from "./machines.ts";
 
 const options = { partitions: 1 };
-const raftOf = ({ node }: Machine) => must(node.groups[0]).raft;
+const raftOf = ({ node }: Machine) => must(node.raftGroups[0]).raft;
 
 async function restart(machine: Machine): Promise<void> {
   machine.kill();

@@ -5,7 +5,7 @@ import { must } from "../../src/base/assert.ts";
 import { roles } from "../../src/raft/vocabulary.ts";
 import { type Machine, Machines } from "./machines.ts";
 
-const raftOf = ({ node }: Machine) => must(node.groups[0]).raft;
+const raftOf = ({ node }: Machine) => must(node.raftGroups[0]).raft;
 
 /** Starts `count` voters of one partition. The first leads. */
 async function voters(count: number) {

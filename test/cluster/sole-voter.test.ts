@@ -8,7 +8,7 @@ import { emptyCluster, threeNodes } from "./machines.ts";
 test("P7: a sole voter is never replaceable, even if the replication factor rises while voters shrink", async () => {
   const world = await emptyCluster();
   const leader = await world.leader();
-  const { cluster, groups, identity } = leader.node;
+  const { cluster, raftGroups, identity } = leader.node;
   // Slow commits let the next roster enter the log before the voter change does.
   for (const follower of world.others(leader)) follower.syncMs = 10;
   let timesAlone = 0;
@@ -18,7 +18,7 @@ test("P7: a sole voter is never replaceable, even if the replication factor rise
     const raised = cluster.setReplicationFactor(3);
     for (let ms = 0; ms < 300; ms++) {
       await world.pass(1);
-      if (groups[0]?.raft.isOnlyVoter !== true) continue;
+      if (raftGroups[0]?.raft.isOnlyVoter !== true) continue;
       timesAlone++;
       assert.equal(identity.membership?.isReplaceable, false, `after a gap of ${gapMs} ms`);
     }
@@ -34,7 +34,7 @@ test("the only vote of a partition moves to the node that leads the first partit
   await world.time.drive(a.node.cluster.setReplicationFactor(1));
   await world.within(2_000, () => a.voters === "a");
   // Split the votes between two nodes, as an election can while the factor is being lowered.
-  const [from, to] = [must(a.node.groups[1]), must(b.node.groups[1])];
+  const [from, to] = [must(a.node.raftGroups[1]), must(b.node.raftGroups[1])];
   await world.within(2_000, () => from.raft.isOnlyVoter && !from.raft.isChanging);
   const changes = [
     { kind: changeKinds.addVoter, replica: to.replica },

@@ -68,7 +68,7 @@ suite("P7: a member that is too full to catch up", () => {
         world.checks.push(() => {
           for (const id of [0, 1])
             assert.ok(
-              [b, c].some(({ node }) => node === undefined || node.groups[id]?.raft.isVoter),
+              [b, c].some(({ node }) => node === undefined || node.raftGroups[id]?.raft.isVoter),
             );
         });
         await world.call(a, "queue.purge", { queue });

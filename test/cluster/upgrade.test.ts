@@ -180,7 +180,7 @@ suite("feature levels", () => {
       });
       const outcomes: Outcome[] = [];
       const group = { count: 1, operations: () => [operation] };
-      partition.submitGroup(group, { settle: (_tag, outcome) => outcomes.push(outcome) }, 0);
+      partition.submitAtomic(group, { settle: (_tag, outcome) => outcomes.push(outcome) }, 0);
       assert.match(JSON.stringify(outcomes), /NOTSUPPORTED/);
     }
   });

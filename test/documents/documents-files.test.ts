@@ -4,14 +4,14 @@ import { suite, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";
 import { MemoryFileSystem } from "../../src/base/files/memory-file-system.ts";
 import { SystemClock } from "../../src/base/time/system-clock.ts";
-import { documentsGroup } from "../../src/documents/storage/journal.ts";
+import { documentsWalGroup } from "../../src/documents/storage/journal.ts";
 import type { Node } from "../../src/node/node.ts";
 import { carry, openWorld, until, add } from "./documents-world.ts";
 import { pluck, oneTo } from "../support/lists.ts";
 
 /** Counts the journal entries that are still in the log. */
 function journalOf(node: Node): number {
-  const { firstIndex, lastIndex } = node.wal.group(documentsGroup);
+  const { firstIndex, lastIndex } = node.wal.group(documentsWalGroup);
   return lastIndex - firstIndex + 1;
 }
 

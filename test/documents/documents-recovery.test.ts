@@ -6,7 +6,7 @@ import { delay } from "../../src/base/time/clock.ts";
 import { limits } from "../../src/base/limits.ts";
 import { MemoryFileSystem } from "../../src/base/files/memory-file-system.ts";
 import { directoryOf } from "../../src/documents/document-name.ts";
-import { documentsGroup } from "../../src/documents/storage/journal.ts";
+import { documentsWalGroup } from "../../src/documents/storage/journal.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { openWorld, until, add, cluster, makeMember } from "./documents-world.ts";
 import { enough, short } from "../node/disk-space.ts";
@@ -87,7 +87,7 @@ suite("a lost journal (P7)", () => {
     const first = await world.open();
     await first.documents.patch("notes", add("/a", 1));
     await first.checkpoint();
-    await until(() => first.wal.group(documentsGroup).firstIndex > 1, "the journal is trimmed");
+    await until(() => first.wal.group(documentsWalGroup).firstIndex > 1, "the journal is trimmed");
     for (let n = 0; n < 5; n++) await first.documents.patch("notes", add(`/k${n}`, n));
     await first.stop();
     damageJournal(files, '"/k0"');
@@ -181,7 +181,7 @@ suite("damaged checkpoint heads (P7)", () => {
     for (let n = 0; n < 5; n++) await node.documents.patch("other", add("/a", n));
     assert(await node.checkpoint());
     await until(() => {
-      const { firstIndex, lastIndex } = node.wal.group(documentsGroup);
+      const { firstIndex, lastIndex } = node.wal.group(documentsWalGroup);
       return lastIndex - firstIndex < 3;
     }, "the journal is trimmed");
     const directory = `data/documents/${directoryOf("notes")}`;

@@ -79,9 +79,9 @@ export class BaseReplica {
 export function write(writer: OperationWriter, operation: Operation | Group, id?: string): void {
   const idBytes = id === undefined ? undefined : Buffer.from(id, "latin1");
   if ("group" in operation) {
-    writer.beginGroup(operation.group.length, idBytes);
+    writer.beginAtomic(operation.group.length, idBytes);
     for (const each of operation.group) write(writer, each);
-    writer.endGroup();
+    writer.endAtomic();
   } else {
     writer.begin(operation.code, idBytes);
     operation.encode(writer);

@@ -34,9 +34,9 @@ const written: fc.Arbitrary<Written> = fc.oneof(
 
 function write(writer: OperationWriter, operation: Written): void {
   if ("group" in operation) {
-    writer.beginGroup(operation.group.length, operation.id && asBuffer(operation.id));
+    writer.beginAtomic(operation.group.length, operation.id && asBuffer(operation.id));
     for (const one of operation.group) write(writer, one);
-    writer.endGroup();
+    writer.endAtomic();
     return;
   }
   writer.begin(operation.code, operation.id && asBuffer(operation.id));
@@ -92,7 +92,7 @@ function open(): OperationWriter {
 /** Returns a writer with an unfinished group. */
 function openGroup(): OperationWriter {
   const writer = new OperationWriter();
-  writer.beginGroup(2, undefined);
+  writer.beginAtomic(2, undefined);
   return writer;
 }
 
@@ -183,25 +183,25 @@ suite("encoding of operations", () => {
 
   test("encodes a group with a request id to the expected bytes", () => {
     const writer = new OperationWriter();
-    writer.beginGroup(1, Buffer.from("id"));
+    writer.beginAtomic(1, Buffer.from("id"));
     writer.begin(operationCodes.recordGet, undefined);
     writer.u8(7);
     writer.end();
-    writer.endGroup();
+    writer.endAtomic();
     assert.equal(writer.take().toString("hex"), "0d00000001026964010003000000120007");
   });
 
   test("asserts that operations and groups do not nest and are finished before take()", () => {
     assert.throws(() => open().begin(16, undefined), AssertionError);
-    assert.throws(() => open().beginGroup(1, undefined), AssertionError);
+    assert.throws(() => open().beginAtomic(1, undefined), AssertionError);
     assert.throws(() => open().take(), AssertionError);
-    assert.throws(() => openGroup().beginGroup(1, undefined), AssertionError);
+    assert.throws(() => openGroup().beginAtomic(1, undefined), AssertionError);
     assert.throws(() => openGroup().take(), AssertionError);
     assert.throws(() => new OperationWriter().end(), AssertionError);
-    assert.throws(() => new OperationWriter().endGroup(), AssertionError);
+    assert.throws(() => new OperationWriter().endAtomic(), AssertionError);
     const nested = openGroup();
     nested.begin(16, undefined);
-    assert.throws(() => nested.endGroup(), AssertionError);
+    assert.throws(() => nested.endAtomic(), AssertionError);
     const late = open();
     late.end();
     assert.throws(() => late.reserve(40), AssertionError);

@@ -102,9 +102,9 @@ export function writeRequest(writer: OperationWriter, request: Request): void {
     writer.f64(request.upTo);
     writer.end();
   } else if (request.kind === "group") {
-    writer.beginGroup(request.requests.length, id);
+    writer.beginAtomic(request.requests.length, id);
     for (const inner of request.requests) writeSimple(writer, inner, undefined);
-    writer.endGroup();
+    writer.endAtomic();
   } else writeSimple(writer, request, id);
 }
 

@@ -114,8 +114,8 @@ suite("installing a peer's checkpoint", () => {
     const { cluster, behind } = story;
     behind.cutOff = false;
     await cluster.pass(2_000);
-    (await cluster.leader()).node.groups[0]?.transferLeadership(
-      must(behind.node.groups[0]).replica,
+    (await cluster.leader()).node.raftGroups[0]?.transferLeadership(
+      must(behind.node.raftGroups[0]).replica,
     );
     await cluster.pass(1_000);
     assert.equal(await cluster.leader(), behind);

@@ -166,7 +166,7 @@ suite("a partition without a local replica", () => {
     await cluster.time.drive(host.node.removeReplica(1));
     await cluster.ask(set(1), 1);
     await cluster.pass(200);
-    assert.equal(host.node.groups[1], undefined);
+    assert.equal(host.node.raftGroups[1], undefined);
     assert.equal(host.partition(1).state.rows, 0);
     assert.equal(codeOf(host.ask(set(1), 1)), "NOTLEADER");
     await assert.rejects(host.partition(1).barrier(), { code: "NOTLEADER" });

@@ -43,7 +43,7 @@ function damagedOn(host: Machine) {
 }
 
 function replicaOn(host: Machine, id: number): number | undefined {
-  return host.node.groups[id]?.replica;
+  return host.node.raftGroups[id]?.replica;
 }
 
 async function expectEqual(
@@ -81,7 +81,7 @@ function flipInLog(host: Machine): void {
 async function expectReplaced(cluster: Machines, host: Machine, id: number): Promise<void> {
   host.cutOff = false;
   const voters = (): string | undefined =>
-    host.node.groups[id]?.raft.configuration.voters.join(" ");
+    host.node.raftGroups[id]?.raft.configuration.voters.join(" ");
   await cluster.within(10_000, () => voters() === `1 2 ${newId}`);
   assert.equal(replicaOn(host, id), newId);
 }
@@ -121,7 +121,7 @@ suite("P7: a damaged replica is retired", () => {
       );
       for (const { reason } of host.node.damaged.values()) assert.ok(reason.length > 20, reason);
       for (const id of partitions) {
-        assert.equal(host.node.groups[id], undefined);
+        assert.equal(host.node.raftGroups[id], undefined);
         assert.equal(host.partition(id).admit()?.code, "NOTLEADER");
       }
       for (let id = 0; id < 2; id++) await cluster.ask(set(40), id);
@@ -148,12 +148,12 @@ suite("P7: a damaged replica is retired", () => {
     for (let i = 0; i < 3; i++) {
       await host.restart("stop");
       assert.deepEqual(damagedOn(host), [[0, oldId]]);
-      assert.equal(host.node.groups[0], undefined);
+      assert.equal(host.node.raftGroups[0], undefined);
     }
     await expectReplaced(cluster, host, 0);
     await host.restart("stop");
     assert.deepEqual([...damagedOn(host), ...retiredOn(host)], []);
-    assert.equal(host.node.groups[0]?.replica, newId);
+    assert.equal(host.node.raftGroups[0]?.replica, newId);
   });
 
   test("a replica whose id record is damaged is retired under its own id, not its predecessor's", async () => {
@@ -177,7 +177,7 @@ suite("P7: a damaged replica is retired", () => {
     assert.ok(flipped > 0, "the log holds the replica's id");
     await host.startAgain();
     assert.equal(host.node.damaged.get(0)?.replica, newId);
-    assert.equal(host.node.groups[0], undefined);
+    assert.equal(host.node.raftGroups[0], undefined);
   });
 
   test("a damaged replica that was already dropped from the roster does not block its successor", async () => {
@@ -189,7 +189,7 @@ suite("P7: a damaged replica is retired", () => {
     for (let i = 0; i < 2; i++) {
       await host.restart("stop");
       assert.deepEqual([...damagedOn(host), ...retiredOn(host)], []);
-      assert.equal(host.node.groups[0]?.replica, newId);
+      assert.equal(host.node.raftGroups[0]?.replica, newId);
     }
   });
 
@@ -288,7 +288,7 @@ suite("a replica that is added with a peer's checkpoint", () => {
       host.files.failAfter(operations);
       void host.node.addReplica(1, plan, received).catch(() => {});
       await cluster.pass(20);
-      const came = host.files.alive && host.node.groups[1] !== undefined;
+      const came = host.files.alive && host.node.raftGroups[1] !== undefined;
       host.files.failAfter(Infinity);
       if (came) assert.ok(host.partition(1).position >= position);
       else await host.losePower(operations);

@@ -89,11 +89,11 @@ export class TableWorld {
     if (there) this.#change(name, undefined);
   }
 
-  beginGroup(): void {
+  beginAtomic(): void {
     this.#before = new Map(this.#entries);
   }
 
-  commitGroup(): void {
+  commitAtomic(): void {
     this.#before = undefined;
     for (const name of this.#entries.keys()) this.#settle(name);
   }
@@ -283,13 +283,13 @@ export class World {
   begin(): void {
     this.undo.begin();
     this.inGroup = true;
-    for (const table of this.tables) table.beginGroup();
+    for (const table of this.tables) table.beginAtomic();
   }
 
   commit(): void {
     this.undo.commit();
     this.inGroup = false;
-    for (const table of this.tables) table.commitGroup();
+    for (const table of this.tables) table.commitAtomic();
   }
 
   rollback(): void {

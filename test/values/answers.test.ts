@@ -198,7 +198,11 @@ suite("IFEQ with values on disk", () => {
         );
         world.node
           .routeOf(0)
-          .submitGroup({ count: 1, operations: () => [setIfEqual(twin, key)] }, { settle() {} }, 0);
+          .submitAtomic(
+            { count: 1, operations: () => [setIfEqual(twin, key)] },
+            { settle() {} },
+            0,
+          );
         await world.rest();
         await world.restart();
         assert.equal(statusOf(await world.execute(setIfEqual(valueOf(1), key))), "updated");

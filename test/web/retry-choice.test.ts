@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { rewordedText, storedRefusal } from "../../src/machines/error-wording.ts";
-import { adviceIn, effectGroups, needsConfirmation } from "../../src/protocol/retry-preview.ts";
+import { adviceIn, effectSections, needsConfirmation } from "../../src/protocol/retry-preview.ts";
 import type { RetriedCall } from "../../src/protocol/verbs/workflow-verbs.ts";
 import { type Preview, firstChoice } from "../../web/retry-choice.ts";
 
@@ -49,7 +49,7 @@ suite("the preview of a retry", () => {
     ];
     const all = [...dangerous, ...harmless];
     assert.deepEqual(
-      effectGroups(dryRun(...all.toReversed())).flatMap(({ calls }) => calls),
+      effectSections(dryRun(...all.toReversed())).flatMap(({ calls }) => calls),
       all,
     );
     assert.ok(dangerous.every((call) => needsConfirmation(dryRun(call))));

@@ -3,7 +3,7 @@ import {
   type DryRun,
   type NamedRun,
   adviceIn,
-  effectGroups,
+  effectSections,
   isSameRun,
   needsConfirmation,
 } from "../../src/protocol/retry-preview.ts";
@@ -15,7 +15,7 @@ import { RunLink } from "./run-link.tsx";
 const keptOpenMaxCount = 10;
 
 export function RetryEffects({ run, dryRun }: { run: NamedRun; dryRun: DryRun }) {
-  const groups = effectGroups(dryRun);
+  const groups = effectSections(dryRun);
   const dangerousCount = sum(groups.map((group) => (group.isDangerous ? group.calls.length : 0)));
   const hasReacted =
     groups.some(({ isKept }) => isKept) &&

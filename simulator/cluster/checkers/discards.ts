@@ -14,11 +14,11 @@ export function onSafeDiscard(
 ): void {
   const remove = node.removeReplica.bind(node);
   node.removeReplica = (partition, files) => {
-    const replica = node.groups[partition]?.replica;
+    const replica = node.raftGroups[partition]?.replica;
     const isFull = node.condition === "diskfull" || node.peers.checkpoints.lacksSpace;
     if (files === "discard" && isFull && replica !== undefined) {
       const { position } = must(node.partitions[partition]);
-      const groups = hosts.flatMap((host) => host.node?.groups[partition] ?? []);
+      const groups = hosts.flatMap((host) => host.node?.raftGroups[partition] ?? []);
       const complete = groups.filter(
         (group) => group.started && group.replica !== replica && group.raft.committed >= position,
       );

@@ -47,7 +47,7 @@ export class Liveness {
     await this.#until("has no pending work", (partition) =>
       cluster.machines.every(
         ({ node }) =>
-          node?.groups[partition] === undefined || node.partitions[partition]?.idle !== false,
+          node?.raftGroups[partition] === undefined || node.partitions[partition]?.idle !== false,
       ),
     );
   }

@@ -137,7 +137,7 @@ export class PartialFailure {
     const termAt = ({ node }: Member): number => node?.partitions[partition]?.ledTerm ?? 0;
     return members
       .filter(({ node }) => {
-        const group = node?.groups[partition];
+        const group = node?.raftGroups[partition];
         return group?.raft.configuration.voters.includes(group.replica) === true;
       })
       .toSorted((a, b) => termAt(b) - termAt(a));

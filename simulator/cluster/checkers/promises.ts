@@ -32,7 +32,7 @@ export class Promises {
 
   /** A restarted replica must remember its vote in the current term. Throws Violation. */
   opened(node: Node): void {
-    for (const [partition, group] of node.groups.entries()) {
+    for (const [partition, group] of node.raftGroups.entries()) {
       if (group?.started !== true) continue;
       const { id, term, vote } = group.raft;
       const given = this.#votes.get(`${partition} ${id} ${term}`) ?? vote;
@@ -66,7 +66,7 @@ export class Promises {
       const previous = this.#changes.get(key) ?? 0;
       if (entry.index <= previous) continue;
       this.#changes.set(key, entry.index);
-      const applied = node.groups[partition]?.raft.applied ?? previous;
+      const applied = node.raftGroups[partition]?.raft.applied ?? previous;
       if (applied < previous)
         throw new Violation(
           partition,
@@ -103,7 +103,7 @@ function checkVote(node: Node, partition: number, { from, to, term }: Message): 
 function checkAcknowledgement(node: Node, partition: number, { from, term, index }: Message): void {
   const { lastIndex } = node.wal.group(partition);
   // An entry acknowledged in an earlier term may have been overwritten since.
-  if (index <= lastIndex || node.groups[partition]?.raft.term !== term) return;
+  if (index <= lastIndex || node.raftGroups[partition]?.raft.term !== term) return;
   throw new Violation(
     partition,
     `Persistent State (thesis 3.8): replica ${from} acknowledges entry ${index} in term ${term}; its log on disk ends at ${lastIndex}`,

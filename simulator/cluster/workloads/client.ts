@@ -226,7 +226,7 @@ class Exchange {
   /** The answer counts from the moment at which the state was read, if its values are on disk. */
   #readLocally(attempt: Attempt, node: Node, request: PartitionRequest | LookRequest): void {
     const { surroundings } = this.#parts;
-    const replica = node.groups[request.partition]?.replica;
+    const replica = node.raftGroups[request.partition]?.replica;
     const moment = surroundings.tick();
     read(must(node.partitions[request.partition]), request, (outcome) => {
       if (surroundings.lives.of(attempt.host) === attempt.life)

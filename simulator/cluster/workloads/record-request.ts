@@ -87,7 +87,7 @@ export class RecordRequest implements PartitionRequest, RecordCall {
     const steps = this.actions.map(requestOf);
     const { verb, request } = must(steps[0]);
     const context = { owner, requestId: this.requestId };
-    if (this.group) requests.submitGroup(steps, context, sink, 0);
+    if (this.group) requests.submitAtomic(steps, context, sink, 0);
     else if (this.way === "log") requests.submit(verb, request, context, sink, 0);
     else {
       const key = textOfKey(must(this.actions[0]).key);

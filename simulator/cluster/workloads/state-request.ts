@@ -72,7 +72,7 @@ export class StateRequest implements NodeRequest, StateCall {
     this.lives.push(life);
     const context = { owner: this.detached ? detached : owner, requestId: this.requestId };
     if (this.group) {
-      node.requests.submitGroup(this.steps, context, sink, 0);
+      node.requests.submitAtomic(this.steps, context, sink, 0);
       return undefined;
     }
     const { verb, request } = must(this.steps[0]);

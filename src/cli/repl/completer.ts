@@ -12,7 +12,7 @@ import {
   findVerb,
   positionalFields,
   typedVerbNames,
-  verbGroups,
+  verbPrefixes,
   wordField,
 } from "./verb-usage.ts";
 
@@ -63,7 +63,7 @@ export class Completer {
     const [first = "", second = ""] = before.map((word) => word.toLowerCase());
     if (before.length === 0) return firstWords(prefix);
     if (first === "help") return before.length === 1 ? firstWords(prefix) : verbsOf(second);
-    if (verbGroups.includes(first)) {
+    if (verbPrefixes.includes(first)) {
       if (before.length === 1) return verbsOf(first);
       const verb = findVerb(`${first} ${second}`);
       return verb === undefined ? [] : this.#fieldWords(verb, before.slice(2));
@@ -100,10 +100,10 @@ function firstWords(prefix: string): readonly string[] {
   return prefix.includes(".") ? typedVerbNames.map((verb) => verb.toUpperCase()) : commandWords;
 }
 
-function verbsOf(group: string): readonly string[] {
+function verbsOf(prefix: string): readonly string[] {
   return typedVerbNames
-    .filter((verb) => verb.startsWith(`${group}.`))
-    .map((verb) => verb.slice(group.length + 1));
+    .filter((verb) => verb.startsWith(`${prefix}.`))
+    .map((verb) => verb.slice(prefix.length + 1));
 }
 
 /** A list of names fetched from the node and cached briefly. */

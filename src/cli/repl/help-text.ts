@@ -12,7 +12,7 @@ import {
   typedName,
   typedVerbNames,
   usageOf,
-  verbGroups,
+  verbPrefixes,
   wordUsage,
 } from "./verb-usage.ts";
 
@@ -34,7 +34,7 @@ export function helpAnswer(topic: string, screen: Screen): PrintedAnswer {
     const { usage, help, answer } = record;
     return { text: `${usage}\n\n${help}\nReply: ${answer}`, succeeded: true };
   }
-  if (verbGroups.includes(wanted)) return { text: groupText(wanted, screen), succeeded: true };
+  if (verbPrefixes.includes(wanted)) return { text: groupText(wanted, screen), succeeded: true };
   const verb = findVerb(wanted);
   if (verb !== undefined) return { text: verbHelp(verb), succeeded: true };
   const line = builtInCommands.find(([usage]) => usage.split(" ")[0] === wanted);
@@ -51,7 +51,7 @@ function overviewText(screen: Screen): string {
   return [
     heading("Records under UUID keys, and counters", screen),
     indented(records),
-    ...verbGroups.map((group) => groupText(group, screen)),
+    ...verbPrefixes.map((group) => groupText(group, screen)),
     heading("General", screen),
     indented(builtInCommands),
     "Arguments may be quoted as in a shell, except in SET, GET, DELETE and WHERE. Durations take units (500ms, 1m30s) and default to seconds.",

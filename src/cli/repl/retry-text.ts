@@ -2,7 +2,7 @@
 import {
   type DryRun,
   type NamedRun,
-  effectGroups,
+  effectSections,
   isSameRun,
 } from "../../protocol/retry-preview.ts";
 import { runText } from "../../protocol/workflow-names.ts";
@@ -13,7 +13,7 @@ const keptShownCount = 5;
 
 /** Lists the calls by effect. Those of other runs than `run` name theirs. */
 export function dryRunText(dryRun: DryRun, run: NamedRun | undefined, isPreview = false): string {
-  const lines = effectGroups(dryRun).flatMap(({ text, isDangerous, isKept, calls }) => {
+  const lines = effectSections(dryRun).flatMap(({ text, isDangerous, isKept, calls }) => {
     const shown = isPreview && isKept ? calls.slice(0, keptShownCount) : calls;
     const restCount = calls.length - shown.length;
     return [

@@ -26,7 +26,7 @@ import {
   positionalFields,
   takesRequestId,
   usageOf,
-  verbGroups,
+  verbPrefixes,
   wordField,
 } from "./verb-usage.ts";
 import { splitWords } from "./words.ts";
@@ -56,7 +56,7 @@ export type TypedLine =
 const builtInWords = ["help", "auth", "consistency", "exit", "quit"];
 export const commandWords = [
   ...[...recordVerbs, ...counterVerbs].map(({ name }) => name),
-  ...verbGroups,
+  ...verbPrefixes,
   ...builtInWords,
 ];
 
@@ -149,7 +149,7 @@ function wordsRequest(words: readonly Buffer[]): TypedLine {
   }
   const counter = counterVerbs.find(({ name }) => name === first.toUpperCase());
   if (counter !== undefined) return counterRequest(counter, words);
-  if (verbGroups.includes(first)) {
+  if (verbPrefixes.includes(first)) {
     const name = `${first} ${text(1)}`;
     const verb = findVerb(name);
     if (verb !== undefined) return verbRequest(verb, words.slice(2));

@@ -28,7 +28,7 @@ export function typedName(verb: TypedVerb): string {
 }
 
 /** The first words of typed names: `record`, `queue`, `session`, `doc`. */
-export const verbGroups: readonly string[] = [
+export const verbPrefixes: readonly string[] = [
   ...new Set(typedVerbNames.map((verb) => verb.slice(0, verb.indexOf(".")))),
 ];
 

@@ -37,7 +37,7 @@ export function placeOfRequest({ verb, request }: AnyRequest): RequestPlace | un
 }
 
 /** A group must be on one partition; otherwise every node rejects it. */
-export function placeOfGroup(requests: readonly AnyRequest[]): RequestPlace {
+export function placeOfAtomic(requests: readonly AnyRequest[]): RequestPlace {
   const places = requests.map((request) => placeOfRequest(request) ?? everywhere);
   return {
     slot: places.find(({ slot }) => slot !== undefined)?.slot,

@@ -92,7 +92,7 @@ export class RespCall implements Unsent, ReplySink {
 }
 
 /** An atomic group: MULTI, requests, REQUEST id and EXEC in a row, with a reply each. */
-export function groupExchange(requests: readonly AnyRequest[], requestId?: string): RespExchange {
+export function atomicExchange(requests: readonly AnyRequest[], requestId?: string): RespExchange {
   // Keep the first error from queuing a request: it is more specific than EXEC's reply.
   let refusal: RespError | undefined;
   const queued: ReplySink = {

@@ -44,8 +44,8 @@ import { Failover, type FailoverOptions } from "./failover.ts";
 import { giveBack, giveBackSessions, giveBackTasks } from "../give-back.ts";
 import { levelAfter } from "../older-server.ts";
 import { LeaderLinks } from "./leader-links.ts";
-import { anySession, placeOfGroup, placeOfRequest, type RequestPlace } from "./request-place.ts";
-import { groupExchange, RespCall, type RespExchange, type Unsent } from "./resp-call.ts";
+import { anySession, placeOfAtomic, placeOfRequest, type RequestPlace } from "./request-place.ts";
+import { atomicExchange, RespCall, type RespExchange, type Unsent } from "./resp-call.ts";
 import { noResponse, type RespLink } from "./resp-link.ts";
 import { secondsText, writeRequest } from "./resp-requests.ts";
 import { documentResponseIn, responseIn, textIn, errorIn } from "./resp-responses.ts";
@@ -219,8 +219,8 @@ export class RespChannel implements Channel {
 
   atomic(requests: readonly AnyRequest[], options: CallOptions = {}): Promise<readonly unknown[]> {
     if (requests.length === 0) return Promise.resolve([]);
-    const place = this.#router.isActive ? placeOfGroup(requests) : undefined;
-    return this.#ask(options, groupExchange(requests, options.requestId), place);
+    const place = this.#router.isActive ? placeOfAtomic(requests) : undefined;
+    return this.#ask(options, atomicExchange(requests, options.requestId), place);
   }
 
   insert(insertion: Insertion): Promise<void> {

@@ -61,7 +61,7 @@ export function textIn(reply: RespReply | undefined): string {
 
 /** Converts an error reply to a TrubaError. */
 export function errorIn(reply: RespError): TrubaError {
-  if (reply.code === "EXECABORT") return groupError(reply.text);
+  if (reply.code === "EXECABORT") return atomicError(reply.text);
   if (reply.code === "PATCHFAILED") return patchError(reply.text);
   const [, text = reply.text, ms] = /^(.*); retry after (\d+) ms$/s.exec(reply.text) ?? [];
   const options = ms === undefined ? {} : { retryAfterMs: Number(ms) };
@@ -75,7 +75,7 @@ export function codeOf(wire: string): ErrorCode {
 }
 
 /** `CODE index text`: which operation kept the group from being applied. */
-function groupError(line: string): TrubaError {
+function atomicError(line: string): TrubaError {
   const parts = /^([A-Z]+) (\d+) (.*)$/s.exec(line);
   if (parts === null) return new TrubaError("EXECABORT", line);
   const [, code = "", index = "", text = ""] = parts;

@@ -97,7 +97,7 @@ export class OwnHealth {
 
   #watchFollowers(partition: number, passedMs: number, wasBehind: Verdicts): void {
     const { local } = this.#parts;
-    const group = local.group(partition);
+    const group = local.raftGroup(partition);
     if (group?.raft.role !== roles.leader) {
       this.#lags.delete(partition);
       return;

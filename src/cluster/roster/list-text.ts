@@ -28,17 +28,17 @@ export type Sentence = (partitions: string) => string;
 
 /** Merges sentences that differ only in their partition. */
 export class PartitionSentences {
-  readonly #groups = new Map<string, { sentence: Sentence; partitions: number[] }>();
+  readonly #sentences = new Map<string, { sentence: Sentence; partitions: number[] }>();
 
   add(partition: number, sentence: Sentence): void {
     const key = sentence("");
-    const group = this.#groups.get(key) ?? { sentence, partitions: [] };
+    const group = this.#sentences.get(key) ?? { sentence, partitions: [] };
     group.partitions.push(partition);
-    this.#groups.set(key, group);
+    this.#sentences.set(key, group);
   }
 
   get texts(): string[] {
-    return [...this.#groups.values()].map(({ sentence, partitions }) =>
+    return [...this.#sentences.values()].map(({ sentence, partitions }) =>
       sentence(partitionsText(partitions.toSorted((a, b) => a - b))),
     );
   }

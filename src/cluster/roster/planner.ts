@@ -72,7 +72,7 @@ interface Holding {
 }
 
 /** A partition's working state during planning. */
-interface Group extends PartitionHealth {
+interface ReplicaSet extends PartitionHealth {
   readonly partition: number;
   /** Its replicas that are neither draining nor on a leaving member. */
   kept: Holding[];
@@ -82,7 +82,7 @@ interface Group extends PartitionHealth {
 }
 
 interface Move {
-  readonly group: Group;
+  readonly set: ReplicaSet;
   readonly source: Holding;
 }
 
@@ -94,13 +94,13 @@ export function planned(roster: Roster, survey: Survey): Roster {
   const plan = new Plan(roster, survey);
   // Leave leaderless partitions alone: nothing could fill a new replica, and an unreachable one may
   // hold the only copy of the data.
-  const led = plan.groups.filter(({ leader }) => leader !== 0);
-  for (const group of led) plan.endDrain(group);
+  const led = plan.sets.filter(({ leader }) => leader !== 0);
+  for (const set of led) plan.endDrain(set);
   // Repair first the partitions that are closest to losing their majority.
-  const underReplicated = led.filter((group) => usableCount(group) < plan.wanted);
-  for (const group of underReplicated.sort((a, b) => usableCount(a) - usableCount(b)))
-    plan.repair(group);
-  for (const group of led) plan.trim(group);
+  const underReplicated = led.filter((set) => usableCount(set) < plan.wanted);
+  for (const set of underReplicated.sort((a, b) => usableCount(a) - usableCount(b)))
+    plan.repair(set);
+  for (const set of led) plan.trim(set);
   if (survey.isStable && (roster.leaving ?? []).length === 0) plan.balance(led);
   const leaders = plan.leaders({ mayChange: led.every(isIdle) });
   const isSame = leaders?.join() === roster.leaders?.join();
@@ -116,7 +116,7 @@ function awaitsRestoredMembers(roster: Roster, { nodes }: Survey): boolean {
 
 class Plan {
   readonly wanted: number;
-  readonly groups: readonly Group[];
+  readonly sets: readonly ReplicaSet[];
   readonly #before: Roster;
   readonly #hosts: readonly Host[];
   #nextReplica: ReplicaId;
@@ -143,11 +143,11 @@ class Plan {
       };
     });
     const draining = new Map(roster.draining?.map((each) => [each.partition, each.replica]));
-    this.groups = partitions.map((health, at) => this.#groupOf(at, health, draining.get(at)));
+    this.sets = partitions.map((health, at) => this.#setOf(at, health, draining.get(at)));
   }
 
   get roster(): Roster {
-    const draining = this.groups.flatMap(({ partition, draining: held }) =>
+    const draining = this.sets.flatMap(({ partition, draining: held }) =>
       held === undefined ? [] : [{ partition, replica: held.replica }],
     );
     const members = this.#hosts.map(({ member, replicas }) => ({ ...member, replicas }));
@@ -155,37 +155,37 @@ class Plan {
   }
 
   /** Releases a replica that has finished draining, or cancels its drain. */
-  endDrain(group: Group): void {
-    const { draining } = group;
+  endDrain(set: ReplicaSet): void {
+    const { draining } = set;
     if (draining === undefined) return;
     // A leaving member's replica is removed with the member, so its mark would only block a move.
     const { isLeaving: goes } = draining.host;
-    if (!goes && this.#mustCancel(group, draining)) {
-      group.kept.push(draining);
+    if (!goes && this.#mustCancel(set, draining)) {
+      set.kept.push(draining);
       draining.host.count++;
-    } else if (group.isDrained) draining.host.replicas[group.partition] = 0;
+    } else if (set.isDrained) draining.host.replicas[set.partition] = 0;
     else if (!goes) return;
-    group.draining = undefined;
-    group.isChanged = true;
+    set.draining = undefined;
+    set.isChanged = true;
   }
 
   /** Rule 1. The replica being replaced is marked as draining in the same roster change. */
-  repair(group: Group): void {
-    if (!isIdle(group) || group.kept.length > this.wanted) return;
-    const target = this.#targetFor(group);
+  repair(set: ReplicaSet): void {
+    if (!isIdle(set) || set.kept.length > this.wanted) return;
+    const target = this.#targetFor(set);
     if (target === undefined) return;
-    if (group.kept.length === this.wanted) drain(group, leastUseful(group));
-    this.#add(group, target);
+    if (set.kept.length === this.wanted) drain(set, leastUseful(set));
+    this.#add(set, target);
   }
 
   /** Rule 2. */
-  trim(group: Group): void {
-    if (group.isChanged || group.draining !== undefined) return;
-    if (group.kept.length > this.wanted) drain(group, leastUseful(group));
+  trim(set: ReplicaSet): void {
+    if (set.isChanged || set.draining !== undefined) return;
+    if (set.kept.length > this.wanted) drain(set, leastUseful(set));
   }
 
   /** Rule 3. */
-  balance(led: readonly Group[]): void {
+  balance(led: readonly ReplicaSet[]): void {
     const share = this.#share;
     const fullest = Math.max(...this.#hosts.map(({ count }) => count));
     for (const target of this.#hosts.filter(isRunning).toSorted((a, b) => a.count - b.count)) {
@@ -193,15 +193,15 @@ class Plan {
       if (target.count >= share && this.#hosts.some(({ isReceiving }) => isReceiving)) return;
       const move = this.#bestMove(led, target);
       if (move === undefined) continue;
-      drain(move.group, move.source);
-      this.#add(move.group, target);
+      drain(move.set, move.source);
+      this.#add(move.set, target);
     }
   }
 
   /** Rule 4. Without `mayChange`, it only clears assignments to replicas that cannot lead. */
   leaders({ mayChange }: { mayChange: boolean }): ReplicaId[] | undefined {
     if (isUniform(this.#before)) return undefined;
-    const choices = this.groups.map(({ partition, kept, leader }) => {
+    const choices = this.sets.map(({ partition, kept, leader }) => {
       const chosen = this.#before.leaders?.[partition];
       // A silent node keeps its assignments, so that it gets its partitions back after a restart.
       const fit = kept.filter(
@@ -219,12 +219,12 @@ class Plan {
 
   /** The fair share of replicas per node. A node above it would only have to pass one on again. */
   get #share(): number {
-    return (this.groups.length * this.wanted) / this.#hosts.filter(isRunning).length;
+    return (this.sets.length * this.wanted) / this.#hosts.filter(isRunning).length;
   }
 
-  #groupOf(partition: number, health: PartitionHealth, draining: ReplicaId | undefined): Group {
+  #setOf(partition: number, health: PartitionHealth, draining: ReplicaId | undefined): ReplicaSet {
     const { leader, voters, caughtUp, bytes, valueBytes, isDrained } = health;
-    const group: Group = {
+    const set: ReplicaSet = {
       partition,
       leader,
       voters,
@@ -248,18 +248,18 @@ class Plan {
         isHealthy,
         isCaughtUp: votes || caughtUp.includes(replica),
       };
-      if (replica === draining) group.draining = held;
+      if (replica === draining) set.draining = held;
       else if (!host.isLeaving) {
-        group.kept.push(held);
+        set.kept.push(held);
         host.count++;
       }
       if (!held.isCaughtUp && leader !== 0) host.isReceiving = true;
     }
-    return group;
+    return set;
   }
 
   /** A cancelled drain leaves one replica too many, and rule 2 then drains a less useful one. */
-  #mustCancel({ kept }: Group, draining: Holding): boolean {
+  #mustCancel({ kept }: ReplicaSet, draining: Holding): boolean {
     if (kept.length < this.wanted) return true;
     if (draining.votes && kept.some(isStuck)) return true;
     const healthy = kept.filter((held) => isUsable(held) && held.host.state !== "dead");
@@ -271,25 +271,25 @@ class Plan {
    * all of that node's partitions are moving, it waits: an emptier node would need its replica
    * back.
    */
-  #bestMove(groups: readonly Group[], target: Host): Move | undefined {
+  #bestMove(sets: readonly ReplicaSet[], target: Host): Move | undefined {
     let best: (Move & { rank: number; isFree: boolean }) | undefined;
-    for (const group of groups) {
-      if (!canTake(target, group)) continue;
-      const isFree = group.kept.length === this.wanted && isIdle(group);
-      for (const source of group.kept) {
+    for (const set of sets) {
+      if (!canTake(target, set)) continue;
+      const isFree = set.kept.length === this.wanted && isIdle(set);
+      for (const source of set.kept) {
         if (source.host.count < target.count + 2) continue;
         // Leave the healthy replicas in place while the partition depends on them.
-        if (group.kept.some((held) => held !== source && held.votes && !held.isHealthy)) continue;
-        const isFollower = source.replica !== group.leader;
+        if (set.kept.some((held) => held !== source && held.votes && !held.isHealthy)) continue;
+        const isFollower = source.replica !== set.leader;
         const rank = 4 * source.host.count + 2 * Number(isFree) + Number(isFollower);
-        if (rank > (best?.rank ?? 0)) best = { group, source, rank, isFree };
+        if (rank > (best?.rank ?? 0)) best = { set, source, rank, isFree };
       }
     }
     return best?.isFree === true ? best : undefined;
   }
 
-  #targetFor(group: Group): Host | undefined {
-    const targets = this.#hosts.filter((host) => isRunning(host) && canTake(host, group));
+  #targetFor(set: ReplicaSet): Host | undefined {
+    const targets = this.#hosts.filter((host) => isRunning(host) && canTake(host, set));
     const share = this.#share;
     targets.sort((a, b) => a.count - b.count);
     return targets.find(
@@ -297,21 +297,21 @@ class Plan {
     );
   }
 
-  #add(group: Group, host: Host): void {
+  #add(set: ReplicaSet, host: Host): void {
     // Always a fresh id, even if this node held the partition before; see `Member.replicas`.
     const replica = this.#nextReplica++;
-    host.replicas[group.partition] = replica;
+    host.replicas[set.partition] = replica;
     host.count++;
     host.isReceiving = true;
-    group.kept.push({ host, replica, votes: false, isCaughtUp: false, isHealthy: false });
-    group.isChanged = true;
+    set.kept.push({ host, replica, votes: false, isCaughtUp: false, isHealthy: false });
+    set.isChanged = true;
   }
 }
 
-function drain(group: Group, held: Holding): void {
-  group.kept = group.kept.filter((each) => each !== held);
-  group.draining = held;
-  group.isChanged = true;
+function drain(set: ReplicaSet, held: Holding): void {
+  set.kept = set.kept.filter((each) => each !== held);
+  set.draining = held;
+  set.isChanged = true;
   held.host.count--;
 }
 
@@ -329,8 +329,8 @@ export function hasCapacity(
   return !isFull && isImpaired !== true && fits;
 }
 
-function canTake(host: Host, group: Group): boolean {
-  return host.replicas[group.partition] === 0 && hasCapacity(host, group);
+function canTake(host: Host, set: ReplicaSet): boolean {
+  return host.replicas[set.partition] === 0 && hasCapacity(host, set);
 }
 
 /** Whether this is a learner that cannot catch up. It has no vote, so it is replaced quickly. */
@@ -344,16 +344,16 @@ function isUsable(held: Holding): boolean {
   return held.host.state !== "lost" && !isStuck(held);
 }
 
-function usableCount({ kept }: Group): number {
+function usableCount({ kept }: ReplicaSet): number {
   return kept.filter(isUsable).length;
 }
 
-function isIdle({ isChanged, draining, kept }: Group): boolean {
+function isIdle({ isChanged, draining, kept }: ReplicaSet): boolean {
   if (isChanged || draining !== undefined) return false;
   return kept.every((held) => held.isCaughtUp || isStuck(held));
 }
 
-function leastUseful({ kept }: Group): Holding {
+function leastUseful({ kept }: ReplicaSet): Holding {
   const [first] = kept.toSorted(
     (a, b) =>
       Number(isStuck(b)) - Number(isStuck(a)) ||

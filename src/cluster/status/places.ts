@@ -28,7 +28,7 @@ export function placeOf(parts: PlaceParts, partition: number): PartitionPlace {
   const isCurrent = !localPartition.isAbsent && (!directory.forwards || localPartition.serves);
   return {
     partition,
-    term: Math.max(local.group(partition)?.raft.term ?? 0, report?.term ?? 0),
+    term: Math.max(local.raftGroup(partition)?.raft.term ?? 0, report?.term ?? 0),
     wanted: targetReplicaCount(local.roster),
     replicas: replicasOf(parts, partition),
     totals: isCurrent ? totalsOf(localPartition) : report?.lead?.totals,

@@ -86,8 +86,8 @@ export class RosterView implements ClusterView {
     if (local.isAlone) return 1;
     if (directory.forwards) return (this.#replicas ??= this.#leastMajority);
     let least = this.replicationFactor;
-    for (const partition of node.groups.keys())
-      least = Math.min(least, local.group(partition)?.raft.majority ?? 1);
+    for (const partition of node.raftGroups.keys())
+      least = Math.min(least, local.raftGroup(partition)?.raft.majority ?? 1);
     return least;
   }
 
@@ -98,7 +98,9 @@ export class RosterView implements ClusterView {
 
   get term(): number {
     const { node, local } = this.#parts;
-    return Math.max(...node.groups.map((_, partition) => local.group(partition)?.raft.term ?? 0));
+    return Math.max(
+      ...node.raftGroups.map((_, partition) => local.raftGroup(partition)?.raft.term ?? 0),
+    );
   }
 
   /** The number of entries that other nodes have applied and this node's replicas have not. */
@@ -117,8 +119,8 @@ export class RosterView implements ClusterView {
     const { node: own, local, statuses, directory, changes } = this.#parts;
     const { roster, facts } = local;
     const { forwards } = directory;
-    const leaders = own.groups.map((_, partition) => directory.leaderOf(partition));
-    const voters = own.groups.map((_, partition) => directory.votersOf(partition));
+    const leaders = own.raftGroups.map((_, partition) => directory.leaderOf(partition));
+    const voters = own.raftGroups.map((_, partition) => directory.votersOf(partition));
     const isVoter = (replica: number, at: number): boolean => must(voters[at]).includes(replica);
     const isListed = memberOf(roster, facts.node) !== undefined || isRemoved(roster, facts.node);
     const joining = isListed ? [] : [{ ...facts, replicas: [0] }];

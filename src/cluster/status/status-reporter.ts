@@ -136,7 +136,7 @@ export class StatusReporter {
 
   get #voters(): NonNullable<Status["voters"]> {
     const { node, duties } = this.#parts;
-    return node.groups.map((_, partition) => duties.settledVoters(partition) ?? null);
+    return node.raftGroups.map((_, partition) => duties.settledVoters(partition) ?? null);
   }
 
   #status(): Status {

@@ -102,7 +102,7 @@ export class Checkpoints {
       await delay(clock, failureReportDelayMs);
     }
     this.#sending.delete(key);
-    this.#node.groups[partition]?.snapshotSent(message.to, hasArrived);
+    this.#node.raftGroups[partition]?.snapshotSent(message.to, hasArrived);
   }
 
   /** Receives and installs one checkpoint. Never rejects. */
@@ -185,7 +185,8 @@ export class Checkpoints {
     const message = decodeMessage(body);
     // A checkpoint addressed to another replica id must not replace this replica's state, and two
     // transfers must not write the same partition's files at once.
-    if (node.groups[partition]?.replica !== message.to || this.#receiving.has(partition)) return;
+    if (node.raftGroups[partition]?.replica !== message.to || this.#receiving.has(partition))
+      return;
     // The log could not record the installation.
     if (node.isLogFull) return;
     const receiver = node.receiveCheckpoint(partition);

@@ -78,7 +78,7 @@ export class LogRetention {
 
   /** 0 if the replica has caught up or left, or if this node no longer leads the partition. */
   #lagOf({ partition, replica }: PartitionReplica): number {
-    const status = this.#parts.local.group(partition)?.status();
+    const status = this.#parts.local.raftGroup(partition)?.status();
     const progress = status?.progress.get(replica);
     if (status === undefined || progress === undefined) return 0;
     return isReplicaCaughtUp(status, replica) ? 0 : status.hard.commit - progress.match;

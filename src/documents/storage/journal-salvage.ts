@@ -5,7 +5,7 @@ import { type LogFiles, SalvagedLog } from "../../wal/salvaged-log.ts";
 import { firstStamp, laterStamp } from "../order/stamp.ts";
 import type { StoredTransaction } from "../transaction.ts";
 import type { Source, Stamp } from "../vocabulary.ts";
-import { documentsGroup } from "./journal.ts";
+import { documentsWalGroup } from "./journal.ts";
 import { type JournalRecord, decodeBatch } from "./journal-batch.ts";
 
 /** It has no frontiers, because a lost transaction may return and sort before them. */
@@ -19,7 +19,7 @@ export class SalvagedJournal {
   static async read(log: LogFiles, clock: Clock): Promise<SalvagedJournal> {
     const journal = new SalvagedJournal();
     const slice = new TimeSlice(clock);
-    for (const replica of new SalvagedLog(log).replicasOf(documentsGroup)) {
+    for (const replica of new SalvagedLog(log).replicasOf(documentsWalGroup)) {
       for (const entry of replica.entries) {
         const body = replica.read(entry);
         if (body === undefined) continue;

@@ -16,7 +16,7 @@ import type { Wal } from "../../wal/wal.ts";
 import { decodeBatch, JournalBatch, type JournalRecord, maxBytesOf } from "./journal-batch.ts";
 
 /** The group of the write-ahead log that all documents share. */
-export const documentsGroup = 0xffff_ff00;
+export const documentsWalGroup = 0xffff_ff00;
 /** There are no leaders, so there is one term. */
 const term = 1;
 /** The number of log bytes read per call. */
@@ -49,32 +49,32 @@ export class Journal {
     this.#clock = parts.clock;
     this.#entryMaxBytes = parts.entryMaxBytes;
     this.#wake = parts.wake;
-    this.#staged = parts.wal.group(documentsGroup).lastIndex;
+    this.#staged = parts.wal.group(documentsWalGroup).lastIndex;
   }
 
   /** Describes the journal's damage, or returns `undefined` if it is intact. */
   static damageOf(wal: Wal): string | undefined {
-    wal.group(documentsGroup);
-    return wal.damaged.get(documentsGroup);
+    wal.group(documentsWalGroup);
+    return wal.damaged.get(documentsWalGroup);
   }
 
   /** Resets a damaged group after `index`, which no checkpoint exceeds. The next flush syncs it. */
   static resetDamaged(wal: Wal, index: number): void {
-    wal.stageRemoved(documentsGroup, term, 0);
-    wal.stageReset(documentsGroup, index, term, Buffer.from(String(wal.activeSegment)));
+    wal.stageRemoved(documentsWalGroup, term, 0);
+    wal.stageReset(documentsWalGroup, index, term, Buffer.from(String(wal.activeSegment)));
   }
 
   /** The last segment that may hold entries from before {@link resetDamaged}, or 0. */
   static resetSegmentOf(wal: Wal): number {
-    return Number(wal.group(documentsGroup).reset?.token.toString() ?? 0);
+    return Number(wal.group(documentsWalGroup).reset?.token.toString() ?? 0);
   }
 
   /** The stored batches, in order. Throws TrubaError DATADAMAGED or DATAVERSION. */
   *recovered(): Generator<{ readonly index: number; readonly records: readonly JournalRecord[] }> {
-    const group = this.#wal.group(documentsGroup);
+    const group = this.#wal.group(documentsWalGroup);
     let index = group.firstIndex;
     while (index <= group.lastIndex) {
-      for (const entry of this.#wal.read(documentsGroup, index, readBytes)) {
+      for (const entry of this.#wal.read(documentsWalGroup, index, readBytes)) {
         const where = `entry ${entry.index} of the document journal`;
         yield { index: entry.index, records: decodeBatch(entry.body, where) };
         index = entry.index + 1;
@@ -90,12 +90,12 @@ export class Journal {
 
   /** The index of the first entry that was not trimmed. */
   get first(): number {
-    return this.#wal.group(documentsGroup).firstIndex;
+    return this.#wal.group(documentsWalGroup).firstIndex;
   }
 
   /** The index of the last durable entry. */
   get durable(): number {
-    return this.#wal.group(documentsGroup).lastIndex;
+    return this.#wal.group(documentsWalGroup).lastIndex;
   }
 
   /** The index that the open batch will have. */
@@ -115,7 +115,7 @@ export class Journal {
 
   /** Whether an entry keeps a segment before the active one from being recycled. */
   get pinsOldSegment(): boolean {
-    return this.#wal.segmentsFrom(documentsGroup, 0) > 1;
+    return this.#wal.segmentsFrom(documentsWalGroup, 0) > 1;
   }
 
   /** Bytes that are not durable yet. */
@@ -141,7 +141,7 @@ export class Journal {
       if (batch.records === 0) continue;
       this.#staged++;
       const body = batch.seal(wallMs);
-      this.#wal.stageEntry(documentsGroup, this.#staged, term, body);
+      this.#wal.stageEntry(documentsWalGroup, this.#staged, term, body);
       this.#stagedBytes.push({ index: this.#staged, bytes: body.length });
       this.#openBytes += body.length;
       batch.clear();
@@ -186,8 +186,8 @@ export class Journal {
   /** Drops the committed entries up to `index`. The next turn makes the trim durable. */
   trim(index: number): void {
     assert(index <= this.durable, "only durable entries can be trimmed");
-    if (index <= this.#wal.group(documentsGroup).trimmedTo.index) return;
-    this.#wal.stageTrim(documentsGroup, index, term);
+    if (index <= this.#wal.group(documentsWalGroup).trimmedTo.index) return;
+    this.#wal.stageTrim(documentsWalGroup, index, term);
     this.#wake();
   }
 

@@ -26,7 +26,7 @@ import {
 } from "../../raft/vocabulary.ts";
 import {
   ReplicaGroup,
-  type GroupReplica,
+  type RaftGroupReplica,
   type BatchStamper,
   withAnnouncedCheckpoint,
 } from "./replica-group.ts";
@@ -66,7 +66,7 @@ interface Leadership {
 
 const noEntries: readonly LogEntry[] = [];
 
-export class RaftLog implements SharedLog, GroupReplica {
+export class RaftLog implements SharedLog, RaftGroupReplica {
   /** Whether this log has work for the node's next turn. Maintained by `RaftLogs`. */
   marked = false;
   /** Whether this log is notified when the next flush completes. Maintained by `RaftLogs`. */

@@ -22,7 +22,7 @@ import { notLeading, refusedBy } from "../refusals.ts";
 export type BatchStamper = (batch: Buffer, isOwn: boolean) => void;
 
 /** The parts of a replica that its membership interface uses. */
-export interface GroupReplica {
+export interface RaftGroupReplica {
   readonly replica: ReplicaId;
   /** The Raft core; undefined before the start. It remains set after a failure. */
   readonly core: Raft | undefined;
@@ -41,10 +41,10 @@ export interface GroupReplica {
 }
 
 export class ReplicaGroup implements RaftGroup {
-  readonly #replica: GroupReplica;
+  readonly #replica: RaftGroupReplica;
   readonly #stamp: BatchStamper | undefined;
 
-  constructor(replica: GroupReplica, stamp: BatchStamper | undefined) {
+  constructor(replica: RaftGroupReplica, stamp: BatchStamper | undefined) {
     this.#replica = replica;
     this.#stamp = stamp;
   }

@@ -15,7 +15,7 @@ import { type Outcome, recordStatuses } from "../outcome.ts";
 
 const recordKind = 0x20;
 const pushedKind = 0x30;
-const groupKind = 0x31;
+const atomicKind = 0x31;
 const tooLargeKind = 0x3f;
 
 const recordAnswers = recordStatuses.map((_, status) => Buffer.of(recordKind + status));
@@ -39,7 +39,7 @@ function encodeAny(outcome: Outcome, number: number): Buffer {
   if (outcome.kind === "pushed" && outcome.task === number && !outcome.duplicate)
     return pushedAnswer;
   if (outcome.kind !== "group") return encodeOutcome(outcome);
-  const head = Buffer.alloc(3, groupKind);
+  const head = Buffer.alloc(3, atomicKind);
   head.writeUInt16LE(outcome.outcomes.length, 1);
   const each = outcome.outcomes.map((inner, index) => encodeAny(inner, number + 1 + index));
   return Buffer.concat([head, ...each]);

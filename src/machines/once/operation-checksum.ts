@@ -36,12 +36,12 @@ export function operationChecksum({ buffer, code, bodyStart, end }: OperationRea
   if (code === operationCodes.queueReviveFound) start += 10 + 8 * buffer.readUInt16LE(start + 8);
   const body =
     code === operationCodes.group
-      ? groupChecksum(buffer, start, end)
+      ? atomicChecksum(buffer, start, end)
       : checksum(buffer.subarray(start, end));
   return (body ^ Math.imul(sender?.untracedCode ?? code, 0x9e3779b1)) >>> 0;
 }
 
-function groupChecksum(buffer: Buffer, start: number, end: number): number {
+function atomicChecksum(buffer: Buffer, start: number, end: number): number {
   let sum = checksum(buffer.subarray(start, start));
   let from = start;
   for (let at = start + 2; at < end; at += 4 + buffer.readUInt32LE(at)) {

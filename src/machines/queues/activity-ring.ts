@@ -62,15 +62,15 @@ export class ActivityRing {
     this.#undo?.push([queue.activityRow, columns[what], count]);
   }
 
-  beginGroup(): void {
+  beginAtomic(): void {
     this.#undo = [];
   }
 
-  commitGroup(): void {
+  commitAtomic(): void {
     this.#undo = undefined;
   }
 
-  rollBackGroup(): void {
+  rollBackAtomic(): void {
     for (const [row, column, count] of this.#undo ?? [])
       if (row >= this.#first) this.#add(row, column, -count);
     this.#undo = undefined;

@@ -11,7 +11,7 @@ import { referenceKey } from "../../values/reference.ts";
 import type { StreamedValue } from "../../values/value-block.ts";
 
 /** The records, or the items of one queue, session kind or workflow. */
-export interface LackingGroup {
+export interface LackingValues {
   readonly group: string;
   /** The number of values that its items lack. */
   readonly values: number;
@@ -25,7 +25,7 @@ export class LackingItems {
   readonly #unnamed = new Set<string>();
   #namesCount = 0;
 
-  get groups(): LackingGroup[] {
+  get groups(): LackingValues[] {
     return [...this.#groups].map(([group, { values, items }]) => ({
       group,
       values,
@@ -58,7 +58,7 @@ export class LackingItems {
   }
 }
 
-export function lackingLines(groups: readonly LackingGroup[]): string[] {
+export function lackingLines(groups: readonly LackingValues[]): string[] {
   const max = limits.backupLackingShownMaxCount;
   const lines = groups.slice(0, max).map(({ group, values, items }) => {
     const more = items.length > max ? ", …" : "";

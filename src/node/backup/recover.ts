@@ -18,7 +18,7 @@ import type { ClusterSettings } from "./cluster-settings.ts";
 import { mergeDocument } from "./document-merge.ts";
 import { emptyPartitions } from "./empty-partitions.ts";
 import { type StoppedDirectory, settingsOf } from "./folder-backup.ts";
-import { type DamagedGroup, RecoveredValues } from "./recovered-values.ts";
+import { type DamagedValues, RecoveredValues } from "./recovered-values.ts";
 import { Progress, type RecoveryStep } from "./recovery-progress.ts";
 import { RecoveryRefusal } from "./recovery-refusal.ts";
 import {
@@ -58,7 +58,7 @@ export interface Recovery {
   /** The partitions that start empty. */
   readonly lost: readonly LostPartition[];
   /** The items whose values no survivor has intact. They are kept, and marked as damaged. */
-  readonly damaged: readonly DamagedGroup[];
+  readonly damaged: readonly DamagedValues[];
   readonly documents: number;
   /** The number of documents that were merged from several replicas. */
   readonly mergedDocuments: number;
@@ -173,7 +173,7 @@ async function combine(
     restored = await restoreBackup(environment, { ...options, directory, chunks, contentId });
   }
   if (values.damagedCount > 0) progress.begin("Naming damaged items");
-  const damaged = await values.damagedGroups(environment, options.onDamagedItem);
+  const damaged = await values.damagedByHolder(environment, options.onDamagedItem);
   return {
     partitions: best.map(({ found }) => found),
     lost,

@@ -8,7 +8,7 @@ import { countDamaged, decodeBlock, encodeBlock } from "../../values/value-block
 import { loadedPartition } from "./partition-in-memory.ts";
 import type { ValueCopies } from "./salvaged-values.ts";
 
-export interface DamagedGroup extends Pick<ValueHolder, "group"> {
+export interface DamagedValues extends Pick<ValueHolder, "group"> {
   /** The number of damaged values. */
   count: number;
   /** The first few of their items. */
@@ -38,11 +38,11 @@ export class RecoveredValues {
   }
 
   /** Call it once all values have been read. The largest group comes first. */
-  async damagedGroups(
+  async damagedByHolder(
     environment: Environment,
     onItem?: (item: ValueHolder) => void,
-  ): Promise<DamagedGroup[]> {
-    const groups = new Map<string, DamagedGroup>();
+  ): Promise<DamagedValues[]> {
+    const groups = new Map<string, DamagedValues>();
     const partitions = this.parts.length;
     for (const [id, part] of this.parts.entries()) {
       const offsets = must(this.#damaged[id]);

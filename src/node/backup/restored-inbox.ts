@@ -43,13 +43,13 @@ export class RestoredInbox {
 
   /** Spools the rows by partition, given the partition count. Malformed rows go to partition 0. */
   async add(rows: readonly InboxPush[], partitions: number): Promise<void> {
-    const groups = new Map<number, InboxPush[]>();
+    const byPartition = new Map<number, InboxPush[]>();
     for (const row of rows) {
       const operation = operationOrRefusal(row);
       const id = "slot" in operation ? partitionOfSlot(operation.slot, partitions) : 0;
-      listAt(groups, id).push(row);
+      listAt(byPartition, id).push(row);
     }
-    for (const [id, group] of groups)
+    for (const [id, group] of byPartition)
       listAt(this.#byPartition, id).push(await this.#spool.add(group));
   }
 

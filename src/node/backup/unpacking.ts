@@ -20,7 +20,7 @@ import {
   type BackupSummary,
   totalContents,
 } from "./backup-reader.ts";
-import { type LackingGroup, LackingItems } from "./lacking-items.ts";
+import { type LackingValues, LackingItems } from "./lacking-items.ts";
 import { ValueMatch } from "./value-match.ts";
 
 export interface BackupInput {
@@ -50,7 +50,7 @@ export interface UnpackOptions extends BackupInput {
 
 export interface Unpacked extends BackupSummary {
   /** The items of the damaged values, in the partitions that were not skipped. */
-  readonly lacking: readonly LackingGroup[];
+  readonly lacking: readonly LackingValues[];
 }
 
 /** A partition or document that is being unpacked. */

@@ -3,7 +3,7 @@
  * reads wait for a read barrier, and takes block without polling.
  *
  * A write passes `call` (a promise), `submit` (a callback) and `submitOperation`; a group passes
- * `atomic`, `submitGroup` and `submitOperations`. The client port needs a write's slot to keep its
+ * `atomic`, `submitAtomic` and `submitOperations`. The client port needs a write's slot to keep its
  * order, so it builds the operation first and enters at the last step.
  */
 import { offAbort, onAbort } from "../../base/abort.ts";
@@ -15,7 +15,7 @@ import { limits } from "../../base/limits.ts";
 import { type Random, randomHex } from "../../base/random.ts";
 import type { DocumentService } from "../../documents/vocabulary.ts";
 import { canonicalRequestId } from "../../machines/once/request-id.ts";
-import type { Operation, OperationGroup } from "../../machines/operation.ts";
+import type { Operation, AtomicOperations } from "../../machines/operation.ts";
 import type { Outcome } from "../../machines/outcome.ts";
 import type { Owner } from "../../machines/owner.ts";
 import type { OutcomeSink } from "../../partition/answer.ts";
@@ -251,7 +251,7 @@ export class Requests {
     const outcome = await new Promise<Outcome>((resolve, reject) => {
       const begin = (): void => {
         try {
-          this.submitGroup(requests, context, { settle: (_tag, settled) => resolve(settled) }, 0);
+          this.submitAtomic(requests, context, { settle: (_tag, settled) => resolve(settled) }, 0);
         } catch (error) {
           reject(error);
         }
@@ -275,7 +275,7 @@ export class Requests {
    * Like {@link atomic}, but passes the outcome (`group`, `aborted` or `error`) to `sink`. Throws
    * TrubaError for a bad request.
    */
-  submitGroup(
+  submitAtomic(
     requests: readonly AnyRequest[],
     context: RequestContext,
     sink: OutcomeSink,
@@ -287,21 +287,21 @@ export class Requests {
         `the group has ${requests.length} operations; the limit is ${limits.groupMaxOperations}`,
       );
     const operations = requests.map((each, index) =>
-      this.#groupOperation(each, index, requests, context),
+      this.#atomicOperation(each, index, requests, context),
     );
     const group = { count: operations.length, operations: () => operations };
-    this.submitOperations(this.#slotOfGroup(operations), group, sink, tag, requestIdOf(context));
+    this.submitOperations(this.#slotOfAtomic(operations), group, sink, tag, requestIdOf(context));
   }
 
   /** Like {@link submitOperation}, for an atomic group in the partition of `slot`. */
   submitOperations(
     slot: number,
-    group: OperationGroup,
+    group: AtomicOperations,
     sink: OutcomeSink,
     tag: number,
     requestId?: Buffer,
   ): void {
-    this.routeOf(slot).submitGroup(group, sink, tag, requestId);
+    this.routeOf(slot).submitAtomic(group, sink, tag, requestId);
   }
 
   /**
@@ -430,7 +430,7 @@ export class Requests {
     }
   }
 
-  #groupOperation(
+  #atomicOperation(
     asked: AnyRequest,
     index: number,
     requests: readonly AnyRequest[],
@@ -447,7 +447,7 @@ export class Requests {
     return this.operation(asked.verb, asked.request, context.owner, { ...context, tag });
   }
 
-  #slotOfGroup(operations: readonly Operation[]): number {
+  #slotOfAtomic(operations: readonly Operation[]): number {
     const first = must(operations[0]).slot;
     const partition = this.routeOf(first);
     const other = operations.findIndex(({ slot }) => this.routeOf(slot) !== partition);

@@ -11,16 +11,16 @@ import { firstLevel } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import {
   type Growth,
-  growthOfGroup,
+  growthOfAtomic,
   growthOfOperation,
   growthRanks,
 } from "../../machines/growth.ts";
 import {
   type Operation,
-  type OperationGroup,
+  type AtomicOperations,
   type OperationWriter,
   levelOfOperation,
-  writeGroup,
+  writeAtomic,
 } from "../../machines/operation.ts";
 import { type ErrorOutcome, type Outcome, errorOf, errorOutcome } from "../../machines/outcome.ts";
 import { kindsOperation } from "../../machines/sessions/session-operation.ts";
@@ -169,12 +169,12 @@ export class PartitionRoute implements ProposalTarget {
   }
 
   /** Like {@link submit}, for an atomic group. The outcome is `group`, `aborted` or `error`. */
-  submitGroup(group: OperationGroup, sink: OutcomeSink, tag: number, requestId?: Buffer): void {
-    if (this.#isLocal) return this.#partition.submitGroup(group, sink, tag, requestId);
+  submitAtomic(group: AtomicOperations, sink: OutcomeSink, tag: number, requestId?: Buffer): void {
+    if (this.#isLocal) return this.#partition.submitAtomic(group, sink, tag, requestId);
     const refusal = this.admit();
     if (refusal !== undefined) return sink.settle(tag, refusal);
-    const growth = growthOfGroup(group.operations());
-    const { onlyReads, level } = writeGroup(this.#parts.writer, group, requestId);
+    const growth = growthOfAtomic(group.operations());
+    const { onlyReads, level } = writeAtomic(this.#parts.writer, group, requestId);
     this.#forward(growth, level, onlyReads ? readOnlySink(sink) : sink, tag);
   }
 

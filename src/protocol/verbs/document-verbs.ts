@@ -55,9 +55,9 @@ const changeErrors = [
   "DOCUMENTDAMAGED",
 ] as const;
 
-const group = { group: "documents", since: "0.3.0" } as const;
+const common = { group: "documents", since: "0.3.0" } as const;
 
-export const documentVerbs = defineVerbs(group, {
+export const documentVerbs = defineVerbs(common, {
   "doc.get": {
     kind: "read",
     traits: { partition: "none", effect: "none", waits: false, traced: false, level: 1 },

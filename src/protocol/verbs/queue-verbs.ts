@@ -91,9 +91,9 @@ export const pushErrors = [
 ] as const;
 const since = "0.4.0";
 
-const group = { group: "queues", since: "0.2.0" } as const;
+const common = { group: "queues", since: "0.2.0" } as const;
 
-export const queueVerbs = defineVerbs(group, {
+export const queueVerbs = defineVerbs(common, {
   "queue.create": {
     kind: "admin",
     traits: { partition: "queue", effect: "configures", waits: false, traced: false, level: 1 },

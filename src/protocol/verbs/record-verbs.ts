@@ -26,9 +26,9 @@ const status = {
   copies: count("number of replicas that hold the write; 0 = nothing was written", { example: 1 }),
 };
 
-const group = { group: "records", since: "0.1.0" } as const;
+const common = { group: "records", since: "0.1.0" } as const;
 
-export const recordVerbs = defineVerbs(group, {
+export const recordVerbs = defineVerbs(common, {
   "record.set": {
     kind: "write",
     traits: { partition: "key", effect: "adds", waits: false, traced: false, level: 1 },

@@ -85,9 +85,9 @@ const targetErrors = [
   "BADJSON",
 ] as const;
 
-const group = { group: "schedules", since: "0.4.0" } as const;
+const common = { group: "schedules", since: "0.4.0" } as const;
 
-export const scheduleVerbs = defineVerbs(group, {
+export const scheduleVerbs = defineVerbs(common, {
   "schedule.create": {
     kind: "admin",
     traits: { partition: "schedule", effect: "adds", waits: false, traced: false, level: 1 },

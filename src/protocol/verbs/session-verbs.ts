@@ -108,9 +108,9 @@ export const turnEnds = ["hold", "sleep", "retry", "release", "dead", "delete"] 
 /** The errors of all verbs that take an epoch. */
 const ownerErrors = ["NOSESSION", "FENCED", "REPEATLIMIT"] as const;
 
-const group = { group: "sessions", since: "0.2.0" } as const;
+const common = { group: "sessions", since: "0.2.0" } as const;
 
-export const sessionVerbs = defineVerbs(group, {
+export const sessionVerbs = defineVerbs(common, {
   "session.new": {
     kind: "write",
     traits: { partition: "tag", effect: "adds", waits: false, traced: true, level: 1 },

@@ -308,9 +308,9 @@ export function isFinished(run: { readonly state: RunState }): boolean {
   return run.state === "done" || run.state === "cancelled";
 }
 
-const group = { group: "workflows", since: "0.5.0" } as const;
+const common = { group: "workflows", since: "0.5.0" } as const;
 
-export const workflowVerbs = defineVerbs(group, {
+export const workflowVerbs = defineVerbs(common, {
   "workflow.start": {
     kind: "write",
     traits: { partition: "id", effect: "adds", waits: false, traced: true, level: 2 },

@@ -66,7 +66,7 @@ export function problemOf(error: TrubaError): Problem {
     detail: detailOf(error),
     code,
     ...(retryAfterMs === undefined ? {} : { retryAfterMs }),
-    ...groupMembers(error),
+    ...atomicMembers(error),
     ...patchMembers(error),
   };
 }
@@ -102,7 +102,7 @@ function titleOf(meaning: string): string {
   return /^.*?\S(?=[.;:](\s|$))/s.exec(meaning)?.[0] ?? meaning;
 }
 
-function groupMembers({ code, cause }: TrubaError): Pick<Problem, "index" | "cause"> {
+function atomicMembers({ code, cause }: TrubaError): Pick<Problem, "index" | "cause"> {
   if (code !== "EXECABORT" || typeof cause !== "object" || cause === null) return {};
   if (!("index" in cause) || !("code" in cause)) return {};
   return { index: Number(cause.index), cause: String(cause.code) };

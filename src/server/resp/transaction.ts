@@ -2,7 +2,7 @@
 import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
-import type { Operation, OperationGroup } from "../../machines/operation.ts";
+import type { Operation, AtomicOperations } from "../../machines/operation.ts";
 import {
   type AbortedOutcome,
   type ErrorOutcome,
@@ -37,7 +37,7 @@ const crossSlot = errorOutcome(
   "the keys of a group must be on one partition; give them the same {tag}, or create the database with --partitions 1",
 );
 
-export class Transaction implements OperationGroup {
+export class Transaction implements AtomicOperations {
   requestId: Buffer | undefined;
   /** The number of operations, including the checks of watched records. */
   count: number;

@@ -69,7 +69,7 @@ export class Transactions implements TransactionControl {
 
   /** Throws TrubaError, as do the other methods that take a call; see {@link reject}. */
   queue(command: Command, call: Call): void {
-    if (!isQueueable(command)) throw notInGroup(command);
+    if (!isQueueable(command)) throw notInAtomic(command);
     this.#open?.queue(command, call);
     this.#client.answer((reply) => reply.simple("QUEUED"));
   }
@@ -176,7 +176,7 @@ function isQueueable(command: Command): command is Queueable {
   );
 }
 
-function notInGroup({ name, group }: Command): TrubaError {
+function notInAtomic({ name, group }: Command): TrubaError {
   const why =
     group === "documents"
       ? ": documents are not partitioned and cannot be part of an atomic group"

@@ -51,10 +51,10 @@ suite("log entries in a dump", () => {
       writer.begin(operationCodes.recordDelete, undefined);
       encodeRecordDelete(writer, keyOf(""), 5);
       writer.end();
-      writer.beginGroup(2, Buffer.from("g1"));
+      writer.beginAtomic(2, Buffer.from("g1"));
       writeSet(writer, "t");
       writeSet(writer, "t");
-      writer.endGroup();
+      writer.endAtomic();
     });
     const content = entryContent(body);
     assert.ok(content !== undefined);

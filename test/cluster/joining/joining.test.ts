@@ -101,7 +101,7 @@ suite("cluster: joining", () => {
     damage(b);
     await b.start();
     await world.within(3_000, () => b.voters === "abc");
-    assert.ok(must(b.node.groups[0]).replica > 3);
+    assert.ok(must(b.node.raftGroups[0]).replica > 3);
     await b.set("other", "x");
     a.kill();
     assert.equal(await b.get("key"), "first");

@@ -9,7 +9,7 @@ import { type Machines, emptyCluster } from "../machines.ts";
 
 /** What all nodes send in an idle second. No leader may change meanwhile. */
 async function idleSecond(context: TestContext, world: Machines) {
-  const terms = () => world.all.map(({ node }) => node.groups.map((group) => group?.raft.term));
+  const terms = () => world.all.map(({ node }) => node.raftGroups.map((group) => group?.raft.term));
   await world.pass(4_000);
   const before = terms();
   const { mock } = context.mock.method(SimulatedConnection.prototype, "writeBytes");

@@ -43,7 +43,7 @@ class Clients {
   readonly #model: SessionModel;
   readonly #ids: string[] = ["{t}00000000000000ff"];
   readonly #epochs: number[] = [1];
-  #run = 1;
+  #incarnation = 1;
 
   constructor(draws: Draws, model: SessionModel) {
     this.#draws = draws;
@@ -56,7 +56,8 @@ class Clients {
     if (this.#model.level === 1 && draws.oneIn(60)) return { does: "level" };
     if (this.#model.level > 1 && draws.oneIn(25)) return { does: "closed", owner: this.#owner() };
     if (draws.oneIn(25)) return { does: "disconnected", owner: this.#owner() };
-    if (draws.oneIn(60)) return { does: "restarted", node: 1 + draws.below(2), run: ++this.#run };
+    if (draws.oneIn(60))
+      return { does: "restarted", node: 1 + draws.below(2), incarnation: ++this.#incarnation };
     if (draws.oneIn(40) || this.#model.kinds.length === 0) return this.#kinds();
     if (!draws.oneIn(6)) return { does: "verb", asked: this.#verb() };
     return { does: "group", asked: Array.from({ length: draws.below(5) }, () => this.#verb()) };
@@ -75,7 +76,11 @@ class Clients {
   #owner(): Owner {
     const draws = this.#draws;
     if (draws.oneIn(8)) return { node: 0, incarnation: 0, connection: 0 };
-    return { node: 1 + draws.below(2), incarnation: this.#run, connection: 1 + draws.below(3) };
+    return {
+      node: 1 + draws.below(2),
+      incarnation: this.#incarnation,
+      connection: 1 + draws.below(3),
+    };
   }
 
   #kinds(): Action {
@@ -192,7 +197,7 @@ function written(action: Action): Operation | Group {
     case "disconnected":
       return disconnected(action.owner);
     case "restarted":
-      return restarted(action.node, action.run);
+      return restarted(action.node, action.incarnation);
     case "kinds":
       return kindsOperation(action.kinds, action.node);
     case "group":

@@ -1,4 +1,4 @@
-/** The rules of one run: ids, turns, the inbox, cancel, retry and restart. */
+/** The rules of one run: ids, turns, pending signals, cancel, retry and restart. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { withLimits } from "../../../simulator/cluster/small-limits.ts";
@@ -54,7 +54,7 @@ suite("a turn", () => {
     assert.deepEqual(replica.take()?.pendingSignals, ["signal go 1"]);
   });
 
-  test("a turn returns new signals, which stay in the inbox until a turn uses them", () => {
+  test("a turn returns new signals, which stay pending until a turn uses them", () => {
     const replica = RunReplica.with();
     const held = replica.begin("a");
     replica.stack.notices.isWanted = true;
@@ -162,7 +162,7 @@ suite("a run", () => {
     assert.deepEqual(replica.take()?.pendingSignals, ["signal go", "cancel"]);
   });
 
-  test("a run with a full inbox rejects signals until it uses one, but accepts a cancel", () =>
+  test("a run at its limit rejects signals until it uses one, but accepts a cancel", () =>
     withLimits({ runSignalsMaxCount: 2, runSignalsMaxBytes: 4 }, async () => {
       const replica = RunReplica.with();
       const held = replica.begin("a");
@@ -216,7 +216,7 @@ suite("a run", () => {
     assert.equal(replica.take()?.repeats, 1);
   });
 
-  test("P10: workflow error texts do not change, since request ids and the inbox store them", () =>
+  test("P10: workflow error texts do not change, since request ids and pending signals store them", () =>
     withLimits({ runSignalsMaxCount: 0 }, async () => {
       const replica = RunReplica.with();
       replica.turn(replica.begin("a"), "done");

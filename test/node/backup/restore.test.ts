@@ -221,7 +221,9 @@ suite("an offline backup", () => {
     const { world, a, b } = await threeNodes();
     await a.set("key", "acknowledged");
     await world.within(100, () =>
-      b.node.groups.every((group, id) => group?.raft.durable === a.node.groups[id]?.raft.lastIndex),
+      b.node.raftGroups.every(
+        (group, id) => group?.raft.durable === a.node.raftGroups[id]?.raft.lastIndex,
+      ),
     );
     const groups = b.node.partitions.map(({ id }) => b.node.wal.group(id));
     assert.ok(groups.some(({ hardState, lastIndex }) => must(hardState).commit < lastIndex));

@@ -51,7 +51,7 @@ describe("a node without a replica", () => {
     for (let round = 0; round < 600; round++) {
       world.increment("d", answers);
       if (round % 100 === 50) {
-        const group = must((await world.leader()).node.groups[0]);
+        const group = must((await world.leader()).node.raftGroups[0]);
         const other = group.raft.configuration.voters.find((id) => id !== group.replica);
         group.transferLeadership(must(other));
       }

@@ -128,11 +128,11 @@ suite("the health of members", () => {
 
   test("a follower that receives no entries is behind, also for the next leader", async (context) => {
     await using world = await HealthWorld.start("abc", { partitions: 1 });
-    const { mock } = context.mock.method(must(world.at("c").node.groups[0]), "step", () => {});
+    const { mock } = context.mock.method(must(world.at("c").node.raftGroups[0]), "step", () => {});
     await world.at("a").set("key", "value");
     await world.agree("healthy healthy behind", 11_000);
-    must(world.at("a").node.groups[0]).transferLeadership(
-      must(world.at("b").node.groups[0]).replica,
+    must(world.at("a").node.raftGroups[0]).transferLeadership(
+      must(world.at("b").node.raftGroups[0]).replica,
     );
     await world.pass(1_000);
     assert.ok(world.at("b").leads);

@@ -8,7 +8,7 @@ import { type Logger, silentLogger } from "../../../base/logger.ts";
 import { SystemClock } from "../../../base/time/system-clock.ts";
 import { directoryOf, nameOfDirectory } from "../../../documents/document-name.ts";
 import type { DocumentStore } from "../../../documents/storage/document-store.ts";
-import { documentsGroup } from "../../../documents/storage/journal.ts";
+import { documentsWalGroup } from "../../../documents/storage/journal.ts";
 import { decodeBatch } from "../../../documents/storage/journal-batch.ts";
 import { isGivenUp, missingCheckpoint } from "../../../documents/storage/missing-files.ts";
 import { openStore } from "../../../documents/storage/store-opening.ts";
@@ -60,7 +60,7 @@ export class DocumentsVerification {
   /** Checks log records. Must be called with all records, in order and with their bodies. */
   take(records: readonly ScannedRecord[]): void {
     for (const { kind, group, index, body } of records) {
-      if (group !== documentsGroup || kind !== kinds.entry || body === undefined) continue;
+      if (group !== documentsWalGroup || kind !== kinds.entry || body === undefined) continue;
       try {
         this.#entry(index, body);
       } catch (error) {

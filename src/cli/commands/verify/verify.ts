@@ -5,7 +5,7 @@
  */
 import { TrubaError, errorText, systemErrorCode } from "../../../base/errors.ts";
 import type { FileSystem } from "../../../base/files/file-system.ts";
-import { documentsGroup } from "../../../documents/storage/journal.ts";
+import { documentsWalGroup } from "../../../documents/storage/journal.ts";
 import { isAssigned } from "../../../node/backup/folder-backup.ts";
 import { checkCheckpoints, type CheckpointReport } from "../../../state/checkpoint-check.ts";
 import type { Manifest } from "../../../state/manifest.ts";
@@ -245,7 +245,7 @@ function verifyContinuity(
   }
   for (const { id, firstIndex, lastIndex } of replay.groups.values()) {
     // Documents have their own files and are verified separately.
-    if (id === documentsGroup) continue;
+    if (id === documentsWalGroup) continue;
     // The next start removes the leftovers of a replica that has moved to another node.
     if (!(identity instanceof TrubaError) && !isAssigned(identity, id)) continue;
     const position = positions.get(id) ?? 0;

@@ -14,7 +14,7 @@ import { refusalOf } from "../../group.ts";
 import { withLibraryAdvice } from "../../library-advice.ts";
 import { isSessionLoss, type SessionKeeper } from "../../sessions/held-session.ts";
 import { Unstored } from "../../sessions/next-operation.ts";
-import { placeOfGroup } from "../../resp/request-place.ts";
+import { placeOfAtomic } from "../../resp/request-place.ts";
 import { requestsOfAtomic } from "./call-inputs.ts";
 import type { Call } from "./call-tree.ts";
 import type { AtomicAsk, TaskAsk } from "./calls.ts";
@@ -38,7 +38,7 @@ export function isAtomic(call: Call): call is AtomicCall {
 }
 
 /** The group itself is at fault, so the call fails with `cause`. Other errors end the delivery. */
-export class GroupFailure extends Error {}
+export class AtomicFailure extends Error {}
 
 export class AtomicSteps {
   readonly #parts: AtomicParts;
@@ -63,7 +63,7 @@ export class AtomicSteps {
       if (!(error instanceof TrubaError) || error.code !== "CROSSSLOT")
         throw classifyError(error, call);
     }
-    const receipt = this.#receipt(keys.ofCall(call), slotOfGroup(requests));
+    const receipt = this.#receipt(keys.ofCall(call), slotOfAtomic(requests));
     try {
       const first = { verb: "workflow.receipt", request: receipt } as const;
       await turns.persistently(() => keeper.caller.atomic([first, ...requests]));
@@ -84,7 +84,7 @@ export class AtomicSteps {
     const { keeper, turns, keys } = this.#parts;
     const requests = await requestsOf(call, this.#parts).catch(() => undefined);
     if (requests === undefined) return;
-    const request = { ...this.#receipt(keys.ofCall(call), slotOfGroup(requests)), fence: true };
+    const request = { ...this.#receipt(keys.ofCall(call), slotOfAtomic(requests)), fence: true };
     try {
       await turns.persistently(() => keeper.caller.call("workflow.receipt", request));
     } catch (error) {
@@ -138,23 +138,23 @@ export class AtomicSteps {
   }
 }
 
-function slotOfGroup(requests: readonly AnyRequest[]): number {
-  const { slot } = placeOfGroup(requests);
+function slotOfAtomic(requests: readonly AnyRequest[]): number {
+  const { slot } = placeOfAtomic(requests);
   return typeof slot === "number" ? slot : 0;
 }
 
-/** Rejects with {@link GroupFailure}. */
+/** Rejects with {@link AtomicFailure}. */
 async function requestsOf(call: AtomicCall, { keeper, keys }: AtomicParts): Promise<AnyRequest[]> {
   try {
     if (call.type === "task")
       return [{ verb: "workflow.pushtask", request: await pushRequestOf(call, keys) }];
     return await requestsOfAtomic(call, keeper);
   } catch (cause) {
-    throw new GroupFailure("", { cause });
+    throw new AtomicFailure("", { cause });
   }
 }
 
-/** The error as a {@link GroupFailure}, if the user's operations caused it. */
+/** The error as a {@link AtomicFailure}, if the user's operations caused it. */
 function classifyError(thrown: unknown, { type }: AtomicCall): unknown {
   const error = thrown instanceof Unstored ? thrown.cause : thrown;
   if (!(error instanceof TrubaError)) return thrown;
@@ -162,10 +162,10 @@ function classifyError(thrown: unknown, { type }: AtomicCall): unknown {
   // The first operation is the turn or the receipt.
   const isRunLost = refusal?.index === 0 || error.code === "CLOSED" || isSessionLoss(error.code);
   if (isRunLost || isNodeFull(error) || isTriedAgain(thrown)) return thrown;
-  if (refusal === undefined) return new GroupFailure("", { cause: error });
+  if (refusal === undefined) return new AtomicFailure("", { cause: error });
   const text =
     type === "task"
       ? withLibraryAdvice(refusal.code, refusal.text)
       : `operation ${refusal.index - 1} was refused, nothing was applied: ${refusal.text}`;
-  return new GroupFailure("", { cause: new TrubaError(refusal.code as TrubaError["code"], text) });
+  return new AtomicFailure("", { cause: new TrubaError(refusal.code as TrubaError["code"], text) });
 }

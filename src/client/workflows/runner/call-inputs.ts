@@ -51,7 +51,7 @@ export function payloadOfTask(call: TaskAsk): Promise<Uint8Array> {
 }
 
 export function requestsOfAtomic(call: AtomicAsk, keeper: SessionKeeper): Promise<AnyRequest[]> {
-  return (call.encoded ??= recordGroup(call, keeper));
+  return (call.encoded ??= recordAtomic(call, keeper));
 }
 
 async function encodePayload({ definition, value }: TaskAsk): Promise<Uint8Array> {
@@ -59,7 +59,7 @@ async function encodePayload({ definition, value }: TaskAsk): Promise<Uint8Array
   return payload === value && isBytes(payload) ? new Uint8Array(payload) : payload;
 }
 
-async function recordGroup({ record }: AtomicAsk, keeper: SessionKeeper): Promise<AnyRequest[]> {
+async function recordAtomic({ record }: AtomicAsk, keeper: SessionKeeper): Promise<AnyRequest[]> {
   const group = new Group(keeper);
   Group.record(group, record);
   return Group.requestsOf(group);

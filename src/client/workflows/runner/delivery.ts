@@ -15,7 +15,7 @@ import { runText } from "../../../protocol/workflow-names.ts";
 import type { DeliveredRun } from "../../../protocol/verbs/workflow-verbs.ts";
 import type { HeldSession } from "../../sessions/held-session.ts";
 import { inStepSpan } from "../../traced-caller.ts";
-import { type AtomicCall, AtomicSteps, GroupFailure, isAtomic } from "./atomic-step.ts";
+import { type AtomicCall, AtomicSteps, AtomicFailure, isAtomic } from "./atomic-step.ts";
 import { encodeInput } from "./call-inputs.ts";
 import { type Call, isWork, stopperOf } from "./call-tree.ts";
 import { callText } from "./calls.ts";
@@ -404,7 +404,7 @@ export class RunDelivery {
         this.#atomics.apply(call),
       );
     } catch (error) {
-      if (!(error instanceof GroupFailure)) throw error;
+      if (!(error instanceof AtomicFailure)) throw error;
       isRecorded = await this.#recordRefusal(call, error.cause, startedAtMs);
     }
     this.#applying = [];

@@ -23,14 +23,14 @@ import { traceHeader, withTrace } from "../trace-header.ts";
 import { nestedFromWire } from "../wire.ts";
 
 /** The verbs allowed in a group. */
-const groupVerbs = partitionVerbs.filter(
+const atomicVerbs = partitionVerbs.filter(
   (verb) => kindOf(verb) === "write" || verb === "record.get",
 );
 
 const anyObject = map(anyJson(""), "");
 
 const member = object({
-  verb: choice(groupVerbs, "the verb to run"),
+  verb: choice(atomicVerbs, "the verb to run"),
   request: anyObject.with({ help: "same as the body of POST /v1/{verb}" }),
 });
 
@@ -48,7 +48,7 @@ const body = {
 };
 
 /** A malformed request gets its own error; a failure on apply becomes the cause of EXECABORT. */
-const formErrors = [...new Set(groupVerbs.flatMap((verb) => verbs[verb].errors))].filter(
+const formErrors = [...new Set(atomicVerbs.flatMap((verb) => verbs[verb].errors))].filter(
   (code) => errorTable[code].status === 400,
 );
 
@@ -84,7 +84,7 @@ export function batchRoute(requests: Requests): Route {
 }
 
 /** One object per verb, since `fromWire` keeps the check of each. */
-const jsonFields = new Map(groupVerbs.map((verb) => [verb, jsonFieldsOf(verb)]));
+const jsonFields = new Map(atomicVerbs.map((verb) => [verb, jsonFieldsOf(verb)]));
 
 function requestsOf(call: HttpCall): readonly AnyRequest[] {
   const { requests } = call.json as ValuesOf<typeof body>;

@@ -84,7 +84,7 @@ async function deleteAll({ node, clock }: ServerContext): Promise<void> {
       if (keys.length === 0) continue;
       const group = { count: keys.length, operations: () => keys.map(deletion) };
       const outcome = await new Promise<Outcome>((resolve) => {
-        route.submitGroup(group, { settle: (_tag, settled) => resolve(settled) }, 0);
+        route.submitAtomic(group, { settle: (_tag, settled) => resolve(settled) }, 0);
       });
       if (outcome.kind === "error") throw errorOf(outcome);
       deleted += keys.length;
