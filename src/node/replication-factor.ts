@@ -94,11 +94,6 @@ export class ReplicationFactor {
     this.#write = write;
   }
 
-  /** Returns the effective factor for a cluster with this many nodes. */
-  effectiveFor(nodes: number): number {
-    return isExplicit(this.#stored) ? this.#stored.replicationFactor : Math.min(nodes, defaultMax);
-  }
-
   /** The explicitly set factor, or `undefined`. */
   get explicitFactor(): number | undefined {
     return isExplicit(this.#stored) ? this.#stored.replicationFactor : undefined;

@@ -10,28 +10,26 @@ import {
   type StoredReplicationFactor,
 } from "../../src/node/replication-factor.ts";
 
-const among = (stored: StoredReplicationFactor): number[] => {
-  const factor = new ReplicationFactor(stored, () => {});
-  return [1, 2, 3, 4, 7].map((nodes) => factor.effectiveFor(nodes));
-};
+const explicit = (stored: StoredReplicationFactor) =>
+  new ReplicationFactor(stored, () => {}).explicitFactor;
 
 suite("the replication factor", () => {
-  test("the default replication factor is the number of nodes, at most 3", () => {
-    assert.deepEqual(among(firstReplicationFactor(undefined)), [1, 2, 3, 3, 3]);
-    assert.deepEqual(among(firstReplicationFactor(3)), [3, 3, 3, 3, 3]);
-    assert.deepEqual(among(firstReplicationFactor(5)), [5, 5, 5, 5, 5]);
+  test("only an option makes the replication factor explicit", () => {
+    assert.equal(explicit(firstReplicationFactor(undefined)), undefined);
+    assert.equal(explicit(firstReplicationFactor(3)), 3);
+    assert.equal(explicit(firstReplicationFactor(5)), 5);
   });
 
   test("P10: in the first version's data, a stored factor of 3 means the default and others are kept", () => {
-    assert.deepEqual(among({ replicationFactor: 3 }), [1, 2, 3, 3, 3]);
-    assert.deepEqual(among({ replicationFactor: 2 }), [2, 2, 2, 2, 2]);
+    assert.equal(explicit({ replicationFactor: 3 }), undefined);
+    assert.equal(explicit({ replicationFactor: 2 }), 2);
   });
 
   test("a later start may set an unset replication factor, but may not contradict a stored one", () => {
     const unnamed = firstReplicationFactor(undefined);
     assert.equal(laterReplicationFactor(unnamed, undefined), unnamed);
-    assert.deepEqual(among(laterReplicationFactor(unnamed, 2)), [2, 2, 2, 2, 2]);
-    assert.deepEqual(among(laterReplicationFactor({ replicationFactor: 3 }, 3)), [3, 3, 3, 3, 3]);
+    assert.equal(explicit(laterReplicationFactor(unnamed, 2)), 2);
+    assert.equal(explicit(laterReplicationFactor({ replicationFactor: 3 }, 3)), 3);
     const named = firstReplicationFactor(2);
     assert.equal(laterReplicationFactor(named, 2), named);
     assert.throws(() => laterReplicationFactor(named, 4), {
@@ -48,12 +46,12 @@ suite("the replication factor", () => {
       stored = changed;
     });
     assert.throws(() => factor.set(readReplicationFactor("5")), { code: "DISKFULL" });
-    assert.equal(factor.effectiveFor(1), 2);
+    assert.equal(factor.explicitFactor, 2);
     full = false;
     factor.set(readReplicationFactor("5"));
-    assert.equal(factor.effectiveFor(1), 5);
-    assert.deepEqual(among(laterReplicationFactor(stored, 2)), [5, 5, 5, 5, 5]);
-    assert.deepEqual(among(laterReplicationFactor(stored, undefined)), [5, 5, 5, 5, 5]);
+    assert.equal(factor.explicitFactor, 5);
+    assert.equal(explicit(laterReplicationFactor(stored, 2)), 5);
+    assert.equal(explicit(laterReplicationFactor(stored, undefined)), 5);
     assert.throws(() => laterReplicationFactor(stored, 3), { code: "BADCONFIG" });
   });
 
@@ -66,7 +64,7 @@ suite("the replication factor", () => {
       new ReplicationFactor(stored, (changed) => (stored = changed)).set(
         readReplicationFactor("1"),
       );
-      assert.deepEqual(among(laterReplicationFactor(stored, 2)), [1, 1, 1, 1, 1]);
+      assert.equal(explicit(laterReplicationFactor(stored, 2)), 1);
     }
   });
 

@@ -28,7 +28,7 @@ export interface RaftGroup {
   readonly raft: Raft;
   /**
    * Handles another replica's message; responses are sent in the node's next turn. A `snapshot`
-   * message goes to the listener of `RaftLog.onSnapshot`, which fetches the checkpoint. Messages
+   * message is ignored: it counts only with its checkpoint, in `RaftLog.installing`. Messages
    * are dropped before the replica starts and after it stops.
    */
   step(message: Message): void;

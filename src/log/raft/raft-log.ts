@@ -87,7 +87,6 @@ export class RaftLog implements SharedLog, RaftGroupReplica {
   #reset: ResetWaiter | undefined;
   #stopped: TrubaError | undefined;
   #listener: () => void = () => {};
-  #onSnapshot: (message: Message) => void = () => {};
   #onRemoved: () => void = () => {};
   /** Whether the listener must be notified at the end of this turn. */
   #shouldNotify = false;
@@ -227,16 +226,8 @@ export class RaftLog implements SharedLog, RaftGroupReplica {
   // Installing a peer's checkpoint
 
   /**
-   * Sets the listener for the announcement of a needed checkpoint. It must fetch the checkpoint,
-   * call {@link installing}, durably replace the state, and then call {@link resetTo}.
-   */
-  onSnapshot(listener: (message: Message) => void): void {
-    this.#onSnapshot = listener;
-  }
-
-  /**
    * Offers the checkpoint in `message`, or the later `checkpoint`. If it returns true, the replica
-   * pauses until {@link resetTo}, which must follow. Throws like `Raft.agreesWithLeader`.
+   * pauses; the caller must durably replace the state, and then call {@link resetTo}. Throws like `Raft.agreesWithLeader`.
    */
   installing(message: Message, checkpoint?: CheckpointPoint): boolean {
     const host = this.#host;
@@ -283,10 +274,6 @@ export class RaftLog implements SharedLog, RaftGroupReplica {
 
   get checkpoint(): CheckpointPoint {
     return must(this.#host, "the group has not started").checkpoint;
-  }
-
-  snapshotArrived(message: Message): void {
-    if (message.snapshot !== undefined && this.#installing === undefined) this.#onSnapshot(message);
   }
 
   touch(): void {

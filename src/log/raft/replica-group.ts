@@ -35,7 +35,6 @@ export interface RaftGroupReplica {
   readonly checkpoint: CheckpointPoint;
   /** Waiters for configuration changes to be applied. */
   readonly changes: PendingEntries<Configuration>;
-  snapshotArrived(message: Message): void;
   /** Requests a turn, because the core has work. */
   touch(): void;
 }
@@ -66,10 +65,7 @@ export class ReplicaGroup implements RaftGroup {
     if (core === undefined) return;
     if (message.type === messageTypes.preVote && this.#replica.isVoting) return;
     if (message.type === messageTypes.append && this.#replica.isBacklogged) return;
-    if (message.type === messageTypes.snapshot) {
-      this.#replica.snapshotArrived(message);
-      return;
-    }
+    if (message.type === messageTypes.snapshot) return;
     const isOrdered = message.type === messageTypes.propose && core.role === roles.leader;
     core.step(isOrdered ? { ...message, entries: message.entries.map(this.#stamped) } : message);
     this.#replica.touch();

@@ -63,10 +63,10 @@ suite("RaftLog: a replica that fell behind", () => {
     const progress = (): number => group.status().progress.get(away)?.match ?? 0;
     const before = progress();
     const announced = new Promise<void>((resolve) => {
-      log.onSnapshot((message) => {
+      cluster.install = (message) => {
         assert.ok(log.installing(message, { position, token }));
         resolve();
-      });
+      };
     });
     cluster.heal();
     await cluster.tick(30);

@@ -84,7 +84,6 @@ export class LogCluster {
     this.#down.delete(replica);
     const log = this.log(replica);
     if (from !== undefined) log.readFrom(from.position, from.token, from.installed);
-    log.onSnapshot((message) => this.#install(replica, message));
     disk.logs.start();
     await this.settle();
   }
@@ -187,7 +186,8 @@ export class LogCluster {
       if (message.type === messageTypes.snapshot) this.log(from).group.snapshotSent(to, false);
       return;
     }
-    this.log(to).group.step(message);
+    if (message.type === messageTypes.snapshot) this.install(message);
+    else this.log(to).group.step(message);
     this.#observe();
   }
 
@@ -199,7 +199,8 @@ export class LogCluster {
   }
 
   /** Installs the sender's newest checkpoint, as the transport would. */
-  #install(replica: ReplicaId, message: Message): void {
+  install(message: Message): void {
+    const replica = message.to;
     const log = this.log(replica);
     const source = this.log(message.from).group;
     const checkpoint = source.checkpointToken();
