@@ -3,7 +3,7 @@
  *
  *   node --import tsx test/all.ts                            all but those in test/processes/
  *   node --import tsx test/all.ts wal cli/                   files whose path has one of the words
- *   node --import tsx test/all.ts --files a.test.ts b/c.test.ts   these, also in test/processes/
+ *   node --import tsx test/all.ts --files wal/wal.test.ts    these files, also in test/processes/
  *   node --import tsx test/all.ts --postgres client/records  with the log in a new PostgreSQL server
  *   node --import tsx --test-name-pattern=P7 test/all.ts     tests whose title matches
  */

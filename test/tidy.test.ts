@@ -19,20 +19,27 @@ suite("the style of the repository", () => {
     assert.equal(findings.length, 0, `\n${findings.join("\n")}\n`);
   });
 
-  test("every page, heading and rule id that code or docs refer to exists", () => {
+  test("every file, heading and rule id that code or docs refer to exists", () => {
     const findings = checkReferences(root, sources).map(findingText);
     assert.equal(findings.length, 0, `\n${findings.join("\n")}\n`);
   });
 
-  test("reports references to missing pages, headings and rules", () => {
+  test("reports references to missing files, headings and rules", () => {
     const lines = [
       "docs/nothing.md",
       "docs/inside/raft.md#nothing",
       "(P11)",
       "(P4, D99)",
       "DESIGN §4",
+      "see node/requests.ts",
+      "`src/node/store`",
     ];
-    const fine = ["docs/inside/raft.md#invariants", "(P1, P10; S3)", "a P99 of 5 ms"];
+    const fine = [
+      "docs/inside/raft.md#invariants",
+      "(P1, P10; S3)",
+      "a P99 of 5 ms",
+      "node/turns.ts, `src/node/`",
+    ];
     const source = new Source(
       "src/base/a.ts",
       [...lines, ...fine].map((one) => `// ${one}`).join("\n"),
@@ -41,7 +48,7 @@ suite("the style of the repository", () => {
       checkReferences(root, [source])
         .filter(({ path }) => path === source.path)
         .map(({ line }) => line),
-      [1, 2, 3, 4, 5],
+      [1, 2, 3, 4, 5, 6, 7],
     );
   });
 
@@ -88,6 +95,12 @@ const planted = [
     path: "src/client/a.ts",
     text: `/** A. */\nimport { a } from "../protocol/a.ts";\nimport { b } from "../raft/b.ts";\nexport const c = [a, b];\n`,
     finds: ["3: floor"],
+  },
+  {
+    title: "the core does not import the library, directly or through deliveries",
+    path: "src/node/a.ts",
+    text: `/** A. */\nexport * from "../client/a.ts";\nexport * from "../delivery/b.ts";\n`,
+    finds: ["2: floor", "3: floor"],
   },
   {
     title: "the demo imports the library as an application does",

@@ -1,4 +1,4 @@
-/** A spread cluster as the general workload (cluster/workload.ts) and its checkers see it. */
+/** A spread cluster as the general workload (workloads/workload.ts) and its checkers see it. */
 import type { Node } from "../../src/node/node.ts";
 import type { ClusterPort, Oracle } from "../cluster/cluster-port.ts";
 import { LogTimes } from "../cluster/checkers/log-times.ts";

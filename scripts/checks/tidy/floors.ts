@@ -21,7 +21,7 @@ const floors: Readonly<Record<string, number>> = {
   documents: 5,
   postgres: 5,
   cluster: 6,
-  delivery: 6,
+  delivery: 7,
   node: 7,
   server: 8,
   embedded: 9,
@@ -32,6 +32,9 @@ const floors: Readonly<Record<string, number>> = {
 const narrow: Readonly<Record<string, readonly string[]>> = {
   client: ["base", "protocol", "slots", "patch"],
 };
+
+/** The only folders that import the library. `delivery` is a worker that is built on it. */
+const libraryUsers = ["delivery", "embedded", "cli"];
 
 /**
  * Directories that may load another one only lazily, by `import()`, so that the library's entry
@@ -95,6 +98,8 @@ function refusal(from: string, to: string, isOnDemand: boolean): string | undefi
     return `${from} may import floors 0 to ${nodeFloor}; src/${toFolder} is on floor ${toFloor}`;
   }
   if (fromFolder === toFolder) return undefined;
+  if (toFolder === "client" && !libraryUsers.includes(fromFolder))
+    return `src/${fromFolder} must not import the library; move what both need to base or protocol`;
   const only = narrow[fromFolder];
   if (only !== undefined && !only.includes(toFolder)) {
     return `src/${fromFolder} may import ${only.join(", ")} only, not src/${toFolder}`;

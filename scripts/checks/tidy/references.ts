@@ -1,11 +1,12 @@
 /**
- * Checks that every page, heading, promise (`P1` to `P10`) and numbered statement cited by code,
+ * Checks that every file, heading, promise (`P1` to `P10`) and numbered statement cited by code,
  * tests or docs exists. Code cites a heading as `docs/inside/raft.md#invariants`, and a promise or
  * statement by its number alone.
  */
 import { existsSync, readFileSync, readdirSync } from "node:fs";
-import { join, posix } from "node:path";
+import { join, posix, sep } from "node:path";
 import type { Finding, Source } from "./source.ts";
+import { sourceFolders } from "./tidy.ts";
 
 /** A text that may refer to pages. */
 type Text = Pick<Source, "path" | "lines">;
@@ -22,16 +23,19 @@ const definitions = [
 export function checkReferences(root: string, sources: readonly Source[]): Finding[] {
   const pages = new Pages(root);
   const known = new Set(ruleIds(pages));
+  const paths = pathEndings(root);
   return [...sources, ...pages.all()]
     .filter(({ path }) => !path.startsWith("scripts/checks/tidy/") && path !== "test/tidy.test.ts")
     .flatMap((text) =>
       text.lines.flatMap((line, at) =>
-        problemsOf(line, text, pages, known).map((problem) => ({
-          path: text.path,
-          line: at + 1,
-          rule: "reference",
-          text: problem,
-        })),
+        [...problemsOf(line, text, pages, known), ...missingPaths(line, text, paths)].map(
+          (problem) => ({
+            path: text.path,
+            line: at + 1,
+            rule: "reference",
+            text: problem,
+          }),
+        ),
       ),
     );
 }
@@ -42,6 +46,34 @@ export function ruleIds(pages: Pages): readonly string[] {
     [...pages.text(page).matchAll(defined)].map(([, id = ""]) => id),
   );
   return [...new Set(ids)];
+}
+
+/** A TypeScript file is cited by any end of its path, and a folder by its path in backticks. */
+const citedFile = /(?<![\w./*-])(?!examples\/)[a-z][a-z\d/-]*(?:\.test)?\.tsx?\b/g;
+const citedFolder = /(?<=`)(?:src|test|scripts|bench|simulator)\/[a-z/-]*[a-z](?=\/?`)/g;
+
+/** The other pages describe the files of users. */
+const pageAboutSources = /^(CONTRIBUTING|bench\/README|docs\/(ARCHITECTURE|inside\/.*))\.md$/;
+
+function missingPaths(line: string, { path }: Text, paths: ReadonlySet<string>): string[] {
+  const isProse = path.endsWith(".md") ? pageAboutSources.test(path) : /^\s*(\/[/*]|\*)/.test(line);
+  if (!isProse) return [];
+  return [citedFile, citedFolder]
+    .flatMap((pattern) => line.match(pattern) ?? [])
+    .filter((cited) => !paths.has(cited))
+    .map((cited) => `there is no file or folder ${cited}`);
+}
+
+/** For `src/node/turns.ts` also `node/turns.ts` and `turns.ts`. */
+function pathEndings(root: string): ReadonlySet<string> {
+  const endings = new Set<string>();
+  for (const folder of sourceFolders) {
+    for (const name of readdirSync(join(root, folder), { recursive: true, encoding: "utf8" })) {
+      const parts = [folder, ...name.split(sep)];
+      for (const at of parts.keys()) endings.add(parts.slice(at).join("/"));
+    }
+  }
+  return endings;
 }
 
 function problemsOf(

@@ -10,7 +10,7 @@ import { Source } from "./source.ts";
 import type { Finding } from "./source.ts";
 import { checkStyle } from "./style.ts";
 
-const folders = ["src", "simulator", "test", "bench", "scripts", "web"];
+export const sourceFolders = ["src", "simulator", "test", "bench", "scripts", "web"];
 
 /** All checks over all sources, in the order of files and lines. */
 export function checkAll(sources: readonly Source[]): Finding[] {
@@ -29,7 +29,7 @@ export function findingText(finding: Finding): string {
 /** Reads the sources of the repository in `root`. */
 export function readSources(root: string): Source[] {
   const sources: Source[] = [];
-  for (const folder of folders) {
+  for (const folder of sourceFolders) {
     for (const name of readdirSync(join(root, folder), { recursive: true, encoding: "utf8" })) {
       if (!/\.(tsx?|mjs)$/.test(name)) continue;
       const path = `${folder}/${name.split(sep).join("/")}`;
