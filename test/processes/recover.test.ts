@@ -1,4 +1,4 @@
-/** Runs `truba recover` as an operator would. node/backup/recover.test.ts covers more errors. */
+/** Runs `truba recover` as an operator would. recover-errors.test.ts covers more errors. */
 import assert from "node:assert/strict";
 import * as fs from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-/** Runs `truba restore --members` as an operator would. See also node/backup/spread-backup.test.ts. */
+/** Runs `truba restore --members` as an operator would. See also spread-backup.test.ts. */
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { suite, test } from "node:test";
