@@ -3,7 +3,7 @@
  * return a {@link Truba} and accept the same definitions. Browsers get `browser.ts`.
  */
 export { open } from "./embedded/open.ts";
-export type { MemoryOptions, OpenOptions } from "./embedded/open-options.ts";
+export type { MemoryOptions, OpenOptions, SessionKind } from "./embedded/open-options.ts";
 export type { LogConnection } from "./embedded/log-connection.ts";
 export {
   type BackupResult,
@@ -13,6 +13,7 @@ export {
   type ListenToken,
 } from "./embedded/embedded-truba.ts";
 export { connect, type ConnectOptions } from "./embedded/connect.ts";
+export type { Logger } from "./base/logger.ts";
 export type { TlsTrust } from "./base/network/network.ts";
 export type { Clock, Timer } from "./base/time/clock.ts";
 export { VirtualClock } from "./base/time/virtual-clock.ts";

@@ -109,8 +109,10 @@ suite("the package's entry points", () => {
       "ListenToken",
       "Listening",
       "LogConnection",
+      "Logger",
       "MemoryOptions",
       "OpenOptions",
+      "SessionKind",
       "Timer",
       "TlsTrust",
       "VirtualClock",
@@ -120,6 +122,19 @@ suite("the package's entry points", () => {
       "Fetch",
       "HttpConnectOptions",
     ]);
+  });
+
+  test("users can import each type that a public member names", () => {
+    const ofOpenTelemetry = ["Span", "SpanContext", "Tracer"];
+    const importable = new Set([...names.flat(), ...ofOpenTelemetry]);
+    const hidden = library
+      .flatMap(({ members }) => members)
+      .flatMap(({ path, type, parameters = [] }) => {
+        const signature = [type, ...parameters.map((each) => each.type)].join(" ");
+        const own = ownNames(path);
+        return signature.split(/\W+/).filter((name) => own.includes(name) && !importable.has(name));
+      });
+    assert.deepEqual(hidden, []);
   });
 
   // An overload without a docstring shares that of the first signature.
@@ -139,7 +154,7 @@ suite("the package's entry points", () => {
   });
 
   test("every function and method has an @example", () => {
-    const calledByTruba = ["Clock", "SqlTransaction"];
+    const calledByTruba = ["Clock", "Logger", "SqlTransaction", "ValueCodec"];
     const missing = methods.filter(
       ({ owner, example }) => example === "" && !calledByTruba.includes(owner),
     );
@@ -149,3 +164,14 @@ suite("the package's entry points", () => {
     );
   });
 });
+
+/** The types that a file declares, or imports from another file of the package. */
+function ownNames(path: string): readonly string[] {
+  const declared = /^(?:export )?(?:type|interface|class) \w+|^import [^;]* from "\./gm;
+  return (
+    readFileSync(join(root, path), "utf8")
+      .match(declared)
+      ?.join(" ")
+      .match(/\b[A-Z]\w+/g) ?? []
+  );
+}

@@ -6,7 +6,8 @@ import { suite, test } from "node:test";
 import { must } from "../src/base/assert.ts";
 import type { Outcome } from "../src/machines/outcome.ts";
 import { kindsOperation } from "../src/machines/sessions/session-operation.ts";
-import type { Lease, SessionHandle, TaskState } from "../src/protocol/verbs/requests.ts";
+import type { TaskState } from "../src/protocol/results/queue-results.ts";
+import type { Lease, SessionHandle } from "../src/protocol/verbs/requests.ts";
 import { QueueWorld } from "./machines/queues/queue-world.ts";
 import {
   SessionReplica,

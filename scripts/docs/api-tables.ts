@@ -101,7 +101,6 @@ function shortType(type: string): string {
   return type
     .replaceAll(/readonly | & (CallLimits|WriteOptions)/g, "")
     .replaceAll(/\w+\["(\w+)"\]\["(in|out)"\]/g, "$1")
-    .replaceAll(/ResponseOf<[^>]*>/g, "object")
     .replaceAll(/\b(?!Promise|Later|AsyncIter)(\w+)<(?:[^<>]|<[^<>]*>)*>/g, "$1")
     .replaceAll(/\{.*\}/g, (literal) =>
       literal

@@ -4,12 +4,13 @@ import { dirname, join, relative } from "node:path";
 import { parseSync } from "oxc-parser";
 import type {
   Class,
+  ClassElement,
   Comment,
   Function as FunctionNode,
   ParamPattern,
   Program,
   Span,
-  TSInterfaceDeclaration,
+  TSSignature,
 } from "oxc-parser";
 
 // @inputs src/
@@ -100,9 +101,13 @@ function declarationOf({ name, file }: Exported): Declaration {
   const [first] = statements;
   if (first === undefined) throw new Error(`${file} declares no function, class or type ${name}`);
   const members = statements.flatMap(({ node, docstring }) => {
-    if (node.type === "TSInterfaceDeclaration") return membersOf(source, node);
+    if (node.type === "TSTypeAliasDeclaration") return objectMembers(source, name);
+    if (node.type === "TSInterfaceDeclaration") {
+      const bases = node.extends.flatMap((base) => objectMembers(source, textOf(source, base)));
+      return [...bases, ...membersOf(source, node.body.body)];
+    }
     if (node.type === "ClassDeclaration")
-      return [...inheritedBy(source, node), ...membersOf(source, node)];
+      return [...inheritedBy(source, node), ...membersOf(source, node.body.body)];
     // Callers cannot see the implementation of overloads.
     if (!("params" in node) || (node.body !== null && node !== first.node)) return [];
     return { name, ...docstring, ...signatureOf(source, node) };
@@ -111,9 +116,9 @@ function declarationOf({ name, file }: Exported): Declaration {
 }
 
 /** Omits constructors, symbols, and members that are static, protected, private or `@internal`. */
-function membersOf(source: Source, { body }: Class | TSInterfaceDeclaration): Member[] {
+function membersOf(source: Source, nodes: readonly (ClassElement | TSSignature)[]): Member[] {
   const members: Member[] = [];
-  for (const node of body.body) {
+  for (const node of nodes) {
     if (!("key" in node) || node.key.type !== "Identifier") continue;
     if (node.computed || node.static || node.accessibility) continue;
     const member = { name: node.key.name, ...docstringOf(source, node) };
@@ -131,6 +136,16 @@ function membersOf(source: Source, { body }: Class | TSInterfaceDeclaration): Me
     }
   }
   return members;
+}
+
+/** The members of `export type NAME = { … }`, if the file has such a declaration. */
+function objectMembers(source: Source, name: string): Member[] {
+  return source.program.body.flatMap((statement) => {
+    const node = statement.type === "ExportNamedDeclaration" ? statement.declaration : null;
+    if (node?.type !== "TSTypeAliasDeclaration" || node.id.name !== name) return [];
+    const type = node.typeAnnotation;
+    return type.type === "TSTypeLiteral" ? membersOf(source, type.members) : [];
+  });
 }
 
 /** The members of an abstract base class, which has no entry of its own. */

@@ -1,7 +1,7 @@
 /** What could be observed of one program from outside. No history is ever read. */
 import type { Clock } from "../../src/base/time/clock.ts";
 import type { SeenRun, SeenStep } from "../../src/client/workflows/workflows.ts";
-import type { RetriedCall } from "../../src/protocol/verbs/workflow-verbs.ts";
+import type { RetriedCall } from "../../src/protocol/results/workflow-results.ts";
 import type { Plan } from "./program.ts";
 
 /** A call of the run `id`, named as in `get`. */

@@ -1,5 +1,5 @@
 /** Judges retries: what the ledger saw must be what the operator asked for and the dry run listed. */
-import type { RetriedCall } from "../../src/protocol/verbs/workflow-verbs.ts";
+import type { RetriedCall } from "../../src/protocol/results/workflow-results.ts";
 import {
   type CallId,
   callText,

@@ -1,8 +1,12 @@
 /** Structured logging. The command line uses pino; programs and tests may pass any logger. */
 export interface Logger {
+  /** Details for finding a fault. */
   debug(fields: object, message: string): void;
+  /** Normal events, such as a start. */
   info(fields: object, message: string): void;
+  /** Problems that may need action, such as a failed handler. */
   warn(fields: object, message: string): void;
+  /** Failures of the node, such as an emergency stop. */
   error(fields: object, message: string): void;
 }
 

@@ -16,13 +16,8 @@ import type { ProcessHold } from "../base/time/process-hold.ts";
 import { type Random, randomUuid } from "../base/random.ts";
 import type { Accepted } from "../protocol/documents.ts";
 import { reasonOf } from "../protocol/reason.ts";
-import type {
-  AnyRequest,
-  QueueSettings,
-  RequestOf,
-  ResponseOf,
-  Verb,
-} from "../protocol/verbs/requests.ts";
+import type { QueueSettings } from "../protocol/results/queue-results.ts";
+import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../protocol/verbs/requests.ts";
 import { stackOf } from "../protocol/stack.ts";
 import { verbs } from "../protocol/verbs/verbs.ts";
 import { pause } from "../base/time/pause.ts";

@@ -8,12 +8,8 @@ import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { present } from "../base/present.ts";
 import { slotOf } from "../slots/slots.ts";
-import {
-  type Int64,
-  policyDefaults,
-  type QueueOrder,
-  type QueueSettings,
-} from "../protocol/verbs/requests.ts";
+import type { QueueOrder, QueueSettings } from "../protocol/results/queue-results.ts";
+import { type Int64, policyDefaults } from "../protocol/verbs/requests.ts";
 import { type Duration, optionalMs } from "./duration.ts";
 import { nameGiven, type NamesOf, optionsOf } from "./options.ts";
 import { policiesOf, policyOptionNames, type Rate } from "./queues/queue-policies.ts";
@@ -22,11 +18,14 @@ import { rawValues, SchemaValues, type ValueCodec, acceptAll } from "./values.ts
 /** The input type of a definition without a schema: bytes, text, or a value stored as JSON. */
 export type RawIn = Uint8Array | string | number | boolean | null | object;
 type SchemaOrNone = StandardSchemaV1 | undefined;
-/** The input type. Tests for a member because, without `strict`, `undefined` matches any type. */
+/**
+ * The type that is written with a schema, or {@link RawIn} without one. Tests for a member because,
+ * without `strict`, `undefined` matches any type.
+ */
 export type InOf<S extends SchemaOrNone> = "~standard" extends keyof S
   ? StandardSchemaV1.InferInput<NonNullable<S>>
   : RawIn;
-/** The output type. */
+/** The type that is read with a schema, or bytes without one. */
 export type OutOf<S extends SchemaOrNone> = "~standard" extends keyof S
   ? StandardSchemaV1.InferOutput<NonNullable<S>>
   : Uint8Array;
@@ -89,7 +88,7 @@ const queueNames: NamesOf<QueueOptions> = {
 };
 
 /** A queue, defined by {@link queue}. */
-export interface QueueDefinition<In, Out, Result = unknown> {
+export interface QueueDefinition<In, Out = In, Result = unknown> {
   readonly name: string;
   readonly settings: QueueSettings;
   readonly values: ValueCodec<In, Out>;
@@ -160,7 +159,7 @@ export interface SessionSettings {
 }
 
 /** A session kind, defined by {@link session}. */
-export interface SessionDefinition<In, Out> {
+export interface SessionDefinition<In, Out = In> {
   readonly kind: string;
   readonly settings: SessionSettings;
   readonly values: ValueCodec<In, Out>;
@@ -193,7 +192,7 @@ export function session<S extends SchemaOrNone = undefined>(
 }
 
 /** Records of one type, defined by {@link records}. */
-export interface RecordDefinition<In, Out> {
+export interface RecordDefinition<In, Out = In> {
   readonly values: ValueCodec<In, Out>;
 }
 

@@ -2,13 +2,8 @@
 import { type ErrorCode, TrubaError } from "../base/errors.ts";
 import { present } from "../base/present.ts";
 import { placedRecordKey } from "../slots/tags.ts";
-import type {
-  RequestOf,
-  ResponseOf,
-  SessionHandle,
-  StoredResponse,
-  Verb,
-} from "../protocol/verbs/requests.ts";
+import type { StoredResponse } from "../protocol/results/session-results.ts";
+import type { RequestOf, ResponseOf, SessionHandle, Verb } from "../protocol/verbs/requests.ts";
 import type { QueueDefinition, RecordDefinition, SessionDefinition } from "./definitions.ts";
 import { delayMsOf, type Duration, optionalDelayMs } from "./duration.ts";
 import { isSessionLoss, type SessionKeeper } from "./sessions/held-session.ts";
@@ -175,7 +170,7 @@ export class GroupRecords<In> {
 }
 
 /** Sessions of a kind in a group. */
-export class GroupSessions<In, Out> {
+export class GroupSessions<In, Out = In> {
   readonly #definition: SessionDefinition<In, Out>;
   readonly #keeper: SessionKeeper;
   readonly #record: RecordOne;
@@ -239,7 +234,7 @@ export class GroupSessions<In, Out> {
 }
 
 /** An owned session in a group. */
-export class GroupSession<In, Out> {
+export class GroupSession<In, Out = In> {
   readonly #session: Session<In, Out>;
   readonly #record: RecordOne;
 

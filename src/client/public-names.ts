@@ -7,15 +7,19 @@ export type { GroupRefusal } from "../protocol/channel.ts";
 export type { ConsoleHandler, ConsoleOptions } from "./console-options.ts";
 export type { Consumer, ConsumeOptions } from "./queues/consumer.ts";
 export {
+  type InOf,
   json,
+  type OutOf,
   queue,
   type QueueDefinition,
   type QueueOptions,
+  type RawIn,
   type RecordDefinition,
   records,
   session,
   type SessionDefinition,
   type SessionOptions,
+  type SessionSettings,
 } from "./definitions.ts";
 export type {
   DocumentChangeOptions,
@@ -30,7 +34,7 @@ export type {
   DocumentUpdate,
 } from "./documents/document-subscription.ts";
 export type { Duration } from "./duration.ts";
-export type { Group } from "./group.ts";
+export type { Group, Synchronous } from "./group.ts";
 export type {
   GroupQueue,
   GroupRecords,
@@ -49,6 +53,7 @@ export type {
   PushOptions,
   ReviveOptions,
   SearchOptions,
+  TaskChanges,
   TaskName,
   TaskOptions,
 } from "./queues/queue-options.ts";
@@ -72,12 +77,15 @@ export type { ResultOptions } from "./queues/task-ends.ts";
 export type { AckOptions, NackOptions, Task } from "./queues/task.ts";
 export type { ScheduleOptions, Schedules, SeenSchedule } from "./schedules.ts";
 export { Truba, type TrubaOptions } from "./truba.ts";
-export type { ReadableValue } from "./values.ts";
+export type { ReadableValue, ValueCodec } from "./values.ts";
 export type { TaskHandler, Worker, WorkOptions } from "./queues/worker.ts";
 export type {
   ChildOptions,
+  NamedSignal,
   Recorded,
   ScopeOptions,
+  SignalName,
+  SignalValue,
   StepContext,
   StepOptions,
   UnfinishedStepOptions,
@@ -88,19 +96,29 @@ export type {
   WorkflowFunction,
 } from "./workflows/context.ts";
 export {
+  type EventTypes,
   type NewRunOptions,
+  type SchemaTypes,
   type StartingOptions,
+  type ValueArguments,
+  type ValueTypes,
   workflow,
   type WorkflowDefinition,
   type WorkflowOptions,
   type WorkflowTypes,
+  type WorkflowValue,
 } from "./workflows/definition.ts";
 export { FatalError } from "./fatal-error.ts";
 export { RetryLater } from "./retry-later.ts";
 export type { RunEvent, RunEventsOptions } from "./workflows/event-reader.ts";
 export { Cancelled, TimeoutError } from "./workflows/errors.ts";
 export type { GroupWorkflows } from "./workflows/group-workflows.ts";
-export type { BlockedRun, WorkflowWorker, WorkflowWorkOptions } from "./workflows/worker.ts";
+export type {
+  BlockedRun,
+  FailingRun,
+  WorkflowWorker,
+  WorkflowWorkOptions,
+} from "./workflows/worker.ts";
 export type {
   CancelOptions,
   DryRun,
@@ -110,10 +128,20 @@ export type {
   SeenRun,
   SeenStep,
   Signalled,
-  Started,
   Workflows,
 } from "./workflows/workflows.ts";
-export type { RetriedCall, RunInfo, RunState } from "../protocol/verbs/workflow-verbs.ts";
+export type {
+  AwaitedCall,
+  RetriedCall,
+  RunError,
+  RunEventSource,
+  RunInfo,
+  RunningStep,
+  RunState,
+  Started,
+  WorkflowSettings,
+} from "../protocol/results/workflow-results.ts";
+export type { CallType } from "../protocol/workflow-history.ts";
 export type { Json, JsonArray, JsonObject } from "../base/json.ts";
 export type {
   Accepted,
@@ -134,15 +162,20 @@ export type {
 export type { Int64 } from "../protocol/verbs/field.ts";
 export type { KeyPlace, ListedNode } from "../protocol/heartbeat.ts";
 export type {
-  KindInfo,
+  QueueImplementation,
+  QueueOrder,
+  QueueSettings,
   QueueStats,
+  TaskFailure,
+  TaskState,
+} from "../protocol/results/queue-results.ts";
+export type {
+  KindInfo,
   SessionInfo,
   SessionState,
   StoredResponse,
-  TaskFailure,
-  TaskState,
-} from "../protocol/verbs/requests.ts";
-export type { ScheduleInfo } from "../protocol/verbs/schedule-verbs.ts";
+} from "../protocol/results/session-results.ts";
+export type { Fired, ScheduleInfo } from "../protocol/results/schedule-results.ts";
 export type { InboxReceipt, InTransaction, ResultIn } from "./queues/transaction.ts";
 export type { SqlTransaction } from "../protocol/insertion.ts";
 export type { AnyTransaction } from "./queues/transaction-libraries.ts";

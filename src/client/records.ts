@@ -61,7 +61,7 @@ export interface RecordValue<Out> extends ReadableValue {
  * A key-value store. A key is 1 to 512 bytes of UTF-8; keys with the same `{tag}` share a
  * partition. Keys that are version 4 UUIDs may be in upper case.
  */
-export class Records<In, Out> {
+export class Records<In, Out = In> {
   readonly #definition: RecordDefinition<In, Out>;
   readonly #caller: Caller;
 

@@ -1,6 +1,6 @@
 /** The schedules of one queue, session kind or workflow. */
-import type { Int64, RequestOf, ResponseOf } from "../protocol/verbs/requests.ts";
-import type { ScheduleInfo } from "../protocol/verbs/schedule-verbs.ts";
+import type { Int64, RequestOf } from "../protocol/verbs/requests.ts";
+import type { ScheduleInfo, Fired, ScheduleFields } from "../protocol/results/schedule-results.ts";
 import {
   type Caller,
   type CallLimits,
@@ -48,7 +48,7 @@ const createNames: NamesOf<ScheduleOptions> = {
 };
 
 /** A schedule with its value. */
-export interface SeenSchedule<Out> extends Omit<ResponseOf<"schedule.get">, "payload"> {
+export interface SeenSchedule<Out> extends ScheduleFields {
   /** Throws TrubaError BADVALUE if it does not fit the schema. */
   readonly value: Out;
 }
@@ -56,7 +56,7 @@ export interface SeenSchedule<Out> extends Omit<ResponseOf<"schedule.get">, "pay
 type ScheduleOwner = Pick<RequestOf<"schedule.get">, "queue" | "kind" | "workflow">;
 
 /** Schedules push a task, open a session for its handler or start a run, once at each due time. */
-export class Schedules<In, Out> {
+export class Schedules<In, Out = In> {
   readonly #target: ScheduleOwner;
   readonly #values: ValueCodec<In, Out>;
   readonly #caller: Caller;
@@ -142,7 +142,7 @@ export class Schedules<In, Out> {
    * `session` or the run's `id`.
    * @example const { task } = await emails.schedules.run("digest");
    */
-  async run(name: string, options?: WriteOptions): Promise<ResponseOf<"schedule.run">> {
+  async run(name: string, options?: WriteOptions): Promise<Fired> {
     const given = optionsOf(options, writeNames, "run");
     return this.#caller.call("schedule.run", this.#named(name), given);
   }

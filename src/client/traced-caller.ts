@@ -7,13 +7,8 @@ import { TrubaError } from "../base/errors.ts";
 import { isError } from "../base/realm.ts";
 import { shown } from "../base/shown-value.ts";
 import { reasonOf } from "../protocol/reason.ts";
-import type {
-  AnyRequest,
-  QueueSettings,
-  RequestOf,
-  ResponseOf,
-  Verb,
-} from "../protocol/verbs/requests.ts";
+import type { QueueSettings } from "../protocol/results/queue-results.ts";
+import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../protocol/verbs/requests.ts";
 import { isTraceparent } from "../protocol/traceparent.ts";
 import { verbs } from "../protocol/verbs/verbs.ts";
 import { Caller, type WriteOptions } from "./caller.ts";

@@ -7,8 +7,8 @@ import { limits } from "../base/limits.ts";
 import { present } from "../base/present.ts";
 import { HeldSet } from "../base/time/process-hold.ts";
 import type { KeyPlace } from "../protocol/heartbeat.ts";
-import type { QueueStats } from "../protocol/verbs/requests.ts";
-import type { ScheduleInfo } from "../protocol/verbs/schedule-verbs.ts";
+import type { QueueStats } from "../protocol/results/queue-results.ts";
+import type { ScheduleInfo } from "../protocol/results/schedule-results.ts";
 import {
   Caller,
   type CallLimits,

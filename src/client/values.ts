@@ -9,13 +9,14 @@ import { isBytes } from "../base/realm.ts";
 import { jsonText } from "./json-value.ts";
 
 /** Encodes and decodes values. Both directions throw, or reject with, TrubaError BADVALUE. */
-export interface ValueCodec<In, Out> {
-  /** For `isResult`, see {@link jsonText}. */
+export interface ValueCodec<In, Out = In> {
+  /** Returns the bytes to store. For `isResult`, see {@link jsonText}. */
   encode(
     value: In,
     toBytes?: (text: string) => Uint8Array,
     isResult?: boolean,
   ): Uint8Array | Promise<Uint8Array>;
+  /** Returns the value of stored bytes. */
   decode(bytes: Uint8Array): Out | Promise<Out>;
   /** Checks a value that was never encoded, such as a missing result. */
   check?(value: unknown): Out | Promise<Out>;

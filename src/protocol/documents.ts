@@ -160,7 +160,17 @@ export interface DocumentStatus {
   readonly name: string;
   /** The name under which this node writes it. */
   readonly source: Source;
-  readonly view: Omit<DocumentView, "text">;
+  /** The document's current state, without its value. */
+  readonly view: {
+    readonly name: string;
+    /** SHA-256 of its canonical JSON, in hexadecimal. */
+    readonly hash: string;
+    readonly vclock: VectorClock;
+    /** The number of transactions; `final` and `rejected` count subsets of them. */
+    readonly transactions: number;
+    readonly final: number;
+    readonly rejected: number;
+  };
   readonly agreement: Agreement;
   /** No new transaction can appear at or before this stamp; `null` if nothing is final yet. */
   readonly frontier: Stamp | null;

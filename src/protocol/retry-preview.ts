@@ -1,6 +1,6 @@
 /** Explains a retry's dry run or refusal to an operator, in the console and in the shell. */
 import type { ResponseOf } from "./verbs/requests.ts";
-import type { RetriedCall } from "./verbs/workflow-verbs.ts";
+import type { RetriedCall } from "./results/workflow-results.ts";
 
 export type DryRun = ResponseOf<"workflow.dryrun">;
 

@@ -25,6 +25,7 @@ export const callTypes = [
   "scope",
   "task",
 ] as const;
+/** The method of `ctx` that a run has called, or `undo` for the undo of such a call. */
 export type CallType = (typeof callTypes)[number];
 
 /** Identifies a call of a `ctx` method consistently across replays. */

@@ -15,13 +15,13 @@ import type { StateCall } from "../../simulator/cluster/workloads/state-call.ts"
 import { errorOutcome } from "../../src/machines/outcome.ts";
 import type { Outcome, SessionStatus } from "../../src/machines/outcome.ts";
 import type { KindSettings } from "../../src/machines/sessions/kinds.ts";
+import type { SessionState } from "../../src/protocol/results/session-results.ts";
+import type { TaskState } from "../../src/protocol/results/queue-results.ts";
 import type {
   AnyRequest,
   DeliveredTask,
   Lease,
   RequestOf,
-  SessionState,
-  TaskState,
 } from "../../src/protocol/verbs/requests.ts";
 
 export const numberMs = 100;

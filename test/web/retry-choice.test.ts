@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { rewordedText, storedRefusal } from "../../src/machines/error-wording.ts";
 import { adviceIn, effectSections, needsConfirmation } from "../../src/protocol/retry-preview.ts";
-import type { RetriedCall } from "../../src/protocol/verbs/workflow-verbs.ts";
+import type { RetriedCall } from "../../src/protocol/results/workflow-results.ts";
 import { type Preview, firstChoice } from "../../web/retry-choice.ts";
 
 const run = { workflow: "payroll", id: "may" };

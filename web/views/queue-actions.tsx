@@ -1,5 +1,5 @@
 /** Action buttons for a queue, for all its tasks in one state, and for a single task. */
-import type { TaskState } from "../../src/protocol/verbs/requests.ts";
+import type { TaskState } from "../../src/protocol/results/queue-results.ts";
 import { href } from "../address.ts";
 import { deadCount } from "../attention.ts";
 import { useFeature } from "../node-context.ts";

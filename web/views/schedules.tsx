@@ -1,5 +1,5 @@
 /** The list of schedules, and a single schedule with its payload. */
-import type { ScheduleInfo } from "../../src/protocol/verbs/schedule-verbs.ts";
+import type { ScheduleInfo } from "../../src/protocol/results/schedule-results.ts";
 import { type Address, href, oneOf, scheduleHref, targetOf, targetTypes } from "../address.ts";
 import { Action } from "../parts/action.tsx";
 import { Badge, Card, Empty, Facts, Loaded, Missing, Notice, Title } from "../parts/layout.tsx";

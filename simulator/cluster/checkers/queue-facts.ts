@@ -4,7 +4,8 @@
  * letters. Gathering this finds contradictions; promises P1 and P3 are named in the errors.
  */
 import { must } from "../../../src/base/assert.ts";
-import type { DeliveredTask, RequestOf, TaskState } from "../../../src/protocol/verbs/requests.ts";
+import type { TaskState } from "../../../src/protocol/results/queue-results.ts";
+import type { DeliveredTask, RequestOf } from "../../../src/protocol/verbs/requests.ts";
 import { SimulationError } from "../../node-state.ts";
 import type { Evidence } from "./evidence.ts";
 import type { Between, LogOrders } from "./log-order.ts";

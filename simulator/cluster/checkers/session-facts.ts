@@ -6,11 +6,8 @@ import { must } from "../../../src/base/assert.ts";
 import type { ErrorCode } from "../../../src/base/errors.ts";
 import type { KindSettings } from "../../../src/machines/sessions/kinds.ts";
 import type { SessionOutcome } from "../../../src/machines/outcome.ts";
-import type {
-  AnyRequest,
-  DeliveredSession,
-  SessionState,
-} from "../../../src/protocol/verbs/requests.ts";
+import type { SessionState } from "../../../src/protocol/results/session-results.ts";
+import type { AnyRequest, DeliveredSession } from "../../../src/protocol/verbs/requests.ts";
 import { SimulationError } from "../../node-state.ts";
 import type { Evidence } from "./evidence.ts";
 import type { Between, LogOrders } from "./log-order.ts";

@@ -4,11 +4,11 @@ import { limits } from "../../../src/base/limits.ts";
 import { chance, randomBelow } from "../../../src/base/random.ts";
 import type { Random } from "../../../src/base/random.ts";
 import type {
-  Int64,
   QueueImplementation,
   QueueOrder,
   QueueSettings,
-} from "../../../src/protocol/verbs/requests.ts";
+} from "../../../src/protocol/results/queue-results.ts";
+import type { Int64 } from "../../../src/protocol/verbs/requests.ts";
 
 /** A queue of the run and its settings, which never change. */
 export interface QueuePlan extends QueueSettings {

@@ -8,12 +8,8 @@ import { chance, randomBelow } from "../../../src/base/random.ts";
 import type { Random } from "../../../src/base/random.ts";
 import { makeUuidV4 } from "../../../src/base/uuid.ts";
 import { formatUuid } from "../../../src/base/uuid.ts";
-import type {
-  AnyRequest,
-  Lease,
-  QueueSettings,
-  SessionHandle,
-} from "../../../src/protocol/verbs/requests.ts";
+import type { QueueSettings } from "../../../src/protocol/results/queue-results.ts";
+import type { AnyRequest, Lease, SessionHandle } from "../../../src/protocol/verbs/requests.ts";
 import { drawQueueShape, drawQueues, pick } from "./queue-shape.ts";
 import type { QueuePlan, QueueShape } from "./queue-shape.ts";
 import type { StateBook } from "./state-book.ts";

@@ -9,7 +9,7 @@ import { chance, randomBelow } from "../../../src/base/random.ts";
 import type { Random } from "../../../src/base/random.ts";
 import type { KindSettings } from "../../../src/machines/sessions/kinds.ts";
 import type { Partition } from "../../../src/partition/partition.ts";
-import type { TaskState } from "../../../src/protocol/verbs/requests.ts";
+import type { TaskState } from "../../../src/protocol/results/queue-results.ts";
 import { SimulationError } from "../../node-state.ts";
 import type { FeatureUse } from "./feature-use.ts";
 import type { Request } from "./request.ts";

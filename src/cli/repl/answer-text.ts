@@ -6,7 +6,7 @@
 import { isUtf8 } from "node:buffer";
 import { durationText } from "../../base/time/duration.ts";
 import { responseIn } from "../../client/resp/resp-responses.ts";
-import type { TaskFailure } from "../../protocol/verbs/requests.ts";
+import type { TaskFailure } from "../../protocol/results/queue-results.ts";
 import { RespError, type RespReply } from "../../protocol/resp/resp-reply.ts";
 import { runStates } from "../../protocol/verbs/workflow-verbs.ts";
 import { placeText } from "../commands/node-commands.ts";

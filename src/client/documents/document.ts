@@ -110,7 +110,7 @@ const evictWaitMs = 2_000;
  * `requestId`; a patch over HTTP gets one automatically. Otherwise the call rejects with
  * UNKNOWNOUTCOME.
  */
-export class SharedDocument<In, Out> {
+export class SharedDocument<In, Out = In> {
   readonly name: string;
   readonly #parts: DocumentParts<In, Out>;
 

@@ -8,7 +8,8 @@
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { Clock, Timer } from "../../base/time/clock.ts";
-import type { AnyRequest, Int64, QueueSettings } from "../../protocol/verbs/requests.ts";
+import type { QueueSettings } from "../../protocol/results/queue-results.ts";
+import type { AnyRequest, Int64 } from "../../protocol/verbs/requests.ts";
 import type { Channel } from "../../protocol/channel.ts";
 
 type Limits = {

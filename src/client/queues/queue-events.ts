@@ -1,7 +1,8 @@
 /** A queue's events as an async iterator. A cursor lets it resume after a reconnect or failover. */
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
-import type { QueueEvent, RequestOf, ResponseOf } from "../../protocol/verbs/requests.ts";
+import type { QueueEventFields } from "../../protocol/results/queue-results.ts";
+import type { RequestOf, ResponseOf } from "../../protocol/verbs/requests.ts";
 import { type Caller, type CallLimits, isTriedAgain } from "../caller.ts";
 import type { QueueDefinition } from "../definitions.ts";
 import { decoded } from "./seen-task.ts";
@@ -18,13 +19,12 @@ export interface EventsOptions {
 }
 
 /** A queue event. Event numbers are consecutive, so a gap means that events were discarded. */
-export interface SeenEvent<Result, Out = unknown> extends Omit<
-  QueueEvent,
-  "payload" | "result" | "progress"
-> {
+export interface SeenEvent<Result, Out = unknown> extends QueueEventFields {
   /** The value of a done task, if the queue has `keepValues`. */
   readonly value?: Out;
+  /** The result of a done task, if it has one. */
   readonly result?: Result;
+  /** The progress that a consumer has reported. */
   readonly progress?: unknown;
 }
 

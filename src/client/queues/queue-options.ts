@@ -1,14 +1,18 @@
 /** The options of queue methods, and their conversion to push requests. */
 import { TrubaError } from "../../base/errors.ts";
 import { shown } from "../../base/shown-value.ts";
-import type { Int64, RequestOf, TaskState } from "../../protocol/verbs/requests.ts";
+import type { TaskState } from "../../protocol/results/queue-results.ts";
+import type { Int64, RequestOf } from "../../protocol/verbs/requests.ts";
 import { type CallLimits, limitNames, writeNames, type WriteOptions } from "../caller.ts";
 import { type Duration, momentMs, optionalDelayMs, optionalMs } from "../duration.ts";
 import { type NamesOf, optionsOf, nameGiven } from "../options.ts";
 import { type InTransaction, transactionNames } from "./transaction.ts";
 
 /** Options of `push`. */
-export interface PushOptions extends WriteOptions {
+export interface PushOptions extends WriteOptions, TaskOptions {}
+
+/** Options of a push in an atomic group. */
+export type TaskOptions = {
   /** A queue without priorities accepts only 0 (else PRIORITYOUTOFRANGE). Default 0. */
   readonly priority?: Int64;
   /** How long to wait before the task can be delivered. */
@@ -39,10 +43,7 @@ export interface PushOptions extends WriteOptions {
   readonly group?: string;
   /** A W3C trace context, passed along with each delivery. */
   readonly traceparent?: string;
-}
-
-/** Options of a push in an atomic group. */
-export type TaskOptions = Omit<PushOptions, keyof WriteOptions>;
+};
 
 export const taskNames: NamesOf<TaskOptions> = {
   priority: true,
@@ -93,13 +94,19 @@ export interface CreateOptions extends WriteOptions {
 export const createNames: NamesOf<CreateOptions> = { ifAbsent: true, alter: true, ...writeNames };
 
 /** Options of `move`. Omitted settings stay unchanged; `delay: 0` ends the task's delay. */
-export interface MoveOptions extends WriteOptions, Pick<TaskOptions, "priority" | "delay" | "at"> {
-  /** Another queue with the same `{tag}`, by its name or definition. */
-  readonly to?: string | { readonly name: string };
-}
+export interface MoveOptions extends WriteOptions, TaskChanges {}
 
 /** Options of a move in an atomic group. */
-export type TaskChanges = Omit<MoveOptions, keyof WriteOptions>;
+export type TaskChanges = {
+  /** Another queue with the same `{tag}`, by its name or definition. */
+  readonly to?: string | { readonly name: string };
+  /** The task's new priority. */
+  readonly priority?: Int64;
+  /** Its new delay, from now; 0 ends a delay. */
+  readonly delay?: Duration;
+  /** A time instead of `delay`: a Date, RFC 3339 text or milliseconds since 1970. */
+  readonly at?: Date | string | number;
+};
 
 export const changeNames: NamesOf<TaskChanges> = {
   to: true,

@@ -4,10 +4,10 @@ import { limits } from "../../base/limits.ts";
 import { present, without } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
 import { nextTurn } from "../../base/time/clock.ts";
+import type { QueueStats } from "../../protocol/results/queue-results.ts";
 import {
   type DeliveredTask,
   policyDefaults,
-  type QueueStats,
   checkBulkPush,
   type PeekedTask,
 } from "../../protocol/verbs/requests.ts";
@@ -72,7 +72,7 @@ export interface QueueParts {
  * A queue. `In` is the pushed type, `Out` the delivered type. Methods reject with TrubaError:
  * NOQUEUE until some client has called {@link Queue.create}. The queue `default` creates itself.
  */
-export class Queue<In, Out, Result = unknown> {
+export class Queue<In, Out = In, Result = unknown> {
   readonly #definition: QueueDefinition<In, Out, Result>;
   readonly #caller: Caller;
   readonly #keeper: LeaseKeeper;

@@ -1,28 +1,38 @@
 /** Read-only views of tasks, with payloads, results and progress decoded. */
 import { TrubaError } from "../../base/errors.ts";
 import { present } from "../../base/present.ts";
-import { type PeekedTask, type ResponseOf, type TaskState } from "../../protocol/verbs/requests.ts";
+import type {
+  TaskState,
+  FoundTaskFields,
+  TaskStatusFields,
+} from "../../protocol/results/queue-results.ts";
+import type { ResponseOf } from "../../protocol/verbs/requests.ts";
 import type { QueueDefinition } from "../definitions.ts";
 import { type ReadableValue, readable, unreadable, withValue } from "../values.ts";
 
 /** A task as returned by `peek`, without a lease. */
 export interface SeenTask<Out> extends FoundTask<Out, never> {
+  /** The task's state. */
   readonly state: TaskState;
 }
 
 /** A task that a search has found. Unlike a {@link SeenTask}, it may be done. */
-export interface FoundTask<Out, Result> extends Omit<PeekedTask, keyof Encoded>, ReadableValue {
+export interface FoundTask<Out, Result> extends FoundTaskFields, ReadableValue {
   /** The pushed value. Throws TrubaError BADVALUE if it does not fit the schema, or DATADAMAGED. */
   readonly value: Out;
+  /** The result of a done task, if it has one. */
   readonly result?: Result;
+  /** The progress that a consumer has reported. */
   readonly progress?: unknown;
 }
 
 /** A pending task has the fields of {@link SeenTask}; a task that has ended has `endedAtMs`. */
-export interface TaskStatus<Out, Result>
-  extends Omit<ResponseOf<"queue.task">, keyof Encoded>, Partial<ReadableValue> {
+export interface TaskStatus<Out, Result> extends TaskStatusFields, Partial<ReadableValue> {
+  /** The pushed value, while the task can be listed. */
   readonly value?: Out;
+  /** The result of a done task, if it has one. */
   readonly result?: Result;
+  /** The progress that a consumer has reported. */
   readonly progress?: unknown;
 }
 

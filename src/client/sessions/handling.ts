@@ -50,7 +50,7 @@ export const handleNames: NamesOf<HandleOptions> = {
  * returns nothing while the session is open, the session is stored with back-off. A `FatalError`
  * makes it dead.
  */
-export type SessionHandler<In, Out> = (
+export type SessionHandler<In, Out = In> = (
   session: Session<In, Out>,
   context: HandlerContext,
 ) => NextOperation<In> | undefined | void | Promise<NextOperation<In> | undefined | void>;
@@ -60,7 +60,7 @@ export interface HandlingParts<In, Out> extends SessionPoolParts {
 }
 
 /** A running handler. It stops on request, when its signal aborts, or when the database closes. */
-export class Handling<In, Out> extends SessionPool<Session<never, unknown>> {
+export class Handling<In, Out = In> extends SessionPool<Session<never, unknown>> {
   readonly #parts: HandlingParts<In, Out>;
   readonly #handler: SessionHandler<In, Out>;
   readonly #stopped = new AbortController();

@@ -4,13 +4,13 @@ import { TrubaError } from "../../base/errors.ts";
 import { present } from "../../base/present.ts";
 import type { Notice } from "../../protocol/notice.ts";
 import { reasonOf } from "../../protocol/reason.ts";
+import type { StoredResponse } from "../../protocol/results/session-results.ts";
 import type {
   AnyRequest,
   DeliveredSession,
   RequestOf,
   ResponseOf,
   SessionHandle,
-  StoredResponse,
   VerbOf,
   WaitingSignal,
 } from "../../protocol/verbs/requests.ts";

@@ -1,7 +1,8 @@
 /** The owner's handle on a session. */
 import { TrubaError } from "../../base/errors.ts";
 import { shown } from "../../base/shown-value.ts";
-import type { StoredResponse, WaitingSignal } from "../../protocol/verbs/requests.ts";
+import type { StoredResponse } from "../../protocol/results/session-results.ts";
+import type { WaitingSignal } from "../../protocol/verbs/requests.ts";
 import { writeNames, type WriteOptions } from "../caller.ts";
 import { delayMsOf, type Duration, optionalDelayMs } from "../duration.ts";
 import type { HeldSession, SessionKeeper } from "./held-session.ts";
@@ -35,7 +36,7 @@ export interface SessionParts<In, Out> {
  * process dies, its kind's handler receives it with all records. With `await using`, leaving the
  * scope stores it, due immediately. Writes reject with TrubaError FENCED once it has another owner.
  */
-export class Session<In, Out> implements AsyncDisposable {
+export class Session<In, Out = In> implements AsyncDisposable {
   readonly #parts: SessionParts<In, Out>;
   readonly #facts: SessionFacts<Out>;
   #records: readonly Out[];

@@ -7,12 +7,11 @@ import { shown } from "../../base/shown-value.ts";
 import { nearestTimeMs } from "../../protocol/moment.ts";
 import type {
   KindInfo,
-  RequestOf,
-  ResponseOf,
   SessionInfo,
   SessionState,
   StoredResponse,
-} from "../../protocol/verbs/requests.ts";
+} from "../../protocol/results/session-results.ts";
+import type { RequestOf, ResponseOf } from "../../protocol/verbs/requests.ts";
 import {
   type Caller,
   type CallLimits,
@@ -39,7 +38,10 @@ import type { AnyTransaction } from "../queues/transaction-libraries.ts";
 import { unreadable, withValue } from "../values.ts";
 
 /** Options of `new`. */
-export interface NewSessionOptions extends WriteOptions {
+export interface NewSessionOptions extends WriteOptions, SessionPlace {}
+
+/** Options of `new` in an atomic group. */
+export type SessionPlace = {
   /**
    * Puts the session on the partition of this `{tag}`, for atomic groups with keys of the same tag.
    * 1 to 64 bytes, without braces.
@@ -47,10 +49,7 @@ export interface NewSessionOptions extends WriteOptions {
   readonly tag?: string;
   /** Keeps the session yours after a disconnect, until its kind's `silence` timeout expires. */
   readonly detached?: boolean;
-}
-
-/** Options of `new` in an atomic group. */
-export type SessionPlace = Omit<NewSessionOptions, keyof WriteOptions>;
+};
 
 export const placeNames: NamesOf<SessionPlace> = { tag: true, detached: true };
 const newNames: NamesOf<NewSessionOptions> = { ...placeNames, ...writeNames };
@@ -115,7 +114,7 @@ const listNames: NamesOf<SessionListOptions> = {
 };
 
 /** A read-only view of a session. */
-export interface SeenSession<Out> extends Omit<SessionInfo, "records"> {
+export interface SeenSession<Out> extends SessionInfo {
   /** Throws TrubaError BADVALUE if one of them does not fit the schema. */
   readonly records: readonly Out[];
   /** For an active session: its pending signals, if any. */
@@ -125,7 +124,7 @@ export interface SeenSession<Out> extends Omit<SessionInfo, "records"> {
 }
 
 /** Sessions of one kind. Records are written as `In` and read as `Out`. */
-export class Sessions<In, Out> {
+export class Sessions<In, Out = In> {
   readonly #definition: SessionDefinition<In, Out>;
   readonly #keeper: SessionKeeper;
   readonly #running: Set<Running>;

@@ -114,15 +114,17 @@ export interface WaitOptions {
   readonly timeout: Duration | Date;
 }
 
-type SignalName<Types extends WorkflowTypes> = keyof Types["signals"] & string;
+/** The names of a workflow's signals. */
+export type SignalName<Types extends WorkflowTypes> = keyof Types["signals"] & string;
 
-/** A signal without a value is `true`, so that it differs from a timeout. */
-type SignalValue<Types extends WorkflowTypes, Name extends SignalName<Types>> = OrTrue<
+/** A signal's value. Without one it is `true`, so that it differs from a timeout. */
+export type SignalValue<Types extends WorkflowTypes, Name extends SignalName<Types>> = OrTrue<
   Types["signals"][Name]["out"]
 >;
 type OrTrue<Value> = Value extends undefined | void ? true : Value;
 
-type NamedSignal<Types extends WorkflowTypes, Names extends SignalName<Types>> = {
+/** The result of waiting for one of several signals: its `name` and `value`. */
+export type NamedSignal<Types extends WorkflowTypes, Names extends SignalName<Types>> = {
   [Name in Names]: { readonly name: Name; readonly value: SignalValue<Types, Name> };
 }[Names];
 

@@ -4,7 +4,7 @@ import { TrubaError } from "../../base/errors.ts";
 import { present } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
 import type { RequestOf } from "../../protocol/verbs/requests.ts";
-import type { WorkflowSettings } from "../../protocol/verbs/workflow-verbs.ts";
+import type { WorkflowSettings } from "../../protocol/results/workflow-results.ts";
 import { type Duration, optionalDelayMs, optionalMs } from "../duration.ts";
 import { jsonText } from "../json-value.ts";
 import { nameGiven, type NamesOf, optionsOf } from "../options.ts";
@@ -14,13 +14,16 @@ type Schema = StandardSchemaV1 | undefined;
 type Schemas = Readonly<Record<string, StandardSchemaV1>> | undefined;
 
 /** The types of one value: as it is written, and as it is read. */
-interface ValueTypes {
+export interface ValueTypes {
   readonly in: unknown;
   readonly out: unknown;
 }
 
-/** Tests for a member because, without `strict`, `undefined` matches any type. */
-type TypesOf<S> = "~standard" extends keyof S
+/**
+ * The {@link ValueTypes} of a schema. Tests for a member because, without `strict`, `undefined`
+ * matches any type.
+ */
+export type SchemaTypes<S> = "~standard" extends keyof S
   ? {
       readonly in: StandardSchemaV1.InferInput<Extract<S, StandardSchemaV1>>;
       readonly out: StandardSchemaV1.InferOutput<Extract<S, StandardSchemaV1>>;
@@ -99,23 +102,24 @@ export class WorkflowValue {
     this.#name = name;
   }
 
+  /** @internal */
   get hasSchema(): boolean {
     return this.#values !== undefined;
   }
 
-  /** Returns `undefined` for `undefined`. The schema checks the value after a JSON round trip. */
+  /** @internal Returns `undefined` for `undefined`. The schema checks the value after a JSON round trip. */
   async encode(value: unknown, isResult = false): Promise<string | undefined> {
     const text = value === undefined ? value : jsonText(value, this.#name, isResult);
     await this.#values?.check(parsed(text));
     return text;
   }
 
-  /** The schema's output for a parsed value. */
+  /** @internal The schema's output for a parsed value. */
   async check(value: unknown): Promise<unknown> {
     return this.checkNow(value);
   }
 
-  /** Like {@link check}, but returns a promise only if the schema is asynchronous. */
+  /** @internal Like {@link check}, but returns a promise only if the schema is asynchronous. */
   checkNow(value: unknown): unknown {
     return this.#values === undefined ? value : this.#values.check(value);
   }
@@ -149,12 +153,12 @@ export function workflow<
   name: string,
   options?: WorkflowOptions<Input, Result, Signals, Events>,
 ): WorkflowDefinition<{
-  input: TypesOf<Input>;
-  result: TypesOf<Result>;
+  input: SchemaTypes<Input>;
+  result: SchemaTypes<Result>;
   signals: [keyof Signals] extends [never]
     ? WorkflowTypes["signals"]
-    : { [Name in keyof Signals & string]: TypesOf<Signals[Name]> };
-  events: TypesOf<Events>;
+    : { [Name in keyof Signals & string]: SchemaTypes<Signals[Name]> };
+  events: SchemaTypes<Events>;
 }> {
   const of = `workflow "${nameGiven(name, "the name of a workflow")}"`;
   const given = optionsOf<AnyOptions>(options, workflowNames, of);

@@ -2,9 +2,9 @@
 import { offAbort, onAbort } from "../../base/abort.ts";
 import { TrubaError } from "../../base/errors.ts";
 import type { RequestOf, ResponseOf } from "../../protocol/verbs/requests.ts";
-import type { OutputEvent } from "../../protocol/verbs/workflow-verbs.ts";
 import { type Caller, isTriedAgain } from "../caller.ts";
 import type { Subscription } from "../../protocol/channel.ts";
+import type { RunEventSource } from "../../protocol/results/workflow-results.ts";
 import { readWithRetry, waitMs } from "../queues/queue-events.ts";
 import { withValue } from "../values.ts";
 import { parsed, type WorkflowValue } from "./definition.ts";
@@ -17,20 +17,31 @@ export interface RunEventsOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-type OfAttempt = Omit<OutputEvent, "type" | "data"> & { readonly missed?: undefined };
-
 /**
  * An event of a run. On `discard`, drop the values that have the same `first`. `missed` stands for
  * the events up to its `number`, which are no longer kept.
  */
 export type RunEvent<Value = unknown> =
-  | (OfAttempt & { readonly type: "value"; readonly value: Value })
-  | (OfAttempt & { readonly type: "commit" | "discard"; readonly value?: undefined })
-  | (Partial<Readonly<Record<"step" | "attempt" | "first" | "value", undefined>>> & {
+  | (RunEventSource & {
+      readonly type: "value";
+      readonly value: Value;
+      readonly missed?: undefined;
+    })
+  | (RunEventSource & {
+      readonly type: "commit" | "discard";
+      readonly value?: undefined;
+      readonly missed?: undefined;
+    })
+  | {
       readonly type: "missed";
       readonly number: number;
+      /** How many events are no longer kept. */
       readonly missed: number;
-    });
+      readonly step?: undefined;
+      readonly attempt?: undefined;
+      readonly first?: undefined;
+      readonly value?: undefined;
+    };
 
 type Request = RequestOf<"workflow.events">;
 type Page = ResponseOf<"workflow.events">;

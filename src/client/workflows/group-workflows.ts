@@ -1,5 +1,5 @@
 /** The operations of an atomic group on the runs of a workflow. */
-import type { ResponseOf } from "../../protocol/verbs/requests.ts";
+import type { Started } from "../../protocol/results/workflow-results.ts";
 import type { Later, RecordOne } from "../group-operations.ts";
 import { optionsOf } from "../options.ts";
 import {
@@ -27,9 +27,7 @@ export class GroupWorkflows<Types extends WorkflowTypes> {
    * Starts a run, like `Workflows.start`. A run without an id is placed on the group's partition.
    * @example group.workflows(order).start({ sku: "pear" }, { id: "order-8" });
    */
-  start(
-    ...[input, options]: ValueArguments<Types["input"]["in"], NewRunOptions>
-  ): Later<ResponseOf<"workflow.start">> {
+  start(...[input, options]: ValueArguments<Types["input"]["in"], NewRunOptions>): Later<Started> {
     const given = optionsOf(options, newRunNames, "start in a group");
     const { id = given.group } = given;
     const request = reportedByCommit(startRequest(this.#definition, input, given));

@@ -7,12 +7,8 @@ import { type Timer, checkAfter } from "../../base/time/clock.ts";
 import type { DeliveredSession } from "../../protocol/verbs/requests.ts";
 import { labelOfCall } from "../../protocol/workflow-history.ts";
 import { kindOfWorkflow, takenKind } from "../../protocol/workflow-names.ts";
-import {
-  isFinished,
-  type RunInfo,
-  workflowDefaults,
-  type WorkflowSettings,
-} from "../../protocol/verbs/workflow-verbs.ts";
+import type { RunInfo, WorkflowSettings } from "../../protocol/results/workflow-results.ts";
+import { isFinished, workflowDefaults } from "../../protocol/verbs/workflow-verbs.ts";
 import type { BackoffOptions } from "../backoff.ts";
 import { type CallLimits, isDiskFull, isTriedAgain, limitNames } from "../caller.ts";
 import type { Running } from "../feed-reader.ts";
@@ -28,8 +24,10 @@ import { Replay } from "./runner/replay.ts";
 import { SharedOutput } from "./runner/shared-output.ts";
 
 /** The run, and the step if it was one, that an error belongs to. */
-interface Failing {
+export interface FailingRun {
+  /** The run's id. */
   readonly id: string;
+  /** The name of the step, if the error is that of an attempt. */
   readonly step?: string;
 }
 
@@ -47,7 +45,7 @@ export interface WorkflowWorkOptions {
    * Receives the errors of attempts that are retried, of failed and blocked runs, and the error
    * that ended the worker. Default: they are logged (`logger` of `open`, else the console).
    */
-  readonly onError?: (error: unknown, run: Failing | undefined) => void;
+  readonly onError?: (error: unknown, run: FailingRun | undefined) => void;
 }
 
 const workNames: NamesOf<WorkflowWorkOptions> = {
@@ -69,7 +67,7 @@ type CodeParts = Pick<DeliveryHost, "keeper" | "definition" | "code">;
 type WorkerParts = CodeParts & { readonly running: Set<Running>; readonly isolation: Isolation };
 
 /** A running worker. It stops on request, when its signal aborts, or when the database closes. */
-export class WorkflowWorker extends SessionPool<Failing> {
+export class WorkflowWorker extends SessionPool<FailingRun> {
   readonly #host: DeliveryHost;
   readonly #isolation: Isolation;
   readonly #followIsolation = (): void => this.pause(this.#isolation.isPaused);

@@ -9,8 +9,10 @@ import type {
   RetriedCall,
   RunInfo,
   RunState,
-  RunStep,
-} from "../../protocol/verbs/workflow-verbs.ts";
+  RunFields,
+  Started,
+  StepFields,
+} from "../../protocol/results/workflow-results.ts";
 import {
   type Caller,
   type CallLimits,
@@ -98,9 +100,6 @@ export interface DryRun {
   readonly warning?: string;
 }
 
-/** The result of `start`. `created` is false if a run with this id and input existed. */
-export type Started = ResponseOf<"workflow.start">;
-
 /** The result of a signal with `start`. */
 export interface Signalled extends Started {
   /** The number of the run's last event before the signal, or 0. Pass it to `events` as `after`. */
@@ -118,25 +117,14 @@ export interface RunListOptions extends CallLimits {
 }
 
 /** One call of a run. A running step appears when its first attempt has ended. */
-export interface SeenStep extends Omit<RunStep, "output"> {
+export interface SeenStep extends StepFields {
   /** The result of the step, child or task, or the signal's value. */
   readonly result: unknown;
 }
 
 /** A run with its history. Values are returned as stored, without schema validation. */
-export interface SeenRun
-  extends
-    RunInfo,
-    Pick<
-      ResponseOf<"workflow.get">,
-      | "signals"
-      | "droppedSignals"
-      | "lastEvent"
-      | "cancelWaitsFor"
-      | "failedCalls"
-      | "lostUndos"
-      | "warning"
-    > {
+export interface SeenRun extends RunFields {
+  /** The input that it was started or restarted with. */
   readonly input: unknown;
   /** The result, if the run is done. */
   readonly result: unknown;
@@ -211,7 +199,7 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
   start<Tx extends AnyTransaction | undefined>(
     input: Types["input"]["in"],
     options: RunOptions & InTransaction<Tx>,
-  ): Promise<Tx extends undefined ? Started : InboxReceipt & Pick<Started, "id">>;
+  ): Promise<Tx extends undefined ? Started : InboxReceipt & { readonly id: string }>;
   /**
    * Starts a run, unless one has this id. Rejects with EXISTS if that run's input differs.
    * @example const { created } = await orders.start({ sku: "pear" }, { id: "order-7" });

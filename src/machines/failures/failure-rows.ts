@@ -10,7 +10,7 @@
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import { without } from "../../base/present.ts";
-import type { TaskFailure } from "../../protocol/verbs/requests.ts";
+import type { TaskFailure } from "../../protocol/results/queue-results.ts";
 import type { State } from "../../state/state.ts";
 import type { Table } from "../../state/table.ts";
 import { NumberedRows } from "../numbered-rows.ts";

@@ -1,6 +1,7 @@
 /** The delivery order of a priority queue: a {@link TaskList} for each priority in use. */
 import { must } from "../../base/assert.ts";
-import type { Int64, QueueOrder } from "../../protocol/verbs/requests.ts";
+import type { QueueOrder } from "../../protocol/results/queue-results.ts";
+import type { Int64 } from "../../protocol/verbs/requests.ts";
 import { CountedMap, type HeapMeter } from "../../state/heap-meter.ts";
 import { NumberSet } from "../number-set.ts";
 import { SortedRows } from "../sorted-rows.ts";

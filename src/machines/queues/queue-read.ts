@@ -5,13 +5,12 @@ import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
 import { checkedCount } from "../../protocol/checked-count.ts";
+import type { QueueStats, TaskState } from "../../protocol/results/queue-results.ts";
 import {
   type PeekedTask,
   type QueueEvent,
-  type QueueStats,
   type RequestOf,
   type ResponseOf,
-  type TaskState,
   type VerbOf,
   isSearch,
   targetOf,

@@ -3,7 +3,8 @@ import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { slotOfName } from "../../slots/slots.ts";
 import { canonicalInt64 } from "../../protocol/int64.ts";
-import type { Int64, QueueSettings, RequestOf } from "../../protocol/verbs/requests.ts";
+import type { QueueSettings } from "../../protocol/results/queue-results.ts";
+import type { Int64, RequestOf } from "../../protocol/verbs/requests.ts";
 import { queueNamePattern } from "../../protocol/text-formats.ts";
 import { type QueueRules, rulesOf } from "./rows/queue-rules.ts";
 

@@ -3,7 +3,8 @@
  * Finding the next task takes a few steps, however wide the range is.
  */
 import { assert, must } from "../../base/assert.ts";
-import type { Int64, QueueOrder } from "../../protocol/verbs/requests.ts";
+import type { QueueOrder } from "../../protocol/results/queue-results.ts";
+import type { Int64 } from "../../protocol/verbs/requests.ts";
 import type { HeapMeter } from "../../state/heap-meter.ts";
 import { NumberSet } from "../number-set.ts";
 import { BitTree } from "./bit-tree.ts";

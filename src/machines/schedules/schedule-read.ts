@@ -5,7 +5,7 @@ import { TrubaError } from "../../base/errors.ts";
 import { present } from "../../base/present.ts";
 import { parseInt64 } from "../../protocol/int64.ts";
 import type { AnyRequest, RequestOf, ResponseOf, VerbOf } from "../../protocol/verbs/requests.ts";
-import type { ScheduleInfo } from "../../protocol/verbs/schedule-verbs.ts";
+import type { ScheduleInfo } from "../../protocol/results/schedule-results.ts";
 import { errorOf } from "../outcome.ts";
 import { nextStep } from "./due-times.ts";
 import { checkedName, targetsCount } from "./schedule-operation.ts";

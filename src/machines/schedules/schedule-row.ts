@@ -7,7 +7,7 @@
  * In the log, a definition is encoded like the body, but without the members that track progress.
  */
 import type { ErrorCode } from "../../base/errors.ts";
-import type { ScheduleInfo } from "../../protocol/verbs/schedule-verbs.ts";
+import type { ScheduleInfo } from "../../protocol/results/schedule-results.ts";
 
 /** `workflow` needs feature level 2. Other schedules omit it, so their JSON matches level 1. */
 export type ScheduleName = Pick<ScheduleInfo, "schedule" | "queue" | "kind" | "workflow">;

@@ -3,7 +3,7 @@
  * table's change hook updates them, so a rollback restores them too. They are rebuilt on load.
  */
 import { must } from "../../base/assert.ts";
-import type { SessionState } from "../../protocol/verbs/requests.ts";
+import type { SessionState } from "../../protocol/results/session-results.ts";
 import { CountedMap, type HeapMeter } from "../../state/heap-meter.ts";
 import { NumberSet } from "../number-set.ts";
 import { Holdings, isDetached, isSameOwner } from "../owner.ts";

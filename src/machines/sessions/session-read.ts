@@ -1,12 +1,8 @@
 /** Session reads, served from the current state. */
 import { present } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
-import type {
-  KindInfo,
-  RequestOf,
-  ResponseOf,
-  SessionInfo,
-} from "../../protocol/verbs/requests.ts";
+import type { KindInfo, SessionInfo } from "../../protocol/results/session-results.ts";
+import type { RequestOf, ResponseOf } from "../../protocol/verbs/requests.ts";
 import { isKindName } from "../../protocol/text-formats.ts";
 import type { DeliveredRun } from "../../protocol/verbs/workflow-verbs.ts";
 import type { Breakers } from "../failures/breakers.ts";

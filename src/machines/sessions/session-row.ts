@@ -17,7 +17,7 @@
  */
 import { must } from "../../base/assert.ts";
 import { slotOf } from "../../slots/slots.ts";
-import type { SessionState } from "../../protocol/verbs/requests.ts";
+import type { SessionState } from "../../protocol/results/session-results.ts";
 import type { State } from "../../state/state.ts";
 import type { ChangeHook, Table } from "../../state/table.ts";
 import { type Owner, detached, isDetached, ownerBytes } from "../owner.ts";

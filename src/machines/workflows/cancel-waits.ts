@@ -1,7 +1,8 @@
 /** Finds the calls that keep a cancelled run from ending, in it and in its descendants. */
 import { limits } from "../../base/limits.ts";
 import { labelOfCall } from "../../protocol/workflow-history.ts";
-import { type AwaitedCall, isOpenRun } from "../../protocol/verbs/workflow-verbs.ts";
+import type { AwaitedCall } from "../../protocol/results/workflow-results.ts";
+import { isOpenRun } from "../../protocol/verbs/workflow-verbs.ts";
 import { callsOf, openTasks } from "./run-calls.ts";
 import type { RunRow } from "./run-row.ts";
 import { type RunTables, findRun, nameOf, sessionOf } from "./run-tables.ts";

@@ -4,7 +4,7 @@
  */
 import { limits } from "../../base/limits.ts";
 import { runText } from "../../protocol/workflow-names.ts";
-import type { RunState } from "../../protocol/verbs/workflow-verbs.ts";
+import type { RunState } from "../../protocol/results/workflow-results.ts";
 import { type ErrorOutcome, errorOutcome } from "../outcome.ts";
 
 export interface RunName {

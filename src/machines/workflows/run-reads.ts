@@ -11,9 +11,8 @@ import {
   type RecordedError,
   decodeHistory,
 } from "../../protocol/workflow-history.ts";
+import type { RunInfo, RunState } from "../../protocol/results/workflow-results.ts";
 import {
-  type RunInfo,
-  type RunState,
   type WorkflowInfo,
   isFinished,
   isOpenRun,

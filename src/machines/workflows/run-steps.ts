@@ -12,12 +12,8 @@ import {
   labelOfCall,
   type RecordedError,
 } from "../../protocol/workflow-history.ts";
-import {
-  isFinished,
-  isOpenRun,
-  type RunState,
-  type RunStep,
-} from "../../protocol/verbs/workflow-verbs.ts";
+import type { RunState } from "../../protocol/results/workflow-results.ts";
+import { isFinished, isOpenRun, type RunStep } from "../../protocol/verbs/workflow-verbs.ts";
 
 /** Throws TrubaError DATAVERSION if a record is not an event. */
 export function stepsOf(events: readonly HistoryEvent[], state: RunState): RunStep[] {

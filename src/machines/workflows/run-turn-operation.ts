@@ -10,11 +10,8 @@ import { checkedCount, tooLarge } from "../../protocol/checked-count.ts";
 import { fieldsCheck } from "../../protocol/verbs/request-check.ts";
 import type { RequestOf } from "../../protocol/verbs/requests.ts";
 import { namedFields } from "../../protocol/verbs/verb-facts.ts";
-import {
-  handledChildren,
-  type RunningStep,
-  runningSteps,
-} from "../../protocol/verbs/workflow-verbs.ts";
+import type { RunningStep } from "../../protocol/results/workflow-results.ts";
+import { handledChildren, runningSteps } from "../../protocol/verbs/workflow-verbs.ts";
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
 import { parseSessionId } from "../sessions/session-id.ts";
 import { checkedOutput } from "./output-operation.ts";

@@ -1,6 +1,7 @@
 /** Makes runs due for a worker. Each method stores the run, and returns its new row. */
 import { assert, must } from "../../base/assert.ts";
-import { type RunState, isFinished } from "../../protocol/verbs/workflow-verbs.ts";
+import type { RunState } from "../../protocol/results/workflow-results.ts";
+import { isFinished } from "../../protocol/verbs/workflow-verbs.ts";
 import type { Moment } from "../machine.ts";
 import { laneNumber } from "../sessions/lanes.ts";
 import { sessionIdText } from "../sessions/session-id.ts";

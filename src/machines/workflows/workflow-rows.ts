@@ -10,7 +10,7 @@
 import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import { kindOfWorkflow, workflowOfKind } from "../../protocol/workflow-names.ts";
-import type { WorkflowSettings } from "../../protocol/verbs/workflow-verbs.ts";
+import type { WorkflowSettings } from "../../protocol/results/workflow-results.ts";
 import { must } from "../../base/assert.ts";
 import type { State } from "../../state/state.ts";
 import type { Table } from "../../state/table.ts";

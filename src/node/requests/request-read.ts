@@ -12,15 +12,15 @@ import { mergeWorkflows, checkRunCursor } from "../../machines/workflows/run-rea
 import { slotIn } from "../../slots/request-slot.ts";
 import { partitionOfSlot, slotOfName } from "../../slots/slots.ts";
 import { checked, checkedRequest } from "../../protocol/verbs/request-check.ts";
+import type { SessionInfo } from "../../protocol/results/session-results.ts";
 import {
   type AnyRequest,
   type RequestOf,
   type ResponseOf,
-  type SessionInfo,
   isSearch,
 } from "../../protocol/verbs/requests.ts";
 import { verbs } from "../../protocol/verbs/verbs.ts";
-import type { RunInfo } from "../../protocol/verbs/workflow-verbs.ts";
+import type { RunInfo } from "../../protocol/results/workflow-results.ts";
 import { type AnswerOf, type InputOf, runQuery } from "../routing/queries.ts";
 import { type QueryOptions, type PartitionRoute, availableOf } from "../routing/route.ts";
 

@@ -13,11 +13,11 @@ import type { AwaitedRun } from "../../machines/workflows/run-reads.ts";
 import type { Partition } from "../../partition/partition.ts";
 import { outputSubject, subjectOfRun } from "../../partition/watchers.ts";
 import { type WorkSource, missingIn } from "../../partition/work-view.ts";
+import type { SessionInfo } from "../../protocol/results/session-results.ts";
 import {
   type AnyRequest,
   type RequestOf,
   type ResponseOf,
-  type SessionInfo,
   isPending,
   type Verb,
 } from "../../protocol/verbs/requests.ts";

@@ -4,7 +4,7 @@ import type { FailingSchedule } from "../../machines/schedules/schedule-table.ts
 import type { Partition } from "../../partition/partition.ts";
 import type { KindStatus, WorkflowStatus } from "../../protocol/cluster-status.ts";
 import type { QueueSearch, WorkCounts } from "../../protocol/overview.ts";
-import type { QueueStats } from "../../protocol/verbs/requests.ts";
+import type { QueueStats } from "../../protocol/results/queue-results.ts";
 import { kindOfWorkflow } from "../../protocol/workflow-names.ts";
 
 export interface FailingSchedules {

@@ -40,36 +40,19 @@ export type DocumentRequest = Extract<AnyRequest, { verb: DocumentVerb }>;
 /** The result of a record write: its status, and the record's version (0 = no record). */
 export type RecordStatusResponse = ResponseOf<"record.set">;
 
-/** Settings and counts of a queue. */
-export type QueueStats = ResponseOf<"queue.stats">;
-export type QueueImplementation = QueueStats["implementation"];
-export type QueueOrder = QueueStats["order"];
-export type QueueSettings = Omit<RequestOf<"queue.create">, "queue" | "ifAbsent">;
 /** The settings that can be altered. `undefined` keeps a setting, and `null` removes it. */
 export type QueuePolicies = Omit<RequestOf<"queue.alter">, "queue">;
 /** Identifies one delivery of a task by its task number and lease number. */
 export type Lease = RequestOf<"queue.check">["leases"][number];
 export type DeliveredTask = ResponseOf<"queue.pop">["tasks"][number];
 export type PeekedTask = ResponseOf<"queue.peek">["tasks"][number];
-/** `waiting` for delivery, `delayed` until later, `leased` to a consumer, or `dead`. */
-export type TaskState = Exclude<PeekedTask["state"], "done">;
-/** A delivery that ended without an acknowledgement. */
-export type TaskFailure = NonNullable<PeekedTask["failures"]>[number];
 export type QueueEvent = ResponseOf<"queue.events">["events"][number];
 
 /** The session id and epoch, which the owner passes with every write. */
 export type SessionHandle = ResponseOf<"session.new">;
 export type DeliveredSession = ResponseOf<"session.take">["sessions"][number];
-/** A session without its records. */
-export type SessionInfo = Omit<ResponseOf<"session.get">, "records" | "signals" | "lastStack">;
 /** A signal with a record, sent to an active session. */
 export type WaitingSignal = NonNullable<ResponseOf<"session.get">["signals"]>[number];
-/** `active` (held by an owner), `stored` until it is due, or `dead` after its last repeat. */
-export type SessionState = SessionInfo["state"];
-/** The result of storing a session: when it is due again, or that it is dead. */
-export type StoredResponse = ResponseOf<"session.store">;
-/** A session kind and its settings. */
-export type KindInfo = ResponseOf<"session.kinds">["kinds"][number];
 
 /** The policies of a queue created without options. */
 export const policyDefaults: Required<QueuePolicies> = {

@@ -1,7 +1,6 @@
 /** The schedule verbs. A schedule's target is a queue, a session kind or a workflow. */
 import { limits } from "../../base/limits.ts";
 import {
-  type ValuesOf,
   bytes,
   choice,
   count,
@@ -70,9 +69,6 @@ const info = {
   firings: count("number of firings so far"),
   error: text("code of the error that is blocking the next firing").orNull(),
 };
-
-/** A schedule without its payload. */
-export type ScheduleInfo = ValuesOf<typeof info>;
 
 const targetErrors = [
   "NOQUEUE",

@@ -1,6 +1,7 @@
 /** The workflow verbs. A run is identified by its workflow's name and its id. */
 import { limits } from "../../base/limits.ts";
 import { without } from "../../base/present.ts";
+import type { RunState, WorkflowSettings } from "../results/workflow-results.ts";
 import {
   type ValuesOf,
   bytes,
@@ -25,8 +26,6 @@ import { checkRunId, checkedLabel } from "../workflow-names.ts";
 
 /** A state is stored as its index in this list, so the order must not change. */
 export const runStates = ["running", "waiting", "blocked", "failed", "done", "cancelled"] as const;
-/** The state of a run. A run that is waiting for a free worker also counts as `running`. */
-export type RunState = (typeof runStates)[number];
 
 /** The ways in which a turn can end. Each is encoded as its index in this list. */
 export const runTurnEnds = [
@@ -137,15 +136,11 @@ export const runningSteps = list(
   `the steps that a worker is running now, at most ${limits.runningStepsMaxCount}`,
 ).with({ max: limits.runningStepsMaxCount });
 
-export type RunningStep = (typeof runningSteps)["value"][number];
-
 const awaitedCall = {
   ...named,
   type: choice(callTypes, "the method of ctx that was called"),
   name: text("name of the call, as in steps"),
 };
-
-export type AwaitedCall = ValuesOf<typeof awaitedCall>;
 
 export const handledChildren = list(object(named)).with({ max: limits.historyRecordsMaxCount });
 
@@ -276,17 +271,12 @@ export const runCounts = {
 };
 const definition = { workflow, ...settings, ...runCounts };
 
-/** A run without its history. */
-export type RunInfo = ValuesOf<typeof info>;
 /** One call of `ctx`, as its history shows it. */
 export type RunStep = ValuesOf<typeof step>;
-/** What a retry would do to one call of a run, or of one of its children. */
-export type RetriedCall = ValuesOf<typeof retriedCall>;
 export type OutputEvent = ValuesOf<typeof outputEvent>;
 export type DeliveredRun = (typeof deliveredRun)["value"];
 export type PendingSignals = ValuesOf<typeof pendingSignals>;
 export type RunSignal = PendingSignals["signals"][number];
-export type WorkflowSettings = ValuesOf<typeof settings>;
 /** A workflow's settings, and its run counts by state. */
 export type WorkflowInfo = ValuesOf<typeof definition>;
 

@@ -10,7 +10,7 @@ import type { PartitionTotals } from "../../cluster/partition-totals.ts";
 import type { Node } from "../../node/node.ts";
 import type { QueryOptions, PartitionRoute } from "../../node/routing/route.ts";
 import type { ClusterStatus } from "../../protocol/cluster-status.ts";
-import type { QueueStats } from "../../protocol/verbs/requests.ts";
+import type { QueueStats } from "../../protocol/results/queue-results.ts";
 import { summedBacklog } from "./backlog.ts";
 import { placementAdvice, placementStatus } from "./placement-status.ts";
 import type { ServerContext } from "../server-context.ts";

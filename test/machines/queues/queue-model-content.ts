@@ -2,7 +2,8 @@
 import type { ErrorCode } from "../../../src/base/errors.ts";
 import type { Outcome } from "../../../src/machines/outcome.ts";
 import type { Owner } from "../../../src/machines/owner.ts";
-import type { Int64, QueueSettings, TaskState } from "../../../src/protocol/verbs/requests.ts";
+import type { QueueSettings, TaskState } from "../../../src/protocol/results/queue-results.ts";
+import type { Int64 } from "../../../src/protocol/verbs/requests.ts";
 
 export interface ModelQueue {
   readonly name: string;

@@ -6,12 +6,8 @@ import { must } from "../../../src/base/assert.ts";
 import { present } from "../../../src/base/present.ts";
 import type { Outcome } from "../../../src/machines/outcome.ts";
 import type { Owner } from "../../../src/machines/owner.ts";
-import type {
-  Lease,
-  QueueSettings,
-  RequestOf,
-  TaskState,
-} from "../../../src/protocol/verbs/requests.ts";
+import type { QueueSettings, TaskState } from "../../../src/protocol/results/queue-results.ts";
+import type { Lease, RequestOf } from "../../../src/protocol/verbs/requests.ts";
 import {
   type Content,
   type ModelQueue,

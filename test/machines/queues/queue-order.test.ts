@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
-import type { QueueSettings } from "../../../src/protocol/verbs/requests.ts";
+import type { QueueSettings } from "../../../src/protocol/results/queue-results.ts";
 import { pluck } from "../../support/checks.ts";
 import { edges, newWorld, type QueueWorld } from "./queue-world.ts";
 

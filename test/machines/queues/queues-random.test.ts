@@ -7,13 +7,8 @@ import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import type { Outcome } from "../../../src/machines/outcome.ts";
 import type { Owner } from "../../../src/machines/owner.ts";
-import type {
-  Int64,
-  Lease,
-  QueuePolicies,
-  QueueSettings,
-  TaskState,
-} from "../../../src/protocol/verbs/requests.ts";
+import type { QueueSettings, TaskState } from "../../../src/protocol/results/queue-results.ts";
+import type { Int64, Lease, QueuePolicies } from "../../../src/protocol/verbs/requests.ts";
 import { pluck } from "../../support/checks.ts";
 import { type Draws, forSeedsAsync } from "../../state/draws.ts";
 import type { SortedFileRow } from "../../state/table-world.ts";

@@ -5,7 +5,8 @@ import { must } from "../../../src/base/assert.ts";
 import { type Random, chance, randomBelow } from "../../../src/base/random.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { OperationReader } from "../../../src/machines/operation.ts";
-import type { Lease, PeekedTask, TaskState } from "../../../src/protocol/verbs/requests.ts";
+import type { TaskState } from "../../../src/protocol/results/queue-results.ts";
+import type { Lease, PeekedTask } from "../../../src/protocol/verbs/requests.ts";
 import {
   type AnyQueueRequest,
   QueueWorld,

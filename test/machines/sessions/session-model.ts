@@ -10,7 +10,8 @@ import type { Owner } from "../../../src/machines/owner.ts";
 import type { KindSettings } from "../../../src/machines/sessions/kinds.ts";
 import { kindDelayMs } from "../../../src/machines/sessions/repeat-time.ts";
 import type { SessionVerb } from "../../../src/machines/sessions/session-operation.ts";
-import type { RequestOf, SessionState } from "../../../src/protocol/verbs/requests.ts";
+import type { SessionState } from "../../../src/protocol/results/session-results.ts";
+import type { RequestOf } from "../../../src/protocol/verbs/requests.ts";
 
 type WriteVerb = Exclude<SessionVerb, `session.${"get" | "list" | "kinds" | "createkind"}`>;
 

@@ -14,7 +14,8 @@ import {
 } from "../../../src/machines/sessions/session-operation.ts";
 import { sessionResponse } from "../../../src/machines/sessions/session-response.ts";
 import { checkedRequest } from "../../../src/protocol/verbs/request-check.ts";
-import type { RequestOf, ResponseOf, SessionInfo } from "../../../src/protocol/verbs/requests.ts";
+import type { SessionInfo } from "../../../src/protocol/results/session-results.ts";
+import type { RequestOf, ResponseOf } from "../../../src/protocol/verbs/requests.ts";
 import { BaseReplica, type Group, write } from "../base-replica.ts";
 
 export { type Group, disconnected, due, restarted } from "../base-replica.ts";

@@ -14,7 +14,8 @@ import {
   skippedPlaces,
 } from "../../../protocol/workflow-history.ts";
 import { runText } from "../../../protocol/workflow-names.ts";
-import { isOpenRun, type WorkflowSettings } from "../../../protocol/verbs/workflow-verbs.ts";
+import type { WorkflowSettings } from "../../../protocol/results/workflow-results.ts";
+import { isOpenRun } from "../../../protocol/verbs/workflow-verbs.ts";
 import type { Abortable, Attempt } from "../../attempt.ts";
 import { refusalOf } from "../../group.ts";
 import type { HeldSession, SessionKeeper } from "../../sessions/held-session.ts";

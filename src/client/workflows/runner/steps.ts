@@ -4,7 +4,7 @@ import { errorText, TrubaError } from "../../../base/errors.ts";
 import { limits } from "../../../base/limits.ts";
 import type { Timer } from "../../../base/time/clock.ts";
 import { type CallName, labelOfCall } from "../../../protocol/workflow-history.ts";
-import type { RunningStep } from "../../../protocol/verbs/workflow-verbs.ts";
+import type { RunningStep } from "../../../protocol/results/workflow-results.ts";
 import { type Abortable, type Attempt, HandlerTimeout } from "../../attempt.ts";
 import type { Caller } from "../../caller.ts";
 import { FatalError } from "../../fatal-error.ts";

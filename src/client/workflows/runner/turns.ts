@@ -12,11 +12,8 @@ import type {
   RequestOf,
   ResponseOf,
 } from "../../../protocol/verbs/requests.ts";
-import {
-  type DeliveredRun,
-  type RunSignal,
-  type RunningStep,
-} from "../../../protocol/verbs/workflow-verbs.ts";
+import type { RunningStep } from "../../../protocol/results/workflow-results.ts";
+import type { DeliveredRun, RunSignal } from "../../../protocol/verbs/workflow-verbs.ts";
 import { type Caller, refusedCode } from "../../caller.ts";
 import type { HeldSession, SessionKeeper } from "../../sessions/held-session.ts";
 import { Unstored } from "../../sessions/next-operation.ts";

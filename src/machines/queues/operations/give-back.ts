@@ -4,7 +4,7 @@ import { supports } from "../../../base/feature-level.ts";
 import { limits } from "../../../base/limits.ts";
 import { present, without } from "../../../base/present.ts";
 import { unstoredResult } from "../../../protocol/reason.ts";
-import type { TaskFailure } from "../../../protocol/verbs/requests.ts";
+import type { TaskFailure } from "../../../protocol/results/queue-results.ts";
 import { haveSameFrames } from "../../../protocol/stack.ts";
 import type { TaskReply } from "../../../protocol/workflow-history.ts";
 import { ownedValue } from "../../../values/reference.ts";

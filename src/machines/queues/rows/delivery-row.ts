@@ -11,7 +11,7 @@
  *            21       its owner, if any: f64 node, f64 incarnation, f64 connection
  */
 import { viewOf } from "../../../base/bytes.ts";
-import type { TaskState } from "../../../protocol/verbs/requests.ts";
+import type { TaskState } from "../../../protocol/results/queue-results.ts";
 import type { State } from "../../../state/state.ts";
 import type { Table } from "../../../state/table.ts";
 import { type Owner, detached, isDetached } from "../../owner.ts";

@@ -6,7 +6,7 @@
  *     body   {@link TaskNotes} as JSON
  */
 import { supports } from "../../../base/feature-level.ts";
-import type { TaskFailure } from "../../../protocol/verbs/requests.ts";
+import type { TaskFailure } from "../../../protocol/results/queue-results.ts";
 import type { State } from "../../../state/state.ts";
 import { FailureRows } from "../../failures/failure-rows.ts";
 import type { MachineContext } from "../../notices.ts";

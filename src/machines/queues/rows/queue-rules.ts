@@ -13,10 +13,9 @@
  *              [u32 concurrency, u32 rate, f64 period of the rate in ms, f64 keep in ms; 0 = none]
  */
 import { must } from "../../../base/assert.ts";
+import type { QueueImplementation, QueueOrder } from "../../../protocol/results/queue-results.ts";
 import {
   type Int64,
-  type QueueImplementation,
-  type QueueOrder,
   type QueuePolicies,
   policyDefaults,
 } from "../../../protocol/verbs/requests.ts";

@@ -2,7 +2,7 @@
 import { limits } from "../../../base/limits.ts";
 import type { RequestOf, ResponseOf } from "../../../protocol/verbs/requests.ts";
 import { labelOfCall } from "../../../protocol/workflow-history.ts";
-import type { RetriedCall } from "../../../protocol/verbs/workflow-verbs.ts";
+import type { RetriedCall } from "../../../protocol/results/workflow-results.ts";
 import { reworded } from "../../error-wording.ts";
 import { errorOf } from "../../outcome.ts";
 import { type GraphCall, lowest } from "./call-graph.ts";

@@ -15,7 +15,8 @@ import {
   labelOfCall,
   undoOfCall,
 } from "../../../protocol/workflow-history.ts";
-import { type RunState, isOpenRun } from "../../../protocol/verbs/workflow-verbs.ts";
+import type { RunState } from "../../../protocol/results/workflow-results.ts";
+import { isOpenRun } from "../../../protocol/verbs/workflow-verbs.ts";
 import { keysIn, qualifiedLabel } from "../recorded-events.ts";
 import type { RunName } from "../run-errors.ts";
 

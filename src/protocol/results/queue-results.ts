@@ -1,0 +1,185 @@
+/** The public types of queues. `table-check.ts` keeps them equal to the verb table. */
+import type { Int64 } from "../verbs/field.ts";
+
+/** `fifo` has no priorities, `priority` accepts any, and `range` accepts a small, fixed range. */
+export type QueueImplementation = "fifo" | "priority" | "range";
+
+/** Whether the lowest or the highest priority is delivered first. */
+export type QueueOrder = "lowest" | "highest";
+
+/** `waiting` for delivery, `delayed` until later, `leased` to a consumer, or `dead`. */
+export type TaskState = "waiting" | "delayed" | "leased" | "dead";
+
+/** Settings and counts of a queue. */
+export type QueueStats = {
+  /** The queue's name. */
+  readonly queue: string;
+  /** The queue's type, which follows from its `priorities`. */
+  readonly implementation: QueueImplementation;
+  /** Which priority is delivered first. */
+  readonly order: QueueOrder;
+  /** The lowest allowed priority, if there is a range. */
+  readonly priorityMin: Int64 | null;
+  /** The highest allowed priority, if there is a range. */
+  readonly priorityMax: Int64 | null;
+  /** The maximum number of waiting, delayed and leased tasks; `null` = no limit. */
+  readonly maxSize: number | null;
+  /** The maximum size of a task; `null` = 1 MiB. */
+  readonly maxPayloadBytes: number | null;
+  /** How long a consumer may hold a task. */
+  readonly leaseMs: number;
+  /** The number of deliveries after which a task is dead; 0 = unlimited. */
+  readonly maxDeliveries: number;
+  /** The queue that dead tasks move to; `null` = they stay. */
+  readonly deadLetter: string | null;
+  /** How long the dedup id of a push is remembered. */
+  readonly dedupMs: number;
+  /** Whether deliveries are paused. */
+  readonly paused: boolean;
+  /** When the queue was created, in ms since 1970. */
+  readonly createdAtMs: number;
+  /** The number of tasks that wait for delivery. */
+  readonly waiting: number;
+  /** The number of tasks that are not due yet. */
+  readonly delayed: number;
+  /** The number of tasks that consumers hold. */
+  readonly leased: number;
+  /** The number of dead tasks that have stayed in this queue. */
+  readonly dead: number;
+  /** The total size of the tasks' values. */
+  readonly payloadBytes: number;
+  /** When the next task to be delivered was pushed, in ms since 1970; 0 if there is none. */
+  readonly nextPushedAtMs: number;
+  /** The maximum number of tasks leased at a time, if there is a limit. */
+  readonly concurrency?: number;
+  /** The maximum number of deliveries per `ratePeriodMs`, if there is a limit. */
+  readonly rate?: number;
+  /** The period of `rate`. */
+  readonly ratePeriodMs?: number;
+  /** How long events and results are kept, if they are. */
+  readonly keepMs?: number;
+  /** The number of groups that have tasks; absent if there are none. */
+  readonly groups?: number;
+  /** The number of this queue's tasks in its dead-letter queue; absent if there are none. */
+  readonly deadLetters?: number;
+  /** Whether done tasks are kept with their values. */
+  readonly keepValues?: boolean;
+  /** The number of done tasks that are kept with their values; absent if there are none. */
+  readonly done?: number;
+};
+
+/** The settings in a queue's definition, named as in {@link QueueStats}; absent = the default. */
+export type QueueSettings = {
+  readonly implementation?: QueueImplementation;
+  readonly order?: QueueOrder;
+  readonly priorityMin?: Int64;
+  readonly priorityMax?: Int64;
+  readonly maxSize?: number | null;
+  readonly maxPayloadBytes?: number | null;
+  readonly leaseMs?: number;
+  readonly maxDeliveries?: number;
+  readonly deadLetter?: string | null;
+  readonly dedupMs?: number;
+  readonly concurrency?: number | null;
+  readonly rate?: number | null;
+  readonly ratePeriodMs?: number;
+  readonly keepMs?: number | null;
+  readonly keepValues?: boolean;
+};
+
+/** A delivery that ended without an acknowledgement. */
+export type TaskFailure = {
+  /** The number of the delivery. */
+  readonly delivery: number;
+  /** When it ended, in ms since 1970. */
+  readonly atMs: number;
+  /** Why it failed. */
+  readonly reason: string;
+  /** The name, message and stack frames of the error, and of its causes. */
+  readonly stack?: string;
+};
+
+/** What `peek` and `task` both report. */
+interface TaskFields {
+  /** The task's number. */
+  readonly task: number;
+  /** The number of deliveries so far, including a current one. */
+  readonly deliveries: number;
+  /** The group that it was pushed with. */
+  readonly group?: string;
+  /** The W3C trace context of its push. */
+  readonly traceparent?: string;
+  /** The key that it was pushed with. */
+  readonly key?: string;
+  /** Its latest failed deliveries. */
+  readonly failures?: readonly TaskFailure[];
+  /** When its last delivery began, in ms since 1970. Only with `keepValues`. */
+  readonly startedAtMs?: number;
+  /** The leased task with the same key, until whose end this one is delayed. */
+  readonly waitsFor?: number;
+  /** When it ended, in ms since 1970. */
+  readonly endedAtMs?: number;
+}
+
+/** What is known only while a task can be listed. */
+interface ListedFields {
+  /** Its priority; 0 in a queue without priorities. */
+  readonly priority: Int64;
+  /** When it was pushed, in ms since 1970. */
+  readonly pushedAtMs: number;
+  /** When its delay or lease ends, in ms since 1970; 0 if it has neither. */
+  readonly dueAtMs: number;
+  /** When it expires, in ms since 1970; 0 if it never does. */
+  readonly expiresAtMs: number;
+}
+
+interface PreviewFields {
+  /** The size of the whole value. Only in a preview. */
+  readonly payloadBytes?: number;
+  /** The size of the whole result. Only in a preview. */
+  readonly resultBytes?: number;
+}
+
+interface EndFields {
+  /** Why the delivery failed. */
+  readonly reason?: string;
+  /** The queue that the task was moved to. */
+  readonly to?: string;
+}
+
+export interface FoundTaskFields extends TaskFields, ListedFields, PreviewFields {
+  /** The task's state. Done tasks are kept only with `keepValues`. */
+  readonly state: TaskState | "done";
+  /** Why the task's values cannot be read from disk, if that is so. */
+  readonly damaged?: string;
+}
+
+export interface TaskStatusFields extends TaskFields, Partial<ListedFields>, EndFields {
+  /** The task's state, or how it ended. */
+  readonly state: TaskState | "done" | "cancelled" | "expired" | "moved";
+}
+
+export interface QueueEventFields extends EndFields, PreviewFields {
+  /** The event's number in its queue. Pass it to `events` as `after` to resume. */
+  readonly event: number;
+  /** How a task ended, or a failed delivery, a report of progress, or that the queue is empty. */
+  readonly type:
+    | "dead"
+    | "done"
+    | "cancelled"
+    | "expired"
+    | "moved"
+    | "failed"
+    | "progress"
+    | "empty";
+  /** The task's number; 0 for `empty`. */
+  readonly task: number;
+  /** The number of the task's deliveries so far. */
+  readonly deliveries: number;
+  /** When the event occurred, in ms since 1970. */
+  readonly atMs: number;
+  /** The task's key. */
+  readonly key?: string;
+  /** When the task's last delivery began, in ms since 1970. Only with `keepValues`. */
+  readonly startedAtMs?: number;
+}

@@ -1,0 +1,51 @@
+/** The public types of schedules. `table-check.ts` keeps them equal to the verb table. */
+import type { Int64 } from "../verbs/field.ts";
+
+/** A schedule without its value. */
+export type ScheduleInfo = {
+  /** The schedule's name. */
+  readonly schedule: string;
+  /** The target, if the schedule pushes tasks. */
+  readonly queue: string | null;
+  /** The target, if it opens sessions. */
+  readonly kind: string | null;
+  /** The target, if it starts runs. */
+  readonly workflow?: string;
+  /** `done` means that it will not fire again. */
+  readonly state: "active" | "paused" | "done";
+  /** The cron pattern, unless it fires only once. */
+  readonly cron: string | null;
+  /** The IANA time zone of `cron`. */
+  readonly timeZone: string | null;
+  /** The due time of a schedule that fires only once, in ms since 1970. */
+  readonly atMs: number | null;
+  /** Which missed due times fire: none, the latest one, or all. */
+  readonly catchUp: "none" | "one" | "all";
+  /** The next due time, in ms since 1970; 0 if there is none. */
+  readonly nextAtMs: number;
+  /** The due time of the last firing, in ms since 1970; 0 if there was none. */
+  readonly lastAtMs: number;
+  /** The number of firings so far. */
+  readonly firings: number;
+  /** The code of the error that blocks the next firing. */
+  readonly error: string | null;
+};
+
+export interface ScheduleFields extends ScheduleInfo {
+  /** The priority of its tasks. */
+  readonly priority: Int64;
+  /** The group of its tasks or runs. */
+  readonly group?: string;
+  /** The text in the value that each firing replaces with its due time. */
+  readonly placeholder: string | null;
+}
+
+/** The result of a schedule's `run`. */
+export type Fired = {
+  /** The number of the task, if the target is a queue. */
+  readonly task: number | null;
+  /** The id of the session, if the target is a session kind. */
+  readonly session: string | null;
+  /** The id of the run, if the target is a workflow. */
+  readonly id?: string;
+};
