@@ -8,7 +8,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { must } from "../src/base/assert.ts";
 import type * as Library from "../src/index.ts";
-import { ServerProcess, TemporaryDirectory } from "../test/support/processes/program.ts";
+import { ServerProcess } from "../test/support/processes/program.ts";
+import { TemporaryDirectory } from "../test/support/resources.ts";
 import { describeMachine, spread } from "./harness/measure.ts";
 import { grouped, machineReport, markdownTable, spreadText } from "./harness/table.ts";
 

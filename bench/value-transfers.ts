@@ -18,12 +18,8 @@ import { type Truba, connect } from "../src/index.ts";
 import type { NodeStatus } from "../src/protocol/node-status.ts";
 import { PostgresServer } from "../test/support/postgres/postgres-server.ts";
 import { ProcessCluster } from "../test/support/processes/cluster.ts";
-import {
-  ServerProcess,
-  TemporaryDirectory,
-  anyPort,
-  begin,
-} from "../test/support/processes/program.ts";
+import { ServerProcess, anyPort, begin } from "../test/support/processes/program.ts";
+import { TemporaryDirectory } from "../test/support/resources.ts";
 import { copyAndSync, numberedValues, times } from "./harness/large-values.ts";
 import { residentBytes, spread } from "./harness/measure.ts";
 import { mebibytes } from "./harness/table.ts";

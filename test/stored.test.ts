@@ -7,11 +7,10 @@ import { limits } from "../src/base/limits.ts";
 import { FatalError, type Truba, type Workflows, connect, workflow } from "../src/index.ts";
 import { finishUpgrade } from "../src/node/upgrade.ts";
 import { runStates } from "../src/protocol/verbs/workflow-verbs.ts";
-import { pluck } from "./support/checks.ts";
+import { pluck, eventually } from "./support/checks.ts";
 import type { TestNode } from "./client/test-node.ts";
 import { noPostgres } from "./support/postgres/postgres-server.ts";
 import { Client, textOf } from "./support/processes/client.ts";
-import { eventually } from "./support/eventually.ts";
 import {
   type Executor,
   codeOf,

@@ -27,14 +27,11 @@ import { brotliCompressSync, constants } from "node:zlib";
 import { limits } from "../../src/base/limits.ts";
 import type { Truba } from "../../src/index.ts";
 import type { NodeStatus } from "../../src/protocol/node-status.ts";
+import { eventually } from "../../test/support/checks.ts";
 import { PostgresServer } from "../../test/support/postgres/postgres-server.ts";
 import { ProcessCluster } from "../../test/support/processes/cluster.ts";
-import { eventually } from "../../test/support/eventually.ts";
-import {
-  type ServerProcess,
-  TemporaryDirectory,
-  run,
-} from "../../test/support/processes/program.ts";
+import { type ServerProcess, run } from "../../test/support/processes/program.ts";
+import { TemporaryDirectory } from "../../test/support/resources.ts";
 import type { Library } from "../../test/support/stored/stored-runs.ts";
 import { inboxDrained, kindOf, shapes } from "../../test/support/stored/stored-samples.ts";
 import { writeInbox } from "./sample/inbox.ts";

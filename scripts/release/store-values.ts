@@ -19,9 +19,10 @@ import { inboxPushOf } from "../../src/node/database/inbox-row.ts";
 import type { AnyRequest } from "../../src/protocol/verbs/requests.ts";
 import { encodeBlock } from "../../src/values/value-block.ts";
 import { bytesOf, forged } from "../../test/node/backup/backup-world.ts";
+import { upTo } from "../../test/support/numbered.ts";
 import { instance, restoreInto } from "../../test/support/postgres/instances.ts";
 import { PostgresServer } from "../../test/support/postgres/postgres-server.ts";
-import { ValueWorld, upTo, valueOf } from "../../test/values/value-world.ts";
+import { ValueWorld, valueOf } from "../../test/values/value-world.ts";
 import { traceparent } from "./sample/scene-log.ts";
 
 /** Records 7 and 8 are written again, so that they lie in a kept and in an untrimmed entry. */

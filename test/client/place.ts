@@ -20,5 +20,3 @@ export class Place extends TemporaryDirectory {
     return copy;
   }
 }
-
-export const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString();

@@ -8,8 +8,9 @@ import { connect } from "../../src/index.ts";
 import { TestNode } from "./test-node.ts";
 import { open } from "../support/engine.ts";
 import { TestServer } from "../server/test-server.ts";
+import { textOf } from "../support/checks.ts";
 import { LossyProxy } from "./lossy-proxy.ts";
-import { Place, textOf } from "./place.ts";
+import { Place } from "./place.ts";
 
 const key = "0d5d3807-5fbf-4228-a657-5a091c4e497f";
 const comb = `'{"name": "Chapayev's Mustache comb"}'`;

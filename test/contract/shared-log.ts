@@ -5,7 +5,8 @@ import { must } from "../../src/base/assert.ts";
 import { randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import type { LogEntry, Position, SharedLog } from "../../src/log/shared-log.ts";
-import { pluck, oneTo } from "../support/lists.ts";
+import { pluck } from "../support/checks.ts";
+import { oneTo } from "../support/numbered.ts";
 
 export interface LogUnderTest {
   readonly log: SharedLog;

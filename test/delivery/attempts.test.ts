@@ -4,6 +4,7 @@ import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { queue } from "../../src/client/definitions.ts";
 import { until } from "../support/checks.ts";
+import { numerals } from "../support/numbered.ts";
 import { deliveryWorld, type Received } from "./delivery-world.ts";
 
 type Settings = Readonly<Record<string, string | number>>;
@@ -56,8 +57,6 @@ async function workWorld(source: "tasks" | "sessions", attempts: number, setting
   };
 }
 
-const numbers = (count: number): string[] => Array.from({ length: count }, (_, i) => String(i));
-
 for (const source of ["tasks", "sessions"] as const) {
   suite(`attempt counting for ${source} over HTTP`, { concurrency: 4 }, () => {
     test("a 500 and a dropped connection count as attempts, and the reason quotes the error page", async () => {
@@ -106,7 +105,7 @@ for (const source of ["tasks", "sessions"] as const) {
       test(`status ${JSON.stringify(answer)} for every request uses up no attempts`, async () => {
         await using work = await workWorld(source, 1);
         work.serve(() => answer as never);
-        await work.add(...numbers(8));
+        await work.add(...numerals(8));
         await until(() => !work.status().up, "it is paused");
         assert.match(must(work.status().reason), /^the handler answered [45]/);
         const { requests } = work.status();
@@ -141,7 +140,7 @@ for (const source of ["tasks", "sessions"] as const) {
         await until(() => work.here.inbox.length >= 6, "all six are sent");
         work.serve((text) => (text === "bad" ? answer : 200));
         await until(() => !work.status().up, "they have opened the breaker");
-        await work.add(...numbers(3));
+        await work.add(...numerals(3));
         await until(() => work.done.length === 3, "the good jobs are done", 15_000);
         await until(async () => (await work.all("dead")).length === 6, "all are dead", 15_000);
         for (const dead of await work.all("dead")) assert.match(must(dead.reason), reason);
@@ -159,7 +158,7 @@ for (const source of ["tasks", "sessions"] as const) {
 
     test("the retry after a connection reset uses a new connection", async () => {
       await using work = await workWorld(source, 1);
-      await work.add(...numbers(3));
+      await work.add(...numerals(3));
       await until(() => work.here.inbox.length === 3);
       const stale = new Set(work.here.inbox.map(({ response }) => response.socket));
       for (const request of work.here.inbox.splice(0)) request.answer({ delete: true });

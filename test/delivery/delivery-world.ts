@@ -11,8 +11,8 @@ import { NodeDeliveries } from "../../src/cli/node-deliveries.ts";
 import { Truba } from "../../src/client/truba.ts";
 import { LocalChannel } from "../../src/node/local-channel.ts";
 import { load } from "../cli/config/configuration-fixture.ts";
+import { eventually } from "../support/checks.ts";
 import { engineLog } from "../support/engine.ts";
-import { eventually } from "../support/eventually.ts";
 import { listenLocally } from "../support/resources.ts";
 import { type GatewayChoice, TestedNode } from "../support/tested-node.ts";
 

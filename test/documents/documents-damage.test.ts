@@ -15,7 +15,8 @@ import { loseAll } from "../../simulator/crash-chooser.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { SimulatedFileSystem } from "../../simulator/simulated-file-system.ts";
 import { must } from "../../src/base/assert.ts";
-import { oneTo, pluck } from "../support/lists.ts";
+import { pluck } from "../support/checks.ts";
+import { oneTo } from "../support/numbered.ts";
 import { byRound } from "../support/round.ts";
 import { add, cluster, makeMember, openWorld } from "./documents-world.ts";
 

@@ -6,8 +6,9 @@ import { MemoryFileSystem } from "../../src/base/files/memory-file-system.ts";
 import { SystemClock } from "../../src/base/time/system-clock.ts";
 import { documentsWalGroup } from "../../src/documents/storage/journal.ts";
 import type { Node } from "../../src/node/node.ts";
-import { carry, openWorld, until, add } from "./documents-world.ts";
-import { pluck, oneTo } from "../support/lists.ts";
+import { until, pluck } from "../support/checks.ts";
+import { oneTo } from "../support/numbered.ts";
+import { carry, openWorld, add } from "./documents-world.ts";
 
 /** Counts the journal entries that are still in the log. */
 function journalOf(node: Node): number {

@@ -5,8 +5,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Replica } from "../../src/documents/order/replica.ts";
 import type { WireTransaction } from "../../src/documents/exchange.ts";
 import type { Json } from "../../src/base/json.ts";
-import { Follower, openWorld, until, add, bareReplica } from "./documents-world.ts";
-import { oneTo } from "../support/lists.ts";
+import { until } from "../support/checks.ts";
+import { oneTo } from "../support/numbered.ts";
+import { Follower, openWorld, add, bareReplica } from "./documents-world.ts";
 import { byRound } from "../support/round.ts";
 
 /** A remote writer that issues transactions without contacting the node. */

@@ -8,8 +8,9 @@ import { MemoryFileSystem } from "../../src/base/files/memory-file-system.ts";
 import { directoryOf } from "../../src/documents/document-name.ts";
 import { documentsWalGroup } from "../../src/documents/storage/journal.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
-import { openWorld, until, add, cluster, makeMember } from "./documents-world.ts";
+import { openWorld, add, cluster, makeMember } from "./documents-world.ts";
 import { enough, short } from "../node/disk-space.ts";
+import { until } from "../support/checks.ts";
 
 suite("documents on a node that is full or stopping", () => {
   test("a full disk rejects patches with DISKFULL until space is freed, and still serves reads", async () => {

@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
-import { Follower, openWorld, until, add, exchange } from "./documents-world.ts";
-import { pluck } from "../support/lists.ts";
+import { until, pluck } from "../support/checks.ts";
+import { Follower, openWorld, add, exchange } from "./documents-world.ts";
 
 suite("finality across restarts (D10)", () => {
   for (const way of ["stopped", "killed", "stopped after a checkpoint"] as const)

@@ -5,8 +5,8 @@ import { MemoryFileSystem } from "../../src/base/files/memory-file-system.ts";
 import { directoryOf } from "../../src/documents/document-name.ts";
 import type { Node } from "../../src/node/node.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
+import { pluck } from "../support/checks.ts";
 import { openWorld, add } from "./documents-world.ts";
-import { pluck } from "../support/lists.ts";
 
 const dayMs = 86_400_000;
 

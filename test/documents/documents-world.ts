@@ -136,12 +136,3 @@ export class Follower implements DocumentListener {
     return canonicalText(this.#tree.value);
   }
 }
-
-/** Waits until the condition holds, and fails after about two seconds. */
-export async function until(condition: () => boolean, what: string): Promise<void> {
-  for (let turns = 0; turns < 2_000; turns++) {
-    if (condition()) return;
-    await sleep(1);
-  }
-  assert.fail(`not within two seconds: ${what}`);
-}

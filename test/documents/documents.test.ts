@@ -3,8 +3,9 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { TrubaError } from "../../src/base/errors.ts";
 import type { Documents } from "../../src/documents/documents.ts";
-import { Follower, carry, openWorld, until, add, exchange } from "./documents-world.ts";
-import { pluck, oneTo } from "../support/lists.ts";
+import { until, pluck } from "../support/checks.ts";
+import { oneTo } from "../support/numbered.ts";
+import { Follower, carry, openWorld, add, exchange } from "./documents-world.ts";
 
 /** The documents of a new node. `await using` stops the node. */
 async function openDocuments() {

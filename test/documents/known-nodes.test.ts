@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { TrubaError } from "../../src/base/errors.ts";
-import { openWorld, until, add } from "./documents-world.ts";
+import { until } from "../support/checks.ts";
+import { openWorld, add } from "./documents-world.ts";
 
 suite("known nodes (D10)", () => {
   test("a known node is a member of every document, even after a restart and without writing", async () => {

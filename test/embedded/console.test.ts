@@ -7,8 +7,7 @@ import { after, before, suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { connect, type ConsoleOptions, open, type Truba } from "../../src/index.ts";
 import type { QueueWorkers } from "../../src/protocol/overview.ts";
-import { refusal, until } from "../support/checks.ts";
-import { eventually } from "../support/eventually.ts";
+import { refusal, until, eventually } from "../support/checks.ts";
 import { listenLocally, TemporaryDirectory } from "../support/resources.ts";
 
 const path = "/admin/jobs";

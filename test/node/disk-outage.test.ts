@@ -8,7 +8,8 @@ import { json, queue } from "../../src/client/definitions.ts";
 import { FatalError } from "../../src/client/fatal-error.ts";
 import { Truba } from "../../src/client/truba.ts";
 import { LocalChannel } from "../../src/node/local-channel.ts";
-import { ValueWorld, upTo, valueOf } from "../values/value-world.ts";
+import { upTo } from "../support/numbered.ts";
+import { ValueWorld, valueOf } from "../values/value-world.ts";
 import { enough, none } from "./disk-space.ts";
 
 const segmentBytes = 131_072;

@@ -10,7 +10,8 @@ import { encodeSchedule, keyOf } from "../../src/machines/schedules/schedule-row
 import { partitionOfSlot } from "../../src/slots/slots.ts";
 import type { RequestOf, Verb } from "../../src/protocol/verbs/requests.ts";
 import { localBacklog } from "../../src/server/status/backlog.ts";
-import { type RequestsWorld, textOf, worldWithQueue } from "./requests/requests-world.ts";
+import { textOf } from "../support/checks.ts";
+import { type RequestsWorld, worldWithQueue } from "./requests/requests-world.ts";
 
 const minute = 60_000;
 const hour = 60 * minute;

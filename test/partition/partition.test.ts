@@ -6,8 +6,8 @@ import { limits } from "../../src/base/limits.ts";
 import { keyOf, set } from "../node/node-world.ts";
 import { foreignBatch, writeDelete } from "./foreign-batch.ts";
 import { logClockTickMs } from "../../src/partition/log-clock.ts";
+import { pluck } from "../support/checks.ts";
 import { PartitionWorld } from "./partition-world.ts";
-import { pluck } from "../support/lists.ts";
 
 suite("batching operations", () => {
   test("an idle partition sends a single operation immediately as its own batch", async () => {

@@ -15,8 +15,8 @@ import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { delay } from "../../src/base/time/clock.ts";
 import { Truba } from "../../src/client/truba.ts";
 import { LocalChannel } from "../../src/node/local-channel.ts";
+import { eventually } from "../support/checks.ts";
 import { openNode, stopNode } from "../support/node-builder.ts";
-import { eventually } from "../support/eventually.ts";
 import { databaseOf } from "../support/postgres/instances.ts";
 
 for (const waiter of ["its client", "its grace period"])

@@ -12,7 +12,7 @@ import type { OpenOptions } from "../../src/embedded/open-options.ts";
 import { hostOf, newClient } from "../../src/postgres/driver.ts";
 import { connectPrimary } from "../../src/postgres/primary.ts";
 import { Certificates, noOpenssl } from "../support/certificates.ts";
-import { eventually } from "../support/eventually.ts";
+import { eventually } from "../support/checks.ts";
 import { PostgresServer, noPostgres, urlOf } from "../support/postgres/postgres-server.ts";
 
 const clock = new SystemClock();

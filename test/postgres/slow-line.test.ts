@@ -9,7 +9,7 @@ import { VirtualClock } from "../../src/base/time/virtual-clock.ts";
 import { newClient } from "../../src/postgres/driver.ts";
 import { PostgresSession } from "../../src/postgres/session.ts";
 import { Certificates, noOpenssl } from "../support/certificates.ts";
-import { eventually } from "../support/eventually.ts";
+import { eventually } from "../support/checks.ts";
 import { listenLocally } from "../support/resources.ts";
 import { PostgresServer, noPostgres } from "../support/postgres/postgres-server.ts";
 

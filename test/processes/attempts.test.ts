@@ -4,7 +4,8 @@ import { dirname, join } from "node:path";
 import { suite, test } from "node:test";
 import { pathToFileURL } from "node:url";
 import { attemptRounds } from "../long/attempts/attempt-rounds.ts";
-import { TemporaryDirectory, main, notBuilt, runTool } from "../support/processes/program.ts";
+import { main, notBuilt, runTool } from "../support/processes/program.ts";
+import { TemporaryDirectory } from "../support/resources.ts";
 
 /** Works until no task or session is left. The payload "poison" kills the process. */
 const program = `

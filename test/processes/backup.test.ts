@@ -10,15 +10,14 @@ import { type Truba, connect, open } from "../../src/index.ts";
 import { freshLog } from "../support/postgres/instances.ts";
 import { PostgresServer, noPostgres } from "../support/postgres/postgres-server.ts";
 import { sameDigests } from "../long/cluster/cluster-rounds.ts";
+import { eventually } from "../support/checks.ts";
 import { ProcessCluster } from "../support/processes/cluster.ts";
-import { eventually } from "../support/eventually.ts";
 import { FaultShim, noShim } from "../support/processes/fault-shim.ts";
 import { fingerprint } from "../support/processes/log-damage.ts";
 import {
   type Ended,
   type ProcessOptions,
   ServerProcess,
-  TemporaryDirectory,
   anyPort,
   begin,
   notBuilt,
@@ -27,6 +26,7 @@ import {
 } from "../support/processes/program.ts";
 import { PseudoTerminal, noTerminal } from "../support/processes/pseudo-terminal.ts";
 import { tokenOf, tokensYaml } from "../support/processes/tokens.ts";
+import { TemporaryDirectory } from "../support/resources.ts";
 
 const large = Buffer.alloc(50_000, "large");
 const add = (path: string, value: number) => [{ op: "add", path, value }] as const;

@@ -4,7 +4,8 @@ import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect, open, queue, session, workflow } from "../../src/index.ts";
 import { until } from "../support/checks.ts";
-import { notBuilt, ServerProcess, TemporaryDirectory } from "../support/processes/program.ts";
+import { notBuilt, ServerProcess } from "../support/processes/program.ts";
+import { TemporaryDirectory } from "../support/resources.ts";
 
 function block(ms: number): void {
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);

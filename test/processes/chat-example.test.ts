@@ -5,7 +5,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { Project, repository } from "../long/applications/project.ts";
 import { launch, noChromium, shoot } from "../support/processes/chromium.ts";
-import { freePort, notBuilt } from "../support/processes/program.ts";
+import { notBuilt } from "../support/processes/program.ts";
+import { freePort } from "../support/resources.ts";
 
 // @inputs examples/chat/
 

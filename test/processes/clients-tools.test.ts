@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { dirname } from "node:path";
 import { after, before, suite, test } from "node:test";
+import { eventually } from "../support/checks.ts";
+import { keyOf } from "../support/numbered.ts";
 import { byRound } from "../support/round.ts";
-import { keyOf } from "../support/processes/client.ts";
-import { eventually } from "../support/eventually.ts";
 import {
   notBuilt,
   type Ended,

@@ -3,8 +3,9 @@ import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import { setTimeout as wait } from "node:timers/promises";
 import { Redis as Redis6 } from "ioredis6";
+import { keyOf } from "../support/numbered.ts";
 import { byRound } from "../support/round.ts";
-import { keyOf, textOf } from "../support/processes/client.ts";
+import { textOf } from "../support/processes/client.ts";
 import { notBuilt, ServerProcess } from "../support/processes/program.ts";
 import { clients, errors, fieldOf } from "../support/processes/redis-clients.ts";
 

@@ -11,11 +11,12 @@ import type { Truba } from "../../src/client/truba.ts";
 import type { Heartbeat } from "../../src/protocol/heartbeat.ts";
 import { Certificates, noOpenssl } from "../support/certificates.ts";
 import { freePort } from "../support/resources.ts";
-import { Client, keyOf, textOf } from "../support/processes/client.ts";
+import { Client, textOf } from "../support/processes/client.ts";
 import { openLines } from "../long/cluster/cluster-load.ts";
 import { runClusterRounds, sameDigests } from "../long/cluster/cluster-rounds.ts";
+import { eventually } from "../support/checks.ts";
+import { keyOf } from "../support/numbered.ts";
 import { ProcessCluster } from "../support/processes/cluster.ts";
-import { eventually } from "../support/eventually.ts";
 import {
   notBuilt,
   run,

@@ -5,9 +5,9 @@ import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { type Truba, json, queue } from "../../src/client/public-names.ts";
 import type { Activity } from "../../src/protocol/overview.ts";
+import { eventually } from "../support/checks.ts";
 import { checkPage, noChromium } from "../support/processes/chromium.ts";
 import { markup, sharedConsole } from "../support/processes/console.ts";
-import { eventually } from "../support/eventually.ts";
 import { notBuilt } from "../support/processes/program.ts";
 
 /** Creates a queue with dead tasks that failed with `reason`. Resolves with their numbers. */

@@ -2,10 +2,9 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { FatalError } from "../../src/index.ts";
-import { Gate } from "../support/checks.ts";
+import { Gate, eventually } from "../support/checks.ts";
 import { checkPage, noChromium } from "../support/processes/chromium.ts";
 import { sharedConsole } from "../support/processes/console.ts";
-import { eventually } from "../support/eventually.ts";
 import { Bank, payAll, payroll } from "../support/processes/payroll.ts";
 import { notBuilt } from "../support/processes/program.ts";
 

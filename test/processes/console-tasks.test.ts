@@ -5,10 +5,10 @@ import { suite, test } from "node:test";
 import type { Response } from "playwright-core";
 import { must } from "../../src/base/assert.ts";
 import { FatalError, type Truba, json, queue, workflow } from "../../src/client/public-names.ts";
+import { eventually } from "../support/checks.ts";
 import { byRound } from "../support/round.ts";
 import { checkPage, noChromium } from "../support/processes/chromium.ts";
 import { type ConsolePage, markup, sharedConsole } from "../support/processes/console.ts";
-import { eventually } from "../support/eventually.ts";
 import { notBuilt } from "../support/processes/program.ts";
 
 const mailsCount = byRound({ short: 11_000, long: 100_000 });

@@ -9,10 +9,9 @@ import {
   session as kind,
   workflow,
 } from "../../src/client/public-names.ts";
-import { Gate } from "../support/checks.ts";
+import { Gate, eventually } from "../support/checks.ts";
 import { checkPage, noChromium } from "../support/processes/chromium.ts";
 import { markup, sharedConsole } from "../support/processes/console.ts";
-import { eventually } from "../support/eventually.ts";
 import { notBuilt } from "../support/processes/program.ts";
 
 const text = (bytes: Uint8Array | undefined) => new TextDecoder().decode(bytes);

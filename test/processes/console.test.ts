@@ -13,18 +13,13 @@ import { HttpPort } from "../../src/server/http/http-port.ts";
 import { matchesPath } from "../../src/server/http/route.ts";
 import { openNode, stopNode } from "../support/node-builder.ts";
 import { serverContext } from "../server/ports.ts";
+import { eventually } from "../support/checks.ts";
 import { checkPage, launch, noChromium, overflowOf } from "../support/processes/chromium.ts";
 import { ProcessCluster } from "../support/processes/cluster.ts";
 import { ConsolePage } from "../support/processes/console.ts";
-import { eventually } from "../support/eventually.ts";
-import {
-  ServerProcess,
-  TemporaryDirectory,
-  anyPort,
-  notBuilt,
-  run,
-} from "../support/processes/program.ts";
+import { ServerProcess, anyPort, notBuilt, run } from "../support/processes/program.ts";
 import { tokenOf, tokensYaml } from "../support/processes/tokens.ts";
+import { TemporaryDirectory } from "../support/resources.ts";
 
 // These scripts run in the page.
 const focused = `document.activeElement.getAttribute("aria-label") ?? document.activeElement.textContent`;

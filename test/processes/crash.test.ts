@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { seedOfRound, byRound } from "../support/round.ts";
 import { runCrashRounds } from "../long/crash/crash-rounds.ts";
-import { notBuilt, TemporaryDirectory } from "../support/processes/program.ts";
+import { notBuilt } from "../support/processes/program.ts";
+import { TemporaryDirectory } from "../support/resources.ts";
 
 /** The short round writes too little for a second segment or checkpoint. */
 const size = byRound({

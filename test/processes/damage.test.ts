@@ -7,15 +7,11 @@ import { must } from "../../src/base/assert.ts";
 import { NodeFileSystem } from "../../src/base/files/node-file-system.ts";
 import { checkCheckpoints } from "../../src/state/checkpoint-check.ts";
 import { kinds } from "../../src/wal/format.ts";
-import { keyOf, textOf } from "../support/processes/client.ts";
+import { keyOf } from "../support/numbered.ts";
+import { textOf } from "../support/processes/client.ts";
 import { commitOffset, fingerprint, StoppedNode } from "../support/processes/log-damage.ts";
-import {
-  notBuilt,
-  run,
-  TemporaryDirectory,
-  runServe,
-  ServerProcess,
-} from "../support/processes/program.ts";
+import { notBuilt, run, runServe, ServerProcess } from "../support/processes/program.ts";
+import { TemporaryDirectory } from "../support/resources.ts";
 
 const flags = ["--partitions", "2"];
 const keys = Array.from({ length: 300 }, (_, number) => keyOf(number));

@@ -8,6 +8,7 @@ import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseAllDocuments } from "yaml";
 import { must } from "../../src/base/assert.ts";
+import { eventually } from "../support/checks.ts";
 import {
   composeNodes,
   deployPath,
@@ -18,16 +19,9 @@ import {
   systemdNodes,
 } from "../support/processes/deploy-files.ts";
 import { Deployment, assertLifecycle } from "../support/processes/deployment.ts";
-import { eventually } from "../support/eventually.ts";
 import { nodePools, poolNodes, poolPods } from "../support/processes/node-pools.ts";
-import {
-  RunningProcess,
-  TemporaryDirectory,
-  freePort,
-  missing,
-  notBuilt,
-  runTool,
-} from "../support/processes/program.ts";
+import { RunningProcess, missing, notBuilt, runTool } from "../support/processes/program.ts";
+import { freePort, TemporaryDirectory } from "../support/resources.ts";
 
 // @inputs .dockerignore scripts/build.mjs
 

@@ -5,10 +5,11 @@ import { join } from "node:path";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { connect } from "../../src/embedded/connect.ts";
+import { eventually } from "../support/checks.ts";
 import { Deadline } from "../support/durations.ts";
-import { eventually } from "../support/eventually.ts";
-import { freePort, notBuilt, run, TemporaryDirectory } from "../support/processes/program.ts";
+import { notBuilt, run } from "../support/processes/program.ts";
 import { noTerminal, PseudoTerminal } from "../support/processes/pseudo-terminal.ts";
+import { freePort, TemporaryDirectory } from "../support/resources.ts";
 
 suite("truba dev", { skip: notBuilt || noTerminal }, () => {
   test("dev runs three nodes, keeps serving when one is killed, and stops all on Ctrl-C", async () => {

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { suite, test } from "node:test";
 import { NodeFileSystem } from "../../src/base/files/node-file-system.ts";
 import { Program } from "../support/processes/library-program.ts";
-import { TemporaryDirectory } from "../support/processes/program.ts";
+import { TemporaryDirectory } from "../support/resources.ts";
 
 // @inputs src/base/files/node-file-system.ts
 

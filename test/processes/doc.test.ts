@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, suite, test } from "node:test";
+import { eventually } from "../support/checks.ts";
 import { closedPort } from "../support/resources.ts";
-import { eventually } from "../support/eventually.ts";
 import {
   notBuilt,
   run,

@@ -1,8 +1,8 @@
 /** An `Idempotency-Key` is replicated to other nodes together with its change. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { eventually } from "../support/checks.ts";
 import { ProcessCluster } from "../support/processes/cluster.ts";
-import { eventually } from "../support/eventually.ts";
 import { notBuilt } from "../support/processes/program.ts";
 
 async function append(url: string, value: string): Promise<void> {

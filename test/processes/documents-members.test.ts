@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { cpSync, renameSync, rmSync } from "node:fs";
 import { suite, test } from "node:test";
 import { connect } from "../../src/embedded/connect.ts";
+import { eventually } from "../support/checks.ts";
 import { ProcessCluster } from "../support/processes/cluster.ts";
-import { eventually } from "../support/eventually.ts";
 import { Deadline } from "../support/durations.ts";
 import { notBuilt, type ServerProcess } from "../support/processes/program.ts";
 

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import type { Browser } from "playwright-core";
 import type { DocumentStatus } from "../../src/documents/vocabulary.ts";
+import { eventually } from "../support/checks.ts";
 import {
   checkPage,
   closePage,
@@ -22,7 +23,6 @@ import {
   selectedPointer,
   shows,
 } from "../support/processes/documents-page.ts";
-import { eventually } from "../support/eventually.ts";
 import { notBuilt } from "../support/processes/program.ts";
 import { documentNode } from "../support/processes/document-node.ts";
 

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { eventually } from "../support/checks.ts";
 import { converged, add } from "../support/processes/document-node.ts";
-import { eventually } from "../support/eventually.ts";
 import { TwoMachines, noNamespaces } from "../support/processes/namespaces.ts";
 import { missing, notBuilt } from "../support/processes/program.ts";
 

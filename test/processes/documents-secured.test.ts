@@ -4,7 +4,7 @@ import { request } from "node:https";
 import { basename } from "node:path";
 import { suite, test } from "node:test";
 import { Certificates, noOpenssl } from "../support/certificates.ts";
-import { eventually } from "../support/eventually.ts";
+import { eventually } from "../support/checks.ts";
 import { notBuilt, anyPort, ServerProcess } from "../support/processes/program.ts";
 import { type Token, makeToken, tokensYaml } from "../support/processes/tokens.ts";
 

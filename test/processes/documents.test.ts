@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { eventually } from "../support/checks.ts";
 import { Deadline } from "../support/durations.ts";
 import { byRound } from "../support/round.ts";
 import {
@@ -11,8 +12,8 @@ import {
   type DocumentNode,
   documentNode,
 } from "../support/processes/document-node.ts";
-import { eventually } from "../support/eventually.ts";
-import { notBuilt, freePort } from "../support/processes/program.ts";
+import { notBuilt } from "../support/processes/program.ts";
+import { freePort } from "../support/resources.ts";
 
 /** Starts two nodes that list each other as peers. */
 async function pair() {

@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
-import { closedPort } from "../support/resources.ts";
-import { notBuilt, run, ServerProcess, TemporaryDirectory } from "../support/processes/program.ts";
+import { closedPort, TemporaryDirectory } from "../support/resources.ts";
+import { notBuilt, run, ServerProcess } from "../support/processes/program.ts";
 import { tokenOf, tokensYaml } from "../support/processes/tokens.ts";
 
 const adminCommands = ["set replication-factor 1", "reload", "upgrade finish", "backup -"];

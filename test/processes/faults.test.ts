@@ -2,12 +2,14 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { digestsOf, fieldsOf, keyOf, Lost, textOf } from "../support/processes/client.ts";
+import { eventually } from "../support/checks.ts";
+import { keyOf } from "../support/numbered.ts";
+import { digestsOf, fieldsOf, Lost, textOf } from "../support/processes/client.ts";
 import type { Client } from "../support/processes/client.ts";
-import { eventually } from "../support/eventually.ts";
 import { FaultShim, noShim } from "../support/processes/fault-shim.ts";
 import type { Fault } from "../support/processes/fault-shim.ts";
-import { notBuilt, run, TemporaryDirectory, ServerProcess } from "../support/processes/program.ts";
+import { notBuilt, run, ServerProcess } from "../support/processes/program.ts";
+import { TemporaryDirectory } from "../support/resources.ts";
 
 const skip = notBuilt === false ? noShim : notBuilt;
 

@@ -7,18 +7,17 @@ import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { connect } from "../../src/embedded/connect.ts";
 import { handlerSecret } from "../support/processes/delivering-nodes.ts";
-import { eventually } from "../support/eventually.ts";
 import { assertInfoMatchesStatus } from "../support/processes/older-status.ts";
 import { handlerRounds } from "../long/handlers/handler-rounds.ts";
+import { eventually } from "../support/checks.ts";
 import {
-  TemporaryDirectory,
   notBuilt,
   run,
   anyPort,
-  freePort,
   RunningProcess,
   ServerProcess,
 } from "../support/processes/program.ts";
+import { freePort, TemporaryDirectory } from "../support/resources.ts";
 
 // @inputs docs/guides/handlers.md examples/handler.mjs
 

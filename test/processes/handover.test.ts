@@ -17,14 +17,8 @@ import {
   tasksIn,
 } from "../long/handover/handover.ts";
 import { Program } from "../support/processes/library-program.ts";
-import {
-  main,
-  notBuilt,
-  run,
-  runServe,
-  ServerProcess,
-  TemporaryDirectory,
-} from "../support/processes/program.ts";
+import { main, notBuilt, run, runServe, ServerProcess } from "../support/processes/program.ts";
+import { TemporaryDirectory } from "../support/resources.ts";
 
 const library = JSON.stringify(pathToFileURL(join(main, "../../index.js")).href);
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { after, before, suite, test } from "node:test";
-import { eventually } from "../support/eventually.ts";
+import { eventually } from "../support/checks.ts";
 import {
   notBuilt,
   anyPort,

@@ -10,10 +10,11 @@ import { must } from "../../src/base/assert.ts";
 import { randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { encodeRequest } from "../../src/protocol/resp/resp-request-writer.ts";
+import { eventually } from "../support/checks.ts";
 import { seedOfRound, byRound } from "../support/round.ts";
 import { Deadline } from "../support/durations.ts";
-import { digestsOf, keyOf, textOf } from "../support/processes/client.ts";
-import { eventually } from "../support/eventually.ts";
+import { keyOf } from "../support/numbered.ts";
+import { digestsOf, textOf } from "../support/processes/client.ts";
 import { notBuilt, ServerProcess } from "../support/processes/program.ts";
 
 const mebibyte = 1_048_576;

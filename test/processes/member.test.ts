@@ -3,9 +3,9 @@
  */
 import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
+import { eventually } from "../support/checks.ts";
 import { closePage, launch, noChromium, openPage } from "../support/processes/chromium.ts";
 import { ProcessCluster } from "../support/processes/cluster.ts";
-import { eventually } from "../support/eventually.ts";
 import { begin, notBuilt, run } from "../support/processes/program.ts";
 
 suite("truba member", { skip: notBuilt }, () => {

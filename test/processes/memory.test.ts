@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { type Truba, TrubaError, connect, open } from "../../src/index.ts";
-import { eventually } from "../support/eventually.ts";
+import { eventually } from "../support/checks.ts";
 import { ServerProcess, anyPort, notBuilt, run } from "../support/processes/program.ts";
 
 const mib = 1_048_576;

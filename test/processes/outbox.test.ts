@@ -10,8 +10,8 @@ import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { TrubaError } from "../../src/base/errors.ts";
 import type { Truba } from "../../src/client/truba.ts";
 import { open } from "../../src/embedded/open.ts";
+import { TemporaryDirectory } from "../support/resources.ts";
 import { seedOfRound, byRound } from "../support/round.ts";
-import { TemporaryDirectory } from "../support/processes/program.ts";
 
 // @inputs examples/outbox.ts
 

@@ -6,15 +6,10 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { eventually } from "../support/checks.ts";
 import { Client, textOf } from "../support/processes/client.ts";
-import { eventually } from "../support/eventually.ts";
-import {
-  main,
-  notBuilt,
-  TemporaryDirectory,
-  freePort,
-  runTool,
-} from "../support/processes/program.ts";
+import { main, notBuilt, runTool } from "../support/processes/program.ts";
+import { freePort, TemporaryDirectory } from "../support/resources.ts";
 
 const skip = notBuilt === false && !existsSync("/dev/full") ? "there is no /dev/full" : notBuilt;
 

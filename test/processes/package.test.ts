@@ -28,12 +28,8 @@ import {
   packageRoot,
   runNode,
 } from "../support/processes/packed.ts";
-import {
-  notBuilt,
-  TemporaryDirectory,
-  anyPort,
-  ServerProcess,
-} from "../support/processes/program.ts";
+import { notBuilt, anyPort, ServerProcess } from "../support/processes/program.ts";
+import { TemporaryDirectory } from "../support/resources.ts";
 
 // @inputs dist docs/README.md
 

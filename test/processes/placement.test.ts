@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { connect } from "../../src/embedded/connect.ts";
 import { ProcessCluster } from "../support/processes/cluster.ts";
-import { eventually } from "../support/eventually.ts";
 import { notBuilt, run } from "../support/processes/program.ts";
 import { imbalanceOf, placementAt } from "../long/scale/scale-rounds.ts";
+import { eventually } from "../support/checks.ts";
 
 suite("a spread cluster", { skip: notBuilt }, () => {
   test("moves replicas to a fourth node, as status, where and log verify show", async () => {

@@ -4,13 +4,12 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
-import { textOf } from "../client/place.ts";
 import { ask, shop } from "../contract/log-database.ts";
 import { batch, codeOf, textsOf } from "../contract/shared-log.ts";
 import { freshLog, instance, databaseOf } from "../support/postgres/instances.ts";
 import { PostgresServer, noPostgres, urlOf } from "../support/postgres/postgres-server.ts";
 import { playRounds } from "../long/postgres/postgres-rounds.ts";
-import { eventually } from "../support/eventually.ts";
+import { eventually, textOf } from "../support/checks.ts";
 import { notBuilt } from "../support/processes/program.ts";
 
 const waiters = "FROM pg_stat_activity WHERE wait_event = 'SyncRep'";

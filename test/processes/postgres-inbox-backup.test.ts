@@ -15,13 +15,13 @@ import { readPostgresAddress } from "../../src/postgres/address.ts";
 import { PostgresImport } from "../../src/postgres/postgres-import.ts";
 import { bytesOf, environmentOf, restored } from "../node/backup/backup-world.ts";
 import { payloadsOf } from "../node/requests/requests-world.ts";
+import { eventually } from "../support/checks.ts";
+import { numerals } from "../support/numbered.ts";
 import { type Instance, type Log, freshLog, instance } from "../support/postgres/instances.ts";
 import { PostgresServer, noPostgres, sql, urlOf } from "../support/postgres/postgres-server.ts";
 import { begun, committed, untilRows } from "../support/postgres/transactions.ts";
-import { eventually } from "../support/eventually.ts";
-import { ServerProcess, TemporaryDirectory, notBuilt, run } from "../support/processes/program.ts";
-
-const numbers = (count: number): string[] => Array.from({ length: count }, (_, n) => String(n));
+import { ServerProcess, notBuilt, run } from "../support/processes/program.ts";
+import { TemporaryDirectory } from "../support/resources.ts";
 
 function pushNumbers({ url, schema }: Log, name: string, count: number): Promise<string> {
   const each = `FROM generate_series(0, ${count - 1}) n`;
@@ -91,7 +91,7 @@ describe("backups of an inbox", { skip: noPostgres, concurrency: 4 }, () => {
       await it.db.queue("later").create();
       await untilRows(it.log, 0);
     });
-    assert.deepEqual(await restoredTexts(await backupOf(it), "later"), numbers(5));
+    assert.deepEqual(await restoredTexts(await backupOf(it), "later"), numerals(5));
   });
 
   test("a backup keeps inbox rows that are accepted while its cut is written", async () => {
@@ -116,13 +116,13 @@ describe("backups of an inbox", { skip: noPostgres, concurrency: 4 }, () => {
       CREATE TRIGGER unsettled BEFORE DELETE OR UPDATE OF error ON ${log.schema}.inbox
         FOR EACH ROW EXECUTE FUNCTION ${log.schema}.skip()`);
     await committed(server, async (tx) => {
-      for (const text of numbers(3))
+      for (const text of numerals(3))
         for (const name of ["jobs", "later"]) await it.db.queue(name).push(text, { tx });
     });
     await untilRows(log, 6, "position IS NOT NULL");
     await it.db.queue("later").create();
     const texts = await restoredTexts(await backupOf(it), "jobs", "later");
-    assert.deepEqual(texts, [...numbers(3), ...numbers(3)]);
+    assert.deepEqual(texts, [...numerals(3), ...numerals(3)]);
   });
 
   test("each push is restored once when another instance drains the inbox during the backup", async () => {
@@ -151,7 +151,7 @@ describe("backups of an inbox", { skip: noPostgres, concurrency: 4 }, () => {
     for (const { backup, count } of backups) {
       const found = (await restoredTexts(backup, ...queues)).map(Number).sort((a, b) => a - b);
       assert.equal(new Set(found).size, found.length);
-      assert.deepEqual(found.slice(0, count).map(String), numbers(count));
+      assert.deepEqual(found.slice(0, count).map(String), numerals(count));
     }
   });
 

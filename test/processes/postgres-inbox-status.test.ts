@@ -5,6 +5,7 @@ import { limits } from "../../src/base/limits.ts";
 import { databaseLines } from "../../src/server/resp/commands/info.ts";
 import { databaseStatus, inboxWarnings } from "../../src/server/status/database-status.ts";
 import { postgresMetrics } from "../../src/server/metrics/postgres-metrics.ts";
+import { eventually } from "../support/checks.ts";
 import { type Instance, freshLog, instance } from "../support/postgres/instances.ts";
 import { PostgresServer, noPostgres, urlOf } from "../support/postgres/postgres-server.ts";
 import {
@@ -14,7 +15,6 @@ import {
   noChromium,
   openPage,
 } from "../support/processes/chromium.ts";
-import { eventually } from "../support/eventually.ts";
 import { assertInfoMatchesStatus } from "../support/processes/older-status.ts";
 import { ServerProcess, anyPort, notBuilt, run } from "../support/processes/program.ts";
 

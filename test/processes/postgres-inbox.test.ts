@@ -6,12 +6,14 @@ import { Pool } from "pg";
 import { silentLogger } from "../../src/base/logger.ts";
 import { type Truba, connect, json, open, queue, session } from "../../src/index.ts";
 import { inboxWarnings } from "../../src/server/status/database-status.ts";
+import { eventually } from "../support/checks.ts";
 import { ExampleFolder, examplesOf } from "../support/docs/docs-examples.ts";
+import { numerals } from "../support/numbered.ts";
 import { type Instance, type Log, freshLog, instance } from "../support/postgres/instances.ts";
 import { PostgresServer, noPooler, noPostgres, sql } from "../support/postgres/postgres-server.ts";
 import { begun, committed, untilRows } from "../support/postgres/transactions.ts";
-import { eventually } from "../support/eventually.ts";
-import { ServerProcess, TemporaryDirectory, notBuilt } from "../support/processes/program.ts";
+import { ServerProcess, notBuilt } from "../support/processes/program.ts";
+import { TemporaryDirectory } from "../support/resources.ts";
 
 // @inputs docs/guides/transactions.md
 
@@ -19,10 +21,6 @@ import { ServerProcess, TemporaryDirectory, notBuilt } from "../support/processe
 async function texts(db: Truba, name: string, state?: "delayed"): Promise<string[]> {
   const tasks = await db.queue(name).peek({ count: 1_000, ...(state && { state }) });
   return tasks.map(({ value }) => Buffer.from(value).toString());
-}
-
-function numbers(count: number): string[] {
-  return Array.from({ length: count }, (_, n) => String(n));
 }
 
 suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
@@ -331,7 +329,7 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
         await tx.query(`${between}; ${push}('jobs', '${n + 1}'); COMMIT`);
         await untilRows(it.log, 0);
       }
-      assert.deepEqual(await texts(it.db, "jobs"), numbers(6));
+      assert.deepEqual(await texts(it.db, "jobs"), numerals(6));
     });
 
   test("rows wait while no instance runs, and three instances push each once, in order", async () => {
@@ -342,7 +340,7 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
     const all = await Promise.all([instance(log), instance(log), instance(log)]);
     try {
       await untilRows(log, 0);
-      for (const { db } of all) assert.deepEqual(await texts(db, "jobs"), numbers(900));
+      for (const { db } of all) assert.deepEqual(await texts(db, "jobs"), numerals(900));
     } finally {
       await Promise.all(all.map(({ db }) => db.close()));
     }
@@ -366,7 +364,7 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
     );
     await it.db.queue("later").create();
     await untilRows(it.log, 1);
-    assert.deepEqual(await texts(it.db, "later"), numbers(50));
+    assert.deepEqual(await texts(it.db, "later"), numerals(50));
     assert.deepEqual(it.node.partitions[0]?.stack.inbox.positions(), []);
   });
 
@@ -375,8 +373,8 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
     const small = it.db.queue(queue("small", { maxSize: 5 }));
     await small.create();
     await committed(server, async (tx) => {
-      await small.pushMany(numbers(6), { tx });
-      for (const text of numbers(12)) await small.push(text, { tx });
+      await small.pushMany(numerals(6), { tx });
+      for (const text of numerals(12)) await small.push(text, { tx });
     });
     await untilRows(it.log, 8, "error LIKE 'QUEUEFULL %'");
     const done: number[] = [];
@@ -386,7 +384,7 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
       () => done.length === 12,
       () => `done: ${done.join()}`,
     );
-    assert.deepEqual(done.sort((a, b) => a - b).map(String), numbers(12));
+    assert.deepEqual(done.sort((a, b) => a - b).map(String), numerals(12));
   });
 
   test(

@@ -7,10 +7,10 @@ import { finishUpgrade } from "../../src/node/upgrade.ts";
 import { inboxGrantsSql } from "../../src/postgres/inbox-schema.ts";
 import { migrationScript } from "../../src/postgres/migration.ts";
 import { grantsSql, schemaSql } from "../../src/postgres/schema.ts";
+import { eventually } from "../support/checks.ts";
 import { type Instance, type Log, freshLog, instance } from "../support/postgres/instances.ts";
 import { PostgresServer, noPostgres, sql, urlOf } from "../support/postgres/postgres-server.ts";
 import { committed, untilRows } from "../support/postgres/transactions.ts";
-import { eventually } from "../support/eventually.ts";
 
 // @inputs docs/guides/transactions.md test/postgres/
 

@@ -7,6 +7,7 @@ import { after, before, suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client } from "pg";
 import { shop } from "../contract/log-database.ts";
+import { eventually } from "../support/checks.ts";
 import {
   type Instance,
   type Log,
@@ -15,7 +16,6 @@ import {
   databaseOf,
 } from "../support/postgres/instances.ts";
 import { PostgresServer, noPostgres } from "../support/postgres/postgres-server.ts";
-import { eventually } from "../support/eventually.ts";
 
 // @inputs docs/operations/engines.md
 

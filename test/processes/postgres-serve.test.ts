@@ -8,18 +8,11 @@ import { join } from "node:path";
 import { after, before, suite, test } from "node:test";
 import { silentLogger } from "../../src/base/logger.ts";
 import { type OpenOptions, connect, open } from "../../src/index.ts";
+import { eventually } from "../support/checks.ts";
 import { freshLog } from "../support/postgres/instances.ts";
 import { PostgresServer, noPostgres, urlOf } from "../support/postgres/postgres-server.ts";
-import { eventually } from "../support/eventually.ts";
-import {
-  TemporaryDirectory,
-  notBuilt,
-  run,
-  anyPort,
-  freePort,
-  runServe,
-  ServerProcess,
-} from "../support/processes/program.ts";
+import { notBuilt, run, anyPort, runServe, ServerProcess } from "../support/processes/program.ts";
+import { freePort, TemporaryDirectory } from "../support/resources.ts";
 
 const patch = [{ op: "add", path: "/a", value: 1 }] as const;
 

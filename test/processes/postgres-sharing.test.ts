@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
+import { eventually } from "../support/checks.ts";
 import { freshLog, instance } from "../support/postgres/instances.ts";
 import { PostgresServer, noPooler, noPostgres, sql } from "../support/postgres/postgres-server.ts";
-import { eventually } from "../support/eventually.ts";
 
 const hourMs = 3_600_000;
 

@@ -8,6 +8,8 @@ import { MemoryFileSystem } from "../../src/base/files/memory-file-system.ts";
 import { queue } from "../../src/index.ts";
 import { finishUpgrade } from "../../src/node/upgrade.ts";
 import { bytesOf, restored } from "../node/backup/backup-world.ts";
+import { eventually } from "../support/checks.ts";
+import { upTo } from "../support/numbered.ts";
 import {
   type Instance,
   type Log,
@@ -16,8 +18,7 @@ import {
   restoreInto,
 } from "../support/postgres/instances.ts";
 import { PostgresServer, noPostgres, urlOf } from "../support/postgres/postgres-server.ts";
-import { upTo, valueOf } from "../values/value-world.ts";
-import { eventually } from "../support/eventually.ts";
+import { valueOf } from "../values/value-world.ts";
 import { ServerProcess, notBuilt, run } from "../support/processes/program.ts";
 
 const valueBytes = 10_000;

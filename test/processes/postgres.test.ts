@@ -9,10 +9,10 @@ import { must } from "../../src/base/assert.ts";
 import { MemoryFileSystem } from "../../src/base/files/memory-file-system.ts";
 import { SystemClock } from "../../src/base/time/system-clock.ts";
 import { LossyProxy } from "../client/lossy-proxy.ts";
-import { textOf } from "../client/place.ts";
 import { inboxContract } from "../contract/inbox.ts";
 import { ask, logDatabaseContract, shop } from "../contract/log-database.ts";
 import { batch } from "../contract/shared-log.ts";
+import { eventually, textOf } from "../support/checks.ts";
 import { inboxUnderTest } from "../support/postgres/inbox-under-test.ts";
 import {
   type Instance,
@@ -22,7 +22,6 @@ import {
   databaseOf,
 } from "../support/postgres/instances.ts";
 import { PostgresServer, noPooler, noPostgres } from "../support/postgres/postgres-server.ts";
-import { eventually } from "../support/eventually.ts";
 
 // @inputs test/postgres/format-1.sql
 

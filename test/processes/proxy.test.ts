@@ -6,16 +6,10 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, suite, test } from "node:test";
 import { WebSocket } from "ws";
+import { eventually } from "../support/checks.ts";
 import { Deadline } from "../support/durations.ts";
-import { eventually } from "../support/eventually.ts";
-import {
-  notBuilt,
-  TemporaryDirectory,
-  anyPort,
-  freePort,
-  missing,
-  ServerProcess,
-} from "../support/processes/program.ts";
+import { notBuilt, anyPort, missing, ServerProcess } from "../support/processes/program.ts";
+import { freePort, TemporaryDirectory } from "../support/resources.ts";
 
 // @inputs docs/operations/behind-a-proxy.md
 

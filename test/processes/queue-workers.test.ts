@@ -7,11 +7,11 @@ import { connect as connectHttp } from "../../src/browser.ts";
 import { queue as defineQueue } from "../../src/client/public-names.ts";
 import { connect } from "../../src/embedded/connect.ts";
 import type { QueueWorkers } from "../../src/protocol/overview.ts";
+import { eventually } from "../support/checks.ts";
 import { freshLog } from "../support/postgres/instances.ts";
 import { PostgresServer, noPostgres } from "../support/postgres/postgres-server.ts";
 import { freePort } from "../support/resources.ts";
 import { textOf } from "../support/processes/client.ts";
-import { eventually } from "../support/eventually.ts";
 import { ServerProcess, anyPort, notBuilt } from "../support/processes/program.ts";
 
 function start(name: string, flags: readonly string[], settings = ""): Promise<ServerProcess> {

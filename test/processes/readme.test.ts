@@ -7,7 +7,7 @@ import { Project, repository } from "../long/applications/project.ts";
 import { blocksOf, readme, runReadme } from "../long/applications/readme.ts";
 import { byRound } from "../support/round.ts";
 import { pack } from "../support/processes/packed.ts";
-import { freePort } from "../support/processes/program.ts";
+import { freePort } from "../support/resources.ts";
 
 // @inputs docs/README.md
 

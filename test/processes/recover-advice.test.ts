@@ -6,14 +6,8 @@ import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { open } from "../../src/embedded/open.ts";
 import { fingerprint } from "../support/processes/log-damage.ts";
-import {
-  TemporaryDirectory,
-  missing,
-  notBuilt,
-  quickMain,
-  run,
-  runTool,
-} from "../support/processes/program.ts";
+import { missing, notBuilt, quickMain, run, runTool } from "../support/processes/program.ts";
+import { TemporaryDirectory } from "../support/resources.ts";
 
 const keys = Array.from({ length: 12 }, (_, number) => `key ${number}`);
 

@@ -5,8 +5,9 @@ import { join } from "node:path";
 import { suite, test } from "node:test";
 import { Certificates, noOpenssl } from "../support/certificates.ts";
 import { ends } from "../support/processes/command-end.ts";
-import { ServerProcess, freePort, notBuilt } from "../support/processes/program.ts";
+import { ServerProcess, notBuilt } from "../support/processes/program.ts";
 import { tokenOf, tokensYaml } from "../support/processes/tokens.ts";
+import { freePort } from "../support/resources.ts";
 
 /**
  * A node accepts plain text from its own machine. This proxy on `port` requires TLS, as if the node

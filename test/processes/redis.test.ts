@@ -3,13 +3,12 @@ import assert from "node:assert/strict";
 import { after, before, suite, test } from "node:test";
 import { redisArguments } from "../../bench/harness/redis.ts";
 import { RespError, type RespReply } from "../../src/protocol/resp/resp-reply.ts";
+import { eventually } from "../support/checks.ts";
 import { Client, textOf } from "../support/processes/client.ts";
 import { ProcessCluster } from "../support/processes/cluster.ts";
-import { eventually } from "../support/eventually.ts";
 import {
   notBuilt,
   anyPort,
-  freePort,
   missing,
   RunningProcess,
   ServerProcess,
@@ -19,6 +18,7 @@ import {
   sameScripts,
   sameTextScripts,
 } from "../support/processes/redis-scripts.ts";
+import { freePort } from "../support/resources.ts";
 
 function shown(reply: RespReply): string {
   if (reply instanceof RespError) return `-${reply.code}`;

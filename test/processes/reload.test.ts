@@ -11,9 +11,9 @@ import { connect as connectTls } from "node:tls";
 import { Webhook } from "standardwebhooks";
 import { connect } from "../../src/embedded/connect.ts";
 import { Certificates, type Issued, noOpenssl } from "../support/certificates.ts";
+import { eventually } from "../support/checks.ts";
 import { textOf } from "../support/processes/client.ts";
 import { ProcessCluster } from "../support/processes/cluster.ts";
-import { eventually } from "../support/eventually.ts";
 import { ServerProcess, anyPort, notBuilt, run } from "../support/processes/program.ts";
 import { tokenOf, tokensYaml } from "../support/processes/tokens.ts";
 

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { connect } from "../../src/embedded/connect.ts";
+import { eventually } from "../support/checks.ts";
 import { ProcessCluster } from "../support/processes/cluster.ts";
-import { eventually } from "../support/eventually.ts";
 import { ServerProcess, anyPort, run } from "../support/processes/program.ts";
 
 test("each due time fires once, although the leader and then all nodes are killed", async () => {

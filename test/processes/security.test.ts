@@ -11,12 +11,12 @@ import { Redis as Redis5 } from "ioredis5";
 import { Redis as Redis6 } from "ioredis6";
 import * as nodeRedis5 from "redis5";
 import * as nodeRedis6 from "redis6";
-import { keyOf, textOf } from "../support/processes/client.ts";
+import { keyOf } from "../support/numbered.ts";
+import { textOf } from "../support/processes/client.ts";
 import { noNamespaces, onWildcard, pingInside } from "../support/processes/namespaces.ts";
 import {
   notBuilt,
   run,
-  TemporaryDirectory,
   anyPort,
   missing,
   runServe,
@@ -25,6 +25,7 @@ import {
 } from "../support/processes/program.ts";
 import { makeToken, tokenOf, tokensYaml } from "../support/processes/tokens.ts";
 import type { Token } from "../support/processes/tokens.ts";
+import { TemporaryDirectory } from "../support/resources.ts";
 
 /** The methods that ioredis 5 and 6 share. */
 interface IoRedis {

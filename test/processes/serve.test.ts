@@ -3,17 +3,18 @@ import assert from "node:assert/strict";
 import { chmodSync, existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
-import { keyOf, Lost, textOf } from "../support/processes/client.ts";
+import { eventually } from "../support/checks.ts";
+import { keyOf } from "../support/numbered.ts";
+import { Lost, textOf } from "../support/processes/client.ts";
 import type { Client } from "../support/processes/client.ts";
-import { eventually } from "../support/eventually.ts";
 import {
   notBuilt,
   patientStop,
   run,
-  TemporaryDirectory,
   runServe,
   ServerProcess,
 } from "../support/processes/program.ts";
+import { TemporaryDirectory } from "../support/resources.ts";
 
 suite("starting truba serve", { skip: notBuilt }, () => {
   test("serve prints exactly one ready line with its address", async () => {

@@ -11,8 +11,8 @@ import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { partitionOfSlot, slotOf } from "../../src/slots/slots.ts";
 import { open } from "../../src/embedded/open.ts";
 import { seedOfRound, byRound } from "../support/round.ts";
-import { TemporaryDirectory } from "../support/processes/program.ts";
 import { effectKey, jobs } from "../support/processes/session-job.ts";
+import { TemporaryDirectory } from "../support/resources.ts";
 
 // @inputs test/support/processes/session-handlers.ts
 

@@ -9,18 +9,12 @@ import { recordedOwner } from "../../src/base/ownership/owner-files.ts";
 import { open } from "../../src/index.ts";
 import { refusal, until } from "../support/checks.ts";
 import { noPostgres, PostgresServer } from "../support/postgres/postgres-server.ts";
-import { freePort } from "../support/resources.ts";
+import { freePort, TemporaryDirectory } from "../support/resources.ts";
 import { byRound } from "../support/round.ts";
 import { ProcessCluster } from "../support/processes/cluster.ts";
 import { FaultShim, noShim } from "../support/processes/fault-shim.ts";
 import { Program } from "../support/processes/library-program.ts";
-import {
-  main,
-  notBuilt,
-  run,
-  RunningProcess,
-  TemporaryDirectory,
-} from "../support/processes/program.ts";
+import { main, notBuilt, run, RunningProcess } from "../support/processes/program.ts";
 import { takeoverRounds } from "../long/takeovers/takeover-rounds.ts";
 
 class Place extends TemporaryDirectory {

@@ -3,11 +3,11 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { after, before, suite, test } from "node:test";
 import { connect } from "../../src/embedded/connect.ts";
-import { Gate } from "../support/checks.ts";
-import { eventually } from "../support/eventually.ts";
+import { Gate, eventually } from "../support/checks.ts";
 import { Bank, payAll, payroll } from "../support/processes/payroll.ts";
-import { ServerProcess, TemporaryDirectory, notBuilt, run } from "../support/processes/program.ts";
+import { ServerProcess, notBuilt, run } from "../support/processes/program.ts";
 import { PseudoTerminal, noTerminal } from "../support/processes/pseudo-terminal.ts";
+import { TemporaryDirectory } from "../support/resources.ts";
 
 /** More than a refusal lists, and some that need quotes. */
 const unlucky = ["O'Neil", '"Bo" $HOME', "zoë", "c", "d", "e", "f", "g", "h"];

@@ -8,15 +8,8 @@ import { splitWords } from "../../src/cli/repl/words.ts";
 import { workflow, FatalError, queue } from "../../src/client/public-names.ts";
 import { connect } from "../../src/embedded/connect.ts";
 import { until } from "../support/checks.ts";
-import {
-  type Ended,
-  freePort,
-  main,
-  notBuilt,
-  run,
-  ServerProcess,
-  TemporaryDirectory,
-} from "../support/processes/program.ts";
+import { type Ended, main, notBuilt, run, ServerProcess } from "../support/processes/program.ts";
+import { freePort, TemporaryDirectory } from "../support/resources.ts";
 
 function decline(): never {
   throw new FatalError("declined");

@@ -7,7 +7,7 @@ import { connect as connectTls } from "node:tls";
 import type { ConnectionOptions } from "node:tls";
 import { Redis as Redis6 } from "ioredis6";
 import { Certificates, noOpenssl } from "../support/certificates.ts";
-import { keyOf } from "../support/processes/client.ts";
+import { keyOf } from "../support/numbered.ts";
 import {
   noNamespaces,
   onWildcard,
@@ -17,7 +17,6 @@ import {
 import {
   notBuilt,
   run,
-  TemporaryDirectory,
   anyPort,
   missing,
   runServe,
@@ -25,6 +24,7 @@ import {
   ServerProcess,
 } from "../support/processes/program.ts";
 import { makeToken, tokensYaml } from "../support/processes/tokens.ts";
+import { TemporaryDirectory } from "../support/resources.ts";
 
 /** Returns the reply to a PING, or the error code. */
 async function ping(port: number, options: ConnectionOptions): Promise<string> {

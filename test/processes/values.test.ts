@@ -6,14 +6,9 @@ import { suite, test } from "node:test";
 import { until } from "../support/checks.ts";
 import { seedOfRound } from "../support/round.ts";
 import { textOf } from "../support/processes/client.ts";
-import {
-  ServerProcess,
-  TemporaryDirectory,
-  anyPort,
-  notBuilt,
-  run,
-} from "../support/processes/program.ts";
+import { ServerProcess, anyPort, notBuilt, run } from "../support/processes/program.ts";
 import { runValueRounds } from "../long/crash/value-rounds.ts";
+import { TemporaryDirectory } from "../support/resources.ts";
 
 const environment = { TRUBA_TEST_VALUES: "512,0" };
 

@@ -292,8 +292,6 @@ export function ledBy(leader: ReplicaId, options?: CoresOptions): Cores {
   return cores;
 }
 
-export const numbers = (length: number) => Array.from({ length }, (_, i) => `${i}`);
-
 export function changeOf(kind: keyof typeof changeKinds, replica: ReplicaId) {
   return { transition: "auto", changes: [{ kind: changeKinds[kind], replica }] } as const;
 }

@@ -7,8 +7,9 @@ import {
   encodeChange,
   leaveJoint,
 } from "../../src/raft/membership-change.ts";
+import { numerals } from "../support/numbered.ts";
 import type { Cores, CoresOptions } from "./cores.ts";
-import { roles, ledBy, changeOf, configurationOf, numbers } from "./cores.ts";
+import { roles, ledBy, changeOf, configurationOf } from "./cores.ts";
 
 function change(
   cores: Cores,
@@ -46,7 +47,7 @@ function inJoint(options: CoresOptions = {}): Cores {
 suite("raft: membership", () => {
   test("thesis 4.2.1: a new replica joins as a learner, catches up, and is promoted to voter", () => {
     const cores = ledBy(1, { others: [4] });
-    cores.write(1, ...numbers(5));
+    cores.write(1, ...numerals(5));
     change(cores, 1, ["addLearner", 4]);
     cores.settle();
     assert.equal(cores.raft(4).committed, cores.raft(1).committed);
@@ -177,7 +178,7 @@ suite("raft: the trim limit", () => {
     const cores = ledBy(1, three);
     cores.settle();
     cores.isolate(2);
-    cores.write(1, ...numbers(5));
+    cores.write(1, ...numerals(5));
     cores.tick([1, 3], 2);
     assert.equal(cores.raft(1).trimLimit, 1);
     assert.equal(cores.raft(3).trimLimit, 1);
@@ -189,7 +190,7 @@ suite("raft: the trim limit", () => {
   test("a restarted follower's trim limit is the start of its log until it hears from a leader", () => {
     const cores = ledBy(1, three);
     cores.isolate(2);
-    cores.write(1, ...numbers(5));
+    cores.write(1, ...numerals(5));
     cores.tick([1, 3], 2);
     cores.isolate(3);
     cores.start(3);

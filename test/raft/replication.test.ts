@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
-import { Cores, messageOf, messageTypes, roles, ledBy, numbers } from "./cores.ts";
+import { numerals } from "../support/numbered.ts";
+import { Cores, messageOf, messageTypes, roles, ledBy } from "./cores.ts";
 
 suite("raft: replication", () => {
   test("thesis 3.5: all replicas apply a leader's proposals in order", () => {
@@ -83,7 +84,7 @@ suite("raft: replication", () => {
   test("thesis 3.5: finding where two logs agree takes one round per term, not per entry", () => {
     const cores = ledBy(1);
     cores.isolate(3);
-    cores.write(1, ...numbers(300));
+    cores.write(1, ...numerals(300));
     cores.heal();
     const sent: number[] = [];
     cores.raft(1).tick();
@@ -171,7 +172,7 @@ suite("raft: replication", () => {
   test("thesis 5.1: a follower that needs compacted entries gets the checkpoint, then the rest", () => {
     const cores = ledBy(1);
     cores.isolate(3);
-    cores.write(1, ...numbers(10));
+    cores.write(1, ...numerals(10));
     const leader = cores.raft(1);
     leader.snapshotAvailable({
       index: 8,
@@ -203,7 +204,7 @@ suite("raft: replication", () => {
   test("thesis 5.1: a leader resends a checkpoint that was lost in transit", () => {
     const cores = ledBy(1);
     cores.isolate(3);
-    cores.write(1, ...numbers(10));
+    cores.write(1, ...numerals(10));
     const leader = cores.raft(1);
     const { configuration } = leader;
     leader.snapshotAvailable({ index: 8, term: 1, configuration, configurationIndex: 8 });

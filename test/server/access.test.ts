@@ -6,8 +6,9 @@ import { limits } from "../../src/base/limits.ts";
 import { Access, allows, hashOf } from "../../src/server/access.ts";
 import type { Role } from "../../src/server/access.ts";
 import { commandTable } from "../../src/server/resp/command-table.ts";
+import { keyOf } from "../support/numbered.ts";
 import { tokenOf } from "./ports.ts";
-import { keyOf, request, TestServer } from "./test-server.ts";
+import { request, TestServer } from "./test-server.ts";
 
 const named = (name: string, role: Role) => tokenOf(name, role, `secret of ${name}`);
 

@@ -9,8 +9,9 @@ import { recordKey } from "../../src/machines/records/record-request.ts";
 import type { PartitionRoute } from "../../src/node/routing/route.ts";
 import { HttpPort } from "../../src/server/http/http-port.ts";
 import { type Machine, Machines } from "../cluster/machines.ts";
+import { keyOf } from "../support/numbered.ts";
 import { type MemberClient, MemberClients, oneLine } from "./member-clients.ts";
-import { TestServer, keyOf, request } from "./test-server.ts";
+import { TestServer, request } from "./test-server.ts";
 import { byRound } from "../support/round.ts";
 
 const spread = { placement: "spread", partitions: 4, walSegmentBytes: 16_777_216 } as const;

@@ -14,11 +14,12 @@ import { LineRunner } from "../../src/cli/repl/line-runner.ts";
 import { pluck, until } from "../support/checks.ts";
 import { noTasks, ways, world } from "../client/ways.ts";
 import { deliveryWorld } from "../delivery/delivery-world.ts";
+import { keyOf } from "../support/numbered.ts";
 import { EventReader } from "./http/event-reader.ts";
 import { get, post, put } from "./http/exchanges.ts";
 import { HttpWorld, base64 } from "./http/http-world.ts";
 import { advertised } from "./ports.ts";
-import { TestServer, keyOf } from "./test-server.ts";
+import { TestServer } from "./test-server.ts";
 
 const patience = { beatMs: 20, silentBeats: 8, connectMs: 150, unreachableMs: 300, outcomeMs: 600 };
 

@@ -269,8 +269,3 @@ function continueNumbers({ node, host }: TestedNode, numbers: readonly number[])
 export function request(...words: readonly string[]): string {
   return `*${words.length}\r\n${words.map((word) => `$${Buffer.byteLength(word, "latin1")}\r\n${word}\r\n`).join("")}`;
 }
-
-/** Returns a distinct UUID key for each number. */
-export function keyOf(number: number): string {
-  return `00000000-0000-4000-8000-${String(number).padStart(12, "0")}`;
-}

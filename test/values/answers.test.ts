@@ -9,7 +9,8 @@ import { detached } from "../../src/machines/owner.ts";
 import { plainSet } from "../../src/machines/records/record-encoding.ts";
 import { RecordOperation } from "../../src/machines/records/record-request.ts";
 import { pluck } from "../support/checks.ts";
-import { ValueWorld, upTo, valueOf } from "./value-world.ts";
+import { upTo } from "../support/numbered.ts";
+import { ValueWorld, valueOf } from "./value-world.ts";
 
 const cached = { values: { minBytes: 512 } };
 const record = (key: string) => new RecordOperation().at(Buffer.from(key));

@@ -9,7 +9,8 @@ import { restoreBackup } from "../../src/node/backup/restore.ts";
 import { eachReference } from "../../src/values/files/durable-references.ts";
 import { pluck } from "../support/checks.ts";
 import { bytesOf, environmentOf } from "../node/backup/backup-world.ts";
-import { ValueWorld, upTo, valueOf } from "./value-world.ts";
+import { upTo } from "../support/numbered.ts";
+import { ValueWorld, valueOf } from "./value-world.ts";
 
 const queue = "q";
 const all = upTo(96);

@@ -15,7 +15,8 @@ import { recoverCluster } from "../../src/node/backup/recover.ts";
 import { readOrMakeIdentity } from "../../src/node/identity.ts";
 import { Node } from "../../src/node/node.ts";
 import { withLimits } from "../../simulator/cluster/small-limits.ts";
-import { upTo, valueOf } from "./value-world.ts";
+import { upTo } from "../support/numbered.ts";
+import { valueOf } from "./value-world.ts";
 
 const context = { owner: detached };
 const valueBytes = 8_000;

@@ -8,9 +8,10 @@ import { valueFileBytes } from "../../simulator/values/value-host.ts";
 import { valueRun } from "../../simulator/values/value-run.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { refusal } from "../support/checks.ts";
+import { upTo } from "../support/numbered.ts";
 import { byRound } from "../support/round.ts";
 import { playUntil } from "../support/seed-search.ts";
-import { ValueWorld, segmentBytes, upTo, valueOf } from "./value-world.ts";
+import { ValueWorld, segmentBytes, valueOf } from "./value-world.ts";
 
 const fifths = upTo(100).filter((number) => number % 5 === 0);
 const others = upTo(100).filter((number) => number % 5 !== 0);

@@ -7,7 +7,8 @@ import { limits } from "../../src/base/limits.ts";
 import { RecordOperation } from "../../src/machines/records/record-request.ts";
 import { encodeCheckedJson } from "../../src/state/checked-json.ts";
 import { pluck } from "../support/checks.ts";
-import { ValueWorld, upTo, valueOf } from "./value-world.ts";
+import { upTo } from "../support/numbered.ts";
+import { ValueWorld, valueOf } from "./value-world.ts";
 
 const all = upTo(150);
 const fifths = all.filter((number) => number % 5 === 0);

@@ -7,8 +7,9 @@ import { decodeCatalog, encodeCatalog, openCatalog } from "../../src/values/file
 import { FileIndex } from "../../src/values/files/file-index.ts";
 import { SegmentExtents } from "../../src/values/files/segment-extents.ts";
 import { ValueFile } from "../../src/values/files/value-file.ts";
+import { upTo } from "../support/numbered.ts";
 import { WalRun, directory, newDisk } from "../wal/wal-disk.ts";
-import { ValueWorld, upTo } from "./value-world.ts";
+import { ValueWorld } from "./value-world.ts";
 
 const all = upTo(120);
 const fifths = all.filter((number) => number % 5 === 0);

@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { withLimits } from "../../simulator/cluster/small-limits.ts";
-import { ValueWorld, upTo } from "./value-world.ts";
+import { upTo } from "../support/numbered.ts";
+import { ValueWorld } from "./value-world.ts";
 
 const all = upTo(120);
 const scattered = all.map((number) => (number * 37) % all.length);

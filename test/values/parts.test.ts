@@ -12,7 +12,8 @@ import { referenceBefore, writeReference } from "../../src/values/reference.ts";
 import { ValueCache } from "../../src/values/value-cache.ts";
 import { testValueOptions } from "../../src/values/value-options.ts";
 import { EntryIndex } from "../../src/wal/entry-index.ts";
-import { ValueWorld, upTo, valueOf } from "./value-world.ts";
+import { upTo } from "../support/numbered.ts";
+import { ValueWorld, valueOf } from "./value-world.ts";
 
 const at = (position: number, offset = 0, partition = 0) => ({
   partition,

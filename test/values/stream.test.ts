@@ -15,7 +15,7 @@ import {
   decodeBlock,
   encodeBlock,
 } from "../../src/values/value-block.ts";
-import { upTo } from "./value-world.ts";
+import { upTo } from "../support/numbered.ts";
 
 test("references in any order are sorted in bounded windows, without repeats", async () => {
   const random = new SeededRandom(1);

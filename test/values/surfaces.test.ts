@@ -11,7 +11,8 @@ import { type WorkflowFunction, session, workflow } from "../../src/index.ts";
 import { Gate, pluck, until } from "../support/checks.ts";
 import { TestNode } from "../client/test-node.ts";
 import { type Way, clientOf, ways } from "../client/ways.ts";
-import { TestServer, keyOf, request } from "../server/test-server.ts";
+import { TestServer, request } from "../server/test-server.ts";
+import { keyOf } from "../support/numbered.ts";
 
 const values = { minBytes: 512, cacheBytes: 0 };
 const damaged = { code: "DATADAMAGED" };

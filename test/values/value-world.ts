@@ -17,10 +17,6 @@ export function valueOf(number: number, bytes = 1_000): Buffer {
   return randomValue(new SeededRandom(number), bytes);
 }
 
-export function upTo(count: number): number[] {
-  return Array.from({ length: count }, (_, number) => number);
-}
-
 export class ValueWorld {
   readonly clock = new SimulatedClock();
   files = new SimulatedFileSystem({ clock: this.clock, latencyMs: (each) => this.#latency(each) });

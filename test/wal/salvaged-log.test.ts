@@ -6,6 +6,7 @@ import { SalvagedLog } from "../../src/wal/salvaged-log.ts";
 import { pathOf, segmentFile } from "../../src/wal/segment.ts";
 import type { Wal } from "../../src/wal/wal.ts";
 import { pluck } from "../support/checks.ts";
+import { oneTo } from "../support/numbered.ts";
 import { type WalDisk, copyOf, directory, nodeId, openRun } from "./wal-disk.ts";
 
 type Batch = (wal: Wal) => void;
@@ -16,7 +17,6 @@ const entry =
   (index: number, term = 1, group = 0): Batch =>
   (wal) =>
     wal.stageEntry(group, index, term, Buffer.alloc(1_000, `<${group} ${index} ${term}>`));
-const numbers = (count: number): number[] => Array.from({ length: count }, (_, at) => at + 1);
 
 function replace(wal: Wal): void {
   wal.stageRemoved(0, 1, 0);
@@ -59,19 +59,19 @@ suite("a salvaged log", () => {
   });
 
   test("continues beyond a lost segment, and knows whether its own end is lost", async () => {
-    const disk = await logOf(...numbers(19).map((index) => entry(index)));
+    const disk = await logOf(...oneTo(19).map((index) => entry(index)));
     const { entries, mayLackEnd } = must(replicasIn(disk)[0]);
     const lastOf = (id: number) => must(entries.findLast(({ segment }) => segment === id));
     const { segment: last } = must(entries.at(-1));
-    assert.deepEqual([indexesAfter(disk), mayLackEnd], [numbers(19), false]);
+    assert.deepEqual([indexesAfter(disk), mayLackEnd], [oneTo(19), false]);
     for (const segment of [2, last])
       for (const bytes of [undefined, 0, 64]) {
         const copy = copyOf(disk);
         if (bytes === undefined) copy.files.loseFile(path(segment));
         else copy.files.truncateFile(path(segment), bytes);
         const { index } = lastOf(segment);
-        assert.deepEqual(indexesAfter(copy), numbers(lastOf(segment - 1).index));
-        assert.deepEqual(indexesAfter(copy, { index, term: 1 }), numbers(19).slice(index));
+        assert.deepEqual(indexesAfter(copy), oneTo(lastOf(segment - 1).index));
+        assert.deepEqual(indexesAfter(copy, { index, term: 1 }), oneTo(19).slice(index));
         assert.equal(replicasIn(copy)[0]?.mayLackEnd, segment === last);
       }
   });
@@ -96,7 +96,7 @@ suite("a salvaged log", () => {
   });
 
   test("keeps a removed replica apart from its successor", async () => {
-    const later = numbers(15).slice(5);
+    const later = oneTo(15).slice(5);
     const disk = await logOf(entry(1), entry(2), replace, ...later.map((at) => entry(at, 2)));
     assert.deepEqual(
       replicasIn(disk).map(({ entries }) => pluck(entries, "index")),

@@ -4,10 +4,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { limits } from "../../../src/base/limits.ts";
 import { SystemRandom } from "../../../src/base/system-random.ts";
 import { formatUuid, makeUuidV7 } from "../../../src/base/uuid.ts";
+import { keyOf } from "../../../test/support/numbered.ts";
 import {
   type Client,
   fieldsOf,
-  keyOf,
   textOf,
   type Words,
 } from "../../../test/support/processes/client.ts";

@@ -7,7 +7,8 @@ import { MemoryFileSystem } from "../../../src/base/files/memory-file-system.ts"
 import { verifyData } from "../../../src/cli/commands/verify/verify.ts";
 import { readIdentity } from "../../../src/node/identity.ts";
 import { partitionDirectory } from "../../../src/node/partition-directory.ts";
-import { ValueWorld, upTo } from "../../values/value-world.ts";
+import { upTo } from "../../support/numbered.ts";
+import { ValueWorld } from "../../values/value-world.ts";
 
 const path = "/data";
 const all = upTo(70);

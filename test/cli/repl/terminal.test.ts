@@ -8,7 +8,7 @@ import { suite, test } from "node:test";
 import { Completer } from "../../../src/cli/repl/completer.ts";
 import { LineHistory } from "../../../src/cli/repl/line-history.ts";
 import { Terminal } from "../../../src/cli/repl/terminal.ts";
-import { eventually } from "../../support/eventually.ts";
+import { eventually } from "../../support/checks.ts";
 import { Screen } from "./screen.ts";
 
 const ctrlA = "\u0001";

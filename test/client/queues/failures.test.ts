@@ -11,8 +11,9 @@ import { connect, queue, type Queue, TrubaError, VirtualClock } from "../../../s
 import { TestNode } from "../test-node.ts";
 import { open } from "../../support/engine.ts";
 import { request, TestServer } from "../../server/test-server.ts";
+import { textOf } from "../../support/checks.ts";
 import { LossyProxy } from "../lossy-proxy.ts";
-import { Place, textOf } from "../place.ts";
+import { Place } from "../place.ts";
 import { ticksDuring } from "../../support/durations.ts";
 
 type Bytes = Queue<Uint8Array | string, Uint8Array>;

@@ -1,8 +1,9 @@
 /** What a worker's tasks cost in log entries, and that reused buffers do not change them. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { upTo } from "../../support/numbered.ts";
 import { notThroughGateway } from "../../support/tested-node.ts";
-import { upTo, valueOf } from "../../values/value-world.ts";
+import { valueOf } from "../../values/value-world.ts";
 import { simulatedPair } from "../simulated-pair.ts";
 
 /** Works on the payloads one at a time. Returns those seen, and the number of entries written. */

@@ -7,12 +7,12 @@ import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect, session, VirtualClock } from "../../../src/index.ts";
 import { kindDefaults } from "../../../src/machines/sessions/kinds.ts";
-import { assertAscending, refusal } from "../../support/checks.ts";
+import { assertAscending, refusal, textOf } from "../../support/checks.ts";
 import { TestNode } from "../test-node.ts";
 import { open } from "../../support/engine.ts";
 import { request, TestServer } from "../../server/test-server.ts";
 import { LossyProxy } from "../lossy-proxy.ts";
-import { Place, textOf } from "../place.ts";
+import { Place } from "../place.ts";
 
 const theme = session("theme", { delay: "5s", spread: 0, maxBytes: 100 });
 const sessions = [theme];

@@ -9,10 +9,9 @@ import { Truba } from "../../../src/client/truba.ts";
 import { json, queue, VirtualClock, workflow, type WorkflowContext } from "../../../src/index.ts";
 import { LocalChannel } from "../../../src/node/local-channel.ts";
 import { openNode, stopNode } from "../../support/node-builder.ts";
+import { upTo } from "../../support/numbered.ts";
 import { WorkerProcess } from "./random-process.ts";
 import { workshop } from "./workshop.ts";
-
-const upTo = (count: number) => Array.from({ length: count }, (_, item) => item);
 
 for (const name of ["{r}jobs", "{other}jobs"])
   suite(`tasks for the full queue ${name}`, () => {

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../../src/base/limits.ts";
-import { oneTo } from "../../support/lists.ts";
+import { oneTo } from "../../support/numbered.ts";
 import { PlainListener } from "./linked-nodes.ts";
 import { MemberWorld, assertSettled } from "./member-world.ts";
 import { MemoryLink } from "./memory-links.ts";

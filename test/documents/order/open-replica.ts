@@ -39,8 +39,6 @@ export function issue(replica: Replica, ...operations: Json[]): StoredTransactio
   return transaction;
 }
 
-export const add = (path: string, value: Json): Json => ({ op: "add", path, value });
-export const replace = (path: string, value: Json): Json => ({ op: "replace", path, value });
 export const plain = (source: string, id: number, ...operations: Json[]): WireTransaction => ({
   source,
   id,

@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { Replica } from "../../../src/documents/order/replica.ts";
 import type { StoredTransaction } from "../../../src/documents/transaction.ts";
-import { add, issue, open, plain, replace, unrestored } from "./open-replica.ts";
+import { add, replace } from "../../patch/trees.ts";
+import { issue, open, plain, unrestored } from "./open-replica.ts";
 import { sameEverywhere } from "./replica-invariants.ts";
 
 suite("eviction (D11)", () => {

@@ -7,7 +7,8 @@ import { recordText } from "../../../src/documents/order/payload.ts";
 import { Replica } from "../../../src/documents/order/replica.ts";
 import type { ReplicaBase } from "../../../src/documents/order/replica-base.ts";
 import { type StoredTransaction, wireOf } from "../../../src/documents/transaction.ts";
-import { add, issue, open, plain, replace, unrestored } from "./open-replica.ts";
+import { add, replace } from "../../patch/trees.ts";
+import { issue, open, plain, unrestored } from "./open-replica.ts";
 import { orderText, sameEverywhere } from "./replica-invariants.ts";
 
 suite("finality (D10)", () => {

@@ -6,9 +6,10 @@ import type { WireTransaction } from "../../../src/documents/exchange.ts";
 import { payloadText } from "../../../src/documents/order/payload.ts";
 import type { ReplicaBase } from "../../../src/documents/order/replica-base.ts";
 import type { Json } from "../../../src/base/json.ts";
-import { add, issue, open, plain, replace } from "./open-replica.ts";
+import { add, replace } from "../../patch/trees.ts";
+import { pluck } from "../../support/checks.ts";
+import { issue, open, plain } from "./open-replica.ts";
 import { orderText, sameEverywhere } from "./replica-invariants.ts";
-import { pluck } from "../../support/lists.ts";
 
 suite("local transactions of a replica", () => {
   test("Ids count from 1, and the payload is the patch with metadata in its first operation", () => {

@@ -6,8 +6,8 @@ import type { ReplicaId } from "../../../src/raft/vocabulary.ts";
 import { loseAll } from "../../../simulator/crash-chooser.ts";
 import { batch, put } from "../../contract/shared-log.ts";
 import { messageOf, changeOf, configurationOf } from "../../raft/cores.ts";
+import { pluck } from "../../support/checks.ts";
 import { LogCluster } from "./log-cluster.ts";
-import { pluck } from "../../support/lists.ts";
 
 /** Cuts a replica's power, so its unsynced data is lost. */
 async function losePower(cluster: LogCluster, replica: ReplicaId): Promise<void> {

@@ -5,8 +5,8 @@
  */
 import { execFileSync, execSync, spawnSync } from "node:child_process";
 import { delimiter, dirname, join } from "node:path";
+import { TemporaryDirectory } from "../../support/resources.ts";
 import { node as nodeRuntime } from "./tools.ts";
-import { TemporaryDirectory } from "../../support/processes/program.ts";
 
 const [version = ""] = process.argv.slice(2);
 if (!/^\d+(?:\.\d+){0,2}$/.test(version)) {

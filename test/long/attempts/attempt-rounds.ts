@@ -9,9 +9,9 @@ import { json } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "../../../src/embedded/connect.ts";
 import { queue } from "../../../src/client/definitions.ts";
+import { eventually } from "../../support/checks.ts";
 import { listenLocally } from "../../support/resources.ts";
 import { ProcessCluster } from "../../support/processes/cluster.ts";
-import { eventually } from "../../support/eventually.ts";
 
 export interface AttemptRounds {
   /** The number of tasks for the handler. Every hundredth task always fails. */

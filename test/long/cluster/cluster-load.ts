@@ -18,9 +18,10 @@ import { must } from "../../../src/base/assert.ts";
 import { connect as connectHttp } from "../../../src/client/http/connect-http.ts";
 import { connect } from "../../../src/embedded/connect.ts";
 import type { Truba } from "../../../src/client/truba.ts";
-import { Client, keyOf, textOf } from "../../support/processes/client.ts";
+import { eventually } from "../../support/checks.ts";
+import { keyOf } from "../../support/numbered.ts";
+import { Client, textOf } from "../../support/processes/client.ts";
 import type { ProcessCluster } from "../../support/processes/cluster.ts";
-import { eventually } from "../../support/eventually.ts";
 import type { ServerProcess } from "../../support/processes/program.ts";
 import { waitingTexts } from "../../support/processes/waiting-texts.ts";
 

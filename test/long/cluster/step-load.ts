@@ -5,8 +5,8 @@ import { must } from "../../../src/base/assert.ts";
 import { connect as connectHttp } from "../../../src/client/http/connect-http.ts";
 import { connect } from "../../../src/embedded/connect.ts";
 import type { Truba } from "../../../src/client/truba.ts";
+import { eventually, textOf } from "../../support/checks.ts";
 import type { ProcessCluster } from "../../support/processes/cluster.ts";
-import { eventually } from "../../support/eventually.ts";
 
 /** The signal that stops nodes during this load. */
 type EndSignal = "SIGTERM" | "SIGKILL";
@@ -119,8 +119,4 @@ export class StepLoad implements AsyncDisposable {
     };
     this.#loops.push(loop());
   }
-}
-
-function textOf(bytes: Uint8Array | undefined): string {
-  return Buffer.from(bytes ?? []).toString();
 }

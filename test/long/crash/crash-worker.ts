@@ -7,7 +7,8 @@ import { formatUuid, makeUuidV7 } from "../../../src/base/uuid.ts";
 import { chance, randomBelow } from "../../../src/base/random.ts";
 import type { Random } from "../../../src/base/random.ts";
 import type { RespReply } from "../../../src/protocol/resp/resp-reply.ts";
-import { keyOf, Lost } from "../../support/processes/client.ts";
+import { keyOf } from "../../support/numbered.ts";
+import { Lost } from "../../support/processes/client.ts";
 import type { Client } from "../../support/processes/client.ts";
 import {
   advanceStep,

@@ -5,10 +5,9 @@ import { pathToFileURL } from "node:url";
 import { limits } from "../../../src/base/limits.ts";
 import { connect as connectHttp } from "../../../src/browser.ts";
 import { connect } from "../../../src/index.ts";
-import { Gate, pluck } from "../../support/checks.ts";
+import { Gate, pluck, eventually } from "../../support/checks.ts";
 import { RunningWork } from "../../client/running-work.ts";
 import { type ClusterOptions, ProcessCluster } from "../../support/processes/cluster.ts";
-import { eventually } from "../../support/eventually.ts";
 import { Program } from "../../support/processes/library-program.ts";
 
 // @inputs dist

@@ -8,9 +8,9 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { must } from "../../../src/base/assert.ts";
 import { connect } from "../../../src/embedded/connect.ts";
+import { eventually } from "../../support/checks.ts";
 import { DeliveringNodes, handlerSecret } from "../../support/processes/delivering-nodes.ts";
-import { eventually } from "../../support/eventually.ts";
-import { freePort } from "../../support/processes/program.ts";
+import { freePort } from "../../support/resources.ts";
 
 // @inputs test/long/handlers/unruly-handler.mjs
 

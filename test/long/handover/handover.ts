@@ -11,9 +11,9 @@ import { once } from "node:events";
 import { closeSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
+import { eventually } from "../../support/checks.ts";
 import { Program } from "../../support/processes/library-program.ts";
 import { main } from "../../support/processes/program.ts";
-import { eventually } from "../../support/eventually.ts";
 
 const pushersCount = 8;
 /** Fewer consumers than producers, so that there is a backlog to hand over. */

@@ -23,7 +23,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { Handover, noContainers, replaceContainers, replaceWorkers } from "./handover.ts";
 import { Program } from "../../support/processes/library-program.ts";
-import { freePort, main, notBuilt, run } from "../../support/processes/program.ts";
+import { main, notBuilt, run } from "../../support/processes/program.ts";
+import { freePort } from "../../support/resources.ts";
 
 /** Returns how many processes were killed. */
 type Way = (handover: Handover, rounds: number) => Promise<number | void>;

@@ -14,7 +14,8 @@ import type * as truba from "../../../src/index.ts";
 import { sameDigests } from "../cluster/cluster-rounds.ts";
 import { ProcessCluster } from "../../support/processes/cluster.ts";
 import { Program } from "../../support/processes/library-program.ts";
-import { TemporaryDirectory, main } from "../../support/processes/program.ts";
+import { main } from "../../support/processes/program.ts";
+import { TemporaryDirectory } from "../../support/resources.ts";
 
 export const builtLibrary = new URL("../index.js", pathToFileURL(main)).href;
 

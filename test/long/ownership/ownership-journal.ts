@@ -11,9 +11,9 @@ import { join } from "node:path";
 import { must } from "../../../src/base/assert.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { type OpenOptions, open } from "../../../src/index.ts";
+import { eventually } from "../../support/checks.ts";
+import { TemporaryDirectory } from "../../support/resources.ts";
 import type { Contender } from "./contender.ts";
-import { eventually } from "../../support/eventually.ts";
-import { TemporaryDirectory } from "../../support/processes/program.ts";
 
 export interface Owner {
   readonly pid: string;

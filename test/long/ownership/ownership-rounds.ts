@@ -7,8 +7,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "../../../src/base/assert.ts";
 import { type Random, chance, randomBelow } from "../../../src/base/random.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
+import { eventually } from "../../support/checks.ts";
 import { Contender } from "./contender.ts";
-import { eventually } from "../../support/eventually.ts";
 import { type Owner, OwnershipJournal } from "./ownership-journal.ts";
 
 /** Whoever owns the directory, an exclusive process without `flock` is waiting for it. */

@@ -23,7 +23,8 @@ import {
   witnessed,
 } from "./contender.ts";
 import { OwnershipJournal } from "./ownership-journal.ts";
-import { TemporaryDirectory, anyPort, main, run } from "../../support/processes/program.ts";
+import { anyPort, main, run } from "../../support/processes/program.ts";
+import { TemporaryDirectory } from "../../support/resources.ts";
 import { buildRelease } from "../upgrade/released-build.ts";
 
 const { values } = parseArgs({

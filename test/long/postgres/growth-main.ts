@@ -13,9 +13,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { must } from "../../../src/base/assert.ts";
 import { type Truba, connect } from "../../../src/index.ts";
+import { eventually } from "../../support/checks.ts";
 import { PostgresServer, noPostgres } from "../../support/postgres/postgres-server.ts";
-import { eventually } from "../../support/eventually.ts";
-import { type RunningProcess, TemporaryDirectory, begin } from "../../support/processes/program.ts";
+import { type RunningProcess, begin } from "../../support/processes/program.ts";
+import { TemporaryDirectory } from "../../support/resources.ts";
 
 const valueBytes = 10_000;
 /** Each step replaces this many records and this many tasks: 2 MB/s in total. */

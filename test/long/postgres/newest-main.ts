@@ -9,7 +9,7 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { chmodSync } from "node:fs";
 import { join } from "node:path";
 import { Certificates, noOpenssl } from "../../support/certificates.ts";
-import { TemporaryDirectory } from "../../support/processes/program.ts";
+import { TemporaryDirectory } from "../../support/resources.ts";
 
 const root = join(import.meta.dirname, "..", "..", "..");
 const runs = [["postgres"], ["--only", "postgres"]];

@@ -10,10 +10,11 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "../../../src/base/assert.ts";
 import { type Truba, TrubaError, connect, queue } from "../../../src/index.ts";
-import { eventually } from "../../support/eventually.ts";
-import { ServerProcess, TemporaryDirectory, freePort } from "../../support/processes/program.ts";
+import { eventually } from "../../support/checks.ts";
+import { ServerProcess } from "../../support/processes/program.ts";
 import { PostgresServer, urlOf } from "../../support/postgres/postgres-server.ts";
 import { waitingTexts } from "../../support/processes/waiting-texts.ts";
+import { freePort, TemporaryDirectory } from "../../support/resources.ts";
 
 export interface RoundsOptions {
   /** The number of rounds. Each kills one node and then the database. */

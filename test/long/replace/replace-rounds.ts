@@ -5,11 +5,12 @@
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { must } from "../../../src/base/assert.ts";
+import { eventually } from "../../support/checks.ts";
 import { ClusterLoad } from "../cluster/cluster-load.ts";
 import { sameDigests } from "../cluster/cluster-rounds.ts";
 import { ProcessCluster } from "../../support/processes/cluster.ts";
-import { eventually } from "../../support/eventually.ts";
-import { type ServerProcess, freePort } from "../../support/processes/program.ts";
+import { type ServerProcess } from "../../support/processes/program.ts";
+import { freePort } from "../../support/resources.ts";
 import { StepLoad } from "../cluster/step-load.ts";
 
 export interface ReplaceOptions {

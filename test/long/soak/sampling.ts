@@ -3,7 +3,7 @@ import { existsSync, readFileSync, readdirSync, readlinkSync, statSync } from "n
 import { basename, dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileIdOf } from "../../../src/state/sorted-file-format.ts";
-import { eventually } from "../../support/eventually.ts";
+import { eventually } from "../../support/checks.ts";
 import type { Values } from "./figures.ts";
 
 /** A process that has loaded probe.mjs. */

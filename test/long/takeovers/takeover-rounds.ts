@@ -8,7 +8,8 @@ import { recordedOwner } from "../../../src/base/ownership/owner-files.ts";
 import { open } from "../../../src/index.ts";
 import { until } from "../../support/checks.ts";
 import { Program } from "../../support/processes/library-program.ts";
-import { main, TemporaryDirectory } from "../../support/processes/program.ts";
+import { main } from "../../support/processes/program.ts";
+import { TemporaryDirectory } from "../../support/resources.ts";
 
 // @inputs test/long/takeovers/sharing-program.mjs
 

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { must } from "../../../src/base/assert.ts";
 import { type Truba, connect } from "../../../src/index.ts";
-import { eventually } from "../../support/eventually.ts";
+import { eventually } from "../../support/checks.ts";
 import { RunningProcess, ServerProcess } from "../../support/processes/program.ts";
 import { Producer } from "./planned-transactions.ts";
 

@@ -15,9 +15,8 @@ import { must } from "../../../src/base/assert.ts";
 import { chance, randomBelow } from "../../../src/base/random.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { type Truba, TrubaError, queue, session } from "../../../src/index.ts";
+import { eventually } from "../../support/checks.ts";
 import { Client } from "../../support/processes/client.ts";
-import { eventually } from "../../support/eventually.ts";
-import { TemporaryDirectory } from "../../support/processes/program.ts";
 import {
   applicationSql,
   lateQueue,
@@ -36,6 +35,7 @@ import {
 } from "./producing-instances.ts";
 import { type Counts, checkTasks, movedQueue } from "./transaction-check.ts";
 import { committed } from "../../support/postgres/transactions.ts";
+import { TemporaryDirectory } from "../../support/resources.ts";
 
 export interface TransactionRoundsOptions {
   readonly seed: number;

@@ -20,14 +20,15 @@ import { must } from "../../../src/base/assert.ts";
 import { supports } from "../../../src/base/feature-level.ts";
 import type * as browser from "../../../src/browser.ts";
 import * as current from "../../../src/index.ts";
+import { eventually } from "../../support/checks.ts";
 import { PostgresServer, noPostgres } from "../../support/postgres/postgres-server.ts";
 import { ClusterLoad } from "../cluster/cluster-load.ts";
 import { sameDigests } from "../cluster/cluster-rounds.ts";
 import { ProcessCluster } from "../../support/processes/cluster.ts";
-import { eventually } from "../../support/eventually.ts";
 import { everyVerbKinds, playEveryVerb } from "./every-verb.ts";
 import { playMixedRewind, playMixedWorkers, playOldFailures } from "./mixed-workers.ts";
-import { ServerProcess, TemporaryDirectory, main, run } from "../../support/processes/program.ts";
+import { ServerProcess, main, run } from "../../support/processes/program.ts";
+import { TemporaryDirectory } from "../../support/resources.ts";
 import { SharedRuns } from "./shared-runs.ts";
 import { buildRelease } from "./released-build.ts";
 

@@ -2,8 +2,7 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as today from "../../../src/index.ts";
-import { pluck } from "../../support/checks.ts";
-import { eventually } from "../../support/eventually.ts";
+import { pluck, eventually } from "../../support/checks.ts";
 
 const stagesCount = 3;
 

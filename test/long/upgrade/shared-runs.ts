@@ -8,8 +8,9 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Truba, Workflows } from "../../../src/index.ts";
-import { eventually } from "../../support/eventually.ts";
-import { RunningProcess, TemporaryDirectory } from "../../support/processes/program.ts";
+import { eventually } from "../../support/checks.ts";
+import { RunningProcess } from "../../support/processes/program.ts";
+import { TemporaryDirectory } from "../../support/resources.ts";
 
 // @inputs test/long/upgrade/shared-run-worker.mjs
 

@@ -11,9 +11,9 @@ import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import * as truba from "../../../src/index.ts";
 import { pluck } from "../../support/checks.ts";
 import { ProcessCluster } from "../../support/processes/cluster.ts";
-import { TemporaryDirectory } from "../../support/processes/program.ts";
 import { WorkerPrograms } from "./worker-programs.ts";
 import { waitingTexts } from "../../support/processes/waiting-texts.ts";
+import { TemporaryDirectory } from "../../support/resources.ts";
 
 export interface SignalRounds {
   readonly seconds: number;

@@ -10,9 +10,8 @@ import { must } from "../../../src/base/assert.ts";
 import { randomBelow } from "../../../src/base/random.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import * as truba from "../../../src/index.ts";
-import { pluck } from "../../support/checks.ts";
+import { pluck, eventually } from "../../support/checks.ts";
 import { ProcessCluster } from "../../support/processes/cluster.ts";
-import { eventually } from "../../support/eventually.ts";
 import { WorkerPrograms } from "./worker-programs.ts";
 import {
   type Execution,

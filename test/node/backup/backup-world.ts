@@ -15,8 +15,10 @@ import {
   startBytes,
 } from "../../../src/node/backup/backup-format.ts";
 import { type RestoreOptions, restoreBackup } from "../../../src/node/backup/restore.ts";
+import { add } from "../../documents/documents-world.ts";
+import { textOf } from "../../support/checks.ts";
 import type { NodeSetup } from "../../support/node-builder.ts";
-import { RequestsWorld, payloadsOf, textOf } from "../requests/requests-world.ts";
+import { RequestsWorld, payloadsOf } from "../requests/requests-world.ts";
 
 export function environmentOf(parts: Partial<Environment> = {}): Environment {
   return {
@@ -34,9 +36,6 @@ export async function bytesOf(chunks: AsyncIterable<Uint8Array>): Promise<Buffer
   for await (const chunk of chunks) all.push(chunk);
   return Buffer.concat(all);
 }
-
-export const add = (path: string, value: unknown): string =>
-  JSON.stringify([{ op: "add", path, value }]);
 
 /** Opens a node with a record, two tasks and two documents. Some data is only in the log. */
 export async function filledWorld(setup: NodeSetup = {}): Promise<RequestsWorld> {

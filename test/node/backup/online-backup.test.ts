@@ -4,8 +4,10 @@ import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
 import { delay } from "../../../src/base/time/clock.ts";
-import { type RequestsWorld, textOf, turn } from "../requests/requests-world.ts";
-import { add, bytesOf, filledWorld, restored } from "./backup-world.ts";
+import { add } from "../../documents/documents-world.ts";
+import { textOf } from "../../support/checks.ts";
+import { type RequestsWorld, turn } from "../requests/requests-world.ts";
+import { bytesOf, filledWorld, restored } from "./backup-world.ts";
 
 const set = (world: RequestsWorld, value: string) =>
   world.call("record.set", { key: "key", value: Buffer.from(value) });

@@ -12,8 +12,10 @@ import { partitionOfSlot, slotOfAscii } from "../../../src/slots/slots.ts";
 import { withLimits } from "../../../simulator/cluster/small-limits.ts";
 import { pluck } from "../../support/checks.ts";
 import { threeNodes } from "../../cluster/machines.ts";
-import { ValueWorld, segmentBytes, upTo, valueOf } from "../../values/value-world.ts";
-import { add, bytesOf, environmentOf } from "./backup-world.ts";
+import { add } from "../../documents/documents-world.ts";
+import { upTo } from "../../support/numbered.ts";
+import { ValueWorld, segmentBytes, valueOf } from "../../values/value-world.ts";
+import { bytesOf, environmentOf } from "./backup-world.ts";
 
 const path = "/data";
 const all = upTo(60);

@@ -9,7 +9,8 @@ import { type Recovery, recoverCluster } from "../../../src/node/backup/recover.
 import { readOrMakeIdentity } from "../../../src/node/identity.ts";
 import { pluck } from "../../support/checks.ts";
 import { type Machine, Machines, threeNodes } from "../../cluster/machines.ts";
-import { add, bytesOf, environmentOf } from "./backup-world.ts";
+import { add } from "../../documents/documents-world.ts";
+import { bytesOf, environmentOf } from "./backup-world.ts";
 
 const path = "/srv/data";
 const directory = "/srv/new";

@@ -14,22 +14,11 @@ import { backUpFolder } from "../../../src/node/backup/folder-backup.ts";
 import { restoreBackup } from "../../../src/node/backup/restore.ts";
 import { readOrMakeIdentity } from "../../../src/node/identity.ts";
 import { type Machine, threeNodes } from "../../cluster/machines.ts";
+import { add } from "../../documents/documents-world.ts";
+import { textOf } from "../../support/checks.ts";
 import { openNode } from "../../support/node-builder.ts";
-import {
-  type RequestsWorld,
-  codeOf,
-  kinds,
-  payloadsOf,
-  textOf,
-} from "../requests/requests-world.ts";
-import {
-  add,
-  assertFilled,
-  bytesOf,
-  environmentOf,
-  filledWorld,
-  restored,
-} from "./backup-world.ts";
+import { type RequestsWorld, codeOf, kinds, payloadsOf } from "../requests/requests-world.ts";
+import { assertFilled, bytesOf, environmentOf, filledWorld, restored } from "./backup-world.ts";
 import { byRound } from "../../support/round.ts";
 
 // @inputs test/stored/

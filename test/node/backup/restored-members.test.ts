@@ -5,7 +5,8 @@ import { must } from "../../../src/base/assert.ts";
 import type { RestoreOptions } from "../../../src/node/backup/restore.ts";
 import { checkMembers } from "../../../src/node/backup/restored-members.ts";
 import { Machines } from "../../cluster/machines.ts";
-import { add, bytesOf, restored } from "./backup-world.ts";
+import { add } from "../../documents/documents-world.ts";
+import { bytesOf, restored } from "./backup-world.ts";
 import {
   assertAll,
   firstBackup,

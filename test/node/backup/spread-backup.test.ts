@@ -15,7 +15,7 @@ import type { Partition } from "../../../src/partition/partition.ts";
 import { partitionOfSlot, slotOfAscii } from "../../../src/slots/slots.ts";
 import { referenceBytes } from "../../../src/values/reference.ts";
 import { type Machine, Machines, dataDirectory } from "../../cluster/machines.ts";
-import { textOf } from "../requests/requests-world.ts";
+import { textOf } from "../../support/checks.ts";
 import { bytesOf, environmentOf, filledWorld, forged, restored } from "./backup-world.ts";
 import {
   assertAll,

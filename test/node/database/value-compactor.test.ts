@@ -6,7 +6,8 @@ import { SimulatedDatabase } from "../../../simulator/database/simulated-databas
 import { DatabaseConnection } from "../../../simulator/database/database-connection.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { pluck } from "../../support/checks.ts";
-import { ValueWorld, upTo, valueOf } from "../../values/value-world.ts";
+import { upTo } from "../../support/numbered.ts";
+import { ValueWorld, valueOf } from "../../values/value-world.ts";
 
 test("a range of live values never ends inside an entry, whose other values would be deleted", (t) =>
   withLimits({ databaseCompactionCount: 2, databaseCheckpointBytes: 10_000 }, async () => {

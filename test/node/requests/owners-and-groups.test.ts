@@ -5,7 +5,8 @@ import { must } from "../../../src/base/assert.ts";
 import { TrubaError } from "../../../src/base/errors.ts";
 import { limits } from "../../../src/base/limits.ts";
 import { detached } from "../../../src/machines/owner.ts";
-import { codeOf, textOf, turn, worldWithQueue, payloadsOf } from "./requests-world.ts";
+import { textOf } from "../../support/checks.ts";
+import { codeOf, turn, worldWithQueue, payloadsOf } from "./requests-world.ts";
 
 function push(queue: string): unknown {
   return { verb: "queue.push", request: { queue, payload: Buffer.from("x") } };

@@ -8,6 +8,7 @@ import { type Owner, detached } from "../../../src/machines/owner.ts";
 import type { KindSettings } from "../../../src/machines/sessions/kinds.ts";
 import type { Node } from "../../../src/node/node.ts";
 import type { RequestOf, ResponseOf, Verb } from "../../../src/protocol/verbs/requests.ts";
+import { textOf } from "../../support/checks.ts";
 import { type NodeSetup, openNode, stopNode } from "../../support/node-builder.ts";
 
 const shared = { delayMs: 2_000, spreadMs: 0, maxBytes: 100, silenceMs: 5_000 };
@@ -80,10 +81,6 @@ export class RequestsWorld {
 /** Returns the payloads of tasks as strings. */
 export function payloadsOf(tasks: readonly { readonly payload?: Uint8Array }[]): string[] {
   return tasks.map(({ payload }) => textOf(must(payload)));
-}
-
-export function textOf(bytes: Uint8Array): string {
-  return Buffer.from(bytes).toString("utf8");
 }
 
 /** Opens a node with a queue `q`. */

@@ -5,8 +5,8 @@ import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
 import { detached } from "../../../src/machines/owner.ts";
 import type { DeliveredTask, DeliveredSession } from "../../../src/protocol/verbs/requests.ts";
+import { pluck } from "../../support/checks.ts";
 import { RequestsWorld, codeOf, turn, worldWithQueue, payloadsOf } from "./requests-world.ts";
-import { pluck } from "../../support/lists.ts";
 
 suite("a waiting pop", () => {
   test("Q25: a waiting pop writes nothing to the log, and gets a pushed task immediately", async () => {

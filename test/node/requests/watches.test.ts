@@ -7,7 +7,7 @@ import { open } from "../../../src/embedded/open.ts";
 import { detached } from "../../../src/machines/owner.ts";
 import type { RequestOf, ResponseOf, Verb } from "../../../src/protocol/verbs/requests.ts";
 import { emptyCluster } from "../../cluster/machines.ts";
-import { pluck } from "../../support/lists.ts";
+import { pluck } from "../../support/checks.ts";
 import { set } from "../node-world.ts";
 
 const queue = "jobs";

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { Role } from "../../../src/server/access.ts";
+import { keyOf } from "../../support/numbered.ts";
 import { tokenOf } from "../ports.ts";
-import { keyOf } from "../test-server.ts";
 import { type Asked, HttpWorld } from "./http-world.ts";
 import { get, http, post, put, suiteNode, type Headers } from "./exchanges.ts";
 

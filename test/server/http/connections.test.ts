@@ -4,10 +4,10 @@ import { after, before, suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Address } from "../../../src/base/network/network.ts";
 import { until } from "../../support/checks.ts";
-import { keyOf } from "../test-server.ts";
 import { get, post, put } from "./exchanges.ts";
 import { HttpWorld, base64 } from "./http-world.ts";
 import { ticksDuring } from "../../support/durations.ts";
+import { keyOf } from "../../support/numbered.ts";
 import { byRound } from "../../support/round.ts";
 
 /** A TCP client that sends exactly the bytes that the test gives it. */

@@ -3,11 +3,11 @@ import { suite, test } from "node:test";
 import { damagedAt } from "../../../src/documents/storage/record-format.ts";
 import { pluck } from "../../support/checks.ts";
 import { add } from "../../documents/documents-world.ts";
-import { keyOf } from "../test-server.ts";
 import { notThroughGateway } from "../../support/tested-node.ts";
 import { del, get, post, put, suiteNode } from "../http/exchanges.ts";
 import { HttpWorld, base64 } from "../http/http-world.ts";
 import { enough, short } from "../../node/disk-space.ts";
+import { keyOf } from "../../support/numbered.ts";
 
 const ownReplicas = notThroughGateway("it describes the node's own replicas");
 

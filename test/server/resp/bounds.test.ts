@@ -5,7 +5,8 @@ import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
 import { randomBelow } from "../../../src/base/random.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
-import { TestServer, type Wire, keyOf, request } from "../test-server.ts";
+import { keyOf } from "../../support/numbered.ts";
+import { TestServer, type Wire, request } from "../test-server.ts";
 import { notThroughGateway } from "../../support/tested-node.ts";
 import { byRound } from "../../support/round.ts";
 

@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../../src/base/limits.ts";
 import { detached } from "../../../src/machines/owner.ts";
-import { TestServer, type Wire, keyOf, request } from "../test-server.ts";
+import { keyOf } from "../../support/numbered.ts";
+import { TestServer, type Wire, request } from "../test-server.ts";
 
 /** Adds load until the node has capacity for only this many operations. */
 function leaveRoomFor(server: TestServer, operations: number): void {

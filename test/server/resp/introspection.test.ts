@@ -4,8 +4,9 @@ import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { commandTable } from "../../../src/server/resp/command-table.ts";
 import { readUsage } from "../../../src/server/resp/command-usage.ts";
+import { keyOf } from "../../support/numbered.ts";
 import { notThroughGateway } from "../../support/tested-node.ts";
-import { TestServer, type Wire, keyOf, request } from "../test-server.ts";
+import { TestServer, type Wire, request } from "../test-server.ts";
 
 async function info(wire: Wire, ...sections: readonly string[]): Promise<Map<string, string>> {
   const answer = await wire.call("INFO", ...sections);

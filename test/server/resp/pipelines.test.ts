@@ -6,8 +6,9 @@ import { suite, test } from "node:test";
 import { randomBelow } from "../../../src/base/random.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { limits } from "../../../src/base/limits.ts";
+import { keyOf } from "../../support/numbered.ts";
 import { notThroughGateway } from "../../support/tested-node.ts";
-import { TestServer, type Wire, keyOf, request } from "../test-server.ts";
+import { TestServer, type Wire, request } from "../test-server.ts";
 import { byRound } from "../../support/round.ts";
 
 function bulk(found: string | undefined): string {

@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../../src/base/limits.ts";
-import { TestServer, keyOf, request } from "../test-server.ts";
+import { keyOf } from "../../support/numbered.ts";
+import { TestServer, request } from "../test-server.ts";
 
 const key = keyOf(1);
 const protocols = {

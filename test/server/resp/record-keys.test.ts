@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import fc from "fast-check";
 import { limits } from "../../../src/base/limits.ts";
-import { TestServer, keyOf, request } from "../test-server.ts";
+import { keyOf } from "../../support/numbered.ts";
+import { TestServer, request } from "../test-server.ts";
 import { byRound } from "../../support/round.ts";
 
 const bulk = (text: string): string => `$${text.length}\r\n${text}\r\n`;

@@ -4,8 +4,9 @@ import { suite, test } from "node:test";
 import { hashOf } from "../../../src/server/access.ts";
 import { commandTable } from "../../../src/server/resp/command-table.ts";
 import { substitutes } from "../../../src/server/resp/unknown-command.ts";
+import { keyOf } from "../../support/numbered.ts";
 import { withFollower } from "../follower.ts";
-import { TestServer, keyOf } from "../test-server.ts";
+import { TestServer } from "../test-server.ts";
 
 suite("common Redis usage patterns", () => {
   test("only the holder of a lock can extend or release it", () =>

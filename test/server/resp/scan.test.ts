@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { randomBelow } from "../../../src/base/random.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
-import { TestServer, type Wire, keyOf, request } from "../test-server.ts";
+import { keyOf } from "../../support/numbered.ts";
+import { TestServer, type Wire, request } from "../test-server.ts";
 import { byRound } from "../../support/round.ts";
 
 async function page(wire: Wire, ...words: readonly string[]) {

@@ -5,8 +5,9 @@ import { limits } from "../../../src/base/limits.ts";
 import { randomBelow } from "../../../src/base/random.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { kindDefaults } from "../../../src/machines/sessions/kinds.ts";
+import { keyOf } from "../../support/numbered.ts";
 import { notThroughGateway } from "../../support/tested-node.ts";
-import { TestServer, type Wire, keyOf, request } from "../test-server.ts";
+import { TestServer, type Wire, request } from "../test-server.ts";
 import { byRound } from "../../support/round.ts";
 
 const kinds = [{ ...kindDefaults, name: "payment", number: 1, spreadMs: 0 }];

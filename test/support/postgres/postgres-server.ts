@@ -22,7 +22,7 @@ import { delimiter, join } from "node:path";
 import { promisify } from "node:util";
 import { Client } from "pg";
 import { must } from "../../../src/base/assert.ts";
-import { eventually } from "../eventually.ts";
+import { eventually } from "../checks.ts";
 import { freePort } from "../resources.ts";
 
 const debian = "/usr/lib/postgresql";

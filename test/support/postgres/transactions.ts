@@ -1,6 +1,6 @@
 /** SQL transactions for tests, and a view of the inbox. */
 import { Client } from "pg";
-import { eventually } from "../eventually.ts";
+import { eventually } from "../checks.ts";
 import type { Log } from "./instances.ts";
 import { sql } from "./postgres-server.ts";
 

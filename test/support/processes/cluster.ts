@@ -2,8 +2,9 @@
 import { join } from "node:path";
 import { must } from "../../../src/base/assert.ts";
 import type { ClusterMemberStatus } from "../../../src/protocol/heartbeat.ts";
-import { eventually } from "../eventually.ts";
-import { TemporaryDirectory, type ServerOptions, anyPort, ServerProcess } from "./program.ts";
+import { eventually } from "../checks.ts";
+import { TemporaryDirectory } from "../resources.ts";
+import { type ServerOptions, anyPort, ServerProcess } from "./program.ts";
 
 export interface ClusterOptions {
   /** The number of nodes. Default: 3. */

@@ -3,8 +3,8 @@ import { after, before } from "node:test";
 import type { Browser, Locator, Page } from "playwright-core";
 import type { Truba } from "../../../src/client/truba.ts";
 import { connect } from "../../../src/embedded/connect.ts";
+import { eventually } from "../checks.ts";
 import { closePage, launch, openPage } from "./chromium.ts";
-import { eventually } from "../eventually.ts";
 import { ServerProcess, anyPort } from "./program.ts";
 
 /** Text that would run a script if it were rendered as HTML. */

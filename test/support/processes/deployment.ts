@@ -7,9 +7,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "../../../src/base/assert.ts";
 import type { Truba } from "../../../src/client/truba.ts";
 import { connect } from "../../../src/embedded/connect.ts";
+import { eventually } from "../checks.ts";
+import { freePort, TemporaryDirectory } from "../resources.ts";
 import { type NodePlan, deployPath } from "./deploy-files.ts";
-import { eventually } from "../eventually.ts";
-import { type Ended, RunningProcess, TemporaryDirectory, freePort, quickMain } from "./program.ts";
+import { type Ended, RunningProcess, quickMain } from "./program.ts";
 
 /** `await using` kills all nodes and removes their directories. */
 export class Deployment implements AsyncDisposable {

@@ -7,9 +7,10 @@ import type {
   LinkStatus,
   VectorClock,
 } from "../../../src/documents/vocabulary.ts";
+import { eventually } from "../checks.ts";
 import { Deadline } from "../durations.ts";
-import { eventually } from "../eventually.ts";
-import { type ServerOptions, anyPort, freePort, RunningProcess, ServerProcess } from "./program.ts";
+import { freePort } from "../resources.ts";
+import { type ServerOptions, anyPort, RunningProcess, ServerProcess } from "./program.ts";
 
 // @inputs test/support/processes/plain-peer.mjs
 

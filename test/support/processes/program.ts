@@ -277,5 +277,3 @@ function serveArguments(options: ServeOptions & { data: string }): string[] {
   const where = ["--data", data, "--listen", listen, "--http", http];
   return ["serve", ...where, "--wal-segment-bytes", "16777216", ...flags];
 }
-
-export { freePort, TemporaryDirectory };

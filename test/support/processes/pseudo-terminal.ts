@@ -7,7 +7,7 @@ import { spawn, spawnSync } from "node:child_process";
 import type { ChildProcessWithoutNullStreams } from "node:child_process";
 import { once } from "node:events";
 import { Screen } from "../../cli/repl/screen.ts";
-import { eventually } from "../eventually.ts";
+import { eventually } from "../checks.ts";
 import { quickMain } from "./program.ts";
 
 /** The reason to skip a test that needs a pseudo terminal, or false. */

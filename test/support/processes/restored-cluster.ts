@@ -3,10 +3,11 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { must } from "../../../src/base/assert.ts";
 import { type Truba, open } from "../../../src/index.ts";
+import { eventually } from "../checks.ts";
+import { freePort } from "../resources.ts";
 import type { ProcessCluster } from "./cluster.ts";
 import { ends } from "./command-end.ts";
-import { eventually } from "../eventually.ts";
-import { type ServerOptions, freePort } from "./program.ts";
+import { type ServerOptions } from "./program.ts";
 
 const keys = Array.from({ length: 40 }, (_, n) => `${n * 37}k`);
 

@@ -12,7 +12,7 @@ import type {
   WorkflowContext,
   Workflows,
 } from "../../../src/index.ts";
-import { eventually } from "../eventually.ts";
+import { eventually } from "../checks.ts";
 
 export type Library = Pick<typeof current, "connect" | "workflow" | "FatalError">;
 

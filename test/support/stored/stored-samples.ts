@@ -17,9 +17,9 @@ import { ProcessClock } from "../../../simulator/process-clock.ts";
 import { TestNode, type TestNodeOptions } from "../../client/test-node.ts";
 import { keepAlive } from "../node-builder.ts";
 import { environmentOf } from "../../node/backup/backup-world.ts";
+import { eventually } from "../checks.ts";
 import { databaseOf } from "../postgres/instances.ts";
 import { PostgresServer } from "../postgres/postgres-server.ts";
-import { eventually } from "../eventually.ts";
 
 // @inputs test/stored/
 
