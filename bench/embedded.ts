@@ -12,7 +12,7 @@ import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import type * as library from "../src/index.ts";
+import { loadLibrary } from "../test/support/build.ts";
 import { describeMachine, spread } from "./harness/measure.ts";
 import { machineReport } from "./harness/table.ts";
 
@@ -46,8 +46,7 @@ const key = (number: number) =>
 const value = (number: number) => String(number).padStart(valueBytes, "x");
 
 async function openTruba(directory: string): Promise<Contender> {
-  const shipped = new URL("../dist/index.js", import.meta.url).href;
-  const { open } = (await import(shipped)) as typeof library;
+  const { open } = await loadLibrary();
   const db = await open(join(directory, "truba"));
   const records = db.records();
   const tasks = db.queue("tasks");

@@ -14,7 +14,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { must } from "../src/base/assert.ts";
 import { silentLogger } from "../src/base/logger.ts";
-import type * as library from "../src/index.ts";
+import { loadLibrary } from "../test/support/build.ts";
 import { PostgresServer, sql, urlOf } from "../test/support/postgres/postgres-server.ts";
 import { describeMachine, spread } from "./harness/measure.ts";
 import { grouped, machineReport, markdownTable } from "./harness/table.ts";
@@ -33,9 +33,7 @@ const { values } = parseArgs({
 });
 const rounds = Number(values.rounds);
 const megabytes = values.data.split(",").map(Number);
-const { open } = (await import(
-  new URL("../dist/index.js", import.meta.url).href
-)) as typeof library;
+const { open } = await loadLibrary();
 
 /** Passes connections on to the database, and counts bytes and answered statements. */
 async function countingProxy(port: number) {

@@ -8,14 +8,13 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { must } from "../src/base/assert.ts";
 import type * as Library from "../src/index.ts";
+import { loadLibrary } from "../test/support/build.ts";
 import { ServerProcess } from "../test/support/processes/program.ts";
 import { TemporaryDirectory } from "../test/support/resources.ts";
 import { describeMachine, spread } from "./harness/measure.ts";
 import { grouped, machineReport, markdownTable, spreadText } from "./harness/table.ts";
 
-const { connect, open } = (await import(
-  new URL("../dist/index.js", import.meta.url).href
-)) as typeof Library;
+const { connect, open } = await loadLibrary();
 
 const { values } = parseArgs({
   options: {

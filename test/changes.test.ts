@@ -123,6 +123,7 @@ suite("checks that follow the change", { skip: missing("git") }, () => {
 
   for (const text of [
     "console.log(import.meta.dirname);",
+    'import "support/repository.ts";',
     "// @inputs gone.md",
     "// @inputs pages",
   ])

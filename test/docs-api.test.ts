@@ -12,14 +12,14 @@ import { Pages } from "../scripts/checks/tidy/references.ts";
 import { TestNode } from "./client/test-node.ts";
 import { docstringExamples } from "./support/docs/docs-docstrings.ts";
 import { ExampleFolder, examplesOf } from "./support/docs/docs-examples.ts";
+import { repository } from "./support/repository.ts";
 import { TemporaryDirectory } from "./support/resources.ts";
 
 // @inputs docs/
 
-const root = join(import.meta.dirname, "..");
-const page = readFileSync(join(root, "docs", "reference", "api.md"), "utf8");
+const page = readFileSync(join(repository, "docs", "reference", "api.md"), "utf8");
 const entryPoints = ["src/index.ts", "src/browser.ts"] as const;
-const names = entryPoints.map((entry) => exportsOf(root, entry).map(({ name }) => name));
+const names = entryPoints.map((entry) => exportsOf(repository, entry).map(({ name }) => name));
 const library = libraryDeclarations();
 
 /** Its examples need PostgreSQL, so test/processes/postgres-inbox.test.ts runs them. */
@@ -55,10 +55,10 @@ suite("docs/reference/api.md", () => {
 });
 
 suite("the manual", () => {
-  const pages = new Pages(root).all().filter(({ path }) => path.startsWith("docs/"));
+  const pages = new Pages(repository).all().filter(({ path }) => path.startsWith("docs/"));
 
   test("docs/README.md links to every page of the manual", () => {
-    const contents = readFileSync(join(root, "docs", "README.md"), "utf8");
+    const contents = readFileSync(join(repository, "docs", "README.md"), "utf8");
     const unlisted = pages
       .map(({ path }) => path.slice("docs/".length))
       .filter((path) => path !== "README.md" && !contents.includes(`](${path})`));

@@ -1,14 +1,16 @@
 /** The example file in docs/reference/configuration.md is valid, and shows every option once. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { suite, test } from "node:test";
 import { keyOf, optionNames, options } from "../src/cli/config/options.ts";
 import { kindDefaults } from "../src/machines/sessions/kinds.ts";
 import { load } from "./cli/config/configuration-fixture.ts";
+import { repository } from "./support/repository.ts";
 
 // @inputs docs/reference/configuration.md
 
-const page = readFileSync(new URL("../docs/reference/configuration.md", import.meta.url), "utf8");
+const page = readFileSync(join(repository, "docs/reference/configuration.md"), "utf8");
 const file = /```yaml\n([^]*?)```/.exec(page)?.[1] ?? "";
 /** The files that the example names do not exist on this machine. */
 const withoutFiles = file.replaceAll(/^ *(tls-[\w-]+|peer-token-file): .*$/gm, "");

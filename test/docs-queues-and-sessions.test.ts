@@ -18,11 +18,11 @@ import {
   kind,
   restarted,
 } from "./machines/sessions/session-replica.ts";
+import { repository } from "./support/repository.ts";
 
 // @inputs docs/reference/queues-and-sessions.md
 
-const root = join(import.meta.dirname, "..");
-const page = readFileSync(join(root, "docs", "reference", "queues-and-sessions.md"), "utf8");
+const page = readFileSync(join(repository, "docs", "reference", "queues-and-sessions.md"), "utf8");
 
 /** The cells of the first table after a heading, starting with its header row. */
 function tableBehind(heading: string): readonly (readonly string[])[] {

@@ -1,17 +1,16 @@
 /** The tables of errors and limits agree with the code, in both directions. */
 import assert from "node:assert/strict";
 import { readFileSync, readdirSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { suite, test } from "node:test";
-import { fileURLToPath } from "node:url";
 import { describedEntries, documents, withTable } from "../scripts/docs/tables.ts";
 import { errorCodes, errorTable } from "../src/base/errors.ts";
 import { limits } from "../src/base/limits.ts";
+import { repository } from "./support/repository.ts";
 
 // @inputs docs/ src/ deploy/alerts.yaml
 
-const root = dirname(dirname(fileURLToPath(import.meta.url)));
-const read = (path: string): string => readFileSync(join(root, path), "utf8");
+const read = (path: string): string => readFileSync(join(repository, path), "utf8");
 
 /** The cells of every table row that begins with a name in backquotes. */
 function rows(path: string): string[][] {
@@ -62,7 +61,7 @@ suite("the reference pages", () => {
 
   test("the metrics reference has every metric that the source or an alert names", () => {
     const listed = rows("docs/reference/metrics.md").map(([name = ""]) => name);
-    const sources = readdirSync(join(root, "src/server/metrics"))
+    const sources = readdirSync(join(repository, "src/server/metrics"))
       .filter((name) => name.endsWith("-metrics.ts"))
       .map((name) => `src/server/metrics/${name}`);
     const text = [...sources, "deploy/alerts.yaml"].map(read).join();

@@ -4,11 +4,11 @@ import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { repository } from "./support/repository.ts";
 import { TemporaryDirectory } from "./support/resources.ts";
 
 // @inputs .gitattributes exec.cmd
 
-const repository = join(import.meta.dirname, "..");
 const skip = !existsSync(join(repository, ".git")) && "this is not a clone";
 
 /** Runs Git with the default of Git for Windows. */

@@ -18,6 +18,7 @@ import {
   slowUnitFiles,
   testFiles,
 } from "../scripts/checks/test-files.mjs";
+import { repository } from "./support/repository.ts";
 import { TemporaryDirectory } from "./support/resources.ts";
 
 // @inputs scripts/test.mjs
@@ -161,7 +162,7 @@ suite("the runner", () => {
       [["--changed", "--since", "no-such-commit"], /--since no-such-commit must name a commit/],
       [["no-such-file"], /No test file has "no-such-file" in its path/],
     ] as const) {
-      const script = join(import.meta.dirname, "..", "scripts", "test.mjs");
+      const script = join(repository, "scripts/test.mjs");
       const { status, stderr } = spawnSync(process.execPath, [script, ...args]);
       assert.equal(status, 2);
       assert.match(String(stderr), message);

@@ -1,18 +1,15 @@
 /** The style of the repository (floors, cycles, seams, names), and its checker. */
 import assert from "node:assert/strict";
-import { dirname } from "node:path";
 import { suite, test } from "node:test";
-import { fileURLToPath } from "node:url";
 import { checkReferences, Pages, ruleIds, titlesOf } from "../scripts/checks/tidy/references.ts";
 import { Source } from "../scripts/checks/tidy/source.ts";
 import { checkAll, findingText, readSources } from "../scripts/checks/tidy/tidy.ts";
+import { repository } from "./support/repository.ts";
 
 // @inputs all
 
-const root = dirname(dirname(fileURLToPath(import.meta.url)));
-
 suite("the style of the repository", () => {
-  const sources = readSources(root);
+  const sources = readSources(repository);
 
   test("the code has no violation of floors, cycles, seams, names or headers", () => {
     const findings = checkAll(sources).map(findingText);
@@ -20,7 +17,7 @@ suite("the style of the repository", () => {
   });
 
   test("every file, heading and rule id that code or docs refer to exists", () => {
-    const findings = checkReferences(root, sources).map(findingText);
+    const findings = checkReferences(repository, sources).map(findingText);
     assert.equal(findings.length, 0, `\n${findings.join("\n")}\n`);
   });
 
@@ -45,7 +42,7 @@ suite("the style of the repository", () => {
       [...lines, ...fine].map((one) => `// ${one}`).join("\n"),
     );
     assert.deepEqual(
-      checkReferences(root, [source])
+      checkReferences(repository, [source])
         .filter(({ path }) => path === source.path)
         .map(({ line }) => line),
       [1, 2, 3, 4, 5, 6, 7],
@@ -57,7 +54,7 @@ suite("the style of the repository", () => {
       .filter(({ path }) => path.endsWith(".test.ts"))
       .flatMap(({ text }) => titlesOf(text));
     const tested = new Set(titles.join().match(/\b[PQSD]\d+\b/g));
-    const rules = ruleIds(new Pages(root));
+    const rules = ruleIds(new Pages(repository));
     assert.ok(rules.length > 50, `the pages define only ${rules.length} rules`);
     assert.deepEqual(
       rules.filter((id) => !tested.has(id)),

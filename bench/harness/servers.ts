@@ -8,21 +8,21 @@ import type { ChildProcess } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
-import { join, resolve as resolvePath } from "node:path";
+import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 
 import { unreachable } from "../../src/base/assert.ts";
 import { testValuesVariable } from "../../src/values/value-options.ts";
+import { programIn, main } from "../../test/support/build.ts";
+import { repository } from "../../test/support/repository.ts";
 import { redisVersion } from "./measure.ts";
 import { RABBITMQ, RabbitMq } from "./rabbitmq.ts";
 import { redisArguments } from "./redis.ts";
 
-// @inputs dist bench/harness/bare-server.ts
+// @inputs bench/harness/bare-server.ts
 
-const REPOSITORY = fileURLToPath(new URL("../..", import.meta.url));
-const TRUBA = join(REPOSITORY, "dist/cli/main.js");
 const START_TIMEOUT_MS = 60_000;
 const STOP_TIMEOUT_MS = 10_000;
 const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
@@ -35,8 +35,8 @@ export type BrokerName = (typeof BROKERS)[number] | "earlier";
 
 /** The server of the checkout that `--against` names. Throws unless that has been built. */
 export function earlierBuild(checkout: string | undefined): string {
-  const main = resolvePath(checkout ?? ".", "dist/cli/main.js");
-  if (checkout !== undefined && existsSync(main)) return main;
+  const program = programIn(checkout ?? ".");
+  if (checkout !== undefined && existsSync(program)) return program;
   throw new Error(`--against is "${checkout ?? ""}"; it must name a checkout that has been built`);
 }
 export type ServerName = (typeof STORES)[number] | BrokerName | "etcd";
@@ -58,7 +58,7 @@ export function unavailable(name: ServerName): string | undefined {
     case "etcd":
       return onPath(name) ? undefined : `${name} is not installed`;
     case "truba":
-      return existsSync(TRUBA) ? undefined : `${TRUBA} is missing; run \`npm run build\` first`;
+      return existsSync(main) ? undefined : `${main} is missing; run \`npm run build\` first`;
     default:
       return unreachable(name);
   }
@@ -121,7 +121,7 @@ export class Arena {
 
   /** `parent` must be on the disk to be measured. `builds` are the paths of other Truba builds. */
   constructor(parent = tmpdir(), builds: { truba?: string; earlier?: string } = {}) {
-    this.#builds = { truba: TRUBA, earlier: TRUBA, ...builds };
+    this.#builds = { truba: main, earlier: main, ...builds };
     this.directory = mkdtempSync(join(parent, "truba-bench-"));
     for (const signal of SIGNALS) process.once(signal, this.#onSignal);
     // Also runs after an uncaught error, such as EPIPE from a closed terminal, so no server is left
@@ -289,9 +289,9 @@ export class Arena {
           " ",
         );
       const source = fileURLToPath(new URL("bare-server.ts", import.meta.url));
-      const compiler = join(REPOSITORY, "node_modules/typescript/bin/tsc");
+      const compiler = join(repository, "node_modules/typescript/bin/tsc");
       execFileSync(process.execPath, [compiler, ...options, "--outDir", out, source], {
-        cwd: REPOSITORY,
+        cwd: repository,
       });
       this.#bare = join(out, "bare-server.js");
     }

@@ -1,9 +1,9 @@
 /** One process of the benchmark. It uses the built library, and runs the methods it is sent. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type * as Library from "../../src/index.ts";
+import { loadLibrary } from "../../test/support/build.ts";
 
-const built = new URL("../../dist/index.js", import.meta.url);
-const { connect, open } = (await import(built.href)) as typeof Library;
+const { connect, open } = await loadLibrary();
 let db: Library.Truba;
 
 export interface Load {

@@ -18,7 +18,7 @@ import { buildInputs } from "../build/prepare.mjs";
 /** @type {Readonly<Record<string, readonly string[]>>} */
 const aliases = { dist: buildInputs, all: [""], none: [] };
 const locatesFiles =
-  /import\.meta|join\((repository|packageRoot)\b|resolve\("(src|dist|docs|test)\//;
+  /import\.meta|\/repository\.ts"|join\((repository|packageRoot)\b|resolve\("(src|dist|docs|test)\//;
 /** Docstrings, and the uses of a module's address that reach no other file of the checkout. */
 const harmless = /^ *\/?\*.*|(createRequire|=== fileURLToPath)\(import\.meta\.url\)/gm;
 

@@ -4,13 +4,11 @@ import { readFileSync } from "node:fs";
 import { isBuiltin } from "node:module";
 import { dirname, join, relative } from "node:path";
 import { suite, test } from "node:test";
-import { fileURLToPath } from "node:url";
 import { parseSync, Visitor } from "oxc-parser";
 import { replacedInBrowsers } from "../../scripts/build/bundle.mjs";
+import { repository } from "../support/repository.ts";
 
 // @inputs src/
-
-const root = fileURLToPath(new URL("../../", import.meta.url));
 
 /** Follows the imports that remain at run time. `outside` maps each package to its importer. */
 function load(entryPoint: string) {
@@ -25,7 +23,7 @@ function load(entryPoint: string) {
     const { program } = parseSync(path, readFileSync(path, "utf8"));
     const follow = (specifier: string): void => {
       if (specifier.startsWith(".")) visit(join(dirname(path), specifier));
-      else outside.set(specifier, relative(root, path));
+      else outside.set(specifier, relative(repository, path));
     };
     new Visitor({
       ImportDeclaration: (node) => {
@@ -47,7 +45,7 @@ function load(entryPoint: string) {
         assert.notEqual(entryPoint, "src/browser.ts", `${path} imports something when it runs`),
     }).visit(program);
   };
-  visit(join(root, entryPoint));
+  visit(join(repository, entryPoint));
   return { files, outside };
 }
 
@@ -90,7 +88,7 @@ suite("the browser entry point", () => {
   });
 
   test("the browser entry point loads the whole client except the RESP channel", () => {
-    const paths = [...browser.files].map((path) => relative(root, path));
+    const paths = [...browser.files].map((path) => relative(repository, path));
     assert.ok(
       paths.includes("src/client/truba.ts") && paths.includes("src/client/http/http-channel.ts"),
     );
@@ -103,7 +101,7 @@ suite("the browser entry point", () => {
 
   test("the browser entry point uses no Node.js global", () => {
     const found = [...browser.files].flatMap((path) =>
-      globalsOfNode(path).map((name) => `${relative(root, path)}: ${name}`),
+      globalsOfNode(path).map((name) => `${relative(repository, path)}: ${name}`),
     );
     assert.deepEqual(found, []);
   });

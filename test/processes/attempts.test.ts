@@ -1,10 +1,9 @@
 /** Checks docs/reference/attempts.md with real processes. `npm run test:long` runs more tasks. */
 import assert from "node:assert/strict";
-import { dirname, join } from "node:path";
 import { suite, test } from "node:test";
-import { pathToFileURL } from "node:url";
 import { attemptRounds } from "../long/attempts/attempt-rounds.ts";
-import { main, notBuilt, runTool } from "../support/processes/program.ts";
+import { builtLibrary } from "../support/build.ts";
+import { notBuilt, runTool } from "../support/processes/program.ts";
 import { TemporaryDirectory } from "../support/resources.ts";
 
 /** Works until no task or session is left. The payload "poison" kills the process. */
@@ -30,8 +29,7 @@ suite("counting attempts with real processes", { skip: notBuilt }, () => {
   for (const taker of ["worker", "consumer"]) {
     test(`a crash of a ${taker} counts against the running task, not against prefetched ones`, async () => {
       using folder = new TemporaryDirectory();
-      const library = pathToFileURL(join(dirname(main), "..", "index.js")).href;
-      const args = ["--input-type=module", "-e", program, library, folder.path, taker];
+      const args = ["--input-type=module", "-e", program, builtLibrary, folder.path, taker];
       for (let crashes = 0; crashes < 3; crashes++)
         assert.equal((await runTool(process.execPath, args)).stdout, "");
       const { stdout, stderr } = await runTool(process.execPath, args);

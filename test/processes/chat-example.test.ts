@@ -3,9 +3,10 @@ import assert from "node:assert/strict";
 import { cpSync, mkdirSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { Project, repository } from "../long/applications/project.ts";
+import { Project } from "../long/applications/project.ts";
 import { launch, noChromium, shoot } from "../support/processes/chromium.ts";
 import { notBuilt } from "../support/processes/program.ts";
+import { repository } from "../support/repository.ts";
 import { freePort } from "../support/resources.ts";
 
 // @inputs examples/chat/

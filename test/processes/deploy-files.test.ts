@@ -15,12 +15,12 @@ import {
   deployText,
   dockerSteps,
   kubernetesNodes,
-  repository,
   systemdNodes,
 } from "../support/processes/deploy-files.ts";
 import { Deployment, assertLifecycle } from "../support/processes/deployment.ts";
 import { nodePools, poolNodes, poolPods } from "../support/processes/node-pools.ts";
 import { RunningProcess, missing, notBuilt, runTool } from "../support/processes/program.ts";
+import { repository } from "../support/repository.ts";
 import { freePort, TemporaryDirectory } from "../support/resources.ts";
 
 // @inputs .dockerignore scripts/build.mjs

@@ -6,9 +6,10 @@ import { suite, test } from "node:test";
 import { parse } from "yaml";
 import { must } from "../../src/base/assert.ts";
 import { closedPort } from "../support/resources.ts";
-import { composeNodes, deployText, repository } from "../support/processes/deploy-files.ts";
+import { composeNodes, deployText } from "../support/processes/deploy-files.ts";
 import { Deployment, assertLifecycle } from "../support/processes/deployment.ts";
 import { missing, notBuilt } from "../support/processes/program.ts";
+import { repository } from "../support/repository.ts";
 
 // @inputs docs/operations/runbook.md
 

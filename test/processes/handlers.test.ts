@@ -17,16 +17,15 @@ import {
   RunningProcess,
   ServerProcess,
 } from "../support/processes/program.ts";
+import { repository } from "../support/repository.ts";
 import { freePort, TemporaryDirectory } from "../support/resources.ts";
 
 // @inputs docs/guides/handlers.md examples/handler.mjs
 
-const root = join(import.meta.dirname, "..", "..");
-
 suite("handlers over HTTP", { skip: notBuilt }, () => {
   test("the handler guide's example finishes a session, and status shows a kind without a taker", async () => {
-    const page = readFileSync(join(root, "docs", "guides", "handlers.md"), "utf8");
-    const example = join(root, "examples", "handler.mjs");
+    const page = readFileSync(join(repository, "docs", "guides", "handlers.md"), "utf8");
+    const example = join(repository, "examples", "handler.mjs");
     assert.ok(page.includes(readFileSync(example, "utf8")), "the page has the example as it is");
     using place = new TemporaryDirectory();
     const directory = place.path;

@@ -7,7 +7,6 @@ import { execFileSync } from "node:child_process";
 import { cpSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
-import { pathToFileURL } from "node:url";
 import {
   Container,
   Handover,
@@ -16,11 +15,12 @@ import {
   replaceWorkers,
   tasksIn,
 } from "../long/handover/handover.ts";
+import { builtLibrary } from "../support/build.ts";
 import { Program } from "../support/processes/library-program.ts";
-import { main, notBuilt, run, runServe, ServerProcess } from "../support/processes/program.ts";
+import { notBuilt, run, runServe, ServerProcess } from "../support/processes/program.ts";
 import { TemporaryDirectory } from "../support/resources.ts";
 
-const library = JSON.stringify(pathToFileURL(join(main, "../../index.js")).href);
+const library = JSON.stringify(builtLibrary);
 
 /** Returns a command prefix that runs a program with the volume `name` mounted at `data`. */
 function withVolume(name: string): string[] {

@@ -6,11 +6,12 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { suite, test } from "node:test";
 import { promisify } from "node:util";
+import { repository } from "../support/repository.ts";
 import { TemporaryDirectory } from "../support/resources.ts";
 
 // @inputs examples/order.ts
 
-const example = join(import.meta.dirname, "..", "..", "examples", "order.ts");
+const example = join(repository, "examples/order.ts");
 const command = ["--import", import.meta.resolve("tsx"), example];
 
 async function printed(cwd: string, ...words: string[]): Promise<string[]> {

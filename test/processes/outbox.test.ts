@@ -10,6 +10,7 @@ import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { TrubaError } from "../../src/base/errors.ts";
 import type { Truba } from "../../src/client/truba.ts";
 import { open } from "../../src/embedded/open.ts";
+import { repository } from "../support/repository.ts";
 import { TemporaryDirectory } from "../support/resources.ts";
 import { seedOfRound, byRound } from "../support/round.ts";
 
@@ -19,7 +20,7 @@ const ordersCount = 400;
 const killsMaxCount = 8;
 /** After this many kills, the test stops once a kill has left the orders partly done. */
 const killsMinCount = byRound({ short: 1, long: killsMaxCount });
-const example = join(import.meta.dirname, "..", "..", "examples", "outbox.ts");
+const example = join(repository, "examples/outbox.ts");
 
 /** When to kill the example: `ms` after it starts, or after it has queued all orders. */
 interface Kill {

@@ -6,9 +6,10 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { main } from "../support/build.ts";
 import { eventually } from "../support/checks.ts";
 import { Client, textOf } from "../support/processes/client.ts";
-import { main, notBuilt, runTool } from "../support/processes/program.ts";
+import { notBuilt, runTool } from "../support/processes/program.ts";
 import { freePort, TemporaryDirectory } from "../support/resources.ts";
 
 const skip = notBuilt === false && !existsSync("/dev/full") ? "there is no /dev/full" : notBuilt;

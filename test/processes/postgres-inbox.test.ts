@@ -1,6 +1,7 @@
 /** Pushes inside SQL transactions, against a real PostgreSQL. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { after, before, suite, test } from "node:test";
 import { Pool } from "pg";
 import { silentLogger } from "../../src/base/logger.ts";
@@ -13,6 +14,7 @@ import { type Instance, type Log, freshLog, instance } from "../support/postgres
 import { PostgresServer, noPooler, noPostgres, sql } from "../support/postgres/postgres-server.ts";
 import { begun, committed, untilRows } from "../support/postgres/transactions.ts";
 import { ServerProcess, notBuilt } from "../support/processes/program.ts";
+import { repository } from "../support/repository.ts";
 import { TemporaryDirectory } from "../support/resources.ts";
 
 // @inputs docs/guides/transactions.md
@@ -443,10 +445,7 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
   });
 
   test("the transaction guide's examples run as documented", async () => {
-    const page = readFileSync(
-      new URL("../../docs/guides/transactions.md", import.meta.url),
-      "utf8",
-    );
+    const page = readFileSync(join(repository, "docs/guides/transactions.md"), "utf8");
     const examples = examplesOf(page);
     using folder = new TemporaryDirectory();
     const url = { "postgres://app@127.0.0.1/appdb": server.url };

@@ -1,6 +1,7 @@
 /** Schemas of earlier versions, roles with few rights, and starts that must change nothing. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { after, before, suite, test } from "node:test";
 import { MemoryFileSystem } from "../../src/base/files/memory-file-system.ts";
 import { finishUpgrade } from "../../src/node/upgrade.ts";
@@ -11,6 +12,7 @@ import { eventually } from "../support/checks.ts";
 import { type Instance, type Log, freshLog, instance } from "../support/postgres/instances.ts";
 import { PostgresServer, noPostgres, sql, urlOf } from "../support/postgres/postgres-server.ts";
 import { committed, untilRows } from "../support/postgres/transactions.ts";
+import { repository } from "../support/repository.ts";
 
 // @inputs docs/guides/transactions.md test/postgres/
 
@@ -153,10 +155,7 @@ suite("schema migration", { skip: noPostgres, concurrency: true }, () => {
     const { schema } = owner;
     await using a = await instance(owner);
     const log = await roleFor(owner);
-    const page = readFileSync(
-      new URL("../../docs/guides/transactions.md", import.meta.url),
-      "utf8",
-    );
+    const page = readFileSync(join(repository, "docs/guides/transactions.md"), "utf8");
     const grants = page.match(/^GRANT .*$/gm)?.join("") ?? "";
     await server.sql(`REVOKE EXECUTE ON ALL ROUTINES IN SCHEMA ${schema} FROM PUBLIC`);
     await server.sql(grants.replaceAll(/\b(truba|shop)\b/g, schema));

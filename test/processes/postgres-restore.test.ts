@@ -16,6 +16,7 @@ import {
   databaseOf,
 } from "../support/postgres/instances.ts";
 import { PostgresServer, noPostgres } from "../support/postgres/postgres-server.ts";
+import { repository } from "../support/repository.ts";
 
 // @inputs docs/operations/engines.md
 
@@ -105,7 +106,7 @@ suite("restoring a schema dump", { skip: noPostgres, concurrency: true }, () => 
   }
 
   test("the manual's command restores a dump whether or not the schema exists", async () => {
-    const page = readFileSync(new URL("../../docs/operations/engines.md", import.meta.url), "utf8");
+    const page = readFileSync(join(repository, "docs/operations/engines.md"), "utf8");
     const flags = /^pg_restore (.*) -d appdb/m.exec(page)?.[1];
     const log = freshLog(server);
     {

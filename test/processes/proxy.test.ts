@@ -9,14 +9,12 @@ import { WebSocket } from "ws";
 import { eventually } from "../support/checks.ts";
 import { Deadline } from "../support/durations.ts";
 import { notBuilt, anyPort, missing, ServerProcess } from "../support/processes/program.ts";
+import { repository } from "../support/repository.ts";
 import { freePort, TemporaryDirectory } from "../support/resources.ts";
 
 // @inputs docs/operations/behind-a-proxy.md
 
-const page = readFileSync(
-  new URL("../../docs/operations/behind-a-proxy.md", import.meta.url),
-  "utf8",
-);
+const page = readFileSync(join(repository, "docs/operations/behind-a-proxy.md"), "utf8");
 const location = /```nginx\n([^]*?)```/.exec(page)?.[1] ?? "";
 const map = /`(map \$http_upgrade [^`]*)`/.exec(page)?.[1] ?? "";
 

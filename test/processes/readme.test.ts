@@ -3,10 +3,11 @@ import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
-import { Project, repository } from "../long/applications/project.ts";
+import { Project } from "../long/applications/project.ts";
 import { blocksOf, readme, runReadme } from "../long/applications/readme.ts";
 import { byRound } from "../support/round.ts";
 import { pack } from "../support/processes/packed.ts";
+import { repository } from "../support/repository.ts";
 import { freePort } from "../support/resources.ts";
 
 // @inputs docs/README.md

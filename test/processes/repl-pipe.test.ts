@@ -3,9 +3,10 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { after, before, suite, test } from "node:test";
+import { main } from "../support/build.ts";
 import { eventually } from "../support/checks.ts";
 import { closedPort } from "../support/resources.ts";
-import { main, notBuilt, begin, runTool, ServerProcess } from "../support/processes/program.ts";
+import { notBuilt, begin, runTool, ServerProcess } from "../support/processes/program.ts";
 
 const key = "0d5d3807-5fbf-4228-a657-5a091c4e497f";
 const value = `'{"name": "Chapayev's Mustache comb"}'`;

@@ -10,6 +10,7 @@ import { ProcessCluster } from "../support/processes/cluster.ts";
 import { notBuilt, run, type ServerProcess } from "../support/processes/program.ts";
 import { noTerminal, PseudoTerminal } from "../support/processes/pseudo-terminal.ts";
 import { Place } from "../support/processes/repl-place.ts";
+import { repository } from "../support/repository.ts";
 
 // @inputs docs/reference/repl.md
 
@@ -249,7 +250,7 @@ function unreadBytes(port: number): number {
  * Returns the transcript in docs/reference/repl.md, and asserts that its commands are `dialogue`.
  */
 function transcript(dialogue: readonly string[]): string {
-  const page = readFileSync(join(import.meta.dirname, "../../docs/reference/repl.md"), "utf8");
+  const page = readFileSync(join(repository, "docs/reference/repl.md"), "utf8");
   const found = /```\n\$ npx truba repl -H 127\.0\.0\.1 -P 8765\n([\s\S]*?)\n```/.exec(page);
   const text = must(found?.[1], "docs/reference/repl.md holds the transcript");
   const typed = [...text.matchAll(/^> (.+)$/gm)].map(([, line]) => line);

@@ -7,9 +7,10 @@ import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { queue } from "../../src/index.ts";
 import { Certificates, noOpenssl } from "../support/certificates.ts";
-import { repository, systemdNodes } from "../support/processes/deploy-files.ts";
+import { systemdNodes } from "../support/processes/deploy-files.ts";
 import { type DeployedNode, Deployment, assertOrderKept } from "../support/processes/deployment.ts";
 import { missing, notBuilt } from "../support/processes/program.ts";
+import { repository } from "../support/repository.ts";
 
 // @inputs docs/operations/runbook.md
 

@@ -14,14 +14,15 @@ import { byRound } from "../support/round.ts";
 import { ProcessCluster } from "../support/processes/cluster.ts";
 import { FaultShim, noShim } from "../support/processes/fault-shim.ts";
 import { Program } from "../support/processes/library-program.ts";
-import { main, notBuilt, run, RunningProcess } from "../support/processes/program.ts";
+import { notBuilt, run, RunningProcess } from "../support/processes/program.ts";
 import { takeoverRounds } from "../long/takeovers/takeover-rounds.ts";
+import { main, builtLibrary } from "../support/build.ts";
 
 class Place extends TemporaryDirectory {
   readonly data = join(this.path, "data");
 
   start(text: string, prefix: readonly string[] = []): Program {
-    const library = JSON.stringify(join(main, "..", "..", "index.js"));
+    const library = JSON.stringify(builtLibrary);
     writeFileSync(join(this.path, "app.mjs"), `import { open } from ${library};\n${text}`);
     return new Program(["app.mjs"], this.path, prefix);
   }

@@ -7,8 +7,9 @@ import { after, before, describe, test } from "node:test";
 import { splitWords } from "../../src/cli/repl/words.ts";
 import { workflow, FatalError, queue } from "../../src/client/public-names.ts";
 import { connect } from "../../src/embedded/connect.ts";
+import { main } from "../support/build.ts";
 import { until } from "../support/checks.ts";
-import { type Ended, main, notBuilt, run, ServerProcess } from "../support/processes/program.ts";
+import { type Ended, notBuilt, run, ServerProcess } from "../support/processes/program.ts";
 import { freePort, TemporaryDirectory } from "../support/resources.ts";
 
 function decline(): never {

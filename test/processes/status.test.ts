@@ -7,11 +7,12 @@ import type { Socket } from "node:net";
 import { join } from "node:path";
 import { after, before, suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
+import { main } from "../support/build.ts";
 import { eventually } from "../support/checks.ts";
 import { keyOf } from "../support/numbered.ts";
 import { textOf } from "../support/processes/client.ts";
 import { fingerprint, StoppedNode } from "../support/processes/log-damage.ts";
-import { main, notBuilt, run, runTool, ServerProcess } from "../support/processes/program.ts";
+import { notBuilt, run, runTool, ServerProcess } from "../support/processes/program.ts";
 import { freePort, TemporaryDirectory } from "../support/resources.ts";
 
 const flags = ["--partitions", "2", "--name", "the-node"];

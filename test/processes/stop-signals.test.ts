@@ -5,13 +5,13 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { main } from "../support/build.ts";
 import { withoutStall } from "../support/durations.ts";
 import { Program } from "../support/processes/library-program.ts";
-import { main, notBuilt, ServerProcess } from "../support/processes/program.ts";
+import { notBuilt, ServerProcess } from "../support/processes/program.ts";
+import { repository } from "../support/repository.ts";
 
 // @inputs src/cli/stop-signals.ts
-
-const repository = join(import.meta.dirname, "../..");
 
 /** Starts a program whose shutdown takes `ms` milliseconds. */
 function stopping(ms: number): Program {

@@ -25,10 +25,9 @@ import { jsonSchemaOf } from "../../src/server/http/json-schema.ts";
 import { metricsTable } from "../../scripts/docs/http-tables.ts";
 import { exportsOf, libraryDeclarations } from "../../scripts/docs/library-declarations.ts";
 import { HttpWorld } from "../server/http/http-world.ts";
+import { repository } from "../support/repository.ts";
 
 // @inputs src/ test/released/command-line.ts
-
-const root = join(import.meta.dirname, "..", "..");
 
 export async function surface(): Promise<readonly string[]> {
   return [
@@ -61,10 +60,9 @@ export async function surface(): Promise<readonly string[]> {
 }
 
 function entryPoints(): readonly string[] {
-  const { bin, exports } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as Record<
-    string,
-    object
-  >;
+  const { bin, exports } = JSON.parse(
+    readFileSync(join(repository, "package.json"), "utf8"),
+  ) as Record<string, object>;
   return Object.keys({ ...bin, ...exports }).map((name) => `entry ${name}`);
 }
 
@@ -77,7 +75,9 @@ function members(): readonly string[] {
 
 function commandLine(): readonly string[] {
   const args = ["--import", "tsx", "test/released/command-line.ts"];
-  return execFileSync(process.execPath, args, { cwd: root, encoding: "utf8" }).trim().split("\n");
+  return execFileSync(process.execPath, args, { cwd: repository, encoding: "utf8" })
+    .trim()
+    .split("\n");
 }
 
 /** The variables, and the keys in the sections of truba.yaml. Its other keys are the flags. */
@@ -98,7 +98,7 @@ function settings(): readonly string[] {
 
 /** Reads a section's table from its source, since the module does not export it. */
 function keysOf(constant: string): string[] {
-  const file = join(root, "src/cli/config/configuration-sections.ts");
+  const file = join(repository, "src/cli/config/configuration-sections.ts");
   const keys: string[] = [];
   new Visitor({
     VariableDeclarator({ id, init }) {
@@ -131,7 +131,7 @@ function pathsBelow(facts: FieldFacts): string[] {
 
 /** The values and types that an entry point exports. */
 function exported(door: string): readonly string[] {
-  return exportsOf(root, `src/${door}.ts`).map(({ name }) => `export ${door}: ${name}`);
+  return exportsOf(repository, `src/${door}.ts`).map(({ name }) => `export ${door}: ${name}`);
 }
 
 function inheritedNames(part: object): string[] {

@@ -7,18 +7,18 @@ import { readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { applyMutant, parseMutant } from "../../simulator/mutation.ts";
+import { repository } from "../support/repository.ts";
 
 // @inputs simulator/ src/
 
-const root = join(import.meta.dirname, "..", "..");
-const folder = join(root, "simulator", "mutants");
+const folder = join(repository, "simulator", "mutants");
 
 suite("planted bugs", () => {
   for (const name of readdirSync(folder)) {
     test(`the mutant ${name} applies to the source`, () => {
       const mutant = parseMutant(name, readFileSync(join(folder, name), "utf8"));
       for (const { file } of mutant.edits) {
-        const source = readFileSync(join(root, file), "utf8");
+        const source = readFileSync(join(repository, file), "utf8");
         assert.notEqual(applyMutant(mutant, file, source), source);
       }
     });

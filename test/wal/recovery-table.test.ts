@@ -1,12 +1,14 @@
 /** The recovery table in the code agrees with the one in the documentation. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { suite, test } from "node:test";
 import { decide, recoveryTable } from "../../src/wal/recovery-table.ts";
+import { repository } from "../support/repository.ts";
 
 // @inputs docs/inside/wal-format.md test/wal/recovery.test.ts
 
-const page = readFileSync(new URL("../../docs/inside/wal-format.md", import.meta.url), "utf8");
+const page = readFileSync(join(repository, "docs/inside/wal-format.md"), "utf8");
 
 suite("the recovery table", () => {
   test("the recovery table matches docs/inside/wal-format.md word for word", () => {

@@ -3,11 +3,9 @@
  * the compiled build, without a loader.
  */
 
-import { dirname, join } from "node:path";
-import { pathToFileURL } from "node:url";
-
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import type * as library from "../../../src/index.ts";
+import { loadLibrary } from "../../../test/support/build.ts";
 import {
   type Broker,
   HANDLERS,
@@ -37,8 +35,7 @@ export class TrubaBroker implements Broker {
 
   /** `program` is the server's path; the client is loaded from the same build. */
   static async connect(port: number, program: string): Promise<TrubaBroker> {
-    const door = pathToFileURL(join(dirname(program), "../index.js"));
-    const shipped = (await import(door.href)) as Library;
+    const shipped = await loadLibrary(program);
     const address = `127.0.0.1:${port}`;
     return new TrubaBroker(shipped, address, await shipped.connect(address));
   }

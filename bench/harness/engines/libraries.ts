@@ -2,9 +2,9 @@
 import type { EventEmitter } from "node:events";
 import { createRequire } from "node:module";
 import { resolve } from "node:path";
-import { pathToFileURL } from "node:url";
 import { silentLogger } from "../../../src/base/logger.ts";
 import type * as library from "../../../src/index.ts";
+import { loadLibrary, programIn } from "../../../test/support/build.ts";
 import type { PostgresServer } from "../../../test/support/postgres/postgres-server.ts";
 
 export interface Setup {
@@ -50,10 +50,9 @@ export function loadPeers(folder: string): Peers {
 export async function openBuilt(
   folder: string,
   log: string,
-  checkout = resolve(import.meta.dirname, "../../.."),
+  checkout?: string,
 ): Promise<library.Truba> {
-  const built = pathToFileURL(resolve(checkout, "dist/index.js")).href;
-  const { open } = (await import(built)) as typeof library;
+  const { open } = await loadLibrary(checkout === undefined ? undefined : programIn(checkout));
   return open(folder, { log, logger: silentLogger });
 }
 
@@ -63,6 +62,5 @@ export function value(number: number): string {
 }
 
 export async function connectBuilt(address: string): Promise<library.Truba> {
-  const built = new URL("../../../dist/index.js", import.meta.url);
-  return ((await import(built.href)) as typeof library).connect(address);
+  return (await loadLibrary()).connect(address);
 }

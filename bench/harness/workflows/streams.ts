@@ -6,6 +6,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { must } from "../../../src/base/assert.ts";
 import type * as library from "../../../src/index.ts";
+import { loadLibrary } from "../../../test/support/build.ts";
 import type { PostgresServer } from "../../../test/support/postgres/postgres-server.ts";
 import { ServerProcess } from "../../../test/support/processes/program.ts";
 import { grouped, markdownTable, ranged } from "../table.ts";
@@ -26,9 +27,7 @@ const marginMs = 1_500;
 
 export async function streams(setup: Setup): Promise<void> {
   const { server, rounds, seconds, streamsCount } = setup;
-  const truba = (await import(
-    new URL("../../../dist/index.js", import.meta.url).href
-  )) as typeof library;
+  const truba = await loadLibrary();
   await using node = await ServerProcess.start({ data: join(server.folder, "streams-server") });
   const engines = {
     "a folder": () => truba.open(join(server.folder, "streams")),

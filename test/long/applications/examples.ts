@@ -6,8 +6,9 @@ import { request } from "node:http";
 import { join } from "node:path";
 import { recordedOwner } from "../../../src/base/ownership/owner-files.ts";
 import { closePage, launch, openPage, shoot } from "../../support/processes/chromium.ts";
+import { repository } from "../../support/repository.ts";
 import { freePort } from "../../support/resources.ts";
-import { Project, repository, responds } from "./project.ts";
+import { Project, responds } from "./project.ts";
 
 const stopSignals = ["SIGTERM", "SIGINT", "SIGUSR2"] as const;
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { repository } from "./project.ts";
+import { repository } from "../../support/repository.ts";
 
 // @inputs docs/guides/applications.md
 

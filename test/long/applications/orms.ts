@@ -1,6 +1,7 @@
 /** Pushes with `tx` from strict TypeScript projects, each with a real SQL library and database. */
 import { PostgresServer } from "../../support/postgres/postgres-server.ts";
-import { Project, repository } from "./project.ts";
+import { repository } from "../../support/repository.ts";
+import { Project } from "./project.ts";
 
 interface Orm {
   readonly packages: string;

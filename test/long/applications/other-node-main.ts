@@ -5,6 +5,7 @@
  */
 import { execFileSync, execSync, spawnSync } from "node:child_process";
 import { delimiter, dirname, join } from "node:path";
+import { repository } from "../../support/repository.ts";
 import { TemporaryDirectory } from "../../support/resources.ts";
 import { node as nodeRuntime } from "./tools.ts";
 
@@ -27,7 +28,7 @@ const suites = [
 ];
 const files = suites.map((name) => `test/${name}.test.ts`);
 const { status } = spawnSync(node, ["--import", "tsx", "--test", ...files], {
-  cwd: join(import.meta.dirname, "..", "..", ".."),
+  cwd: repository,
   env: { ...process.env, PATH: `${bin}${delimiter}${process.env["PATH"]}` },
   stdio: "inherit",
 });

@@ -10,7 +10,6 @@ import { TemporaryDirectory } from "../../support/resources.ts";
 
 // @inputs dist
 
-export const repository = join(import.meta.dirname, "..", "..", "..");
 const commandMaxMs = 300_000;
 
 /** A shell command in a process group of its own. `await using` kills the group. */

@@ -2,8 +2,9 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { repository } from "../../support/repository.ts";
 import { freePort } from "../../support/resources.ts";
-import { type Project, repository, responds } from "./project.ts";
+import { type Project, responds } from "./project.ts";
 
 // @inputs README.md
 

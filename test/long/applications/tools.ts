@@ -4,8 +4,9 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { transformSync } from "esbuild";
 import { Client, textOf } from "../../support/processes/client.ts";
+import { repository } from "../../support/repository.ts";
 import { guideBlock } from "./guide.ts";
-import { Project, repository } from "./project.ts";
+import { Project } from "./project.ts";
 import { runReadme } from "./readme.ts";
 
 // @inputs test/long/applications/tour.mjs

@@ -24,6 +24,7 @@ import { Client, textOf } from "../../support/processes/client.ts";
 import type { ProcessCluster } from "../../support/processes/cluster.ts";
 import type { ServerProcess } from "../../support/processes/program.ts";
 import { waitingTexts } from "../../support/processes/waiting-texts.ts";
+import { artifacts } from "../../support/repository.ts";
 
 // @inputs none
 
@@ -45,8 +46,6 @@ const register: SequentialModel<string, Access> = {
 };
 
 const keysCount = 8;
-/** Where a failing run leaves its evidence. */
-export const artifacts = join(import.meta.dirname, "..", "..", "..", "test-artifacts");
 
 export class ClusterLoad implements AsyncDisposable {
   /** The times at which each client's writes were acknowledged. */

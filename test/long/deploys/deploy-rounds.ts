@@ -1,12 +1,12 @@
 /** Restarts real nodes under handlers that outlast the restart. Each handler must start once. */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import { pathToFileURL } from "node:url";
 import { limits } from "../../../src/base/limits.ts";
 import { connect as connectHttp } from "../../../src/browser.ts";
 import { connect } from "../../../src/index.ts";
 import { Gate, pluck, eventually } from "../../support/checks.ts";
 import { RunningWork } from "../../client/running-work.ts";
+import { builtLibrary } from "../../support/build.ts";
 import { type ClusterOptions, ProcessCluster } from "../../support/processes/cluster.ts";
 import { Program } from "../../support/processes/library-program.ts";
 
@@ -52,9 +52,7 @@ export async function deployRound(round: DeployRound): Promise<string> {
   });
 
   await db.queue("default").push("x");
-  const library = pathToFileURL(
-    `${import.meta.dirname}/../../../dist/${isHttp ? "browser" : "index"}.js`,
-  ).href;
+  const library = isHttp ? new URL("browser.js", builtLibrary).href : builtLibrary;
   const code = `const db = await (await import("${library}")).connect(${JSON.stringify(addresses)});
     db.queue("default").work({ lease: "1h" }, () => new Promise(() => console.log("started")));`;
   const worker = new Program(["--input-type=module", "--eval", code], cluster.directory.path);

@@ -10,10 +10,9 @@ import { spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { pathToFileURL } from "node:url";
+import { builtLibrary } from "../../support/build.ts";
 import { eventually } from "../../support/checks.ts";
 import { Program } from "../../support/processes/library-program.ts";
-import { main } from "../../support/processes/program.ts";
 
 const pushersCount = 8;
 /** Fewer consumers than producers, so that there is a backlog to hand over. */
@@ -29,7 +28,7 @@ const enoughTasks = 50;
 const app = `
   import { randomUUID } from "node:crypto";
   import { appendFileSync } from "node:fs";
-  import { connect, open } from ${JSON.stringify(pathToFileURL(join(main, "../../index.js")).href)};
+  import { connect, open } from ${JSON.stringify(builtLibrary)};
   const run = randomUUID().slice(0, 8);
   const tell = (...words) => appendFileSync("told", [run, ...words].join(" ") + "\\n");
   const note = (fields, text) => text.includes("waiting for the lock") && tell("waits");
@@ -215,7 +214,7 @@ export async function tasksIn(directory: string, folder = "data"): Promise<strin
   const file = join(directory, "reader.mjs");
   writeFileSync(
     file,
-    `import { open } from ${JSON.stringify(pathToFileURL(join(main, "../../index.js")).href)};
+    `import { open } from ${JSON.stringify(builtLibrary)};
     const db = await open(process.argv[2]);
     const queue = db.queue("default");
     await Promise.all(Array.from({ length: 64 }, async () => {

@@ -21,9 +21,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
+import { main } from "../../support/build.ts";
 import { Handover, noContainers, replaceContainers, replaceWorkers } from "./handover.ts";
 import { Program } from "../../support/processes/library-program.ts";
-import { main, notBuilt, run } from "../../support/processes/program.ts";
+import { notBuilt, run } from "../../support/processes/program.ts";
 import { freePort } from "../../support/resources.ts";
 
 /** Returns how many processes were killed. */

@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { pathToFileURL } from "node:url";
 import { sumOf } from "../soak/sampling.ts";
 import type { Gauges, Resource } from "../../../simulator/outage/scenario.ts";
 import { must } from "../../../src/base/assert.ts";
@@ -11,13 +10,11 @@ import { limits } from "../../../src/base/limits.ts";
 import { recordedOwner } from "../../../src/base/ownership/owner-files.ts";
 import { sizeText } from "../../../src/base/size.ts";
 import type * as truba from "../../../src/index.ts";
+import { main, builtLibrary } from "../../support/build.ts";
 import { sameDigests } from "../cluster/cluster-rounds.ts";
 import { ProcessCluster } from "../../support/processes/cluster.ts";
 import { Program } from "../../support/processes/library-program.ts";
-import { main } from "../../support/processes/program.ts";
 import { TemporaryDirectory } from "../../support/resources.ts";
-
-export const builtLibrary = new URL("../index.js", pathToFileURL(main)).href;
 
 const diskBytes = 256 * 2 ** 20;
 const lastWordsLength = 2_000;

@@ -6,8 +6,9 @@ import { sizeText } from "../../../src/base/size.ts";
 import { SystemRandom } from "../../../src/base/system-random.ts";
 import { SystemClock } from "../../../src/base/time/system-clock.ts";
 import type * as truba from "../../../src/index.ts";
+import { builtLibrary } from "../../support/build.ts";
 import { PostgresServer } from "../../support/postgres/postgres-server.ts";
-import { Servers, SharingProcesses, Volumes, builtLibrary } from "./outage-nodes.ts";
+import { Servers, SharingProcesses, Volumes } from "./outage-nodes.ts";
 
 interface OutageCase {
   readonly resource: Resource;

@@ -6,12 +6,8 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { pathToFileURL } from "node:url";
 import type { OpenOptions } from "../../../src/index.ts";
-import {
-  type ProcessOptions,
-  RunningProcess,
-  main,
-  missing,
-} from "../../support/processes/program.ts";
+import { main, libraryBeside } from "../../support/build.ts";
+import { type ProcessOptions, RunningProcess, missing } from "../../support/processes/program.ts";
 
 // @inputs test/long/ownership/contending-program.mjs test/long/ownership/file-calls.mjs
 // @inputs test/long/ownership/write-witness.mjs test/long/ownership/claim-faults.mjs
@@ -60,7 +56,7 @@ export class Contender extends RunningProcess {
 
   constructor(directory: string, options: ContenderOptions) {
     const program = join(import.meta.dirname, "contending-program.mjs");
-    const library = join(options.main ?? main, "..", "..", "index.js");
+    const library = libraryBeside(options.main ?? main);
     super([process.execPath, program, library], witnessed(directory, options));
   }
 

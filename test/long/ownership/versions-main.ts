@@ -10,10 +10,11 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { readFileSync, readdirSync, statSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { errorText } from "../../../src/base/errors.ts";
 import type { OpenOptions } from "../../../src/index.ts";
+import { main, programIn } from "../../support/build.ts";
 import { PostgresServer, noPostgres } from "../../support/postgres/postgres-server.ts";
 import {
   Contender,
@@ -23,7 +24,7 @@ import {
   witnessed,
 } from "./contender.ts";
 import { OwnershipJournal } from "./ownership-journal.ts";
-import { anyPort, main, run } from "../../support/processes/program.ts";
+import { anyPort, run } from "../../support/processes/program.ts";
 import { TemporaryDirectory } from "../../support/resources.ts";
 import { buildRelease } from "../upgrade/released-build.ts";
 
@@ -36,7 +37,7 @@ if (noIsolation !== false) {
 }
 using scratch = new TemporaryDirectory();
 const release = values.release ?? buildRelease({ commit: "171acd35", directory: scratch.path });
-const oldMain = resolve(release, "dist", "cli", "main.js");
+const oldMain = programIn(release);
 await using postgres = noPostgres === false ? await PostgresServer.create() : undefined;
 
 /** Most cases wait for a heartbeat, or for its absence. */

@@ -9,9 +9,9 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { chmodSync } from "node:fs";
 import { join } from "node:path";
 import { Certificates, noOpenssl } from "../../support/certificates.ts";
+import { repository } from "../../support/repository.ts";
 import { TemporaryDirectory } from "../../support/resources.ts";
 
-const root = join(import.meta.dirname, "..", "..", "..");
 const runs = [["postgres"], ["--only", "postgres"]];
 
 using folder = new TemporaryDirectory();
@@ -49,7 +49,11 @@ function runAll(programs: string): void {
   };
   for (const run of runs) {
     const args = ["scripts/test.mjs", ...run];
-    const { status } = spawnSync(process.execPath, args, { cwd: root, env, stdio: "inherit" });
+    const { status } = spawnSync(process.execPath, args, {
+      cwd: repository,
+      env,
+      stdio: "inherit",
+    });
     console.log(`${status === 0 ? "passed" : "failed"}: npm test -- ${run.join(" ")}`);
     if (status !== 0) process.exitCode = 1;
   }

@@ -12,11 +12,14 @@ import { connect } from "../../../src/embedded/connect.ts";
 import { partitionDirectory } from "../../../src/node/partition-directory.ts";
 import type { PlacementStatus } from "../../../src/protocol/cluster-status.ts";
 import { eventually } from "../../support/checks.ts";
-import { ClusterLoad, artifacts } from "../cluster/cluster-load.ts";
+import { ClusterLoad } from "../cluster/cluster-load.ts";
 import { longestGapMs, progress, sameDigests } from "../cluster/cluster-rounds.ts";
 import { ProcessCluster } from "../../support/processes/cluster.ts";
 import { type ServerProcess, begin, run } from "../../support/processes/program.ts";
+import { artifacts } from "../../support/repository.ts";
 import { StepLoad } from "../cluster/step-load.ts";
+
+// @inputs none
 
 export interface ScaleOptions {
   readonly rounds: number;

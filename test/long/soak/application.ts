@@ -9,11 +9,10 @@
  *     load     uses the loads of `once`, and starts the steady ones
  *     rest     ends the steady loads
  */
-import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
-import { pathToFileURL } from "node:url";
 import type * as library from "../../../src/index.ts";
+import { loadLibrary, programIn } from "../../support/build.ts";
 import { type Lane, loads, operationBytes } from "./loads.ts";
 import type { LoadName, Scenario } from "./scenarios.ts";
 
@@ -41,7 +40,7 @@ const lanesPerPartition = 2;
 const { build, scenario, bytesPerSecond, database } = JSON.parse(
   process.argv[2] ?? "",
 ) as Assignment;
-const truba = (await import(pathToFileURL(join(build, "dist", "index.js")).href)) as typeof library;
+const truba = await loadLibrary(programIn(build));
 const db = await openDatabase();
 const rested = new AbortController();
 const steadyLanes: Promise<void>[] = [];

@@ -4,10 +4,10 @@ import { availableParallelism } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { limits } from "../../../src/base/limits.ts";
+import { repository } from "../../support/repository.ts";
 import { defaultScenarioNames, scenarioNames, scenarioOf } from "./scenarios.ts";
 import { type Plan, type TargetName, targetNames } from "./targets.ts";
 
-const repository = join(import.meta.dirname, "..", "..", "..");
 const mebibyte = 2 ** 20;
 
 /** Exits with code 2 if the command line is invalid. */

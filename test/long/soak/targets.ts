@@ -6,6 +6,7 @@ import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
 import { present } from "../../../src/base/present.ts";
 import { testValuesVariable } from "../../../src/values/value-options.ts";
+import { programIn } from "../../support/build.ts";
 import { eventually } from "../../support/checks.ts";
 import { PostgresServer } from "../../support/postgres/postgres-server.ts";
 import { ProcessCluster } from "../../support/processes/cluster.ts";
@@ -83,7 +84,7 @@ export class Target implements AsyncDisposable {
 
   async start(): Promise<void> {
     const { target, build } = this.#plan;
-    const main = join(build, "dist", "cli", "main.js");
+    const main = programIn(build);
     const serversCount = target === "embedded" ? 0 : nodeCounts[target];
     for (let n = 1; n <= serversCount; n++) {
       const server = await this.#cluster.add({ main, environment, flags: ["--name", `n${n}`] });

@@ -6,17 +6,14 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "../../../src/base/assert.ts";
 import { recordedOwner } from "../../../src/base/ownership/owner-files.ts";
 import { open } from "../../../src/index.ts";
+import { builtLibrary } from "../../support/build.ts";
 import { until } from "../../support/checks.ts";
 import { Program } from "../../support/processes/library-program.ts";
-import { main } from "../../support/processes/program.ts";
 import { TemporaryDirectory } from "../../support/resources.ts";
 
 // @inputs test/long/takeovers/sharing-program.mjs
 
-const script = [
-  join(import.meta.dirname, "sharing-program.mjs"),
-  join(main, "..", "..", "index.js"),
-];
+const script = [join(import.meta.dirname, "sharing-program.mjs"), builtLibrary];
 
 /** Each round has one kill and one close. Returns a summary. */
 export async function takeoverRounds(rounds: number): Promise<string> {

@@ -3,14 +3,11 @@
  * planned transaction and prints the outcome. For "listen", it prints its client address.
  */
 import { createInterface } from "node:readline";
-import type * as library from "../../../src/index.ts";
+import { loadLibrary } from "../../support/build.ts";
 import { Producer } from "./planned-transactions.ts";
 
-// @inputs dist
-
 const [folder = "", url = "", deadAfterMs, seed] = process.argv.slice(2);
-const built = new URL("../../../dist/index.js", import.meta.url).href;
-const { open } = (await import(built)) as typeof library;
+const { open } = await loadLibrary();
 console.log(`loaded after ${Math.round(performance.now())} ms`);
 const db = await open(folder, { log: url, deadAfter: `${Number(deadAfterMs)}ms` });
 const producer = new Producer(db, { url, seed: Number(seed) });

@@ -20,6 +20,7 @@ import { must } from "../../../src/base/assert.ts";
 import { supports } from "../../../src/base/feature-level.ts";
 import type * as browser from "../../../src/browser.ts";
 import * as current from "../../../src/index.ts";
+import { main, builtLibrary, libraryBeside, programIn } from "../../support/build.ts";
 import { eventually } from "../../support/checks.ts";
 import { PostgresServer, noPostgres } from "../../support/postgres/postgres-server.ts";
 import { ClusterLoad } from "../cluster/cluster-load.ts";
@@ -27,7 +28,7 @@ import { sameDigests } from "../cluster/cluster-rounds.ts";
 import { ProcessCluster } from "../../support/processes/cluster.ts";
 import { everyVerbKinds, playEveryVerb } from "./every-verb.ts";
 import { playMixedRewind, playMixedWorkers, playOldFailures } from "./mixed-workers.ts";
-import { ServerProcess, main, run } from "../../support/processes/program.ts";
+import { ServerProcess, run } from "../../support/processes/program.ts";
 import { TemporaryDirectory } from "../../support/resources.ts";
 import { SharedRuns } from "./shared-runs.ts";
 import { buildRelease } from "./released-build.ts";
@@ -46,7 +47,7 @@ using scratch = new TemporaryDirectory();
 const release =
   values.release ??
   buildRelease({ commit: values.commit, directory: join(scratch.path, "release") });
-const oldMain = join(release, "dist", "cli", "main.js");
+const oldMain = programIn(release);
 const load = (file: string) => import(pathToFileURL(join(release, "dist", file)).href);
 const released = (await load("index.js")) as typeof current;
 const { connect: connectHttp } = (await load("browser.js")) as typeof browser;
@@ -137,8 +138,8 @@ async function upgrade(engine: string, logFlags: readonly string[]): Promise<voi
   await using operator = await current.connect(addresses, patient);
   await playEveryVerb(operator, current, "new-library");
   const libraries = {
-    old: join(release, "dist", "index.js"),
-    new: join(main, "..", "..", "index.js"),
+    old: libraryBeside(oldMain),
+    new: builtLibrary,
   };
   await using shared = supports(oldLevel, "runTasks")
     ? new SharedRuns(operator, libraries, addresses)

@@ -6,10 +6,10 @@ import { spawn } from "node:child_process";
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { stretchMax } from "../../../scripts/checks/load.mjs";
+import { repository } from "../repository.ts";
 
 // @inputs src/
 
-const repository = join(import.meta.dirname, "..", "..", "..");
 const unusedName = /error TS(6133|6192|6198):/;
 
 /** One program of a page. */

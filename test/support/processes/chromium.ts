@@ -6,6 +6,7 @@ import assert from "node:assert/strict";
 import { existsSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import type { Browser, BrowserContextOptions, Page } from "playwright-core";
+import { artifacts } from "../repository.ts";
 import { byRound } from "../round.ts";
 
 // @inputs none
@@ -18,8 +19,6 @@ const executablePath = process.env["CHROMIUM"] ?? (existsSync(shell) ? shell : "
 export const noChromium: string | false = existsSync(executablePath)
   ? false
   : `not installed: ${executablePath}`;
-
-const artifacts = join(import.meta.dirname, "..", "..", "..", "test-artifacts");
 
 /** The timeout of every wait in a page. */
 const waitMaxMs = 120_000;

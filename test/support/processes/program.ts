@@ -6,15 +6,11 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { must } from "../../../src/base/assert.ts";
+import { main } from "../build.ts";
 import { Deadline } from "../durations.ts";
 import { Client } from "./client.ts";
 import { freePort, TemporaryDirectory } from "../resources.ts";
 
-// @inputs dist
-
-const repository = join(import.meta.dirname, "..", "..", "..");
-/** The built program. Set `BUILT_MAIN` to test another build. */
-export const main = process.env["BUILT_MAIN"] ?? join(repository, "dist", "cli", "main.js");
 /** `npm test` provides a build of the same sources that starts sooner. */
 export const quickMain = process.env["BUILT_MAIN"] ?? process.env["TEST_MAIN"] ?? main;
 
