@@ -6,11 +6,11 @@
  * The choice is harsher than a page cache: of two unsynced writes to one sector the later may
  * survive without the earlier.
  */
-import { must } from "../src/base/assert.ts";
 import { chance, randomBelow } from "../src/base/random.ts";
 import type { Random } from "../src/base/random.ts";
 import { sectorBytes } from "./disk-file.ts";
 import type { DiskFile, PendingWrite } from "./disk-file.ts";
+import { pick } from "./draws.ts";
 import type { NameChange, NameTree } from "./name-tree.ts";
 
 /** The part of one unsynced write that lies in one sector. */
@@ -60,7 +60,7 @@ export function keepFirst(count: number, tornBytes = 0): CrashChooser {
  */
 export function randomChooser(random: Random, sectors: number): CrashChooser {
   const probabilities = [0, 0.1, 0.5, 0.9, 1] as const;
-  const draw = (): number => must(probabilities[randomBelow(random, probabilities.length)]);
+  const draw = (): number => pick(random, probabilities);
   const sectorProbability = draw();
   const nameProbability = draw();
   const inOrder = chance(random, 0.25);

@@ -6,6 +6,7 @@ import { must } from "../src/base/assert.ts";
 import { chance, randomBelow } from "../src/base/random.ts";
 import type { Random } from "../src/base/random.ts";
 import { formatUuid, makeUuidV4, makeUuidV7 } from "../src/base/uuid.ts";
+import { pick } from "./draws.ts";
 import { isRefusal } from "./node-simulation.ts";
 import type { Issued, NodeSimulation } from "./node-simulation.ts";
 import type { PlainOperation, PlainRecordOperation } from "./node-operations.ts";
@@ -52,7 +53,7 @@ export class Workload {
       return;
     }
     if (this.#asked.length > 0 && chance(random, 0.1)) {
-      const again = must(this.#asked[randomBelow(random, this.#asked.length)]);
+      const again = pick(random, this.#asked);
       // Now and then a client reuses an id for another operation.
       this.#ask(
         simulation,
@@ -117,10 +118,7 @@ export class Workload {
     }
     const conditions = ["none", "none", "none", "nx", "xx", "version"] as const;
     // A failed condition aborts the whole group, so groups rarely use conditions.
-    const condition =
-      inGroup && chance(random, 0.8)
-        ? "none"
-        : must(conditions[randomBelow(random, conditions.length)]);
+    const condition = inGroup && chance(random, 0.8) ? "none" : pick(random, conditions);
     return {
       kind: "set",
       key,

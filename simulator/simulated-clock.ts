@@ -118,14 +118,6 @@ export class SimulatedClock implements Clock {
     this.#nowMs = Math.max(this.#nowMs, end);
   }
 
-  /** Like `runUntilIdle`, but lets promises settle after every instant. */
-  async runUntilIdleSettled(options: { maxMs: number }): Promise<boolean> {
-    const end = this.#nowMs + options.maxMs;
-    await this.settle();
-    while (this.#moveToNextTimer(end)) await this.settle();
-    return this.#timers.size === 0;
-  }
-
   /**
    * Runs until the promise settles and returns its result. Throws if it is still pending when
    * nothing is left to run, or after `maxMs` of virtual time (default one hour).

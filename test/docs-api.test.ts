@@ -169,7 +169,7 @@ suite("the package's entry points", () => {
 function ownNames(path: string): readonly string[] {
   const declared = /^(?:export )?(?:type|interface|class) \w+|^import [^;]* from "\./gm;
   return (
-    readFileSync(join(root, path), "utf8")
+    readFileSync(join(repository, path), "utf8")
       .match(declared)
       ?.join(" ")
       .match(/\b[A-Z]\w+/g) ?? []

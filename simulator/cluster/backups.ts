@@ -14,12 +14,13 @@ import { type Random, randomBelow } from "../../src/base/random.ts";
 import { restoreBackup } from "../../src/node/backup/restore.ts";
 import { unpackBackup } from "../../src/node/backup/unpacking.ts";
 import { Node } from "../../src/node/node.ts";
+import { pick } from "../draws.ts";
 import { SimulatedClock } from "../simulated-clock.ts";
 import { SimulatedFileSystem } from "../simulated-file-system.ts";
 import { SimulatedNetwork } from "../simulated-network.ts";
 import { auditValues } from "../values/value-audit.ts";
 import type { Cluster } from "./cluster.ts";
-import { drawInterval, pick } from "./swarm.ts";
+import { drawInterval } from "./swarm.ts";
 import { Violation } from "./violation.ts";
 
 interface Taken {

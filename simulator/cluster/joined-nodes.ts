@@ -10,12 +10,13 @@ import { type Random, chance, randomBelow } from "../../src/base/random.ts";
 import { type Roster, memberOf, votersWanted } from "../../src/cluster/roster/roster.ts";
 import type { RaftGroup } from "../../src/log/raft/raft-group.ts";
 import type { Node } from "../../src/node/node.ts";
+import { pick } from "../draws.ts";
 import { onSafeDiscard } from "./checkers/discards.ts";
 import type { Directory } from "./directory.ts";
 import type { Host } from "./host.ts";
 import type { Paths } from "./network/paths.ts";
 import { type StreamNetwork, addressOf } from "./network/stream-network.ts";
-import { type Swarm, drawInterval, pick } from "./swarm.ts";
+import { type Swarm, drawInterval } from "./swarm.ts";
 import type { Trace } from "./trace.ts";
 import { Violation } from "./violation.ts";
 

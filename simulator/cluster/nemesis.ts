@@ -11,11 +11,12 @@ import { roles } from "../../src/raft/vocabulary.ts";
 import { segmentHeaderBytes } from "../../src/wal/format.ts";
 import { readLog } from "../../src/wal/recovery.ts";
 import { segmentFile } from "../../src/wal/segment.ts";
+import { pick } from "../draws.ts";
 import { dataDirectory, diskBytes } from "./host.ts";
 import type { Host } from "./host.ts";
 import type { Paths } from "./network/paths.ts";
 import { submitProbe } from "./workloads/probe.ts";
-import { drawInterval, faultNames, pick } from "./swarm.ts";
+import { drawInterval, faultNames } from "./swarm.ts";
 import type { FaultName, Swarm } from "./swarm.ts";
 import type { Trace } from "./trace.ts";
 

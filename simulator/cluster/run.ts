@@ -9,7 +9,6 @@ import { Backups } from "./backups.ts";
 import { ClientClock } from "./workloads/client-clock.ts";
 import { Cluster } from "./cluster.ts";
 import { drawDocuments } from "./workloads/document-shape.ts";
-import type { DocumentShape } from "./workloads/document-shape.ts";
 import { Drills } from "./drills.ts";
 import { AttemptsWorkload, attemptsSwarm } from "./workloads/attempts-workload.ts";
 import { HandlerWorkload, handlerSwarm } from "./workloads/handler-workload.ts";
@@ -70,9 +69,6 @@ export interface RunOptions {
   readonly lifecycle?: boolean | undefined;
   /** Forces documents into the run. */
   readonly documents?: boolean | undefined;
-  readonly adjustDocuments?:
-    | ((shape: DocumentShape | undefined, swarm: Swarm) => DocumentShape | undefined)
-    | undefined;
 }
 
 /** Plays a seed and reports any violation. Throws only if the simulator itself fails. */
@@ -103,12 +99,8 @@ async function runSwarm(
   trace.say("fault", -1, `seed ${seed}: ${JSON.stringify(swarm)}`);
   const documentRandom = new SeededRandom(~seed);
   const own = ownLoadOf(options);
-  const documentsDrawn =
-    own === undefined ? drawDocuments(documentRandom, swarm.hosts, options.documents) : undefined;
   const shape =
-    options.adjustDocuments === undefined
-      ? documentsDrawn
-      : options.adjustDocuments(documentsDrawn, swarm);
+    own === undefined ? drawDocuments(documentRandom, swarm.hosts, options.documents) : undefined;
   const features = new FeatureUse(new SeededRandom(seed ^ 0xfea7), time, swarm.safetyMs);
   if (own === undefined) trace.say("fault", -1, String(features));
   const isWritten = (): boolean => options.documents === true || features.isOn("documents");

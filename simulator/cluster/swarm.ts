@@ -3,11 +3,11 @@
  * run enables only some faults, since one fault may hide another (Groce et al., Swarm Testing,
  * 2012).
  */
-import { must } from "../../src/base/assert.ts";
 import { chance, randomBelow } from "../../src/base/random.ts";
 import type { Random } from "../../src/base/random.ts";
 import type { Weather } from "./network/paths.ts";
 import type { KindSettings } from "../../src/machines/sessions/kinds.ts";
+import { pick } from "../draws.ts";
 import type { RecordShape } from "./workloads/record-shape.ts";
 import { drawKinds } from "./workloads/session-shape.ts";
 import { type DrawnLimits, drawLimits } from "./small-limits.ts";
@@ -172,10 +172,6 @@ export function recordLimits(segmentBytes: number): Partial<RecordShape> {
 /** Draws an exponentially distributed interval, as between Poisson events. */
 export function drawInterval(random: Random, meanMs: number): number {
   return Math.max(1, -Math.log((random.u32() + 1) / 0x1_0000_0001) * meanMs);
-}
-
-export function pick<T>(random: Random, from: readonly T[]): T {
-  return must(from[randomBelow(random, from.length)], "there is something to pick from");
 }
 
 function logarithmic(random: Random, from: number, to: number): number {

@@ -14,9 +14,10 @@ import { levelOperation } from "../../src/machines/members/level.ts";
 import { type Operation, operationCodes } from "../../src/machines/operation.ts";
 import type { Node } from "../../src/node/node.ts";
 import { finishUpgrade } from "../../src/node/upgrade.ts";
+import { pick } from "../draws.ts";
 import type { Host } from "./host.ts";
 import type { JoinedWorld } from "./joined-nodes.ts";
-import { drawInterval, pick } from "./swarm.ts";
+import { drawInterval } from "./swarm.ts";
 import { Violation } from "./violation.ts";
 
 const stepsPerRun = 40;

@@ -3,7 +3,7 @@ import { type Random, chance } from "../../src/base/random.ts";
 import type { KindSettings } from "../../src/machines/sessions/kinds.ts";
 import { drawKinds } from "../cluster/workloads/session-shape.ts";
 import { type DrawnLimits, drawLimits } from "../cluster/small-limits.ts";
-import { pick } from "../cluster/swarm.ts";
+import { pick } from "../draws.ts";
 import type { DatabaseWeather } from "./database-connection.ts";
 
 const faultNames = [

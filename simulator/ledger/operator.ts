@@ -8,10 +8,10 @@ import { type Clock, delay } from "../../src/base/time/clock.ts";
 import type { Truba } from "../../src/client/truba.ts";
 import type { SeenRun, Workflows } from "../../src/client/workflows/workflows.ts";
 import { isFinished, isOpenRun } from "../../src/protocol/verbs/workflow-verbs.ts";
+import { pick } from "../draws.ts";
 import type { Evidence, RetryRequest, Snapshot } from "./evidence.ts";
 import type { Ledger } from "./ledger.ts";
 import { type Input, payroll } from "./program-code.ts";
-import { pick } from "./program.ts";
 import { judgeFailure, judgeRetries } from "./retry-judge.ts";
 import { judgeStops } from "./stop-judge.ts";
 

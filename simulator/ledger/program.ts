@@ -1,8 +1,8 @@
 /** Random workflows that pay into a ledger, as data. `program-code.ts` runs them. */
-import { must } from "../../src/base/assert.ts";
 import { present } from "../../src/base/present.ts";
-import { chance, type Random, randomBelow } from "../../src/base/random.ts";
+import { chance, randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
+import { pick } from "../draws.ts";
 
 export const people = ["ann", "bob", "cy", "di"] as const;
 
@@ -78,10 +78,6 @@ export interface Plan {
   readonly program: Program;
   /** The timeout of the outermost run. */
   readonly timeout?: number;
-}
-
-export function pick<T>(random: Random, choices: readonly T[]): T {
-  return must(choices[randomBelow(random, choices.length)]);
 }
 
 export function randomPlan(seed: number): Plan {

@@ -5,8 +5,9 @@ import { must } from "../../src/base/assert.ts";
 import { type Random, chance, randomBelow } from "../../src/base/random.ts";
 import type { Node } from "../../src/node/node.ts";
 import { slotOfAscii } from "../../src/slots/slots.ts";
-import { drawInterval, pick } from "../cluster/swarm.ts";
+import { drawInterval } from "../cluster/swarm.ts";
 import { Violation } from "../cluster/violation.ts";
+import { pick } from "../draws.ts";
 import type { MemberHost } from "./member-host.ts";
 import type { MemberWorld } from "./member-world.ts";
 

@@ -4,8 +4,8 @@
  */
 import { must } from "../../src/base/assert.ts";
 import { type Random, chance, randomBelow } from "../../src/base/random.ts";
-import { pick } from "../cluster/swarm.ts";
 import { Violation } from "../cluster/violation.ts";
+import { pick } from "../draws.ts";
 import type { MemberHost } from "./member-host.ts";
 import type { MemberLoad } from "./member-load.ts";
 import type { MemberWorld } from "./member-world.ts";

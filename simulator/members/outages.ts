@@ -1,8 +1,9 @@
 /** Short faults that destroy no disk, while the operator changes the members. */
 import { type Random, chance, randomBelow } from "../../src/base/random.ts";
 import { readinessError } from "../../src/node/readiness.ts";
-import { drawInterval, pick } from "../cluster/swarm.ts";
+import { drawInterval } from "../cluster/swarm.ts";
 import { Violation } from "../cluster/violation.ts";
+import { pick } from "../draws.ts";
 import type { MemberHost } from "./member-host.ts";
 import type { MemberWorld } from "./member-world.ts";
 

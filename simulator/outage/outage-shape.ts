@@ -3,7 +3,7 @@ import { limits } from "../../src/base/limits.ts";
 import { type Random, chance } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import type { DrawnLimits } from "../cluster/small-limits.ts";
-import { pick } from "../cluster/swarm.ts";
+import { pick } from "../draws.ts";
 import { type FlowName, flows, isOfRuns } from "./flows.ts";
 import type { LoadPlan } from "./load.ts";
 import type { OutagePlan, Resource } from "./scenario.ts";

@@ -7,8 +7,8 @@ import type { Random } from "../../src/base/random.ts";
 import type { Owner } from "../../src/machines/owner.ts";
 import type { Node } from "../../src/node/node.ts";
 import type { RequestOf, ResponseOf, Verb } from "../../src/protocol/verbs/requests.ts";
-import { pick } from "../cluster/swarm.ts";
 import { Violation } from "../cluster/violation.ts";
+import { pick } from "../draws.ts";
 import type { MemberHost } from "../members/member-host.ts";
 import type { Scene } from "./placement-shape.ts";
 

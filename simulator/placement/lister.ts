@@ -4,8 +4,8 @@
  */
 import { TrubaError } from "../../src/base/errors.ts";
 import { chance } from "../../src/base/random.ts";
-import { pick } from "../cluster/swarm.ts";
 import { Violation } from "../cluster/violation.ts";
+import { pick } from "../draws.ts";
 import type { Connection } from "./connection.ts";
 import { foreverMs, kindOf } from "./placement-shape.ts";
 import { Probe } from "./probe.ts";

@@ -6,7 +6,7 @@ import { must } from "../../src/base/assert.ts";
 import { type Random, chance, randomBelow } from "../../src/base/random.ts";
 import type { ClusterView } from "../../src/cluster/cluster-view.ts";
 import type { KindSettings } from "../../src/machines/sessions/kinds.ts";
-import { pick } from "../cluster/swarm.ts";
+import { pick } from "../draws.ts";
 import type { MemberHost } from "../members/member-host.ts";
 import { imbalance } from "./balance.ts";
 import type { PlacementChecks } from "./placement-checks.ts";

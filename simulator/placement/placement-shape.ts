@@ -3,7 +3,7 @@ import type { Random } from "../../src/base/random.ts";
 import type { KindSettings } from "../../src/machines/sessions/kinds.ts";
 import { drawKinds } from "../cluster/workloads/session-shape.ts";
 import { type DrawnLimits, drawLimits } from "../cluster/small-limits.ts";
-import { pick } from "../cluster/swarm.ts";
+import { pick } from "../draws.ts";
 import type { MemberWorld } from "../members/member-world.ts";
 import type { Outages } from "../members/outages.ts";
 

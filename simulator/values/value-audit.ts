@@ -13,8 +13,8 @@ import type { Partition } from "../../src/partition/partition.ts";
 import type { Reference } from "../../src/values/reference.ts";
 import { eachReferenceOfRow } from "../../src/values/row-values.ts";
 import type { DrawnLimits } from "../cluster/small-limits.ts";
-import { pick } from "../cluster/swarm.ts";
 import { Violation } from "../cluster/violation.ts";
+import { pick } from "../draws.ts";
 
 export const damageReport =
   /^a value (on disk|in the database) (is damaged|cannot be read)|^value files are lost/;

@@ -17,6 +17,7 @@ import { delay } from "../../src/base/time/clock.ts";
 import { withLimits } from "../cluster/small-limits.ts";
 import { PowerLossError } from "../disk-error.ts";
 import type { Fault, Operation } from "../disk-faults.ts";
+import { pick } from "../draws.ts";
 import { SimulationError } from "../node-state.ts";
 import { SimulatedClock } from "../simulated-clock.ts";
 import { SimulatedFileSystem } from "../simulated-file-system.ts";
@@ -103,7 +104,7 @@ class Run {
       new RecordClient(...own("record")),
       ...others.filter(() => chance(random, 0.7)),
     ];
-    const [syncMs, readMs] = [this.#oneOf([0, 0.1, 8]), this.#oneOf([0, 1, 20, 300])];
+    const [syncMs, readMs] = [pick(this.#random, [0, 0.1, 8]), pick(this.#random, [0, 1, 20, 300])];
     const latencyMs = ({ kind, path }: Operation): number => {
       if (kind === "sync") return syncMs;
       return kind === "read" && keeperFiles.test(path) && chance(random, 0.3) ? readMs : 0;
@@ -142,8 +143,8 @@ class Run {
   async #live(): Promise<void> {
     const random = this.#random;
     const files = this.#files;
-    if (chance(random, 0.7)) this.#cutAfter = randomBelow(random, this.#oneOf([10, 80]));
-    else files.failAfter(randomBelow(random, this.#oneOf([40, 1_000])));
+    if (chance(random, 0.7)) this.#cutAfter = randomBelow(random, pick(this.#random, [10, 80]));
+    else files.failAfter(randomBelow(random, pick(this.#random, [40, 1_000])));
     const host = await this.#open().catch((error: unknown) => {
       if (files.alive) throw error;
     });
@@ -161,27 +162,30 @@ class Run {
     if (!isKill) this.#damaged.flipSome(files);
   }
 
-  #open(minBytes = this.#oneOf([1, 1, 100, 512])): Promise<ValueHost> {
+  #open(minBytes = pick(this.#random, [1, 1, 100, 512])): Promise<ValueHost> {
     return ValueHost.open({
       clock: this.#clock,
       files: this.#files,
       seed: this.#random.u32(),
       partitions: this.#partitions,
-      walSegmentBytes: this.#oneOf(segmentSizes),
-      values: { minBytes, cacheBytes: this.#oneOf([0, 0, 400_000, limits.valueCacheMinBytes]) },
+      walSegmentBytes: pick(this.#random, segmentSizes),
+      values: {
+        minBytes,
+        cacheBytes: pick(this.#random, [0, 0, 400_000, limits.valueCacheMinBytes]),
+      },
     });
   }
 
   #work(host: ValueHost, steps: number): Promise<void> {
     const random = this.#random;
-    const faultProbability = this.#oneOf([0, 0, 0.03]);
+    const faultProbability = pick(this.#random, [0, 0, 0.03]);
     return this.#withEach(host, async (client) => {
       await client.verify(host);
       for (let step = 0; step < steps; step++) {
         await client.step(host);
         if (chance(random, 0.01)) void host.node.checkpoint();
         if (chance(random, faultProbability))
-          this.#files.fail({ ...this.#oneOf(faults), skip: randomBelow(random, 3) });
+          this.#files.fail({ ...pick(this.#random, faults), skip: randomBelow(random, 3) });
         await delay(host.process, randomBelow(random, 20));
       }
     });
@@ -234,10 +238,6 @@ class Run {
         `P8: the empty node has ${liveBytes} live bytes, and the files [${left.join(" ")}]`,
       );
     await this.#clock.drive(host.stop());
-  }
-
-  #oneOf<T>(choices: readonly T[]): T {
-    return must(choices[randomBelow(this.#random, choices.length)]);
   }
 }
 

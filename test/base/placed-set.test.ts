@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { pick } from "../../simulator/draws.ts";
 import { PlacedSet } from "../../src/base/placed-set.ts";
 import { randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
@@ -13,7 +14,7 @@ suite("PlacedSet", () => {
     const items = itemsOf(6);
     const [placed, plain] = [new PlacedSet(), new Set()];
     for (let step = 0; step < 500; step++) {
-      const item = must(items[randomBelow(random, items.length)]);
+      const item = pick(random, items);
       if (randomBelow(random, 2) === 0) assert.equal(placed.delete(item), plain.delete(item));
       else for (const set of [placed, plain]) set.add(item);
       assert.deepEqual([new Set(placed), placed.size], [plain, plain.size]);

@@ -1,8 +1,7 @@
 /** Random histories of a cluster's documents: restarts, restores, replacements and cut links. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { must } from "../../src/base/assert.ts";
-import { randomBelow } from "../../src/base/random.ts";
+import { pick } from "../../simulator/draws.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { freshSource } from "../../src/documents/source-name.ts";
 import { assertSettled, type Machine, MemberWorld } from "./links/member-world.ts";
@@ -17,18 +16,29 @@ const [firstSeed = 1, lastSeed = byRound({ short: 1, long: 3 })] =
 async function play(seed: number): Promise<void> {
   await using world = new MemberWorld();
   const random = new SeededRandom(seed);
-  const pick = <T>(all: readonly T[]): T => must(all[randomBelow(random, all.length)]);
   const machines: Machine[] = await world.three();
   const copies = new Map(machines.map((machine) => [machine, machine.copyOfFolder()]));
   /** Changes whose author still has the disk that they were written to. */
   let safe: { machine: Machine; name: string; key: string }[] = [];
-  for (const name of names) await pick(machines).writeFinal(name, "first");
+  for (const name of names) await pick(random, machines).writeFinal(name, "first");
   for (let step = 0; step < 40; step++) {
-    const machine = pick(machines);
-    const other = pick(machines.filter((each) => each !== machine));
-    const event = pick(["write", "write", "write", "cut", "heal", "restart", "restore", "replace"]);
+    const machine = pick(random, machines);
+    const other = pick(
+      random,
+      machines.filter((each) => each !== machine),
+    );
+    const event = pick(random, [
+      "write",
+      "write",
+      "write",
+      "cut",
+      "heal",
+      "restart",
+      "restore",
+      "replace",
+    ]);
     if (event === "write") {
-      const change = { machine, name: pick(names), key: `k${step}` };
+      const change = { machine, name: pick(random, names), key: `k${step}` };
       await machine.write(change.name, change.key);
       safe.push(change);
     } else if (event === "cut") world.network.cut(machine.address, other.address);
@@ -45,15 +55,15 @@ async function play(seed: number): Promise<void> {
         world.roster.remove(machine);
       } else await machine.start();
     }
-    await world.pass(pick([0, 5, 150, 1_200]));
+    await world.pass(pick(random, [0, 5, 150, 1_200]));
   }
   for (const one of machines)
     for (const other of machines) world.network.heal(one.address, other.address);
   await world.pass(45_000);
   for (const name of names) {
-    await pick(machines).writeFinal(name, "last", 60_000);
+    await pick(random, machines).writeFinal(name, "last", 60_000);
     await world.pass(3_000);
-    const keys = await pick(machines).keys(name);
+    const keys = await pick(random, machines).keys(name);
     await assertSettled(machines, name, keys);
     const lost = safe.filter((change) => change.name === name && !keys.includes(change.key));
     assert.deepEqual(

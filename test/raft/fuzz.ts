@@ -2,6 +2,7 @@
  * Runs cores under lost, duplicated and reordered messages, slow disks, crashes and membership
  * changes. The invariants must hold after every step. Without hosts, thousands of runs are cheap.
  */
+import { pick } from "../../simulator/draws.ts";
 import { must } from "../../src/base/assert.ts";
 import { chance, randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
@@ -55,7 +56,7 @@ export class CoreFuzz {
       change: draw(0.05),
       compact: draw(0.03),
     };
-    const shape = must(shapes[randomBelow(random, shapes.length)]);
+    const shape = pick(random, shapes);
     this.#cores = new Cores({
       ...shape,
       seed,
@@ -85,7 +86,7 @@ export class CoreFuzz {
   #step(): void {
     const random = this.#random;
     const cores = this.#cores;
-    const id = must(cores.ids[randomBelow(random, cores.ids.length)]);
+    const id = pick(random, cores.ids);
     const rates = this.#rates;
     const raft = cores.raft(id);
     const draw = randomBelow(random, 100);
@@ -94,7 +95,7 @@ export class CoreFuzz {
     else if (draw < 85) this.#deliver();
     else if (draw < 92) cores.propose(id, `${this.#token++}`);
     else if (draw < 96) this.#read(id);
-    else if (draw < 97) raft.transferLeader(must(cores.ids[randomBelow(random, cores.ids.length)]));
+    else if (draw < 97) raft.transferLeader(pick(random, cores.ids));
     else if (chance(random, rates.change * 10)) this.#change(id);
     else if (chance(random, 0.2)) raft.campaign();
     if (chance(random, rates.crash)) {
@@ -165,7 +166,7 @@ export class CoreFuzz {
   #memberChange(): ConfigurationChange["changes"][number] {
     const random = this.#random;
     const { ids } = this.#cores;
-    const replica = must(ids[randomBelow(random, ids.length)]);
+    const replica = pick(random, ids);
     const draw = randomBelow(random, 3);
     // Removal is rare and final: a returning replica might have forgotten its promises.
     if (draw === 0 && chance(random, 0.3)) {

@@ -1,9 +1,9 @@
 /** The client port and HTTP at a node that has no replica of some or all partitions. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { pick } from "../../simulator/draws.ts";
 import { must } from "../../src/base/assert.ts";
 import { limits } from "../../src/base/limits.ts";
-import { randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { recordKey } from "../../src/machines/records/record-request.ts";
 import type { PartitionRoute } from "../../src/node/routing/route.ts";
@@ -101,7 +101,7 @@ suite("one connection over local and forwarded partitions", () => {
     assert.equal(new Set(keys.map((key) => routeOf(world.a, key).local === undefined)).size, 2);
     const random = new SeededRandom(1);
     const values = new Map<string, string>();
-    const anyKey = (): string => must(keys[randomBelow(random, keys.length)]);
+    const anyKey = (): string => pick(random, keys);
     const shown = (key: string): string => values.get(key) ?? "$-1";
     const steps: ((key: string, other: string, value: string) => [string, string])[] = [
       (key, _, value) => [`SET ${key} ${value}`, values.set(key, value) && "+OK"],
@@ -120,7 +120,7 @@ suite("one connection over local and forwarded partitions", () => {
     ];
     for (const mode of ["READWRITE", "READONLY"]) {
       const played = Array.from({ length: byRound({ short: 100, long: 500 }) }, (_, i) =>
-        must(steps[randomBelow(random, steps.length)])(anyKey(), anyKey(), `v${i}`),
+        pick(random, steps)(anyKey(), anyKey(), `v${i}`),
       );
       const said = await client.ask([mode, ...played.map(([sent]) => sent)].join("; "), 3_000);
       assert.deepEqual(said.split(" "), ["+OK", ...played.flatMap(([, to]) => to.split(" "))]);

@@ -1,6 +1,7 @@
 /** The logic of the console's document page. The browser tests are in test/processes/. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { pick } from "../../simulator/draws.ts";
 import { must } from "../../src/base/assert.ts";
 import { randomBelow } from "../../src/base/random.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
@@ -52,10 +53,6 @@ function randomValue(random: SeededRandom, depth = 0): Json {
       `${JSON.stringify(pick(random, names))}:${JSON.stringify(randomValue(random, depth + 1))}`,
   );
   return JSON.parse(`{${members.join(",")}}`) as Json;
-}
-
-function pick<T>(random: SeededRandom, among: readonly T[]): T {
-  return must(among[randomBelow(random, among.length)]);
 }
 
 const copy = (value: Json): Json => JSON.parse(JSON.stringify(value)) as Json;

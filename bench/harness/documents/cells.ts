@@ -5,6 +5,7 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { deflateRawSync } from "node:zlib";
+import { pick } from "../../../simulator/draws.ts";
 import { must } from "../../../src/base/assert.ts";
 import { randomBelow } from "../../../src/base/random.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
@@ -173,7 +174,7 @@ function heal(library: Library): Measurement {
   const random = new SeededRandom(7);
   for (let edit = 0; edit < 2 * edits; edit++) {
     const side = edit % 2 === 0 ? left : right;
-    const field = must(fields[randomBelow(random, fields.length)]);
+    const field = pick(random, fields);
     side.setField(randomBelow(random, records), field, random.u32());
   }
   const toLeft = left.missing(right);

@@ -1,5 +1,6 @@
 /** Truba alone: the rate of in-order arrivals, also into a large document; catch-up bytes. */
 import { deflateRawSync } from "node:zlib";
+import { pick } from "../../../simulator/draws.ts";
 import { must } from "../../../src/base/assert.ts";
 import type { Clock } from "../../../src/base/time/clock.ts";
 import { randomBelow } from "../../../src/base/random.ts";
@@ -82,7 +83,7 @@ function edited(content: JsonObject, count: number, clock: Clock): Story {
   const random = new SeededRandom(1);
   const operations = Array.from({ length: count }, () => ({
     op: "replace",
-    path: `/${must(names[randomBelow(random, names.length)])}/price`,
+    path: `/${pick(random, names)}/price`,
     value: random.u32() % 10_000,
   }));
   const made: StoredTransaction[] = [];

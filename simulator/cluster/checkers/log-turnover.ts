@@ -3,11 +3,11 @@
  * Whatever the other features did before, disk use must stay bounded, and checkpoints must stop
  * with the writes.
  */
-import { must } from "../../../src/base/assert.ts";
 import { TrubaError } from "../../../src/base/errors.ts";
 import { limits } from "../../../src/base/limits.ts";
-import { type Random, randomBelow } from "../../../src/base/random.ts";
+import type { Random } from "../../../src/base/random.ts";
 import type { Node } from "../../../src/node/node.ts";
+import { pick } from "../../draws.ts";
 import { Violation } from "../violation.ts";
 
 export interface TurnoverWorld {
@@ -46,8 +46,8 @@ export async function requireLogTurnover(world: TurnoverWorld, random: Random): 
   const nodes = world.nodes().filter(({ replicas }) => replicas.length > 0);
   if (nodes.some(({ wal }) => wal.segmentBytes > segmentMaxBytes)) return;
   const features = Object.entries(writes);
-  const [feature, write] = must(features[randomBelow(random, features.length)]);
-  await fillLog(world, must(nodes[randomBelow(random, nodes.length)]), write);
+  const [feature, write] = pick(random, features);
+  await fillLog(world, pick(random, nodes), write);
   await world.pass(restMs);
   const before = nodes.map((node) => ({ node, ...progressOf(node) }));
   await world.pass(restMs);

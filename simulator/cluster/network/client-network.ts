@@ -9,9 +9,9 @@ import { ClientPort } from "../../../src/server/resp/client-port.ts";
 import { CommandIndex } from "../../../src/server/resp/command-index.ts";
 import { commandTable } from "../../../src/server/resp/command-table.ts";
 import { ServerContext } from "../../../src/server/server-context.ts";
+import { pick } from "../../draws.ts";
 import { SimulatedNetwork } from "../../simulated-network.ts";
 import type { Cluster } from "../cluster.ts";
-import { pick } from "../swarm.ts";
 import { addressOf } from "./stream-network.ts";
 
 export class ClientNetwork extends SimulatedNetwork {

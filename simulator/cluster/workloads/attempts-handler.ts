@@ -5,7 +5,7 @@
 import type { Clock } from "../../../src/base/time/clock.ts";
 import { type Random, chance, randomBelow } from "../../../src/base/random.ts";
 import type { Endpoint, Reply } from "../../../src/delivery/endpoint.ts";
-import { pick } from "../swarm.ts";
+import { pick } from "../../draws.ts";
 
 /** `slow` jobs outlast the grace period of a stopping node. */
 export type Nature = "good" | "slow" | "throws" | "hangs" | "unavailable";

@@ -20,6 +20,7 @@ import { kindDefaults } from "../../../src/machines/sessions/kinds.ts";
 import { LocalChannel } from "../../../src/node/local-channel.ts";
 import type { Node } from "../../../src/node/node.ts";
 import type { Partition } from "../../../src/partition/partition.ts";
+import { pick } from "../../draws.ts";
 import {
   AttemptsHandler,
   type Job,
@@ -31,7 +32,7 @@ import {
 import type { Cluster } from "../cluster.ts";
 import type { Host } from "../host.ts";
 import { fairWeather } from "../network/paths.ts";
-import { type Swarm, pick } from "../swarm.ts";
+import { type Swarm } from "../swarm.ts";
 import { Violation } from "../violation.ts";
 
 /** Each name is used for both a queue and a session kind. */

@@ -11,6 +11,7 @@ import type { Random } from "../../../src/base/random.ts";
 import { type Outcome, errorOutcome } from "../../../src/machines/outcome.ts";
 import type { Node } from "../../../src/node/node.ts";
 import type { Partition } from "../../../src/partition/partition.ts";
+import { pick } from "../../draws.ts";
 import { SimulationError } from "../../node-state.ts";
 import type { ClusterPort } from "../cluster-port.ts";
 import type { Fate } from "../checkers/history.ts";
@@ -135,7 +136,7 @@ export class Client {
     const { cluster, shape } = this.#surroundings;
     const favourite = this.#lastHosts.get(partition);
     if (favourite !== undefined && chance(this.#random, shape.loyalty)) return favourite;
-    return must(cluster.hosts[randomBelow(this.#random, cluster.hosts.length)]);
+    return pick(this.#random, cluster.hosts);
   }
 }
 
@@ -186,7 +187,7 @@ class Exchange {
     const last = this.#attempts.at(-1);
     if (last === undefined) return firstHost;
     // Mostly round-robin, so that the leader is found.
-    if (chance(random, 0.2)) return must(hosts[randomBelow(random, hosts.length)]);
+    if (chance(random, 0.2)) return pick(random, hosts);
     return must(hosts[(hosts.indexOf(last.host) + 1) % hosts.length]);
   }
 

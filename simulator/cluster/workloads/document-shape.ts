@@ -1,7 +1,7 @@
 /** The drawn shape of a run's documents: names, links, writes, and faults of the links. */
 import { chance, randomBelow } from "../../../src/base/random.ts";
 import type { Random } from "../../../src/base/random.ts";
-import { pick } from "../swarm.ts";
+import { pick } from "../../draws.ts";
 
 export interface DocumentShape {
   /** The first is `default`, which plain peers share. */

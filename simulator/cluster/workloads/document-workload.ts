@@ -8,11 +8,12 @@ import { TrubaError } from "../../../src/base/errors.ts";
 import { chance, randomBelow } from "../../../src/base/random.ts";
 import type { Random } from "../../../src/base/random.ts";
 import type { Accepted } from "../../../src/documents/vocabulary.ts";
+import { pick } from "../../draws.ts";
 import type { DocumentNodes } from "../document-nodes.ts";
 import type { DocumentShape } from "./document-shape.ts";
 import { drawOperations } from "./document-write.ts";
 import type { DocumentWrite } from "./document-write.ts";
-import { drawInterval, pick } from "../swarm.ts";
+import { drawInterval } from "../swarm.ts";
 import type { Trace } from "../trace.ts";
 
 export interface DocumentWorkloadParts {

@@ -4,7 +4,7 @@
  */
 import { type Random, chance } from "../../../src/base/random.ts";
 import type { Clock } from "../../../src/base/time/clock.ts";
-import { pick } from "../swarm.ts";
+import { pick } from "../../draws.ts";
 
 const features = ["records", "queues", "sessions", "schedules", "documents"] as const;
 type Feature = (typeof features)[number];

@@ -20,6 +20,7 @@ import type {
   SessionHandle,
   Verb,
 } from "../../../src/protocol/verbs/requests.ts";
+import { pick } from "../../draws.ts";
 import type { Cluster } from "../cluster.ts";
 import { HandlerChecks } from "../checkers/handler-checks.ts";
 import type { Host } from "../host.ts";
@@ -31,7 +32,7 @@ import {
   holdMs,
   timeoutMs,
 } from "./simulated-handler.ts";
-import { type Swarm, pick } from "../swarm.ts";
+import { type Swarm } from "../swarm.ts";
 import { Violation } from "../violation.ts";
 
 const name = "jobs";

@@ -1,13 +1,12 @@
 /** Load on queues whose tasks have keys. Few keys are used, so most pushes meet an earlier task. */
-import { must } from "../../../src/base/assert.ts";
 import { supports } from "../../../src/base/feature-level.ts";
 import { limits } from "../../../src/base/limits.ts";
 import { type Random, chance, randomBelow } from "../../../src/base/random.ts";
 import type { Node } from "../../../src/node/node.ts";
 import type { AnyRequest, Lease } from "../../../src/protocol/verbs/requests.ts";
+import { pick } from "../../draws.ts";
 import { checkKeys } from "../checkers/key-checks.ts";
 import type { CheckReport, EndState, MachineWorkload } from "./machine-workload.ts";
-import { pick } from "./queue-shape.ts";
 import type { Request } from "./request.ts";
 import type { StateBook } from "./state-book.ts";
 import type { StatePlan } from "./state-request.ts";
@@ -47,7 +46,7 @@ export class KeyWorkload implements MachineWorkload {
 
   next(client: number, random: Random): readonly Request[] {
     if (!acceptKeys(this.#nodes())) return [];
-    const played = must(this.#queues[randomBelow(random, this.#queues.length)]);
+    const played = pick(random, this.#queues);
     const step = stepOf(played, random);
     // No such lease exists, so the group undoes its first step.
     const check = {

@@ -9,6 +9,7 @@ import type {
   QueueSettings,
 } from "../../../src/protocol/results/queue-results.ts";
 import type { Int64 } from "../../../src/protocol/verbs/requests.ts";
+import { share, pick } from "../../draws.ts";
 
 /** A queue of the run and its settings, which never change. */
 export interface QueuePlan extends QueueSettings {
@@ -144,13 +145,4 @@ function drawDeadLetter(random: Random, name: string, home: QueuePlan): QueuePla
     byDeath: chance(random, 0.5),
     priorities: [],
   };
-}
-
-/** 0 in one of three runs, else up to `max`. */
-export function share(random: Random, max: number): number {
-  return chance(random, 1 / 3) ? 0 : (max * (1 + randomBelow(random, 100))) / 100;
-}
-
-export function pick<T>(random: Random, from: readonly T[]): T {
-  return must(from[randomBelow(random, from.length)], "there is something to pick from");
 }

@@ -2,9 +2,9 @@
  * The shape of a run's load on records. Runs differ in their kinds of operations, since one kind
  * may hide another's bugs.
  */
-import { must } from "../../../src/base/assert.ts";
-import { chance, randomBelow } from "../../../src/base/random.ts";
+import { chance } from "../../../src/base/random.ts";
 import type { Random } from "../../../src/base/random.ts";
+import { share, pick } from "../../draws.ts";
 
 /** Shares are from 0 to 1. */
 export interface RecordShape {
@@ -55,13 +55,4 @@ export function drawRecordShape(random: Random): RecordShape {
     bursts: share(random, 0.5),
     burstMaxCount: pick(random, [2, 8, 32]),
   };
-}
-
-/** 0 in one of three runs, else up to `max`. */
-function share(random: Random, max: number): number {
-  return chance(random, 1 / 3) ? 0 : (max * (1 + randomBelow(random, 100))) / 100;
-}
-
-function pick(random: Random, from: readonly number[]): number {
-  return must(from[randomBelow(random, from.length)]);
 }

@@ -2,7 +2,7 @@
 import { chance, randomBelow } from "../../../src/base/random.ts";
 import type { Random } from "../../../src/base/random.ts";
 import type { KindSettings } from "../../../src/machines/sessions/kinds.ts";
-import { pick, share } from "./queue-shape.ts";
+import { share, pick } from "../../draws.ts";
 
 /** Shares are from 0 to 1. */
 export interface SessionShape {

@@ -7,7 +7,7 @@ import { chance, randomBelow } from "../../../src/base/random.ts";
 import type { Random } from "../../../src/base/random.ts";
 import type { KindSettings } from "../../../src/machines/sessions/kinds.ts";
 import type { AnyRequest, SessionHandle } from "../../../src/protocol/verbs/requests.ts";
-import { pick } from "./queue-shape.ts";
+import { pick } from "../../draws.ts";
 import { drawSessionShape } from "./session-shape.ts";
 import type { SessionShape } from "./session-shape.ts";
 import type { StateBook } from "./state-book.ts";

@@ -5,7 +5,7 @@
  */
 import type { Clock } from "../../../src/base/time/clock.ts";
 import { type Random, chance, randomBelow } from "../../../src/base/random.ts";
-import { pick } from "../swarm.ts";
+import { pick } from "../../draws.ts";
 
 /** The `data` of a request. */
 export type Posted =

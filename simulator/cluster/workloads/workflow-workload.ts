@@ -7,6 +7,7 @@ import { without } from "../../../src/base/present.ts";
 import { type Random, randomBelow } from "../../../src/base/random.ts";
 import { delay } from "../../../src/base/time/clock.ts";
 import { isNodeFull, isTriedAgain } from "../../../src/client/caller.ts";
+import { pick } from "../../draws.ts";
 import { LedgerCheck } from "../../ledger/ledger-check.ts";
 import type { Desk } from "../../ledger/operator.ts";
 import { randomPlan } from "../../ledger/program.ts";
@@ -15,7 +16,7 @@ import { ProcessClock } from "../../process-clock.ts";
 import { Liveness } from "../checkers/liveness.ts";
 import type { Cluster } from "../cluster.ts";
 import { ClientNetwork } from "../network/client-network.ts";
-import { type Swarm, drawInterval, pick } from "../swarm.ts";
+import { type Swarm, drawInterval } from "../swarm.ts";
 import { Violation } from "../violation.ts";
 
 const workerNames = ["worker1", "worker2"];

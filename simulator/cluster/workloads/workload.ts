@@ -31,6 +31,7 @@ import type { KindSettings } from "../../../src/machines/sessions/kinds.ts";
 import { AbsentLog } from "../../../src/partition/absent-log.ts";
 import type { Node } from "../../../src/node/node.ts";
 import type { Partition } from "../../../src/partition/partition.ts";
+import { pick } from "../../draws.ts";
 
 export interface WorkloadShape extends ClientShape {
   readonly clients: number;
@@ -326,8 +327,4 @@ function drawShape(random: Random): WorkloadShape {
     states: pick(random, [0, 0.5, 0.5, 0.9]),
     watchEveryMs: pick(random, [0, 0, 100, 20]),
   };
-}
-
-function pick(random: Random, from: readonly number[]): number {
-  return must(from[randomBelow(random, from.length)]);
 }

@@ -1,7 +1,8 @@
 /** Plays a plan of the ledger check on one node with a virtual clock, and crashes its workers. */
+import { pick } from "../../../simulator/draws.ts";
 import type { Evidence } from "../../../simulator/ledger/evidence.ts";
 import { LedgerCheck } from "../../../simulator/ledger/ledger-check.ts";
-import { pick, type Plan } from "../../../simulator/ledger/program.ts";
+import { type Plan } from "../../../simulator/ledger/program.ts";
 import { silentLogger } from "../../../src/base/logger.ts";
 import { chance } from "../../../src/base/random.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";

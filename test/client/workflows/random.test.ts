@@ -4,6 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { pick } from "../../../simulator/draws.ts";
 import { must } from "../../../src/base/assert.ts";
 import { chance, randomBelow } from "../../../src/base/random.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
@@ -129,7 +130,6 @@ async function playSeed(
   givenBacks: readonly number[] = [],
 ): Promise<void> {
   const random = new SeededRandom(seed);
-  const pick = <T>(choices: readonly T[]): T => must(choices[randomBelow(random, choices.length)]);
   const isDeterministic = seed % 4 === 3;
   const goesBack = given === undefined && seed % 2 === 0;
   const body = given ?? randomProgram(random, isDeterministic);
@@ -141,7 +141,10 @@ async function playSeed(
     (what) =>
       what !== "go back" && (what !== "cancel" || (!isDeterministic && chance(random, 0.2))),
   );
-  const script = Array.from({ length: 5 }, () => [randomBelow(random, 400), pick(events)] as const);
+  const script = Array.from(
+    { length: 5 },
+    () => [randomBelow(random, 400), pick(random, events)] as const,
+  );
   const timeout =
     !isDeterministic && chance(random, 0.2) ? 1 + randomBelow(random, 400) : undefined;
   const playPlain = () => play({ program, script, timeout, backs, atWrites: new Map(), gapMs: 0 });
@@ -158,7 +161,7 @@ async function playSeed(
       timeout,
       backs,
       atWrites,
-      gapMs: pick([0, 0, 250]),
+      gapMs: pick(random, [0, 0, 250]),
     });
     if (isDeterministic && ![...atWrites.values()].some((what) => /cancel|go back/.test(what)))
       assert.deepEqual(
@@ -171,11 +174,11 @@ async function playSeed(
   const { writesCount } = plain;
   const all = [...workerFaults, ...outsideEvents];
   for (let write = 0; write < writesCount; write++)
-    for (const what of ["dies before", "dies after", "cancel", pick(all.slice(2))] as const)
+    for (const what of ["dies before", "dies after", "cancel", pick(random, all.slice(2))] as const)
       await interrupt(new Map([[write, what]]));
   for (let round = 0; round < writesCount; round++) {
     const writes = [...Array(2 * writesCount).keys()].filter(() => chance(random, 0.3));
-    await interrupt(new Map(writes.map((write) => [write, pick(all)])));
+    await interrupt(new Map(writes.map((write) => [write, pick(random, all)])));
   }
 }
 

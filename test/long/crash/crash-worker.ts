@@ -3,6 +3,7 @@
  * them, and resends the requests that got no reply.
  */
 import assert from "node:assert/strict";
+import { pick } from "../../../simulator/draws.ts";
 import { formatUuid, makeUuidV7 } from "../../../src/base/uuid.ts";
 import { chance, randomBelow } from "../../../src/base/random.ts";
 import type { Random } from "../../../src/base/random.ts";
@@ -125,15 +126,17 @@ export class CrashWorker {
 
   #step(): Step {
     const draw = randomBelow(this.#random, 100);
-    if (draw < 20) return readStep(this.#pick(this.#all()));
-    if (draw < 30) return groupStep(this.#pick(this.#groups), this.#value(), this.#requestId());
-    if (draw < 45) return setStep(this.#pick(this.#plain), this.#value(), undefined);
+    if (draw < 20) return readStep(pick(this.#random, this.#all()));
+    if (draw < 30)
+      return groupStep(pick(this.#random, this.#groups), this.#value(), this.#requestId());
+    if (draw < 45) return setStep(pick(this.#random, this.#plain), this.#value(), undefined);
     if (draw < 60) {
       // A key's version is known only while it has no pending write.
       const ready = this.#chains.filter(({ open }) => open.length === 0);
-      if (ready.length > 0) return advanceStep(this.#pick(ready), this.#value(), this.#requestId());
+      if (ready.length > 0)
+        return advanceStep(pick(this.#random, ready), this.#value(), this.#requestId());
     }
-    const target = this.#pick(this.#keys);
+    const target = pick(this.#random, this.#keys);
     if (target.latest === undefined) return createStep(target, this.#value(), this.#requestId());
     if (chance(this.#random, 0.3)) return deleteStep(target, this.#requestId());
     return setStep(target, this.#value(), this.#requestId());
@@ -151,11 +154,5 @@ export class CrashWorker {
   #requestId(): string {
     if (chance(this.#random, 0.5)) return `request-${this.#id}-${this.#count++}`;
     return formatUuid(makeUuidV7(Date.now(), this.#random));
-  }
-
-  #pick<T>(items: readonly T[]): T {
-    const item = items[randomBelow(this.#random, items.length)];
-    assert.ok(item !== undefined);
-    return item;
   }
 }

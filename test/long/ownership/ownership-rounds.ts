@@ -4,6 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
+import { pick } from "../../../simulator/draws.ts";
 import { must } from "../../../src/base/assert.ts";
 import { type Random, chance, randomBelow } from "../../../src/base/random.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
@@ -99,7 +100,7 @@ class Race implements AsyncDisposable {
   }
 
   anyContender(): Contender {
-    return must(this.#contenders[randomBelow(this.#random, this.#contenders.length)]);
+    return pick(this.#random, this.#contenders);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

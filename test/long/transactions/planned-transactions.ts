@@ -1,6 +1,7 @@
 /** The application of transaction-rounds.ts. A seed and a number determine each transaction. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Client, Pool, type PoolClient } from "pg";
+import { pick } from "../../../simulator/draws.ts";
 import { must } from "../../../src/base/assert.ts";
 import { errorText } from "../../../src/base/errors.ts";
 import { chance, randomBelow } from "../../../src/base/random.ts";
@@ -38,11 +39,11 @@ export interface Plan {
 
 export function planOf({ seed, number }: { seed: number; number: number }): Plan {
   const random = new SeededRandom(new SeededRandom(seed).u32() + number);
-  const way = must(ways[randomBelow(random, ways.length)]);
+  const way = pick(random, ways);
   const queues = [...plainQueues, ...plainQueues, lateQueue, smallQueue];
   return {
     way,
-    target: way === "start" ? sessionKind : must(queues[randomBelow(random, queues.length)]),
+    target: way === "start" ? sessionKind : pick(random, queues),
     labels: (way === "pushMany" ? ["a", "b", "c"] : [""]).map((letter) => `${number}${letter}`),
     // Enough large values that a long round triggers checkpoints.
     bytes: chance(random, 0.2) ? 50_000 : 16,

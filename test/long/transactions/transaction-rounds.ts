@@ -11,6 +11,7 @@ import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { pick } from "../../../simulator/draws.ts";
 import { must } from "../../../src/base/assert.ts";
 import { chance, randomBelow } from "../../../src/base/random.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
@@ -194,7 +195,7 @@ class Faults {
 
   async #hitInstance(fault: (typeof instanceFaults)[number]): Promise<string> {
     const { instances, load } = this.#parts;
-    const drawn = must(instances[randomBelow(this.#random, instances.length)]);
+    const drawn = pick(this.#random, instances);
     const oldest = must(this.#byAge[0]);
     const victim = chance(this.#random, 0.75) ? oldest : drawn;
     const staysOut = chance(this.#random, 0.5) || fault === "stopped";

@@ -1,6 +1,7 @@
 /** Task groups, rate limits and events in the queue machine (docs/guides/tasks.md). */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { pick } from "../../../simulator/draws.ts";
 import { must } from "../../../src/base/assert.ts";
 import { type Random, chance, randomBelow } from "../../../src/base/random.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
@@ -166,24 +167,23 @@ function drawRequest(
   world: QueueWorld,
   leases: Map<number, Lease>,
 ): AnyQueueRequest {
-  const pick = <T>(from: readonly T[]): T => must(from[randomBelow(random, from.length)]);
   const some = <T>(fields: T): T | undefined => (chance(random, 0.3) ? fields : undefined);
-  const name = pick([...names, names[0], names[0]]);
+  const name = pick(random, [...names, names[0], names[0]]);
   const numberIn = (...states: TaskState[]): number =>
-    pick([1, ...tasksOf(world, name, states).map(({ task }) => task)]);
+    pick(random, [1, ...tasksOf(world, name, states).map(({ task }) => task)]);
   const task = numberIn("waiting", "delayed", "leased", "dead");
   const lease = leases.get(numberIn("leased")) ?? { task, lease: 1 };
   const payload = Buffer.from("x");
   const when = {
     queue: name,
-    ...some({ priority: pick([0, 1]) }),
-    ...some({ delayMs: pick([0, 50]) }),
+    ...some({ priority: pick(random, [0, 1]) }),
+    ...some({ delayMs: pick(random, [0, 50]) }),
   };
-  const push = { ...when, ...some({ expiryMs: 300 }), group: pick(["a", "b", "c"]) };
+  const push = { ...when, ...some({ expiryMs: 300 }), group: pick(random, ["a", "b", "c"]) };
   const held = { queue: name, leases: [lease] };
   if (chance(random, 0.02)) return { verb: "queue.purge", request: { queue: name } };
-  return pick<AnyQueueRequest>([
-    { verb: "queue.push", request: { ...pick([push, when]), payload } },
+  return pick<AnyQueueRequest>(random, [
+    { verb: "queue.push", request: { ...pick(random, [push, when]), payload } },
     { verb: "queue.pushmany", request: { ...push, payloads: [payload, payload] } },
     { verb: "queue.ack", request: { ...held, ...some({ result: payload }) } },
     {
@@ -192,7 +192,7 @@ function drawRequest(
     },
     { verb: "queue.progress", request: { queue: name, ...lease, progress: "p" } },
     { verb: "queue.cancel", request: { queue: name, task } },
-    { verb: "queue.move", request: { ...when, task, ...some({ to: pick(names) }) } },
+    { verb: "queue.move", request: { ...when, task, ...some({ to: pick(random, names) }) } },
     { verb: "queue.revive", request: { queue: name } },
   ]);
 }

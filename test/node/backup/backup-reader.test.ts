@@ -1,6 +1,7 @@
 /** Truncated, damaged, newer and forged backups. The random cases are seeded. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { pick } from "../../../simulator/draws.ts";
 import { must } from "../../../src/base/assert.ts";
 import { checksum } from "../../../src/base/checksum.ts";
 import { TrubaError, errorText } from "../../../src/base/errors.ts";
@@ -187,7 +188,7 @@ suite("the backup reader", () => {
           () =>
             (record.body[place] = record.body.readUInt8(place) ^ (1 + randomBelow(random, 255))),
         ];
-        must(changes[randomBelow(random, changes.length)])();
+        pick(random, changes)();
       });
       const outcome = await unpack(bad).catch((error: unknown) => error);
       if (outcome === undefined) {
