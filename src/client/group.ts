@@ -173,22 +173,23 @@ export class Group {
     request: AtomicCall<typeof verb>["request"],
   ): void {
     const { held, keeper } = Task.partsOf(task);
+    // Encoding a result runs the application's code, which may have settled the task.
+    held.mustBeHeld(keeper.queue);
     this.#record({
       verb,
       request,
       key: { text: keeper.queue, of: "queue" },
       onFull: verb === "queue.ack" ? (error) => keeper.keepWaiting(held, error) : undefined,
       done() {
-        keeper.release(held, verb === "queue.ack" ? "acknowledged" : "given back");
-        keeper.endWait(held);
+        keeper.settleByGroup(held, verb === "queue.ack" ? "acknowledged" : "given back");
       },
       undone(code, error) {
         keeper.endWait(held);
-        if (held.fate === "grouped") held.fate = "held";
+        held.leaveGroup();
         if (code === "LEASELOST") keeper.lose(held, error);
       },
     });
-    held.fate = "grouped";
+    held.joinGroup();
   }
 
   readonly #record: RecordOne = (one) => {

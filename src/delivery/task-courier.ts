@@ -35,7 +35,7 @@ export class TaskCourier implements Courier<DeliveredTask> {
   hold(delivered: DeliveredTask): Delivery {
     const keeper = this.#keeper;
     const held = keeper.hold(delivered, undefined);
-    held.kept = true;
+    held.beginHandler();
     const release = (): void => {
       if (held.fate === "held") keeper.refuse(held);
     };

@@ -81,7 +81,7 @@ export class Consumer<Out> implements AsyncIterableIterator<Task<Out>>, AsyncDis
    * @example await consumer.return();
    */
   async return(): Promise<IteratorResult<Task<Out>, undefined>> {
-    if (this.#reader.isOpen && this.#last !== undefined) this.#last.abandoned = true;
+    if (this.#reader.isOpen) this.#last?.abandon();
     await this[Symbol.asyncDispose]();
     return { done: true, value: undefined };
   }

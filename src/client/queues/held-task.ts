@@ -1,12 +1,35 @@
-/** A task that a client holds: its state, lease and abort signal. */
+/**
+ * A task that a client holds: its state, lease and abort signal. The state has two independent
+ * parts, because a handler may outlast its lease, and a prefetched task may be lost.
+ */
+import { assert } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { isFinalStop } from "../unknown-outcome.ts";
 import type { Placed } from "../../base/placed-set.ts";
 import type { DeliveredTask, Int64 } from "../../protocol/verbs/requests.ts";
 import type { Loss } from "../../protocol/channel.ts";
 
-/** Only a `held` task can be settled. `grouped`: an atomic group is about to settle it. */
-export type TaskFate = "held" | "grouped" | "acknowledged" | "given back" | "lost";
+/** A settlement counts from its call, so the node's response can still change the fate. */
+type TaskFate =
+  /** Only now can the application settle it. */
+  | "held"
+  /** An atomic group is about to settle it. No other fate leads back to `held`. */
+  | "grouped"
+  | SettledFate
+  | "lost";
+
+export type SettledFate = "acknowledged" | "given back";
+
+/** What the application does with the task. */
+type TaskUse =
+  /** It is given back if half of its lease passes first. */
+  | "prefetched"
+  /** The application extends the lease itself. */
+  | "taken"
+  /** A handler is running, so the lease is extended automatically. */
+  | "running"
+  /** The consumer's loop has exited at this task, as when its body throws. */
+  | "abandoned";
 
 /** Hands tasks to the user, and regains credit when a task is settled or lost. */
 export interface TaskHolder {
@@ -38,32 +61,22 @@ export class HeldTask implements Placed {
   /** The original duration of the lease. */
   readonly leaseMs: number;
   readonly holder: TaskHolder | undefined;
-  leaseEndsAtMs: number;
-  /** The duration of the lease or its last extension, and when it was first checked (monotonic). */
-  grantedMs: number;
-  seenMs: number | undefined;
   place = 0;
-  fate: TaskFate = "held";
-  /** True while the task is prefetched. It is given back if half of its lease passes first. */
-  buffered: boolean;
-  /** True if the lease is extended automatically, because a handler is running. */
-  kept = false;
-  /** True while an extension is in flight. */
-  extending = false;
-  /** True while its acknowledgement waits for a full node. The lease is extended meanwhile. */
-  waitsForSpace = false;
-  /** Reports the refusal that began the wait. Default: it is logged. */
+  /** Reports the refusal that began a wait for space. Default: it is logged. */
   onFull: ((error: unknown) => void) | undefined;
-  /** Set if the handler finished but its result can never be stored. */
-  unstored: { readonly error: unknown } | undefined;
-  /** True if the consumer's loop exited without settling the task, as when its body throws. */
-  abandoned = false;
-  /** The last loss of a connection before the task was delivered or reclaimed. */
-  after: Loss | undefined;
+  #fate: TaskFate = "held";
+  #use: TaskUse;
+  #leaseEndsAtMs: number;
+  /** The duration of the lease or its last extension, and when it was first checked (monotonic). */
+  #grantedMs: number;
+  #seenMs: number | undefined;
+  #isRenewing = false;
+  #waitsForSpace = false;
+  #unstored: { readonly error: unknown } | undefined;
+  #lostBy: Error | undefined;
+  #heldSince: Loss | undefined;
   #controller: AbortController | undefined;
   #isGone = false;
-  /** The error that caused the loss of the lease. */
-  lostBy: Error | undefined;
 
   constructor(delivered: DeliveredTask, leaseMs: number, holder: TaskHolder | undefined) {
     this.task = delivered.task;
@@ -76,32 +89,57 @@ export class HeldTask implements Placed {
     this.key = delivered.key;
     this.idempotencyKey = delivered.idempotencyKey;
     this.traceparent = delivered.traceparent;
-    this.leaseEndsAtMs = delivered.leaseEndsAtMs;
+    this.#leaseEndsAtMs = delivered.leaseEndsAtMs;
     this.leaseMs = leaseMs;
-    this.grantedMs = leaseMs;
+    this.#grantedMs = leaseMs;
     this.holder = holder;
-    this.buffered = holder !== undefined;
+    this.#use = holder === undefined ? "taken" : "prefetched";
+  }
+
+  get fate(): TaskFate {
+    return this.#fate;
+  }
+
+  get use(): TaskUse {
+    return this.#use;
+  }
+
+  get leaseEndsAtMs(): number {
+    return this.#leaseEndsAtMs;
+  }
+
+  /** True while an automatic extension is in flight. */
+  get isRenewing(): boolean {
+    return this.#isRenewing;
+  }
+
+  /** True while its acknowledgement waits for a full node. The lease is extended meanwhile. */
+  get waitsForSpace(): boolean {
+    return this.#waitsForSpace;
+  }
+
+  /** Set if the handler finished but its result can never be stored. */
+  get unstored(): { readonly error: unknown } | undefined {
+    return this.#unstored;
+  }
+
+  /** The error that caused the loss of the lease. */
+  get lostBy(): Error | undefined {
+    return this.#lostBy;
+  }
+
+  /** The last loss of a connection before the task was delivered or reclaimed. */
+  get heldSince(): Loss | undefined {
+    return this.#heldSince;
   }
 
   /** Created lazily, because most tasks never need a signal. */
   get signal(): AbortSignal {
     if (this.#controller === undefined) {
       this.#controller = new AbortController();
-      if (this.lostBy !== undefined) this.#controller.abort(this.lostBy);
+      if (this.#lostBy !== undefined) this.#controller.abort(this.#lostBy);
     }
     return this.#controller.signal;
-  }
-
-  extendedBy(leaseMs: number): void {
-    this.grantedMs = leaseMs;
-    this.seenMs = undefined;
-  }
-
-  /** Notifies the holder once, although a refused acknowledgement makes the task held again. */
-  leaveHolder(): void {
-    if (this.#isGone) return;
-    this.#isGone = true;
-    this.holder?.gone(this);
   }
 
   /** Whether its signal was aborted while it was still held. */
@@ -110,27 +148,126 @@ export class HeldTask implements Placed {
     return signal?.aborted === true && signal.reason instanceof TaskStopped;
   }
 
+  take(): void {
+    assert(this.#use === "prefetched", "a task is taken twice");
+    assert(this.#fate === "held", "a task is taken that is not held");
+    this.#use = "taken";
+  }
+
+  beginHandler(): void {
+    assert(this.#use === "taken", "a handler begins for a task that it has not taken");
+    this.#use = "running";
+  }
+
+  endHandler(): void {
+    assert(this.#use === "running", "a handler ends that has not begun");
+    this.#use = "taken";
+  }
+
+  abandon(): void {
+    assert(this.#use === "taken", "a loop abandons a task that it has not taken");
+    this.#use = "abandoned";
+  }
+
+  settle(fate: SettledFate): void {
+    assert(this.#fate === "held", "a task is settled that is not held");
+    this.#fate = fate;
+  }
+
+  joinGroup(): void {
+    assert(this.#fate === "held", "a task joins an atomic group while it is not held");
+    this.#fate = "grouped";
+  }
+
+  /** The group was applied, even if the task was marked lost or dropped before the response. */
+  settleByGroup(fate: SettledFate): void {
+    assert(this.#fate !== "held", "an atomic group settles a task that has not joined it");
+    this.#fate = fate;
+  }
+
+  /** The group was not applied. A task that was lost or dropped meanwhile stays so. */
+  leaveGroup(): void {
+    if (this.#fate === "grouped") this.#fate = "held";
+  }
+
+  /** The library gives the task back. Any fate allows that, since a settlement can be refused. */
+  drop(): void {
+    this.#fate = "given back";
+  }
+
+  /** Another consumer may receive the task. Any fate allows that, since the node decides. */
+  lose(error: Error): void {
+    this.#fate = "lost";
+    this.#lostBy = error;
+    this.#controller?.abort(error);
+  }
+
+  beginWait(): void {
+    assert(!this.#waitsForSpace, "two waits of a task overlap");
+    const isFinished = this.#fate === "acknowledged" || this.#fate === "grouped";
+    assert(isFinished, "a task waits for space without an acknowledgement");
+    this.#waitsForSpace = true;
+  }
+
+  endWait(): void {
+    assert(this.#waitsForSpace, "a wait ends that has not begun");
+    this.#waitsForSpace = false;
+  }
+
+  failToStore(error: unknown): void {
+    this.#unstored = { error };
+  }
+
+  holdSince(loss: Loss | undefined): void {
+    this.#heldSince = loss;
+  }
+
+  beginRenewal(): void {
+    assert(!this.#isRenewing, "two renewals of a lease overlap");
+    this.#isRenewing = true;
+  }
+
+  endRenewal(): void {
+    assert(this.#isRenewing, "a renewal ends that has not begun");
+    this.#isRenewing = false;
+  }
+
+  extendUntil(leaseEndsAtMs: number): void {
+    this.#leaseEndsAtMs = leaseEndsAtMs;
+  }
+
+  /** Returns what is left of the lease by the local clock. The first call starts the countdown. */
+  countDown(monotonicMs: number): number {
+    this.#seenMs ??= monotonicMs;
+    return this.#seenMs + this.#grantedMs - monotonicMs;
+  }
+
+  resetCountdown(leaseMs: number): void {
+    this.#grantedMs = leaseMs;
+    this.#seenMs = undefined;
+  }
+
+  /** Notifies the holder once, although a refused acknowledgement makes the keeper track it again. */
+  leaveHolder(): void {
+    if (this.#isGone) return;
+    this.#isGone = true;
+    this.holder?.gone(this);
+  }
+
   /** Aborts the signal for the task's run. The task can still be settled. */
   stop(queue: string): void {
     const text = `task ${this.task} of queue "${queue}": it was cancelled by its workflow run`;
     (this.#controller ??= new AbortController()).abort(new TaskStopped("LEASELOST", text));
   }
 
-  /** Marks the lease as lost; another consumer may receive the task. */
-  lose(error: Error): void {
-    this.fate = "lost";
-    this.lostBy = error;
-    this.#controller?.abort(error);
-  }
-
   /** Throws TrubaError LEASELOST unless it can be settled. */
   mustBeHeld(queue: string): void {
-    if (this.fate === "held") return;
-    if (isFinalStop(this.lostBy)) throw this.lostBy;
+    if (this.#fate === "held") return;
+    if (isFinalStop(this.#lostBy)) throw this.#lostBy;
     const what =
-      this.fate === "grouped" ? "is part of an atomic group" : `was already ${this.fate}`;
+      this.#fate === "grouped" ? "is part of an atomic group" : `was already ${this.#fate}`;
     throw new TrubaError("LEASELOST", `task ${this.task} of queue "${queue}" ${what}`, {
-      cause: this.lostBy,
+      cause: this.#lostBy,
     });
   }
 }

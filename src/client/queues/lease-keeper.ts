@@ -14,7 +14,7 @@ import type { DeliveredTask, Lease, RequestOf } from "../../protocol/verbs/reque
 import { type Caller, isDiskFull, isNodeFull, isUnstorable } from "../caller.ts";
 import type { Loss, SendReclaim } from "../../protocol/channel.ts";
 import { Reclaims } from "../reclaims.ts";
-import { HeldTask, type TaskHolder } from "./held-task.ts";
+import { HeldTask, type SettledFate, type TaskHolder } from "./held-task.ts";
 import { TaskEnds } from "./task-ends.ts";
 
 type SettleVerb = "queue.ack" | "queue.nack" | "queue.extend";
@@ -48,7 +48,8 @@ export class LeaseKeeper {
   readonly ends: TaskEnds;
   readonly caller: Caller;
   /** Called when a workflow run stops a held task, perhaps more than once. */
-  onStop = (held: HeldTask): unknown => (held.buffered ? this.refuse(held) : held.stop(this.queue));
+  onStop = (held: HeldTask): unknown =>
+    held.use === "prefetched" ? this.refuse(held) : held.stop(this.queue);
   readonly #held = new PlacedSet<HeldTask>();
   readonly #reclaims: Reclaims<HeldTask>;
   /** The last loss of the connection that holds all tasks. */
@@ -90,7 +91,7 @@ export class LeaseKeeper {
     const { leaseEndsAtMs, leaseMs } = delivered;
     const lentMs = leaseMs ?? Math.max(1, leaseEndsAtMs - channel.serverNowMs());
     const held = new HeldTask(delivered, lentMs, holder);
-    held.after = this.#lastLoss;
+    held.holdSince(this.#lastLoss);
     this.#stamped(leaseEndsAtMs - lentMs, lentMs);
     this.#track(held);
     return held;
@@ -131,7 +132,8 @@ export class LeaseKeeper {
   /** Throws TrubaError LEASELOST if the task is not held; rejects with it if the node says so. */
   ack(held: HeldTask, result?: Uint8Array): Promise<void> {
     this.#mustBeHeld(held);
-    this.release(held, "acknowledged");
+    held.settle("acknowledged");
+    this.#untrack(held);
     if (result !== undefined) return this.#ackWithResult(held, result);
     // No other task is held or being settled, so waiting a turn would batch nothing.
     if (held.holder === undefined && this.#held.size === 0 && this.#batches.length === 0)
@@ -145,13 +147,20 @@ export class LeaseKeeper {
   /** Throws and rejects like {@link ack}. */
   nack(held: HeldTask, manner: NackFields = {}): Promise<void> {
     this.#mustBeHeld(held);
-    this.release(held, "given back");
+    held.settle("given back");
+    this.#untrack(held);
     const send = (): Promise<void> =>
       this.#add(this.#batchOf({ ...manner, verb: "queue.nack" }), held);
     return send().catch((error: unknown) => {
       if (!isDiskFull(error) || manner.dead === true) throw error;
       return this.#nackAfterPause(held, send);
     });
+  }
+
+  settleByGroup(held: HeldTask, fate: SettledFate): void {
+    held.settleByGroup(fate);
+    this.#untrack(held);
+    this.endWait(held);
   }
 
   /** Gives a task back uncounted, or marks it dead if its result could not be stored. */
@@ -174,7 +183,7 @@ export class LeaseKeeper {
       if (held.waitsForSpace) this.refuse(held);
       if (held.fate !== "held") continue;
       if (held.unstored !== undefined) this.#drop(held, deadBy(held.unstored.error));
-      else if (held.abandoned || (held.holder === undefined && hasConnection))
+      else if (held.use === "abandoned" || (held.holder === undefined && hasConnection))
         this.#drop(held, { reason });
     }
   }
@@ -192,11 +201,11 @@ export class LeaseKeeper {
       throw refusal;
     }
     if (held.waitsForSpace) return;
-    held.waitsForSpace = true;
+    held.beginWait();
     this.#waitingCount++;
     this.#track(held);
     // The task was not tracked while its acknowledgement was in flight.
-    const missed = held.after === this.#lastLoss ? undefined : this.#lastLoss?.reclaim;
+    const missed = held.heldSince === this.#lastLoss ? undefined : this.#lastLoss?.reclaim;
     if (missed !== undefined) this.#reclaim([held], missed);
     held.holder?.waitsChanged(1);
     if (held.onFull !== undefined) held.onFull(refusal);
@@ -208,7 +217,7 @@ export class LeaseKeeper {
 
   endWait(held: HeldTask): void {
     if (!held.waitsForSpace) return;
-    held.waitsForSpace = false;
+    held.endWait();
     this.#waitingCount--;
     if (held.fate === "acknowledged") this.#held.delete(held);
     held.holder?.waitsChanged(-1);
@@ -291,7 +300,8 @@ export class LeaseKeeper {
   }
 
   #drop(held: HeldTask, manner: NackFields): void {
-    this.release(held, "given back");
+    held.drop();
+    this.#untrack(held);
     if (this.isReclaiming(held)) return this.#nackLater([held], manner);
     this.#add(this.#batchOf({ ...manner, verb: "queue.nack" }), held).catch(() => {
       // The node requeues the task when its lease expires.
@@ -308,7 +318,7 @@ export class LeaseKeeper {
 
   #reclaim(tasks: readonly HeldTask[], send: SendReclaim): void {
     const { queue } = this;
-    for (const held of tasks) held.after = this.#lastLoss;
+    for (const held of tasks) held.holdSince(this.#lastLoss);
     const unclaimed = this.#reclaims.interrupt(tasks);
     while (unclaimed.length > 0) {
       const items = unclaimed.splice(0, limits.takeMaxCount);
@@ -395,10 +405,7 @@ export class LeaseKeeper {
     this.lose(held, leaseLost(this.queue, held, "its lease expired"));
   }
 
-  /** The task is settled, by this keeper or by an atomic group. */
-  release(held: HeldTask, fate: "acknowledged" | "given back"): void {
-    held.fate = fate;
-    // A group's response may arrive after its task was marked lost, which notified the holder.
+  #untrack(held: HeldTask): void {
     if (this.#held.delete(held)) held.leaveHolder();
   }
 
@@ -443,7 +450,7 @@ export class LeaseKeeper {
       this.#answer(manner, batch, response.lost, endsAtMs);
       if ("leaseEndsAtMs" in response) this.#stop(response.stopping);
       if (leaseMs !== undefined && endsAtMs > 0) {
-        for (const { held } of batch) held.extendedBy(leaseMs);
+        for (const { held } of batch) held.resetCountdown(leaseMs);
         this.#stamped(endsAtMs - leaseMs, leaseMs);
       }
     } catch (error) {
@@ -467,7 +474,7 @@ export class LeaseKeeper {
         reject(error);
         continue;
       }
-      if (leaseEndsAtMs > 0) held.leaseEndsAtMs = leaseEndsAtMs;
+      if (leaseEndsAtMs > 0) held.extendUntil(leaseEndsAtMs);
       resolve();
     }
   }
@@ -510,14 +517,13 @@ export class LeaseKeeper {
     for (const held of this.#held) {
       const leftMs = held.leaseEndsAtMs - nowMs;
       // The queue's partition may have another leader, whose time is ahead of the channel's.
-      held.seenMs ??= ownMs;
-      const leastMs = Math.min(leftMs, held.seenMs + held.grantedMs - ownMs);
-      const isKept = held.kept || held.waitsForSpace;
-      if (held.buffered && leastMs < held.leaseMs / 2) this.refuse(held);
+      const leastMs = Math.min(leftMs, held.countDown(ownMs));
+      const isKept = held.use === "running" || held.waitsForSpace;
+      if (held.use === "prefetched" && leastMs < held.leaseMs / 2) this.refuse(held);
       else if (leftMs <= 0 && !(isKept && hasStalled)) hasEnded = true;
       else if (held.unstored !== undefined && !isKept && leastMs < held.leaseMs / 4)
         this.#drop(held, deadBy(held.unstored.error));
-      else if (isKept && !held.extending && leastMs < (held.leaseMs * 2) / 3) this.#renew(held);
+      else if (isKept && !held.isRenewing && leastMs < (held.leaseMs * 2) / 3) this.#renew(held);
     }
     if (hasEnded) void this.#dropExpired();
   }
@@ -540,15 +546,13 @@ export class LeaseKeeper {
     this.#ending = false;
     const hasStalled = this.#hasStalled();
     for (const held of this.#held)
-      if (this.hasEnded(held) && !(hasStalled && held.extending)) this.#expire(held);
+      if (this.hasEnded(held) && !(hasStalled && held.isRenewing)) this.#expire(held);
   }
 
   #renew(held: HeldTask): void {
     if (held.fate !== "held" && !held.waitsForSpace) return;
-    held.extending = true;
-    const ended = (): void => {
-      held.extending = false;
-    };
+    held.beginRenewal();
+    const ended = (): void => held.endRenewal();
     const batch = this.#batchOf({ verb: "queue.extend", leaseMs: held.leaseMs });
     this.#add(batch, held).then(ended, ended);
   }

@@ -76,7 +76,7 @@ export class TaskFeed implements TaskHolder {
       if (!this.isClosed && this.#keeper.maybePostpone(this)) return undefined;
       this.#waiting.shift();
       if (held.fate !== "held") continue;
-      held.buffered = false;
+      held.take();
       this.#started++;
       if (!this.#keeper.hasEnded(held)) return held;
       // The lease has expired, so another consumer may already have the task.
@@ -86,7 +86,7 @@ export class TaskFeed implements TaskHolder {
   }
 
   gone(held: HeldTask): void {
-    if (!held.buffered) this.#started--;
+    if (held.use !== "prefetched") this.#started--;
     this.#subscription.giveBack(1);
   }
 

@@ -91,7 +91,7 @@ export class Task<Out> implements AsyncDisposable {
       const text = `result is ${bytes.length} bytes; the limit is ${limits.valueMaxBytes}`;
       throw new TrubaError("TOOLARGE", text);
     } catch (error) {
-      task.#held.unstored = { error };
+      task.#held.failToStore(error);
       throw error;
     }
   }

@@ -131,7 +131,7 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
 
   async #handle(held: HeldTask): Promise<void> {
     const { caller, keeper, results } = this.#parts;
-    held.kept = true;
+    held.beginHandler();
     const attempt = this.attempt([held]);
     const made = taskOf(held, keeper, this.#parts);
     const task = made instanceof Promise ? await made : made;
@@ -160,7 +160,7 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
     } finally {
       attempt.end();
       // If the handler's atomic group fails later, nobody settles the task. Its lease must expire.
-      held.kept = false;
+      held.endHandler();
       this.#activeCount--;
       this.#fill();
       this.#feed.handlersChanged();
