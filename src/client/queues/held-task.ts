@@ -6,7 +6,7 @@ import { assert } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { isFinalStop } from "../unknown-outcome.ts";
 import type { Placed } from "../../base/placed-set.ts";
-import type { DeliveredTask, Int64 } from "../../protocol/verbs/requests.ts";
+import type { DeliveredTask, Int64, Lease } from "../../protocol/verbs/requests.ts";
 import type { Loss } from "../../protocol/channel.ts";
 
 /** A settlement counts from its call, so the node's response can still change the fate. */
@@ -270,4 +270,12 @@ export class HeldTask implements Placed {
       cause: this.#lostBy,
     });
   }
+}
+
+export function leaseOf({ task, lease }: HeldTask): Lease {
+  return { task, lease };
+}
+
+export function leaseLost(queue: string, held: HeldTask, why: string): TrubaError {
+  return new TrubaError("LEASELOST", `task ${held.task} of queue "${queue}": ${why}`);
 }

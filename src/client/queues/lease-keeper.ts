@@ -1,47 +1,23 @@
 /**
- * Settles the tasks of one queue, batching the acks, nacks and extensions of each turn. It also
- * extends the leases of running tasks, returns tasks buffered too long, and signals lost leases.
+ * Holds a client's tasks of one queue from their delivery until they are settled or lost.
+ * `settlement-batches.ts` sends its requests, and `lease-renewal.ts` watches its leases.
+ *
  * If a full node refuses an acknowledgement, the task is kept until the node accepts it.
  * After a lost connection it reclaims the tasks. Settlements need no reclaim: they name a lease.
  */
-import type { Timer } from "../../base/time/clock.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { PlacedSet } from "../../base/placed-set.ts";
 import type { Notice } from "../../protocol/notice.ts";
 import { reasonOf, unstoredResult } from "../../protocol/reason.ts";
-import type { DeliveredTask, Lease, RequestOf } from "../../protocol/verbs/requests.ts";
+import type { DeliveredTask, Lease } from "../../protocol/verbs/requests.ts";
 import { type Caller, isDiskFull, isNodeFull, isUnstorable } from "../caller.ts";
 import type { Loss, SendReclaim } from "../../protocol/channel.ts";
 import { Reclaims } from "../reclaims.ts";
-import { HeldTask, type SettledFate, type TaskHolder } from "./held-task.ts";
+import { HeldTask, leaseLost, leaseOf, type SettledFate, type TaskHolder } from "./held-task.ts";
+import { LeaseRenewal } from "./lease-renewal.ts";
+import { type NackFields, SettlementBatches } from "./settlement-batches.ts";
 import { TaskEnds } from "./task-ends.ts";
-
-type SettleVerb = "queue.ack" | "queue.nack" | "queue.extend";
-
-export type NackFields = Omit<RequestOf<"queue.nack">, "queue" | "leases">;
-
-/** The fields shared by all settlements of one request. */
-interface Manner extends NackFields {
-  readonly verb: SettleVerb;
-  readonly result?: Uint8Array;
-  readonly leaseMs?: number;
-}
-
-interface Settlement {
-  readonly held: HeldTask;
-  readonly resolve: () => void;
-  readonly reject: (error: unknown) => void;
-}
-
-interface SettlementBatch {
-  readonly manner: Manner;
-  readonly settlements: Settlement[];
-}
-
-const acknowledge: Manner = { verb: "queue.ack" };
-const bareDeath: Manner = { verb: "queue.nack", dead: true };
-const checkMinMs = 10;
 
 export class LeaseKeeper {
   readonly queue: string;
@@ -51,24 +27,11 @@ export class LeaseKeeper {
   onStop = (held: HeldTask): unknown =>
     held.use === "prefetched" ? this.refuse(held) : held.stop(this.queue);
   readonly #held = new PlacedSet<HeldTask>();
+  readonly #batches: SettlementBatches;
+  readonly #renewal: LeaseRenewal;
   readonly #reclaims: Reclaims<HeldTask>;
   /** The last loss of the connection that holds all tasks. */
   #lastLoss: Loss | undefined;
-  /** The batches of the current event loop turn. */
-  #batches: SettlementBatch[] = [];
-  #acks: SettlementBatch | undefined;
-  /** Log time in this turn. */
-  #turnMs = 0;
-  #inFlight = 0;
-  #idle: (() => void)[] = [];
-  #watch: Timer | undefined;
-  /** When {@link #watch} is due, by the monotonic clock. */
-  #checkDueMs = Infinity;
-  /** The holders that start no task until the overdue check is done. */
-  readonly #postponed = new Set<TaskHolder>();
-  /** True while the node is asked for its time, because leases appear to have expired. */
-  #ending = false;
-  #shortestLeaseMs = Infinity;
   #isClosing = false;
   /** The number of tasks that wait for a full node. */
   #waitingCount = 0;
@@ -78,11 +41,22 @@ export class LeaseKeeper {
     this.queue = queue;
     this.#reclaims = new Reclaims(caller);
     this.ends = new TaskEnds(caller, queue);
-    caller.channel.onTimeJump?.(() => this.#checkLeases());
+    this.#batches = new SettlementBatches(caller, queue, {
+      lost: (held, error) => this.lose(held, error),
+      stopping: (tasks) => this.#stop(tasks),
+      extended: (endsAtMs, leaseMs) => this.#renewal.noteGrant(endsAtMs, leaseMs),
+      ackRefused: (held, refusal, repeat) => this.#ackWhenAccepted(held, refusal, repeat),
+    });
+    this.#renewal = new LeaseRenewal(caller, this.#held, {
+      extend: (held) => this.#batches.extend(held, held.leaseMs),
+      refuse: (held) => this.refuse(held),
+      markDead: (held, error) => this.#drop(held, deadBy(error)),
+      expire: (held) => this.lose(held, leaseLost(queue, held, "its lease expired")),
+    });
   }
 
   get isIdle(): boolean {
-    return this.#held.size + this.#inFlight + this.#batches.length === 0;
+    return this.#held.size === 0 && this.#batches.isIdle;
   }
 
   /** Starts tracking a task that was delivered to this client. */
@@ -92,41 +66,19 @@ export class LeaseKeeper {
     const lentMs = leaseMs ?? Math.max(1, leaseEndsAtMs - channel.serverNowMs());
     const held = new HeldTask(delivered, lentMs, holder);
     held.holdSince(this.#lastLoss);
-    this.#stamped(leaseEndsAtMs - lentMs, lentMs);
+    this.#renewal.noteGrant(leaseEndsAtMs, lentMs);
     this.#track(held);
     return held;
   }
 
-  #track(held: HeldTask): void {
-    this.#held.add(held);
-    if (held.leaseMs < this.#shortestLeaseMs) {
-      this.#shortestLeaseMs = held.leaseMs;
-      this.#watch?.cancel();
-      this.#watch = undefined;
-    }
-    this.#scheduleCheck();
-  }
-
-  /** Whether the lease has ended by estimated log time. Such a task must not be handed out. */
+  /** See {@link LeaseRenewal.hasEnded}. */
   hasEnded(held: HeldTask): boolean {
-    return held.leaseEndsAtMs <= this.caller.channel.serverNowMs();
+    return this.#renewal.hasEnded(held);
   }
 
-  /**
-   * Returns true if the holder must not start another task yet. Synchronous handlers would
-   * otherwise follow each other without a turn of the event loop, so that no acknowledgement is
-   * sent in time.
-   */
+  /** See {@link LeaseRenewal.maybePostpone}. */
   maybePostpone(holder: TaskHolder): boolean {
-    if (this.#postponed.has(holder)) return true;
-    const { clock } = this.caller;
-    if (clock.monotonicMs() - this.#checkDueMs < this.#checkEveryMs) return false;
-    this.#postponed.add(holder);
-    clock.after(checkMinMs, () => {
-      this.#postponed.delete(holder);
-      holder.mayStart();
-    });
-    return true;
+    return this.#renewal.maybePostpone(holder);
   }
 
   /** Throws TrubaError LEASELOST if the task is not held; rejects with it if the node says so. */
@@ -135,13 +87,8 @@ export class LeaseKeeper {
     held.settle("acknowledged");
     this.#untrack(held);
     if (result !== undefined) return this.#ackWithResult(held, result);
-    // No other task is held or being settled, so waiting a turn would batch nothing.
-    if (held.holder === undefined && this.#held.size === 0 && this.#batches.length === 0)
-      return new Promise(
-        (resolve, reject) => void this.#sendPart(acknowledge, [{ held, resolve, reject }]),
-      );
-    if (this.#acks === undefined) this.#acks = this.#open(acknowledge);
-    return this.#add(this.#acks, held);
+    const isLast = held.holder === undefined && this.#held.size === 0;
+    return isLast ? this.#batches.ackLast(held) : this.#batches.ack(held);
   }
 
   /** Throws and rejects like {@link ack}. */
@@ -149,8 +96,7 @@ export class LeaseKeeper {
     this.#mustBeHeld(held);
     held.settle("given back");
     this.#untrack(held);
-    const send = (): Promise<void> =>
-      this.#add(this.#batchOf({ ...manner, verb: "queue.nack" }), held);
+    const send = (): Promise<void> => this.#batches.nack(held, manner);
     return send().catch((error: unknown) => {
       if (!isDiskFull(error) || manner.dead === true) throw error;
       return this.#nackAfterPause(held, send);
@@ -234,7 +180,7 @@ export class LeaseKeeper {
   /** Renews the lease. Throws and rejects like {@link ack}. */
   extend(held: HeldTask, leaseMs: number): Promise<void> {
     this.#mustBeHeld(held);
-    return this.#add(this.#batchOf({ verb: "queue.extend", leaseMs }), held);
+    return this.#batches.extend(held, leaseMs);
   }
 
   /** Rejects with TrubaError LEASELOST if the task is not held. A full node drops the report. */
@@ -283,13 +229,12 @@ export class LeaseKeeper {
   /** Marks all held tasks as lost, because the client is closed or the node has failed. */
   loseAll(error: Error): void {
     for (const held of this.#held) this.lose(held, error);
-    this.#watch?.cancel();
+    this.#renewal.stop();
   }
 
   /** Resolves when every pending settlement has its response. */
   settled(): Promise<void> {
-    if (this.#inFlight === 0 && this.#batches.length === 0) return Promise.resolve();
-    return new Promise((resolve) => void this.#idle.push(resolve));
+    return this.#batches.settled();
   }
 
   #stop(tasks: readonly number[] | undefined): void {
@@ -303,7 +248,7 @@ export class LeaseKeeper {
     held.drop();
     this.#untrack(held);
     if (this.isReclaiming(held)) return this.#nackLater([held], manner);
-    this.#add(this.#batchOf({ ...manner, verb: "queue.nack" }), held).catch(() => {
+    this.#batches.nack(held, manner).catch(() => {
       // The node requeues the task when its lease expires.
     });
   }
@@ -349,7 +294,7 @@ export class LeaseKeeper {
   /** If the result can never be stored, marks the task dead so that its work is not repeated. */
   async #ackWithResult(held: HeldTask, result: Uint8Array): Promise<void> {
     try {
-      await this.#add(this.#open({ ...acknowledge, result }), held);
+      await this.#batches.ackWithResult(held, result);
     } catch (error) {
       if (held.fate === "acknowledged" && isUnstorable(error)) this.#drop(held, deadBy(error));
       throw error;
@@ -357,8 +302,11 @@ export class LeaseKeeper {
   }
 
   /** Repeats an acknowledgement that a full node has refused. */
-  async #ackWhenAccepted(held: HeldTask, manner: Manner, refusal: unknown): Promise<void> {
-    const ack = (): Promise<void> => this.#add(this.#batchOf(manner), held);
+  async #ackWhenAccepted(
+    held: HeldTask,
+    refusal: unknown,
+    ack: () => Promise<void>,
+  ): Promise<void> {
     try {
       this.keepWaiting(held, refusal);
       await this.caller.whileFull(ack, (error) => this.keepWaiting(held, error), held);
@@ -388,208 +336,20 @@ export class LeaseKeeper {
   }
 
   #mustBeHeld(held: HeldTask): void {
-    // Read the time once for all settlements of a turn.
-    if (this.#batches.length === 0) this.#turnMs = this.caller.channel.serverNowMs();
-    const hasEnded = held.fate === "held" && held.leaseEndsAtMs <= this.#turnMs;
-    // If log time is only an estimate, let the node decide.
-    if (hasEnded && !this.#hasStalled() && this.caller.channel.askTime === undefined)
-      this.#expire(held);
+    this.#renewal.expireIfCertain(held, this.#batches.readTurnMs());
     held.mustBeHeld(this.queue);
   }
 
-  #hasStalled(): boolean {
-    return this.caller.stalls.noteCheck(this.#checkDueMs, this.#shortestLeaseMs);
-  }
-
-  #expire(held: HeldTask): void {
-    this.lose(held, leaseLost(this.queue, held, "its lease expired"));
+  #track(held: HeldTask): void {
+    this.#held.add(held);
+    this.#renewal.watch(held);
   }
 
   #untrack(held: HeldTask): void {
     if (this.#held.delete(held)) held.leaveHolder();
   }
-
-  #batchOf(manner: Manner): SettlementBatch {
-    for (const batch of this.#batches) if (sameManner(batch.manner, manner)) return batch;
-    return this.#open(manner);
-  }
-
-  #open(manner: Manner): SettlementBatch {
-    const batch: SettlementBatch = { manner, settlements: [] };
-    if (this.#batches.length === 0) this.caller.clock.soon(() => this.#send());
-    this.#batches.push(batch);
-    return batch;
-  }
-
-  #add(batch: SettlementBatch, held: HeldTask): Promise<void> {
-    return new Promise((resolve, reject) => {
-      batch.settlements.push({ held, resolve, reject });
-      // After a stall, the request must reach the node before its timers fire.
-      if (held.leaseEndsAtMs <= this.#turnMs) this.#send();
-    });
-  }
-
-  #send(): void {
-    const batches = this.#batches;
-    this.#batches = [];
-    this.#acks = undefined;
-    for (const { manner, settlements } of batches)
-      for (let at = 0; at < settlements.length; at += limits.takeMaxCount)
-        void this.#sendPart(manner, settlements.slice(at, at + limits.takeMaxCount));
-  }
-
-  async #sendPart(manner: Manner, batch: readonly Settlement[]): Promise<void> {
-    const { verb, leaseMs } = manner;
-    const leases: Lease[] = batch.map(({ held }) => leaseOf(held));
-    const plain = { queue: this.queue, leases };
-    this.#inFlight++;
-    try {
-      const request = manner === acknowledge ? plain : { ...plain, ...fieldsOf(manner) };
-      const response = await this.caller.call(verb, request);
-      const endsAtMs = "leaseEndsAtMs" in response ? response.leaseEndsAtMs : 0;
-      this.#answer(manner, batch, response.lost, endsAtMs);
-      if ("leaseEndsAtMs" in response) this.#stop(response.stopping);
-      if (leaseMs !== undefined && endsAtMs > 0) {
-        for (const { held } of batch) held.resetCountdown(leaseMs);
-        this.#stamped(endsAtMs - leaseMs, leaseMs);
-      }
-    } catch (error) {
-      this.#fail(manner, batch, error);
-    }
-    if (--this.#inFlight > 0 || this.#batches.length > 0) return;
-    while (this.#idle.length > 0) this.#idle.shift()?.();
-  }
-
-  #answer(
-    manner: Manner,
-    batch: readonly Settlement[],
-    lostTasks: readonly number[],
-    leaseEndsAtMs: number,
-  ): void {
-    const lost = lostTasks.length === 0 ? undefined : new Set(lostTasks);
-    for (const { held, resolve, reject } of batch) {
-      if (lost?.has(held.task) === true) {
-        const error = leaseLost(this.queue, held, "its lease was lost");
-        if (meansLoss(manner, held)) this.lose(held, error);
-        reject(error);
-        continue;
-      }
-      if (leaseEndsAtMs > 0) held.extendUntil(leaseEndsAtMs);
-      resolve();
-    }
-  }
-
-  #fail(manner: Manner, batch: readonly Settlement[], error: unknown): void {
-    const mustWait = manner.verb === "queue.ack" && isNodeFull(error);
-    const isLost = error instanceof TrubaError && error.code === "LEASELOST";
-    for (const { held, resolve, reject } of batch) {
-      if (isLost && meansLoss(manner, held)) this.lose(held, error);
-      // A dead task must not run again, so only its reason is given up.
-      if (manner.dead === true && !sameManner(manner, bareDeath) && isDiskFull(error))
-        this.#add(this.#batchOf(bareDeath), held).then(resolve, reject);
-      else if (!mustWait || held.waitsForSpace) reject(error);
-      else this.#ackWhenAccepted(held, manner, error).then(resolve, reject);
-    }
-  }
-
-  get #checkEveryMs(): number {
-    return Math.min(1_000, Math.max(checkMinMs, this.#shortestLeaseMs / 10));
-  }
-
-  #scheduleCheck(): void {
-    if (this.#watch !== undefined || this.#held.size === 0) return;
-    this.#checkDueMs = this.caller.clock.monotonicMs() + this.#checkEveryMs;
-    this.#watch = this.caller.clock.after(this.#checkEveryMs, () => {
-      this.#watch = undefined;
-      this.#checkLeases();
-      this.#checkDueMs = Infinity;
-      if (this.#held.size === 0) this.#shortestLeaseMs = Infinity;
-      this.#scheduleCheck();
-    });
-  }
-
-  #checkLeases(): void {
-    const { channel } = this.caller;
-    const nowMs = channel.serverNowMs();
-    const ownMs = this.caller.clock.monotonicMs();
-    const hasStalled = this.#hasStalled();
-    let hasEnded = false;
-    for (const held of this.#held) {
-      const leftMs = held.leaseEndsAtMs - nowMs;
-      // The queue's partition may have another leader, whose time is ahead of the channel's.
-      const leastMs = Math.min(leftMs, held.countDown(ownMs));
-      const isKept = held.use === "running" || held.waitsForSpace;
-      if (held.use === "prefetched" && leastMs < held.leaseMs / 2) this.refuse(held);
-      else if (leftMs <= 0 && !(isKept && hasStalled)) hasEnded = true;
-      else if (held.unstored !== undefined && !isKept && leastMs < held.leaseMs / 4)
-        this.#drop(held, deadBy(held.unstored.error));
-      else if (isKept && !held.isRenewing && leastMs < (held.leaseMs * 2) / 3) this.#renew(held);
-    }
-    if (hasEnded) void this.#dropExpired();
-  }
-
-  /**
-   * A lease began at `stampMs`. If that is well ahead of the local estimate, the extension would
-   * come too late, so the node is asked for its time.
-   */
-  #stamped(stampMs: number, leaseMs: number): void {
-    const { channel } = this.caller;
-    if (channel.askTime === undefined) return;
-    if (stampMs > channel.serverNowMs() + leaseMs / 8) void this.#dropExpired();
-  }
-
-  /** Drops expired leases. Asks the node's time first, since the local clock may have jumped. */
-  async #dropExpired(): Promise<void> {
-    if (this.#ending) return;
-    this.#ending = true;
-    await this.caller.channel.askTime?.();
-    this.#ending = false;
-    const hasStalled = this.#hasStalled();
-    for (const held of this.#held)
-      if (this.hasEnded(held) && !(hasStalled && held.isRenewing)) this.#expire(held);
-  }
-
-  #renew(held: HeldTask): void {
-    if (held.fate !== "held" && !held.waitsForSpace) return;
-    held.beginRenewal();
-    const ended = (): void => held.endRenewal();
-    const batch = this.#batchOf({ verb: "queue.extend", leaseMs: held.leaseMs });
-    this.#add(batch, held).then(ended, ended);
-  }
-}
-
-function leaseOf({ task, lease }: HeldTask): Lease {
-  return { task, lease };
 }
 
 function deadBy(error: unknown): NackFields {
   return { dead: true, reason: `${unstoredResult}: ${reasonOf(error)}` };
-}
-
-/** The extension of a waiting task may follow its acknowledgement, and then finds no lease. */
-function meansLoss({ verb }: Manner, held: HeldTask): boolean {
-  return verb !== "queue.extend" || held.fate === "held";
-}
-
-function leaseLost(queue: string, held: HeldTask, why: string): TrubaError {
-  return new TrubaError("LEASELOST", `task ${held.task} of queue "${queue}": ${why}`);
-}
-
-function fieldsOf(manner: Manner): Omit<Manner, "verb"> {
-  const { verb: _, ...fields } = manner;
-  return fields;
-}
-
-function sameManner(a: Manner, b: Manner): boolean {
-  return (
-    a.verb === b.verb &&
-    a.result === b.result &&
-    a.delayMs === b.delayMs &&
-    a.uncounted === b.uncounted &&
-    a.reason === b.reason &&
-    a.stack === b.stack &&
-    a.traits === b.traits &&
-    a.dead === b.dead &&
-    a.leaseMs === b.leaseMs
-  );
 }

@@ -9,7 +9,8 @@ import { givenRequest } from "../given-request.ts";
 import type { HeldTask } from "./held-task.ts";
 import { jsonText } from "../json-value.ts";
 import { type NamesOf, optionsOf } from "../options.ts";
-import type { NackFields, LeaseKeeper } from "./lease-keeper.ts";
+import type { LeaseKeeper } from "./lease-keeper.ts";
+import type { NackFields } from "./settlement-batches.ts";
 import { jsonOf, rawValues, textOf, type ValueCodec } from "../values.ts";
 import { traitsOf } from "../error-traits.ts";
 

@@ -7,7 +7,8 @@ import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { VirtualClock } from "../../../src/base/time/virtual-clock.ts";
 import { Caller } from "../../../src/client/caller.ts";
 import type { Channel, SendReclaim } from "../../../src/protocol/channel.ts";
-import { LeaseKeeper, type NackFields } from "../../../src/client/queues/lease-keeper.ts";
+import { LeaseKeeper } from "../../../src/client/queues/lease-keeper.ts";
+import type { NackFields } from "../../../src/client/queues/settlement-batches.ts";
 import type { DeliveredTask, Lease } from "../../../src/protocol/verbs/requests.ts";
 import { pluck } from "../../support/checks.ts";
 

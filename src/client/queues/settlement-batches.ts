@@ -1,0 +1,214 @@
+/**
+ * Sends the acks, nacks and extensions of one queue. Those of one event loop turn share a request
+ * if all their fields are equal. Each gets its own outcome, since a response lists the lost leases.
+ */
+import { TrubaError } from "../../base/errors.ts";
+import { limits } from "../../base/limits.ts";
+import type { Lease, RequestOf } from "../../protocol/verbs/requests.ts";
+import { type Caller, isDiskFull, isNodeFull } from "../caller.ts";
+import { type HeldTask, leaseLost, leaseOf } from "./held-task.ts";
+
+type SettleVerb = "queue.ack" | "queue.nack" | "queue.extend";
+
+export type NackFields = Omit<RequestOf<"queue.nack">, "queue" | "leases">;
+
+/** Receives what the responses mean for the held tasks. */
+interface SettlementListener {
+  lost(held: HeldTask, error: Error): void;
+  /** Their workflow runs are stopping these tasks. */
+  stopping(tasks: readonly number[] | undefined): void;
+  extended(leaseEndsAtMs: number, leaseMs: number): void;
+  /** A full node has refused an acknowledgement. The returned promise becomes its outcome. */
+  ackRefused(held: HeldTask, refusal: unknown, repeat: () => Promise<void>): Promise<void>;
+}
+
+/** The fields shared by all settlements of one request. */
+interface Manner extends NackFields {
+  readonly verb: SettleVerb;
+  readonly result?: Uint8Array;
+  readonly leaseMs?: number;
+}
+
+interface Settlement {
+  readonly held: HeldTask;
+  readonly resolve: () => void;
+  readonly reject: (error: unknown) => void;
+}
+
+interface SettlementBatch {
+  readonly manner: Manner;
+  readonly settlements: Settlement[];
+}
+
+const acknowledge: Manner = { verb: "queue.ack" };
+const bareDeath: Manner = { verb: "queue.nack", dead: true };
+
+export class SettlementBatches {
+  readonly #caller: Caller;
+  readonly #queue: string;
+  readonly #listener: SettlementListener;
+  /** The batches of the current event loop turn. */
+  #batches: SettlementBatch[] = [];
+  #acks: SettlementBatch | undefined;
+  /** Log time in this turn. */
+  #turnMs = 0;
+  #inFlight = 0;
+  #idle: (() => void)[] = [];
+
+  constructor(caller: Caller, queue: string, listener: SettlementListener) {
+    this.#caller = caller;
+    this.#queue = queue;
+    this.#listener = listener;
+  }
+
+  get isIdle(): boolean {
+    return this.#inFlight === 0 && this.#batches.length === 0;
+  }
+
+  /** Returns the log time, which is read once for all settlements of a turn. */
+  readTurnMs(): number {
+    if (this.#batches.length === 0) this.#turnMs = this.#caller.channel.serverNowMs();
+    return this.#turnMs;
+  }
+
+  ack(held: HeldTask): Promise<void> {
+    this.#acks ??= this.#open(acknowledge);
+    return this.#add(this.#acks, held);
+  }
+
+  /** For a task that no other can follow in this turn, so that waiting would batch nothing. */
+  ackLast(held: HeldTask): Promise<void> {
+    if (this.#batches.length > 0) return this.ack(held);
+    return new Promise(
+      (resolve, reject) => void this.#sendPart(acknowledge, [{ held, resolve, reject }]),
+    );
+  }
+
+  ackWithResult(held: HeldTask, result: Uint8Array): Promise<void> {
+    return this.#add(this.#open({ ...acknowledge, result }), held);
+  }
+
+  nack(held: HeldTask, fields: NackFields): Promise<void> {
+    return this.#add(this.#batchOf({ ...fields, verb: "queue.nack" }), held);
+  }
+
+  extend(held: HeldTask, leaseMs: number): Promise<void> {
+    return this.#add(this.#batchOf({ verb: "queue.extend", leaseMs }), held);
+  }
+
+  /** Resolves when every pending settlement has its response. */
+  settled(): Promise<void> {
+    if (this.isIdle) return Promise.resolve();
+    return new Promise((resolve) => void this.#idle.push(resolve));
+  }
+
+  #batchOf(manner: Manner): SettlementBatch {
+    for (const batch of this.#batches) if (sameManner(batch.manner, manner)) return batch;
+    return this.#open(manner);
+  }
+
+  #open(manner: Manner): SettlementBatch {
+    const batch: SettlementBatch = { manner, settlements: [] };
+    if (this.#batches.length === 0) this.#caller.clock.soon(() => this.#send());
+    this.#batches.push(batch);
+    return batch;
+  }
+
+  #add(batch: SettlementBatch, held: HeldTask): Promise<void> {
+    return new Promise((resolve, reject) => {
+      batch.settlements.push({ held, resolve, reject });
+      // After a stall, the request must reach the node before its timers fire.
+      if (held.leaseEndsAtMs <= this.#turnMs) this.#send();
+    });
+  }
+
+  #send(): void {
+    const batches = this.#batches;
+    this.#batches = [];
+    this.#acks = undefined;
+    for (const { manner, settlements } of batches)
+      for (let at = 0; at < settlements.length; at += limits.takeMaxCount)
+        void this.#sendPart(manner, settlements.slice(at, at + limits.takeMaxCount));
+  }
+
+  async #sendPart(manner: Manner, batch: readonly Settlement[]): Promise<void> {
+    const { verb, leaseMs } = manner;
+    const leases: Lease[] = batch.map(({ held }) => leaseOf(held));
+    const plain = { queue: this.#queue, leases };
+    this.#inFlight++;
+    try {
+      const request = manner === acknowledge ? plain : { ...plain, ...fieldsOf(manner) };
+      const response = await this.#caller.call(verb, request);
+      const endsAtMs = "leaseEndsAtMs" in response ? response.leaseEndsAtMs : 0;
+      this.#answer(manner, batch, response.lost, endsAtMs);
+      if ("leaseEndsAtMs" in response) this.#listener.stopping(response.stopping);
+      if (leaseMs !== undefined && endsAtMs > 0) {
+        for (const { held } of batch) held.resetCountdown(leaseMs);
+        this.#listener.extended(endsAtMs, leaseMs);
+      }
+    } catch (error) {
+      this.#fail(manner, batch, error);
+    }
+    if (--this.#inFlight > 0 || this.#batches.length > 0) return;
+    while (this.#idle.length > 0) this.#idle.shift()?.();
+  }
+
+  #answer(
+    manner: Manner,
+    batch: readonly Settlement[],
+    lostTasks: readonly number[],
+    leaseEndsAtMs: number,
+  ): void {
+    const lost = lostTasks.length === 0 ? undefined : new Set(lostTasks);
+    for (const { held, resolve, reject } of batch) {
+      if (lost?.has(held.task) === true) {
+        const error = leaseLost(this.#queue, held, "its lease was lost");
+        if (meansLoss(manner, held)) this.#listener.lost(held, error);
+        reject(error);
+        continue;
+      }
+      if (leaseEndsAtMs > 0) held.extendUntil(leaseEndsAtMs);
+      resolve();
+    }
+  }
+
+  #fail(manner: Manner, batch: readonly Settlement[], error: unknown): void {
+    const mustWait = manner.verb === "queue.ack" && isNodeFull(error);
+    const isLost = error instanceof TrubaError && error.code === "LEASELOST";
+    for (const { held, resolve, reject } of batch) {
+      if (isLost && meansLoss(manner, held)) this.#listener.lost(held, error);
+      // A dead task must not run again, so only its reason is given up.
+      if (manner.dead === true && !sameManner(manner, bareDeath) && isDiskFull(error))
+        this.#add(this.#batchOf(bareDeath), held).then(resolve, reject);
+      else if (!mustWait || held.waitsForSpace) reject(error);
+      else {
+        const repeat = (): Promise<void> => this.#add(this.#batchOf(manner), held);
+        this.#listener.ackRefused(held, error, repeat).then(resolve, reject);
+      }
+    }
+  }
+}
+
+/** The extension of a waiting task may follow its acknowledgement, and then finds no lease. */
+function meansLoss({ verb }: Manner, held: HeldTask): boolean {
+  return verb !== "queue.extend" || held.fate === "held";
+}
+
+function fieldsOf(manner: Manner): Omit<Manner, "verb"> {
+  const { verb: _, ...fields } = manner;
+  return fields;
+}
+
+function sameManner(a: Manner, b: Manner): boolean {
+  return (
+    a.verb === b.verb &&
+    a.result === b.result &&
+    a.delayMs === b.delayMs &&
+    a.uncounted === b.uncounted &&
+    a.reason === b.reason &&
+    a.stack === b.stack &&
+    a.traits === b.traits &&
+    a.dead === b.dead &&
+    a.leaseMs === b.leaseMs
+  );
+}
