@@ -6,7 +6,7 @@ import type { StoredResponse } from "../protocol/results/session-results.ts";
 import type { RequestOf, ResponseOf, SessionHandle, Verb } from "../protocol/verbs/requests.ts";
 import type { QueueDefinition, RecordDefinition, SessionDefinition } from "./definitions.ts";
 import { delayMsOf, type Duration, optionalDelayMs } from "./duration.ts";
-import { isSessionLoss, type SessionKeeper } from "./sessions/held-session.ts";
+import { isSessionLoss, type SessionKeeper } from "./sessions/session-keeper.ts";
 import { nameGiven, optionsOf } from "./options.ts";
 import {
   type Pushed,

@@ -28,7 +28,7 @@ import {
   Later,
   type RecordOne,
 } from "./group-operations.ts";
-import type { SessionKeeper } from "./sessions/held-session.ts";
+import type { SessionKeeper } from "./sessions/session-keeper.ts";
 import { functionGiven, optionsOf } from "./options.ts";
 import type { Session } from "./sessions/session.ts";
 import { ackNames, type AckOptions, nackFields, type NackOptions, Task } from "./queues/task.ts";

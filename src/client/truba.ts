@@ -36,7 +36,7 @@ import { anyJson, type DocumentValues, schemaValues } from "./documents/document
 import { type Duration, durationMs } from "./duration.ts";
 import type { Running } from "./feed-reader.ts";
 import { Group, type Synchronous } from "./group.ts";
-import { SessionKeeper } from "./sessions/held-session.ts";
+import { SessionKeeper } from "./sessions/session-keeper.ts";
 import { LeaseKeeper } from "./queues/lease-keeper.ts";
 import { nameGiven, type NamesOf, optionsOf } from "./options.ts";
 import { Queue } from "./queues/queue.ts";

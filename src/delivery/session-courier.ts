@@ -5,12 +5,12 @@
 import { TrubaError } from "../base/errors.ts";
 import type { Caller } from "../client/caller.ts";
 import type { Subscription, SubscriptionSink } from "../protocol/channel.ts";
+import type { HeldSession } from "../client/sessions/held-session.ts";
 import {
-  type HeldSession,
   repeatsUsedUp,
   SessionKeeper,
   heartbeatsPerSilence,
-} from "../client/sessions/held-session.ts";
+} from "../client/sessions/session-keeper.ts";
 import { Unstored } from "../client/sessions/next-operation.ts";
 import { reasonOf } from "../protocol/reason.ts";
 import type { DeliveredSession, WaitingSignal } from "../protocol/verbs/requests.ts";

@@ -4,7 +4,8 @@
 import type { DeliveredSession } from "../../protocol/verbs/requests.ts";
 import type { Running } from "../feed-reader.ts";
 import { HandlerPool, type PoolOptions } from "../handler-pool.ts";
-import { type HeldSession, type SessionKeeper, heartbeatsPerSilence } from "./held-session.ts";
+import type { HeldSession } from "./held-session.ts";
+import { type SessionKeeper, heartbeatsPerSilence } from "./session-keeper.ts";
 import { LastingSubscription } from "../lasting-subscription.ts";
 
 export interface SessionPoolParts {

@@ -5,7 +5,8 @@ import type { StoredResponse } from "../../protocol/results/session-results.ts";
 import type { WaitingSignal } from "../../protocol/verbs/requests.ts";
 import { writeNames, type WriteOptions } from "../caller.ts";
 import { delayMsOf, type Duration, optionalDelayMs } from "../duration.ts";
-import type { HeldSession, SessionKeeper } from "./held-session.ts";
+import type { HeldSession } from "./held-session.ts";
+import type { SessionKeeper } from "./session-keeper.ts";
 import { optionsOf } from "../options.ts";
 import { attempted, type ValueCodec, withField } from "../values.ts";
 

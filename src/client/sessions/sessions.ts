@@ -23,7 +23,7 @@ import type { SessionDefinition } from "../definitions.ts";
 import { type Duration, optionalDelayMs } from "../duration.ts";
 import type { Running } from "../feed-reader.ts";
 import { handleNames, type HandleOptions, Handling, type SessionHandler } from "./handling.ts";
-import type { SessionKeeper } from "./held-session.ts";
+import type { SessionKeeper } from "./session-keeper.ts";
 import { handlerGiven, nameGiven, type NamesOf, optionsOf } from "../options.ts";
 import { Schedules } from "../schedules.ts";
 import { Session, type SessionSignal } from "./session.ts";

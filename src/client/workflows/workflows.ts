@@ -24,7 +24,7 @@ import {
 import { type Duration, optionalMs } from "../duration.ts";
 import type { Running } from "../feed-reader.ts";
 import { jsonText } from "../json-value.ts";
-import type { SessionKeeper } from "../sessions/held-session.ts";
+import type { SessionKeeper } from "../sessions/session-keeper.ts";
 import { handlerGiven, nameGiven, optionsOf } from "../options.ts";
 import { readWithRetry, waitMs } from "../queues/queue-events.ts";
 import { Schedules } from "../schedules.ts";

@@ -12,7 +12,7 @@ import type { CallEvent } from "../../../protocol/workflow-history.ts";
 import { isNodeFull, isTriedAgain } from "../../caller.ts";
 import { refusalOf } from "../../group.ts";
 import { withLibraryAdvice } from "../../library-advice.ts";
-import { isSessionLoss, type SessionKeeper } from "../../sessions/held-session.ts";
+import { isSessionLoss, type SessionKeeper } from "../../sessions/session-keeper.ts";
 import { Unstored } from "../../sessions/next-operation.ts";
 import { placeOfAtomic } from "../../resp/request-place.ts";
 import { requestsOfAtomic } from "./call-inputs.ts";

@@ -6,7 +6,7 @@ import { isBytes } from "../../../base/realm.ts";
 import type { AnyRequest, RequestOf } from "../../../protocol/verbs/requests.ts";
 import { type HistoryEvent, keyOfCall } from "../../../protocol/workflow-history.ts";
 import { Group } from "../../group.ts";
-import type { SessionKeeper } from "../../sessions/held-session.ts";
+import type { SessionKeeper } from "../../sessions/session-keeper.ts";
 import type { Ask, AtomicAsk, ChildAsk, TaskAsk } from "./calls.ts";
 import { startRequest } from "../definition.ts";
 

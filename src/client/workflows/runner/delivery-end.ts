@@ -18,7 +18,8 @@ import type { WorkflowSettings } from "../../../protocol/results/workflow-result
 import { isOpenRun } from "../../../protocol/verbs/workflow-verbs.ts";
 import type { Abortable, Attempt } from "../../attempt.ts";
 import { refusalOf } from "../../group.ts";
-import type { HeldSession, SessionKeeper } from "../../sessions/held-session.ts";
+import type { HeldSession } from "../../sessions/held-session.ts";
+import type { SessionKeeper } from "../../sessions/session-keeper.ts";
 import { Unstored } from "../../sessions/next-operation.ts";
 import { callText } from "./calls.ts";
 import type { WorkflowFunction } from "../context.ts";

@@ -10,7 +10,8 @@
  */
 import { limits } from "../../../base/limits.ts";
 import { delay, type Timer } from "../../../base/time/clock.ts";
-import type { HeldSession, SessionKeeper } from "../../sessions/held-session.ts";
+import type { HeldSession } from "../../sessions/held-session.ts";
+import type { SessionKeeper } from "../../sessions/session-keeper.ts";
 
 interface Delivery {
   isDraining: boolean;

@@ -15,7 +15,8 @@ import type {
 import type { RunningStep } from "../../../protocol/results/workflow-results.ts";
 import type { DeliveredRun, RunSignal } from "../../../protocol/verbs/workflow-verbs.ts";
 import { type Caller, refusedCode } from "../../caller.ts";
-import type { HeldSession, SessionKeeper } from "../../sessions/held-session.ts";
+import type { HeldSession } from "../../sessions/held-session.ts";
+import type { SessionKeeper } from "../../sessions/session-keeper.ts";
 import { Unstored } from "../../sessions/next-operation.ts";
 import { type Slice, type Unwritten, UnwrittenEntries } from "./unwritten.ts";
 

@@ -1,0 +1,410 @@
+/** The sessions that a client holds: keeps those being handled alive, and signals their loss. */
+import type { Timer } from "../../base/time/clock.ts";
+import { TrubaError } from "../../base/errors.ts";
+import { present } from "../../base/present.ts";
+import type { Notice } from "../../protocol/notice.ts";
+import { reasonOf } from "../../protocol/reason.ts";
+import type { StoredResponse } from "../../protocol/results/session-results.ts";
+import type {
+  AnyRequest,
+  DeliveredSession,
+  RequestOf,
+  ResponseOf,
+  SessionHandle,
+  VerbOf,
+} from "../../protocol/verbs/requests.ts";
+import {
+  type Caller,
+  isDiskFull,
+  isUnstorable,
+  refusedCode,
+  type WriteOptions,
+} from "../caller.ts";
+import type { Loss, SendReclaim } from "../../protocol/channel.ts";
+import { FatalError } from "../fatal-error.ts";
+import { Reclaims } from "../reclaims.ts";
+import { HeldSession } from "./held-session.ts";
+import { type Answer, Unstored } from "./next-operation.ts";
+import type { Traced } from "../traced-caller.ts";
+
+/** The number of heartbeats per silence timeout. */
+export const heartbeatsPerSilence = 3;
+const heartbeatCheckMs = 250;
+
+/** A record that is written together with the end of a delivery. */
+export interface LastRecord {
+  readonly how: "append" | "replace";
+  readonly data: Uint8Array;
+}
+
+type Turn = Omit<RequestOf<"session.turn">, keyof SessionHandle>;
+
+export class SessionKeeper {
+  readonly caller: Caller;
+  /** The last loss of the connection that holds all sessions. */
+  lastLoss: Loss | undefined;
+  readonly #held = new Set<HeldSession>();
+  readonly #reclaims: Reclaims<HeldSession>;
+  /** The held sessions that get automatic heartbeats. */
+  readonly #touched = new Set<HeldSession>();
+  #watch: Timer | undefined;
+  /** When {@link #watch} is due, by the monotonic clock. */
+  #checkDueMs = Infinity;
+  #shortestSilenceMs = Infinity;
+
+  constructor(caller: Caller) {
+    this.caller = caller;
+    this.#reclaims = new Reclaims(caller);
+    caller.channel.onTimeJump?.(() => this.#sendHeartbeats());
+  }
+
+  /**
+   * For a new session, `after` is the {@link lastLoss} from before its request: the retry of a
+   * request returns the session that an earlier connection owns.
+   */
+  hold(
+    handle: SessionHandle & Traced,
+    options: { detached: boolean; touchEveryMs?: number; after?: Loss | undefined },
+  ): HeldSession {
+    const held = new HeldSession(handle, options.detached, this.caller.channel.serverNowMs());
+    held.touchEveryMs = options.touchEveryMs;
+    const silenceMs = (held.touchEveryMs ?? Infinity) * heartbeatsPerSilence;
+    this.#shortestSilenceMs = Math.min(this.#shortestSilenceMs, silenceMs);
+    held.after = "after" in options ? options.after : this.lastLoss;
+    this.#track(held);
+    return held;
+  }
+
+  append(
+    held: HeldSession,
+    data: Uint8Array,
+    options?: WriteOptions,
+  ): Promise<ResponseOf<"session.append">> {
+    return this.#whileFull(held, options, () =>
+      this.#write(held, "session.append", { data }, inTraceOf(held, options)),
+    );
+  }
+
+  replace(
+    held: HeldSession,
+    data: Uint8Array,
+    options?: WriteOptions,
+  ): Promise<ResponseOf<"session.replace">> {
+    return this.#whileFull(held, options, () =>
+      this.#write(held, "session.replace", { data }, inTraceOf(held, options)),
+    );
+  }
+
+  touch(held: HeldSession, options?: WriteOptions): Promise<unknown> {
+    return this.#write(held, "session.touch", {}, options);
+  }
+
+  delete(held: HeldSession, options?: WriteOptions): Promise<unknown> {
+    return this.#whileFull(held, options, () => {
+      this.end(held, "deleted");
+      return this.#write(held, "session.delete", {}, inTraceOf(held, options));
+    });
+  }
+
+  store(held: HeldSession, afterMs?: number, options?: WriteOptions): Promise<StoredResponse> {
+    return this.#whileFull(held, options, () => {
+      this.end(held, "stored");
+      return this.#write(held, "session.store", present({ afterMs }), inTraceOf(held, options));
+    });
+  }
+
+  /** Ends the delivery as the handler requested, atomically with the last record. */
+  finish(
+    held: HeldSession,
+    end: NonNullable<Answer<never>["end"]>,
+    last?: LastRecord,
+  ): Promise<unknown> {
+    // A deleted session has no records, so its last one need not be written.
+    if (end.how === "delete") return this.delete(held);
+    const { afterMs } = end;
+    if (end.how === "sleep") return this.sleep(held, { afterMs, last });
+    if (last === undefined) return this.store(held, afterMs);
+    const { session, epoch } = held;
+    const requests: AnyRequest[] = [
+      { verb: `session.${last.how}`, request: { session, epoch, data: last.data } },
+      { verb: "session.store", request: { session, epoch, afterMs } },
+    ];
+    return this.#whileFull(held, undefined, () => {
+      this.end(held, "stored");
+      return this.#send(
+        held,
+        async () => (await this.caller.atomic(requests))[1] as StoredResponse,
+      );
+    });
+  }
+
+  /** Stores the session with an optional record, and resets its repeats. Needs feature level 2. */
+  sleep(
+    held: HeldSession,
+    { afterMs, last }: { readonly afterMs: number; readonly last?: LastRecord | undefined },
+    options?: WriteOptions,
+  ): Promise<unknown> {
+    const written = last && { records: [last.data], replace: last.how === "replace" };
+    return this.#whileFull(held, options, () =>
+      this.#leave(held, { ...written, next: "sleep", afterMs }, inTraceOf(held, options)),
+    );
+  }
+
+  /** Writes the record of a step that is done. An invalid record rejects with {@link Unstored}. */
+  async recordStep<T>(write: () => Promise<T>): Promise<T> {
+    try {
+      return await write();
+    } catch (error) {
+      throw isUnstorable(error) ? new Unstored(error) : error;
+    }
+  }
+
+  /** The number of consecutive failures if this delivery fails too, for the back-off. */
+  failureNumber({ repeats, failures = 0 }: DeliveredSession): number {
+    return this.caller.supports("sessionTurns") ? failures + 1 : repeats;
+  }
+
+  /** Stores the session, with the error as its last one. A FatalError makes it dead. */
+  fail(
+    held: HeldSession,
+    afterMs: number,
+    error: unknown,
+    isFatal = error instanceof FatalError,
+  ): Promise<unknown> {
+    const failure = this.caller.failureOf(error);
+    if (isFatal && this.caller.supports("sessionTurns"))
+      return this.#leave(held, { next: "dead", ...failure });
+    return this.#leaveOrStore(held, "retry", { afterMs, ...failure });
+  }
+
+  /** Marks the session dead when a finished step cannot be recorded, so it is not repeated. */
+  failToStore(held: HeldSession, afterMs: number, error: unknown): Promise<unknown> {
+    if (!this.caller.supports("sessionTurns")) return this.fail(held, afterMs, error);
+    const reason = `its result cannot be stored: ${reasonOf(error)}`;
+    return this.#leave(held, { next: "dead", reason });
+  }
+
+  /** Stores the session without counting this delivery. */
+  release(held: HeldSession, afterMs = 0): Promise<unknown> {
+    return this.#leaveOrStore(held, "release", { afterMs });
+  }
+
+  noticed(notice: Extract<Notice, SessionHandle>): void {
+    for (const held of this.#held) {
+      if (held.session !== notice.session || held.epoch !== notice.epoch) continue;
+      if (notice.type === "signalled") held.signalled(notice.index, notice);
+      else if (notice.type === "nudged") held.onNudge?.();
+      else this.lose(held, new TrubaError("NOSESSION", `session ${held.session} was removed`));
+    }
+  }
+
+  /**
+   * The session's handler has ended, but its last write may be in flight, as after a timeout. If
+   * that fails, nobody repeats it. So the heartbeats stop, and the silence timeout expires.
+   */
+  abandon(held: HeldSession): void {
+    held.isAbandoned = true;
+    this.#untrack(held);
+  }
+
+  lose(held: HeldSession, error: Error): void {
+    this.#untrack(held);
+    if (held.fate !== "lost") held.lose(error);
+  }
+
+  /** Reclaims or loses the sessions of a lost connection, or those `ofStream` if that was lost. */
+  disconnected(loss: Loss, ofStream?: ReadonlySet<HeldSession>): void {
+    if (loss.failure !== undefined) return this.loseAll(loss.failure);
+    if (ofStream === undefined) this.lastLoss = loss;
+    const text = "the connection was lost, so the node has taken the session back";
+    for (const held of ofStream ?? this.#held) {
+      if (held.detached || !this.#held.has(held) || loss.spares?.(held.session) === true) continue;
+      if (loss.reclaim === undefined) this.lose(held, new TrubaError("FENCED", text));
+      else this.#reclaim(held, loss.reclaim);
+    }
+  }
+
+  /** The client is closed, or the node has failed. */
+  loseAll(error: Error): void {
+    for (const held of this.#held) this.lose(held, error);
+    this.#watch?.cancel();
+  }
+
+  /** The session is deleted or stored, by this keeper or by an atomic group. */
+  end(held: HeldSession, fate: "deleted" | "stored"): void {
+    held.fate = fate;
+    this.#untrack(held);
+  }
+
+  /** Repeats a handler's write while the node is full. The session keeps its heartbeats. */
+  #whileFull<T>(
+    held: HeldSession,
+    options: WriteOptions | undefined,
+    write: () => Promise<T>,
+  ): Promise<T> {
+    const { onFull } = held;
+    if (onFull === undefined) return write();
+    let isRetry = false;
+    const attempt = (): Promise<T> => {
+      if (isRetry) held.mustBeHeld();
+      isRetry = true;
+      return this.caller.trackResult(write());
+    };
+    return this.caller.whileFull(attempt, onFull, options);
+  }
+
+  #untrack(held: HeldSession): void {
+    this.#held.delete(held);
+    this.#touched.delete(held);
+  }
+
+  #track(held: HeldSession): void {
+    if (held.isAbandoned) return;
+    this.#held.add(held);
+    if (held.touchEveryMs !== undefined) this.#touched.add(held);
+    this.#scheduleHeartbeats();
+    // The session was not tracked while its first or last write was in flight.
+    const missed = held.after === this.lastLoss ? undefined : this.lastLoss?.reclaim;
+    if (missed !== undefined && !held.detached) this.#reclaim(held, missed);
+  }
+
+  #reclaim(held: HeldSession, send: SendReclaim): void {
+    const { channel } = this.caller;
+    const { session, epoch, lastHeartbeatMs, touchEveryMs = Infinity } = held;
+    const hungAtMs = lastHeartbeatMs + touchEveryMs * heartbeatsPerSilence;
+    held.after = this.lastLoss;
+    if (this.#reclaims.interrupt([held]).length === 0) return;
+    this.#reclaims.start({
+      items: [held],
+      maxMs: Math.max(0, hungAtMs - channel.serverNowMs()),
+      send: (options) => send("session.reclaim", { session, epoch }, options),
+      answered: (response) => {
+        held.lastHeartbeatMs = channel.serverNowMs();
+        held.answered(response);
+        // The notices of the gap are lost. A run fetches its signals with its next turn.
+        held.onNudge?.();
+      },
+      failed: (error) => {
+        // The client's own last write may have ended the delivery. Its response reports any loss.
+        if (held.fate !== "held") return;
+        if (error.code === "NOCONNECTION")
+          this.release(held).catch(() => {
+            // The node stores the session when its reservation ends.
+          });
+        const text = `session ${session}: ${error.message}`;
+        this.lose(held, isSessionLoss(error.code) ? error : new TrubaError("FENCED", text));
+      },
+    });
+  }
+
+  #leave(held: HeldSession, turn: Turn, options?: WriteOptions): Promise<unknown> {
+    this.end(held, "stored");
+    const written = this.#write(held, "session.turn", turn, options);
+    if (turn.reason === undefined) return written;
+    return written.catch((error: unknown) => {
+      if (!isDiskFull(error) || held.fate !== "held") throw error;
+      // Without its text, a failure needs no space.
+      const { reason: _reason, stack: _stack, ...rest } = turn;
+      return this.#leave(held, rest, options);
+    });
+  }
+
+  /**
+   * Below feature level 2 there is only `store`, which counts a repeat and rounds up to a second.
+   */
+  #leaveOrStore(
+    held: HeldSession,
+    next: "retry" | "release",
+    fields: Pick<Turn, "afterMs" | "reason" | "stack">,
+  ): Promise<unknown> {
+    if (this.caller.supports("sessionTurns")) return this.#leave(held, { next, ...fields });
+    this.end(held, "stored");
+    return this.#write(held, "session.store", fields);
+  }
+
+  #write<V extends VerbOf<"session">>(
+    held: HeldSession,
+    verb: V,
+    fields: Omit<RequestOf<V>, keyof SessionHandle>,
+    options?: WriteOptions,
+  ): Promise<ResponseOf<V>> {
+    const { session, epoch } = held;
+    const request = { session, epoch, ...fields } as RequestOf<V>;
+    return this.#send(held, () => this.caller.call(verb, request, options));
+  }
+
+  async #send<Response extends object>(
+    held: HeldSession,
+    send: () => Promise<Response>,
+  ): Promise<Response> {
+    const { fate } = held;
+    try {
+      const response = await send();
+      held.lastHeartbeatMs = this.caller.channel.serverNowMs();
+      held.answered(response);
+      return response;
+    } catch (error) {
+      const isLast = fate === "deleted" || fate === "stored";
+      if (error instanceof TrubaError && isSessionLoss(refusedCode(error))) this.lose(held, error);
+      else if (isLast && held.fate === fate) {
+        // The owner keeps the session and may retry.
+        held.fate = "held";
+        this.#track(held);
+      }
+      throw error;
+    }
+  }
+
+  #scheduleHeartbeats(): void {
+    if (this.#watch !== undefined || this.#touched.size === 0) return;
+    const { clock } = this.caller;
+    this.#checkDueMs = clock.monotonicMs() + heartbeatCheckMs;
+    this.#watch = clock.after(heartbeatCheckMs, () => {
+      this.#watch = undefined;
+      this.#sendHeartbeats();
+      this.#checkDueMs = Infinity;
+      this.#scheduleHeartbeats();
+    });
+  }
+
+  #sendHeartbeats(): void {
+    const { channel, stalls } = this.caller;
+    const hasStalled = stalls.noteCheck(this.#checkDueMs, this.#shortestSilenceMs);
+    const nowMs = channel.serverNowMs();
+    for (const held of this.#touched) {
+      const { touchEveryMs = Infinity } = held;
+      const silentMs = nowMs - held.lastHeartbeatMs;
+      if (silentMs < touchEveryMs) continue;
+      // If log time is only an estimate, or the node has stalled too, let the node decide.
+      if (
+        silentMs >= touchEveryMs * heartbeatsPerSilence &&
+        channel.askTime === undefined &&
+        !hasStalled
+      ) {
+        const text = `session ${held.session} was silent for ${silentMs} ms of log time`;
+        this.lose(held, new TrubaError("FENCED", text));
+        continue;
+      }
+      // The next heartbeat is due after a full interval, even if this one fails.
+      held.lastHeartbeatMs = nowMs;
+      this.touch(held).catch(() => {
+        // Fencing aborts the signal. After other errors, the silence timeout is the fallback.
+      });
+    }
+  }
+}
+
+/** Whether an error code means that the session has another owner, is dead or was deleted. */
+export function isSessionLoss(code: string | undefined): boolean {
+  return code === "FENCED" || code === "NOSESSION" || code === "REPEATLIMIT";
+}
+
+/** The error for a session that reached its repeat limit although its handler did not fail. */
+export function repeatsUsedUp({ session, repeats }: DeliveredSession): TrubaError {
+  const text = `session ${session} is dead: it was stored after ${repeats} deliveries, the limit of its kind; a sleep does not count`;
+  return new TrubaError("REPEATLIMIT", text);
+}
+
+function inTraceOf({ traceparent }: HeldSession, options?: WriteOptions): WriteOptions & Traced {
+  return { ...options, traceparent };
+}
