@@ -336,11 +336,11 @@ export class GroupSession<In, Out = In> {
         return response;
       },
       undone(code, error) {
-        if (held.fate === "grouped") held.fate = "held";
+        held.leaveGroup();
         one.undone?.(code, error);
       },
     });
-    held.fate = "grouped";
+    held.joinGroup();
     return later;
   }
 }

@@ -1,34 +1,33 @@
 /** A session that a client holds: its state, its signals and its abort signal. */
+import { assert } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import type { Loss } from "../../protocol/channel.ts";
 import type { ResponseOf, SessionHandle, WaitingSignal } from "../../protocol/verbs/requests.ts";
 import type { Traced } from "../traced-caller.ts";
 import { isFinalStop } from "../unknown-outcome.ts";
 
-/** Only a `held` session can be written to. `grouped`: an atomic group is about to end it. */
-export type SessionFate = "held" | "grouped" | "deleted" | "stored" | "lost";
+/** A last write counts from its call, so the node's response can still change the fate. */
+type SessionFate =
+  /** Only now can the application write to it. */
+  | "held"
+  /** An atomic group is about to end it. */
+  | "grouped"
+  | "deleted"
+  | "stored"
+  | "lost";
+
+export interface HoldOptions {
+  readonly detached: boolean;
+  readonly touchEveryMs?: number;
+}
 
 export class HeldSession implements SessionHandle {
   readonly session: string;
   readonly epoch: number;
   readonly detached: boolean;
   readonly traceparent: string | undefined;
-  fate: SessionFate = "held";
-  /** The log time of the session's last write or heartbeat. */
-  lastHeartbeatMs: number;
   /** The interval of automatic heartbeats; `undefined` = the owner calls `touch` itself. */
-  touchEveryMs: number | undefined;
-  #controller: AbortController | undefined;
-  /** The error that caused the loss of the session. */
-  lostBy: Error | undefined;
-  /** The last loss of a connection before the session was requested or reclaimed. */
-  after: Loss | undefined;
-  /** True if the session reached its repeat limit or was marked dead. */
-  isDead = false;
-  /** True once its handler has ended. See {@link SessionKeeper.abandon}. */
-  isAbandoned = false;
-  /** The signals known to have arrived during this delivery. */
-  readonly signals: WaitingSignal[] = [];
+  readonly touchEveryMs: number | undefined;
   onSignal: ((signal: WaitingSignal) => void) | undefined;
   /** For a workflow run: called when a signal is waiting at the node. */
   onNudge: (() => void) | undefined;
@@ -37,19 +36,62 @@ export class HeldSession implements SessionHandle {
    * refusal, and may throw to give up.
    */
   onFull: ((error: unknown, tries: number) => void) | undefined;
+  #fate: SessionFate = "held";
+  #lastHeartbeatMs: number;
+  #lostBy: Error | undefined;
+  #heldSince: Loss | undefined;
+  #isDead = false;
+  #isAbandoned = false;
+  readonly #signals: WaitingSignal[] = [];
+  #controller: AbortController | undefined;
 
-  constructor(handle: SessionHandle & Traced, detached: boolean, nowMs: number) {
+  constructor(handle: SessionHandle & Traced, options: HoldOptions, nowMs: number) {
     this.session = handle.session;
     this.epoch = handle.epoch;
     this.traceparent = handle.traceparent;
-    this.detached = detached;
-    this.lastHeartbeatMs = nowMs;
+    this.detached = options.detached;
+    this.touchEveryMs = options.touchEveryMs;
+    this.#lastHeartbeatMs = nowMs;
+  }
+
+  get fate(): SessionFate {
+    return this.#fate;
+  }
+
+  /** The log time of the session's last write or heartbeat. */
+  get lastHeartbeatMs(): number {
+    return this.#lastHeartbeatMs;
+  }
+
+  /** The error that caused the loss of the session. */
+  get lostBy(): Error | undefined {
+    return this.#lostBy;
+  }
+
+  /** The last loss of a connection before the session was requested or reclaimed. */
+  get heldSince(): Loss | undefined {
+    return this.#heldSince;
+  }
+
+  /** True if the session reached its repeat limit or was marked dead. */
+  get isDead(): boolean {
+    return this.#isDead;
+  }
+
+  /** True once its handler has ended. */
+  get isAbandoned(): boolean {
+    return this.#isAbandoned;
+  }
+
+  /** The signals known to have arrived during this delivery. */
+  get signals(): readonly WaitingSignal[] {
+    return this.#signals;
   }
 
   get signal(): AbortSignal {
     if (this.#controller === undefined) {
       this.#controller = new AbortController();
-      if (this.lostBy !== undefined) this.#controller.abort(this.lostBy);
+      if (this.#lostBy !== undefined) this.#controller.abort(this.#lostBy);
     }
     return this.#controller.signal;
   }
@@ -58,29 +100,65 @@ export class HeldSession implements SessionHandle {
    * Skips duplicates from notices and responses. After a gap, the next response has all signals.
    */
   signalled(index: number, signal: WaitingSignal): void {
-    if (index !== this.signals.length) return;
-    this.signals.push(signal);
+    if (index !== this.#signals.length) return;
+    this.#signals.push(signal);
     this.onSignal?.(signal);
   }
 
   /** Updates the state from the response to a write. */
   answered({ status, signals = [] }: Partial<ResponseOf<"session.turn">>): void {
-    this.isDead ||= status === "dead";
+    this.#isDead ||= status === "dead";
     for (const [index, signal] of signals.entries()) this.signalled(index, signal);
   }
 
+  noteHeartbeat(nowMs: number): void {
+    this.#lastHeartbeatMs = nowMs;
+  }
+
+  holdSince(loss: Loss | undefined): void {
+    this.#heldSince = loss;
+  }
+
+  joinGroup(): void {
+    assert(this.#fate === "held", "a session joins an atomic group while it is not held");
+    this.#fate = "grouped";
+  }
+
+  /** The group was not applied. A session that was lost meanwhile stays so. */
+  leaveGroup(): void {
+    if (this.#fate === "grouped") this.#fate = "held";
+  }
+
+  /** Any fate allows this: the response to a group or a run's turn may arrive after a loss. */
+  end(fate: "deleted" | "stored"): void {
+    this.#fate = fate;
+  }
+
+  /** The last write has failed, so the owner keeps the session and may retry. */
+  resume(): void {
+    const hasEnded = this.#fate === "deleted" || this.#fate === "stored";
+    assert(hasEnded, "a session resumes without a last write");
+    this.#fate = "held";
+  }
+
+  abandon(): void {
+    assert(!this.#isAbandoned, "the handler of a session ends twice");
+    this.#isAbandoned = true;
+  }
+
   lose(error: Error): void {
-    this.fate = "lost";
-    this.lostBy = error;
+    if (this.#fate === "lost") return;
+    this.#fate = "lost";
+    this.#lostBy = error;
     this.#controller?.abort(error);
   }
 
   /** Throws TrubaError FENCED unless it can be written to. */
   mustBeHeld(): void {
-    if (this.fate === "held") return;
-    if (isFinalStop(this.lostBy)) throw this.lostBy;
+    if (this.#fate === "held") return;
+    if (isFinalStop(this.#lostBy)) throw this.#lostBy;
     const what =
-      this.fate === "grouped" ? "is ended by an atomic group" : `was already ${this.fate}`;
-    throw new TrubaError("FENCED", `session ${this.session} ${what}`, { cause: this.lostBy });
+      this.#fate === "grouped" ? "is ended by an atomic group" : `was already ${this.#fate}`;
+    throw new TrubaError("FENCED", `session ${this.session} ${what}`, { cause: this.#lostBy });
   }
 }

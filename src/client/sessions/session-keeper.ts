@@ -23,7 +23,7 @@ import {
 import type { Loss, SendReclaim } from "../../protocol/channel.ts";
 import { FatalError } from "../fatal-error.ts";
 import { Reclaims } from "../reclaims.ts";
-import { HeldSession } from "./held-session.ts";
+import { HeldSession, type HoldOptions } from "./held-session.ts";
 import { type Answer, Unstored } from "./next-operation.ts";
 import type { Traced } from "../traced-caller.ts";
 
@@ -41,8 +41,7 @@ type Turn = Omit<RequestOf<"session.turn">, keyof SessionHandle>;
 
 export class SessionKeeper {
   readonly caller: Caller;
-  /** The last loss of the connection that holds all sessions. */
-  lastLoss: Loss | undefined;
+  #lastLoss: Loss | undefined;
   readonly #held = new Set<HeldSession>();
   readonly #reclaims: Reclaims<HeldSession>;
   /** The held sessions that get automatic heartbeats. */
@@ -58,19 +57,23 @@ export class SessionKeeper {
     caller.channel.onTimeJump?.(() => this.#sendHeartbeats());
   }
 
+  /** The last loss of the connection that holds all sessions. */
+  get lastLoss(): Loss | undefined {
+    return this.#lastLoss;
+  }
+
   /**
    * For a new session, `after` is the {@link lastLoss} from before its request: the retry of a
    * request returns the session that an earlier connection owns.
    */
   hold(
     handle: SessionHandle & Traced,
-    options: { detached: boolean; touchEveryMs?: number; after?: Loss | undefined },
+    options: HoldOptions & { readonly after?: Loss | undefined },
   ): HeldSession {
-    const held = new HeldSession(handle, options.detached, this.caller.channel.serverNowMs());
-    held.touchEveryMs = options.touchEveryMs;
+    const held = new HeldSession(handle, options, this.caller.channel.serverNowMs());
     const silenceMs = (held.touchEveryMs ?? Infinity) * heartbeatsPerSilence;
     this.#shortestSilenceMs = Math.min(this.#shortestSilenceMs, silenceMs);
-    held.after = "after" in options ? options.after : this.lastLoss;
+    held.holdSince("after" in options ? options.after : this.#lastLoss);
     this.#track(held);
     return held;
   }
@@ -203,19 +206,19 @@ export class SessionKeeper {
    * that fails, nobody repeats it. So the heartbeats stop, and the silence timeout expires.
    */
   abandon(held: HeldSession): void {
-    held.isAbandoned = true;
+    held.abandon();
     this.#untrack(held);
   }
 
   lose(held: HeldSession, error: Error): void {
     this.#untrack(held);
-    if (held.fate !== "lost") held.lose(error);
+    held.lose(error);
   }
 
   /** Reclaims or loses the sessions of a lost connection, or those `ofStream` if that was lost. */
   disconnected(loss: Loss, ofStream?: ReadonlySet<HeldSession>): void {
     if (loss.failure !== undefined) return this.loseAll(loss.failure);
-    if (ofStream === undefined) this.lastLoss = loss;
+    if (ofStream === undefined) this.#lastLoss = loss;
     const text = "the connection was lost, so the node has taken the session back";
     for (const held of ofStream ?? this.#held) {
       if (held.detached || !this.#held.has(held) || loss.spares?.(held.session) === true) continue;
@@ -232,7 +235,7 @@ export class SessionKeeper {
 
   /** The session is deleted or stored, by this keeper or by an atomic group. */
   end(held: HeldSession, fate: "deleted" | "stored"): void {
-    held.fate = fate;
+    held.end(fate);
     this.#untrack(held);
   }
 
@@ -264,7 +267,7 @@ export class SessionKeeper {
     if (held.touchEveryMs !== undefined) this.#touched.add(held);
     this.#scheduleHeartbeats();
     // The session was not tracked while its first or last write was in flight.
-    const missed = held.after === this.lastLoss ? undefined : this.lastLoss?.reclaim;
+    const missed = held.heldSince === this.#lastLoss ? undefined : this.#lastLoss?.reclaim;
     if (missed !== undefined && !held.detached) this.#reclaim(held, missed);
   }
 
@@ -272,14 +275,14 @@ export class SessionKeeper {
     const { channel } = this.caller;
     const { session, epoch, lastHeartbeatMs, touchEveryMs = Infinity } = held;
     const hungAtMs = lastHeartbeatMs + touchEveryMs * heartbeatsPerSilence;
-    held.after = this.lastLoss;
+    held.holdSince(this.#lastLoss);
     if (this.#reclaims.interrupt([held]).length === 0) return;
     this.#reclaims.start({
       items: [held],
       maxMs: Math.max(0, hungAtMs - channel.serverNowMs()),
       send: (options) => send("session.reclaim", { session, epoch }, options),
       answered: (response) => {
-        held.lastHeartbeatMs = channel.serverNowMs();
+        held.noteHeartbeat(channel.serverNowMs());
         held.answered(response);
         // The notices of the gap are lost. A run fetches its signals with its next turn.
         held.onNudge?.();
@@ -340,15 +343,14 @@ export class SessionKeeper {
     const { fate } = held;
     try {
       const response = await send();
-      held.lastHeartbeatMs = this.caller.channel.serverNowMs();
+      held.noteHeartbeat(this.caller.channel.serverNowMs());
       held.answered(response);
       return response;
     } catch (error) {
       const isLast = fate === "deleted" || fate === "stored";
       if (error instanceof TrubaError && isSessionLoss(refusedCode(error))) this.lose(held, error);
       else if (isLast && held.fate === fate) {
-        // The owner keeps the session and may retry.
-        held.fate = "held";
+        held.resume();
         this.#track(held);
       }
       throw error;
@@ -386,7 +388,7 @@ export class SessionKeeper {
         continue;
       }
       // The next heartbeat is due after a full interval, even if this one fails.
-      held.lastHeartbeatMs = nowMs;
+      held.noteHeartbeat(nowMs);
       this.touch(held).catch(() => {
         // Fencing aborts the signal. After other errors, the silence timeout is the fallback.
       });

@@ -236,7 +236,7 @@ export class Turns {
 
   /** The response to a retried request has no signals, so the next turn must fetch them. */
   #learn({ atMs, sent, signals }: ResponseOf<"workflow.turn">): void {
-    this.#held.lastHeartbeatMs = this.#caller.channel.serverNowMs();
+    this.#held.noteHeartbeat(this.#caller.channel.serverNowMs());
     this.hasUnfetched = signals === undefined && sent > this.seen;
     if (this.hasUnfetched) {
       this.isStale = true;
