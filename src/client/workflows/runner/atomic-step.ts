@@ -3,7 +3,7 @@
  * partition, the history record is written as part of the group. On another partition the group
  * includes a receipt instead, and the record is written afterward (machines/workflows/receipts.ts).
  */
-import { must } from "../../../base/assert.ts";
+import { assert, must } from "../../../base/assert.ts";
 import { TrubaError } from "../../../base/errors.ts";
 import { limits } from "../../../base/limits.ts";
 import { present } from "../../../base/present.ts";
@@ -117,6 +117,7 @@ export class AtomicSteps {
   /** Call only once the call's record is durable, and before writing any later record. */
   async #expireReceipt(key: string, slot: number): Promise<void> {
     const { keeper, turns } = this.#parts;
+    assert(!turns.hasUnwritten, "a receipt expires while a record is unwritten");
     // The expiry must count from a time at which the record was written.
     while (turns.isStale) await turns.flush();
     const request = { ...this.#receipt(key, slot), expire: true };

@@ -8,6 +8,7 @@
  * A step may hang or wait for another run, so both waits are bounded. Two suspects never execute
  * together, and any other run is far from the limit.
  */
+import { assert } from "../../../base/assert.ts";
 import { limits } from "../../../base/limits.ts";
 import { delay, type Timer } from "../../../base/time/clock.ts";
 import type { HeldSession } from "../../sessions/held-session.ts";
@@ -55,6 +56,7 @@ export class Isolation {
 
   async #runAlone(suspect: Delivery, isTaking: () => boolean): Promise<void> {
     const { clock } = this.#keeper.caller;
+    assert(!this.#hasSuspect, "two suspects execute together");
     this.#hasSuspect = suspect.isIsolated = true;
     this.#pause(true);
     for (const other of this.#deliveries) other.isDraining = other !== suspect;

@@ -7,6 +7,7 @@
  * must not end the process, however late they come. A worker that cannot prevent that leaves its
  * losers unsettled, and the history records the choice.
  */
+import { assert } from "../../../base/assert.ts";
 import { canQuietRejections, withQuietRejections } from "../../../base/quiet-rejections.ts";
 import type { Call, Scope } from "./call-tree.ts";
 
@@ -37,6 +38,7 @@ export class Losers {
   }
 
   maybeReject(closed: Scope): boolean {
+    assert(closed.state === "closed", "losers throw before their scope is closed");
     if (this.#settling === "never") return false;
     const losers = this.#within(closed);
     for (const [call, error] of losers) {

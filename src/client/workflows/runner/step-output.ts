@@ -1,5 +1,5 @@
 /** `emit`: checks the values of a run's steps, and decides when they are written. */
-import { must } from "../../../base/assert.ts";
+import { assert, must } from "../../../base/assert.ts";
 import { limits } from "../../../base/limits.ts";
 import { parseJson } from "../../../patch/json-text.ts";
 import type { SessionHandle } from "../../../protocol/verbs/requests.ts";
@@ -47,6 +47,7 @@ export class OutputWriter implements EmittingRun {
   }
 
   take(): string | undefined {
+    assert(this.#state === "shared", "a run joins a shared write that it has not asked for");
     const { held, unwritten } = this.parts;
     const slice = this.#isClosed ? undefined : unwritten.next(0);
     this.#slice = slice;

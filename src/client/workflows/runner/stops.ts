@@ -3,7 +3,7 @@
  * that all of them have ended. The code learns of a stop only then, so that whatever finished is
  * undone.
  */
-import { must } from "../../../base/assert.ts";
+import { assert, must } from "../../../base/assert.ts";
 import { TrubaError } from "../../../base/errors.ts";
 import { limits } from "../../../base/limits.ts";
 import { present } from "../../../base/present.ts";
@@ -74,6 +74,7 @@ export class Stops {
     const progress = await this.#stopCalls(calls, () => new Cancelled());
     if (progress !== "ended") return progress === "changed";
     if ((await this.#parts.maybeAdopt()) || (await this.#maybeReopenChildren())) return true;
+    assert(!this.#hasRunningStep(calls), "a cancel is recorded while one of its steps runs");
     this.#reportLostUndos(calls);
     await history.addOfRun({ event: "cancel", ...this.#failedChildren(calls) }, request);
     return true;
@@ -111,6 +112,7 @@ export class Stops {
       .map((call) => this.#answers.get(call))
       .find((answer) => answer?.state === "failed");
     const error = failed?.end && childError(failed.end);
+    assert(!this.#hasRunningStep(calls), "a stop is recorded while one of its steps runs");
     this.#reportLostUndos(calls);
     await history.addOfRun({
       event: "stop",
@@ -197,7 +199,11 @@ export class Stops {
     if (ofTasks === "changed") return ofTasks;
     const progress = await this.#cancelChildren(children);
     if (progress !== "ended") return progress;
-    return calls.some((call) => steps.running.has(call)) ? "waiting" : ofTasks;
+    return this.#hasRunningStep(calls) ? "waiting" : ofTasks;
+  }
+
+  #hasRunningStep(calls: readonly Call[]): boolean {
+    return calls.some((call) => this.#parts.steps.running.has(call));
   }
 
   async #cancelChildren(children: readonly Call<ChildAsk>[]): Promise<Progress> {

@@ -3,6 +3,7 @@
  * An entry stays until a write has confirmed it. So a turn repeats the events of a shared write
  * that is in flight, and the node skips those that it has.
  */
+import { assert } from "../../../base/assert.ts";
 import { limits } from "../../../base/limits.ts";
 import type { RequestOf } from "../../../protocol/verbs/requests.ts";
 import type { RunSignal } from "../../../protocol/verbs/workflow-verbs.ts";
@@ -74,6 +75,7 @@ export class UnwrittenEntries {
 
   /** Writes may overlap, and may end in any order. */
   confirm({ end }: Slice): void {
+    assert(end <= this.#writtenCount + this.#entries.length, "a write confirms a dropped entry");
     const hadOutput = this.outputBytes > 0;
     for (const { output } of this.#entries.splice(0, end - this.#writtenCount)) {
       this.#writtenCount++;
