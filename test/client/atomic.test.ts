@@ -44,6 +44,20 @@ for (const way of ways) {
       await until(async () => (await raw.get("Ёж/7")) === undefined, "it has expired");
     });
 
+    test("a group refuses a task that was settled while its result was encoded", async () => {
+      const { db } = here;
+      await db.queue(jobs).push("old");
+      const task = must(await db.queue(jobs).pop());
+      let acked: Promise<void> | undefined;
+      const toJSON = (): string => {
+        acked ??= task.ack();
+        return "sent";
+      };
+      const applied = db.atomic((group) => group.ack(task, { result: { toJSON } }));
+      await assert.rejects(applied, { code: "LEASELOST", message: /already acknowledged/ });
+      await acked;
+    });
+
     test("a group applies its ack, session append, record write and push together", async () => {
       const { db } = here;
       const key = `{order}${randomUUID()}`;
