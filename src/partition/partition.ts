@@ -487,6 +487,7 @@ export class Partition implements ProposalTarget {
 
   /** Submits an operation. Its outcome goes to `sink`, synchronously if it is rejected. */
   submit(operation: Operation, sink: OutcomeSink, tag: number, requestId?: Buffer): void {
+    if (this.isAbsent) return sink.settle(tag, this.#noReplica());
     const growth =
       this.#refusal === undefined ? growthRanks.data : this.#reserve.growthOfOperation(operation);
     const refusal =
@@ -500,6 +501,7 @@ export class Partition implements ProposalTarget {
 
   /** Like {@link submit}, for an operation or group that another node encoded and forwarded. */
   submitEncoded({ bytes, growth, level }: EncodedOperation, sink: OutcomeSink, tag: number): void {
+    if (this.isAbsent) return sink.settle(tag, this.#noReplica());
     const refusal =
       this.admit(this.#reserve.growthOfEncoded(bytes, growth), requestIdIn(bytes)) ??
       this.whyUnsupported(level) ??
@@ -522,6 +524,7 @@ export class Partition implements ProposalTarget {
 
   /** Like {@link submit}, for an atomic group. The outcome is `group`, `aborted` or `error`. */
   submitAtomic(group: AtomicOperations, sink: OutcomeSink, tag: number, requestId?: Buffer): void {
+    if (this.isAbsent) return sink.settle(tag, this.#noReplica());
     const growth =
       this.#refusal === undefined ? growthRanks.data : this.#reserve.growthOfAtomic(group);
     let refusal =

@@ -379,6 +379,14 @@ suite("a removed replica", () => {
     await assert.rejects(world.partition.barrier(), { code: "NOTLEADER" });
   });
 
+  test("a partition without a replica sends NOTLEADER to the sink while its node refuses writes", async () => {
+    const world = await PartitionWorld.over(new AbsentLog(), new SimulatedClock());
+    const outcome = { kind: "error", code: "SHUTTINGDOWN", text: "draining" } as const;
+    world.partition.refusal = { outcome, admits: undefined };
+    world.partition.submit(queueOperation("queue.pop", { queue: "default" }, detached), world, 0);
+    assert.equal(world.codeOf(0), "NOTLEADER");
+  });
+
   test("a removed replica frees its share of the request id budget", async () => {
     const world = await openLeading();
     world.idRoom.note(1, (limits.requestIdsBytes * 7) / 8 - 1);
