@@ -461,7 +461,7 @@ export class Node {
     this.peers.stop();
     this.routing.stop();
     this.#turns.end();
-    for (const partition of this.partitions) partition.stop();
+    for (const partition of this.partitions) partition.end("stop");
     this.#condition.stop();
     try {
       const documents = this.#documents?.stopCheckpoints();
@@ -475,7 +475,7 @@ export class Node {
         for (const partition of this.partitions) partition.applyCommitted(Infinity);
         this.#documents?.confirm();
       }
-      for (const partition of this.partitions) partition.fail();
+      for (const partition of this.partitions) partition.end("fail");
       this.#documents?.fail(new Error("the node has stopped"));
       // Wakes callers waiting on the logs. The next start repairs any half-changed replica.
       this.#logs.fail(new Error("the node has stopped"));
@@ -567,7 +567,7 @@ export class Node {
     this.#logs.fail(error);
     this.database?.fail(error);
     this.#environment.clock.soon(() => this.peers.stop());
-    for (const partition of this.partitions) partition.fail();
+    for (const partition of this.partitions) partition.end("fail");
     this.routing.stop();
     this.#documents?.fail(error);
     // The state may be corrupt, so it must not be checkpointed.

@@ -192,11 +192,11 @@ export class Replicas {
     return this.#change(id, async () => {
       const { disk } = this.#parts;
       const before = must(this.partitions[id]);
-      before.abandon();
+      before.end("abandon");
       await before.checkpointer.settled();
       await (received === undefined ? disk.drop(id) : disk.store(id).adopt(received));
       const partition = this.#make(id, before);
-      await this.#oneAtATime(() => partition.loadAfterAbandon());
+      await this.#oneAtATime(() => partition.load());
       this.#put(partition);
     });
   }
@@ -236,10 +236,10 @@ export class Replicas {
       before.checkpointer.resume();
       return false;
     }
-    before.freeze();
+    before.end("freeze");
     await disk.store(id).adopt(received);
     const partition = this.#make(id, before);
-    await this.#oneAtATime(() => partition.loadInstalled());
+    await this.#oneAtATime(() => partition.load());
     this.#put(partition);
     partition.releaseReads();
     return true;
@@ -275,7 +275,7 @@ export class Replicas {
     plans[id] = undefined;
     this.raftGroups[id] = undefined;
     this.#logs[id] = undefined;
-    this.#retire(before, "the replica was removed from this node");
+    this.#retire(before);
     if (damaged === undefined) {
       logs.remove(id);
       stageMark(wal, id, replica);
@@ -301,8 +301,8 @@ export class Replicas {
   }
 
   /** Retires the partition and replaces it with an empty placeholder. */
-  #retire(partition: Partition, why: string): void {
-    partition.retire(why);
+  #retire(partition: Partition): void {
+    partition.end("retire");
     this.#put(new Partition({ ...this.#partsOf(partition.id), log: new AbsentLog() }));
   }
 

@@ -7,10 +7,15 @@
  *     serves    accepts operations; without a known leader they are held for a limited time
  *     leads     its log leads; it also proposes the leader's own operations (leadership.ts)
  *
- * Each object holds one state, which only moves forward. When a peer's checkpoint replaces the
- * state, a new object takes over, along with all waiters.
+ * When a checkpoint replaces the state, a new object takes over the pending requests. lifecycle.ts
+ * lists this and the other endings. Invariants:
+ *
+ * 1. An object holds one state. It is loaded before any entry is applied, and only moves forward.
+ * 2. A successor shares the pipeline of its predecessor, which must therefore be frozen.
+ * 3. Only a running object proposes, and an ended one never runs again.
+ * 4. An ending gives a definite error only to writes that the log has not seen.
  */
-import { must } from "../base/assert.ts";
+import { assert, must } from "../base/assert.ts";
 import type { Clock } from "../base/time/clock.ts";
 import { firstLevel, maxLevel, supports } from "../base/feature-level.ts";
 import { Histogram } from "../base/histogram.ts";
@@ -53,6 +58,14 @@ import { BatchBuilder, type PipelineLoad } from "./batch-builder.ts";
 import { HeldAnswers } from "./held-answers.ts";
 import { LastReserve } from "./last-reserve.ts";
 import { Leadership } from "./leadership.ts";
+import {
+  type Ending,
+  Lifecycle,
+  type Replacement,
+  effectsOf,
+  isReplacement,
+  stopped,
+} from "./lifecycle.ts";
 import type { TimeLine } from "./log-alarm.ts";
 import type { LogClock } from "./log-clock.ts";
 import { Outbox, type Stamps } from "./outbox.ts";
@@ -122,8 +135,6 @@ const batchBounds = [1, 2, 4, 8, 16, 32, 64, 128, 256, 512, 1_024, 2_048, 4_096,
 
 const unstamped: Stamps = { now: () => 0 };
 
-const stopped = errorOutcome("STOPPED", "the partition's replica has stopped");
-
 const undecided = errorOutcome(
   "UNKNOWNOUTCOME",
   "a majority of the replicas cannot be reached; the write was already sent and may be applied when they return",
@@ -151,6 +162,9 @@ export class Partition implements ProposalTarget {
   #disk: DiskAdmission | undefined;
   readonly #reserve: LastReserve;
   readonly #parts: PartitionParts;
+  readonly #lifecycle = new Lifecycle();
+  /** How the predecessor ended, if this object has one. */
+  readonly #replacement: Replacement | undefined;
   readonly #stack: MachineStack;
   readonly #moment: Moment = { timestamp: 0, position: 0, number: 0, seed: 0 };
   readonly #writers = new Writers();
@@ -172,9 +186,6 @@ export class Partition implements ProposalTarget {
   #leadership: Leadership | undefined;
   /** Whether the log's role or term may have changed since the last {@link #observe}. */
   #changed = true;
-  #stopped = false;
-  /** Whether another object replaces this one, which then applies and proposes nothing more. */
-  #replaced = false;
   /** Whether this process is registered as a writer and its initial operations have completed. */
   #hasBegun = false;
   /** The number of consecutive ticks without a known leader. */
@@ -226,6 +237,7 @@ export class Partition implements ProposalTarget {
       this.#own = new OwnOperations();
       this.#held = new HeldAnswers(this);
     } else {
+      this.#replacement = must(before.#lifecycle.replacement, "a predecessor must be frozen");
       this.#gather = before.#gather;
       this.#outbox = before.#outbox;
       this.#barriers = before.#barriers;
@@ -291,7 +303,7 @@ export class Partition implements ProposalTarget {
 
   /** Set if {@link applyCommitted} cannot continue before this resolves. */
   get loading(): Promise<void> | undefined {
-    return this.#stopped ? undefined : this.#stalled.loading;
+    return this.#lifecycle.isStopped ? undefined : this.#stalled.loading;
   }
 
   /** Only a partition with held outcomes waits, because their release wakes it. */
@@ -405,17 +417,10 @@ export class Partition implements ProposalTarget {
   }
 
   /** Loads the checkpoint and positions the log after it. Throws TrubaError DATADAMAGED. */
-  async load(): Promise<void> {
-    const loaded = await this.checkpointer.load();
-    this.log.readFrom(this.#moment.position, loaded?.token, loaded?.installed);
-  }
-
-  /** Like {@link load}, for a peer's checkpoint: the running log is reset to continue after it. */
-  async loadInstalled(): Promise<void> {
-    const loaded = must(await this.checkpointer.load(), "a peer's checkpoint lacks a token");
-    await this.log.resetTo(this.#moment.position, loaded.token);
-    const text = "the write was applied, but its result was lost when a checkpoint was installed";
-    this.#outbox.replaced(this.#writers, errorOutcome("UNKNOWNOUTCOME", text));
+  load(): Promise<void> {
+    assert(this.position === 0, "a checkpoint must be loaded into an empty state");
+    if (this.#replacement === undefined) return this.#loadOwn();
+    return this.#replacement === "freeze" ? this.#loadInstalled() : this.#loadAfterAbandon();
   }
 
   /** Releases pending reads. Call it after the takeover, or they would see the old state. */
@@ -423,8 +428,21 @@ export class Partition implements ProposalTarget {
     this.#barriers.applied(this.#moment.position);
   }
 
-  /** Like {@link load}, but replaces an abandoned state, so the log's position may go back. */
-  async loadAfterAbandon(): Promise<void> {
+  async #loadOwn(): Promise<void> {
+    const loaded = await this.checkpointer.load();
+    this.log.readFrom(this.#moment.position, loaded?.token, loaded?.installed);
+  }
+
+  /** Loads a peer's checkpoint: the running log is reset to continue after it. */
+  async #loadInstalled(): Promise<void> {
+    const loaded = must(await this.checkpointer.load(), "a peer's checkpoint lacks a token");
+    await this.log.resetTo(this.#moment.position, loaded.token);
+    const text = "the write was applied, but its result was lost when a checkpoint was installed";
+    this.#outbox.replaced(this.#writers, errorOutcome("UNKNOWNOUTCOME", text));
+  }
+
+  /** Replaces an abandoned state, so the log's position may go back. */
+  async #loadAfterAbandon(): Promise<void> {
     const loaded = await this.checkpointer.load();
     this.#barriers.applied(this.#moment.position);
     await this.log.resetTo(this.#moment.position, loaded?.token ?? new Uint8Array(0));
@@ -443,7 +461,7 @@ export class Partition implements ProposalTarget {
 
   get mayPropose(): boolean {
     if (this.#stall.refusal !== undefined) return false;
-    return this.admitsOwn && this.#outbox.isOpen && !this.#replaced && !this.#stopped;
+    return this.admitsOwn && this.#outbox.isOpen && this.#lifecycle.isRunning;
   }
 
   /**
@@ -471,7 +489,7 @@ export class Partition implements ProposalTarget {
    * NOQUORUM, LOADING or STOPPED.
    */
   async barrier(): Promise<void> {
-    if (this.#stopped) throw errorOf(stopped);
+    if (this.#lifecycle.isStopped) throw errorOf(stopped);
     if (this.isAbsent) throw errorOf(this.#noReplica());
     if (this.#isMember && this.#isLeaderless) throw errorOf(this.#noLeader());
     const { refusal } = this.#stall;
@@ -571,7 +589,7 @@ export class Partition implements ProposalTarget {
   applyCommitted(deadlineMs: number, startMs = this.#parts.clock.monotonicMs()): boolean {
     this.hasPendingWork = false;
     this.#held.release();
-    if (this.#replaced) return true;
+    if (this.#lifecycle.isFrozen) return true;
     if (!this.#stalled.isEmpty) return this.#resume();
     // A leader applies entries one at a time, so that it can yield after any slow entry.
     const maxBytes = this.#leadership === undefined ? limits.batchMaxBytes : 1;
@@ -595,7 +613,7 @@ export class Partition implements ProposalTarget {
 
   /** Takes no further entries in this turn, so that checkpoints and waiters cannot starve. */
   #resume(): boolean {
-    if (this.#stopped || !this.#stalled.maybeResume()) return true;
+    if (this.#lifecycle.isStopped || !this.#stalled.maybeResume()) return true;
     this.#applied();
     if (!this.#stalled.isEmpty) return true;
     if (this.mayPropose) this.#propose();
@@ -605,7 +623,7 @@ export class Partition implements ProposalTarget {
 
   /** Called every second. Resends lost batches, and rejects operations if there is no leader. */
   tick(): void {
-    if (this.#stopped || this.#replaced) return;
+    if (!this.#lifecycle.isRunning) return;
     this.#gather.writer.arenas.clear();
     this.#outbox.tick(this.#leadership !== undefined, this.#stamps);
     this.#leaderlessTicks = this.log.reachedTerm > 0 ? 0 : this.#leaderlessTicks + 1;
@@ -639,7 +657,7 @@ export class Partition implements ProposalTarget {
    * a full disk, so that their clients can turn to another node.
    */
   checkProgress(): void {
-    if (this.#stopped || this.isAbsent) return;
+    if (this.#lifecycle.isStopped || this.isAbsent) return;
     this.#isMember = true;
     const isDiskFull = this.#logFull !== undefined;
     if ((isDiskFull || this.#isDiskAtEnd) && !this.waiters.isForwarded)
@@ -654,59 +672,43 @@ export class Partition implements ProposalTarget {
     this.#barriers.rejectAll(errorOf(refusal));
   }
 
-  /** Stops proposing and leading, and rejects all waiters. */
-  stop(): void {
-    this.#halt();
-    this.waiters.refuseAll(stopped);
+  /** Stops proposing and leading, and fails the pending requests that the ending does not keep. */
+  end(ending: Ending): void {
+    this.#lifecycle.end(ending);
+    const { reads, waiters, held, gathered, sent } = effectsOf(ending, {
+      noLeader: this.#noLeader(),
+      isForwarded: this.waiters.isForwarded,
+    });
+    this.#stopDuties();
+    if (isReplacement(ending)) this.#closeState();
+    if (ending === "abandon") {
+      assert(sent !== "kept", "a new writer cannot resend the batches of the old one");
+      this.#outbox.resetWriter(sent);
+    }
+    if (reads !== "kept") this.#barriers.rejectAll(errorOf(reads));
+    if (waiters !== "kept") this.waiters.refuseAll(waiters);
+    if (ending === "retire") {
+      this.#closeState();
+      this.#parts.idRoom.note(this.id, 0);
+    }
+    if (held !== "kept") this.#held.release(held);
+    if (gathered !== "kept") this.#gather.refuse(gathered);
+    if (sent !== "kept") this.#outbox.giveUp(sent);
   }
 
-  /** Stops the partition. Gathered operations get STOPPED, and sent ones UNKNOWNOUTCOME. */
-  fail(): void {
-    this.stop();
-    this.#held.release(
-      errorOutcome(
-        "UNKNOWNOUTCOME",
-        "the node stopped before the values of the response were read",
-      ),
-    );
-    this.#gather.refuse(
-      errorOutcome("STOPPED", "the node has stopped; the operation was not applied"),
-    );
-    this.#outbox.giveUp(
-      errorOutcome("UNKNOWNOUTCOME", "the node stopped before the write was confirmed"),
-    );
-  }
-
-  /** Pauses until an object with a peer's state replaces this one. New operations accumulate. */
-  freeze(): void {
-    this.#replaced = true;
+  #stopDuties(): void {
     this.#parts.logClock.unwatch(this.#onTimeChange);
     this.#leadership?.end();
+    // A checkpoint would wait for the stalled entries, which are never applied now.
+    if (!this.#stalled.isEmpty) this.checkpointer.stop();
+    this.#stalled.abandon();
+  }
+
+  /** Gives up a state whose files are about to be replaced or removed. */
+  #closeState(): void {
     this.#leadership = undefined;
     this.checkpointer.stop();
-    this.#stalled.abandon();
     this.#parts.values?.close();
-  }
-
-  /**
-   * Like {@link freeze}, if the log does not continue this state. Pending writes and reads fail.
-   */
-  abandon(): void {
-    this.freeze();
-    const text = "the node had to load a checkpoint before the write was confirmed";
-    this.#outbox.resetWriter(errorOutcome("UNKNOWNOUTCOME", text));
-    this.#barriers.rejectAll(errorOf(this.#noLeader()));
-  }
-
-  /** Retires this replica: fails all pending operations, and applies and writes nothing more. */
-  retire(why: string): void {
-    if (this.waiters.isForwarded) this.#halt();
-    else this.stop();
-    this.freeze();
-    this.#parts.idRoom.note(this.id, 0);
-    this.#held.release(errorOutcome("UNKNOWNOUTCOME", `${why} before the response was read`));
-    this.#gather.refuse(errorOutcome("NOTLEADER", why, limits.notLeaderRetryAfterMs));
-    this.#outbox.giveUp(errorOutcome("UNKNOWNOUTCOME", `${why} before the write was confirmed`));
   }
 
   /** Requests a turn, in which {@link applyCommitted} makes the pending proposals. */
@@ -718,17 +720,8 @@ export class Partition implements ProposalTarget {
   mustAcceptWaiters(): void {
     if (this.#isMember && (this.#logFull !== undefined || this.#isDiskAtEnd))
       throw errorOf(logBlocked);
-    if (this.serves && !this.#stopped) return;
+    if (this.serves && !this.#lifecycle.isStopped) return;
     throw errorOf(must(this.#whyRejected(), "a partition that is not serving must have a reason"));
-  }
-
-  #halt(): void {
-    this.#stopped = true;
-    if (!this.#stalled.isEmpty) this.checkpointer.stop();
-    this.#stalled.abandon();
-    this.#parts.logClock.unwatch(this.#onTimeChange);
-    this.#leadership?.end();
-    this.#barriers.rejectAll(errorOf(stopped));
   }
 
   #isOwn({ format, writer }: BatchHeader): boolean {
@@ -761,6 +754,7 @@ export class Partition implements ProposalTarget {
   }
 
   #propose(): void {
+    assert(this.#lifecycle.isRunning, "a partition that has ended must not propose");
     this.#own.propose(this, this.#stack);
     this.#hasBegun ||= this.#own.begun;
     if (this.waiters.waits) this.waiters.serve();
@@ -770,7 +764,7 @@ export class Partition implements ProposalTarget {
   /** Reacts to a change of leadership. Called once all entries returned by the log are applied. */
   #observe(): void {
     this.#changed = false;
-    if (this.#stopped) return;
+    if (this.#lifecycle.isStopped) return;
     const term = this.log.leadingTerm;
     if (this.#leadership !== undefined && this.#leadership.term !== term) {
       this.#leadership.end();
@@ -846,7 +840,7 @@ export class Partition implements ProposalTarget {
   }
 
   #whyRejected(): ErrorOutcome | undefined {
-    if (this.#stopped) return stopped;
+    if (this.#lifecycle.isStopped) return stopped;
     if (this.isAbsent) return this.#noReplica();
     if (this.#isLeaderless) return this.#noLeader();
     if (!this.serves) return this.#catchingUp();

@@ -9,7 +9,7 @@ import type { Outcome } from "../../src/machines/outcome.ts";
 import type { OutcomeSink } from "../../src/partition/answer.ts";
 import type { PipelineLoad } from "../../src/partition/batch-builder.ts";
 import { LogClock, logClockTickMs } from "../../src/partition/log-clock.ts";
-import { Partition } from "../../src/partition/partition.ts";
+import { Partition, type PartitionParts } from "../../src/partition/partition.ts";
 import { RequestIdBudget } from "../../src/partition/request-id-budget.ts";
 import type { NodeWatch } from "../../src/partition/failure-detector.ts";
 import { CheckpointStore } from "../../src/state/checkpoint-store.ts";
@@ -34,6 +34,7 @@ export class PartitionWorld<L extends SharedLog = MemoryLog> implements OutcomeS
   /** Whether a turn seals the batch. If not, operations accumulate as they do during a flush. */
   sealing = true;
   #partition: Partition | undefined;
+  #parts: PartitionParts | undefined;
   #woken = false;
   #nextTag = 0;
 
@@ -134,7 +135,12 @@ export class PartitionWorld<L extends SharedLog = MemoryLog> implements OutcomeS
   }
 
   stop(): void {
-    this.partition.stop();
+    this.partition.end("stop");
+  }
+
+  /** Creates the object that would take over from the partition. */
+  successor(): Partition {
+    return new Partition(must(this.#parts), this.partition);
   }
 
   async #open(): Promise<void> {
@@ -146,7 +152,7 @@ export class PartitionWorld<L extends SharedLog = MemoryLog> implements OutcomeS
       this.#appended.push(Buffer.from(bytes));
       return append(bytes);
     };
-    const partition = new Partition({
+    this.#parts = {
       id: 0,
       log,
       store,
@@ -161,7 +167,8 @@ export class PartitionWorld<L extends SharedLog = MemoryLog> implements OutcomeS
       idRoom: this.idRoom,
       watch: this.#watch,
       wake: () => this.#wake(),
-    });
+    };
+    const partition = new Partition(this.#parts);
     this.#partition = partition;
     await clock.drive(partition.load());
     partition.applyCommitted(Infinity);

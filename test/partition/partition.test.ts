@@ -75,7 +75,7 @@ suite("each operation gets one response, matched by writer and sequence", () => 
     world.partition.seal();
     const gathered = world.issue(set(4));
     world.log.fail(new Error("the disk is gone"));
-    world.partition.fail();
+    world.partition.end("fail");
     await world.run();
     assert.equal(world.answer(first).kind, "record");
     for (const tag of inFlight) assert.deepEqual(world.codeOf(tag), "UNKNOWNOUTCOME");
@@ -92,7 +92,7 @@ suite("each operation gets one response, matched by writer and sequence", () => 
     // Lets the log commit, but does not run the partition's turn.
     world.clock.runReady();
     const before = world.answers.length;
-    world.partition.fail();
+    world.partition.end("fail");
     await world.run();
     assert.equal(world.answers.length, 1);
     assert.ok(before === 1 || world.codeOf(tag) === "UNKNOWNOUTCOME");

@@ -350,7 +350,7 @@ suite("P2: a barrier resolves when all that was acknowledged before it is applie
     world.partition.seal();
     const barrier = assert.rejects(world.partition.barrier(), { code: "STOPPED" });
     await Promise.resolve();
-    world.partition.stop();
+    world.partition.end("stop");
     await barrier;
   });
 });
@@ -361,7 +361,7 @@ suite("a removed replica", () => {
     const inFlight = world.issue(set(1));
     world.partition.seal();
     const gathered = world.issue(set(2));
-    world.partition.retire("the replica is removed");
+    world.partition.end("retire");
     world.log.commit();
     await world.run();
     assert.equal(world.codeOf(inFlight), "UNKNOWNOUTCOME");
@@ -395,7 +395,7 @@ suite("a removed replica", () => {
     world.log.commit();
     await world.run();
     assert.equal(world.idRoom.isTight, true);
-    world.partition.retire("the replica is removed");
+    world.partition.end("retire");
     assert.equal(world.idRoom.isTight, false);
   });
 });
