@@ -257,7 +257,7 @@ export class NodeSimulation {
     const text = `${requestId} ${textOfOperation(operation)}`;
     const issued: Issued = { partition, operation, requestId, text, outcome: undefined };
     const owner = must(this.node.partitions[partition]);
-    const refused = owner.admit();
+    const refused = owner.admission.admit();
     if (refused !== undefined) {
       issued.outcome = refused;
       return issued;

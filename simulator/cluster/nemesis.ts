@@ -162,7 +162,7 @@ export class Nemesis {
     if (host === undefined || hosts.length < 3) return false;
     const write = (): void => {
       const partition = host.node?.partitions[id];
-      if (partition !== undefined && partition.admit() === undefined)
+      if (partition !== undefined && partition.admission.admit() === undefined)
         submitProbe(partition, () => {});
     };
     // After some slow syncs the node writes in the background, and reads messages meanwhile.

@@ -14,6 +14,7 @@ import { levelOperation } from "../../src/machines/members/level.ts";
 import { type Operation, operationCodes } from "../../src/machines/operation.ts";
 import type { Node } from "../../src/node/node.ts";
 import { finishUpgrade } from "../../src/node/upgrade.ts";
+import { execute } from "../../src/partition/answer.ts";
 import { pick } from "../draws.ts";
 import type { Host } from "./host.ts";
 import type { JoinedWorld } from "./joined-nodes.ts";
@@ -113,9 +114,9 @@ export class Upgrades {
         new Violation(id, `Levels: a newer operation was done at level ${level}`),
       );
     };
-    partition.execute(newerOperation).then(accepted, () => {});
+    execute(partition, newerOperation).then(accepted, () => {});
     // A delayed proposal of an earlier upgrade names a lower level.
-    if (level === maxLevel) partition.execute(levelOperation(this.#oldLevel)).catch(() => {});
+    if (level === maxLevel) execute(partition, levelOperation(this.#oldLevel)).catch(() => {});
     await finishUpgrade(node).catch(() => {});
   }
 }

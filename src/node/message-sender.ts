@@ -3,7 +3,9 @@
  * partitions has one batch in flight, so a receiver without a majority delays only its own
  * messages. Nothing here is durable: the next leader sends again what has not been deleted.
  */
+import { must } from "../base/assert.ts";
 import { limits } from "../base/limits.ts";
+import { execute } from "../partition/answer.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { PartitionRoute } from "./routing/route.ts";
 
@@ -56,7 +58,7 @@ export class MessageSender {
         void receiver
           .execute(operation)
           // The replica may have been replaced meanwhile.
-          .then(() => this.#node.partitions[sender.id]?.execute(deletion))
+          .then(() => execute(must(this.#node.partitions[sender.id]), deletion))
           .catch(() => (batch.hasFailed = true))
           .then(() => this.#settled(pair, batch));
       }

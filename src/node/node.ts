@@ -701,7 +701,7 @@ export class Node {
   }
 
   #conditionChanged(): void {
-    for (const each of this.partitions) each.refusal = this.#condition.refusalIn(each.id);
+    for (const each of this.partitions) each.setRefusal(this.#condition.refusalIn(each.id));
     this.#refuseDocuments();
     this.requests.capacity.serve();
     this.routing.hosting.tick();

@@ -12,7 +12,7 @@ export function readinessError(node: Node): TrubaError | undefined {
     case "diskfull": {
       // Workers must reach some node to drain the queues, also through a load balancer.
       if (node.peers.disks.isShortageShared) break;
-      const refusal = node.partitions[0]?.refusal;
+      const refusal = node.partitions[0]?.admission.refusal;
       return refusal && errorOf(refusal.outcome);
     }
     case "draining":

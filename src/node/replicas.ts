@@ -325,7 +325,7 @@ export class Replicas {
   }
 
   #put(partition: Partition): void {
-    partition.refusal = must(this.partitions[partition.id]).refusal;
+    partition.setRefusal(must(this.partitions[partition.id]).admission.refusal);
     this.partitions[partition.id] = partition;
   }
 

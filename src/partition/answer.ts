@@ -1,11 +1,24 @@
 /** The fourth stage of the write pipeline: delivers outcomes to the callers waiting for them. */
 import { limits } from "../base/limits.ts";
-import { type Outcome, errorOutcome } from "../machines/outcome.ts";
+import type { Operation } from "../machines/operation.ts";
+import { type Outcome, errorOf, errorOutcome } from "../machines/outcome.ts";
 
 /** Receives the outcomes of operations: a connection, an in-process caller, or the node itself. */
 export interface OutcomeSink {
   /** Called once for each operation that was submitted with this tag. Must not throw. */
   settle(tag: number, outcome: Outcome): void;
+}
+
+/** A promise form of `submit`, for rare operations. Rejects with a TrubaError on failure. */
+export async function execute(
+  target: { submit(operation: Operation, sink: OutcomeSink, tag: number): void },
+  operation: Operation,
+): Promise<Outcome> {
+  const outcome = await new Promise<Outcome>((resolve) => {
+    target.submit(operation, { settle: (_tag, settled) => resolve(settled) }, 0);
+  });
+  if (outcome.kind === "error") throw errorOf(outcome);
+  return outcome;
 }
 
 /** Begins the error of an operation whose response lacks a value. */

@@ -9,13 +9,13 @@ import {
   writeAtomic,
 } from "../machines/operation.ts";
 import type { MachineStack } from "../machines/stack.ts";
-import type { WriteRefusal } from "./proposal-target.ts";
+import type { LocalLimits } from "./proposal-target.ts";
 import type { SharedReserve } from "./shared-reserve.ts";
 
 interface Admitting {
   readonly id: number;
   readonly stack: MachineStack;
-  readonly refusal: WriteRefusal | undefined;
+  readonly admission: LocalLimits;
 }
 
 export class LastReserve {
@@ -50,10 +50,10 @@ export class LastReserve {
   }
 
   #admits(work: BegunWork): boolean {
-    const { id, stack, refusal } = this.#partition;
+    const { id, stack, admission } = this.#partition;
     if (work === undefined) return false;
     if (work === "ends") return true;
-    if (refusal?.admitsBegun !== true)
+    if (admission.refusal?.admitsBegun !== true)
       return (
         work === "small" && !(stack.pressure.has("refusesResults") && this.#shared?.isFullOfResults)
       );
@@ -63,8 +63,9 @@ export class LastReserve {
 
   /** Below feature level 4 nothing paces the deliveries, so no write may be an exception. */
   #isRefusedResult(growth: Growth): boolean {
-    const { stack, refusal } = this.#partition;
-    if (growth !== growthRanks.finishing || growth <= (refusal?.admits ?? growth)) return false;
+    const { stack, admission } = this.#partition;
+    if (growth !== growthRanks.finishing || growth <= (admission.refusal?.admits ?? growth))
+      return false;
     return supports(stack.level.current, "pressure");
   }
 }

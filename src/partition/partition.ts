@@ -1,7 +1,7 @@
 /**
  * One replica of a partition: the write pipeline from submission to response, over a log and a
  * state. The stages are in batch-builder.ts, outbox.ts, apply.ts and answer.ts. This file
- * coordinates them, and rejects operations that must not enter the log.
+ * coordinates them, and admission.ts decides which operations may enter.
  *
  *     loads     applies the log until this process is registered as a writer (writers.ts)
  *     serves    accepts operations; without a known leader they are held for a limited time
@@ -17,25 +17,22 @@
  */
 import { assert, must } from "../base/assert.ts";
 import type { Clock } from "../base/time/clock.ts";
-import { firstLevel, maxLevel, supports } from "../base/feature-level.ts";
+import { firstLevel, supports } from "../base/feature-level.ts";
 import { Histogram } from "../base/histogram.ts";
 import { limits } from "../base/limits.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Random } from "../base/random.ts";
 import { LogTime } from "../base/time/log-time.ts";
 import type { SharedLog } from "../log/shared-log.ts";
-import { type Growth, growthRanks } from "../machines/growth.ts";
 import type { Moment } from "../machines/machine.ts";
 import { levelOperation } from "../machines/members/level.ts";
 import {
   type Operation,
   type AtomicOperations,
   type OperationWriter,
-  levelOfOperation,
-  requestIdIn,
   writeAtomic,
 } from "../machines/operation.ts";
-import { type ErrorOutcome, type Outcome, errorOf, errorOutcome } from "../machines/outcome.ts";
+import { errorOf, errorOutcome } from "../machines/outcome.ts";
 import type { KindSettings } from "../machines/sessions/kinds.ts";
 import { kindsOperation } from "../machines/sessions/session-operation.ts";
 import type { Owner } from "../machines/owner.ts";
@@ -47,25 +44,17 @@ import { State } from "../state/state.ts";
 import type { AnswerValues } from "../values/answer-values.ts";
 import type { PartitionValues } from "../values/partition-values.ts";
 import { AbsentLog } from "./absent-log.ts";
+import { Admission, type AdmissionView } from "./admission.ts";
 import { type BatchWaiters, type OutcomeSink, readOnlySink } from "./answer.ts";
 import { BatchApplier, type OwnBatches } from "./apply.ts";
 import { Barriers } from "./barriers.ts";
 import type { BatchHeader } from "./batch.ts";
 import { Checkpointer } from "./checkpointer.ts";
 import { DigestCheck, type NotedDigest } from "./digest-check.ts";
-import { DiskAdmission } from "./disk-admission.ts";
 import { BatchBuilder, type PipelineLoad } from "./batch-builder.ts";
 import { HeldAnswers } from "./held-answers.ts";
-import { LastReserve } from "./last-reserve.ts";
 import { Leadership } from "./leadership.ts";
-import {
-  type Ending,
-  Lifecycle,
-  type Replacement,
-  effectsOf,
-  isReplacement,
-  stopped,
-} from "./lifecycle.ts";
+import { type Ending, Lifecycle, type Replacement, effectsOf, isReplacement } from "./lifecycle.ts";
 import type { TimeLine } from "./log-alarm.ts";
 import type { LogClock } from "./log-clock.ts";
 import { Outbox, type Stamps } from "./outbox.ts";
@@ -81,7 +70,7 @@ import type { SharedReserve } from "./shared-reserve.ts";
 import type { RequestIdBudget } from "./request-id-budget.ts";
 import type { RunCounters } from "./run-counters.ts";
 import { type NodeWatch, FailureDetector } from "./failure-detector.ts";
-import { StallCheck, logBlocked } from "./stall-check.ts";
+import { logBlocked } from "./stall-check.ts";
 import { StalledEntries } from "./stalled-entries.ts";
 import { Waiters } from "./waiters.ts";
 import { type WriterProgress, Writers } from "./writers.ts";
@@ -156,11 +145,6 @@ export class Partition implements ProposalTarget {
   readonly waiters: Waiters;
   /** The number of operations in each batch that this object has sealed. */
   readonly batches = new Histogram(batchBounds);
-  /** Whether {@link applyCommitted} should be called: there may be work to apply or propose. */
-  hasPendingWork = true;
-  #refusal: WriteRefusal | undefined;
-  #disk: DiskAdmission | undefined;
-  readonly #reserve: LastReserve;
   readonly #parts: PartitionParts;
   readonly #lifecycle = new Lifecycle();
   /** How the predecessor ended, if this object has one. */
@@ -176,7 +160,7 @@ export class Partition implements ProposalTarget {
   readonly #own: OwnOperations;
   readonly #apply: BatchApplier;
   readonly #digest: DigestCheck;
-  readonly #stall: StallCheck;
+  readonly #admission: Admission;
   readonly #held: HeldAnswers;
   readonly #stalled: StalledEntries;
   /** The estimate of log time, used while another replica stamps the log. */
@@ -188,10 +172,7 @@ export class Partition implements ProposalTarget {
   #changed = true;
   /** Whether this process is registered as a writer and its initial operations have completed. */
   #hasBegun = false;
-  /** The number of consecutive ticks without a known leader. */
-  #leaderlessTicks = 0;
-  /** Whether the log is replicated over the disks of a cluster; see {@link checkProgress}. */
-  #isMember = false;
+  #hasPendingWork = true;
   readonly #onTimeChange = (): void => {
     this.#leadership?.timeChanged();
     this.waiters.timeChanged();
@@ -211,9 +192,7 @@ export class Partition implements ProposalTarget {
     this.id = parts.id;
     this.log = parts.log;
     this.#parts = parts;
-    this.#reserve = new LastReserve(this, parts.reserve);
     this.isAbsent = parts.log instanceof AbsentLog;
-    this.#stall = new StallCheck(parts.id);
     this.state = new State(parts.random.u32());
     this.#stack = new MachineStack(this.state, this.#moment, parts);
     this.#stack.notices.isWanted = true;
@@ -245,6 +224,20 @@ export class Partition implements ProposalTarget {
       this.#held = before.#held.attachTo(this);
       this.#hasBegun = before.#hasBegun;
     }
+    this.#admission = new Admission({
+      id: parts.id,
+      log,
+      stack: this.#stack,
+      lifecycle: this.#lifecycle,
+      idRoom: parts.idRoom,
+      reserve: parts.reserve,
+      isAbsent: this.isAbsent,
+      isDamaged: parts.isDamaged === true,
+      serves: () => this.serves,
+      targetLevel: () => this.#targetLevel,
+      // Only a partition with held outcomes waits, because their release wakes it.
+      hasReadBacklog: () => !this.#held.isEmpty && parts.values?.isBacklogged === true,
+    });
     this.waiters = before?.waiters ?? parts.waiters ?? new Waiters(clock, this, this.#stack);
     this.waiters.attachTo(this, this.#stack);
     const onDispute = (own: NotedDigest, text: string): void => {
@@ -282,7 +275,7 @@ export class Partition implements ProposalTarget {
 
   /** Throws TrubaError NOTLEADER without a replica: an empty state would report "not found". */
   get stack(): MachineStack {
-    if (this.isAbsent) throw errorOf(this.#noReplica());
+    if (this.isAbsent) throw errorOf(this.#admission.noReplica());
     return this.#stack;
   }
 
@@ -306,37 +299,22 @@ export class Partition implements ProposalTarget {
     return this.#lifecycle.isStopped ? undefined : this.#stalled.loading;
   }
 
-  /** Only a partition with held outcomes waits, because their release wakes it. */
-  get isBacklogged(): boolean {
-    if (this.#isDiskAtEnd) return true;
-    return !this.#held.isEmpty && this.#parts.values?.isBacklogged === true;
+  /** Whether {@link applyCommitted} should be called: there may be work to apply or propose. */
+  get hasPendingWork(): boolean {
+    return this.#hasPendingWork;
   }
 
-  get #isDiskAtEnd(): boolean {
-    return this.#refusal?.disk?.isAtEnd === true;
+  get admission(): AdmissionView {
+    return this.#admission;
   }
 
-  leasesLeft(queue: string): number {
-    return this.#disk?.leasesLeft(queue) ?? Infinity;
-  }
-
-  /** The reason why new operations are rejected, or `undefined` if they are accepted. */
-  get refusal(): WriteRefusal | undefined {
-    return this.#refusal;
-  }
-
-  set refusal(refusal: WriteRefusal | undefined) {
-    this.#refusal = refusal;
-    this.#disk = refusal?.disk && new DiskAdmission(refusal.disk, this.#stack);
-    this.hasPendingWork = true;
+  /** Sets the node's reason to reject operations, or with `undefined` accepts them again. */
+  setRefusal(refusal: WriteRefusal | undefined): void {
+    this.#admission.setRefusal(refusal);
+    this.#hasPendingWork = true;
     // Gathered operations would otherwise wait for as long as the disk is full.
-    if (this.#logFull !== undefined) this.#gather.refuse(this.#logFull);
-  }
-
-  /** The error of every write while the log cannot grow. */
-  get #logFull(): ErrorOutcome | undefined {
-    const outcome = this.#refusal?.outcome;
-    return outcome?.code === "DISKFULL" && !this.admitsOwn ? outcome : undefined;
+    const { logFull } = this.#admission;
+    if (logFull !== undefined) this.#gather.refuse(logFull);
   }
 
   /** Position of the last applied entry. */
@@ -389,7 +367,9 @@ export class Partition implements ProposalTarget {
    */
   get serves(): boolean {
     if (this.#hasBegun) return true;
-    return this.#leadership !== undefined && !this.admitsOwn && this.#newKinds === undefined;
+    return (
+      this.#leadership !== undefined && !this.#admission.admitsOwn && this.#newKinds === undefined
+    );
   }
 
   /** The term in which this replica leads, or 0. It may lag behind the log's loss of leadership. */
@@ -449,38 +429,12 @@ export class Partition implements ProposalTarget {
     if (this.#newKinds === undefined) return;
     // The log may have lost this node's session kinds. Stop serving until they are written again.
     this.#hasBegun = false;
-    this.#gather.refuse(must(this.#whyRejected()));
-  }
-
-  /**
-   * Whether the node's own operations are allowed. They are on a full disk, as they release work.
-   */
-  get admitsOwn(): boolean {
-    return this.#refusal === undefined || this.#refusal.admits !== undefined;
+    this.#gather.refuse(must(this.#admission.whyRejected()));
   }
 
   get mayPropose(): boolean {
-    if (this.#stall.refusal !== undefined) return false;
-    return this.admitsOwn && this.#outbox.isOpen && this.#lifecycle.isRunning;
-  }
-
-  /**
-   * Returns the reason to reject an operation now, or `undefined`. Call it before writing the
-   * operation, and after checking the node's capacity (node/requests/backpressure.ts).
-   */
-  admit(growth: Growth = growthRanks.data, requestId?: Buffer): ErrorOutcome | undefined {
-    if (this.#refusal !== undefined) {
-      // A retried request adds no data, and its client needs the original response.
-      const isRepeat = requestId !== undefined && this.#stack.once.knows(requestId);
-      const needed = isRepeat ? Math.min(growth, growthRanks.settings) : growth;
-      if (needed > (this.#refusal.admits ?? -1)) return this.#refusal.outcome;
-    }
-    const refusal = this.#whyRejected();
-    if (refusal !== undefined) return refusal;
-    const { idRoom } = this.#parts;
-    if (requestId !== undefined && idRoom.isFull(requestId) && !this.#stack.once.knows(requestId))
-      return idRoom.refusal();
-    return undefined;
+    if (this.#admission.isStalled) return false;
+    return this.#admission.admitsOwn && this.#outbox.isOpen && this.#lifecycle.isRunning;
   }
 
   /**
@@ -489,11 +443,7 @@ export class Partition implements ProposalTarget {
    * NOQUORUM, LOADING or STOPPED.
    */
   async barrier(): Promise<void> {
-    if (this.#lifecycle.isStopped) throw errorOf(stopped);
-    if (this.isAbsent) throw errorOf(this.#noReplica());
-    if (this.#isMember && this.#isLeaderless) throw errorOf(this.#noLeader());
-    const { refusal } = this.#stall;
-    if (refusal !== undefined && this.#barriers.isBehind) throw errorOf(refusal);
+    this.#admission.mustAcceptRead(this.#barriers.isBehind);
     await this.#barriers.wait(await this.log.barrier());
   }
 
@@ -505,51 +455,23 @@ export class Partition implements ProposalTarget {
 
   /** Submits an operation. Its outcome goes to `sink`, synchronously if it is rejected. */
   submit(operation: Operation, sink: OutcomeSink, tag: number, requestId?: Buffer): void {
-    if (this.isAbsent) return sink.settle(tag, this.#noReplica());
-    const growth =
-      this.#refusal === undefined ? growthRanks.data : this.#reserve.growthOfOperation(operation);
-    const refusal =
-      this.admit(growth, requestId) ??
-      this.whyUnsupported(levelOfOperation(operation)) ??
-      this.#disk?.refusalOf([operation], requestId);
+    const refusal = this.#admission.refusalOf(operation, requestId);
     if (refusal !== undefined) return sink.settle(tag, refusal);
     this.open().write(operation, requestId);
     this.enqueue(sink, tag);
   }
 
   /** Like {@link submit}, for an operation or group that another node encoded and forwarded. */
-  submitEncoded({ bytes, growth, level }: EncodedOperation, sink: OutcomeSink, tag: number): void {
-    if (this.isAbsent) return sink.settle(tag, this.#noReplica());
-    const refusal =
-      this.admit(this.#reserve.growthOfEncoded(bytes, growth), requestIdIn(bytes)) ??
-      this.whyUnsupported(level) ??
-      this.#disk?.refusalOfEncoded(bytes, requestIdIn(bytes));
+  submitEncoded(encoded: EncodedOperation, sink: OutcomeSink, tag: number): void {
+    const refusal = this.#admission.refusalOfEncoded(encoded);
     if (refusal !== undefined) return sink.settle(tag, refusal);
-    this.open().bytesOf(bytes);
+    this.open().bytesOf(encoded.bytes);
     this.enqueue(sink, tag);
-  }
-
-  /**
-   * A promise form of {@link submit}, for rare operations. Rejects with a TrubaError on failure.
-   */
-  async execute(operation: Operation): Promise<Outcome> {
-    const outcome = await new Promise<Outcome>((resolve) => {
-      this.submit(operation, { settle: (_tag, settled) => resolve(settled) }, 0);
-    });
-    if (outcome.kind === "error") throw errorOf(outcome);
-    return outcome;
   }
 
   /** Like {@link submit}, for an atomic group. The outcome is `group`, `aborted` or `error`. */
   submitAtomic(group: AtomicOperations, sink: OutcomeSink, tag: number, requestId?: Buffer): void {
-    if (this.isAbsent) return sink.settle(tag, this.#noReplica());
-    const growth =
-      this.#refusal === undefined ? growthRanks.data : this.#reserve.growthOfAtomic(group);
-    let refusal =
-      this.admit(growth, requestId) ?? this.#disk?.refusalOf(group.operations(), requestId);
-    if (this.level < maxLevel)
-      for (const operation of group.operations())
-        refusal ??= this.whyUnsupported(levelOfOperation(operation));
+    const refusal = this.#admission.refusalOfAtomic(group, requestId);
     if (refusal !== undefined) return sink.settle(tag, refusal);
     const { onlyReads } = writeAtomic(this.open(), group, requestId);
     this.enqueue(onlyReads ? readOnlySink(sink) : sink, tag);
@@ -587,7 +509,7 @@ export class Partition implements ProposalTarget {
    * (monotonic time). Returns false if it should be called again at once.
    */
   applyCommitted(deadlineMs: number, startMs = this.#parts.clock.monotonicMs()): boolean {
-    this.hasPendingWork = false;
+    this.#hasPendingWork = false;
     this.#held.release();
     if (this.#lifecycle.isFrozen) return true;
     if (!this.#stalled.isEmpty) return this.#resume();
@@ -603,7 +525,7 @@ export class Partition implements ProposalTarget {
       nowMs = clock.monotonicMs();
       if (2 * nowMs - sinceMs <= deadlineMs) continue;
       if (this.#changed) this.#observe();
-      this.hasPendingWork = true;
+      this.#hasPendingWork = true;
       return false;
     }
     if (this.#changed) this.#observe();
@@ -617,7 +539,7 @@ export class Partition implements ProposalTarget {
     this.#applied();
     if (!this.#stalled.isEmpty) return true;
     if (this.mayPropose) this.#propose();
-    this.hasPendingWork = true;
+    this.#hasPendingWork = true;
     return false;
   }
 
@@ -626,18 +548,12 @@ export class Partition implements ProposalTarget {
     if (!this.#lifecycle.isRunning) return;
     this.#gather.writer.arenas.clear();
     this.#outbox.tick(this.#leadership !== undefined, this.#stamps);
-    this.#leaderlessTicks = this.log.reachedTerm > 0 ? 0 : this.#leaderlessTicks + 1;
-    // An unavailable database returns after its failover, so with a database sent writes wait.
-    if (this.#isLeaderless && this.log.outage === undefined) this.#outbox.dismiss(undecided);
-    if (this.#isLeaderless && this.log.isMissing === true)
-      this.#outbox.dismiss(
-        errorOutcome("UNKNOWNOUTCOME", `${this.log.outage}; the write was already sent`),
-      );
-    if (this.#isLeaderless) this.#gather.refuse(this.#noLeader());
+    this.#admission.tick();
+    if (this.#admission.isLeaderless) this.#failLeaderlessWrites();
     const { watch, onCutOff } = this.#parts;
     // Wait for at least two ticks: a single leaderless tick may be an ordinary election.
-    if (this.#leaderlessTicks === Math.max(2, Math.ceil((watch?.deadAfterTicks ?? Infinity) / 2)))
-      onCutOff?.(this.id, false);
+    const warnAtTicks = Math.max(2, Math.ceil((watch?.deadAfterTicks ?? Infinity) / 2));
+    if (this.#admission.leaderlessTicks === warnAtTicks) onCutOff?.(this.id, false);
     if (this.#leadership === undefined) return;
     const { writers } = this;
     for (const operation of this.#leadership.tick(writers)) this.propose(operation);
@@ -652,20 +568,27 @@ export class Partition implements ProposalTarget {
         this.propose(writerLeft(writer));
   }
 
+  #failLeaderlessWrites(): void {
+    const { outage, isMissing } = this.log;
+    // An unavailable database returns after its failover, so with a database sent writes wait.
+    if (outage === undefined) this.#outbox.dismiss(undecided);
+    if (isMissing === true)
+      this.#outbox.dismiss(errorOutcome("UNKNOWNOUTCOME", `${outage}; the write was already sent`));
+    this.#gather.refuse(this.#admission.noLeader());
+  }
+
   /**
    * Called every second on a member of a cluster. Fails the requests that wait for a stalled log or
    * a full disk, so that their clients can turn to another node.
    */
   checkProgress(): void {
     if (this.#lifecycle.isStopped || this.isAbsent) return;
-    this.#isMember = true;
-    const isDiskFull = this.#logFull !== undefined;
-    if ((isDiskFull || this.#isDiskAtEnd) && !this.waiters.isForwarded)
+    this.#admission.becomeMember();
+    if (this.#admission.blocksWaiters && !this.waiters.isForwarded)
       this.waiters.refuseAll(logBlocked);
     const isAwaited = !this.idle || this.#barriers.isBehind;
-    if (!isAwaited && this.#stall.refusal !== undefined) this.wake();
-    this.#stall.tick({ isAwaited, isDiskFull });
-    const { refusal } = this.#stall;
+    if (!isAwaited && this.#admission.isStalled) this.wake();
+    const refusal = this.#admission.checkStall(isAwaited);
     if (refusal === undefined) return;
     this.#outbox.dismiss(unconfirmed);
     this.#gather.refuse(refusal);
@@ -676,7 +599,7 @@ export class Partition implements ProposalTarget {
   end(ending: Ending): void {
     this.#lifecycle.end(ending);
     const { reads, waiters, held, gathered, sent } = effectsOf(ending, {
-      noLeader: this.#noLeader(),
+      noLeader: this.#admission.noLeader(),
       isForwarded: this.waiters.isForwarded,
     });
     this.#stopDuties();
@@ -699,7 +622,7 @@ export class Partition implements ProposalTarget {
   #stopDuties(): void {
     this.#parts.logClock.unwatch(this.#onTimeChange);
     this.#leadership?.end();
-    // A checkpoint would wait for the stalled entries, which are never applied now.
+    // A checkpoint must include the stalled entries, which will never be applied.
     if (!this.#stalled.isEmpty) this.checkpointer.stop();
     this.#stalled.abandon();
   }
@@ -713,15 +636,12 @@ export class Partition implements ProposalTarget {
 
   /** Requests a turn, in which {@link applyCommitted} makes the pending proposals. */
   wake(): void {
-    this.hasPendingWork = true;
+    this.#hasPendingWork = true;
     this.#parts.wake();
   }
 
   mustAcceptWaiters(): void {
-    if (this.#isMember && (this.#logFull !== undefined || this.#isDiskAtEnd))
-      throw errorOf(logBlocked);
-    if (this.serves && !this.#lifecycle.isStopped) return;
-    throw errorOf(must(this.#whyRejected(), "a partition that is not serving must have a reason"));
+    this.#admission.mustAcceptWaiters();
   }
 
   #isOwn({ format, writer }: BatchHeader): boolean {
@@ -730,7 +650,7 @@ export class Partition implements ProposalTarget {
 
   /** Bookkeeping after entries were applied. */
   #applied(): void {
-    this.#stall.progressed();
+    this.#admission.progressed();
     this.#parts.values?.forgetLost();
     const { idRoom, onNotice } = this.#parts;
     const { pending } = this.#stack.notices;
@@ -787,8 +707,8 @@ export class Partition implements ProposalTarget {
       });
     }
     const { reachedTerm } = this.log;
-    if (reachedTerm > 0) this.#leaderlessTicks = 0;
-    if (this.admitsOwn) this.#outbox.setLeaderTerm(reachedTerm, this.#stamps);
+    if (reachedTerm > 0) this.#admission.leaderReached();
+    if (this.#admission.admitsOwn) this.#outbox.setLeaderTerm(reachedTerm, this.#stamps);
     else this.#changed = true;
   }
 
@@ -823,45 +743,5 @@ export class Partition implements ProposalTarget {
 
   get #targetLevel(): number {
     return this.#parts.targetLevel?.() ?? firstLevel;
-  }
-
-  /** Rejects an operation above the applied feature level, as older versions may read the log. */
-  whyUnsupported(needed: number): ErrorOutcome | undefined {
-    if (needed <= this.level) return undefined;
-    // The upgrade is finished, and this replica is about to apply it.
-    if (needed <= this.#targetLevel) return this.#catchingUp();
-    const text = `the request needs feature level ${needed}, and the cluster is at level ${this.level}; upgrade all nodes, then run "truba upgrade finish"`;
-    return errorOutcome("NOTSUPPORTED", text);
-  }
-
-  /** Whether there has been no leader for longer than operations wait for one. */
-  get #isLeaderless(): boolean {
-    return this.#leaderlessTicks >= limits.leaderlessMaxLooks;
-  }
-
-  #whyRejected(): ErrorOutcome | undefined {
-    if (this.#lifecycle.isStopped) return stopped;
-    if (this.isAbsent) return this.#noReplica();
-    if (this.#isLeaderless) return this.#noLeader();
-    if (!this.serves) return this.#catchingUp();
-    return this.#stall.refusal;
-  }
-
-  #catchingUp(): ErrorOutcome {
-    const text = `this replica of partition ${this.id} is still catching up`;
-    return errorOutcome("LOADING", text, limits.notLeaderRetryAfterMs);
-  }
-
-  #noReplica(): ErrorOutcome {
-    const text = this.#parts.isDamaged
-      ? `this node's replica of partition ${this.id} is damaged; use another node, and run "truba status"`
-      : `this node has no replica of partition ${this.id}`;
-    return errorOutcome("NOTLEADER", text, limits.notLeaderRetryAfterMs);
-  }
-
-  #noLeader(): ErrorOutcome {
-    const noMajority = `partition ${this.id} has no leader: a majority of its replicas cannot be reached`;
-    const text = `${this.log.outage ?? noMajority}; nothing was done`;
-    return errorOutcome("NOQUORUM", text, limits.notLeaderRetryAfterMs);
   }
 }

@@ -7,11 +7,11 @@ import { growthRanks } from "../machines/growth.ts";
 import { fullPressure, pressureFlags, pressureOperation } from "../machines/pressure.ts";
 import type { MachineStack } from "../machines/stack.ts";
 import type { OutcomeSink } from "./answer.ts";
-import type { ProposalTarget, WriteRefusal } from "./proposal-target.ts";
+import type { LocalLimits, ProposalTarget } from "./proposal-target.ts";
 
 export interface PressureParts {
   readonly stack: MachineStack;
-  readonly partition: ProposalTarget & { readonly refusal: WriteRefusal | undefined };
+  readonly partition: ProposalTarget & { readonly admission: LocalLimits };
   readonly memoryPressure: () => number;
 }
 
@@ -38,7 +38,7 @@ export class PressureDuty implements OutcomeSink {
 
   get #wanted(): number {
     const { partition, memoryPressure } = this.#parts;
-    const { refusal } = partition;
+    const { refusal } = partition.admission;
     if (refusal?.outcome.code !== "DISKFULL") return memoryPressure();
     const ofResults =
       refusal.admits === growthRanks.finishing ? 0 : pressureFlags.diskRefusesResults;

@@ -13,10 +13,8 @@ export interface ProposalTarget {
   mustAcceptWaiters(): void;
   /** Whether operations may be proposed now, and would go to the log immediately. */
   readonly mayPropose: boolean;
-  /** Whether waiters should get no more work, because of many reads of values or a full disk. */
-  readonly isBacklogged?: boolean;
-  /** How many more tasks of a queue a short disk allows to be leased. */
-  leasesLeft?(queue: string): number;
+  /** Absent if the operations may go to another node. */
+  readonly admission?: LocalLimits;
   /** This replica's estimate of log time. */
   readonly time: TimeLine;
   open(): OperationWriter;
@@ -25,6 +23,16 @@ export interface ProposalTarget {
   seal(): void;
   /** Requests a turn, in which pending proposals are made. */
   wake(): void;
+}
+
+/** The limits that this node's condition sets for proposals to its own replica. */
+export interface LocalLimits {
+  /** The reason why new operations are rejected, or `undefined` if they are accepted. */
+  readonly refusal: WriteRefusal | undefined;
+  /** Whether waiters should get no more work, because of many reads of values or a full disk. */
+  readonly isBacklogged: boolean;
+  /** How many more tasks of a queue a short disk allows to be leased. */
+  leasesLeft(queue: string): number;
 }
 
 /** An operation or group encoded by another node, with the facts needed to admit it. */

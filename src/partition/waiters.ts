@@ -332,7 +332,8 @@ export class Waiters implements OutcomeSink {
    * Sets no alarm while proposing is blocked: it would ring in a loop. {@link serve} sets it later.
    */
   #setDue(): void {
-    const { mayPropose, isBacklogged = false } = this.#partition;
+    const { mayPropose, admission } = this.#partition;
+    const isBacklogged = admission?.isBacklogged === true;
     this.#due.set(mayPropose && !isBacklogged && !this.isPaused ? this.#nextDue() : Infinity);
   }
 
@@ -350,14 +351,14 @@ export class Waiters implements OutcomeSink {
   #serve(waitQueue: WaitQueue, nowMs: number, expected = 0): void {
     const partition = this.#partition;
     if (this.isPaused) return;
-    if (!partition.mayPropose || partition.isBacklogged === true) {
+    if (!partition.mayPropose || partition.admission?.isBacklogged === true) {
       // Tasks that are already ready trigger no further notification, so keep the source pending.
       this.#pending.add(waitQueue);
       return;
     }
     let available = this.#available(waitQueue, nowMs) + expected;
     const { source, claimed } = waitQueue;
-    const leftCount = "queue" in source ? partition.leasesLeft?.(source.queue) : undefined;
+    const leftCount = "queue" in source ? partition.admission?.leasesLeft(source.queue) : undefined;
     if (leftCount !== undefined && leftCount - claimed < available) {
       available = leftCount - claimed;
       this.#pending.add(waitQueue);

@@ -12,14 +12,14 @@ import { stepOperation } from "../machines/schedules/schedule-operation.ts";
 import type { MachineStack } from "../machines/stack.ts";
 import type { OutcomeSink } from "./answer.ts";
 import { LogAlarm, type TimeLine } from "./log-alarm.ts";
-import type { ProposalTarget, WriteRefusal } from "./proposal-target.ts";
+import type { LocalLimits, ProposalTarget } from "./proposal-target.ts";
 
 export interface WallParts {
   readonly clock: Clock;
   readonly logClock: TimeLine;
   readonly logger: Logger;
   readonly stack: MachineStack;
-  readonly partition: ProposalTarget & { readonly refusal: WriteRefusal | undefined };
+  readonly partition: ProposalTarget & { readonly admission: LocalLimits };
 }
 
 /** Limits on one round of steps, so that many schedules due at once do not delay other requests. */
@@ -93,7 +93,7 @@ export class WallClockDuties implements OutcomeSink {
 
   /** Firing a schedule adds data, so it is postponed while the node rejects writes. */
   get #mayFire(): boolean {
-    return this.#parts.partition.refusal === undefined;
+    return this.#parts.partition.admission.refusal === undefined;
   }
 
   get #nextAtMs(): number {

@@ -63,7 +63,7 @@ suite("P8: a majority with small disks", () => {
 
   test("a leader with space follows the lower steps of the majority", () =>
     withCluster(async ({ world, a, b, c }) => {
-      const refusal = () => must(nodeOf(a).partitions[0]?.refusal);
+      const refusal = () => must(nodeOf(a).partitions[0]?.admission.refusal);
       await shrink(world, [c], 9_000);
       await shrink(world, [b], reserveBytes - 1);
       assert.equal(refusal().admits, growthRanks.finishing);

@@ -180,7 +180,7 @@ export class Machine {
   /** Submits an operation to a partition without advancing the clock. */
   ask(operation: PlainOperation, id = 0): Asked {
     const partition = this.partition(id);
-    const refusal = partition.admit();
+    const refusal = partition.admission.admit();
     if (refusal !== undefined) return { answers: [refusal] };
     const answers: Outcome[] = [];
     encodeOperation(partition.open(), operation, undefined);

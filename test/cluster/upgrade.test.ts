@@ -10,6 +10,7 @@ import type { Outcome } from "../../src/machines/outcome.ts";
 import { levelOfCode, operationCodes } from "../../src/machines/operation.ts";
 import { detached } from "../../src/machines/owner.ts";
 import { finishUpgrade, upgradeNotice } from "../../src/node/upgrade.ts";
+import { execute } from "../../src/partition/answer.ts";
 import { type Machine, Machines, threeNodes } from "./machines.ts";
 
 const old = { maxLevel: 1, cluster: { version: "0.9" } };
@@ -49,7 +50,7 @@ suite("feature levels", () => {
     a.kill();
     await a.start();
     assert.equal(levels(a), "44");
-    await world.time.drive(must(a.node.partitions[0]).execute(levelOperation(1)));
+    await world.time.drive(execute(must(a.node.partitions[0]), levelOperation(1)));
     await world.time.drive(a.node.checkpoint());
     a.kill();
     assert.equal(levels(await a.start(old)), "44");
@@ -82,7 +83,7 @@ suite("feature levels", () => {
     await world.time.drive(a.node.requests.call("workflow.start", start, { owner: detached }));
     await world.time.drive(a.node.cluster.setPlacement("spread"));
     const newer = { code: 146, slot: 0, encode: () => assert.fail("it was encoded") };
-    await assert.rejects(must(a.node.partitions[0]).execute(newer), {
+    await assert.rejects(execute(must(a.node.partitions[0]), newer), {
       code: "NOTSUPPORTED",
       message: /needs feature level 3, and the cluster is at level 2/,
     });
@@ -174,7 +175,7 @@ suite("feature levels", () => {
     const partition = must(a.node.partitions[0]);
     for (const newer of [{ code: 128 }, { code: 16, level: 2 }]) {
       const operation = { ...newer, slot: 0, encode: () => assert.fail("it was encoded") };
-      await assert.rejects(partition.execute(operation), {
+      await assert.rejects(execute(partition, operation), {
         code: "NOTSUPPORTED",
         message: /needs feature level 2.*truba upgrade finish/,
       });
@@ -201,7 +202,7 @@ suite("feature levels", () => {
   test("a node stops at a feature level that it does not support", async () => {
     const world = new Machines();
     const a = await world.machine("a").start();
-    await assert.rejects(world.time.drive(must(a.node.partitions[0]).execute(levelOperation(5))));
+    await assert.rejects(world.time.drive(execute(must(a.node.partitions[0]), levelOperation(5))));
     a.kill();
     await assert.rejects(a.start(), { code: "DATAVERSION", message: /feature level 5/ });
   });

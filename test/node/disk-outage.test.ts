@@ -225,7 +225,7 @@ suite("an outage on a full disk (P8)", () => {
     const world = await openWorld(8, 4);
     await world.push([1]);
     await leave(world, 25_000);
-    assert.ok(world.node.partitions[0]?.refusal?.disk);
+    assert.ok(world.node.partitions[0]?.admission.refusal?.disk);
     const { tasks } = await world.call("queue.pop", { queue: "q" });
     const leases = tasks.map(({ task, lease }) => ({ task, lease }));
     await world.call("queue.nack", { queue: "q", leases, reason: "down", delayMs: 1_000 });

@@ -7,6 +7,7 @@ import type { Roster } from "../../src/cluster/roster/roster.ts";
 import { rosterOperation } from "../../src/machines/members/members.ts";
 import { DiskReplicas } from "../../src/node/disk-replicas.ts";
 import { memberReplica } from "../../src/node/replication.ts";
+import { execute } from "../../src/partition/answer.ts";
 import { type Machine, type Machines, dataDirectory } from "../cluster/machines.ts";
 import { openRun } from "../wal/wal-disk.ts";
 
@@ -38,7 +39,7 @@ export async function commitNewId(cluster: Machines, host: Machine, id: number):
     member.node === nodeId ? { ...member, replicas: member.replicas.with(id, newId) } : member,
   );
   const roster = { ...before, version: before.version + 1, nextReplica: newId + 1, members };
-  await cluster.time.drive((await cluster.leader()).partition().execute(rosterOperation(roster)));
+  await cluster.time.drive(execute((await cluster.leader()).partition(), rosterOperation(roster)));
   return roster;
 }
 

@@ -122,7 +122,7 @@ suite("P7: a damaged replica is retired", () => {
       for (const { reason } of host.node.damaged.values()) assert.ok(reason.length > 20, reason);
       for (const id of partitions) {
         assert.equal(host.node.raftGroups[id], undefined);
-        assert.equal(host.partition(id).admit()?.code, "NOTLEADER");
+        assert.equal(host.partition(id).admission.admit()?.code, "NOTLEADER");
       }
       for (let id = 0; id < 2; id++) await cluster.ask(set(40), id);
       for (let id = 0; id < 2; id++) {

@@ -92,7 +92,10 @@ async function abilitiesOf(world: World, sequence: readonly Ending[]): Promise<o
   assert.equal(partition.mayPropose, false);
   world.log.receive(position, Buffer.alloc(0));
   await commit(world);
-  return { accepts: partition.admit() === undefined, applies: partition.position > position };
+  return {
+    accepts: partition.admission.admit() === undefined,
+    applies: partition.position > position,
+  };
 }
 
 /** Returns a function that reports what has become of the requests. */

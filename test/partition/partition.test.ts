@@ -229,20 +229,20 @@ suite("log time and deadlines", () => {
     world.sealing = false;
     const tag = world.issue(set(1));
     const outcome = { kind: "error", code: "DISKFULL", text: "full" } as const;
-    world.partition.refusal = { outcome, admits: undefined };
+    world.partition.setRefusal({ outcome, admits: undefined });
     assert.equal(world.codeOf(tag), "DISKFULL");
   });
 
   test("a partition proposes nothing while it rejects operations, and resumes afterwards", async () => {
     const world = await PartitionWorld.open();
     await world.send(set(1, 10, 1_000));
-    world.partition.refusal = {
+    world.partition.setRefusal({
       outcome: { kind: "error", code: "DISKFULL", text: "full" },
       admits: undefined,
-    };
+    });
     await world.clock.advanceSettled(5_000);
     assert.equal(world.batches.length, 1);
-    world.partition.refusal = undefined;
+    world.partition.setRefusal(undefined);
     world.issue(set(2));
     await world.clock.advanceSettled(10);
     assert.equal(world.partition.stack.records.count, 1);

@@ -63,12 +63,12 @@ suite("a follower", () => {
     assert.equal(world.partition.serves, false);
     world.log.lose(7);
     await world.run();
-    const refusal = world.partition.admit();
+    const refusal = world.partition.admission.admit();
     assert.equal(refusal?.code, "LOADING");
     assert.equal(refusal.retryAfterMs, limits.notLeaderRetryAfterMs);
     world.log.takeOver();
     await world.run();
-    assert.equal(world.partition.admit(), undefined);
+    assert.equal(world.partition.admission.admit(), undefined);
   });
 
   test("P5: a follower applies other writers' batches and proposes nothing on its own", async () => {
@@ -215,13 +215,13 @@ suite("a partition without a leader", () => {
     const gathered = world.issue(set(2));
     await world.clock.advanceSettled(4 * second);
     assert.equal(world.codeOf(gathered), "NOQUORUM");
-    assert.equal(world.partition.admit()?.code, "NOQUORUM");
+    assert.equal(world.partition.admission.admit()?.code, "NOQUORUM");
     assert.equal(world.codeOf(left), "UNKNOWNOUTCOME");
     world.log.lose(3);
     await world.clock.advanceSettled(1.5 * second);
     await settle(world);
     assert.equal(world.answers.length, 2);
-    assert.equal(world.partition.admit(), undefined);
+    assert.equal(world.partition.admission.admit(), undefined);
     assert.equal(world.partition.stack.records.count, 1);
   });
 });
@@ -233,10 +233,10 @@ suite("a new leader", () => {
     world.log.receive(0, foreignBatch({ writer: 2, sequence: 1 }, writeDelete));
     world.log.win();
     await world.run();
-    assert.equal(world.partition.admit()?.code, "LOADING");
+    assert.equal(world.partition.admission.admit()?.code, "LOADING");
     world.log.commit(1);
     await world.run();
-    assert.equal(world.partition.admit()?.code, "LOADING");
+    assert.equal(world.partition.admission.admit()?.code, "LOADING");
     await settle(world);
     assert.ok(world.partition.ledTerm > 0);
   });
@@ -267,11 +267,11 @@ suite("a new leader", () => {
     world.log.commit();
     await world.run();
     assert.equal(world.partition.stack.queues.totals.leased, 2);
-    assert.equal(world.partition.admit()?.code, "LOADING");
+    assert.equal(world.partition.admission.admit()?.code, "LOADING");
     await settle(world);
     const { waiting, leased } = world.partition.stack.queues.totals;
     assert.deepEqual([waiting, leased], [1, 1]);
-    assert.equal(world.partition.admit(), undefined);
+    assert.equal(world.partition.admission.admit(), undefined);
     assert.equal(world.clock.monotonicMs(), 0);
   });
 
@@ -366,7 +366,7 @@ suite("a removed replica", () => {
     await world.run();
     assert.equal(world.codeOf(inFlight), "UNKNOWNOUTCOME");
     assert.equal(world.codeOf(gathered), "NOTLEADER");
-    assert.equal(world.partition.admit()?.code, "STOPPED");
+    assert.equal(world.partition.admission.admit()?.code, "STOPPED");
     assert.equal(world.partition.stack.records.count, 0);
     assert.deepEqual(loadOf(world), nothing);
     assert.equal(await world.clock.drive(world.partition.checkpointer.run()), false);
@@ -375,14 +375,14 @@ suite("a removed replica", () => {
   test("a partition without a replica rejects operations and barriers with NOTLEADER", async () => {
     const world = await PartitionWorld.over(new AbsentLog(), new SimulatedClock());
     await world.clock.advanceSettled(10 * second);
-    assert.equal(world.partition.admit()?.code, "NOTLEADER");
+    assert.equal(world.partition.admission.admit()?.code, "NOTLEADER");
     await assert.rejects(world.partition.barrier(), { code: "NOTLEADER" });
   });
 
   test("a partition without a replica sends NOTLEADER to the sink while its node refuses writes", async () => {
     const world = await PartitionWorld.over(new AbsentLog(), new SimulatedClock());
     const outcome = { kind: "error", code: "SHUTTINGDOWN", text: "draining" } as const;
-    world.partition.refusal = { outcome, admits: undefined };
+    world.partition.setRefusal({ outcome, admits: undefined });
     world.partition.submit(queueOperation("queue.pop", { queue: "default" }, detached), world, 0);
     assert.equal(world.codeOf(0), "NOTLEADER");
   });

@@ -55,7 +55,7 @@ suite("a partition without a leader", () => {
     await settle();
     world.log.lose();
     await world.clock.advanceSettled(5_000);
-    assert.equal(world.partition.admit()?.code, "NOQUORUM");
+    assert.equal(world.partition.admission.admit()?.code, "NOQUORUM");
     let asked = 0;
     const queue = "default";
     world.partition.waiters.enter(

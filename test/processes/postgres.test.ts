@@ -262,7 +262,10 @@ suite("the log on PostgreSQL", { skip: noPostgres }, () => {
       await eventually(() => a.node.cluster.database?.trouble !== undefined);
       const partition = must(a.node.partitions[0]);
       await assert.rejects(partition.barrier(), { code: "NOQUORUM", message: /No space left/ });
-      assert.match(must(partition.admit()).text, /No space left on device; nothing was done/);
+      assert.match(
+        must(partition.admission.admit()).text,
+        /No space left on device; nothing was done/,
+      );
       await server.sql(`DROP TRIGGER no_room ON ${log.schema}.entries`);
       await sent;
       assert.equal(await waiting(a), 1);

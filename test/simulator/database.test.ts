@@ -149,7 +149,7 @@ suite("nodes on a simulated database", () => {
     for (const host of [0, 1]) cut(host, true);
     write(0);
     await cluster.pass(120_000);
-    assert.equal(copy(0).admit()?.code, "NOQUORUM");
+    assert.equal(copy(0).admission.admit()?.code, "NOQUORUM");
     cut(0, false);
     await cluster.pass(1_000);
     cut(1, false);

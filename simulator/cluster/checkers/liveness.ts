@@ -106,7 +106,7 @@ export class Liveness {
   #probe(partition: number, taken: Set<number>): void {
     for (const { node } of this.#cluster.machines) {
       const owner = node?.partitions[partition];
-      if (owner === undefined || owner.admit() !== undefined) continue;
+      if (owner === undefined || owner.admission.admit() !== undefined) continue;
       submitProbe(owner, ({ kind }) => {
         if (kind !== "error") taken.add(partition);
       });

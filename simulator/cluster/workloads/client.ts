@@ -248,7 +248,7 @@ class Exchange {
   }
 
   #propose(attempt: Attempt, partition: Partition, request: PartitionRequest): void {
-    const refusal = partition.admit();
+    const refusal = partition.admission.admit();
     if (refusal !== undefined) {
       this.#respond(attempt, refusal);
       return;

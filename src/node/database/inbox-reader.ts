@@ -129,7 +129,7 @@ export class InboxReader {
     // Rows stay in the database while memory is full or this node lags in applying entries.
     const admits =
       this.#claimed.length <= partitions.length &&
-      partitions.every((partition) => partition.admit() === undefined) &&
+      partitions.every((partition) => partition.admission.admit() === undefined) &&
       !awaitsLevel(rows, partitions);
     const claims = claimsOf(admits ? rows : [], { partitions, random });
     this.#barriers.asked();

@@ -74,7 +74,7 @@ export class HostedRoute implements OutcomeSink {
   replica(): Partition | undefined {
     if (!this.#isOpen) return undefined;
     const { local } = this.route;
-    const code = local?.refusal?.outcome.code;
+    const code = local?.admission.refusal?.outcome.code;
     if (local?.serves === true && code !== "SHUTTINGDOWN" && code !== "STOPPED") return local;
     this.#close();
     return undefined;
@@ -169,7 +169,8 @@ export class HostedRoute implements OutcomeSink {
     if (partition === undefined) return;
     const { position } = partition;
     const refuses =
-      partition.admit(growthRanks.none) !== undefined || partition.refusal?.disk?.isAtEnd === true;
+      partition.admission.admit(growthRanks.none) !== undefined ||
+      partition.admission.refusal?.disk?.isAtEnd === true;
     if (partition !== this.#seen.partition)
       for (const interest of this.#interests.values()) this.#changed.add(interest);
     else if (position !== this.#seen.position || refuses !== this.#seen.refuses)

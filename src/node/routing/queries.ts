@@ -203,7 +203,7 @@ export function hasNews(page: Page | ResponseOf<"workflow.events">): boolean {
 
 /** Workflows need feature level 2. Below it, "no such run" would hide the real cause. */
 function mustSupport(partition: Partition, verb: Verb): void {
-  const refusal = partition.whyUnsupported(verbs[verb].traits.level);
+  const refusal = partition.admission.whyUnsupported(verbs[verb].traits.level);
   if (refusal !== undefined) throw errorOf(refusal);
 }
 

@@ -24,7 +24,7 @@ import {
 } from "../../machines/operation.ts";
 import { type ErrorOutcome, type Outcome, errorOf, errorOutcome } from "../../machines/outcome.ts";
 import { kindsOperation } from "../../machines/sessions/session-operation.ts";
-import { type OutcomeSink, readOnlySink } from "../../partition/answer.ts";
+import { type OutcomeSink, execute, readOnlySink } from "../../partition/answer.ts";
 import type { TimeLine } from "../../partition/log-alarm.ts";
 import { type OwnOperation, OwnOperations, restarted } from "../../partition/own-operations.ts";
 import type { Partition } from "../../partition/partition.ts";
@@ -150,12 +150,12 @@ export class PartitionRoute implements ProposalTarget {
 
   /** Whether every write is rejected at once, so that none needs to wait for capacity. */
   get refusesWrites(): boolean {
-    return this.#isLocal ? !this.#partition.admitsOwn : this.#stopping !== undefined;
+    return this.#isLocal ? !this.#partition.admission.admitsOwn : this.#stopping !== undefined;
   }
 
-  /** Like `Partition.admit`. A host may still reject the write if its disk or memory is full. */
+  /** Like `Admission.admit`. A host may still reject the write if its disk or memory is full. */
   admit(growth?: Growth, requestId?: Buffer): ErrorOutcome | undefined {
-    if (this.#isLocal) return this.#partition.admit(growth, requestId);
+    if (this.#isLocal) return this.#partition.admission.admit(growth, requestId);
     return this.#stopping ?? (this.#isHostless ? this.#noHost() : undefined);
   }
 
@@ -179,12 +179,8 @@ export class PartitionRoute implements ProposalTarget {
   }
 
   /** Like {@link submit}, but returns a promise; for rare operations. Rejects with a TrubaError. */
-  async execute(operation: Operation): Promise<Outcome> {
-    const outcome = await new Promise<Outcome>((resolve) => {
-      this.submit(operation, { settle: (_tag, settled) => resolve(settled) }, 0);
-    });
-    if (outcome.kind === "error") throw errorOf(outcome);
-    return outcome;
+  execute(operation: Operation): Promise<Outcome> {
+    return execute(this, operation);
   }
 
   /** Queues an internal operation of the node, which is retried until it is applied. */
@@ -445,7 +441,7 @@ export class PartitionRoute implements ProposalTarget {
 
   /** The shutdown error, if any. Local disk and memory limits do not apply to forwarded writes. */
   get #stopping(): ErrorOutcome | undefined {
-    const outcome = this.#partition.refusal?.outcome;
+    const outcome = this.#partition.admission.refusal?.outcome;
     return outcome?.code === "SHUTTINGDOWN" || outcome?.code === "STOPPED" ? outcome : undefined;
   }
 

@@ -1,0 +1,246 @@
+/**
+ * Decides whether a replica accepts a write, a read or a waiter now, and with which error it
+ * rejects one. Nothing that is rejected here has entered the log, so every error is definite.
+ *
+ * The reasons come from the node (a shutdown, full memory or a full disk), from the replica (it is
+ * stopped, absent, leaderless, catching up or stalled), or from the request (its id or its level).
+ */
+import { must } from "../base/assert.ts";
+import { maxLevel } from "../base/feature-level.ts";
+import { limits } from "../base/limits.ts";
+import type { SharedLog } from "../log/shared-log.ts";
+import { type Growth, growthRanks } from "../machines/growth.ts";
+import {
+  type Operation,
+  type AtomicOperations,
+  levelOfOperation,
+  requestIdIn,
+} from "../machines/operation.ts";
+import { type ErrorOutcome, errorOf, errorOutcome } from "../machines/outcome.ts";
+import type { MachineStack } from "../machines/stack.ts";
+import { DiskAdmission } from "./disk-admission.ts";
+import { LastReserve } from "./last-reserve.ts";
+import { type Lifecycle, stopped } from "./lifecycle.ts";
+import type { EncodedOperation, LocalLimits, WriteRefusal } from "./proposal-target.ts";
+import type { RequestIdBudget } from "./request-id-budget.ts";
+import type { SharedReserve } from "./shared-reserve.ts";
+import { StallCheck, logBlocked } from "./stall-check.ts";
+
+interface AdmissionParts {
+  readonly id: number;
+  readonly log: SharedLog;
+  readonly stack: MachineStack;
+  readonly lifecycle: Pick<Lifecycle, "isStopped">;
+  readonly idRoom: RequestIdBudget;
+  readonly reserve: SharedReserve | undefined;
+  readonly isAbsent: boolean;
+  readonly isDamaged: boolean;
+  readonly serves: () => boolean;
+  readonly targetLevel: () => number;
+  /** Whether too many responses wait for values from disk. */
+  readonly hasReadBacklog: () => boolean;
+}
+
+/** The questions that anyone may ask. Only the partition changes the answers. */
+export type AdmissionView = LocalLimits & Pick<Admission, "admit" | "admitsOwn" | "whyUnsupported">;
+
+export class Admission implements LocalLimits {
+  readonly #parts: AdmissionParts;
+  readonly #stack: MachineStack;
+  readonly #reserve: LastReserve;
+  readonly #stall: StallCheck;
+  #refusal: WriteRefusal | undefined;
+  #disk: DiskAdmission | undefined;
+  #leaderlessTicks = 0;
+  /** Whether the log is replicated over the disks of a cluster, so that another node may serve. */
+  #isMember = false;
+
+  constructor(parts: AdmissionParts) {
+    const { id, stack, reserve } = parts;
+    this.#parts = parts;
+    this.#stack = stack;
+    this.#reserve = new LastReserve({ id, stack, admission: this }, reserve);
+    this.#stall = new StallCheck(id);
+  }
+
+  get refusal(): WriteRefusal | undefined {
+    return this.#refusal;
+  }
+
+  /**
+   * Whether the node's own operations are allowed. They are on a full disk, as they release work.
+   */
+  get admitsOwn(): boolean {
+    return this.#refusal === undefined || this.#refusal.admits !== undefined;
+  }
+
+  /** The error of every write while the log cannot grow. */
+  get logFull(): ErrorOutcome | undefined {
+    const outcome = this.#refusal?.outcome;
+    return outcome?.code === "DISKFULL" && !this.admitsOwn ? outcome : undefined;
+  }
+
+  /** Whether waiters should turn to another node, because this one's disk is full. */
+  get blocksWaiters(): boolean {
+    return this.#isMember && (this.logFull !== undefined || this.#isDiskAtEnd);
+  }
+
+  get isBacklogged(): boolean {
+    return this.#isDiskAtEnd || this.#parts.hasReadBacklog();
+  }
+
+  get #isDiskAtEnd(): boolean {
+    return this.#refusal?.disk?.isAtEnd === true;
+  }
+
+  /** The number of consecutive ticks without a known leader. */
+  get leaderlessTicks(): number {
+    return this.#leaderlessTicks;
+  }
+
+  /** Whether there has been no leader for longer than operations wait for one. */
+  get isLeaderless(): boolean {
+    return this.#leaderlessTicks >= limits.leaderlessMaxLooks;
+  }
+
+  get isStalled(): boolean {
+    return this.#stall.refusal !== undefined;
+  }
+
+  setRefusal(refusal: WriteRefusal | undefined): void {
+    this.#refusal = refusal;
+    this.#disk = refusal?.disk && new DiskAdmission(refusal.disk, this.#stack);
+  }
+
+  becomeMember(): void {
+    this.#isMember = true;
+  }
+
+  /** Called every second. */
+  tick(): void {
+    this.#leaderlessTicks = this.#parts.log.reachedTerm > 0 ? 0 : this.#leaderlessTicks + 1;
+  }
+
+  leaderReached(): void {
+    this.#leaderlessTicks = 0;
+  }
+
+  /** Called every second on a member. Returns the error for pending requests if it is stalled. */
+  checkStall(isAwaited: boolean): ErrorOutcome | undefined {
+    this.#stall.tick({ isAwaited, isDiskFull: this.logFull !== undefined });
+    return this.#stall.refusal;
+  }
+
+  /** Called when entries were applied. */
+  progressed(): void {
+    this.#stall.progressed();
+  }
+
+  /**
+   * Returns the reason to reject an operation now, or `undefined`. Call it before writing the
+   * operation, and after checking the node's capacity (node/requests/backpressure.ts).
+   */
+  admit(growth: Growth = growthRanks.data, requestId?: Buffer): ErrorOutcome | undefined {
+    if (this.#refusal !== undefined) {
+      // A retried request adds no data, and its client needs the original response.
+      const isRepeat = requestId !== undefined && this.#stack.once.knows(requestId);
+      const needed = isRepeat ? Math.min(growth, growthRanks.settings) : growth;
+      if (needed > (this.#refusal.admits ?? -1)) return this.#refusal.outcome;
+    }
+    const refusal = this.whyRejected();
+    if (refusal !== undefined) return refusal;
+    const { idRoom } = this.#parts;
+    if (requestId !== undefined && idRoom.isFull(requestId) && !this.#stack.once.knows(requestId))
+      return idRoom.refusal();
+    return undefined;
+  }
+
+  /** Like {@link admit}, but also checks what the operation needs: its level and disk space. */
+  refusalOf(operation: Operation, requestId?: Buffer): ErrorOutcome | undefined {
+    if (this.#parts.isAbsent) return this.noReplica();
+    const growth =
+      this.#refusal === undefined ? growthRanks.data : this.#reserve.growthOfOperation(operation);
+    return (
+      this.admit(growth, requestId) ??
+      this.whyUnsupported(levelOfOperation(operation)) ??
+      this.#disk?.refusalOf([operation], requestId)
+    );
+  }
+
+  refusalOfEncoded({ bytes, growth, level }: EncodedOperation): ErrorOutcome | undefined {
+    if (this.#parts.isAbsent) return this.noReplica();
+    return (
+      this.admit(this.#reserve.growthOfEncoded(bytes, growth), requestIdIn(bytes)) ??
+      this.whyUnsupported(level) ??
+      this.#disk?.refusalOfEncoded(bytes, requestIdIn(bytes))
+    );
+  }
+
+  refusalOfAtomic(group: AtomicOperations, requestId?: Buffer): ErrorOutcome | undefined {
+    if (this.#parts.isAbsent) return this.noReplica();
+    const growth =
+      this.#refusal === undefined ? growthRanks.data : this.#reserve.growthOfAtomic(group);
+    let refusal =
+      this.admit(growth, requestId) ?? this.#disk?.refusalOf(group.operations(), requestId);
+    if (this.#stack.level.current < maxLevel)
+      for (const operation of group.operations())
+        refusal ??= this.whyUnsupported(levelOfOperation(operation));
+    return refusal;
+  }
+
+  /** A stall rejects a read only if the replica `isBehind` the barrier of an earlier one. */
+  mustAcceptRead(isBehind: boolean): void {
+    if (this.#parts.lifecycle.isStopped) throw errorOf(stopped);
+    if (this.#parts.isAbsent) throw errorOf(this.noReplica());
+    if (this.#isMember && this.isLeaderless) throw errorOf(this.noLeader());
+    const { refusal } = this.#stall;
+    if (refusal !== undefined && isBehind) throw errorOf(refusal);
+  }
+
+  mustAcceptWaiters(): void {
+    if (this.blocksWaiters) throw errorOf(logBlocked);
+    if (this.#parts.serves() && !this.#parts.lifecycle.isStopped) return;
+    throw errorOf(must(this.whyRejected(), "a partition that is not serving must have a reason"));
+  }
+
+  leasesLeft(queue: string): number {
+    return this.#disk?.leasesLeft(queue) ?? Infinity;
+  }
+
+  /** Rejects an operation above the applied feature level, as older versions may read the log. */
+  whyUnsupported(needed: number): ErrorOutcome | undefined {
+    const level = this.#stack.level.current;
+    if (needed <= level) return undefined;
+    // The upgrade is finished, and this replica is about to apply it.
+    if (needed <= this.#parts.targetLevel()) return this.#catchingUp();
+    const text = `the request needs feature level ${needed}, and the cluster is at level ${level}; upgrade all nodes, then run "truba upgrade finish"`;
+    return errorOutcome("NOTSUPPORTED", text);
+  }
+
+  /** The replica's own reason to reject every operation, whatever the node allows. */
+  whyRejected(): ErrorOutcome | undefined {
+    if (this.#parts.lifecycle.isStopped) return stopped;
+    if (this.#parts.isAbsent) return this.noReplica();
+    if (this.isLeaderless) return this.noLeader();
+    if (!this.#parts.serves()) return this.#catchingUp();
+    return this.#stall.refusal;
+  }
+
+  #catchingUp(): ErrorOutcome {
+    const text = `this replica of partition ${this.#parts.id} is still catching up`;
+    return errorOutcome("LOADING", text, limits.notLeaderRetryAfterMs);
+  }
+
+  noReplica(): ErrorOutcome {
+    const text = this.#parts.isDamaged
+      ? `this node's replica of partition ${this.#parts.id} is damaged; use another node, and run "truba status"`
+      : `this node has no replica of partition ${this.#parts.id}`;
+    return errorOutcome("NOTLEADER", text, limits.notLeaderRetryAfterMs);
+  }
+
+  noLeader(): ErrorOutcome {
+    const noMajority = `partition ${this.#parts.id} has no leader: a majority of its replicas cannot be reached`;
+    const text = `${this.#parts.log.outage ?? noMajority}; nothing was done`;
+    return errorOutcome("NOQUORUM", text, limits.notLeaderRetryAfterMs);
+  }
+}
