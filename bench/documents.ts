@@ -1,13 +1,11 @@
 /**
  * Truba's document replica beside yjs, automerge and loro, in turns: the map and list cells of
- * crdt-benchmarks, and a healing partition. Then Truba alone: appends, a large document, bytes of a
- * catch-up. `documents-cluster.ts` adds disk and network.
+ * crdt-benchmarks, and a healing partition. `documents-cluster.ts` adds disk and network.
  *
- *     node --import tsx bench/documents.ts [--only B1.8,heal] [--libraries truba,yjs] [--rounds N] [--json FILE]
+ *     node --import tsx bench/documents.ts [--only B1.8,heal] [--libraries truba,yjs] [--rounds N]
  */
 import { fork } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
-import { writeFileSync } from "node:fs";
 import { cpus, release } from "node:os";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
@@ -15,14 +13,8 @@ import type { Answer, Question } from "./harness/documents/documents-worker.ts";
 import { cells } from "./harness/documents/cells.ts";
 import { libraryNames } from "./harness/documents/library.ts";
 import type { LibraryName } from "./harness/documents/library.ts";
-import {
-  bytesReport,
-  ratesReport,
-  timesReport,
-  verdictsReport,
-} from "./harness/documents/report.ts";
+import { bytesReport, timesReport, verdictsReport } from "./harness/documents/report.ts";
 import type { Run, Runs } from "./harness/documents/report.ts";
-import type { Rates } from "./harness/documents/rates.ts";
 
 const workerPath = fileURLToPath(new URL("harness/documents/documents-worker.ts", import.meta.url));
 const roundCount = 5;
@@ -34,7 +26,6 @@ const { values } = parseArgs({
     only: { type: "string" },
     libraries: { type: "string", default: libraryNames.join(",") },
     rounds: { type: "string", default: String(roundCount) },
-    json: { type: "string" },
   },
 });
 const wanted = values.only?.split(",");
@@ -77,13 +68,8 @@ class Worker {
 const workers = names.map((name) => new Worker(name));
 const started = performance.now();
 const runs: Runs = new Map(chosen.map(({ name }) => [name, new Map<LibraryName, Run[]>()]));
-let rates: Rates | undefined;
-let ratesNoise = 0;
 try {
   for (let round = 0; round < rounds; round++) await playRound(round);
-  const own = workers.find(({ name }) => name === "truba");
-  if (own !== undefined && (wanted === undefined || wanted.includes("rates")))
-    ({ rates, otherPercent: ratesNoise } = await own.ask({ rates: true }));
 } finally {
   for (const worker of workers) worker.stop();
 }
@@ -118,12 +104,6 @@ function tell(): void {
     console.log(`\n${timesReport(chosen, names, runs)}`);
     console.log(`\n${bytesReport(chosen, names, runs)}`);
   }
-  if (rates !== undefined) console.log(`\n${ratesReport(rates, ratesNoise)}`);
   const verdicts = verdictsReport(runs);
   if (verdicts !== "") console.log(`\n${verdicts}`);
-  if (values.json !== undefined) {
-    const plain = [...runs].map(([name, of]) => [name, Object.fromEntries(of)]);
-    const text = JSON.stringify({ runs: Object.fromEntries(plain) as unknown, rates }, null, 2);
-    writeFileSync(values.json, text);
-  }
 }

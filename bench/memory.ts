@@ -1,20 +1,18 @@
 /**
- * A million records of 128 bytes: memory, disk, restart time after kill -9, and the growth from
- * overwriting them all. Each server in turn gets the same records.
+ * A million records of 128 bytes: memory, disk, and the restart time after kill -9.
+ * Each server in turn gets the same records.
  *
- *     node --import tsx bench/memory.ts [--servers redis,truba] [--quick] [--dir DIR] [--json FILE]
+ *     node --import tsx bench/memory.ts [--servers redis,truba] [--quick] [--dir DIR]
  */
 
-import { writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 
 import { loadRecords, recordKey, recordValue } from "./harness/load.ts";
 import type { RecordSet } from "./harness/load.ts";
 import { describeMachine, directoryBytes, residentBytes } from "./harness/measure.ts";
 import { RespClient } from "./harness/resp-client.ts";
-import { Arena, chooseServers, STORES } from "./harness/servers.ts";
+import { Arena, chooseServers } from "./harness/servers.ts";
 import type { RunningServer, ServerName } from "./harness/servers.ts";
 import { machineReport, markdownTable, mebibytes } from "./harness/table.ts";
 
@@ -23,7 +21,6 @@ const QUICK_RECORDS = 100_000;
 const VALUE_BYTES = 128;
 /** Time for a server's background work before its memory is read. */
 const SETTLE_MS = 5_000;
-const WATCH_EVERY_MS = 50;
 const RETRY_MS = 2;
 const RESTART_TIMEOUT_MS = 120_000;
 const CHECKED_RECORDS = 2_000;
@@ -39,16 +36,9 @@ interface MemoryResult {
   readonly loadedPeakBytes: number;
   readonly loadedBytes: number;
   readonly loadedDiskBytes: number;
-  /**
-   * From process start to the first correct value. Undefined for the bare server, which does not
-   * recover its data.
-   */
-  readonly restartSeconds: number | undefined;
-  readonly restartedBytes: number | undefined;
-  readonly overwriteSeconds: number;
-  readonly overwritePeakBytes: number;
-  readonly overwrittenBytes: number;
-  readonly overwrittenDiskBytes: number;
+  /** From process start to the first correct value. */
+  readonly restartSeconds: number;
+  readonly restartedBytes: number;
 }
 
 async function measure(name: ServerName, records: RecordSet, arena: Arena): Promise<MemoryResult> {
@@ -61,25 +51,12 @@ async function measure(name: ServerName, records: RecordSet, arena: Arena): Prom
   const loaded = residentBytes(server.pid);
   const loadedDiskBytes = directoryBytes(server.data);
 
-  let restartSeconds: number | undefined;
-  let restartedBytes: number | undefined;
-  if (name !== "bare") {
-    say("kill -9 and restart");
-    await arena.kill(server);
-    const restarted = await restart(server, records, arena);
-    ({ server } = restarted);
-    restartSeconds = restarted.seconds;
-    await checkRecords(server.port, records, 0);
-    await sleep(SETTLE_MS);
-    restartedBytes = residentBytes(server.pid).now;
-  }
-
-  say("overwriting all");
-  const watch = watchMemory(server.pid);
-  const overwriteSeconds = await loadRecords(server.port, records, 1);
+  say("kill -9 and restart");
+  await arena.kill(server);
+  const restarted = await restart(server, records, arena);
+  ({ server } = restarted);
+  await checkRecords(server.port, records);
   await sleep(SETTLE_MS);
-  const overwritePeakBytes = watch.stop();
-  await checkRecords(server.port, records, 1);
   const result: MemoryResult = {
     server: name,
     emptyBytes,
@@ -87,12 +64,8 @@ async function measure(name: ServerName, records: RecordSet, arena: Arena): Prom
     loadedPeakBytes: loaded.peak,
     loadedBytes: loaded.now,
     loadedDiskBytes,
-    restartSeconds,
-    restartedBytes,
-    overwriteSeconds,
-    overwritePeakBytes,
-    overwrittenBytes: residentBytes(server.pid).now,
-    overwrittenDiskBytes: directoryBytes(server.data),
+    restartSeconds: restarted.seconds,
+    restartedBytes: residentBytes(server.pid).now,
   };
   await arena.remove(server);
   return result;
@@ -148,39 +121,19 @@ async function askOnce(port: number, key: string): Promise<string | null | Error
 }
 
 /** Reads a sample of the whole set. Throws on the first wrong value. */
-async function checkRecords(port: number, records: RecordSet, version: number): Promise<void> {
+async function checkRecords(port: number, records: RecordSet): Promise<void> {
   const client = await RespClient.connect(port);
   const step = Math.max(1, Math.floor(records.count / CHECKED_RECORDS));
   for (let i = 0; i < records.count; i += step) {
     const reply = await client.ask("GET", recordKey(records, i));
-    if (reply !== recordValue(records, i, version)) {
-      throw new Error(
-        `record ${i} (${recordKey(records, i)}) reads ${String(reply).slice(0, 60)} after overwrite ${version}`,
-      );
+    if (reply !== recordValue(records, i, 0)) {
+      throw new Error(`record ${i} (${recordKey(records, i)}) reads ${String(reply).slice(0, 60)}`);
     }
   }
   client.close();
 }
 
-/** Samples the memory of a process; `stop` returns the most that was seen, in bytes. */
-function watchMemory(pid: number): { readonly stop: () => number } {
-  let peak = 0;
-  const look = (): void => {
-    peak = Math.max(peak, residentBytes(pid).now);
-  };
-  const timer = setInterval(look, WATCH_EVERY_MS);
-  return {
-    stop: () => {
-      clearInterval(timer);
-      look();
-      return peak;
-    },
-  };
-}
-
-const seconds = (value: number | undefined): string =>
-  value === undefined ? "-" : `${value.toFixed(2)} s`;
-const size = (value: number | undefined): string => (value === undefined ? "-" : mebibytes(value));
+const seconds = (value: number): string => `${value.toFixed(2)} s`;
 
 function report(results: readonly MemoryResult[]): string {
   const row = (name: string, text: (result: MemoryResult) => string): string[] => [
@@ -189,17 +142,13 @@ function report(results: readonly MemoryResult[]): string {
   ];
   return markdownTable([
     row("", (result) => result.server),
-    row("RSS, empty", (result) => size(result.emptyBytes)),
-    row("RSS, loaded", (result) => size(result.loadedBytes)),
-    row("RSS, peak while loading", (result) => size(result.loadedPeakBytes)),
-    row("disk, loaded", (result) => size(result.loadedDiskBytes)),
+    row("RSS, empty", (result) => mebibytes(result.emptyBytes)),
+    row("RSS, loaded", (result) => mebibytes(result.loadedBytes)),
+    row("RSS, peak while loading", (result) => mebibytes(result.loadedPeakBytes)),
+    row("disk, loaded", (result) => mebibytes(result.loadedDiskBytes)),
     row("restart after kill -9", (result) => seconds(result.restartSeconds)),
-    row("RSS, restarted", (result) => size(result.restartedBytes)),
-    row("RSS, peak while overwriting", (result) => size(result.overwritePeakBytes)),
-    row("RSS, all overwritten", (result) => size(result.overwrittenBytes)),
-    row("disk, all overwritten", (result) => size(result.overwrittenDiskBytes)),
+    row("RSS, restarted", (result) => mebibytes(result.restartedBytes)),
     row("loading", (result) => seconds(result.loadSeconds)),
-    row("overwriting", (result) => seconds(result.overwriteSeconds)),
   ]);
 }
 
@@ -210,26 +159,16 @@ function report(results: readonly MemoryResult[]): string {
 function verdicts(results: readonly MemoryResult[]): string[] {
   const truba = results.find((result) => result.server === "truba");
   const redis = results.find((result) => result.server === "redis");
-  if (truba === undefined) return [];
-  const lines: string[] = [];
-  const say = (met: boolean, text: string): number =>
-    lines.push(`${met ? "met" : "missed"}: ${text}`);
-  if (redis !== undefined) {
-    const ratio = truba.loadedBytes / redis.loadedBytes;
-    say(
-      ratio <= MEMORY_TARGET_RATIO,
-      `RSS ${ratio.toFixed(2)} x Redis, target <= ${MEMORY_TARGET_RATIO}`,
-    );
-    lines.push(`disk ${(truba.loadedDiskBytes / redis.loadedDiskBytes).toFixed(2)} x Redis`);
-  }
-  if (truba.restartSeconds !== undefined && redis?.restartSeconds !== undefined) {
-    const ratio = truba.restartSeconds / redis.restartSeconds;
-    say(
-      ratio <= RESTART_TARGET_RATIO,
-      `restart ${ratio.toFixed(2)} x Redis, target <= ${RESTART_TARGET_RATIO}`,
-    );
-  }
-  return lines;
+  if (truba === undefined || redis === undefined) return [];
+  return [
+    verdict("RSS", truba.loadedBytes / redis.loadedBytes, MEMORY_TARGET_RATIO),
+    `disk ${(truba.loadedDiskBytes / redis.loadedDiskBytes).toFixed(2)} x Redis`,
+    verdict("restart", truba.restartSeconds / redis.restartSeconds, RESTART_TARGET_RATIO),
+  ];
+}
+
+function verdict(what: string, ratio: number, atMost: number): string {
+  return `${ratio <= atMost ? "met" : "missed"}: ${what} ${ratio.toFixed(2)} x Redis, target <= ${atMost}`;
 }
 
 async function main(): Promise<void> {
@@ -239,10 +178,9 @@ async function main(): Promise<void> {
       quick: { type: "boolean", default: false },
       seed: { type: "string", default: "1" },
       dir: { type: "string" },
-      json: { type: "string" },
     },
   });
-  const servers = chooseServers(values.servers, STORES, (line) =>
+  const servers = chooseServers(values.servers, ["redis", "truba"], (line) =>
     process.stderr.write(`${line}\n`),
   );
   const records = {
@@ -260,15 +198,9 @@ async function main(): Promise<void> {
     for (const name of servers) results.push(await measure(name, records, arena));
     const judged = values.quick ? ["no verdict: --quick loads too little"] : verdicts(results);
     process.stdout.write(`${report(results)}\n\n${judged.join("\n")}\n`);
-    if (values.json !== undefined) {
-      writeFileSync(
-        values.json,
-        `${JSON.stringify({ version: 1, machine, records, results, judged }, null, 2)}\n`,
-      );
-    }
   } finally {
     await arena.close();
   }
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) await main();
+await main();

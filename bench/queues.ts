@@ -1,12 +1,11 @@
 /**
  * Push, pop and acknowledge through the usual clients of Truba, BullMQ, RabbitMQ and beanstalkd, in
- * turns. Then Truba alone: sessions, a deep queue, waiters, and memory and restart beside BullMQ.
+ * turns. Then Truba's sessions, and its memory and restart beside BullMQ.
  * See README.md for method and results.
  *
- *     node --import tsx bench/queues.ts [--quick] [--rounds N] [--servers truba,bullmq] [--parts cells,depth,memory,idle] [--dir DIR] [--truba MAIN.js] [--json FILE]
+ *     node --import tsx bench/queues.ts [--quick] [--rounds N] [--servers truba,bullmq] [--parts cells,memory] [--dir DIR] [--truba MAIN.js]
  */
 
-import { writeFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
@@ -14,8 +13,6 @@ import { parseArgs } from "node:util";
 import { BrokerProcess } from "./harness/brokers/process.ts";
 import { CpuWatch, describeMachine } from "./harness/measure.ts";
 import {
-  DEPTH_TARGET,
-  IDLE_TARGET,
   MEMORY_TARGET,
   PAYLOAD_BYTES,
   QUEUE_PAIRS,
@@ -23,8 +20,6 @@ import {
   type QueueCell,
   queueCells,
 } from "./harness/queues/queue-cells.ts";
-import { type DepthResult, measureDepth } from "./harness/queues/queue-depth.ts";
-import { type IdleResult, measureIdle } from "./harness/queues/queue-idle.ts";
 import {
   MEMORY_BROKERS,
   measureMemory,
@@ -45,12 +40,11 @@ import {
 } from "./harness/servers.ts";
 import { machineReport, QUIET_PERCENT, type Run, throughputReport } from "./harness/table.ts";
 
-const VERSION = 1;
 const ROUNDS = 5;
 const MAX_REPEATS = 2;
 const CALIBRATION_TASKS = 3_000;
 
-const PARTS = ["cells", "depth", "memory", "idle"] as const;
+const PARTS = ["cells", "memory"] as const;
 type Part = (typeof PARTS)[number];
 
 /** The durations and sizes of a run. */
@@ -60,13 +54,8 @@ interface Scale {
   readonly cellSeconds: number;
   readonly calibrationTasks: number;
   readonly warmUpSeconds: number;
-  readonly depthWaiting: number;
-  readonly depthPushes: number;
   readonly memoryTasks: number;
   readonly settleMs: number;
-  readonly idleConsumers: number;
-  readonly idleSeconds: number;
-  readonly idleSettleMs: number;
 }
 
 export const FULL: Scale = {
@@ -75,13 +64,8 @@ export const FULL: Scale = {
   cellSeconds: 2.5,
   calibrationTasks: CALIBRATION_TASKS,
   warmUpSeconds: 1,
-  depthWaiting: DEPTH_TARGET.waiting,
-  depthPushes: 40_000,
   memoryTasks: MEMORY_TARGET.tasks,
   settleMs: 5_000,
-  idleConsumers: IDLE_TARGET.consumers,
-  idleSeconds: 10,
-  idleSettleMs: 15_000,
 };
 
 /** A smoke test. Its figures are meaningless, and it gives no verdicts. */
@@ -91,13 +75,8 @@ export const QUICK: Scale = {
   cellSeconds: 0.4,
   calibrationTasks: 500,
   warmUpSeconds: 0.1,
-  depthWaiting: 20_000,
-  depthPushes: 2_000,
   memoryTasks: 20_000,
   settleMs: 500,
-  idleConsumers: 100,
-  idleSeconds: 2,
-  idleSettleMs: 1_000,
 };
 
 interface Contender {
@@ -153,7 +132,7 @@ class Round {
 
   async #measure(cell: QueueCell, { server, client }: Contender, count: number): Promise<Run> {
     const queue = `bench${this.#queues++}`;
-    await client.ask({ kind: "make", queue, priorities: false });
+    await client.ask({ kind: "make", queue });
     if (cell.drains) await client.ask({ kind: "bulk", queue, count, bytes: PAYLOAD_BYTES });
     const watch = new CpuWatch(server.pid, client.pid);
     const ms = await client.ask(cell.job(queue, count));
@@ -194,15 +173,8 @@ async function runAll(
   options: { brokers: readonly BrokerName[]; parts: readonly Part[] },
 ): Promise<QueueResults> {
   const { brokers, parts } = options;
-  const truba = brokers.includes("truba");
   const cells = parts.includes("cells") ? queueCells() : [];
   await runCells(arena, scale, brokers, cells);
-  let depth: DepthResult | undefined;
-  if (truba && parts.includes("depth")) {
-    say(`a queue with ${scale.depthWaiting} waiting`);
-    const { depthWaiting: waiting, depthPushes: pushes, rounds } = scale;
-    depth = await measureDepth(arena, { waiting, pushes, rounds });
-  }
   const memory: QueueMemoryResult[] = [];
   if (parts.includes("memory")) {
     for (const name of MEMORY_BROKERS) {
@@ -214,13 +186,7 @@ async function runAll(
       );
     }
   }
-  let idle: IdleResult | undefined;
-  if (truba && parts.includes("idle")) {
-    say(`${scale.idleConsumers} waiting consumers`);
-    const { idleConsumers: consumers, idleSeconds: seconds, idleSettleMs: settleMs } = scale;
-    idle = await measureIdle(arena, { consumers, seconds, settleMs });
-  }
-  return { cells, depth, memory, idle };
+  return { cells, memory };
 }
 
 function say(line: string): void {
@@ -245,7 +211,6 @@ async function main(): Promise<void> {
       quick: { type: "boolean", default: false },
       dir: { type: "string" },
       truba: { type: "string" },
-      json: { type: "string" },
     },
   });
   const scale = { ...(values.quick ? QUICK : FULL) };
@@ -269,10 +234,6 @@ async function main(): Promise<void> {
     const judged = findings(results, QUEUE_TARGETS);
     process.stdout.write(`${findingsReport(judged)}\n`);
     if (values.quick) process.stdout.write("--quick: these figures prove nothing\n");
-    if (values.json !== undefined) {
-      const report = { version: VERSION, machine, scale, brokers, results, findings: judged };
-      writeFileSync(values.json, `${JSON.stringify(report, null, 2)}\n`);
-    }
   } finally {
     await arena.close();
   }

@@ -9,7 +9,6 @@
  * `--warm` runs each cell once more beforehand, uncounted, so that V8 has compiled its code.
  */
 
-import { writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 
@@ -35,7 +34,6 @@ export const QUICK_CELL_SECONDS = 1.5;
 const CALIBRATION_SECONDS = 0.3;
 const FIRST_GUESS_PER_SECOND = 5_000;
 const MAX_REPEATS = 2;
-const VERSION = 1;
 
 /** How a round is played. */
 interface Play {
@@ -49,7 +47,6 @@ interface Options extends Play {
   readonly rounds: number;
   readonly cells: RegExp;
   readonly directory: string | undefined;
-  readonly json: string | undefined;
 }
 
 /** The servers are refilled for each value size, so that every GET finds its key. */
@@ -181,7 +178,6 @@ function readOptions(): Options {
       warm: { type: "boolean", default: false },
       quick: { type: "boolean", default: false },
       dir: { type: "string" },
-      json: { type: "string" },
     },
   });
   const rounds = values.rounds === undefined ? (values.quick ? 1 : ROUNDS) : Number(values.rounds);
@@ -195,7 +191,6 @@ function readOptions(): Options {
     repeats: values.quick ? 0 : MAX_REPEATS,
     warm: values.warm,
     directory: values.dir,
-    json: values.json,
   };
 }
 
@@ -215,11 +210,6 @@ async function main(): Promise<void> {
     process.stdout.write(
       `${recordsReport(cells, options.servers)}\n\n${verdictReport(verdicts)}\n`,
     );
-    if (options.json !== undefined) {
-      const { rounds, cellSeconds, servers } = options;
-      const report = { version: VERSION, machine, rounds, cellSeconds, servers, cells, verdicts };
-      writeFileSync(options.json, `${JSON.stringify(report, null, 2)}\n`);
-    }
   } finally {
     await arena.close();
   }

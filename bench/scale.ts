@@ -1,21 +1,19 @@
 /**
  * Measures the benefit and cost of more nodes. Exits with code 1 when a target is missed.
  *
- *     node --import tsx bench/scale.ts [--only sizes,forward,earlier] [--against CHECKOUT]
+ *     node --import tsx bench/scale.ts [--only sizes,forward]
  *       [--quick] [--rounds N] [--seconds N] [--batch N,N] [--dir DIR]
  *
  * - `sizes`: bytes and processor time of each node in spread clusters of 3, 6 and 9 nodes.
  * - `forward`: SETs at a node without the replica, compared with SETs at the leader.
- * - `earlier`: one and three nodes, compared with another checkout's build. Needs `--against`.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { must } from "../src/base/assert.ts";
 import { partitionOfSlot, slotOfAscii } from "../src/slots/slots.ts";
-import { type RecordSet, recordKey, recordValue, setAll } from "./harness/load.ts";
+import { type RecordSet, recordKey, recordValue } from "./harness/load.ts";
 import { CpuWatch, describeMachine, directoryBytes, processorSeconds } from "./harness/measure.ts";
-import { benchmarkKey, benchmarkValue, type Load, runLoad } from "./harness/redis.ts";
-import { startTruba } from "./harness/replicated-stores.ts";
+import { type Load, runLoad } from "./harness/redis.ts";
 import { command, RespClient } from "./harness/resp-client.ts";
 import {
   type Comparison,
@@ -29,19 +27,14 @@ import {
   type Size,
   sizesReport,
 } from "./harness/scale-report.ts";
-import { Arena, earlierBuild, type RunningServer, unavailable } from "./harness/servers.ts";
+import { Arena, type RunningServer, unavailable } from "./harness/servers.ts";
 import { FACTOR, PARTITIONS, SpreadCluster } from "./harness/spread-cluster.ts";
 import { machineReport, markdownTable, spreadText } from "./harness/table.ts";
 
-const PARTS = ["sizes", "forward", "earlier"];
+const PARTS = ["sizes", "forward"];
 const VALUE_BYTES = 128;
 const KEY_SPACE = 10_000;
 const SETS: Load = { command: "SET", valueBytes: VALUE_BYTES, connections: 64, pipeline: 1 };
-const EARLIER_LOADS: readonly Load[] = [
-  SETS,
-  { ...SETS, connections: 1 },
-  { ...SETS, command: "GET" },
-];
 
 interface Play {
   readonly rounds: number;
@@ -181,39 +174,9 @@ async function measureForward(arena: Arena, play: Play): Promise<Finding[]> {
   const runs = await compare(sides, { ...SETS, prefix }, play);
   await cluster.checkUnmoved();
   await cluster.remove(arena);
-  return conclude([{ name: `forwarded / direct, ${nameOf(SETS)}`, ...runs, atLeast: 0.6 }]);
-}
-
-async function measureEarlier(arena: Arena, play: Play): Promise<Finding[]> {
-  const comparisons: Comparison[] = [];
-  for (const count of [1, 3]) {
-    const nodes = count === 1 ? "one node" : "three nodes";
-    progress(`${nodes} of both builds`);
-    const sides = [
-      await startSide(arena, "truba", count),
-      await startSide(arena, "earlier", count),
-    ];
-    for (const [at, load] of EARLIER_LOADS.entries()) {
-      // The first load warms up most of the code of the others.
-      const warmSeconds = at === 0 ? play.warmSeconds : play.warmSeconds / 3;
-      const runs = await compare(sides, load, { ...play, warmSeconds });
-      comparisons.push({
-        name: `this / earlier, ${nodes}, ${nameOf(load)}`,
-        ...runs,
-        atLeast: 0.95,
-      });
-    }
-    for (const server of sides.flatMap(({ servers }) => servers)) await arena.kill(server);
-  }
-  return conclude(comparisons);
-}
-
-async function startSide(arena: Arena, build: "truba" | "earlier", count: number): Promise<Side> {
-  const cluster = count === 1 ? undefined : await startTruba(arena, [], build);
-  const leader = cluster?.leader ?? (await arena.start(build));
-  const value = benchmarkValue(VALUE_BYTES);
-  await setAll(leader.port, { count: KEY_SPACE, key: benchmarkKey, value: () => value });
-  return { port: leader.port, servers: cluster?.servers ?? [leader] };
+  const comparison = { name: `forwarded / direct, ${nameOf(SETS)}`, ...runs, atLeast: 0.6 };
+  console.log(`${comparisonsReport([comparison])}\n`);
+  return [judgeComparison(comparison)];
 }
 
 /** Two sides take turns, and each round begins with the other one. */
@@ -267,11 +230,6 @@ class NodesWatch {
   }
 }
 
-function conclude(comparisons: readonly Comparison[]): Finding[] {
-  console.log(`${comparisonsReport(comparisons)}\n`);
-  return comparisons.map(judgeComparison);
-}
-
 function nameOf({ command: verb, connections }: Load): string {
   return `${verb} × ${connections}`;
 }
@@ -301,7 +259,6 @@ function positive(flag: string, given: string | undefined, usual: number): numbe
 const { values } = parseArgs({
   options: {
     only: { type: "string" },
-    against: { type: "string" },
     quick: { type: "boolean", default: false },
     rounds: { type: "string" },
     seconds: { type: "string" },
@@ -309,12 +266,11 @@ const { values } = parseArgs({
     dir: { type: "string" },
   },
 });
-const { quick, against } = values;
-const parts = values.only?.split(",") ?? PARTS.filter((part) => part !== "earlier" || against);
+const { quick } = values;
+const parts = values.only?.split(",") ?? PARTS;
 const unknown = parts.find((part) => !PARTS.includes(part));
 if (unknown !== undefined)
   throw new Error(`--only has "${unknown}"; known are ${PARTS.join(", ")}`);
-const builds = parts.includes("earlier") ? { earlier: earlierBuild(against) } : {};
 const missing = unavailable("truba");
 if (missing !== undefined) throw new Error(missing);
 const play: Play = {
@@ -327,13 +283,12 @@ const play: Play = {
   records: { seed: 25, count: quick ? 6_000 : 120_000, valueBytes: VALUE_BYTES },
 };
 
-const arena = new Arena(values.dir, builds);
+const arena = new Arena(values.dir);
 try {
   console.log(`${machineReport(describeMachine(arena.directory))}\n`);
   const findings = [
     ...(parts.includes("sizes") ? await measureSizes(arena, play) : []),
     ...(parts.includes("forward") ? await measureForward(arena, play) : []),
-    ...(parts.includes("earlier") ? await measureEarlier(arena, play) : []),
   ];
   console.log(findingsReport(findings));
   if (findings.some(({ verdict }) => verdict === "missed")) process.exitCode = 1;

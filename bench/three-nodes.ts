@@ -1,9 +1,8 @@
 /**
- * Three nodes of Truba beside three of etcd, Redis with one replica and `WAIT 1`, and the bare
- * server with two followers. Clients ask the leader, one request at a time each.
+ * Three nodes of Truba beside three of etcd. Clients ask the leader, one request at a time each.
  *
  *     node --import tsx bench/three-nodes.ts [--quick] [--rounds N] [--seconds N] [--dir DIR]
- *       [--servers truba,etcd,redis,bare] [--truba="--partitions 1"]… [--against CHECKOUT]
+ *       [--servers truba,etcd] [--truba="--partitions 1"]… [--against CHECKOUT]
  *
  * Each `--truba` adds a cluster whose nodes get these flags, so settings are compared in one run.
  * `--against` adds a cluster of another build.
@@ -13,14 +12,9 @@ import { must } from "../src/base/assert.ts";
 import { tableText } from "../src/cli/output.ts";
 import { describeMachine, spread } from "./harness/measure.ts";
 import { measureStore, type Run, type StoreLoad, warmUp } from "./harness/replicated-load.ts";
-import {
-  startBare,
-  startEtcd,
-  startRedis,
-  startTruba,
-  type Store,
-} from "./harness/replicated-stores.ts";
+import { startEtcd, startTruba, type Store } from "./harness/replicated-stores.ts";
 import { Arena, chooseServers, earlierBuild } from "./harness/servers.ts";
+import { QUIET_PERCENT } from "./harness/table.ts";
 
 interface Cell extends StoreLoad {
   /** The least ratio of Truba to each other store. */
@@ -28,14 +22,10 @@ interface Cell extends StoreLoad {
 }
 
 const cells: readonly Cell[] = [
-  { verb: "set", clients: 64, targets: { etcd: 3, redis: 1.1, bare: 0.75 } },
+  { verb: "set", clients: 64, targets: { etcd: 3 } },
   { verb: "set", clients: 1, targets: { etcd: 1.5 } },
   { verb: "get", clients: 64, targets: { etcd: 1.5 } },
 ];
-/** These stores read locally, so their reads are not comparable with linearizable ones. */
-const readLocally = new Set(["redis", "bare"]);
-/** The CPU use allowed to other programs, in percent of one core. */
-const quietPercent = 30;
 
 function report(cell: Cell, runs: ReadonlyMap<string, readonly Run[]>): string {
   const ours = runs.get("truba") ?? [];
@@ -54,7 +44,7 @@ function report(cell: Cell, runs: ReadonlyMap<string, readonly Run[]>): string {
     const ratio = spread(ours.map((run, round) => run.perSecond / must(own[round]).perSecond));
     const target = cell.targets[name];
     const isQuiet = [ours, own].every(
-      (list) => spread(list.map((run) => run.otherPercent)).median <= quietPercent,
+      (list) => spread(list.map((run) => run.otherPercent)).median <= QUIET_PERCENT,
     );
     const verdict = ratio.median >= (target ?? 0) ? "met" : "missed";
     return [
@@ -98,16 +88,16 @@ const builds = values.against === undefined ? undefined : { earlier: earlierBuil
 const arena = new Arena(values.dir, builds);
 try {
   console.log(JSON.stringify(describeMachine(arena.directory)));
-  const starts = { truba: startTruba, etcd: startEtcd, redis: startRedis, bare: startBare };
+  const starts = { truba: startTruba, etcd: startEtcd };
   const stores: [string, Store][] = [];
-  for (const name of chooseServers(values.servers, ["truba", "etcd", "redis", "bare"], console.log))
+  for (const name of chooseServers(values.servers, ["truba", "etcd"], console.log))
     stores.push([name, await starts[name](arena, [])]);
   for (const flags of values.truba)
     stores.push([`truba ${flags}`, await startTruba(arena, flags.trim().split(/\s+/))]);
   if (builds) stores.push(["earlier", await startTruba(arena, [], "earlier")]);
   for (const [, store] of stores) await warmUp(store, 10);
   for (const cell of cells) {
-    const turns = stores.filter(([name]) => cell.verb === "set" || !readLocally.has(name));
+    const turns = [...stores];
     const runs = new Map(turns.map(([name]): [string, Run[]] => [name, []]));
     for (let round = 0; round < rounds; round++) {
       for (const [name, store] of turns)

@@ -4,8 +4,6 @@
  *
  *     node --import tsx bench/value-transfers.ts [--gigabytes 5] [--bytes 50000] [--rounds 5]
  *
- * `--only-backup` only compares backups with copies, on one node.
- *
  * Exits with code 1 if a value is wrong, or a node exceeds its memory limit.
  */
 import assert from "node:assert/strict";
@@ -32,7 +30,6 @@ const { values: given } = parseArgs({
     gigabytes: { type: "string", default: "5" },
     bytes: { type: "string", default: "50000" },
     rounds: { type: "string", default: "5" },
-    "only-backup": { type: "boolean", default: false },
   },
 });
 const totalBytes = Number(given.gigabytes) * 1e9;
@@ -134,13 +131,6 @@ async function compareWithCopies(node: ServerProcess, file: string): Promise<voi
   );
 }
 
-async function onOneNode(file: string): Promise<void> {
-  await using node = await ServerProcess.start({ flags });
-  await using db = await clientOf(node);
-  await timed("filling one node", () => times(count, (key) => write(db, key)));
-  await compareWithCopies(node, file);
-}
-
 async function onCluster(file: string): Promise<void> {
   await using cluster = await ProcessCluster.start({ flags });
   await using db = await clientOf(cluster.node(0));
@@ -181,5 +171,5 @@ async function intoFolder(file: string, data: string): Promise<void> {
 }
 
 using directory = new TemporaryDirectory();
-for (const step of given["only-backup"] ? [onOneNode] : [onCluster, throughDatabase, intoFolder])
+for (const step of [onCluster, throughDatabase, intoFolder])
   await step(join(directory.path, "backup"), join(directory.path, "data"));

@@ -16,16 +16,13 @@
  *
  * Integers are little-endian; `length` and `crc32` cover the commands only.
  *
- * With followers, a batch is sent to them before the local fdatasync, and is answered when one of
- * them has it on disk too. Followers apply nothing, and a GET may overtake a pipelined SET.
- *
  * It imports no project code, so that the benchmark can compile this one file and run it on plain
  * `node`.
  */
 
 import { closeSync, fdatasyncSync, openSync, writeSync } from "node:fs";
 import type { AddressInfo, Server, Socket } from "node:net";
-import { connect, createServer } from "node:net";
+import { createServer } from "node:net";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { crc32 } from "node:zlib";
@@ -83,7 +80,7 @@ export class Log {
   }
 
   /** Durable on return. A disk error is thrown and ends the process. */
-  commit(followers?: Followers): void {
+  commit(): void {
     const batch = this.#batch;
     const length = this.#length;
     if (length > this.#bytes)
@@ -93,7 +90,6 @@ export class Log {
     batch.writeUInt32LE(crc32(batch.subarray(BATCH_HEADER_BYTES, length)), 4);
     batch.writeUInt32LE(this.#number >>> 0, 8);
     batch.writeUInt32LE(Math.floor(this.#number / 2 ** 32), 12);
-    followers?.send(Buffer.from(batch.subarray(0, length)));
     if (this.#position + length > this.#bytes) this.#position = 0;
     for (let done = 0; done < length;) {
       done += writeSync(this.#file, batch, done, length - done, this.#position + done);
@@ -106,50 +102,6 @@ export class Log {
   close(): void {
     closeSync(this.#file);
   }
-}
-
-/** The leader's connections to its followers. A follower answers each batch with one byte. */
-class Followers {
-  readonly #sockets: readonly Socket[];
-  readonly #waiting: (() => void)[] = [];
-  #confirmed = 0;
-
-  constructor(ports: readonly number[]) {
-    this.#sockets = ports.map((port) => {
-      let batches = 0;
-      return connect({ host: "127.0.0.1", port, noDelay: true }).on("data", (chunk) => {
-        batches += chunk.length;
-        for (; this.#confirmed < batches; this.#confirmed++) this.#waiting.shift()?.();
-      });
-    });
-  }
-
-  send(batch: Buffer): void {
-    for (const socket of this.#sockets) socket.write(batch);
-  }
-
-  /** Call once after sending each batch. */
-  onConfirmed(task: () => void): void {
-    this.#waiting.push(task);
-  }
-}
-
-/** Runs a follower. All complete batches received together share one fdatasync. */
-function follow(log: Log, leader: Socket): void {
-  let rest: Buffer = Buffer.alloc(0);
-  leader.on("data", (arrived: Buffer) => {
-    rest = rest.length === 0 ? arrived : Buffer.concat([rest, arrived]);
-    let batches = 0;
-    for (; rest.length >= BATCH_HEADER_BYTES; batches++) {
-      const end = BATCH_HEADER_BYTES + rest.readUInt32LE(0);
-      if (rest.length < end) break;
-      log.add(rest, BATCH_HEADER_BYTES, end);
-      rest = rest.subarray(end);
-    }
-    if (batches === 0) return;
-    log.commit();
-    leader.write("+".repeat(batches));
-  });
 }
 
 /** One client's state: the bytes of an incomplete command, and the replies for the next write. */
@@ -176,7 +128,6 @@ class Connection {
 /** Closing the server also closes its log. */
 export class BareServer {
   readonly #log: Log;
-  readonly #followers: Followers | undefined;
   readonly #server: Server;
   readonly #values = new Map<string, string>();
   readonly #connections = new Set<Connection>();
@@ -185,8 +136,7 @@ export class BareServer {
   #count = 0;
   #waiting: Connection[] = [];
 
-  constructor(log: Log, followerPorts: readonly number[] = []) {
-    this.#followers = followerPorts.length > 0 ? new Followers(followerPorts) : undefined;
+  constructor(log: Log) {
     this.#log = log;
     this.#server = createServer({ noDelay: true }, (socket) => this.#accept(socket));
   }
@@ -342,38 +292,25 @@ export class BareServer {
   #commit(): void {
     const waiting = this.#waiting;
     this.#waiting = [];
-    this.#log.commit(this.#followers);
-    for (const connection of waiting) connection.waiting = false;
-    if (this.#followers === undefined) {
-      for (const connection of waiting) connection.send();
-      return;
+    this.#log.commit();
+    for (const connection of waiting) {
+      connection.waiting = false;
+      connection.send();
     }
-    const held = waiting.map(({ socket, answers }) => ({ socket, answers }));
-    for (const connection of waiting) connection.answers = "";
-    this.#followers.onConfirmed(() => {
-      for (const { socket, answers } of held) socket.write(answers, "latin1");
-    });
   }
 }
 
-/** `node bare-server.js PORT DIRECTORY [follow | FOLLOWER-PORT…]` serves until it is killed. */
+/** `node bare-server.js PORT DIRECTORY` serves until it is killed. */
 async function main(): Promise<void> {
   const port = Number(process.argv[2]);
   const directory = process.argv[3];
   if (!Number.isInteger(port) || directory === undefined) {
-    process.stderr.write("usage: bare-server PORT DIRECTORY [follow | FOLLOWER-PORT…]\n");
+    process.stderr.write("usage: bare-server PORT DIRECTORY\n");
     process.exit(2);
   }
   const log = new Log(join(directory, "wal"));
-  const more = process.argv.slice(4);
-  if (more[0] === "follow") {
-    const server = createServer({ noDelay: true }, (leader) => follow(log, leader));
-    server.listen(port, "127.0.0.1", () => sayReady(port));
-  } else sayReady(await new BareServer(log, more.map(Number)).listen(port));
-}
-
-function sayReady(port: number): void {
-  process.stdout.write(`bare server ready on 127.0.0.1:${port}\n`);
+  const bound = await new BareServer(log).listen(port);
+  process.stdout.write(`bare server ready on 127.0.0.1:${bound}\n`);
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) await main();

@@ -48,12 +48,12 @@ export function recordValue(records: RecordSet, index: number, version: number):
  * Sets every record once and resolves to the seconds it took, when all are acknowledged. Rejects on
  * the first answer that is not OK.
  */
-export function loadRecords(port: number, records: RecordSet, version = 0): Promise<number> {
+export function loadRecords(port: number, records: RecordSet): Promise<number> {
   const key = (index: number): string => recordKey(records, index);
   return setAll(port, {
     count: records.count,
     key,
-    value: (index) => recordValue(records, index, version),
+    value: (index) => recordValue(records, index, 0),
   });
 }
 

@@ -21,7 +21,7 @@ export async function startTruba(
   arena: Arena,
   flags: readonly string[],
   build: "truba" | "earlier" = "truba",
-): Promise<Store & { readonly leader: RunningServer }> {
+): Promise<Store> {
   const first = await arena.startWith(build, flags);
   const join = [...flags, "--join", `127.0.0.1:${first.port}`];
   const servers = [first, await arena.startWith(build, join), await arena.startWith(build, join)];
@@ -29,36 +29,7 @@ export async function startTruba(
   const leader = await until("a leader", () =>
     find(servers, async (server) => (await info(server)).includes("truba_role:leader")),
   );
-  return { servers, leader, connect: (count) => respClients(leader.port, count, false) };
-}
-
-export async function startBare(arena: Arena): Promise<Store> {
-  const followers = [
-    await arena.startWith("bare", ["follow"]),
-    await arena.startWith("bare", ["follow"]),
-  ];
-  const leader = await arena.startWith(
-    "bare",
-    followers.map(({ port }) => String(port)),
-  );
-  return {
-    servers: [leader, ...followers],
-    connect: (count) => respClients(leader.port, count, false),
-  };
-}
-
-export async function startRedis(arena: Arena): Promise<Store> {
-  const primary = await arena.startWith("redis", ["--repl-diskless-sync-delay", "0"]);
-  const replica = await arena.startWith("redis", [
-    "--replicaof",
-    "127.0.0.1",
-    String(primary.port),
-  ]);
-  await until("a replica", async () => (await info(primary)).includes("state=online"));
-  return {
-    servers: [primary, replica],
-    connect: (count) => respClients(primary.port, count, true),
-  };
+  return { servers, connect: (count) => respClients(leader.port, count) };
 }
 
 export async function startEtcd(arena: Arena): Promise<Store> {
@@ -98,17 +69,13 @@ export async function startEtcd(arena: Arena): Promise<Store> {
   };
 }
 
-function respClients(port: number, count: number, waits: boolean): Promise<StoreClient[]> {
-  const wait = waits ? command("WAIT", "1", "0") : "";
+function respClients(port: number, count: number): Promise<StoreClient[]> {
   const one = async (): Promise<StoreClient> => {
     const client = await RespClient.connect(port);
     return {
       async set(key, value) {
-        const [done, copies = 1] = await client.pipeline(
-          command("SET", key, value) + wait,
-          waits ? 2 : 1,
-        );
-        if (done !== "OK" || copies !== 1) throw new Error(`SET was answered ${String(done)}`);
+        const [done] = await client.pipeline(command("SET", key, value), 1);
+        if (done !== "OK") throw new Error(`SET was answered ${String(done)}`);
       },
       async get(key, expected) {
         const [value] = await client.pipeline(command("GET", key), 1);

@@ -87,8 +87,6 @@ export class ReplyDecoder {
 export class RespClient {
   readonly #socket: Socket;
   readonly #decoder = new ReplyDecoder();
-  /** Called for every reply that no `pipeline` waits for. */
-  onReply: ((reply: Reply) => void) | undefined;
   #wanted = 0;
   #received: Reply[] = [];
   #resolve: ((replies: Reply[]) => void) | undefined;
@@ -135,7 +133,7 @@ export class RespClient {
     return reply ?? null;
   }
 
-  /** Sends without waiting; the replies go to `onReply`. */
+  /** Sends more bytes of the pipeline that is under way. */
   send(text: string): void {
     this.#socket.write(text, "latin1");
   }
@@ -145,10 +143,7 @@ export class RespClient {
   }
 
   #take(reply: Reply): void {
-    if (this.#resolve === undefined) {
-      this.onReply?.(reply);
-      return;
-    }
+    if (this.#resolve === undefined) return;
     this.#received.push(reply);
     if (this.#received.length < this.#wanted) return;
     const resolve = this.#resolve;

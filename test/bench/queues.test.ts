@@ -4,8 +4,6 @@ import assert from "node:assert/strict";
 import { BeanstalkdDecoder } from "../../bench/harness/brokers/beanstalkd.ts";
 import { BULK, bulksInFlight, inFlight, payloadText } from "../../bench/harness/brokers/broker.ts";
 import {
-  DEPTH_TARGET,
-  IDLE_TARGET,
   MEMORY_TARGET,
   QUEUE_TARGETS,
   queueCells,
@@ -20,7 +18,7 @@ import {
 import { BROKERS, type BrokerName, chooseServers, STORES } from "../../bench/harness/servers.ts";
 import type { Run } from "../../bench/harness/table.ts";
 
-const nothing: QueueResults = { cells: [], depth: undefined, memory: [], idle: undefined };
+const nothing: QueueResults = { cells: [], memory: [] };
 
 function run(perSecond: number, other = 0): Run {
   return { perSecond, cpu: { server: 90, client: 70, other } };
@@ -47,16 +45,6 @@ function found(results: Partial<QueueResults>, word: string): Finding {
   );
   assert.ok(finding, word);
   return finding;
-}
-
-function depthVerdict(ratio: number, waiting: number, noisy = false): string {
-  const depth = { waiting, deepPerSecond: 1, emptyPerSecond: 1, ratio, noisy };
-  return found({ depth }, "priority queue").verdict;
-}
-
-function idleVerdict(percent: number, consumers: number): string {
-  const idle = { consumers, seconds: 10, percent, basePercent: 0, wakeMs: 1 };
-  return found({ idle }, "consumers waiting").verdict;
 }
 
 function sessionsVerdict(...runs: Run[]): string {
@@ -173,14 +161,6 @@ suite("the queue benchmark's verdicts", () => {
     assert.equal(sessionsVerdict(run(99_000, 31)), "disturbed");
   });
 
-  test("allows a push into a deep queue to cost 1.5 times as much, and requires that depth", () => {
-    const { waiting, atMost } = DEPTH_TARGET;
-    assert.equal(depthVerdict(atMost, waiting), "met");
-    assert.equal(depthVerdict(atMost + 0.01, waiting), "missed");
-    assert.equal(depthVerdict(1, waiting, true), "disturbed");
-    assert.equal(depthVerdict(1, waiting - 1), "not measured");
-  });
-
   test("compares memory with BullMQ's in the same run", () => {
     const { tasks } = MEMORY_TARGET;
     assert.equal(found({ memory: bothMemories(300) }, "RSS").verdict, "met");
@@ -195,11 +175,5 @@ suite("the queue benchmark's verdicts", () => {
     assert.equal(found({ memory: [slow, bullmq] }, "kill -9").verdict, "missed");
     const disturbed = { ...memoryOf("truba", 1, tasks), restartNoisy: true };
     assert.equal(found({ memory: [disturbed, bullmq] }, "kill -9").verdict, "disturbed");
-  });
-
-  test("allows waiting consumers 1 % of a core", () => {
-    assert.equal(idleVerdict(1, IDLE_TARGET.consumers), "met");
-    assert.equal(idleVerdict(1.1, IDLE_TARGET.consumers), "missed");
-    assert.equal(idleVerdict(0, 10), "not measured");
   });
 });

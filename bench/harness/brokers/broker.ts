@@ -18,8 +18,6 @@ export interface Tasks {
   readonly count: number;
   /** The size of each payload. */
   readonly bytes: number;
-  /** Priorities are drawn from this seed; without it there are none. */
-  readonly seed?: number;
 }
 
 export interface JobData {
@@ -38,8 +36,8 @@ export interface Jobs {
  * connections and preparations not counted.
  */
 export interface Broker {
-  /** Creates a queue, optionally with arbitrary 32-bit priorities. */
-  make(queue: string, priorities: boolean): Promise<void>;
+  /** Creates a queue. */
+  make(queue: string): Promise<void>;
   /** Pushes tasks one by one, {@link IN_FLIGHT} at a time. Each is durable when it is answered. */
   push(tasks: Tasks): Promise<number>;
   /** Pushes tasks in bulks of {@link BULK}, {@link BULKS_IN_FLIGHT} bulks at a time. */

@@ -18,7 +18,7 @@ import { type Flow, type FlowResult, runFlow } from "./flow.ts";
 /** A client's job, as {@link Broker} describes. */
 export type Job =
   | { readonly kind: "connect"; readonly server: RunningServer }
-  | { readonly kind: "make"; readonly queue: string; readonly priorities: boolean }
+  | { readonly kind: "make"; readonly queue: string }
   | ({ readonly kind: "push" | "bulk" } & Tasks)
   | { readonly kind: "consume" | "work"; readonly queue: string; readonly count: number }
   | { readonly kind: "sessions"; readonly count: number; readonly bytes: number }
@@ -38,16 +38,10 @@ export class BrokerProcess {
     this.pid = pid;
   }
 
-  /**
-   * Resolves when the process accepts jobs; the first must be `connect`. `nodeOptions` are Node.js
-   * flags, for profiling.
-   */
-  static async start(
-    name: BrokerName,
-    nodeOptions: readonly string[] = [],
-  ): Promise<BrokerProcess> {
+  /** Resolves when the process accepts jobs; the first must be `connect`. */
+  static async start(name: BrokerName): Promise<BrokerProcess> {
     const child = fork(fileURLToPath(import.meta.url), [name], {
-      execArgv: ["--import", "tsx", ...nodeOptions],
+      execArgv: ["--import", "tsx"],
     });
     const gone = once(child, "exit").then(([code]) => {
       throw new Error(`the client of ${name} ended with ${String(code)} before it was ready`);
@@ -131,7 +125,7 @@ class Runner {
     if (broker === undefined) throw new Error(`${job.kind} before connect`);
     switch (job.kind) {
       case "make":
-        await broker.make(job.queue, job.priorities);
+        await broker.make(job.queue);
         return undefined;
       case "push":
         return broker.push(job);

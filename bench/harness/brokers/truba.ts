@@ -3,7 +3,6 @@
  * the compiled build, without a loader.
  */
 
-import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import type * as library from "../../../src/index.ts";
 import { loadLibrary } from "../../../test/support/build.ts";
 import {
@@ -40,9 +39,8 @@ export class TrubaBroker implements Broker {
     return new TrubaBroker(shipped, address, await shipped.connect(address));
   }
 
-  async make(queue: string, priorities: boolean): Promise<void> {
-    const options = priorities ? { priorities: "any" as const } : {};
-    await this.#db.queue(this.#library.queue(queue, options)).create();
+  async make(queue: string): Promise<void> {
+    await this.#db.queue(queue).create();
   }
 
   push(tasks: Tasks): Promise<number> {
@@ -129,14 +127,9 @@ export class TrubaBroker implements Broker {
     return this.#db.close();
   }
 
-  #pusher({ queue, bytes, seed }: Tasks): () => Promise<unknown> {
+  #pusher({ queue, bytes }: Tasks): () => Promise<unknown> {
     const payload = Buffer.from(payloadText(bytes));
-    if (seed === undefined) {
-      const plain = this.#db.queue(queue);
-      return () => plain.push(payload);
-    }
-    const random = new SeededRandom(seed);
-    const prioritized = this.#db.queue(this.#library.queue(queue, { priorities: "any" }));
-    return () => prioritized.push(payload, { priority: random.u32() });
+    const tasks = this.#db.queue(queue);
+    return () => tasks.push(payload);
   }
 }

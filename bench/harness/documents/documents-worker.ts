@@ -5,17 +5,16 @@
 import { cells } from "./cells.ts";
 import type { Measurement } from "./cells.ts";
 import { type Library, libraryNames } from "./library.ts";
-import { rates } from "./rates.ts";
-import type { Rates } from "./rates.ts";
 import { CpuWatch } from "../measure.ts";
 
-export type Question = { readonly cell: string } | { readonly rates: true };
+export interface Question {
+  readonly cell: string;
+}
 
 export interface Answer {
   /** Other programs' processor use meanwhile, in percent of one core. */
   readonly otherPercent: number;
   readonly measured?: Measurement;
-  readonly rates?: Rates;
   /** Set if the measurement failed. */
   readonly error?: string;
 }
@@ -28,12 +27,9 @@ process.on("message", (question: Question) => {
   const cpu = new CpuWatch(undefined);
   let answer: Omit<Answer, "otherPercent">;
   try {
-    if ("rates" in question) answer = { rates: rates() };
-    else {
-      const cell = cells.find((known) => known.name === question.cell);
-      if (cell === undefined) throw new Error(`there is no cell ${question.cell}`);
-      answer = { measured: cell.run(library) };
-    }
+    const cell = cells.find((known) => known.name === question.cell);
+    if (cell === undefined) throw new Error(`there is no cell ${question.cell}`);
+    answer = { measured: cell.run(library) };
   } catch (error) {
     answer = { error: error instanceof Error ? (error.stack ?? error.message) : String(error) };
   }

@@ -1,11 +1,9 @@
 /** Formats runs as Markdown tables and verdicts. */
-import { limits } from "../../../src/base/limits.ts";
 import { spread } from "../measure.ts";
 import { QUIET_PERCENT, grouped, markdownTable } from "../table.ts";
 import { patienceMs } from "./cells.ts";
 import type { Cell, CellName, Measurement } from "./cells.ts";
 import type { LibraryName } from "./library.ts";
-import type { Rates } from "./rates.ts";
 
 export interface Run extends Measurement {
   /** Other programs' processor use, in percent of one core. */
@@ -114,25 +112,6 @@ function shown(ms: number): string {
 function ratioText(ratio: number): string {
   if (!Number.isFinite(ratio)) return "-";
   return ratio.toFixed(ratio < 10 ? 2 : 0);
-}
-
-export function ratesReport(rates: Rates, otherPercent: number): string {
-  return markdownTable([
-    [`Truba by itself; others used ${otherPercent} % of a core`, "measured"],
-    ["appends in order, own", `${grouped(rates.issuesPerSecond)}/s`],
-    ["appends in order, of a peer, one by one", `${grouped(rates.appendsPerSecond)}/s`],
-    ["appends in order, of a peer, in batches", `${grouped(rates.batchedPerSecond)}/s`],
-    [
-      `small patches of a document of ${(rates.largeBytes / 1e6).toFixed(1)} MB, ${grouped(rates.largeMembers)} members`,
-      `${grouped(rates.largePerSecond)}/s`,
-    ],
-    ["catch-up, bytes per transaction, deflated", rates.catchUpBytes.toFixed(1)],
-    ["the same, not compressed", rates.catchUpPlainBytes.toFixed(1)],
-    [
-      `a batch of ${grouped(limits.documentBatchMaxBytes / 1_024)} KiB`,
-      `${grouped(rates.batchTransactions)} transactions`,
-    ],
-  ]);
 }
 
 /** One line per target. `~` marks a verdict based only on noisy runs. */

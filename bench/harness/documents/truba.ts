@@ -16,7 +16,7 @@ import type { Client, Library, Update } from "./library.ts";
 
 const origin = "origin";
 
-export class TrubaClient implements Client {
+class TrubaClient implements Client {
   readonly replica: Replica;
   /** All transactions, in the order in which they were taken. */
   readonly log: StoredTransaction[] = [];
@@ -106,7 +106,7 @@ function textOf({ source, id, payload }: StoredTransaction): string {
 }
 
 /** Groups transactions into batches, as a link does during catch-up. */
-export function batches(transactions: readonly StoredTransaction[]): string[] {
+function batches(transactions: readonly StoredTransaction[]): string[] {
   const texts: string[] = [];
   let parts: string[] = [];
   let length = 0;
@@ -132,7 +132,7 @@ function decoded(update: Update): WireTransaction[] {
 }
 
 /** A document of this content, as one transaction that all clients begin with. */
-export function firstTransaction(content: Json): StoredTransaction {
+function firstTransaction(content: Json): StoredTransaction {
   const replica = new Replica({
     name: "default",
     source: origin,

@@ -17,7 +17,7 @@ export const jobsPart: Part = {
     const client = await BrokerProcess.start(side === "bullmq" ? side : "truba");
     const flow = { queue: "jobs", bytes: 4_096 };
     await client.ask({ kind: "connect", server });
-    await client.ask({ kind: "make", queue: flow.queue, priorities: false });
+    await client.ask({ kind: "make", queue: flow.queue });
     await client.flow({ ...flow, seconds: 5 * scale });
     return {
       async turn() {

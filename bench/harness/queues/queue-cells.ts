@@ -53,8 +53,6 @@ export const QUEUE_TARGETS: readonly Target[] = [
 
 /** A session takes three writes, so its rate is compared with a third of Truba's push rate. */
 export const SESSIONS_TARGET = { cell: sessions, to: push, atLeast: 0.33 } as const;
-/** The maximum ratio of push time in a deep queue to push time in an empty one. */
-export const DEPTH_TARGET = { waiting: 400_000, atMost: 1.5 } as const;
 /** Memory and restart targets for a million waiting tasks of 100 bytes. */
 export const MEMORY_TARGET = {
   tasks: 1_000_000,
@@ -62,5 +60,3 @@ export const MEMORY_TARGET = {
   ofBullMq: 0.5,
   restartOfBullMq: 1.5,
 } as const;
-/** The maximum CPU use, in percent of one core, of a server that has only waiting consumers. */
-export const IDLE_TARGET = { consumers: 1_000, atMostPercent: 1 } as const;

@@ -44,7 +44,7 @@ export async function measureMemory(
   try {
     await client.ask({ kind: "connect", server });
     const emptyBytes = residentBytes(server.pid).now;
-    await client.ask({ kind: "make", queue, priorities: false });
+    await client.ask({ kind: "make", queue });
     const loadMs = await client.ask({ kind: "bulk", queue, count: tasks, bytes });
     await sleep(settleMs);
     const loaded = residentBytes(server.pid);

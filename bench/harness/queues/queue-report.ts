@@ -1,9 +1,7 @@
 /** Formats the queue benchmark's results and compares them with the targets. */
 
-import { DEPTH_TARGET, IDLE_TARGET, MEMORY_TARGET, SESSIONS_TARGET } from "./queue-cells.ts";
+import { MEMORY_TARGET, SESSIONS_TARGET } from "./queue-cells.ts";
 import type { QueueCell } from "./queue-cells.ts";
-import type { DepthResult } from "./queue-depth.ts";
-import type { IdleResult } from "./queue-idle.ts";
 import { MEMORY_BROKERS, type QueueMemoryResult } from "./queue-memory.ts";
 import {
   figureOf,
@@ -16,12 +14,10 @@ import {
   type Verdict,
 } from "../table.ts";
 
-/** Unmeasured parts are missing or empty. */
+/** Unmeasured parts are empty. */
 export interface QueueResults {
   readonly cells: readonly QueueCell[];
-  readonly depth: DepthResult | undefined;
   readonly memory: readonly QueueMemoryResult[];
-  readonly idle: IdleResult | undefined;
 }
 
 /** One target and its result. */
@@ -43,10 +39,8 @@ export function findings(results: QueueResults, targets: readonly Target[]): Fin
   return [
     ...ratios,
     sessionsFinding(results.cells),
-    depthFinding(results.depth),
     memoryFinding(results.memory),
     restartFinding(results.memory),
-    idleFinding(results.idle),
   ];
 }
 
@@ -62,22 +56,6 @@ function sessionsFinding(cells: readonly QueueCell[]): Finding {
     target: `>= ${atLeast} x pushes`,
     measured: ratio === undefined ? "-" : `${noisy ? "~" : ""}${ratio.toFixed(2)} x`,
     verdict: verdictOf(ratio === undefined ? undefined : ratio >= atLeast, noisy),
-  };
-}
-
-function depthFinding(depth: DepthResult | undefined): Finding {
-  const { waiting, atMost } = DEPTH_TARGET;
-  const measured =
-    depth === undefined
-      ? "-"
-      : `${depth.noisy ? "~" : ""}${depth.ratio.toFixed(2)} x (${grouped(depth.deepPerSecond)}/s to ${grouped(depth.emptyPerSecond)}/s)`;
-  // A shallow queue proves nothing.
-  const proves = depth !== undefined && depth.waiting >= waiting;
-  return {
-    what: `push into a priority queue, ${grouped(depth?.waiting ?? waiting)} waiting`,
-    target: `<= ${atMost} x an empty one`,
-    measured,
-    verdict: verdictOf(proves ? depth.ratio <= atMost : undefined, depth?.noisy),
   };
 }
 
@@ -121,24 +99,10 @@ function restartFinding(memory: readonly QueueMemoryResult[]): Finding {
   };
 }
 
-function idleFinding(idle: IdleResult | undefined): Finding {
-  const { consumers, atMostPercent } = IDLE_TARGET;
-  const proves = idle !== undefined && idle.consumers >= consumers;
-  return {
-    what: `processor time, ${grouped(idle?.consumers ?? consumers)} consumers waiting`,
-    target: `<= ${atMostPercent} % of a core`,
-    measured:
-      idle === undefined
-        ? "-"
-        : `${idle.percent.toFixed(1)} % (${idle.basePercent.toFixed(1)} % without them)`,
-    verdict: verdictOf(proves ? idle.percent <= atMostPercent : undefined, false),
-  };
-}
-
 /** `met` undefined: not measured, or too small to prove anything. */
-function verdictOf(met: boolean | undefined, noisy: boolean | undefined): Verdict["verdict"] {
+function verdictOf(met: boolean | undefined, noisy: boolean): Verdict["verdict"] {
   if (met === undefined) return "not measured";
-  if (noisy === true) return "disturbed";
+  if (noisy) return "disturbed";
   return met ? "met" : "missed";
 }
 
