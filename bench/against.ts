@@ -1,82 +1,25 @@
 /**
- * `npm run bench -- --against CHECKOUT` compares this build with another checkout's on records,
- * tasks and sessions. The builds alternate, each with its own client. Exits with code 1 if a median
- * ratio is below {@link LEAST}. `--cells PATTERN` runs only the cells whose names match.
+ * Compares this build with another checkout's on records, tasks and sessions. The builds alternate,
+ * each with its own client. Exits with code 1 if a median ratio is below 0.95.
+ *
+ *     node --import tsx bench/against.ts --against CHECKOUT [--cells PATTERN] [--quick] [--rounds N]
+ *       [--dir DIR]
  */
 
 import { parseArgs } from "node:util";
+import { againstReport, judgeAgainst } from "./harness/against-report.ts";
 
-import { describeMachine, spread } from "./harness/measure.ts";
+import { describeMachine } from "./harness/measure.ts";
 import { type QueueCell, queueCells } from "./harness/queues/queue-cells.ts";
 import { FULL, QUICK, runCells } from "./queues.ts";
 import { allCells, CELL_SECONDS, QUICK_CELL_SECONDS, runRound } from "./records.ts";
 import { Arena, earlierBuild } from "./harness/servers.ts";
-import {
-  type Cell,
-  figureOf,
-  grouped,
-  judge,
-  machineReport,
-  markdownTable,
-  type Run,
-  type Verdict,
-} from "./harness/table.ts";
+import { machineReport } from "./harness/table.ts";
 
-const LEAST = 0.95;
 const ROUNDS = 10;
 const BUILDS = ["earlier", "truba"] as const;
 
-/** Compares this build with the earlier one in every cell. */
-export function judgeAgainst(cells: readonly Cell[]): Verdict[] {
-  return judge(
-    cells,
-    cells.map(({ name }) => ({ cell: name, of: "truba", to: "earlier", atLeast: LEAST })),
-  );
-}
-
-function rate({ samples }: Cell, build: (typeof BUILDS)[number]): string {
-  return grouped(figureOf(samples[build])?.perSecond.median ?? 0);
-}
-
-function perSecondOfCpu({ perSecond, cpu }: Run): number {
-  return perSecond / Math.max(1, cpu.server);
-}
-
-/**
- * The median ratio of this build's operations per server CPU second to the earlier build's. Other
- * load on the machine affects it less than wall time.
- */
-function effort({ samples }: Cell): string {
-  const ratios = (samples.truba ?? []).flatMap((run, round) => {
-    const other = samples.earlier?.[round];
-    return other === undefined ? [] : [perSecondOfCpu(run) / perSecondOfCpu(other)];
-  });
-  return ratios.length === 0 ? "-" : spread(ratios).median.toFixed(2);
-}
-
-/** A line for each cell, with the spread of its rounds. */
-export function againstReport(cells: readonly Cell[], verdicts: readonly Verdict[]): string {
-  return markdownTable([
-    [
-      "ops/s, median",
-      "earlier",
-      "this",
-      "this/earlier [min-max]",
-      `>= ${LEAST}`,
-      "by processor time",
-    ],
-    ...cells.map((cell, index) => {
-      const { ratio, verdict } = verdicts[index] ?? { ratio: undefined, verdict: "not measured" };
-      const text =
-        ratio === undefined
-          ? "-"
-          : `${ratio.value.toFixed(2)} [${ratio.min.toFixed(2)}-${ratio.max.toFixed(2)}]`;
-      return [cell.name, rate(cell, "earlier"), rate(cell, "truba"), text, verdict, effort(cell)];
-    }),
-  ]);
-}
-
-export async function main(): Promise<void> {
+async function main(): Promise<void> {
   const { values } = parseArgs({
     options: {
       against: { type: "string" },
@@ -121,3 +64,5 @@ export async function main(): Promise<void> {
     await arena.close();
   }
 }
+
+await main();

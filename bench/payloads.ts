@@ -9,11 +9,12 @@
  * to the first three rounds. Only a full run redraws payloads.svg, unless `--svg` names a file.
  */
 import { existsSync, writeFileSync } from "node:fs";
-import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 
 import { must } from "../src/base/assert.ts";
+import { programIn } from "../test/support/build.ts";
+import { repository } from "../test/support/repository.ts";
 import { describeMachine } from "./harness/measure.ts";
 import { backlogPart } from "./harness/payloads/backlog.ts";
 import { payloadsChart } from "./harness/payloads/chart.ts";
@@ -52,7 +53,7 @@ async function runPart(
   return { part, turns };
 }
 
-export async function main(): Promise<void> {
+async function main(): Promise<void> {
   const { values } = parseArgs({
     options: {
       quick: { type: "boolean", default: false },
@@ -71,7 +72,7 @@ export async function main(): Promise<void> {
     const names = parts.map(({ name }) => name).join("; ");
     throw new Error(`--only "${values.only}" matches no part; they are: ${names}`);
   }
-  const earlier = resolve(values.earlier ?? ".", "dist/cli/main.js");
+  const earlier = programIn(values.earlier ?? repository);
   if (!existsSync(earlier)) throw new Error(`${earlier} is missing: build that checkout first`);
   const builds: ServerName[] = values.earlier === undefined ? ["truba"] : ["truba", "earlier"];
   const arena = new Arena(values.dir, { earlier });
@@ -90,3 +91,5 @@ export async function main(): Promise<void> {
     await arena.close();
   }
 }
+
+await main();

@@ -1,7 +1,7 @@
 import { suite, test } from "node:test";
 import assert from "node:assert/strict";
 
-import { againstReport, judgeAgainst } from "../../bench/against.ts";
+import { againstReport, judgeAgainst } from "../../bench/harness/against-report.ts";
 import { recordKey, recordValue } from "../../bench/harness/load.ts";
 import { percentile, spread } from "../../bench/harness/measure.ts";
 import { allCells } from "../../bench/records.ts";
