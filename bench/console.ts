@@ -8,10 +8,11 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import type { Browser, Page } from "playwright-core";
 import { closePage, launch, openPage } from "../test/support/processes/chromium.ts";
+import { freePort } from "../test/support/resources.ts";
 import { fill } from "./harness/console-data.ts";
 import { describeMachine, processorSeconds, spread } from "./harness/measure.ts";
-import { Arena, freePort } from "./harness/servers.ts";
-import { grouped, machineReport, markdownTable } from "./harness/table.ts";
+import { Arena } from "./harness/servers.ts";
+import { grouped, machineReport, markdownTable, spreadText } from "./harness/table.ts";
 
 const targets = { ratio: 2, firstViewBytes: 150_000, cpuPercent: 2 };
 
@@ -98,7 +99,7 @@ async function measureViews(browser: Browser, small: FilledNode, full: FilledNod
     }
     const times = [pairs.map(([ms]) => ms), pairs.map(([, ms]) => ms)];
     const ratios = pairs.map(([smallMs, fullMs]) => fullMs / smallMs);
-    rows.push([path, ...times.map((ms) => rangeText(ms, 0)), ...judged(ratios, targets.ratio)]);
+    rows.push([path, ...times.map((ms) => spreadText(ms, 0)), ...judged(ratios, targets.ratio)]);
   }
   console.log(`\n${markdownTable(rows)}`);
   const { bytes } = await load(browser, `${full.url}/#/`, views["/#/"]);
@@ -126,16 +127,11 @@ async function measureCpu(browser: Browser, { pid, url }: FilledNode): Promise<v
   }
   const rows = [["Open page", "added CPU, % of a core", `at most ${targets.cpuPercent}`]];
   for (const [path, percents] of added) rows.push([path, ...judged(percents, targets.cpuPercent)]);
-  console.log(`\n${markdownTable(rows)}\n\nThe idle node uses ${rangeText(idle, 2)} %.`);
+  console.log(`\n${markdownTable(rows)}\n\nThe idle node uses ${spreadText(idle, 2)} %.`);
 }
 
 function judged(figures: readonly number[], most: number): string[] {
-  return [rangeText(figures, 2), spread(figures).median <= most ? "met" : "missed"];
-}
-
-function rangeText(figures: readonly number[], digits: number): string {
-  const { median, min, max } = spread(figures);
-  return `${median.toFixed(digits)} [${min.toFixed(digits)} to ${max.toFixed(digits)}]`;
+  return [spreadText(figures, 2), spread(figures).median <= most ? "met" : "missed"];
 }
 
 const arena = new Arena(values.dir);

@@ -3,24 +3,17 @@
  * and the time from sending a patch until every node shows it. Writers take the nodes in turn. A
  * patch counts as shown when `/ws` sends it, so it is durable there.
  *
- *     npm run build && node --import tsx bench/documents-cluster.ts [--writers 1,16,64] [--seconds N] [--rounds N] [--dir DIR] [--json FILE] [--source]
- *
- * `--source` runs Truba from src/ through tsx as a smoke test; its figures are meaningless.
+ *     npm run build && node --import tsx bench/documents-cluster.ts [--writers 1,16,64] [--seconds N] [--rounds N] [--dir DIR]
  */
-import { spawn } from "node:child_process";
-import type { ChildProcess } from "node:child_process";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { Agent, request } from "node:http";
-import { createServer } from "node:net";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { WebSocket } from "ws";
 import { must } from "../src/base/assert.ts";
+import { upTo } from "../test/support/numbered.ts";
+import { freePort } from "../test/support/resources.ts";
 import { CpuWatch, describeMachine, percentile, spread } from "./harness/measure.ts";
+import { Arena } from "./harness/servers.ts";
 import { QUIET_PERCENT, grouped, machineReport, markdownTable } from "./harness/table.ts";
 
 const nodeCount = 3;
@@ -28,18 +21,14 @@ const keys = 480;
 const warmUpMs = 1_500;
 /** Four processes share the cores with their compilers, and the rate doubles in this time. */
 const firstWarmUpMs = 20_000;
-const startMaxMs = 30_000;
 const settleMaxMs = 20_000;
-const repository = fileURLToPath(new URL("..", import.meta.url));
 
 const { values } = parseArgs({
   options: {
     writers: { type: "string", default: "1,16,64" },
     seconds: { type: "string", default: "3" },
     rounds: { type: "string", default: "5" },
-    dir: { type: "string", default: tmpdir() },
-    json: { type: "string" },
-    source: { type: "boolean", default: false },
+    dir: { type: "string" },
   },
 });
 
@@ -53,7 +42,7 @@ interface Sample {
 }
 
 interface RunningNode {
-  readonly child: ChildProcess;
+  readonly pid: number;
   readonly http: number;
 }
 
@@ -108,7 +97,7 @@ class Trial {
     const all = Array.from({ length: writers }, (_, writer) => this.#write(writer, end));
     await sleep(warmUpMs);
     const cpu = new CpuWatch(undefined);
-    const used = this.#nodes.map(({ child }) => new CpuWatch(must(child.pid)));
+    const used = this.#nodes.map(({ pid }) => new CpuWatch(pid));
     const shownBefore = this.shown;
     const start = performance.now();
     this.#counting = true;
@@ -205,72 +194,28 @@ function percentiles(times: readonly number[]): { readonly p50: number; readonly
   return { p50: percentile(sorted, 0.5), p99: percentile(sorted, 0.99) };
 }
 
-/** Starts the nodes, which are killed when this process exits. */
-async function startNodes(directory: string): Promise<RunningNode[]> {
-  const ports = await freePorts(2 * nodeCount);
-  const http = ports.slice(nodeCount);
+async function startNodes(arena: Arena): Promise<RunningNode[]> {
+  const first = await freePort(nodeCount);
+  const ports = upTo(nodeCount).map((at) => first + at);
   const nodes: RunningNode[] = [];
-  for (let node = 0; node < nodeCount; node++) {
-    const data = join(directory, `node-${node}`);
-    mkdirSync(data);
-    const peers = http.filter((port) => port !== http[node]).map((port) => `127.0.0.1:${port}`);
-    const program = values.source
-      ? ["--import", "tsx", "src/cli/main.ts"]
-      : [join(repository, "dist/cli/main.js")];
-    const flags = ["serve", "--data", data, "--listen", `127.0.0.1:${ports[node]}`];
-    const more = [
-      "--log-level",
-      "warn",
-      "--http",
-      `127.0.0.1:${http[node]}`,
-      "--name",
-      `bench-node-${node}`,
-    ];
-    const child = spawn(
-      process.execPath,
-      [...program, ...flags, ...more, "--document-peers", peers.join(",")],
-      { cwd: repository, stdio: ["ignore", "pipe", "inherit"] },
-    );
-    process.once("exit", () => child.kill("SIGKILL"));
-    await ready(child);
-    nodes.push({ child, http: must(http[node]) });
+  for (const [at, http] of ports.entries()) {
+    const peers = ports.filter((port) => port !== http).map((port) => `127.0.0.1:${port}`);
+    const { pid } = await arena.startWith("truba", [
+      `--name=bench-node-${at}`,
+      `--http=127.0.0.1:${http}`,
+      `--document-peers=${peers.join(",")}`,
+      "--log-level=warn",
+    ]);
+    nodes.push({ pid, http });
   }
   return nodes;
 }
 
-function ready(child: ChildProcess): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const timer = setTimeout(() => reject(new Error("a node was not ready")), startMaxMs);
-    createInterface({ input: must(child.stdout ?? undefined) }).on("line", (line) => {
-      if (!/\bready\b/.test(line)) return;
-      clearTimeout(timer);
-      resolve();
-    });
-    child.once("exit", (code) => reject(new Error(`a node ended with ${code}`)));
-  });
-}
-
-async function freePorts(count: number): Promise<number[]> {
-  const servers = Array.from({ length: count }, () => createServer());
-  const ports: number[] = [];
-  for (const server of servers) {
-    await new Promise<void>((resolve) => {
-      server.listen(0, "127.0.0.1", resolve);
-    });
-    const address = server.address();
-    if (address !== null && typeof address === "object") ports.push(address.port);
-  }
-  for (const server of servers) server.close();
-  return ports;
-}
-
-const directory = mkdtempSync(join(values.dir, "truba-documents-"));
+const arena = new Arena(values.dir);
 const samples: Sample[] = [];
-let nodes: readonly RunningNode[] = [];
 try {
-  console.log(machineReport(describeMachine(values.dir)));
-  nodes = await startNodes(directory);
-  const trial = new Trial(nodes);
+  console.log(machineReport(describeMachine(arena.directory)));
+  const trial = new Trial(await startNodes(arena));
   await trial.watch();
   await trial.greet();
   await trial.run(64, firstWarmUpMs);
@@ -282,8 +227,7 @@ try {
     }
   trial.close();
 } finally {
-  for (const { child } of nodes) child.kill("SIGKILL");
-  rmSync(directory, { recursive: true, force: true, maxRetries: 20, retryDelay: 50 });
+  await arena.close();
 }
 
 const rows = [
@@ -305,4 +249,3 @@ for (const writers of new Set(samples.map((sample) => sample.writers))) {
   ]);
 }
 console.log(`\n${markdownTable(rows)}`);
-if (values.json !== undefined) writeFileSync(values.json, JSON.stringify(samples, null, 2));

@@ -13,6 +13,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { loadLibrary } from "../test/support/build.ts";
+import { keyOf } from "../test/support/numbered.ts";
+import { callsPerSecond } from "./harness/callers.ts";
 import { describeMachine, spread } from "./harness/measure.ts";
 import { machineReport } from "./harness/table.ts";
 
@@ -40,8 +42,7 @@ const keys = 100_000;
 const valueBytes = 128;
 const hurry = 64;
 
-const key = (number: number) =>
-  `00000000-0000-4000-8000-${String(number % keys).padStart(12, "0")}`;
+const key = (number: number) => keyOf(number % keys);
 /** SQLite skips unchanged values. */
 const value = (number: number) => String(number).padStart(valueBytes, "x");
 
@@ -99,22 +100,6 @@ function openSqlite(directory: string): Contender {
   };
 }
 
-/** Measures steps per second, with `inFlight` concurrent steps. */
-async function rate(
-  seconds: number,
-  inFlight: number,
-  step: () => Promise<unknown> | undefined,
-): Promise<number> {
-  const start = performance.now();
-  const end = start + seconds * 1_000;
-  let done = 0;
-  const lane = async () => {
-    for (; performance.now() < end; done++) await step();
-  };
-  await Promise.all(Array.from({ length: inFlight }, lane));
-  return (done * 1_000) / (performance.now() - start);
-}
-
 const cells: readonly { name: string; inFlight: number; step: "set" | "task" }[] = [
   { name: "set 128 B, one at a time", inFlight: 1, step: "set" },
   { name: `set 128 B, ${hurry} in flight`, inFlight: hurry, step: "set" },
@@ -148,7 +133,7 @@ async function main(): Promise<void> {
           round % 2 === 0 ? (["truba", "sqlite"] as const) : (["sqlite", "truba"] as const);
         const now = { truba: 0, sqlite: 0 };
         for (const which of order)
-          now[which] = await rate(Number(values.seconds), inFlight, () =>
+          now[which] = await callsPerSecond({ seconds: Number(values.seconds), inFlight }, () =>
             both[which][step](steps[which]++),
           );
         if (round === 0) continue;

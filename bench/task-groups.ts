@@ -4,12 +4,10 @@
  *
  *     node --import tsx bench/task-groups.ts [--groups 100000] [--each 3] [--rounds 5]
  */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { must } from "../src/base/assert.ts";
 import { open } from "../src/index.ts";
+import { TemporaryDirectory } from "../test/support/resources.ts";
+import { spread } from "./harness/measure.ts";
 
 const { values } = parseArgs({
   options: {
@@ -55,19 +53,15 @@ async function measure(folder: string, grouped: boolean): Promise<Cost> {
 }
 
 function median(costs: readonly Cost[], of: keyof Cost): number {
-  return must(costs.map((cost) => cost[of]).sort((a, b) => a - b)[costs.length >> 1]);
+  return spread(costs.map((cost) => cost[of])).median;
 }
 
 const plain: Cost[] = [];
 const inGroups: Cost[] = [];
 for (let round = 0; round < Number(values.rounds); round++) {
   for (const grouped of round % 2 === 0 ? [true, false] : [false, true]) {
-    const folder = mkdtempSync(join(tmpdir(), "truba-bench-"));
-    try {
-      (grouped ? inGroups : plain).push(await measure(folder, grouped));
-    } finally {
-      rmSync(folder, { recursive: true, force: true });
-    }
+    using folder = new TemporaryDirectory();
+    (grouped ? inGroups : plain).push(await measure(folder.path, grouped));
   }
 }
 console.log(`| µs for a task, median | no group | one of ${groups} groups | ratio |`);

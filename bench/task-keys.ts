@@ -11,6 +11,7 @@ import type * as Library from "../src/index.ts";
 import { loadLibrary } from "../test/support/build.ts";
 import { ServerProcess } from "../test/support/processes/program.ts";
 import { TemporaryDirectory } from "../test/support/resources.ts";
+import { inFlight } from "./harness/callers.ts";
 import { describeMachine, spread } from "./harness/measure.ts";
 import { grouped, machineReport, markdownTable, spreadText } from "./harness/table.ts";
 
@@ -47,15 +48,9 @@ async function pushRate(
   jobs: Jobs,
   optionsOf: (n: number) => Library.PushOptions,
 ): Promise<number> {
-  let pushed = 0;
-  const push = async (): Promise<void> => {
-    while (pushed++ < pushesCount) await jobs.push(mail(pushed), optionsOf(pushed));
-  };
-  const startMs = performance.now();
-  await Promise.all(Array.from({ length: callersCount }, push));
-  const rate = (1_000 * pushesCount) / (performance.now() - startMs);
+  const ms = await inFlight(pushesCount, callersCount, (n) => jobs.push(mail(n), optionsOf(n)));
   await jobs.purge();
-  return rate;
+  return (1_000 * pushesCount) / ms;
 }
 
 async function pushTable(): Promise<string> {

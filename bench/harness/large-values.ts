@@ -2,6 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { rmSync } from "node:fs";
 import { copyFile, open } from "node:fs/promises";
+import { inFlight } from "./callers.ts";
 
 const IN_FLIGHT = 64;
 
@@ -19,11 +20,7 @@ export async function times(
   total: number,
   step: (index: number) => Promise<unknown>,
 ): Promise<void> {
-  let next = 0;
-  const loop = async (): Promise<void> => {
-    while (next < total) await step(next++);
-  };
-  await Promise.all(Array.from({ length: IN_FLIGHT }, loop));
+  await inFlight(total, IN_FLIGHT, step);
 }
 
 /** Resolves with the seconds that it takes to copy a file and sync the copy. */

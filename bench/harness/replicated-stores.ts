@@ -1,9 +1,10 @@
 /** The replicated stores of three-nodes.ts: how each is started, and a client for its leader. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "../../src/base/assert.ts";
+import { freePort } from "../../test/support/resources.ts";
 import { EtcdClient } from "./etcd-client.ts";
 import { command, RespClient } from "./resp-client.ts";
-import { type Arena, freePort, type RunningServer } from "./servers.ts";
+import { type Arena, type RunningServer } from "./servers.ts";
 
 /** One request at a time. Both reject on a wrong answer. */
 export interface StoreClient {

@@ -6,7 +6,7 @@
 import { execFileSync, spawn } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { connect, createServer } from "node:net";
+import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
@@ -17,6 +17,7 @@ import { unreachable } from "../../src/base/assert.ts";
 import { testValuesVariable } from "../../src/values/value-options.ts";
 import { programIn, main } from "../../test/support/build.ts";
 import { repository } from "../../test/support/repository.ts";
+import { freePort } from "../../test/support/resources.ts";
 import { redisVersion } from "./measure.ts";
 import { RABBITMQ, RabbitMq } from "./rabbitmq.ts";
 import { redisArguments } from "./redis.ts";
@@ -348,19 +349,4 @@ async function untilConnected(child: ChildProcess, port: number): Promise<void> 
     await sleep(10);
   }
   throw new Error(`nothing answered on port ${port} within ${START_TIMEOUT_MS} ms`);
-}
-
-/** A port that was free a moment ago. */
-export function freePort(): Promise<number> {
-  return new Promise((resolve, reject) => {
-    const server = createServer();
-    server.once("error", reject);
-    server.listen(0, "127.0.0.1", () => {
-      const address = server.address();
-      server.close(() => {
-        if (address === null || typeof address === "string") reject(new Error("no port"));
-        else resolve(address.port);
-      });
-    });
-  });
 }

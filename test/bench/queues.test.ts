@@ -2,7 +2,8 @@ import { suite, test } from "node:test";
 import assert from "node:assert/strict";
 
 import { BeanstalkdDecoder } from "../../bench/harness/brokers/beanstalkd.ts";
-import { BULK, bulksInFlight, inFlight, payloadText } from "../../bench/harness/brokers/broker.ts";
+import { BULK, bulksInFlight, payloadText } from "../../bench/harness/brokers/broker.ts";
+import { inFlight } from "../../bench/harness/callers.ts";
 import {
   MEMORY_TARGET,
   QUEUE_TARGETS,

@@ -4,6 +4,7 @@
  */
 
 import { connect, type Socket } from "node:net";
+import { inFlight } from "../callers.ts";
 
 import {
   type Broker,
@@ -11,7 +12,6 @@ import {
   PREFETCH,
   type Tasks,
   bulksInFlight,
-  inFlight,
   payloadText,
 } from "./broker.ts";
 

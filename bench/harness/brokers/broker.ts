@@ -2,6 +2,7 @@
  * A task broker, used through its usual client in a separate process. All brokers get the same
  * load, defined here: requests in flight, batch size and prefetch.
  */
+import { inFlight } from "../callers.ts";
 
 /** Pushes in flight on one connection. */
 export const IN_FLIGHT = 64;
@@ -53,23 +54,6 @@ export interface Broker {
   /** Takes one task and acknowledges it; rejects if there is none. */
   popOne?(queue: string): Promise<void>;
   close(): Promise<void>;
-}
-
-/**
- * Calls `one` `count` times, at most `width` concurrently. Resolves with the elapsed milliseconds.
- */
-export async function inFlight(
-  count: number,
-  width: number,
-  one: (index: number) => Promise<unknown>,
-): Promise<number> {
-  const start = performance.now();
-  let next = 0;
-  const lane = async (): Promise<void> => {
-    while (next < count) await one(next++);
-  };
-  await Promise.all(Array.from({ length: Math.min(width, count) }, lane));
-  return performance.now() - start;
 }
 
 /** Like {@link inFlight}, for bulks. `bulk` receives its start index and size. */

@@ -5,6 +5,7 @@
 
 import { Queue, Worker } from "bullmq";
 import { Redis } from "ioredis6";
+import { inFlight } from "../callers.ts";
 
 import {
   type Broker,
@@ -15,7 +16,6 @@ import {
   type Tasks,
   bulksInFlight,
   crash,
-  inFlight,
   payloadText,
 } from "./broker.ts";
 

@@ -4,6 +4,7 @@
  */
 
 import { type ChannelModel, type ConfirmChannel, connect } from "amqplib";
+import { inFlight } from "../callers.ts";
 
 import {
   type Broker,
@@ -11,7 +12,6 @@ import {
   PREFETCH,
   type Tasks,
   bulksInFlight,
-  inFlight,
   payloadText,
 } from "./broker.ts";
 

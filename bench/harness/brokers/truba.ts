@@ -5,6 +5,7 @@
 
 import type * as library from "../../../src/index.ts";
 import { loadLibrary } from "../../../test/support/build.ts";
+import { inFlight } from "../callers.ts";
 import {
   type Broker,
   HANDLERS,
@@ -15,7 +16,6 @@ import {
   type Tasks,
   bulksInFlight,
   crash,
-  inFlight,
   payloadText,
 } from "./broker.ts";
 

@@ -1,7 +1,9 @@
 /** Plain pushes, sets and gets. Each peer has a pool of ten connections, its default. */
 import { join } from "node:path";
 import { must } from "../../../src/base/assert.ts";
+import { keyOf } from "../../../test/support/numbered.ts";
 import type { PostgresServer } from "../../../test/support/postgres/postgres-server.ts";
+import { callsPerSecond } from "../callers.ts";
 import { spread } from "../measure.ts";
 import { type Peers, type Setup, openBuilt, value } from "./libraries.ts";
 
@@ -15,8 +17,7 @@ interface Contender extends Partial<Record<(typeof steps)[number], Step>> {
 }
 
 const keys = 10_000;
-const key = (number: number) =>
-  `00000000-0000-4000-8000-${String(number % keys).padStart(12, "0")}`;
+const key = (number: number) => keyOf(number % keys);
 
 async function openTruba(name: string, { folder, url }: PostgresServer): Promise<Contender> {
   const db = await openBuilt(join(folder, name), name === "own" ? name : url);
@@ -55,19 +56,6 @@ async function openPeers(peers: Peers, { url }: PostgresServer): Promise<Contend
   ];
 }
 
-async function rate(
-  step: Step,
-  { seconds, inFlight }: { seconds: number; inFlight: number },
-): Promise<number> {
-  const start = performance.now();
-  let done = 0;
-  const lane = async (): Promise<void> => {
-    while (performance.now() - start < seconds * 1_000) await step(done++);
-  };
-  await Promise.all(Array.from({ length: inFlight }, lane));
-  return (done * 1_000) / (performance.now() - start);
-}
-
 /** The median rate, and the median of the rounds' ratios of `ours` to it. */
 function cell(rates: readonly number[], ours: readonly number[]): string {
   if (rates.length === 0) return "";
@@ -88,7 +76,7 @@ export async function operations({ server, peers, rounds, seconds }: Setup): Pro
       // Round 0 warms up.
       for (let round = 0; round <= rounds; round++) {
         for (const { step, rates } of round % 2 === 0 ? columns : columns.toReversed()) {
-          const measured = step && (await rate(step, { seconds, inFlight }));
+          const measured = step && (await callsPerSecond({ seconds, inFlight }, step));
           if (measured !== undefined && round > 0) rates.push(measured);
         }
       }

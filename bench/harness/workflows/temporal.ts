@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { existsSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join, resolve } from "node:path";
-import { freePort } from "../servers.ts";
+import { freePort } from "../../../test/support/resources.ts";
 
 type Connector = { connect(options: { address: string }): Promise<unknown> };
 
