@@ -7,10 +7,11 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
+import { residentBytes } from "../test/support/processes/process-usage.ts";
 
 import { loadRecords, recordKey, recordValue } from "./harness/load.ts";
 import type { RecordSet } from "./harness/load.ts";
-import { describeMachine, directoryBytes, residentBytes } from "./harness/measure.ts";
+import { describeMachine, directoryBytes } from "./harness/measure.ts";
 import { RespClient } from "./harness/resp-client.ts";
 import { Arena, chooseServers } from "./harness/servers.ts";
 import type { RunningServer, ServerName } from "./harness/servers.ts";

@@ -14,10 +14,11 @@ import { parseArgs } from "node:util";
 import { must } from "../src/base/assert.ts";
 import type { LocalStatus } from "../src/protocol/node-status.ts";
 import type { PeekedTask } from "../src/protocol/verbs/requests.ts";
+import { residentBytes } from "../test/support/processes/process-usage.ts";
 import { freePort } from "../test/support/resources.ts";
 import { connectBuilt } from "./harness/engines/libraries.ts";
 import { numberedValues, times } from "./harness/large-values.ts";
-import { describeMachine, directoryBytes, residentBytes } from "./harness/measure.ts";
+import { describeMachine, directoryBytes } from "./harness/measure.ts";
 import { Arena } from "./harness/servers.ts";
 import { grouped, machineReport, mebibytes } from "./harness/table.ts";
 

@@ -16,10 +16,11 @@ import { type Truba, connect } from "../src/index.ts";
 import type { NodeStatus } from "../src/protocol/node-status.ts";
 import { PostgresServer } from "../test/support/postgres/postgres-server.ts";
 import { ProcessCluster } from "../test/support/processes/cluster.ts";
+import { residentBytes } from "../test/support/processes/process-usage.ts";
 import { ServerProcess, anyPort, begin } from "../test/support/processes/program.ts";
 import { TemporaryDirectory } from "../test/support/resources.ts";
 import { copyAndSync, numberedValues, times } from "./harness/large-values.ts";
-import { residentBytes, spread } from "./harness/measure.ts";
+import { spread } from "./harness/measure.ts";
 import { mebibytes } from "./harness/table.ts";
 
 const LIMIT_BYTES = 512 * 2 ** 20;

@@ -13,13 +13,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { must } from "../src/base/assert.ts";
 import { type Truba, connect } from "../src/index.ts";
+import { residentBytes, writtenBytes } from "../test/support/processes/process-usage.ts";
 import { numberedValues, times } from "./harness/large-values.ts";
-import {
-  describeMachine,
-  processorSeconds,
-  residentBytes,
-  writtenBytes,
-} from "./harness/measure.ts";
+import { describeMachine, processorSeconds } from "./harness/measure.ts";
 import { RespClient } from "./harness/resp-client.ts";
 import { Arena, type RunningServer } from "./harness/servers.ts";
 import { grouped, machineReport, markdownTable, mebibytes } from "./harness/table.ts";

@@ -141,24 +141,6 @@ export class CpuWatch {
   }
 }
 
-/** Resident memory of a process in bytes: now (`VmRSS`) and the most it ever had (`VmHWM`). */
-export function residentBytes(pid: number): { readonly now: number; readonly peak: number } {
-  const status = readFileSync(`/proc/${pid}/status`, "latin1");
-  const field = (name: string): number => {
-    const match = new RegExp(`^${name}:\\s+(\\d+) kB$`, "m").exec(status);
-    if (match === null) throw new Error(`/proc/${pid}/status has no ${name}`);
-    return Number(match[1]) * 1024;
-  };
-  return { now: field("VmRSS"), peak: field("VmHWM") };
-}
-
-/** Bytes that a process and its ended children have written to disks. */
-export function writtenBytes(pid: number): number {
-  const match = /^write_bytes: (\d+)$/m.exec(readFileSync(`/proc/${pid}/io`, "latin1"));
-  if (match === null) throw new Error(`/proc/${pid}/io has no write_bytes`);
-  return Number(match[1]);
-}
-
 /** Bytes that a folder and all below it occupy on the disk (allocated blocks, not file lengths). */
 export function directoryBytes(path: string): number {
   let total = 0;

@@ -2,7 +2,7 @@
  * A backlog of 2 GB in tasks of 4 KB: the bytes written for it, and restarts after kill -9. Each
  * side is filled once.
  */
-import { residentBytes } from "../measure.ts";
+import { residentBytes } from "../../../test/support/processes/process-usage.ts";
 import { benchmarkValue } from "../redis.ts";
 import { command, ReplyError, RespClient } from "../resp-client.ts";
 import type { Arena, RunningServer } from "../servers.ts";

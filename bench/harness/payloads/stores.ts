@@ -1,7 +1,7 @@
 /** Truba and Redis, as the parts with `redis-benchmark` run them. */
 import { setTimeout as sleep } from "node:timers/promises";
+import { writtenBytes } from "../../../test/support/processes/process-usage.ts";
 
-import { writtenBytes } from "../measure.ts";
 import { RespClient } from "../resp-client.ts";
 import type { Arena, RunningServer, ServerName } from "../servers.ts";
 

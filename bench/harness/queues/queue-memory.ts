@@ -1,9 +1,10 @@
 /** Waiting tasks: their memory and disk use, and the time until the first pop after kill -9. */
 
 import { setTimeout as sleep } from "node:timers/promises";
+import { residentBytes } from "../../../test/support/processes/process-usage.ts";
 
 import { BrokerProcess } from "../brokers/process.ts";
-import { CpuWatch, directoryBytes, residentBytes } from "../measure.ts";
+import { CpuWatch, directoryBytes } from "../measure.ts";
 import type { Arena } from "../servers.ts";
 import { QUIET_PERCENT } from "../table.ts";
 

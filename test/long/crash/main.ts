@@ -10,6 +10,7 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { runCrashRounds } from "./crash-rounds.ts";
 import { notBuilt } from "../../support/processes/program.ts";
+import { wholeNumber } from "../flags.ts";
 import { runValueRounds } from "./value-rounds.ts";
 
 const { values } = parseArgs({
@@ -21,21 +22,12 @@ const { values } = parseArgs({
   },
 });
 
-function wholeNumber(name: keyof typeof values, max: number): number {
-  const value = Number(values[name]);
-  if (!Number.isInteger(value) || value < 1 || value > max) {
-    console.error(`--${name} is ${values[name]}; it must be a whole number from 1 to ${max}`);
-    process.exit(2);
-  }
-  return value;
-}
-
 if (notBuilt !== false) {
   console.error(notBuilt);
   process.exit(1);
 }
-const rounds = wholeNumber("rounds", 1_000_000);
-const seed = wholeNumber("seed", 0xffff_ffff);
+const rounds = wholeNumber(values, "rounds", { max: 1_000_000 });
+const seed = wholeNumber(values, "seed");
 const directory = mkdtempSync(join(tmpdir(), "truba-crash-"));
 console.log(`${rounds} rounds, seed ${seed}, data in ${directory}`);
 const started = performance.now();
@@ -43,7 +35,7 @@ const summary = await (values.values ? runValueRounds : runCrashRounds)({
   rounds,
   seed,
   directory,
-  loadMaxSteps: wholeNumber("load-max-steps", 200_000),
+  loadMaxSteps: wholeNumber(values, "load-max-steps", { max: 200_000 }),
   onRound: (text) => console.log(text),
 });
 rmSync(directory, { recursive: true });

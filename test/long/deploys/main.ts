@@ -4,9 +4,9 @@
  *     npm run build && node --import tsx test/long/deploys/main.ts
  *         [--count 200] [--seconds 20] [--only REGEX]
  */
-import assert from "node:assert/strict";
 import { parseArgs } from "node:util";
 import { noPostgres, PostgresServer } from "../../support/postgres/postgres-server.ts";
+import { wholeNumber } from "../flags.ts";
 import { deployRound } from "./deploy-rounds.ts";
 
 const { values } = parseArgs({
@@ -17,14 +17,10 @@ const { values } = parseArgs({
   },
 });
 
-function wholeNumber(name: "count" | "seconds"): number {
-  const value = Number(values[name]);
-  const text = `--${name} is ${values[name]}; it must be a whole number from 1 to 1,000`;
-  assert.ok(Number.isInteger(value) && value >= 1 && value <= 1_000, text);
-  return value;
-}
-
-const size = { count: wholeNumber("count"), handlerMs: 1_000 * wholeNumber("seconds") };
+const size = {
+  count: wholeNumber(values, "count", { max: 1_000 }),
+  handlerMs: 1_000 * wholeNumber(values, "seconds", { max: 1_000 }),
+};
 const nodesOf = { server: 1, cluster: 3, spread: 4, postgres: 3 };
 
 async function play(

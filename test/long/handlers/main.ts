@@ -4,11 +4,10 @@
  *     node --import tsx test/long/handlers/main.ts [--rounds 10]      1,000 sessions in each round
  */
 import { parseArgs } from "node:util";
+import { wholeNumber } from "../flags.ts";
 import { handlerRounds } from "./handler-rounds.ts";
 
 const { values } = parseArgs({ options: { rounds: { type: "string", default: "10" } } });
-const rounds = Number(values.rounds);
-if (!Number.isSafeInteger(rounds) || rounds < 1)
-  throw new Error(`--rounds must be a positive integer, not ${values.rounds}`);
+const rounds = wholeNumber(values, "rounds");
 for (const nodes of [1, 3])
   console.log(await handlerRounds({ nodes, rounds, sessions: rounds * 1_000 }));

@@ -6,15 +6,12 @@
 import assert from "node:assert/strict";
 import { parseArgs } from "node:util";
 import { noPostgres } from "../../support/postgres/postgres-server.ts";
+import { wholeNumber } from "../flags.ts";
 import { playRounds } from "./postgres-rounds.ts";
 
 const pauseMaxMs = 500;
 const { values } = parseArgs({ options: { rounds: { type: "string", default: "20" } } });
-const rounds = Number(values.rounds);
-assert.ok(
-  Number.isInteger(rounds) && rounds > 0,
-  `--rounds is ${values.rounds}; it must be 1 or more`,
-);
+const rounds = wholeNumber(values, "rounds");
 
 if (noPostgres === false) {
   const { tasks, pauseMs } = await playRounds({

@@ -13,6 +13,7 @@ import { type Truba, TrubaError, connect, queue } from "../../../src/index.ts";
 import { eventually } from "../../support/checks.ts";
 import { ServerProcess } from "../../support/processes/program.ts";
 import { PostgresServer, urlOf } from "../../support/postgres/postgres-server.ts";
+import { untilDigestsAgree } from "../../support/processes/client.ts";
 import { waitingTexts } from "../../support/processes/waiting-texts.ts";
 import { freePort, TemporaryDirectory } from "../../support/resources.ts";
 
@@ -187,19 +188,9 @@ async function judge(db: Truba, load: Load, lanes: readonly Promise<void>[]): Pr
 }
 
 async function mustAgree(nodes: readonly ServerProcess[]): Promise<void> {
-  await eventually(
-    async () => new Set(await Promise.all(nodes.map(digestsOf))).size === 1,
-    () => "the digests differ",
-  );
+  await untilDigestsAgree(nodes.map(({ port }) => port));
   for (const { stdout, stderr } of nodes)
     assert.doesNotMatch(stdout + stderr, /has lost|replicas have diverged/);
-}
-
-async function digestsOf(node: ServerProcess): Promise<string> {
-  using client = await node.connect();
-  const digests = await client.call("TRUBA.DIGEST");
-  assert.ok(Array.isArray(digests));
-  return JSON.stringify(digests);
 }
 
 async function refused(error: unknown): Promise<void> {

@@ -5,6 +5,7 @@
  *     node --import tsx test/long/scale/main.ts [--rounds 3] [--mebibytes 80]
  */
 import { parseArgs } from "node:util";
+import { wholeNumber } from "../flags.ts";
 import { scaleRounds } from "./scale-rounds.ts";
 
 const { values } = parseArgs({
@@ -14,11 +15,8 @@ const { values } = parseArgs({
   },
 });
 
-function whole(name: keyof typeof values, max: number): number {
-  const number = Number(values[name]);
-  if (Number.isInteger(number) && number >= 1 && number <= max) return number;
-  throw new Error(`--${name} must be a whole number from 1 to ${max}, not ${values[name]}`);
-}
-
-const [rounds, mebibytes] = [whole("rounds", 100), whole("mebibytes", 4_096)];
+const [rounds, mebibytes] = [
+  wholeNumber(values, "rounds", { max: 100 }),
+  wholeNumber(values, "mebibytes", { max: 4_096 }),
+];
 console.log(await scaleRounds({ rounds, mebibytes, report: (line) => console.log(line) }));

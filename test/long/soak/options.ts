@@ -3,6 +3,7 @@ import { existsSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
+import { refuse } from "../../../scripts/checks/options.mjs";
 import { limits } from "../../../src/base/limits.ts";
 import { repository } from "../../support/repository.ts";
 import { defaultScenarioNames, scenarioNames, scenarioOf } from "./scenarios.ts";
@@ -70,9 +71,4 @@ function listOf<Name extends string>(flag: string, text: string, known: readonly
       known.find((name) => name === word) ??
       refuse(`--${flag} names "${word}"; it accepts ${known.join(", ")}`),
   );
-}
-
-function refuse(message: string): never {
-  console.error(message);
-  return process.exit(2);
 }

@@ -2,9 +2,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
+import { cpuMsOf, writtenBytes } from "../../support/processes/process-usage.ts";
 import type { Series, Values } from "./figures.ts";
 import { operationBytes } from "./loads.ts";
-import { type Subject, cpuMsOf, diskWritesOf, probe, sampleOf } from "./sampling.ts";
+import { type Subject, probe, sampleOf } from "./sampling.ts";
 import { type Plan, Target, bytesPerSecondOf, segmentBytesOf } from "./targets.ts";
 import {
   type Conditions,
@@ -125,7 +126,7 @@ class Observation {
   async #whileIdle(): Promise<void> {
     const nodes = this.#target.subjects.filter(({ node }) => node !== undefined);
     const usage = (): { cpuMs: number; diskBytes: number }[] =>
-      nodes.map(({ process: { pid } }) => ({ cpuMs: cpuMsOf(pid), diskBytes: diskWritesOf(pid) }));
+      nodes.map(({ process: { pid } }) => ({ cpuMs: cpuMsOf(pid), diskBytes: writtenBytes(pid) }));
     await this.#sample({ probes: false });
     const before = usage();
     await sleep(idleMs);

@@ -1,9 +1,10 @@
 /** Reads the figures of a running process from /proc, its directory, its metrics and its probe. */
-import { existsSync, readFileSync, readdirSync, readlinkSync, statSync } from "node:fs";
+import { existsSync, readdirSync, readlinkSync, statSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileIdOf } from "../../../src/state/sorted-file-format.ts";
 import { eventually } from "../../support/checks.ts";
+import { residentBytes } from "../../support/processes/process-usage.ts";
 import type { Values } from "./figures.ts";
 
 /** A process that has loaded probe.mjs. */
@@ -25,7 +26,7 @@ const rowMetrics = [
 
 export async function sampleOf({ process: child, node }: Subject): Promise<Values> {
   const own = {
-    resident: 1_024 * fieldOf(child.pid, "status", "VmRSS"),
+    resident: residentBytes(child.pid).now,
     descriptors: await descriptorsOf(child.pid),
   };
   if (node === undefined) return own;
@@ -86,17 +87,6 @@ export function sumOf(metrics: string, names: readonly string[]): number {
   return lines.reduce((sum, [, value]) => sum + Number(value), 0);
 }
 
-export function cpuMsOf(pid: number): number {
-  const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
-  const [user, system] = stat.slice(stat.lastIndexOf(")")).split(" ").slice(12);
-  // Linux counts in hundredths of a second.
-  return 10 * (Number(user) + Number(system));
-}
-
-export function diskWritesOf(pid: number): number {
-  return fieldOf(pid, "io", "write_bytes");
-}
-
 function openFileNames(pid: number): string[] {
   return readdirSync(`/proc/${pid}/fd`).flatMap((descriptor) => {
     try {
@@ -107,11 +97,6 @@ function openFileNames(pid: number): string[] {
       throw error;
     }
   });
-}
-
-function fieldOf(pid: number, file: string, field: string): number {
-  const text = readFileSync(`/proc/${pid}/${file}`, "latin1");
-  return Number(new RegExp(`^${field}:\\s+(\\d+)`, "m").exec(text)?.[1]);
 }
 
 /** Documents keep their history for a day at least, so it counts as live data, not as cost. */

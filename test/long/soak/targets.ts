@@ -10,9 +10,10 @@ import { programIn } from "../../support/build.ts";
 import { eventually } from "../../support/checks.ts";
 import { PostgresServer } from "../../support/postgres/postgres-server.ts";
 import { ProcessCluster } from "../../support/processes/cluster.ts";
+import { cpuMsOf } from "../../support/processes/process-usage.ts";
 import { RunningProcess, type ServerProcess } from "../../support/processes/program.ts";
 import type { Assignment, Report } from "./application.ts";
-import { type Subject, answerOf, cpuMsOf, sumOf } from "./sampling.ts";
+import { type Subject, answerOf, sumOf } from "./sampling.ts";
 import type { Scenario } from "./scenarios.ts";
 import type { Restart } from "./verdict.ts";
 

@@ -5,6 +5,7 @@
  */
 import assert from "node:assert/strict";
 import { parseArgs } from "node:util";
+import { wholeNumber } from "../flags.ts";
 import { takeoverRounds } from "./takeover-rounds.ts";
 
 const { values } = parseArgs({ options: { rounds: { type: "string", default: "30" } } });
@@ -13,4 +14,4 @@ assert.match(
   /^[1-9]\d{0,2}$/,
   `--rounds is ${values.rounds}; it must be from 1 to 999`,
 );
-console.log(`All held: ${await takeoverRounds(Number(values.rounds))}`);
+console.log(`All held: ${await takeoverRounds(wholeNumber(values, "rounds"))}`);

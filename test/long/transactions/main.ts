@@ -4,9 +4,9 @@
  *     npm run build && node --import tsx test/long/transactions/main.ts
  *         [--transactions 10000] [--rounds 10] [--seed N] [--pooler]
  */
-import assert from "node:assert/strict";
 import { parseArgs } from "node:util";
 import { noPooler, noPostgres } from "../../support/postgres/postgres-server.ts";
+import { wholeNumber } from "../flags.ts";
 import { playTransactionRounds } from "./transaction-rounds.ts";
 
 const { values } = parseArgs({
@@ -18,22 +18,13 @@ const { values } = parseArgs({
   },
 });
 
-function positive(name: "transactions" | "rounds" | "seed"): number {
-  const value = Number(values[name]);
-  assert.ok(
-    Number.isInteger(value) && value > 0,
-    `--${name} is ${values[name]}; it must be a whole number from 1 on`,
-  );
-  return value;
-}
-
 const missing = values.pooler ? noPooler : noPostgres;
 if (missing === false) {
-  console.log(`seed ${positive("seed")}`);
+  console.log(`seed ${wholeNumber(values, "seed")}`);
   const { committed, rolledBack, interrupted, undone, tasks } = await playTransactionRounds({
-    seed: positive("seed"),
-    transactions: positive("transactions"),
-    rounds: positive("rounds"),
+    seed: wholeNumber(values, "seed"),
+    transactions: wholeNumber(values, "transactions"),
+    rounds: wholeNumber(values, "rounds"),
     isPooled: values.pooler,
     say: console.log,
   });

@@ -17,7 +17,7 @@ import { chance, randomBelow } from "../../../src/base/random.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { type Truba, TrubaError, queue, session } from "../../../src/index.ts";
 import { eventually } from "../../support/checks.ts";
-import { Client } from "../../support/processes/client.ts";
+import { untilDigestsAgree } from "../../support/processes/client.ts";
 import {
   applicationSql,
   lateQueue,
@@ -88,10 +88,7 @@ export async function playTransactionRounds(options: TransactionRoundsOptions): 
   await drain(server, db);
   const counts = await checkTasks(db, { url: server.url, seed, outcomes: load.outcomes });
   const ports = await Promise.all(instances.map((instance) => instance.listen()));
-  await eventually(
-    async () => new Set(await Promise.all(ports.map(digestsOf))).size === 1,
-    () => "the digests differ",
-  );
+  await untilDigestsAgree(ports);
   for (const instance of instances) await kill(instance);
   const stored = await server.sql("SELECT count(*) FROM truba.checkpoints WHERE position > 0");
   say(`${stored} checkpoints are in the database`);
@@ -271,13 +268,6 @@ async function drain(server: PostgresServer, db: Truba): Promise<void> {
 async function inboxRows(server: PostgresServer, where = "true"): Promise<number> {
   await sleep(100);
   return Number(await server.sql(`SELECT count(*) FROM truba.inbox WHERE ${where}`));
-}
-
-async function digestsOf(port: number): Promise<string> {
-  using client = await Client.connect(port);
-  const digests = await client.call("TRUBA.DIGEST");
-  assert.ok(Array.isArray(digests));
-  return JSON.stringify(digests);
 }
 
 function refused(error: unknown): false {

@@ -8,6 +8,7 @@
 import assert from "node:assert/strict";
 import { parseArgs } from "node:util";
 import { noPostgres, PostgresServer } from "../../support/postgres/postgres-server.ts";
+import { wholeNumber } from "../flags.ts";
 import { signalRounds } from "./signal-rounds.ts";
 import { workflowRounds } from "./workflow-rounds.ts";
 
@@ -21,17 +22,8 @@ const { values } = parseArgs({
   },
 });
 
-function wholeNumber(name: "runs" | "signals" | "seed", min: number): number {
-  const value = Number(values[name]);
-  assert.ok(
-    Number.isInteger(value) && value >= min,
-    `--${name} is ${values[name]}; it must be a whole number from ${min} on`,
-  );
-  return value;
-}
-
-const runs = wholeNumber("runs", 100);
-const seed = wholeNumber("seed", 1);
+const runs = wholeNumber(values, "runs", { min: 100 });
+const seed = wholeNumber(values, "seed");
 assert.ok(!(values.spread && values.postgres), "choose either --spread or --postgres");
 if (values.postgres && noPostgres !== false) console.log(`skipped: ${noPostgres}`);
 else {
@@ -44,7 +36,7 @@ else {
     console.log(await workflowRounds({ runs, seed, flags, say: console.log }));
   else {
     const hasNodes = values.spread || values.postgres;
-    const seconds = wholeNumber("signals", 5);
+    const seconds = wholeNumber(values, "signals", { min: 5 });
     console.log(await signalRounds({ seconds, seed, flags: hasNodes ? flags : undefined }));
   }
 }

@@ -2,7 +2,7 @@
 import { spawn, spawnSync } from "node:child_process";
 import type { ChildProcessWithoutNullStreams } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { must } from "../../../src/base/assert.ts";
@@ -10,6 +10,7 @@ import { main } from "../build.ts";
 import { Deadline } from "../durations.ts";
 import { Client } from "./client.ts";
 import { freePort, TemporaryDirectory } from "../resources.ts";
+import { cpuMsOf, residentBytes } from "./process-usage.ts";
 
 /** `npm test` provides a build of the same sources that starts sooner. */
 export const quickMain = process.env["BUILT_MAIN"] ?? process.env["TEST_MAIN"] ?? main;
@@ -249,16 +250,12 @@ export class ServerProcess implements AsyncDisposable {
 
   /** Returns the process's resident memory in bytes (Linux only). */
   residentBytes(): number {
-    const status = readFileSync(`/proc/${this.pid}/status`, "latin1");
-    return Number(/^VmRSS:\s+(\d+) kB$/m.exec(status)?.[1]) * 1_024;
+    return residentBytes(this.pid).now;
   }
 
   /** Returns the CPU time used so far, which is independent of the machine's load (Linux only). */
   cpuMs(): number {
-    const stat = readFileSync(`/proc/${this.pid}/stat`, "latin1");
-    const [user, system] = stat.slice(stat.lastIndexOf(")")).split(" ").slice(12);
-    // Linux counts in hundredths of a second.
-    return 10 * (Number(user) + Number(system));
+    return cpuMsOf(this.pid);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
