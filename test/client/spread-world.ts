@@ -11,7 +11,6 @@ import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { RespChannel, type RespChannelOptions } from "../../src/client/resp/resp-channel.ts";
 import { Truba } from "../../src/client/truba.ts";
 import type { Node } from "../../src/node/node.ts";
-import { partitionOfSlot, slotOfAscii } from "../../src/slots/slots.ts";
 import type { TokenSettings } from "../../src/server/access.ts";
 import type { Call } from "../../src/server/resp/call.ts";
 import { ClientPort } from "../../src/server/resp/client-port.ts";
@@ -21,15 +20,13 @@ import type { Command } from "../../src/server/resp/command.ts";
 import type { ServerContext } from "../../src/server/server-context.ts";
 import { type NodeSetup, openNode, stopNode } from "../support/node-builder.ts";
 import { serverContext } from "../server/ports.ts";
+import { nameInPartition } from "../support/numbered.ts";
 
 export const partitions = [0, 1, 2, 3];
 
 /** Returns a key or queue name that hashes to the partition. */
 export function nameOn(partition: number, stem = "q"): string {
-  for (let number = 0; ; number++) {
-    const name = `${stem}${number}`;
-    if (partitionOfSlot(slotOfAscii(name), partitions.length) === partition) return name;
-  }
+  return nameInPartition(stem, { partition, partitions: partitions.length });
 }
 
 class RecordingIndex extends CommandIndex {

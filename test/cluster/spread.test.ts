@@ -6,18 +6,13 @@ import { must } from "../../src/base/assert.ts";
 import type { PartitionPlace, Placement } from "../../src/cluster/cluster-view.ts";
 import { partitionDirectory } from "../../src/node/partition-directory.ts";
 import { healthError } from "../../src/node/readiness.ts";
-import { partitionOfSlot, slotOfAscii } from "../../src/slots/slots.ts";
+import { nameInPartition, upTo } from "../support/numbered.ts";
 import { World, why, wipe } from "./member-hosts.ts";
 
 const partitions = 4;
 const never = 3_600_000;
 /** One key for each partition. */
-const keys = [0, 1, 2, 3].map((partition) => {
-  const candidates = Array.from({ length: 64 }, (_, at) => `key${at}`);
-  return must(
-    candidates.find((key) => partitionOfSlot(slotOfAscii(key), partitions) === partition),
-  );
-});
+const keys = upTo(partitions).map((partition) => nameInPartition("key", { partition, partitions }));
 
 class SpreadWorld extends World {
   readonly #options: HostOptions;

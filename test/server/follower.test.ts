@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { limits } from "../../src/base/limits.ts";
 import { HttpPort } from "../../src/server/http/http-port.ts";
-import { withFollower } from "./follower.ts";
+import { withFollower } from "./member-clients.ts";
 import { request } from "./test-server.ts";
 
 suite("reads at a follower", () => {

@@ -2,7 +2,7 @@
 import { must } from "../../src/base/assert.ts";
 import type { ClientPort } from "../../src/server/resp/client-port.ts";
 import type { ServerContext } from "../../src/server/server-context.ts";
-import type { Machine, Machines } from "../cluster/machines.ts";
+import { type Machine, type Machines, emptyCluster } from "../cluster/machines.ts";
 import { advertised, clientPort, serverContext } from "./ports.ts";
 import { Wire, WireNetwork, request } from "./test-server.ts";
 
@@ -49,6 +49,22 @@ export class MemberClients implements AsyncDisposable {
     for (const port of this.#ports) await cluster.time.drive(port.close().then(() => port.stop()));
     await cluster.stop();
   }
+}
+
+/** Connects to a follower and to the leader of a three-node cluster. */
+export async function withFollower(
+  run: (world: {
+    follower: MemberClient;
+    leader: MemberClient;
+    cluster: Machines;
+  }) => Promise<void>,
+): Promise<void> {
+  const cluster = await emptyCluster({ partitions: 2 });
+  const leading = await cluster.leader();
+  await cluster.pass(2_000);
+  await using clients = new MemberClients(cluster);
+  const follower = await clients.connect(must(cluster.others(leading).at(-1)));
+  await run({ follower, leader: await clients.connect(leading), cluster });
 }
 
 /** Joins RESP replies into one line, without the lengths of bulk strings. */

@@ -1,7 +1,6 @@
 /** Node startup and `truba log verify` agree about missing and damaged document files. */
 import assert from "node:assert/strict";
-import { mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { NodeFileSystem } from "../../../src/base/files/node-file-system.ts";
 import { openDataDirectory } from "../../../src/cli/commands/data-directory.ts";
@@ -9,11 +8,11 @@ import { type Verification, verifyData } from "../../../src/cli/commands/verify/
 import type { Node } from "../../../src/node/node.ts";
 import { openWorld, add } from "../../documents/documents-world.ts";
 import { keepAlive } from "../../support/node-builder.ts";
+import { TemporaryDirectory } from "../../support/resources.ts";
 
 const sink = { isTTY: false, write: () => true };
 
-class DataDirectory {
-  readonly path = mkdtempSync(`${tmpdir()}/truba-test-`);
+class DataDirectory extends TemporaryDirectory {
   /** The directory of the document `notes`. */
   readonly document = `${this.path}/documents/nzxxizlt`;
   readonly #alive = keepAlive();
@@ -37,9 +36,9 @@ class DataDirectory {
     return verifyData(await openDataDirectory(this.path), sink);
   }
 
-  [Symbol.dispose](): void {
+  override [Symbol.dispose](): void {
     this.#alive[Symbol.dispose]();
-    rmSync(this.path, { recursive: true, force: true });
+    super[Symbol.dispose]();
   }
 }
 

@@ -1,7 +1,5 @@
 /** The line editor: what the user sees while typing, and when notifications arrive. */
 import assert from "node:assert/strict";
-import * as fs from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { PassThrough, Writable } from "node:stream";
 import { suite, test } from "node:test";
@@ -9,6 +7,7 @@ import { Completer } from "../../../src/cli/repl/completer.ts";
 import { LineHistory } from "../../../src/cli/repl/line-history.ts";
 import { Terminal } from "../../../src/cli/repl/terminal.ts";
 import { eventually } from "../../support/checks.ts";
+import { TemporaryDirectory } from "../../support/resources.ts";
 import { Screen } from "./screen.ts";
 
 const ctrlA = "\u0001";
@@ -26,7 +25,7 @@ class Desk implements Disposable {
   /** Completes the blocked `wait` line. */
   finish: () => void = () => {};
   readonly keys = new PassThrough();
-  readonly #directory = fs.mkdtempSync(join(tmpdir(), "truba-terminal-"));
+  readonly #directory = new TemporaryDirectory();
 
   constructor(columns = 40) {
     this.screen = new Screen(columns);
@@ -40,7 +39,7 @@ class Desk implements Disposable {
     this.terminal = new Terminal({
       input: this.keys,
       output: Object.assign(output, { isTTY: true, columns }),
-      history: LineHistory.open(join(this.#directory, "history")),
+      history: LineHistory.open(join(this.#directory.path, "history")),
       completer: new Completer(() => Promise.reject(new Error("there is no node"))),
       onLine: (line) => this.#do(line),
       onInterrupt: () => {
@@ -83,7 +82,7 @@ class Desk implements Disposable {
 
   [Symbol.dispose](): void {
     this.terminal.close();
-    fs.rmSync(this.#directory, { recursive: true, force: true });
+    this.#directory[Symbol.dispose]();
   }
 }
 

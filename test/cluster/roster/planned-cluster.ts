@@ -26,9 +26,9 @@ interface Group {
   readonly filled: Set<number>;
 }
 
-export function factsOf(node: number): NodeFacts {
+export function factsOf(node: number, changes: Partial<NodeFacts> = {}): NodeFacts {
   const address = { host: `h${node}`, port: 1 };
-  return { node, name: `n${node}`, address, http: noAddress, maxLevel: 2 };
+  return { node, name: `n${node}`, address, http: noAddress, maxLevel: 2, ...changes };
 }
 
 export class PlannedCluster {

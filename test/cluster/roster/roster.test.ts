@@ -12,11 +12,7 @@ import {
   noAddress,
 } from "../../../src/cluster/roster/roster.ts";
 import { nextRoster, targetVoterCount } from "../../../src/cluster/roster/roster.ts";
-
-function factsOf(node: number, changes: Partial<NodeFacts> = {}): NodeFacts {
-  const address = { host: `h${node}`, port: 1 };
-  return { node, name: `n${node}`, address, http: noAddress, maxLevel: 2, ...changes };
-}
+import { factsOf } from "./planned-cluster.ts";
 
 function rosterOf(count: number, changes: Partial<Roster> = {}): Roster {
   const members = Array.from({ length: count }, (_, at) => ({

@@ -5,7 +5,7 @@ import { hashOf } from "../../../src/server/access.ts";
 import { commandTable } from "../../../src/server/resp/command-table.ts";
 import { substitutes } from "../../../src/server/resp/unknown-command.ts";
 import { keyOf } from "../../support/numbered.ts";
-import { withFollower } from "../follower.ts";
+import { withFollower } from "../member-clients.ts";
 import { TestServer } from "../test-server.ts";
 
 suite("common Redis usage patterns", () => {

@@ -1,8 +1,7 @@
 /** A drained member still accepts reads, so one may be pending when its client port stops. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { withFollower } from "../follower.ts";
-import { type MemberClient, oneLine } from "../member-clients.ts";
+import { type MemberClient, oneLine, withFollower } from "../member-clients.ts";
 import { request } from "../test-server.ts";
 import type { Machines } from "../../cluster/machines.ts";
 

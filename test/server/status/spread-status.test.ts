@@ -4,7 +4,6 @@ import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import { responseIn, textIn } from "../../../src/client/resp/resp-responses.ts";
 import { healthError, readinessError } from "../../../src/node/readiness.ts";
-import { partitionOfSlot, slotOfAscii } from "../../../src/slots/slots.ts";
 import type { KeyPlace } from "../../../src/protocol/heartbeat.ts";
 import { RespError, type RespReply } from "../../../src/protocol/resp/resp-reply.ts";
 import type { ClusterStatus } from "../../../src/protocol/cluster-status.ts";
@@ -14,15 +13,15 @@ import { registryOf } from "../../../src/server/metrics/metrics-registry.ts";
 import { databaseMetrics } from "../../../src/server/metrics/node-metrics.ts";
 import { nodeStatus } from "../../../src/protocol/node-status.ts";
 import { statusOf } from "../../../src/server/status/node-status.ts";
+import { nameInPartition, upTo } from "../../support/numbered.ts";
 import { assertMatches } from "../http/schema-check.ts";
 import { MemberWorld, type StartOptions } from "../member-world.ts";
 
 const partitions = 4;
 const hourMs = 3_600_000;
-const candidates = Array.from({ length: 64 }, (_, at) => `key-${at}`);
 /** One key for each partition. */
-const keys = Array.from({ length: partitions }, (_, partition) =>
-  must(candidates.find((key) => partitionOfSlot(slotOfAscii(key), partitions) === partition)),
+const keys = upTo(partitions).map((partition) =>
+  nameInPartition("key-", { partition, partitions }),
 );
 
 class SpreadMembers extends MemberWorld {
