@@ -5,7 +5,6 @@ import { limits } from "../../../src/base/limits.ts";
 import type { WireTransaction } from "../../../src/documents/exchange.ts";
 import { payloadText } from "../../../src/documents/order/payload.ts";
 import type { ReplicaBase } from "../../../src/documents/order/replica-base.ts";
-import type { Json } from "../../../src/base/json.ts";
 import { add, replace } from "../../patch/trees.ts";
 import { pluck } from "../../support/checks.ts";
 import { issue, open, plain } from "./open-replica.ts";
@@ -60,7 +59,7 @@ suite("local transactions of a replica", () => {
       [{ ...(add("/x", 1) as object), "~": {} }],
       [add("/x", 1), { ...(add("/y", 1) as object), "~": 0 }],
     ])
-      assert.throws(() => a.issue(operations as Json[]), { code: "BADPATCH" });
+      assert.throws(() => a.issue(operations), { code: "BADPATCH" });
   });
 
   test("rejects a patch that is too large for other nodes, without consuming an Id", () => {
