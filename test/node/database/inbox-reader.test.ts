@@ -22,7 +22,7 @@ async function started({ isOldest = true, notifies = true } = {}) {
     position: 0,
     level: 2,
     mayPropose: true,
-    admit: () => undefined,
+    admission: { admit: () => undefined },
     waiters: { expect() {} },
     log: { status: () => ({ committed: world.end }) },
     stack: new BaseReplica(1).stack,
