@@ -13,6 +13,7 @@ import { connect, type Truba, workflow } from "../../src/index.ts";
 import { typedUsage } from "../client/workflows/typed-usage.ts";
 import { closePage, launch, noChromium, openPage } from "../support/processes/chromium.ts";
 import { graphOf } from "../support/processes/module-graph.ts";
+import { publicTypesUsage } from "../support/processes/package-types.ts";
 import {
   browserUsage,
   bundlePage,
@@ -171,6 +172,15 @@ suite("the package", { skip: notBuilt }, () => {
     installed("infers the types of workflows", () => {
       const paths = { zod: [ofRepository("zod", "index.d.ts")] };
       const checked = typeCheck(folder, typedUsage, { module: "nodenext", paths });
+      assert.equal(checked.code, 0, checked.output);
+    });
+
+    installed("P9: accepts the typed programs of 0.6.0, and checks the types of `onError`", () => {
+      const checked = typeCheck(folder, publicTypesUsage, {
+        module: "nodenext",
+        declaration: true,
+        skipLibCheck: true,
+      });
       assert.equal(checked.code, 0, checked.output);
     });
 

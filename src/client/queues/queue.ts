@@ -327,9 +327,11 @@ export class Queue<In, Out = In, Result = unknown> {
    * @example await using worker = emails.work({ concurrency: 32 }, (task) => send(task.value));
    */
   work(handler: TaskHandler<Out>): Worker<Out>;
+  // P9: an `onError` without types keeps its `unknown` value, which programs cast to any type.
   work(options: WorkOptions, handler: TaskHandler<Out>): Worker<Out>;
-  work(...given: [TaskHandler<Out>] | [WorkOptions, TaskHandler<Out>]): Worker<Out> {
-    const [options, handler] = handlerGiven<WorkOptions, TaskHandler<Out>>(given, "work");
+  work(options: WorkOptions<Out>, handler: TaskHandler<Out>): Worker<Out>;
+  work(...given: [TaskHandler<Out>] | [WorkOptions<Out>, TaskHandler<Out>]): Worker<Out> {
+    const [options, handler] = handlerGiven<WorkOptions<Out>, TaskHandler<Out>>(given, "work");
     return new Worker(this.#parts, optionsOf(options, workNames, "work"), handler);
   }
 

@@ -13,7 +13,7 @@ import { TaskFeed } from "./task-feed.ts";
 import { processing } from "../traced-caller.ts";
 
 /** Options of `work`. */
-export interface WorkOptions {
+export interface WorkOptions<Out = unknown> {
   /**
    * Stops this process's earlier worker of the same name, as a hot reload needs. The console shows
    * it among the queue's workers.
@@ -42,8 +42,11 @@ export interface WorkOptions {
    * Receives handler errors, failed settlements, the refusal for which a finished task waits, and
    * the error that ended the worker. Without it they are logged (`logger` of `open`, else the
    * console), at most once in ten seconds.
+   *
+   * To type its value, declare the parameter, as in `task?: Task<Email>`. A `value` that does not fit
+   * the schema throws here too.
    */
-  readonly onError?: (error: unknown, task: Task<unknown> | undefined) => void;
+  readonly onError?: (error: unknown, task: Task<Out> | undefined) => void;
 }
 
 export const workNames: NamesOf<WorkOptions> = {
@@ -75,8 +78,9 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
   #activeCount = 0;
   #settling = 0;
 
-  constructor(parts: ConsumerParts<Out>, options: WorkOptions, handler: TaskHandler<Out>) {
-    super(parts.caller, parts.running, `queue "${parts.keeper.queue}"`, options);
+  constructor(parts: ConsumerParts<Out>, options: WorkOptions<Out>, handler: TaskHandler<Out>) {
+    // A pool of `Task<Out>` would keep users from putting different workers into one array.
+    super(parts.caller, parts.running, `queue "${parts.keeper.queue}"`, options as WorkOptions);
     this.#parts = parts;
     this.#handler = handler;
     const ahead = parts.isLimited ? 0 : this.concurrency;

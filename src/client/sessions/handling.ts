@@ -15,8 +15,8 @@ import { SessionPool, type SessionPoolParts } from "./session-pool.ts";
 import { processing } from "../traced-caller.ts";
 import type { ValueCodec } from "../values.ts";
 
-/** Options of `handle`. */
-export interface HandleOptions {
+/** Options of `handle`. Without type arguments, they fit every session kind. */
+export interface HandleOptions<In = never, Out = [In] extends [never] ? unknown : In> {
   /** Stops this process's earlier worker of the same name, as a hot reload needs. */
   readonly name?: string;
   /** The maximum number of sessions handled at a time. Default 1. */
@@ -33,8 +33,10 @@ export interface HandleOptions {
   /**
    * Receives handler errors, failed session writes, and the error that ended the handling. Default:
    * they are logged (`logger` of `open`, else the console).
+   *
+   * To type its records, declare the parameter, as in `session?: Session<Step>`.
    */
-  readonly onError?: (error: unknown, session: Session<never, unknown> | undefined) => void;
+  readonly onError?: (error: unknown, session: Session<In, Out> | undefined) => void;
 }
 
 export const handleNames: NamesOf<HandleOptions> = {
@@ -70,10 +72,11 @@ export class Handling<In, Out = In> extends SessionPool<Session<never, unknown>>
 
   constructor(
     parts: HandlingParts<In, Out>,
-    options: HandleOptions,
+    options: HandleOptions<In, Out>,
     handler: SessionHandler<In, Out>,
   ) {
-    super(parts, `sessions of kind "${parts.kind}"`, options);
+    // A pool of `Session<In, Out>` would keep users from putting different handlings into one array.
+    super(parts, `sessions of kind "${parts.kind}"`, options as HandleOptions);
     this.#parts = parts;
     this.#handler = handler;
     this.begin(() => this.#awaitKind());

@@ -252,11 +252,13 @@ export class Sessions<In, Out = In> {
    * });
    */
   handle(handler: SessionHandler<In, Out>): Handling<In, Out>;
+  // P9: an `onError` without types keeps its `unknown` records, which programs cast to any type.
   handle(options: HandleOptions, handler: SessionHandler<In, Out>): Handling<In, Out>;
+  handle(options: HandleOptions<In, Out>, handler: SessionHandler<In, Out>): Handling<In, Out>;
   handle(
-    ...given: [SessionHandler<In, Out>] | [HandleOptions, SessionHandler<In, Out>]
+    ...given: [SessionHandler<In, Out>] | [HandleOptions<In, Out>, SessionHandler<In, Out>]
   ): Handling<In, Out> {
-    const [options, handler] = handlerGiven<HandleOptions, SessionHandler<In, Out>>(
+    const [options, handler] = handlerGiven<HandleOptions<In, Out>, SessionHandler<In, Out>>(
       given,
       "handle",
     );
