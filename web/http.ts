@@ -1,5 +1,6 @@
 /** Sends requests to the node with this tab's token, and throws error responses as exceptions. */
 import type { Json } from "../src/base/json.ts";
+import { saysUnlistedOrigin } from "../src/protocol/matched-texts.ts";
 
 const tokenKey = "truba-token";
 
@@ -47,7 +48,7 @@ export function needsToken(error: unknown): boolean {
 }
 
 export function errorText(error: unknown): string {
-  if (hasCode(error, "BADORIGIN") && String(error).includes("http-origins"))
+  if (hasCode(error, "BADORIGIN") && saysUnlistedOrigin(String(error)))
     return `The node does not accept this address. Start it with --http-origins ${location.origin}.`;
   return error instanceof Error ? error.message : String(error);
 }

@@ -31,3 +31,12 @@ export function moveAsideCommand(files: Names, directory: string): string {
 export function recoverCommand(files: Names, directory: string): string {
   return `truba recover --data ${shellWord(directory)} --to ${shellWord(unusedSibling(files, directory, "recovered"))}`;
 }
+
+export function runAdvice(command: string): string {
+  return `run "${command}"`;
+}
+
+/** Whether a message has the {@link runAdvice} for one of Truba's own commands. */
+export function advisesTrubaCommand(message: string): boolean {
+  return message.includes('run "truba ');
+}

@@ -5,10 +5,13 @@ import type { Network } from "../base/network/network.ts";
 import { NodeNetwork } from "../base/network/node-network.ts";
 import { NodeTlsNetwork } from "../base/network/node-tls-network.ts";
 import { chainOf, type PemReading, readCertificates, readKey } from "../base/network/pem.ts";
+import { namesSharedSocket } from "../base/ownership/owner-files.ts";
 import { shown } from "../base/shown-value.ts";
 import { SystemRandom } from "../base/system-random.ts";
 import { SystemClock } from "../base/time/system-clock.ts";
 import type { FailoverOptions } from "../client/resp/failover.ts";
+import { saysUnknownCommand } from "../protocol/matched-texts.ts";
+import { httpReplyError } from "../protocol/resp/resp-errors.ts";
 import { addressesOf } from "./address.ts";
 import { badUsage, CommandFailure, noConnectionExitCode } from "./command-failure.ts";
 import { cellText } from "./output.ts";
@@ -85,10 +88,7 @@ const defaultHint =
 
 /** Messages of the system, of OpenSSL and of the RESP decoder, each with a hint. */
 const hints: readonly (readonly [RegExp, string])[] = [
-  [
-    /no reply starts with "H"/,
-    "That is an HTTP port; use the node's client port (8765 by default)",
-  ],
+  [httpReplyError, "That is an HTTP port; use the node's client port (8765 by default)"],
   [
     /self.signed certificate|unable to (?:verify|get)|certificate.*(?:issuer|authority)/i,
     "The node's certificate is signed by an untrusted CA; pass the CA certificate with --ca FILE",
@@ -118,11 +118,11 @@ export function connectionFailure(error: unknown, address: string): Error {
 function connectionErrorText({ code, message }: TrubaError, address: string): string {
   if (code === "NOCONNECTION") {
     // The errors of a shared directory have their own advice.
-    if (message.includes("truba.sock")) return `cannot reach a node at ${cellText(message)}`;
+    if (namesSharedSocket(message)) return `cannot reach a node at ${cellText(message)}`;
     const hint = hints.find(([words]) => words.test(message))?.[1] ?? defaultHint;
     return `cannot reach a node at ${cellText(message)}\n${hint}`;
   }
-  if (code === "BADANSWER" || message.startsWith("unknown command"))
+  if (code === "BADANSWER" || saysUnknownCommand(message))
     return `the server at ${address} is not a Truba node`;
   return `the node at ${address} refused the connection: ${refusalText(code, message)}`;
 }

@@ -1,6 +1,7 @@
 /** Fills a replica from a document's history files. */
 import { type Clock, nextTurn } from "../base/time/clock.ts";
 import type { Logger } from "../base/logger.ts";
+import { routineWarnings } from "../base/routine-warnings.ts";
 import { Replica } from "./order/replica.ts";
 import type { ReplicaBase } from "./order/replica-base.ts";
 import type { DocumentStore } from "./storage/document-store.ts";
@@ -45,7 +46,7 @@ export async function successorOf(
   if (store.history.first > 1) throw store.trimmed();
   logger.warn(
     { document: previous.name, transactions: previous.transactions },
-    "rebuilding a document from its history",
+    routineWarnings.documentRebuild,
   );
   let replica = Replica.successor(previous);
   for (;;) {

@@ -7,6 +7,7 @@ import type { ConsoleHandler, ConsoleOptions } from "../client/console-options.t
 import { type NamesOf, optionsOf } from "../client/options.ts";
 import type { RespChannel } from "../client/resp/resp-channel.ts";
 import { type ConsoleBackend, consoleRoles } from "../protocol/console.ts";
+import { saysUnknownCommand } from "../protocol/matched-texts.ts";
 
 const consoleNames: NamesOf<ConsoleOptions> = { role: true, path: true, origins: true };
 
@@ -45,8 +46,7 @@ export function respBackend(channel: RespChannel): ConsoleBackend {
     try {
       yield* channel.stream("TRUBA.CONSOLE", words, signal);
     } catch (error) {
-      if (!(error instanceof TrubaError && error.message.startsWith("unknown command")))
-        throw error;
+      if (!(error instanceof TrubaError && saysUnknownCommand(error.message))) throw error;
       throw new TrubaError(
         "NOTSUPPORTED",
         "a mounted console needs a server of version 0.6.0 or later",

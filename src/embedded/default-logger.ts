@@ -5,15 +5,8 @@
 import { consoleLogger } from "../base/console-logger.ts";
 import { limits } from "../base/limits.ts";
 import { type Logger, silentLogger } from "../base/logger.ts";
+import { isRoutine } from "../base/routine-warnings.ts";
 import type { Clock } from "../base/time/clock.ts";
-
-/** The beginnings of the warnings that a healthy program can cause. */
-export const routineWarnings = [
-  "the data directory contains files that do not belong to Truba",
-  "deleted the pieces of an interrupted checkpoint upload",
-  "shutdown interrupted a checkpoint upload",
-  "rebuilding a document from its history",
-];
 
 export function defaultLogger(clock: Clock, output: Logger = consoleLogger): Logger {
   // Each level has its own limit, so that warnings cannot crowd out an error.
@@ -29,13 +22,6 @@ export function defaultLogger(clock: Clock, output: Logger = consoleLogger): Log
     };
   };
   return { ...silentLogger, warn: limited("warn"), error: limited("error") };
-}
-
-/** Work that a stop interrupts is routine too: the next start does it again. */
-function isRoutine(fields: { code?: unknown; error?: unknown }, message: string): boolean {
-  if (fields.code === "SHUTTINGDOWN" || fields.code === "STOPPED") return true;
-  if (fields.error === "the node has stopped") return true;
-  return routineWarnings.some((start) => message.startsWith(start));
 }
 
 class RepeatLimit {

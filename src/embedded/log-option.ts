@@ -4,7 +4,7 @@ import { bareText } from "../base/files/user-text.ts";
 import { isUrl } from "../base/realm.ts";
 import { shown } from "../base/shown-value.ts";
 import { suggestion } from "../base/suggestion.ts";
-import { type PostgresAddress, readPostgresAddress } from "../postgres/address.ts";
+import { type PostgresAddress, readPostgresAddress, withoutOwnLog } from "../postgres/address.ts";
 import type { PostgresOptions } from "../postgres/primary.ts";
 import type { LogConnection } from "./log-connection.ts";
 
@@ -63,9 +63,7 @@ export function readLogOption(log: unknown): Omit<PostgresOptions, "schema"> {
 function addressOf(given: string | URL, name: string): PostgresAddress {
   const address = readPostgresAddress(bareText(String(given)));
   if (!("problem" in address)) return address;
-  return refuse(
-    `${name} ${name === "log" ? address.problem : address.problem.replace("own or ", "")}`,
-  );
+  return refuse(`${name} ${name === "log" ? address.problem : withoutOwnLog(address.problem)}`);
 }
 
 function usedOptions(log: object): LogConnection {

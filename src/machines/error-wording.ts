@@ -4,6 +4,7 @@
  * it has left the state.
  */
 import { limits } from "../base/limits.ts";
+import { remedyPhrases } from "../protocol/retry-preview.ts";
 import { runText } from "../protocol/workflow-names.ts";
 import { type Outcome, type ErrorOutcome, errorOutcome } from "./outcome.ts";
 
@@ -61,18 +62,18 @@ const refusals = {
   needsOnly: {
     code: "RUNSTATE",
     text: (workflow: string, id: string, failed: Listed, later: Listed, isFinal: boolean) =>
-      `${runText({ workflow, id })} ${isFinal ? "cannot be retried as a whole" : "would fail again"}: its code has gone on after the failure of ${listText(failed)}${later.count > 0 ? `, with ${listText(later)}` : ""}; unless that has made up for the failure, keep all other results and retry it with only ${JSON.stringify(failed.names)}${failed.count > failed.names.length ? `, or with all ${failed.count} that get lists as failedCalls` : ""}`,
+      `${runText({ workflow, id })} ${isFinal ? "cannot be retried as a whole" : "would fail again"}: its code has gone on after the failure of ${listText(failed)}${later.count > 0 ? `, with ${listText(later)}` : ""}; unless that has made up for the failure, keep all other results and retry it ${remedyPhrases.only(failed.names)}${failed.count > failed.names.length ? `, or with all ${failed.count} that get lists as failedCalls` : ""}`,
   },
   /** Adds to another refusal, in its stored form. */
   orNewCode: {
     code: "RUNSTATE",
     text: (refusal: string): string =>
-      `${rewordedText(refusal)}; if the code is at fault instead, deploy a correction first, or retry with force`,
+      `${rewordedText(refusal)}; if the code is at fault instead, deploy a correction first, or retry ${remedyPhrases.force}`,
   },
   onlyUndone: {
     code: "RUNSTATE",
     text: (workflow: string, id: string, call: string, from: string) =>
-      `${runText({ workflow, id })} cannot be retried: a scope, rollback or cancel has undone ${JSON.stringify(call)}; cancel it${from === "" ? ", since going back may repeat finished calls, which a dry run lists" : `, or do the undone work again by a retry with from ${JSON.stringify(from)}, after a dry run`}`,
+      `${runText({ workflow, id })} cannot be retried: a scope, rollback or cancel has undone ${JSON.stringify(call)}; cancel it${from === "" ? ", since going back may repeat finished calls, which a dry run lists" : `, or do the undone work again by a retry ${remedyPhrases.from(from)}, after a dry run`}`,
   },
   onlySharedName: {
     code: "RUNSTATE",
@@ -92,7 +93,7 @@ const refusals = {
   needsNewCode: {
     code: "RUNSTATE",
     text: (workflow: string, id: string) =>
-      `${runText({ workflow, id })} would fail again: it has no failed call to repeat, and no worker has started since; deploy a correction first, or retry with force`,
+      `${runText({ workflow, id })} would fail again: it has no failed call to repeat, and no worker has started since; deploy a correction first, or retry ${remedyPhrases.force}`,
   },
   rewindState: {
     code: "RUNSTATE",

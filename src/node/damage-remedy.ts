@@ -1,5 +1,5 @@
 /** The next step after a start has found damage. docs/operations/runbook.md has the same steps. */
-import { moveAsideCommand, recoverCommand } from "../base/advised-commands.ts";
+import { moveAsideCommand, recoverCommand, advisesTrubaCommand } from "../base/advised-commands.ts";
 import { TrubaError, systemErrorCode } from "../base/errors.ts";
 import type { FileSystem } from "../base/files/file-system.ts";
 import { isError } from "../base/realm.ts";
@@ -7,7 +7,7 @@ import { readIdentity } from "./identity.ts";
 
 /** Adds the remedy to damage or a read error that prevents a start, unless it has its own. */
 export function withDamageRemedy(error: unknown, files: FileSystem, directory: string): unknown {
-  if (!isError(error) || error.message.includes('run "truba ')) return error;
+  if (!isError(error) || advisesTrubaCommand(error.message)) return error;
   const isUnreadable = [error, error.cause].some((each) => systemErrorCode(each) === "EIO");
   const isDamage = error instanceof TrubaError && error.code === "DATADAMAGED";
   if (!isUnreadable && !isDamage) return error;

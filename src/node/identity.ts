@@ -10,6 +10,7 @@
  * starts on the directory.
  */
 import { dirname } from "node:path";
+import { runAdvice } from "../base/advised-commands.ts";
 import { must } from "../base/assert.ts";
 import { checksum } from "../base/checksum.ts";
 import type { Environment } from "../base/environment.ts";
@@ -20,9 +21,11 @@ import { bareText } from "../base/files/user-text.ts";
 import { limits } from "../base/limits.ts";
 import { isOwnershipFile } from "../base/ownership/owner-files.ts";
 import { type Random, randomHex, randomSafeInteger } from "../base/random.ts";
+import { routineWarnings } from "../base/routine-warnings.ts";
 import type { ClusterMembership, FormerCluster } from "../cluster/cluster-parts.ts";
 import type { Placement } from "../cluster/cluster-view.ts";
 import { freshSource } from "../documents/source-name.ts";
+import { directoryConflictText } from "./option-conflict.ts";
 import { type StoredPlacement, acceptPlacement } from "./placement-choice.ts";
 import {
   firstReplicationFactor,
@@ -167,8 +170,10 @@ function warnOfUnrelatedFiles({ files, logger }: Environment, directory: string)
     .listSync(directory)
     .filter((name) => !/^(\.|lost\+found$|node\.json\.)/.test(name) && !isOwnershipFile(name));
   if (others.length === 0) return;
-  const text = "the data directory contains files that do not belong to Truba; using it anyway";
-  logger.warn({ directory, count: others.length, others: others.slice(0, 5) }, text);
+  logger.warn(
+    { directory, count: others.length, others: others.slice(0, 5) },
+    routineWarnings.foreignFiles,
+  );
 }
 
 /** Whether `node.json` exists, which means that the directory has been in use. */
@@ -207,7 +212,7 @@ export function interruptedRestore(
 /** Throws TrubaError DATADAMAGED. */
 export function mustNotBeRestoring(files: FileSystem, directory: string): void {
   if (interruptedRestore(files, directory) === undefined) return;
-  const text = `the restore into ${directory} was interrupted; run "truba restore" or "truba recover" again`;
+  const text = `the restore into ${directory} was interrupted; ${runAdvice("truba restore")} or "truba recover" again`;
   throw new TrubaError("DATADAMAGED", text);
 }
 
@@ -390,7 +395,7 @@ function checkUnchanged(identity: StoredIdentity, options: BootstrapOptions): vo
     if (wanted === undefined || isSame(wanted, identity[name])) continue;
     throw new TrubaError(
       "BADCONFIG",
-      `${name} is ${must(identity[name])} in this data directory and cannot be changed to ${wanted}`,
+      directoryConflictText(name, { actual: must(identity[name]), wanted }),
     );
   }
 }

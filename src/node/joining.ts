@@ -27,6 +27,7 @@ import {
   readOrMakeIdentity,
   readUnconfirmed,
 } from "./identity.ts";
+import { clusterConflictText } from "./option-conflict.ts";
 import { acceptPlacement } from "./placement-choice.ts";
 import { firstReplicationFactor, memberReplicationFactor } from "./replication-factor.ts";
 
@@ -82,7 +83,7 @@ function joining(welcome: Welcome, options: JoinOptions): Partial<StoredIdentity
   for (const name of ["clusterName", "partitions"] as const) {
     const wanted = options[name];
     if (wanted === undefined || isSame(wanted, welcome[name])) continue;
-    const text = `${name} is ${welcome[name]} in the cluster being joined, but this node is configured with ${wanted}`;
+    const text = clusterConflictText(name, { actual: welcome[name], wanted });
     throw new TrubaError("BADCONFIG", text);
   }
   const address = options.cluster?.port?.advertised;

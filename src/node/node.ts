@@ -15,6 +15,7 @@ import type { Build } from "../base/feature-level.ts";
 import { limits } from "../base/limits.ts";
 import { MemoryFileSystem } from "../base/files/memory-file-system.ts";
 import { randomSafeInteger } from "../base/random.ts";
+import { nodeStoppedText } from "../base/routine-warnings.ts";
 import type { ClusterOptions, Removal } from "../cluster/cluster-parts.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import { Cluster } from "../cluster/cluster.ts";
@@ -402,7 +403,7 @@ export class Node {
    * waits for it. Does nothing if the node has its own log.
    */
   abandonDatabase(): void {
-    this.database?.fail(new Error("the node has stopped"));
+    this.database?.fail(new Error(nodeStoppedText));
   }
 
   get #canCommit(): boolean {
@@ -476,9 +477,9 @@ export class Node {
         this.#documents?.confirm();
       }
       for (const partition of this.partitions) partition.end("fail");
-      this.#documents?.fail(new Error("the node has stopped"));
+      this.#documents?.fail(new Error(nodeStoppedText));
       // Wakes callers waiting on the logs. The next start repairs any half-changed replica.
-      this.#logs.fail(new Error("the node has stopped"));
+      this.#logs.fail(new Error(nodeStoppedText));
       // The last entries may have started reads.
       await this.values.files.stop();
       await this.#replicas.settled();

@@ -3,6 +3,7 @@ import { limits } from "../base/limits.ts";
 import { type ErrorOutcome, errorOutcome, outcomeOf } from "../machines/outcome.ts";
 import { noQueue } from "../machines/queues/operations/queue-admin.ts";
 import type { MachineStack } from "../machines/stack.ts";
+import { queueDeletedText } from "../protocol/matched-texts.ts";
 
 /** The queue or session kinds that a waiter takes work from. */
 export type WorkSource = { readonly queue: string } | { readonly kinds: readonly string[] };
@@ -41,7 +42,7 @@ export function localWork({ queues, sessions }: MachineStack): WorkView {
 }
 
 export function queueDeleted(queue: string): ErrorOutcome {
-  return errorOutcome("NOQUEUE", `queue ${JSON.stringify(queue)} was deleted`);
+  return errorOutcome("NOQUEUE", queueDeletedText(queue));
 }
 
 /** Returns NOQUEUE or NOKIND if the source does not exist in the state. */

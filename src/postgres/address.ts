@@ -20,6 +20,11 @@ export const defaultSchema = "truba";
 const form = /^postgres(?:ql)?:\/\/([^/?#]*@)?([^/?#@]*)(?!\?[^=]*@)(\/[^/?#@]*)?(\?[^#]*)?$/;
 const malformed = "must be own or postgres://USER@HOST[:PORT][,HOST]/DATABASE";
 
+/** Rewords a problem for an option that does not accept `own`. */
+export function withoutOwnLog(problem: string): string {
+  return problem.replace("own or ", "");
+}
+
 /** The returned problem never quotes the address, which may contain a password. */
 export function readPostgresAddress(text: string): PostgresAddress | { readonly problem: string } {
   // A space makes `pg` URL-encode the whole address, which double-encodes some escapes.

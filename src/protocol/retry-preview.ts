@@ -86,6 +86,13 @@ export interface RetryAdvice {
   readonly force: boolean;
 }
 
+/** The phrases by which a refusal names a remedy, for {@link adviceIn}. */
+export const remedyPhrases = {
+  only: (names: readonly string[]) => `with only ${JSON.stringify(names)}`,
+  from: (name: string) => `with from ${JSON.stringify(name)}`,
+  force: "with force",
+};
+
 /** Reads the message of a RUNSTATE error. Names in it are JSON strings, and may contain any word. */
 export function adviceIn(message: string): RetryAdvice | undefined {
   const names: string[] = [];
@@ -104,6 +111,6 @@ export function adviceIn(message: string): RetryAdvice | undefined {
     run: { workflow, id },
     only: namesAt(/\bonly \[[$\d, ]+\]/),
     from: namesAt(/\bfrom \$\d+/)?.[0],
-    force: outline.includes("with force"),
+    force: outline.includes(remedyPhrases.force),
   };
 }

@@ -6,9 +6,10 @@ import { limits } from "../../src/base/limits.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { SharedDirectory } from "../../src/base/ownership/shared-directory.ts";
 import { VirtualClock } from "../../src/base/time/virtual-clock.ts";
-import { defaultLogger, routineWarnings } from "../../src/embedded/default-logger.ts";
+import { defaultLogger } from "../../src/embedded/default-logger.ts";
 import { SharedFolder } from "../../src/node/shared-folder.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
+import { nodeStoppedText, routineWarnings } from "../../src/base/routine-warnings.ts";
 
 // @inputs src/
 
@@ -41,10 +42,11 @@ suite("the default logger", () => {
       .filter((path) => /^(node|documents)\b.*\.ts$/.test(path))
       .map((path) => readFileSync(`src/${path}`, "utf8"))
       .join();
-    for (const text of routineWarnings) {
-      assert.ok(source.includes(`"${text}`), text);
+    for (const [name, text] of Object.entries(routineWarnings)) {
+      assert.ok(source.includes(`routineWarnings.${name}`), text);
       logger.warn({}, text);
     }
+    logger.warn({ error: nodeStoppedText }, "a checkpoint failed");
     logger.info({}, "recovered");
     assert.deepEqual(lines, []);
   });

@@ -36,7 +36,7 @@ export function readText(bytes: Uint8Array): TextReading {
 }
 
 /** Detects UTF-16 and UTF-32 by the byte-order mark, or by zero bytes in the first character. */
-function detectWideEncoding([a, b, c, d]: Uint8Array): string | undefined {
+export function detectWideEncoding([a, b, c, d]: Uint8Array): string | undefined {
   const has = (first: number, second: number): boolean => a === first && b === second;
   if (has(0xff, 0xfe) || has(0xfe, 0xff)) return c === 0 && d === 0 ? "UTF-32" : "UTF-16";
   if (has(0, 0)) return "UTF-32";

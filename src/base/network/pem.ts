@@ -5,7 +5,7 @@
  */
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { errorText } from "../errors.ts";
-import { readText } from "../files/user-text.ts";
+import { readText, detectWideEncoding } from "../files/user-text.ts";
 
 /** PEM that OpenSSL can read completely, or a problem phrased to complete "FILE …". */
 export type PemReading = { readonly pem: string } | { readonly problem: string };
@@ -91,7 +91,7 @@ function certificatesIn(bytes: Uint8Array): readonly PemBlock[] | { readonly pro
 function blocksIn(bytes: Uint8Array): readonly PemBlock[] | { readonly problem: string } {
   const reading = readText(bytes);
   // Comments around certificates may be in any encoding, but UTF-16 garbles the certificate too.
-  if ("problem" in reading && reading.problem.includes("UTF-16")) return reading;
+  if ("problem" in reading && detectWideEncoding(bytes) === "UTF-16") return reading;
   const text = Buffer.from(bytes).toString("latin1");
   const found = [...text.matchAll(blocks)].map(([, label = "", body = ""]) => ({
     label,

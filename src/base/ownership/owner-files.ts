@@ -41,6 +41,10 @@ export function sharedSocketPath(directory: string): string {
   return `${directory}/truba.sock`;
 }
 
+export function namesSharedSocket(message: string): boolean {
+  return message.includes("truba.sock");
+}
+
 /** Windows has a pipe in place of a claim's socket. */
 export function claimPipe({ run }: Owner): string {
   return `\\\\.\\pipe\\truba-owner-${run}`;

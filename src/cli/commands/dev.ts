@@ -15,6 +15,7 @@ import { shown } from "../../base/shown-value.ts";
 import { badUsage, CommandFailure } from "../command-failure.ts";
 import { tableText } from "../output.ts";
 import { pathArgument } from "../path-argument.ts";
+import { urlInReadyLine } from "./ready-line.ts";
 
 const host = "127.0.0.1";
 const nodesMaxCount = 7;
@@ -163,7 +164,7 @@ function start(node: DevNode, detached: boolean): RunningNode {
   });
   const ready = new Promise<string | undefined>((resolve) => {
     createInterface(child.stdout).on("line", (line) => {
-      const page = /ready on \S+, (http\S+),/.exec(line)?.[1];
+      const page = urlInReadyLine(line);
       if (page !== undefined) resolve(`${page}/`);
     });
     child.once("close", () => resolve(undefined));

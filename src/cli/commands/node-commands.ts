@@ -2,6 +2,7 @@
 import { shown } from "../../base/shown-value.ts";
 import { responseIn } from "../../client/resp/resp-responses.ts";
 import type { Heartbeat, KeyPlace } from "../../protocol/heartbeat.ts";
+import { saysUnknownCommand, saysFixedSetting } from "../../protocol/matched-texts.ts";
 import { RespError, type RespReply } from "../../protocol/resp/resp-reply.ts";
 import { factorWarning } from "../../server/status/voter-warnings.ts";
 import { badUsage, CommandFailure } from "../command-failure.ts";
@@ -22,7 +23,7 @@ export function failureOf(
   { code, text }: RespError,
   { address }: Pick<NodeFlags, "address">,
 ): CommandFailure {
-  if (!text.startsWith("unknown command")) return new CommandFailure(text + accessErrorHint(code));
+  if (!saysUnknownCommand(text)) return new CommandFailure(text + accessErrorHint(code));
   return new CommandFailure(
     `the node at ${address} does not support this command; upgrade it first`,
   );
@@ -56,7 +57,7 @@ export async function runSet(setting: string, value: string, options: NodeFlags)
   // Version 0.3.0 does not support TRUBA.NODES, so an error in the last reply is ignored.
   const refusal = replies.slice(0, -1).find((reply) => reply instanceof RespError);
   // Older versions reject an unknown setting by claiming that it is only read at startup.
-  if (setting === "placement" && refusal?.text.startsWith("the configuration is read") === true)
+  if (setting === "placement" && refusal !== undefined && saysFixedSetting(refusal.text))
     throw new CommandFailure(
       `the node at ${options.address} does not support this setting; upgrade it first`,
     );

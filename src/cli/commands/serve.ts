@@ -21,6 +21,7 @@ import type { Deliveries } from "../../delivery/deliveries.ts";
 import type { Links } from "../../documents/links/links.ts";
 import { documentLinks } from "../../node/document-links.ts";
 import { Node } from "../../node/node.ts";
+import { conflictingOption } from "../../node/option-conflict.ts";
 import { warnOfUpgrade } from "../../node/upgrade.ts";
 import { PostgresDatabase } from "../../postgres/postgres-database.ts";
 import { isLoopback } from "../../server/access.ts";
@@ -48,12 +49,13 @@ import { certificateExpiry } from "../config/named-files.ts";
 import { NodeCredentials } from "../node-credentials.ts";
 import { NodeDeliveries } from "../node-deliveries.ts";
 import { type ReloadParts, reloadNode } from "../node-reload.ts";
-import { type OptionValues, environmentNameOf, keyOf, optionNames } from "../config/options.ts";
+import { type OptionValues, environmentNameOf, keyOf } from "../config/options.ts";
 import { withAddressHint } from "../own-port.ts";
 import { processMemory } from "../process-memory.ts";
 import { StopSignals } from "../stop-signals.ts";
 import { systemEnvironment } from "../system-environment.ts";
 import { WaitingNotice, httpAddressHint } from "../waiting-notice.ts";
+import { readyLine } from "./ready-line.ts";
 
 const startFailedExitCode = 1;
 const emergencyExitCode = 70;
@@ -278,17 +280,6 @@ function urlOf(http: Address | undefined, { tls }: LoadedConfiguration): string 
   return http && `${tls === undefined ? "http" : "https"}://${addressText(http)}`;
 }
 
-function readyLine(parts: {
-  version: string;
-  address: Address;
-  url: string | undefined;
-  place: string;
-}): string {
-  const { version, address, url, place } = parts;
-  const addresses = url === undefined ? addressText(address) : `${addressText(address)}, ${url}`;
-  return `truba ${version} ready on ${addresses}, data in ${place}\n`;
-}
-
 async function contactPeers(
   node: Node,
   own: { address: Address; http: Address | undefined },
@@ -301,8 +292,7 @@ async function contactPeers(
 
 /** A hint for an error caused by an option that conflicts with the stored identity. */
 function optionHint(error: unknown): string {
-  const fact = /^(clusterName|name|partitions) is /.exec(errorText(error))?.[1];
-  const option = optionNames.find((name) => name === fact);
+  const option = conflictingOption(errorText(error));
   if (option === undefined) return "";
   return `\nOmit --${keyOf(option)} (${environmentNameOf(option)}, ${keyOf(option)} in truba.yaml), or choose another directory with --data`;
 }

@@ -3,6 +3,11 @@ import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
 import { suggestion } from "../../base/suggestion.ts";
+import {
+  saysUnknownCommand,
+  saysUnknownOption,
+  withRenamedFields,
+} from "../../protocol/matched-texts.ts";
 import { RespError, type RespReply } from "../../protocol/resp/resp-reply.ts";
 
 import { CommandFailure, noConnectionExitCode } from "../command-failure.ts";
@@ -174,12 +179,10 @@ function cursorOf(item: RespReply): string {
 }
 
 function refusalText({ code, text }: RespError): string {
-  const isOlder = code === "ERR" && /^unknown command|^\S+ has no option/.test(text);
+  const isOlder = code === "ERR" && (saysUnknownCommand(text) || saysUnknownOption(text));
   if (isOlder)
     return "the node does not support this command or one of its options; upgrade it first";
   // The node's message names the fields of a schedule or a revive, so rewrite them as flags.
-  const flagged = text.replace(/(?<=^a \w+ (?:needs exactly|takes at most) one of ).*/, (fields) =>
-    fields.replace(/\b(?!and\b)\w+/g, (name) => (name === "key" ? "--task-key" : `--${name}`)),
-  );
+  const flagged = withRenamedFields(text, (name) => (name === "key" ? "--task-key" : `--${name}`));
   return `${code} ${cellText(flagged)}${accessErrorHint(code)}`;
 }

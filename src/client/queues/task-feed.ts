@@ -2,6 +2,7 @@
 import { Fifo } from "../../base/fifo.ts";
 import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
+import { saysQueueDeleted } from "../../protocol/matched-texts.ts";
 import type { DeliveredTask } from "../../protocol/verbs/requests.ts";
 import type { Caller } from "../caller.ts";
 import { type Duration, optionalMs } from "../duration.ts";
@@ -60,7 +61,7 @@ export class TaskFeed implements TaskHolder {
       lost: (loss) => keeper.disconnected(loss, this),
       retries: (error) => {
         // Nodes use one code for a missing queue, and for one deleted during the subscription.
-        if (error.code !== "NOQUEUE" || error.message.includes(" was deleted")) return false;
+        if (error.code !== "NOQUEUE" || saysQueueDeleted(error.message)) return false;
         options.onMissing?.(error);
         return options.onMissing !== undefined;
       },

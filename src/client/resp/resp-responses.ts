@@ -5,10 +5,13 @@
 import { type ErrorCode, errorTable, TrubaError } from "../../base/errors.ts";
 import { isBytes } from "../../base/realm.ts";
 import { documentJsonFields, documentListFields } from "../../protocol/verbs/document-fields.ts";
-import type { Rejection } from "../../protocol/documents.ts";
 import { RespError, type RespReply } from "../../protocol/resp/resp-reply.ts";
 import { responseNames } from "../../protocol/verbs/verbs.ts";
-import type { GroupRefusal } from "../../protocol/channel.ts";
+import {
+  readRetryAfter,
+  readGroupRefusal,
+  readRejection,
+} from "../../protocol/resp/error-details.ts";
 import { withLibraryAdvice } from "../library-advice.ts";
 
 /** Fields of responses that are bytes, or arrays of them. */
@@ -63,8 +66,7 @@ export function textIn(reply: RespReply | undefined): string {
 export function errorIn(reply: RespError): TrubaError {
   if (reply.code === "EXECABORT") return atomicError(reply.text);
   if (reply.code === "PATCHFAILED") return patchError(reply.text);
-  const [, text = reply.text, ms] = /^(.*); retry after (\d+) ms$/s.exec(reply.text) ?? [];
-  const options = ms === undefined ? {} : { retryAfterMs: Number(ms) };
+  const { text, ...options } = readRetryAfter(reply.text);
   return new TrubaError(codeOf(reply.code), withLibraryAdvice(reply.code, text), options);
 }
 
@@ -74,24 +76,18 @@ export function codeOf(wire: string): ErrorCode {
   return wire === "NOPROTO" ? "NOTSUPPORTED" : "ERR";
 }
 
-/** `CODE index text`: which operation kept the group from being applied. */
 function atomicError(line: string): TrubaError {
-  const parts = /^([A-Z]+) (\d+) (.*)$/s.exec(line);
-  if (parts === null) return new TrubaError("EXECABORT", line);
-  const [, code = "", index = "", text = ""] = parts;
-  const cause: GroupRefusal = { index: Number(index), code, text };
+  const cause = readGroupRefusal(line);
+  if (cause === undefined) return new TrubaError("EXECABORT", line);
+  const { index, code, text } = cause;
   const message = `operation ${index} was refused, nothing was applied: ${code} ${text}`;
   return new TrubaError("EXECABORT", message, { cause });
 }
 
-/** `operation op reason "path" text`: which operation of a patch failed. */
 function patchError(line: string): TrubaError {
-  const parts = /^(\d+) (\w+) ([\w-]+) ("(?:[^"\\]|\\.)*") (.*)$/s.exec(line);
-  if (parts === null) return new TrubaError("PATCHFAILED", line);
-  const [, index, op = "", reason = "", quoted, text = ""] = parts;
-  const path = jsonIn(quoted) as string;
-  const cause: Rejection = { kind: "rejected", operation: Number(index), op, path, reason, text };
-  return new TrubaError("PATCHFAILED", text, { cause });
+  const cause = readRejection(line, jsonIn);
+  if (cause === undefined) return new TrubaError("PATCHFAILED", line);
+  return new TrubaError("PATCHFAILED", cause.text, { cause });
 }
 
 function withParsedJson(response: object): object {

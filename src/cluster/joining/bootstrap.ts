@@ -16,10 +16,8 @@ import type { Listener } from "../../base/network/network.ts";
 import { addressText } from "../../base/network/addresses.ts";
 import type { ClusterOptions } from "../cluster-parts.ts";
 import type { PeerHello, PeerRefusal } from "../links/messages.ts";
+import { emptyAnswer, readEmptyAnswer } from "./waiting-answers.ts";
 import { listenWhileWaiting } from "./waiting-port.ts";
-
-/** An empty node's reply: its address and its list. */
-const emptyAnswer = /^empty (\S+) (\S+)$/;
 
 const waitingText = "the node is empty and is waiting for the nodes listed in --join";
 
@@ -62,7 +60,7 @@ export class Bootstrap {
     // and its reply must not stand in for a node that is down.
     const empty = new Set([this.#own]);
     for (const { message } of refusals) {
-      const [, address, theirs] = emptyAnswer.exec(message) ?? [];
+      const { address, list: theirs } = readEmptyAnswer(message);
       if (theirs === list.join()) empty.add(address);
     }
     return empty.size === list.length;
@@ -70,7 +68,7 @@ export class Bootstrap {
 
   /** Describes another node's reply for the log. */
   explain(error: Error): string {
-    const [, , theirs] = emptyAnswer.exec(error.message) ?? [];
+    const theirs = readEmptyAnswer(error.message).list;
     if (theirs === undefined) return errorText(error);
     if (theirs !== this.#list.join())
       return `that node is also empty, but has a different --join list: ${theirs}`;
@@ -89,6 +87,6 @@ export class Bootstrap {
     // a second one.
     if (this.#wasContacted) return "that node is waiting to join its cluster";
     if (hello.address === this.#list[0]) this.answersToFounder++;
-    return `empty ${this.#own} ${this.#list.join()}`;
+    return emptyAnswer({ address: this.#own, list: this.#list.join() });
   }
 }

@@ -14,6 +14,7 @@ import { staggeredAnswers } from "../../base/network/staggered-answers.ts";
 import { addressText } from "../../base/network/addresses.ts";
 import { Bootstrap } from "./bootstrap.ts";
 import type { ClusterMembership, ClusterOptions } from "../cluster-parts.ts";
+import { isFatal } from "../links/hello-check.ts";
 import { dial } from "../links/link.ts";
 import {
   type PeerHello,
@@ -139,14 +140,6 @@ export async function checkCluster(
   const [refusal] = refusals;
   const known = members.map(({ address }) => address);
   if (refusal !== undefined && !(await isAccepted(known, askAt))) throw refusal;
-}
-
-/**
- * Whether the node must stop immediately, whatever other members answer. A copied node could vote
- * twice. REMOVED counts only if it names this node's own cluster.
- */
-export function isFatal({ code, message }: PeerRefusal, clusterId: string): boolean {
-  return code === "COPIED" || (code === "REMOVED" && message.includes(clusterId));
 }
 
 export function refusedAt(address: Address, { message }: { message: string }): TrubaError {

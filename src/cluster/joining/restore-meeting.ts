@@ -25,6 +25,7 @@ import type { ClusterOptions } from "../cluster-parts.ts";
 import { ask, askPauseMs, isPermanent, refusedAt } from "./join.ts";
 import type { Welcome } from "../links/messages.ts";
 import { type Member, type Roster, memberOf, sourceOf } from "../roster/roster.ts";
+import { restoredAnswer, readRestoredAnswer } from "./waiting-answers.ts";
 import { listenWhileWaiting } from "./waiting-port.ts";
 
 export interface RestoredMember {
@@ -36,9 +37,6 @@ export interface RestoredMember {
 }
 
 type Formed = Pick<Welcome, "clusterId" | "roster">;
-
-/** A waiting member's reply: restore id, node id, name and source. */
-const waitingAnswer = /^restored (\S+) (\d+) (\S+) (\S+)$/;
 
 export const waitingText = "the node was restored and is waiting for all nodes listed in --members";
 
@@ -56,7 +54,7 @@ export async function meetRestoredMembers(
     const text = `the other members look for this node at ${addressText(self.address)}; pass that address with --listen or --advertise`;
     throw new TrubaError("BADCONFIG", text);
   }
-  const reply = `restored ${own.restoreId} ${self.node} ${self.name} ${sourceOf(self)}`;
+  const reply = restoredAnswer({ ...self, restoreId: own.restoreId, source: sourceOf(self) });
   const listener = await listenWhileWaiting(environment, options, {
     waitingText,
     answer: ({ purpose }) => (purpose === "restored" ? reply : waitingText),
@@ -96,13 +94,14 @@ export async function meetRestoredMembers(
 
 /** Completes `member` from its reply, or explains why that reply does not count. */
 function waitingMember(own: RestoredMember, member: Member, reply: Error): Member | string {
-  const [, restoreId, node, name, source] = waitingAnswer.exec(reply.message) ?? [];
-  if (restoreId === undefined) return errorText(reply);
+  const answer = readRestoredAnswer(reply.message);
+  if (answer === undefined) return errorText(reply);
+  const { restoreId, node, name, source } = answer;
   if (restoreId !== own.restoreId)
     return `that node has the restore id ${restoreId}, and this node has ${own.restoreId}; restore the wrong one again, from the same backup and with the same flags as the others`;
   if (name !== member.name)
     return `that node was restored with --name ${name}; start each directory at its own address in --members`;
-  return { ...member, node: Number(node), source };
+  return { ...member, node, source };
 }
 
 function formed({ restoreId, roster }: RestoredMember, members: readonly Member[]): Formed {

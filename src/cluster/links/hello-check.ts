@@ -61,6 +61,14 @@ export function removalText(clusterId: string): string {
 }
 
 /**
+ * Whether the node must stop immediately, whatever other members answer. A copied node could vote
+ * twice. REMOVED counts only if it names this node's own cluster.
+ */
+export function isFatal({ code, message }: PeerRefusal, clusterId: string): boolean {
+  return code === "COPIED" || (code === "REMOVED" && message.includes(clusterId));
+}
+
+/**
  * Each side must support the other's feature level, or it would fail on log entries that it cannot
  * decode.
  */

@@ -6,7 +6,7 @@
  * The document then starts empty and is fetched from peers.
  */
 import { dirname } from "node:path";
-import { recoverCommand } from "../../base/advised-commands.ts";
+import { recoverCommand, runAdvice } from "../../base/advised-commands.ts";
 import { shellWord } from "../../base/shell-word.ts";
 import { TrubaError } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/files/file-system.ts";
@@ -74,7 +74,7 @@ export function withRemedy(
   const steps = [
     "With the node stopped, put the intact file back",
     `if another node has the document, run "${giveUp}" to fetch it at the next start`,
-    ...(hasOwnLog ? [`if none has it, run "${recover}" to save what is intact`] : []),
+    ...(hasOwnLog ? [`if none has it, ${runAdvice(recover)} to save what is intact`] : []),
   ];
   return new TrubaError(error.code, `${error.message}. ${steps.join("; or, ")}`);
 }

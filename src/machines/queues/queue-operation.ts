@@ -4,6 +4,7 @@ import { TrubaError } from "../../base/errors.ts";
 import { type Feature, featureLevels } from "../../base/feature-level.ts";
 import { slotOfAscii } from "../../slots/slots.ts";
 import { canonicalInt64 } from "../../protocol/int64.ts";
+import { oneOfText } from "../../protocol/matched-texts.ts";
 import { truncateReason } from "../../protocol/reason.ts";
 import { type RequestOf, type VerbOf, targetOf } from "../../protocol/verbs/requests.ts";
 import { checkedStack } from "../../protocol/stack.ts";
@@ -108,7 +109,10 @@ export function reviveOperation(
 ): Operation {
   const { queue, task, key, match } = request;
   if ([task, key, match].filter((given) => given !== undefined).length > 1)
-    throw new TrubaError("BADVALUE", "a revive takes at most one of task, key and match");
+    throw new TrubaError(
+      "BADVALUE",
+      oneOfText("revive", "takes at most", ["task", "key", "match"]),
+    );
   if (match !== undefined) return reviveFoundOperation({ queue, match }, [], 0);
   const hasTail = after > 0 || key !== undefined;
   const operation = named(queue, operationCodes.queueRevive, (writer) => {

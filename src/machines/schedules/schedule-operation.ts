@@ -17,6 +17,7 @@ import { featureLevels } from "../../base/feature-level.ts";
 import { present } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
 import { parseJson } from "../../patch/json-text.ts";
+import { oneOfText } from "../../protocol/matched-texts.ts";
 import { slotOf } from "../../slots/slots.ts";
 import { tagOfKey } from "../../slots/tags.ts";
 import type { AnyRequest, RequestOf, ResponseOf, VerbOf } from "../../protocol/verbs/requests.ts";
@@ -98,7 +99,7 @@ export function scheduleSlot({ schedule, queue }: ScheduleName): number {
 export function checkedName(request: RequestOf<"schedule.get">): ScheduleName {
   const { schedule, queue = null, kind = null, workflow } = request;
   if (targetsCount(request) !== 1)
-    throwBadValue("a schedule needs exactly one of queue, kind and workflow");
+    throwBadValue(oneOfText("schedule", "needs exactly", ["queue", "kind", "workflow"]));
   return { schedule, queue, kind, ...present({ workflow }) };
 }
 
@@ -118,7 +119,7 @@ function definitionOf(name: ScheduleName, request: RequestOf<"schedule.create">)
   } = request;
   const payload = asBuffer(request.payload ?? new Uint8Array());
   if ((cron === null) === (atMs === null))
-    throwBadValue("a schedule needs exactly one of cron and at");
+    throwBadValue(oneOfText("schedule", "needs exactly", ["cron", "at"]));
   if (cron !== null) checkTimeZone(timeZone);
   else if (request.timeZone !== undefined)
     throwBadValue("timeZone applies only to cron; the time in at includes its own UTC offset");

@@ -4,6 +4,7 @@ import { prefixLength } from "../../base/bisect.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { present } from "../../base/present.ts";
 import { parseInt64 } from "../../protocol/int64.ts";
+import { oneOfText } from "../../protocol/matched-texts.ts";
 import type { AnyRequest, RequestOf, ResponseOf, VerbOf } from "../../protocol/verbs/requests.ts";
 import type { ScheduleInfo } from "../../protocol/results/schedule-results.ts";
 import { errorOf } from "../outcome.ts";
@@ -43,7 +44,10 @@ export function mergeSchedules(
 function list(request: RequestOf<"schedule.list">, table: ScheduleTable): ScheduleInfo[] {
   const { queue = null, kind = null, workflow } = request;
   if (targetsCount(request) > 1)
-    throw new TrubaError("BADVALUE", "a list takes at most one of queue, kind and workflow");
+    throw new TrubaError(
+      "BADVALUE",
+      oneOfText("list", "takes at most", ["queue", "kind", "workflow"]),
+    );
   const name = { schedule: "", queue, kind, ...present({ workflow }) };
   const target = targetsCount(request) === 0 ? "" : keyOf(name).toString();
   const keys = target === "" ? table.keys : table.keys.filter((key) => key.endsWith(target));

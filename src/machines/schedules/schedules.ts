@@ -8,6 +8,7 @@ import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
 import { tagOfKey } from "../../slots/tags.ts";
 import { parseInt64 } from "../../protocol/int64.ts";
+import { noWorkflowText } from "../../protocol/matched-texts.ts";
 import type { State } from "../../state/state.ts";
 import { reworded } from "../error-wording.ts";
 import type { Machine, Moment } from "../machine.ts";
@@ -171,7 +172,7 @@ export class ScheduleMachine implements Machine {
     }
     const outcome = this.#targets.workflows.start(start, moment);
     if (outcome.kind !== "error" || outcome.code !== "NOWORKFLOW") return outcome;
-    const text = `there is no workflow "${workflow}"; start its worker first, or send WORKFLOW.DEFINE`;
+    const text = noWorkflowText(`"${workflow}"`, "send WORKFLOW.DEFINE");
     return errorOutcome("NOWORKFLOW", text);
   }
 

@@ -3,6 +3,7 @@
  * they must depend only on the state and must never be reworded.
  */
 import { limits } from "../../base/limits.ts";
+import { noWorkflowText } from "../../protocol/matched-texts.ts";
 import { runText } from "../../protocol/workflow-names.ts";
 import type { RunState } from "../../protocol/results/workflow-results.ts";
 import { type ErrorOutcome, errorOutcome } from "../outcome.ts";
@@ -13,7 +14,7 @@ export interface RunName {
 }
 
 export function noWorkflow(workflow: string): ErrorOutcome {
-  const text = `there is no workflow ${JSON.stringify(workflow)}; start its worker first, or add CREATE`;
+  const text = noWorkflowText(JSON.stringify(workflow), "add CREATE");
   return errorOutcome("NOWORKFLOW", text);
 }
 

@@ -15,6 +15,7 @@ import type { Clock, Timer } from "../../base/time/clock.ts";
 import { TrubaError, errorText } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { Logger } from "../../base/logger.ts";
+import { routineWarnings } from "../../base/routine-warnings.ts";
 import type { LogDatabase } from "../../log/database/log-database.ts";
 import type { DatabaseLog } from "../../log/database/database-log.ts";
 import type { StoredCheckpoint } from "../../log/database/stored-checkpoints.ts";
@@ -199,8 +200,7 @@ export class DatabaseCheckpoints {
     this.#isUploading = true;
     const { present, dropped } = await sweep(shared, (other) => view.mayBeRunning(other));
     if (dropped > 0) {
-      const text = "deleted the pieces of an interrupted checkpoint upload from the database";
-      logger.warn({ partition: log.id, pieces: dropped }, text);
+      logger.warn({ partition: log.id, pieces: dropped }, routineWarnings.uploadDeleted);
     }
     return upload({ ...shared, checkpointer, present, keepsValues: values.isUsed(log.id) });
   }
@@ -242,9 +242,7 @@ export class DatabaseCheckpoints {
   #failed(error: unknown): void {
     const { log, logger } = this.#parts;
     if (this.#stopped) {
-      const text =
-        "shutdown interrupted a checkpoint upload; the log keeps its entries until the next checkpoint is stored";
-      if (this.#isUploading) logger.warn({ partition: log.id }, text);
+      if (this.#isUploading) logger.warn({ partition: log.id }, routineWarnings.uploadInterrupted);
       return;
     }
     const isUnreadable = error instanceof TrubaError && /^DATA(DAMAGED|VERSION)$/.test(error.code);

@@ -5,6 +5,7 @@ import type { Environment } from "../../base/environment.ts";
 import { TrubaError, asError } from "../../base/errors.ts";
 import type { Build } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
+import { nodeStoppedText } from "../../base/routine-warnings.ts";
 import type { DatabaseState, KnownNode, MemoryReport } from "../../cluster/cluster-view.ts";
 import type { DatabaseLog } from "../../log/database/database-log.ts";
 import { DatabaseLogs } from "../../log/database/database-logs.ts";
@@ -161,7 +162,7 @@ export class DatabaseEngine {
   async stop(): Promise<void> {
     const { database, clock, identity, finishMaxMs = Infinity } = this.#opened;
     await finishUploads(this.#checkpoints, { nodes: this.nodes, clock, maxMs: finishMaxMs });
-    const end = (): void => this.fail(new Error("the node has stopped"));
+    const end = (): void => this.fail(new Error(nodeStoppedText));
     const deadline = clock.after(limits.peerSilenceMaxMs, end, true);
     await Promise.all(this.#checkpoints.map((checkpoints) => checkpoints.stop()));
     if (this.#logs.trouble === undefined) await database.leave(identity.nodeId).catch(() => {});

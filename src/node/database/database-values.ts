@@ -11,6 +11,7 @@ import { checksum } from "../../base/checksum.ts";
 import { TrubaError, errorText } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { Logger } from "../../base/logger.ts";
+import { nodeStoppedText } from "../../base/routine-warnings.ts";
 import { type Clock, delay, nextTurn } from "../../base/time/clock.ts";
 import type { LogDatabase } from "../../log/database/log-database.ts";
 import type { DatabaseLog } from "../../log/database/database-log.ts";
@@ -51,7 +52,7 @@ class LogValues {
 
 const noBytes = Buffer.alloc(0);
 const damagedText = "a value in the database is damaged";
-const stopped = { outage: "the node has stopped" };
+const stopped = { outage: nodeStoppedText };
 
 export class DatabaseValues implements ValueStorage {
   readonly #parts: DatabaseValuesParts;

@@ -13,6 +13,7 @@ import type { AwaitedRun } from "../../machines/workflows/run-reads.ts";
 import type { Partition } from "../../partition/partition.ts";
 import { outputSubject, subjectOfRun } from "../../partition/watchers.ts";
 import { type WorkSource, missingIn } from "../../partition/work-view.ts";
+import { queueDeletedText } from "../../protocol/matched-texts.ts";
 import type { SessionInfo } from "../../protocol/results/session-results.ts";
 import {
   type AnyRequest,
@@ -147,7 +148,7 @@ export const queries = {
       read({ stack }) {
         number ??= stack.queues.numberOf(queue);
         if (stack.queues.numberOf(queue) !== number)
-          throw new TrubaError("NOQUEUE", `queue ${JSON.stringify(queue)} was deleted`);
+          throw new TrubaError("NOQUEUE", queueDeletedText(queue));
         const page = stack.queues.read("queue.events", request);
         request = { ...request, after: page.last };
         return { page, number };

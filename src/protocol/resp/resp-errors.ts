@@ -16,3 +16,11 @@ export function expectedBulkError(byte: number): string {
   const got = printable ? String.fromCharCode(byte) : `\\x${byte.toString(16).padStart(2, "0")}`;
   return `Protocol error: expected '$', got '${got}'`;
 }
+
+/** Returns a client's error for a reply that is not RESP. */
+export function unknownTypeError(quotedByte: string): string {
+  return `unknown type byte: no reply starts with ${quotedByte}`;
+}
+
+/** Matches the {@link unknownTypeError} for the reply of an HTTP server. */
+export const httpReplyError = /no reply starts with "H"/;

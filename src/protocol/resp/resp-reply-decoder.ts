@@ -7,6 +7,7 @@
 import { asBuffer } from "../../base/bytes.ts";
 import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
+import { unknownTypeError } from "./resp-errors.ts";
 import { RespAggregate, RespError, type RespReply } from "./resp-reply.ts";
 
 /**
@@ -208,7 +209,7 @@ export class RespReplyDecoder {
       case "|":
         return this.#openAggregate("attribute", line);
       default:
-        return this.#fail(`unknown type byte: no reply starts with ${shown(type)}`);
+        return this.#fail(unknownTypeError(shown(type)));
     }
   }
 

@@ -10,6 +10,7 @@
  */
 import type { IncomingHttpHeaders } from "node:http";
 import { isIP } from "node:net";
+import { unlistedHostText, unlistedOriginText } from "../../protocol/matched-texts.ts";
 import { type Access, type Grant, allows, isLoopback } from "../access.ts";
 import { Refusal } from "./problem.ts";
 import type { RouteRole } from "./route.ts";
@@ -38,10 +39,7 @@ export class HttpAccessPolicy {
   checkHost({ host }: IncomingHttpHeaders): void {
     if (!this.#parts.listensOnLoopback || host === undefined) return;
     if (this.#isOwnHost(host)) return;
-    throw new Refusal(
-      "BADORIGIN",
-      `the host is ${JSON.stringify(host)}; this node listens on loopback and accepts only localhost, IP addresses, its advertised host and the hosts in http-origins (set --http-origins if it is behind a proxy)`,
-    );
+    throw new Refusal("BADORIGIN", unlistedHostText(host));
   }
 
   /** Whether pages of any origin may use the exercise routes. */
@@ -58,10 +56,7 @@ export class HttpAccessPolicy {
       throw new Refusal("BADORIGIN", "cross-origin pages may not embed or link to this URL");
     }
     if (this.allowsOrigin(origin) || this.#isOwnOrigin(origin, headers.host, secure)) return;
-    throw new Refusal(
-      "BADORIGIN",
-      `the origin ${JSON.stringify(origin)} is not allowed by the configuration (http-origins)`,
-    );
+    throw new Refusal("BADORIGIN", unlistedOriginText(origin));
   }
 
   /** Whether the origin is configured, or the route is an exercise route open to all. */

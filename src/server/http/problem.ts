@@ -2,6 +2,7 @@
 import { type ErrorCode, TrubaError, errorTable } from "../../base/errors.ts";
 import type { Rejection } from "../../documents/vocabulary.ts";
 import type { Json } from "../../base/json.ts";
+import { creationAdvice, noWorkflowTextForHttp } from "../../protocol/matched-texts.ts";
 
 export const problemMediaType = "application/problem+json";
 
@@ -73,11 +74,8 @@ export function problemOf(error: TrubaError): Problem {
 
 /** The message with the remedy in HTTP's terms. The state machines name that of RESP. */
 function detailOf({ code, message }: TrubaError): string {
-  if (code === "NOQUEUE") return `${message}; create it with PUT /v1/queues/NAME`;
-  if (code !== "NOWORKFLOW") return message;
-  return message
-    .replace(/add CREATE$/, 'add "create": true')
-    .replace(/send WORKFLOW\.DEFINE$/, "send POST /v1/workflow.define");
+  if (code === "NOQUEUE") return message + creationAdvice("PUT /v1/queues/NAME");
+  return code === "NOWORKFLOW" ? noWorkflowTextForHttp(message) : message;
 }
 
 /** The headers that belong to the problem. Retry-After has whole seconds (RFC 9110 §10.2.3). */

@@ -13,6 +13,7 @@ import {
   type Network,
   isFromThisMachine,
 } from "../../base/network/network.ts";
+import { tlsRequiredText } from "../../protocol/matched-texts.ts";
 import { type ClientProtocol, authLineBytes, protocolOf } from "../../protocol/resp/first-bytes.ts";
 import type { ClientConnection } from "./client-connection.ts";
 import type { CommandIndex } from "./command-index.ts";
@@ -231,7 +232,7 @@ export class ClientPort {
     const open =
       socket.encrypted || protocol === "tls" || isFromThisMachine(connection.remote.host);
     if (this.#encryption !== undefined && !open) {
-      this.#refuse(connection, "NOTSUPPORTED this node requires TLS for remote connections");
+      this.#refuse(connection, `NOTSUPPORTED ${tlsRequiredText}`);
       return;
     }
     if (this.#surplus.has(socket) && protocol !== "peer" && protocol !== "tls") {

@@ -26,6 +26,7 @@ import {
 } from "../../machines/outcome.ts";
 import { isWritten, recordKey } from "../../machines/records/record-request.ts";
 import { replicasWaitMs } from "../../protocol/heartbeat.ts";
+import { withRetryAfter } from "../../protocol/resp/error-details.ts";
 import { LineDecoder } from "../../protocol/resp/line-decoder.ts";
 import { LineRequest } from "../../protocol/resp/line-request.ts";
 import { byteText } from "../../protocol/resp/resp-writer.ts";
@@ -61,8 +62,7 @@ export class LineConnection extends ClientConnection {
 
   writeError({ text, retryAfterMs }: ErrorOutcome): void {
     this.context.counters.errorsAnswered++;
-    const retry = retryAfterMs === undefined ? "" : `; retry after ${retryAfterMs} ms`;
-    this.reply.line(`Error: ${text}${retry}`);
+    this.reply.line(`Error: ${withRetryAfter(text, retryAfterMs)}`);
   }
 
   protected takeNext(): boolean {

@@ -4,6 +4,8 @@ import { limits } from "../../base/limits.ts";
 import { addressText } from "../../base/network/addresses.ts";
 import { type ErrorOutcome, done, errorOutcome, outcomeOf } from "../../machines/outcome.ts";
 import type { Owner } from "../../machines/owner.ts";
+import { creationAdvice } from "../../protocol/matched-texts.ts";
+import { withRetryAfter } from "../../protocol/resp/error-details.ts";
 import { RespDecoder } from "../../protocol/resp/resp-decoder.ts";
 import { RespWriter } from "../../protocol/resp/resp-writer.ts";
 import type { Call } from "./call.ts";
@@ -97,10 +99,9 @@ export class RespConnection extends ClientConnection implements RespClient {
   }
 
   writeError({ code, text, retryAfterMs }: ErrorOutcome): void {
-    const hint = code === "NOQUEUE" ? "; create it with QUEUE.CREATE" : "";
-    const retry = retryAfterMs === undefined ? "" : `; retry after ${retryAfterMs} ms`;
+    const hint = code === "NOQUEUE" ? creationAdvice("QUEUE.CREATE") : "";
     this.context.counters.errorsAnswered++;
-    this.reply.error(code, text + hint + retry);
+    this.reply.error(code, withRetryAfter(text + hint, retryAfterMs));
   }
 
   answer(write: WriteReply): void {

@@ -10,6 +10,7 @@ import {
   errorOf,
   errorOutcome,
 } from "../../machines/outcome.ts";
+import { groupRefusalLine } from "../../protocol/resp/error-details.ts";
 import { partitionOfSlot, slotOf } from "../../slots/slots.ts";
 import { tagOfKey, tagOfRecordKey } from "../../slots/tags.ts";
 import { type Call, CopiedCall, textOf } from "./call.ts";
@@ -138,7 +139,9 @@ export class Transaction implements AtomicOperations {
     if (index < end) return reply.nullArray();
     const commands = this.#queued.filter(({ command }) => command !== undefined);
     const failed = commands.findIndex(({ operations }) => (end += operations) > index);
-    this.#client.writeError(errorOutcome("EXECABORT", `${code} ${failed} ${text}`));
+    this.#client.writeError(
+      errorOutcome("EXECABORT", groupRefusalLine({ code, index: failed, text })),
+    );
   }
 
   #placeAt(slot: number, tag: string | undefined): ErrorOutcome | undefined {

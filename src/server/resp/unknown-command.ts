@@ -1,5 +1,6 @@
 /** Redis commands that Truba lacks. Error messages and docs/guides/from-redis.md use this table. */
 import { type ErrorOutcome, errorOutcome } from "../../machines/outcome.ts";
+import { unknownCommandText } from "../../protocol/matched-texts.ts";
 import { type Call, isWord, quoted } from "./call.ts";
 
 /** Space-separated command names, and what to use instead. */
@@ -55,9 +56,8 @@ export const substitutes: readonly (readonly [names: string, advice: string])[] 
   ["SHUTDOWN", "send SIGTERM to the process"],
 ];
 
-/** The error starts with Redis' wording, which clients check for. */
 export function unknownCommand(call: Call): ErrorOutcome {
   const row = substitutes.find(([names]) => names.split(" ").some((name) => isWord(call, 0, name)));
   const advice = row === undefined ? "" : `; ${row[1]}`;
-  return errorOutcome("ERR", `unknown command ${quoted(call, 0)}${advice}`);
+  return errorOutcome("ERR", unknownCommandText(quoted(call, 0)) + advice);
 }

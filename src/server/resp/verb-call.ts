@@ -5,6 +5,7 @@
 import { assert } from "../../base/assert.ts";
 import { type ErrorCode, TrubaError } from "../../base/errors.ts";
 import { isDryRunOption } from "../../protocol/dry-run-option.ts";
+import { unknownOptionText } from "../../protocol/matched-texts.ts";
 import { timeMsOf } from "../../protocol/moment.ts";
 import type { VerbField } from "../../protocol/verbs/verb-facts.ts";
 import { type Call, bytesOf, integerOf, isWord, quoted, textOf } from "./call.ts";
@@ -110,7 +111,7 @@ export class VerbParser {
     const known = words === "" ? "it has none" : `it has ${words}`;
     const isDryRun = this.#name === "WORKFLOW.RETRY" && isDryRunOption(textOf(call, at));
     const hint = isDryRun ? "send WORKFLOW.DRYRUN with the same arguments" : known;
-    return new TrubaError("ERR", `${this.#name} has no option ${quoted(call, at)}; ${hint}`);
+    return new TrubaError("ERR", `${unknownOptionText(this.#name, quoted(call, at))}; ${hint}`);
   }
 
   /** Reads a count followed by that many payloads. Returns the next index. */

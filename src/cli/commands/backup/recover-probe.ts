@@ -7,6 +7,7 @@ import { addressText } from "../../../base/network/addresses.ts";
 import { closedInHandshake } from "../../../client/resp/resp-link.ts";
 import { unknownClusterId } from "../../../node/backup/salvaged-identity.ts";
 import type { StoredIdentity } from "../../../node/identity.ts";
+import { saysTlsRequired } from "../../../protocol/matched-texts.ts";
 import { CommandFailure } from "../../command-failure.ts";
 import { cellText } from "../../output.ts";
 import { clientOptionsOf, refusalText } from "../../connection-options.ts";
@@ -86,7 +87,7 @@ export async function stateAt(flags: NodeFlags, clusterId: string): Promise<OldM
  */
 function doubtOf({ code, message, cause }: TrubaError, flags: NodeFlags): string | undefined {
   if (accessErrorCodes.includes(code)) {
-    const hint = message.includes("TLS") ? "\nAdd --tls, or --ca FILE" : "";
+    const hint = saysTlsRequired(message) ? "\nAdd --tls, or --ca FILE" : "";
     return `${code} ${refusalText(code, message)}${hint}`;
   }
   if (cause !== undefined) {

@@ -8,6 +8,7 @@ import { type ErrorOutcome, errorOf, outcomeOf } from "../../../machines/outcome
 import { detached } from "../../../machines/owner.ts";
 import { documentVerbNames, documentVerbs } from "../../../protocol/verbs/document-verbs.ts";
 import type { Rejection } from "../../../protocol/documents.ts";
+import { rejectionLine } from "../../../protocol/resp/error-details.ts";
 import type { DocumentVerb } from "../../../protocol/verbs/requests.ts";
 import type { VerbFacts, VerbField } from "../../../protocol/verbs/verb-facts.ts";
 import type { Command, ControlCommand, PlainCommand } from "../command.ts";
@@ -55,11 +56,7 @@ function documentFailure(error: unknown): ErrorOutcome {
   const failed = outcomeOf(error);
   const cause: unknown = error instanceof TrubaError ? error.cause : undefined;
   if (failed.code !== "PATCHFAILED" || typeof cause !== "object" || cause === null) return failed;
-  const { operation, op, reason, path } = cause as Rejection;
-  return {
-    ...failed,
-    text: `${operation} ${op} ${reason} ${JSON.stringify(path)} ${failed.text}`,
-  };
+  return { ...failed, text: rejectionLine(cause as Rejection, failed.text) };
 }
 
 const watchFields: readonly VerbField[] = [
