@@ -6,7 +6,9 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { runAdvice, advisesTrubaCommand } from "../src/base/advised-commands.ts";
 import { sharedSocketPath, namesSharedSocket } from "../src/base/ownership/owner-files.ts";
+import { logsUnreachablePeer, unreachablePeerText } from "../src/base/routine-warnings.ts";
 import { readyLine, urlInReadyLine } from "../src/cli/commands/ready-line.ts";
+import { createLogger } from "../src/cli/log.ts";
 import {
   emptyAnswer,
   readEmptyAnswer,
@@ -214,6 +216,15 @@ suite("texts that only this version reads", () => {
     assert.equal(conflictingOption(directoryConflictText("name", values)), "name");
     assert.equal(conflictingOption(clusterConflictText("clusterName", values)), "clusterName");
     assert.equal(conflictingOption("that name is taken"), undefined);
+  });
+
+  test("the warning about an unreachable peer is recognized with the peer's name", () => {
+    const text = unreachablePeerText("node-2");
+    const lines: string[] = [];
+    const logger = createLogger("warn", { write: (line) => void lines.push(line) });
+    logger.warn({}, text);
+    logger.warn({ why: text }, "a backup failed");
+    assert.deepEqual(lines.map(logsUnreachablePeer), [true, false]);
   });
 
   test("the errors that decide on a hint are recognized", () => {

@@ -16,3 +16,13 @@ export function isRoutine(fields: { code?: unknown; error?: unknown }, message: 
   if (fields.code === "SHUTTINGDOWN" || fields.code === "STOPPED") return true;
   return fields.error === nodeStoppedText || Object.values(routineWarnings).includes(message);
 }
+
+/** This warning is routine only while the nodes stop together. */
+export function unreachablePeerText(name: string): string {
+  return `cannot reach ${name}`;
+}
+
+/** Whether a line of a JSON log has the {@link unreachablePeerText}. */
+export function logsUnreachablePeer(line: string): boolean {
+  return line.includes('"message":"cannot reach ');
+}

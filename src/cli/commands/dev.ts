@@ -11,6 +11,7 @@ import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { shellWord } from "../../base/shell-word.ts";
 import { must } from "../../base/assert.ts";
+import { logsUnreachablePeer } from "../../base/routine-warnings.ts";
 import { shown } from "../../base/shown-value.ts";
 import { badUsage, CommandFailure } from "../command-failure.ts";
 import { tableText } from "../output.ts";
@@ -159,7 +160,7 @@ function start(node: DevNode, detached: boolean): RunningNode {
   );
   createInterface(child.stderr).on("line", (line) => {
     // Nodes that stop together report each other as unreachable, which is only noise.
-    if (child.killed && line.includes('"cannot reach a peer"')) return;
+    if (child.killed && logsUnreachablePeer(line)) return;
     process.stderr.write(`${node.name} | ${line}\n`);
   });
   const ready = new Promise<string | undefined>((resolve) => {

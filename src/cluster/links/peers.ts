@@ -14,6 +14,7 @@ import { limits } from "../../base/limits.ts";
 import type { Address, Connection, ConnectionEvents } from "../../base/network/network.ts";
 import { randomBelow } from "../../base/random.ts";
 import { addressText } from "../../base/network/addresses.ts";
+import { unreachablePeerText } from "../../base/routine-warnings.ts";
 import {
   type Credentials,
   checkHello,
@@ -233,7 +234,7 @@ export class Peers {
     if (why !== attempts.lastLogged && this.#isOpen)
       logger.warn(
         { address: addressText(target.address), why },
-        `cannot reach ${this.#nameOf(target.node)}`,
+        unreachablePeerText(this.#nameOf(target.node)),
       );
     attempts.lastLogged = why;
     if (error instanceof PeerRefusal) this.#events.refused(error, target.address);
