@@ -55,7 +55,9 @@ export const placeNames: NamesOf<SessionPlace> = { tag: true, detached: true };
 const newNames: NamesOf<NewSessionOptions> = { ...placeNames, ...writeNames };
 
 /** Options of `start`. */
-export interface StartOptions extends Pick<NewSessionOptions, "tag"> {
+export interface StartOptions {
+  /** Puts the session on the partition of this `{tag}`. 1 to 64 bytes, without braces. */
+  readonly tag?: string;
   /** The delay before the handler receives the session. Default 0. */
   readonly after?: Duration;
 }

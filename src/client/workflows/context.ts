@@ -1,10 +1,10 @@
 /** The API that workflow code sees. */
 import type { Json } from "../../base/json.ts";
+import type { Int64 } from "../../protocol/verbs/field.ts";
 import type { BackoffOptions } from "../backoff.ts";
 import type { QueueDefinition, RawIn } from "../definitions.ts";
 import type { Duration } from "../duration.ts";
 import type { Group, Synchronous } from "../group.ts";
-import type { TaskOptions } from "../queues/queue-options.ts";
 import type {
   EventTypes,
   ValueArguments,
@@ -74,10 +74,17 @@ export interface ChildOptions<Result> {
 }
 
 /** Options of `ctx.task`. */
-export interface TaskCallOptions<Result> extends Pick<
-  TaskOptions,
-  "priority" | "group" | "delay" | "at" | "expiry"
-> {
+export interface TaskCallOptions<Result> {
+  /** The task's priority. Default 0. */
+  readonly priority?: Int64;
+  /** A group's tasks are delivered in order, one at a time. */
+  readonly group?: string;
+  /** How long to wait before the task can be delivered. */
+  readonly delay?: Duration;
+  /** A time instead of `delay`: a Date, RFC 3339 text or milliseconds since 1970. */
+  readonly at?: Date | string | number;
+  /** The task is dropped after this time, unless a consumer holds it then. */
+  readonly expiry?: Duration;
   /** Compensates for the finished task. It runs as a step of the run. */
   readonly undo?: (result: Result, step: StepContext) => unknown;
   /** How long a stop waits for a handler that ignores its signal. Default: as for a step. */

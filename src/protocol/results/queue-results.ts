@@ -121,18 +121,6 @@ interface TaskFields {
   readonly endedAtMs?: number;
 }
 
-/** What is known only while a task can be listed. */
-interface ListedFields {
-  /** Its priority; 0 in a queue without priorities. */
-  readonly priority: Int64;
-  /** When it was pushed, in ms since 1970. */
-  readonly pushedAtMs: number;
-  /** When its delay or lease ends, in ms since 1970; 0 if it has neither. */
-  readonly dueAtMs: number;
-  /** When it expires, in ms since 1970; 0 if it never does. */
-  readonly expiresAtMs: number;
-}
-
 interface PreviewFields {
   /** The size of the whole value. Only in a preview. */
   readonly payloadBytes?: number;
@@ -147,14 +135,30 @@ interface EndFields {
   readonly to?: string;
 }
 
-export interface FoundTaskFields extends TaskFields, ListedFields, PreviewFields {
+export interface FoundTaskFields extends TaskFields, PreviewFields {
+  /** Its priority; 0 in a queue without priorities. */
+  readonly priority: Int64;
+  /** When it was pushed, in ms since 1970. */
+  readonly pushedAtMs: number;
+  /** When its delay or lease ends, in ms since 1970; 0 if it has neither. */
+  readonly dueAtMs: number;
+  /** When it expires, in ms since 1970; 0 if it never does. */
+  readonly expiresAtMs: number;
   /** The task's state. Done tasks are kept only with `keepValues`. */
   readonly state: TaskState | "done";
   /** Why the task's values cannot be read from disk, if that is so. */
   readonly damaged?: string;
 }
 
-export interface TaskStatusFields extends TaskFields, Partial<ListedFields>, EndFields {
+export interface TaskStatusFields extends TaskFields, EndFields {
+  /** Its priority; 0 in a queue without priorities. */
+  readonly priority?: Int64;
+  /** When it was pushed, in ms since 1970. */
+  readonly pushedAtMs?: number;
+  /** When its delay or lease ends, in ms since 1970; 0 if it has neither. */
+  readonly dueAtMs?: number;
+  /** When it expires, in ms since 1970; 0 if it never does. */
+  readonly expiresAtMs?: number;
   /** The task's state, or how it ended. */
   readonly state: TaskState | "done" | "cancelled" | "expired" | "moved";
 }
