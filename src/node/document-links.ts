@@ -29,7 +29,7 @@ export function documentLinks(
     removed: () => node.cluster.removedSources,
     dialer: dialers.members,
     members: () =>
-      node.database?.documentRefusal === undefined ? otherMembers(node, dialers.usesTls) : [],
+      node.engine.documentRefusal === undefined ? otherMembers(node, dialers.usesTls) : [],
   };
   const links = new Links({
     exchange: node.documents,

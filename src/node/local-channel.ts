@@ -45,7 +45,7 @@ export interface LocalNode extends PlacingNode {
   readonly requests: Requests;
   readonly documents: DocumentService;
   readonly failure: Error | undefined;
-  abandonDatabase(): void;
+  readonly engine: { disconnect(): void };
 }
 
 type Ending = Pick<SubscriptionSink<never>, "ended">;
@@ -258,7 +258,7 @@ export class LocalChannel implements Channel {
   }
 
   giveUp(): void {
-    this.#node.abandonDatabase();
+    this.#node.engine.disconnect();
   }
 
   /** After an emergency stop: ends all that waits for the node, and all held work, with its cause. */

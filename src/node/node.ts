@@ -43,6 +43,8 @@ import { Backups } from "./backup/online-backup.ts";
 import { CheckpointRounds } from "./checkpoint-rounds.ts";
 import { type Condition, NodeCondition } from "./condition.ts";
 import { withDamageRemedy } from "./damage-remedy.ts";
+import type { Engine } from "./engine.ts";
+import { RaftEngine } from "./raft-engine.ts";
 import { Replicas, ReplicaDamage } from "./replicas.ts";
 import { type Identity, levelOfFormat } from "./identity.ts";
 import { LogWatch } from "./log-watch.ts";
@@ -89,7 +91,8 @@ export class Node {
   readonly cluster: ClusterView;
   /** The links to the other nodes. The server that owns the client port starts them. */
   readonly peers: Cluster;
-  /** `undefined` unless the log is in a database. */
+  readonly engine: Engine;
+  /** The engine if the log is in a database, for the features that only a database has. */
   readonly database: DatabaseEngine | undefined;
   /** The database's inbox, if there is a database. */
   readonly inbox: DatabaseInbox | undefined;
@@ -100,8 +103,6 @@ export class Node {
   readonly workers: WorkerLists;
   readonly #environment: Environment;
   readonly #directory: OpenedDirectory;
-  /** Whether other nodes also have replicas. */
-  #replicated: boolean;
   readonly #logs: RaftLogs;
   readonly #replicas: Replicas;
   readonly #turns: TurnLoop;
@@ -122,7 +123,6 @@ export class Node {
     const plans = [...directory.plans];
     this.#environment = environment;
     this.#directory = directory;
-    this.#replicated = (directory.identity.membership ?? database) !== undefined;
     this.identity = directory.identity;
     this.build = ownBuild(options);
     this.keepsLevel =
@@ -146,8 +146,9 @@ export class Node {
     const logClock = new LogClock(clock, this.identity.membership !== undefined);
     this.peers = this.#makePeers(options.cluster ?? closedCluster(environment), logClock);
     this.database = this.#makeDatabase(logClock);
+    this.engine = this.database ?? new RaftEngine(environment.files, directory, this.peers);
     this.values = this.#makeValues(clock, options);
-    this.cluster = this.database?.nodes ?? this.peers.view;
+    this.cluster = this.engine.view;
     const wake = (): void => this.#turns.schedule.wake();
     const guest = (): Documents | undefined => this.#documents;
     this.#logs = new RaftLogs({
@@ -189,13 +190,9 @@ export class Node {
           dataBytes: () => this.memory.dataBytes,
         }),
         targetLevel: () => this.cluster.level,
-        nameOf: (id) => {
-          // The cluster's view needs open replicas, but the log is already applied at the start.
-          const known = this.database?.nodes.nodes() ?? this.identity.membership?.roster.members;
-          return known?.find(({ node }) => node === id)?.name ?? String(id);
-        },
+        nameOf: (id) => this.engine.nameOf(id) ?? String(id),
         referenceMinBytes: (current) => options.values?.minBytes ?? this.#defaultMinBytes(current),
-        watch: this.database?.nodes ?? this.peers,
+        watch: this.engine.watch,
         idRoom,
         wake,
         onNotice: (partition, owner, notice) => this.routing.notice(partition, owner, notice),
@@ -206,7 +203,7 @@ export class Node {
       },
     });
     this.#turns = new TurnLoop({
-      database: this.database,
+      engine: this.engine,
       clock,
       logs: this.#logs,
       wal,
@@ -216,7 +213,7 @@ export class Node {
       guest,
     });
     const replicas = this.#replicas;
-    const isAlone = (): boolean => !this.#replicated;
+    const isAlone = (): boolean => this.engine.isAlone;
     this.#rounds = new CheckpointRounds({ replicas, wal, clock, logger, wake, isAlone, guest });
     this.#workingSpace = new WorkingSpace({
       wal,
@@ -390,7 +387,7 @@ export class Node {
   /** Rejects new data while disk space is low, and all writes once the log cannot grow. */
   setDiskSpace(space: DiskSpace): void {
     // A member needs the end of its log to remove its replicas.
-    const isMember = this.#replicated && this.database === undefined;
+    const { isMember } = this.engine;
     const isLogFull = isMember && space.isLogAtEnd === true && this.wal.entryRoomBytes <= 0;
     this.#condition.setDiskSpace(isLogFull ? { ...space, level: "none" } : space);
     this.#rounds.isDiskFull = this.#condition.diskFull;
@@ -398,16 +395,8 @@ export class Node {
     this.#turns.wake();
   }
 
-  /**
-   * Before a stop: disconnects from a database that does not respond, so that no stage of the stop
-   * waits for it. Does nothing if the node has its own log.
-   */
-  abandonDatabase(): void {
-    this.database?.fail(new Error(nodeStoppedText));
-  }
-
   get #canCommit(): boolean {
-    return this.#failure === undefined && this.database?.hasFailed !== true;
+    return this.#failure === undefined && this.engine.connection !== "closed";
   }
 
   /** Stops delivering work, and gives workers up to `graceMs` to settle the work that they hold. */
@@ -423,8 +412,7 @@ export class Node {
     while (this.#canCommit && (await owners.holdsAnyWork(over.signal)));
     timer.cancel();
     // The later stages of the stop would each wait for an absent database again.
-    if (over.signal.aborted && this.database?.nodes.isDatabaseSilent === true)
-      this.abandonDatabase();
+    if (over.signal.aborted && this.engine.connection === "silent") this.engine.disconnect();
   }
 
   /** Rejects new operations, waits for those in flight, and releases the work that clients hold. */
@@ -442,13 +430,13 @@ export class Node {
     };
     // Without a majority nothing commits, so limit the wait and let `stop` fail what remains. A
     // shutdown drains twice, and both calls share one deadline.
-    const maxMs = this.#replicated ? limits.peerSilenceMaxMs : Infinity;
+    const maxMs = this.engine.isAlone ? Infinity : limits.peerSilenceMaxMs;
     const endMs = (this.#drainEndMs ??= clock.monotonicMs() + maxMs);
     while (this.#canCommit && !isIdle() && clock.monotonicMs() < endMs) {
       // A write that is waiting for disk space may never finish, so leave it for `stop` to fail.
       if (this.wal.statistics.waits && this.#logs.busy) return;
       this.#turns.wake();
-      if (this.#logs.busy || this.#replicated || isReading()) await delay(clock, 1);
+      if (this.#logs.busy || !this.engine.isAlone || isReading()) await delay(clock, 1);
       else await nextTurn(clock);
     }
   }
@@ -467,7 +455,7 @@ export class Node {
     try {
       const documents = this.#documents?.stopCheckpoints();
       await Promise.all([documents, this.#rounds.stop(), this.values.files.stop()]);
-      await this.database?.stop();
+      await this.engine.stop();
       // A backup may be writing checkpoints outside of a round.
       for (const { checkpointer } of this.partitions) checkpointer.stop();
       await this.backups.stop();
@@ -566,7 +554,7 @@ export class Node {
     this.#environment.logger.error({ error: errorText(error) }, why);
     this.#condition.stop();
     this.#logs.fail(error);
-    this.database?.fail(error);
+    this.engine.disconnect(error);
     this.#environment.clock.soon(() => this.peers.stop());
     for (const partition of this.partitions) partition.end("fail");
     this.routing.stop();
@@ -600,10 +588,7 @@ export class Node {
   #makePeers(options: ClusterOptions, logClock: LogClock): Cluster {
     return new Cluster(this.#environment, options, {
       node: this,
-      joined: () => {
-        this.#replicated = true;
-        this.#turns.beginTicks();
-      },
+      joined: () => this.#turns.beginTicks(),
       expects: (nodes) => this.#condition.setExpectedNodes(nodes),
       refuse: (shortages) => {
         this.#condition.setShortages(shortages);
@@ -630,7 +615,7 @@ export class Node {
       directory: peers.directory,
       kinds: options.kinds,
       deadAfterMs: options.cluster?.deadAfterMs ?? limits.deadAfterMs,
-      isAlone: () => !this.#replicated,
+      isAlone: () => this.engine.isAlone,
       level: () => this.cluster.level,
       wake: () => this.#turns.schedule.wake(),
       notice: (owner, notice) => this.requests.owners.deliverNotice(owner, notice),
@@ -664,11 +649,8 @@ export class Node {
     return new ValueStore({ clock, files, database: this.database?.values, cacheBytes });
   }
 
-  /** In files that are in memory, values would only escape the memory limit. */
   #defaultMinBytes(current: number): number {
-    const canKeep =
-      this.database?.values.isUsable ?? !(this.#environment.files instanceof MemoryFileSystem);
-    return canKeep && current === Infinity ? limits.referenceMinBytes : current;
+    return this.engine.canKeepValues && current === Infinity ? limits.referenceMinBytes : current;
   }
 
   #makeMemoryLimit(clock: Environment["clock"], options: NodeOptions["memory"]): MemoryLimit {
@@ -711,8 +693,7 @@ export class Node {
   #refuseDocuments(): void {
     const { refusal } = this.#condition;
     if (this.#documents === undefined) return;
-    this.#documents.refusal =
-      this.database?.documentRefusal ?? (refusal && errorOf(refusal.outcome));
+    this.#documents.refusal = this.engine.documentRefusal ?? (refusal && errorOf(refusal.outcome));
   }
 
   async #start(): Promise<void> {
@@ -723,7 +704,7 @@ export class Node {
     this.#directory.disk.logDamage();
     this.values.files.start();
     this.#logs.start();
-    if (!this.#replicated) await this.#lead();
+    if (this.engine.isAlone) await this.#lead();
     const wake = (): void => this.#turns.wake();
     this.#documents = await openDocuments(this.#environment, this.#directory, wake);
     const { membership, expected } = this.identity;
@@ -733,12 +714,8 @@ export class Node {
     this.routing.tick(0);
     // This must precede the first turn, and therefore the first checkpoint.
     await this.#directory.disk.removeLeftovers();
-    this.#turns.begin(this.#replicated && this.database === undefined);
-    await this.database?.serving().catch(async (error: unknown) => {
-      this.fail(asError(error));
-      await this.#replicas.settled();
-      throw error;
-    });
+    this.#turns.begin();
+    await this.engine.start();
     this.memory.tick();
     this.storeLevel();
     const rows = this.partitions.reduce((sum, partition) => sum + partition.state.rows, 0);

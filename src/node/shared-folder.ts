@@ -102,9 +102,9 @@ export class SharedFolder {
     void this.#track(this.#release().then(wait, wait));
   }
 
-  /** See {@link Node.abandonDatabase}. */
+  /** Before a stop: disconnects from a database that does not respond. See `Engine.disconnect`. */
   abandonDatabase(): void {
-    this.#ownership?.node.abandonDatabase();
+    this.#ownership?.node.engine.disconnect();
   }
 
   async close(): Promise<void> {

@@ -14,6 +14,7 @@ import type { PipelineLoad } from "../partition/batch-builder.ts";
 import { logClockTickMs } from "../partition/log-clock.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { Wal } from "../wal/wal.ts";
+import type { Engine } from "./engine.ts";
 import type { Replicas } from "./replicas.ts";
 import { TurnSchedule } from "./turn-schedule.ts";
 
@@ -42,19 +43,12 @@ export interface TurnParticipant {
   confirm(): void;
 }
 
-/** The engine for a log in a database. With it, the write-ahead log holds only documents. */
-interface TurningDatabase {
-  readonly busy: boolean;
-  flush(): void;
-  look(): void;
-}
-
 const checkEveryMs = logClockTickMs;
 
 export class TurnLoop {
   readonly #clock: Clock;
   readonly #logs: RaftLogs;
-  readonly #database: TurningDatabase | undefined;
+  readonly #engine: Engine;
   readonly #wal: Wal;
   readonly #replicas: Replicas;
   readonly #load: PipelineLoad;
@@ -78,7 +72,7 @@ export class TurnLoop {
   constructor(parts: {
     clock: Clock;
     logs: RaftLogs;
-    database?: TurningDatabase | undefined;
+    engine: Engine;
     wal: Wal;
     replicas: Replicas;
     load: PipelineLoad;
@@ -88,7 +82,7 @@ export class TurnLoop {
   }) {
     this.#clock = parts.clock;
     this.#logs = parts.logs;
-    this.#database = parts.database;
+    this.#engine = parts.engine;
     this.#wal = parts.wal;
     this.#replicas = parts.replicas;
     this.#load = parts.load;
@@ -97,16 +91,15 @@ export class TurnLoop {
     this.schedule = new TurnSchedule({
       clock: parts.clock,
       turn: () => this.#turn(),
-      gathered: () => (this.#sealsNow ? this.#load.operations : 0),
+      gathered: () => (this.#engine.defersTurns && this.#sealsNow ? this.#load.operations : 0),
     });
   }
 
-  /** `ticking` is true if the Raft groups have other replicas and therefore need ticks. */
-  begin(ticking: boolean): void {
+  begin(): void {
     this.schedule.isScheduled = false;
     this.wake();
     this.#everySecond();
-    if (ticking) this.beginTicks();
+    if (this.#engine.isMember) this.beginTicks();
   }
 
   /** Starts the Raft ticks. Called once the groups have other replicas. */
@@ -124,10 +117,6 @@ export class TurnLoop {
     this.schedule.wake();
   }
 
-  get #hasOthers(): boolean {
-    return this.#isTicking || this.#database !== undefined;
-  }
-
   /**
    * A leader keeps only one round of batches in flight, so that more operations share its three
    * syncs. Each tick lets another round through, so that a stuck partition does not block the
@@ -137,9 +126,9 @@ export class TurnLoop {
     return this.#mayHold && this.#replicas.partitions.some(({ isCommitting }) => isCommitting);
   }
 
-  /** Whether a turn would pass the buffered operations to the local log. */
+  /** Whether a turn would pass the buffered operations to the log. */
   get #sealsNow(): boolean {
-    return this.#database === undefined && !this.#logs.busy && !this.#holdsBatches;
+    return !this.#engine.busy && !this.#holdsBatches;
   }
 
   #turn(): void {
@@ -148,7 +137,7 @@ export class TurnLoop {
     const guest = this.#guest();
     try {
       const holds = this.#holdsBatches;
-      if (!holds && !(this.#database ?? this.#logs).busy) {
+      if (!holds && !this.#engine.busy) {
         for (const partition of partitions) {
           if (!partition.gathered) continue;
           partition.waiters.popBeforeSeal();
@@ -157,7 +146,7 @@ export class TurnLoop {
         this.#mayHold = this.#isTicking;
       }
       if (!this.#logs.busy && guest?.gathered === true) guest.seal();
-      this.#database?.flush();
+      this.#engine.flush();
       if (this.#logs.ready) {
         // Entries that a fast disk commits within this call are applied below, in this turn.
         const { isScheduled: asked } = this.schedule;
@@ -212,9 +201,9 @@ export class TurnLoop {
       for (const partition of this.#replicas.partitions) partition.tick();
       if (this.#isTicking) for (const each of this.#replicas.partitions) each.checkProgress();
       this.#node.secondPassed();
-      this.#database?.look();
+      this.#engine.tick();
       // In a cluster, watch only the local disk. Unreachable peers are no reason to stop.
-      const hasOthers = this.#hasOthers;
+      const hasOthers = !this.#engine.isAlone;
       const waiting = hasOthers
         ? this.#logs.busy
         : this.#replicas.partitions.some(({ ledTerm, idle }) => ledTerm > 0 && !idle);

@@ -1,4 +1,4 @@
-/** Everything that a node does differently when its log is in a database. */
+/** The engine of a node whose log is in a database. Its WAL holds only documents. */
 import { must } from "../../base/assert.ts";
 import { delay } from "../../base/time/clock.ts";
 import type { Environment } from "../../base/environment.ts";
@@ -14,6 +14,7 @@ import type { LogClock } from "../../partition/log-clock.ts";
 import { ended } from "../../partition/own-operations.ts";
 import type { Replicas } from "../replicas.ts";
 import type { DiskReplicas } from "../disk-replicas.ts";
+import type { Engine } from "../engine.ts";
 import type { WorkerLists } from "../worker-lists.ts";
 import { DatabaseValues } from "./database-values.ts";
 import { InboxReader } from "./inbox-reader.ts";
@@ -39,10 +40,13 @@ type Addresses = Pick<KnownNode, "address" | "http">;
 const noDocuments =
   "documents are stored only on this node's disk, not in the database; to accept that, set `documents: {keep: disk}` in truba.yaml or in the options of open()";
 
-export class DatabaseEngine {
-  readonly nodes: DatabaseNodes;
+export class DatabaseEngine implements Engine {
+  readonly view: DatabaseNodes;
+  readonly watch: DatabaseNodes;
+  readonly isAlone = false;
+  readonly isMember = false;
+  readonly defersTurns = false;
   readonly values: DatabaseValues;
-  /** The error returned for every document write, or `undefined` if writes are accepted. */
   readonly documentRefusal: TrubaError | undefined;
   readonly #opened: OpenedDatabase;
   readonly #host: DatabaseHost;
@@ -69,7 +73,7 @@ export class DatabaseEngine {
       inbox: database.inbox,
       random,
       partitions: () => replicas().partitions,
-      isOldest: () => this.nodes.nodes().find(isCaughtUp)?.isSelf === true,
+      isOldest: () => this.view.nodes().find(isCaughtUp)?.isSelf === true,
       notifies: () => database.notifies,
       want: () => this.#logs.want(),
     });
@@ -87,7 +91,7 @@ export class DatabaseEngine {
         must(this.#lost[log]).fetched(entry, isOwn);
       },
     });
-    this.nodes = new DatabaseNodes({
+    this.view = new DatabaseNodes({
       ...shared,
       deadAfterMs,
       level: () => Math.max(opened.level, ...replicas().partitions.map(({ level }) => level)),
@@ -96,12 +100,13 @@ export class DatabaseEngine {
       workers: host.workers,
       state: () => this.#state(),
     });
+    this.watch = this.view;
     const positionOf = (id: number): number => must(replicas().partitions[id]).position;
     this.values = new DatabaseValues({ ...shared, logs: this.logs, positionOf });
     this.#lost = this.logs.map((log) => new LostWrites(log, logger));
     this.#checkpoints = this.logs.map((log) => {
       const lost = must(this.#lost[log.id]);
-      const { nodes: view, values } = this;
+      const { view, values } = this;
       return new DatabaseCheckpoints({ ...shared, log, disk, replicas, lost, view, values });
     });
   }
@@ -111,30 +116,79 @@ export class DatabaseEngine {
     return this.#logs.logs;
   }
 
-  /** Whether an exchange is in progress, during which new operations are buffered. */
+  get canKeepValues(): boolean {
+    return this.values.isUsable;
+  }
+
   get busy(): boolean {
     return this.#logs.busy;
   }
 
-  /** Called in every turn, after the batches were sealed. */
+  get connection(): Engine["connection"] {
+    if (this.#failure !== undefined) return "closed";
+    return this.view.isDatabaseSilent ? "silent" : "responding";
+  }
+
+  nameOf(id: number): string | undefined {
+    return this.view.nodes().find(({ node }) => node === id)?.name;
+  }
+
   flush(): void {
     this.#logs.flush();
     for (const lost of this.#lost) lost.maybeReport();
     for (const checkpoints of this.#checkpoints) checkpoints.maybeRun();
   }
 
-  /** Called every second. */
-  look(): void {
+  tick(): void {
     this.#logs.tick();
     for (const checkpoints of this.#checkpoints) checkpoints.tick();
-    void this.nodes.sendHeartbeat();
+    void this.view.sendHeartbeat();
     void this.#inbox.check();
   }
 
   /** Resolves when every partition serves. Rejects with TrubaError NOQUORUM after a long outage. */
-  async serving(): Promise<void> {
+  start(): Promise<void> {
+    return this.#serving().catch(async (error: unknown) => {
+      this.#host.fail(asError(error));
+      await this.#host.replicas().settled();
+      throw error;
+    });
+  }
+
+  /** See {@link InboxReader.barrier}. */
+  inboxBarrier(): Promise<void> {
+    return this.#inbox.barrier();
+  }
+
+  /** Publishes this node's addresses to the other nodes. */
+  advertise(addresses: Addresses): Promise<void> {
+    this.#addresses = addresses;
+    return this.view.sendHeartbeat();
+  }
+
+  /** Finishes or briefly waits for uploads, deregisters the node, and disconnects. */
+  async stop(): Promise<void> {
+    const { database, clock, identity, finishMaxMs = Infinity } = this.#opened;
+    await finishUploads(this.#checkpoints, { nodes: this.view, clock, maxMs: finishMaxMs });
+    const deadline = clock.after(limits.peerSilenceMaxMs, () => this.disconnect(), true);
+    await Promise.all(this.#checkpoints.map((checkpoints) => checkpoints.stop()));
+    if (this.#logs.trouble === undefined) await database.leave(identity.nodeId).catch(() => {});
+    deadline.cancel();
+    this.disconnect();
+  }
+
+  disconnect(cause = new Error(nodeStoppedText)): void {
+    this.#failure ??= cause;
+    this.#logs.fail(cause);
+    this.#inbox.stop();
+    this.values.stop();
+    for (const checkpoints of this.#checkpoints) void checkpoints.stop();
+    this.#opened.database.close();
+  }
+
+  async #serving(): Promise<void> {
     const { clock } = this.#opened;
-    await this.nodes.sendHeartbeat();
+    await this.view.sendHeartbeat();
     let healthyAtMs = clock.monotonicMs();
     while (!this.#host.replicas().partitions.every(({ serves }) => serves)) {
       if (this.#failure !== undefined) throw this.#failure;
@@ -147,51 +201,15 @@ export class DatabaseEngine {
     void this.#inbox.check();
   }
 
-  /** See {@link InboxReader.barrier}. */
-  inboxBarrier(): Promise<void> {
-    return this.#inbox.barrier();
-  }
-
-  /** Publishes this node's addresses to the other nodes. */
-  advertise(addresses: Addresses): Promise<void> {
-    this.#addresses = addresses;
-    return this.nodes.sendHeartbeat();
-  }
-
-  /** Finishes or briefly waits for uploads, deregisters the node, and disconnects. */
-  async stop(): Promise<void> {
-    const { database, clock, identity, finishMaxMs = Infinity } = this.#opened;
-    await finishUploads(this.#checkpoints, { nodes: this.nodes, clock, maxMs: finishMaxMs });
-    const end = (): void => this.fail(new Error(nodeStoppedText));
-    const deadline = clock.after(limits.peerSilenceMaxMs, end, true);
-    await Promise.all(this.#checkpoints.map((checkpoints) => checkpoints.stop()));
-    if (this.#logs.trouble === undefined) await database.leave(identity.nodeId).catch(() => {});
-    deadline.cancel();
-    end();
-  }
-
-  get hasFailed(): boolean {
-    return this.#failure !== undefined;
-  }
-
-  fail(error: Error): void {
-    this.#failure ??= error;
-    this.#logs.fail(error);
-    this.#inbox.stop();
-    this.values.stop();
-    for (const checkpoints of this.#checkpoints) void checkpoints.stop();
-    this.#opened.database.close();
-  }
-
   /** Ends the writers of unlisted nodes. Short-lived processes exit before those would time out. */
   async #endUnlisted(): Promise<void> {
     const found = this.#host
       .replicas()
       .partitions.map((partition) => ({ partition, writers: partition.writers }));
-    await this.nodes.sendHeartbeat();
+    await this.view.sendHeartbeat();
     for (const { partition, writers } of found)
       for (const writer of writers)
-        if (this.nodes.isUnlisted(writer.node)) partition.propose(ended(writer));
+        if (this.view.isUnlisted(writer.node)) partition.propose(ended(writer));
   }
 
   #facts(): DatabaseNodeFacts {
