@@ -136,11 +136,17 @@ export interface ClusterNode {
   readonly retired: readonly PartitionReplica[];
   readonly damaged: ReadonlyMap<number, PartitionReplica>;
   readonly retiredFiles: ReadonlySet<number>;
-  exportCheckpoint(partition: number, minPosition: number): Promise<ExportedPartition>;
-  receiveCheckpoint(partition: number): CheckpointReceiver;
-  installCheckpoint(partition: number, it: ReceivedCheckpoint, message: Message): Promise<boolean>;
-  removeReplica(partition: number, files: Removal): Promise<void>;
-  deleteRetiredFiles(partition: number): Promise<void>;
+  readonly replicaChanges: {
+    exportCheckpoint(partition: number, minPosition: number): Promise<ExportedPartition>;
+    receiveCheckpoint(partition: number): CheckpointReceiver;
+    installCheckpoint(
+      partition: number,
+      it: ReceivedCheckpoint,
+      message: Message,
+    ): Promise<boolean>;
+    remove(partition: number, files: Removal): Promise<void>;
+    deleteRetiredFiles(partition: number): Promise<void>;
+  };
   drain(): Promise<void>;
   fail(error: Error): void;
 }

@@ -29,7 +29,7 @@ export class DamagedReplicas {
     for (const partition of node.retiredFiles)
       if (this.#isReplaced(partition) || this.#mustMakeRoom(partition))
         // A failure has stopped the node.
-        node.deleteRetiredFiles(partition).catch(() => {});
+        node.replicaChanges.deleteRetiredFiles(partition).catch(() => {});
   }
 
   /**

@@ -161,7 +161,8 @@ export class LocalReplicas {
       // Removing is safe here: the roster drops an id only after the replica was drained or
       // reported as lost. A lost id is not created again; the node waits for a new one.
       const files = replica === 0 ? "delete" : "keep";
-      if (currentId !== 0) this.#change(partition, this.#node.removeReplica(partition, files));
+      if (currentId !== 0)
+        this.#change(partition, this.#node.replicaChanges.remove(partition, files));
       else if (!this.isLost({ partition, replica })) this.#add(roster, partition);
     }
   }
@@ -191,7 +192,7 @@ export class LocalReplicas {
   retire(target: PartitionReplica, why: TrubaError): void {
     this.#logger.error({ ...target, reason: why.message }, "retiring a replica that has lost data");
     this.reportLost(target);
-    this.#change(target.partition, this.#node.removeReplica(target.partition, "keep"));
+    this.#change(target.partition, this.#node.replicaChanges.remove(target.partition, "keep"));
   }
 
   /** Deletes replicas to make room for their replacements, unless some replica is changing. */
@@ -199,7 +200,7 @@ export class LocalReplicas {
     if (this.#changing.size > 0) return false;
     for (const target of targets) {
       this.reportLost(target);
-      this.#change(target.partition, this.#node.removeReplica(target.partition, "discard"));
+      this.#change(target.partition, this.#node.replicaChanges.remove(target.partition, "discard"));
     }
     return true;
   }

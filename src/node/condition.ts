@@ -5,6 +5,7 @@ import { growthRanks } from "../machines/growth.ts";
 import { type ErrorOutcome, errorOutcome } from "../machines/outcome.ts";
 import type { WriteRefusal } from "../partition/proposal-target.ts";
 import type { DiskSpace } from "../wal/wal-options.ts";
+import type { Lifecycle } from "./lifecycle.ts";
 
 export type Condition = "serving" | "diskfull" | "draining" | "stopped";
 
@@ -20,20 +21,23 @@ const stopped = errorOutcome("STOPPED", "the node has stopped");
 
 export class NodeCondition {
   readonly #onChange: () => void;
-  #phase: "serving" | "draining" | "stopped" = "serving";
+  readonly #lifecycle: Pick<Lifecycle, "phase" | "hasEnded">;
   #space: DiskSpace | undefined;
   #memoryFull: MemoryRefusals = { anywhere: undefined };
   /** By partition: what the disks of its members refuse. */
   #membersFull: readonly (WriteRefusal | undefined)[] = [];
   #forming: WriteRefusal | undefined;
 
-  /** `onChange` is called whenever the reasons for rejecting operations may have changed. */
-  constructor(onChange: () => void) {
+  /** `onChange` is called whenever a reason other than the phase may have changed. */
+  constructor(lifecycle: Pick<Lifecycle, "phase" | "hasEnded">, onChange: () => void) {
+    this.#lifecycle = lifecycle;
     this.#onChange = onChange;
   }
 
   get current(): Condition {
-    return this.#phase === "serving" && this.diskFull ? "diskfull" : this.#phase;
+    if (this.#lifecycle.hasEnded) return "stopped";
+    if (this.#lifecycle.phase === "draining") return "draining";
+    return this.diskFull ? "diskfull" : "serving";
   }
 
   /** Why operations are rejected, or `undefined` if they are accepted. */
@@ -51,8 +55,8 @@ export class NodeCondition {
   }
 
   get #ownRefusal(): WriteRefusal | undefined {
-    if (this.#phase === "draining") return { outcome: draining, admits: undefined };
-    if (this.#phase === "stopped") return { outcome: stopped, admits: undefined };
+    if (this.#lifecycle.phase === "draining") return { outcome: draining, admits: undefined };
+    if (this.#lifecycle.hasEnded) return { outcome: stopped, admits: undefined };
     const space = this.#space;
     if (space === undefined) return this.#forming;
     return stricter(diskRefusal(space), this.#forming);
@@ -64,10 +68,6 @@ export class NodeCondition {
 
   get diskFull(): boolean {
     return this.#space !== undefined;
-  }
-
-  get stopped(): boolean {
-    return this.#phase === "stopped";
   }
 
   setDiskSpace(space: DiskSpace): void {
@@ -94,16 +94,6 @@ export class NodeCondition {
     const text = `the cluster is being created, and accepts writes once all ${count} nodes have joined and have their replicas`;
     const outcome = errorOutcome("NOQUORUM", text, 250);
     this.#forming = count === undefined ? undefined : { outcome, admits: growthRanks.none };
-    this.#onChange();
-  }
-
-  drain(): void {
-    if (this.#phase !== "stopped") this.#phase = "draining";
-    this.#onChange();
-  }
-
-  stop(): void {
-    this.#phase = "stopped";
     this.#onChange();
   }
 }

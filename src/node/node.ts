@@ -1,22 +1,20 @@
 /**
- * A node: one WAL, the local replicas of the partitions, and the turns that drive them (turns.ts).
+ * Assembles a node: one WAL, an engine (engine.ts), the local replicas of the partitions, and the
+ * turns that drive them (turns.ts). This file creates the parts, connects them and starts them.
  *
- * `open` recovers the data directory (node-start.ts). A standalone node then leads every partition.
- * A cluster member opens as soon as it has recovered, and elections follow. `drain` rejects new
- * operations and waits for pending ones. `stop` makes everything durable and releases the
- * directory.
+ * `open` recovers the data directory (node-start.ts, recovery.ts). A standalone node then leads
+ * every partition. A cluster member opens as soon as it has recovered, and elections follow.
+ * lifecycle.ts has the node's phase, and shutdown.ts stops the parts.
  */
 import { assert, must } from "../base/assert.ts";
 import { isError } from "../base/realm.ts";
-import { delay, nextTurn } from "../base/time/clock.ts";
+import type { Clock } from "../base/time/clock.ts";
 import type { Environment } from "../base/environment.ts";
-import { TrubaError, errorText, asError } from "../base/errors.ts";
 import type { Build } from "../base/feature-level.ts";
 import { limits } from "../base/limits.ts";
 import { MemoryFileSystem } from "../base/files/memory-file-system.ts";
 import { randomSafeInteger } from "../base/random.ts";
-import { nodeStoppedText } from "../base/routine-warnings.ts";
-import type { ClusterOptions, Removal } from "../cluster/cluster-parts.ts";
+import type { ClusterOptions } from "../cluster/cluster-parts.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import { Cluster } from "../cluster/cluster.ts";
 import type { Documents } from "../documents/documents.ts";
@@ -27,14 +25,11 @@ import { errorOf } from "../machines/outcome.ts";
 import { referringTables } from "../machines/threshold.ts";
 import { isStamped, stampBatch } from "../partition/batch.ts";
 import type { PipelineLoad } from "../partition/batch-builder.ts";
-import type { ExportedPartition } from "../partition/exported-partition.ts";
 import { LogClock } from "../partition/log-clock.ts";
 import type { Partition } from "../partition/partition.ts";
 import { SharedReserve } from "../partition/shared-reserve.ts";
 import { RequestIdBudget } from "../partition/request-id-budget.ts";
 import { RunCounters } from "../partition/run-counters.ts";
-import type { Message } from "../raft/vocabulary.ts";
-import type { CheckpointReceiver, ReceivedCheckpoint } from "../state/checkpoint-transfer.ts";
 import { clusterKeyOrder } from "../state/key-order.ts";
 import { ValueFiles } from "../values/files/value-files.ts";
 import { ValueStore } from "../values/value-store.ts";
@@ -45,14 +40,18 @@ import { type Condition, NodeCondition } from "./condition.ts";
 import { withDamageRemedy } from "./damage-remedy.ts";
 import type { Engine } from "./engine.ts";
 import { RaftEngine } from "./raft-engine.ts";
-import { Replicas, ReplicaDamage } from "./replicas.ts";
+import { Lifecycle } from "./lifecycle.ts";
+import { leadAlone, replay } from "./recovery.ts";
+import { ReplicaChanges } from "./replica-changes.ts";
+import { Replicas, ReplicaDamage, type SharedParts } from "./replicas.ts";
+import { Shutdown } from "./shutdown.ts";
 import { type Identity, levelOfFormat } from "./identity.ts";
 import { LogWatch } from "./log-watch.ts";
 import { MemoryLimit } from "./memory-limit.ts";
 import { MessageSender } from "./message-sender.ts";
 import { openDocuments } from "./node-documents.ts";
 import { type NodeOptions, type OpenedDirectory, openDirectory, ownBuild } from "./node-start.ts";
-import { type ReplicaPlan, type UnusableReplica, memberReplica } from "./replication.ts";
+import { type UnusableReplica, memberReplica } from "./replication.ts";
 import { Requests } from "./requests/requests.ts";
 import type { RoutedNode } from "./routing/route-parts.ts";
 import type { PartitionRoute } from "./routing/route.ts";
@@ -96,6 +95,7 @@ export class Node {
   readonly database: DatabaseEngine | undefined;
   /** The database's inbox, if there is a database. */
   readonly inbox: DatabaseInbox | undefined;
+  readonly replicaChanges: ReplicaChanges;
   readonly backups: Backups;
   readonly memory: MemoryLimit;
   readonly logWatch: LogWatch;
@@ -109,12 +109,12 @@ export class Node {
   readonly #rounds: CheckpointRounds;
   readonly #workingSpace: WorkingSpace;
   readonly #messages = new MessageSender(this);
+  readonly #lifecycle: Lifecycle;
+  readonly #shutdown: Shutdown;
   readonly #condition: NodeCondition;
   #documents: Documents | undefined;
   readonly #turnEnded = new Set<() => void>();
   #fatal: (error: Error) => void = () => {};
-  #failure: Error | undefined;
-  #drainEndMs: number | undefined;
 
   private constructor(environment: Environment, directory: OpenedDirectory, options: NodeOptions) {
     const { random, logger } = environment;
@@ -137,7 +137,8 @@ export class Node {
     this.retiredFiles = disk.retiredFiles.partitions;
     this.startedMs = environment.clock.wallMs();
     this.incarnation = randomSafeInteger(random);
-    this.#condition = new NodeCondition(() => this.#conditionChanged());
+    this.#lifecycle = new Lifecycle(logger, () => this.#conditionChanged());
+    this.#condition = new NodeCondition(this.#lifecycle, () => this.#conditionChanged());
     this.memory = this.#makeMemoryLimit(clock, options.memory);
     this.logWatch = new LogWatch(this, logger);
     this.workWatch = new WorkWatch(this, logger);
@@ -151,18 +152,7 @@ export class Node {
     this.cluster = this.engine.view;
     const wake = (): void => this.#turns.schedule.wake();
     const guest = (): Documents | undefined => this.#documents;
-    this.#logs = new RaftLogs({
-      wal,
-      entryMaxBytes: directory.entryMaxBytes,
-      random,
-      sender: this.peers,
-      keepsLog: (partition, index) => this.peers.retention.keeps(partition, index),
-      stamp: (batch, isOwn) => {
-        if (!isOwn || !isStamped(batch)) stampBatch(batch, logClock.now());
-      },
-      onFlushed: wake,
-      priorityOf: (group) => plans[group]?.priority ?? 0,
-    });
+    this.#logs = this.#makeLogs(plans, logClock);
     this.#replicas = new Replicas({
       plans,
       databaseLogs: this.database?.logs,
@@ -171,36 +161,10 @@ export class Node {
       disk,
       values: this.values,
       keyOrder: clusterKeyOrder(this.identity.clusterId),
-      hasEnded: () => this.#ended,
+      hasEnded: () => this.#lifecycle.hasEnded,
       hasSetKinds: (partition) => must(this.routes[partition]).hasBegun,
       logClock,
-      shared: {
-        clock,
-        random,
-        logger,
-        load: this.load,
-        runCounters: this.runCounters,
-        node: this.identity.nodeId,
-        incarnation: this.incarnation,
-        kinds: options.kinds,
-        memoryPressure: (partition) => this.memory.pressureIn(partition),
-        reserve: new SharedReserve({
-          clock,
-          replicas: () => this.replicas,
-          dataBytes: () => this.memory.dataBytes,
-        }),
-        targetLevel: () => this.cluster.level,
-        nameOf: (id) => this.engine.nameOf(id) ?? String(id),
-        referenceMinBytes: (current) => options.values?.minBytes ?? this.#defaultMinBytes(current),
-        watch: this.engine.watch,
-        idRoom,
-        wake,
-        onNotice: (partition, owner, notice) => this.routing.notice(partition, owner, notice),
-        onCutOff: (partition, isDone) => {
-          // A forwarded route detects cut-offs itself; its local replica may be absent or moving.
-          if (this.routes[partition]?.local !== undefined) this.#cutOff(partition, isDone);
-        },
-      },
+      shared: this.#makePartitionParts(clock, idRoom, options),
     });
     this.#turns = new TurnLoop({
       engine: this.engine,
@@ -222,24 +186,9 @@ export class Node {
       documentBytes: () => this.#documents?.pendingBytes ?? 0,
     });
     this.routing = this.#makeRouting(clock, options);
-    const { incarnation, identity, load, routes } = this;
-    const pipelineMaxBytes = Math.min(
-      this.memory.bufferBytes(limits.pipelineMaxBytes, 1 / 64),
-      (this.diskSize()?.totalBytes ?? Infinity) * limits.pipelineDiskRatio,
-    );
-    const shared = {
-      clock,
-      random,
-      load,
-      idRoom,
-      identity,
-      incarnation,
-      pipelineMaxBytes,
-      database: this.database,
-    };
-    const replicaCount = (): number => this.cluster.replicas;
-    const documents = (): Documents => this.documents;
-    this.requests = new Requests({ ...shared, replicas, routes, isAlone, replicaCount, documents });
+    this.requests = this.#makeRequests(clock, idRoom);
+    this.replicaChanges = this.#makeReplicaChanges();
+    this.#shutdown = this.#makeShutdown();
   }
 
   /**
@@ -280,7 +229,7 @@ export class Node {
         if (isError(event)) node.fail(event);
         else node.setDiskSpace(event);
       });
-      if (node.#failure !== undefined) throw node.#failure;
+      if (node.failure !== undefined) throw node.failure;
       await node.#start().catch(async (error: unknown) => {
         await node.values.files.stop();
         throw error;
@@ -344,12 +293,12 @@ export class Node {
    */
   onFatal(listener: (error: Error) => void): void {
     this.#fatal = listener;
-    if (this.#failure !== undefined) listener(this.#failure);
+    if (this.failure !== undefined) listener(this.failure);
   }
 
   /** The cause of the emergency stop, if there was one. */
   get failure(): Error | undefined {
-    return this.#failure;
+    return this.#lifecycle.failure;
   }
 
   get condition(): Condition {
@@ -381,7 +330,8 @@ export class Node {
 
   /** Marks the data directory with the cluster's feature level. */
   storeLevel(): void {
-    if (!this.#ended) maybeRaiseFormat(this.#directory.lock, this.identity, this.cluster.level);
+    if (!this.#lifecycle.hasEnded)
+      maybeRaiseFormat(this.#directory.lock, this.identity, this.cluster.level);
   }
 
   /** Rejects new data while disk space is low, and all writes once the log cannot grow. */
@@ -395,91 +345,24 @@ export class Node {
     this.#turns.wake();
   }
 
-  get #canCommit(): boolean {
-    return this.#failure === undefined && this.engine.connection !== "closed";
-  }
-
   /** Stops delivering work, and gives workers up to `graceMs` to settle the work that they hold. */
-  async finishWork(graceMs: number): Promise<void> {
-    const { clock } = this.#environment;
-    const { owners, takes } = this.requests;
-    owners.isStopping = true;
-    takes.pause();
-    const over = new AbortController();
-    const timer = clock.after(graceMs, () => over.abort());
-    // Always wait at least once, for pops that are already in the log.
-    do await delay(clock, limits.finishWorkCheckMs);
-    while (this.#canCommit && (await owners.holdsAnyWork(over.signal)));
-    timer.cancel();
-    // The later stages of the stop would each wait for an absent database again.
-    if (over.signal.aborted && this.engine.connection === "silent") this.engine.disconnect();
+  finishWork(graceMs: number): Promise<void> {
+    return this.#shutdown.finishWork(graceMs);
   }
 
   /** Rejects new operations, waits for those in flight, and releases the work that clients hold. */
-  async drain(): Promise<void> {
-    const { clock } = this.#environment;
-    this.#condition.drain();
-    const { outcome } = must(this.#condition.refusal);
-    for (const partition of this.partitions) partition.waiters.refuseAll(outcome);
-    const isReading = (): boolean => this.partitions.some((partition) => partition.isReading);
-    const isIdle = (): boolean => {
-      this.requests.owners.giveBackAll();
-      const { routes, hosting } = this.routing;
-      if (isReading()) return false;
-      return routes.every(({ idle }) => idle) && hosting.isIdle && this.#documents?.idle !== false;
-    };
-    // Without a majority nothing commits, so limit the wait and let `stop` fail what remains. A
-    // shutdown drains twice, and both calls share one deadline.
-    const maxMs = this.engine.isAlone ? Infinity : limits.peerSilenceMaxMs;
-    const endMs = (this.#drainEndMs ??= clock.monotonicMs() + maxMs);
-    while (this.#canCommit && !isIdle() && clock.monotonicMs() < endMs) {
-      // A write that is waiting for disk space may never finish, so leave it for `stop` to fail.
-      if (this.wal.statistics.waits && this.#logs.busy) return;
-      this.#turns.wake();
-      if (this.#logs.busy || !this.engine.isAlone || isReading()) await delay(clock, 1);
-      else await nextTurn(clock);
-    }
+  drain(): Promise<void> {
+    return this.#shutdown.drain();
   }
 
   /** Makes everything durable and releases the directory. Pending operations get a response. */
-  async stop(): Promise<void> {
-    const { clock } = this.#environment;
-    const endMs = clock.monotonicMs() + limits.damageStopMaxMs;
-    while (this.#isReplacingDamage && clock.monotonicMs() < endMs) await delay(clock, 10);
-    this.storeLevel();
-    this.peers.stop();
-    this.routing.stop();
-    this.#turns.end();
-    for (const partition of this.partitions) partition.end("stop");
-    this.#condition.stop();
-    try {
-      const documents = this.#documents?.stopCheckpoints();
-      await Promise.all([documents, this.#rounds.stop(), this.values.files.stop()]);
-      await this.engine.stop();
-      // A backup may be writing checkpoints outside of a round.
-      for (const { checkpointer } of this.partitions) checkpointer.stop();
-      await this.backups.stop();
-      await this.wal.close();
-      if (this.#failure === undefined) {
-        for (const partition of this.partitions) partition.applyCommitted(Infinity);
-        this.#documents?.confirm();
-      }
-      for (const partition of this.partitions) partition.end("fail");
-      this.#documents?.fail(new Error(nodeStoppedText));
-      // Wakes callers waiting on the logs. The next start repairs any half-changed replica.
-      this.#logs.fail(new Error(nodeStoppedText));
-      // The last entries may have started reads.
-      await this.values.files.stop();
-      await this.#replicas.settled();
-      await this.#directory.disk.close();
-    } finally {
-      this.#directory.lock.release();
-    }
+  stop(): Promise<void> {
+    return this.#shutdown.stop();
   }
 
-  /** Whether a checkpoint is about to replace a damaged file, which would prevent the next start. */
-  get #isReplacingDamage(): boolean {
-    return !this.#ended && (this.values.files.isLeavingDamage || this.#rounds.hasDamagedCheckpoint);
+  /** Stops the node after a fatal error. Writes in flight have an unknown outcome. */
+  fail(error: Error): void {
+    this.#shutdown.fail(error);
   }
 
   /** Statistics of the checkpoint rounds. */
@@ -495,96 +378,6 @@ export class Node {
     return this.#rounds.run();
   }
 
-  /**
-   * Exports the newest checkpoint, creating one if there is none or it is below `minPosition`.
-   * Throws TrubaError NOTLEADER if there is no local replica, or STOPPED.
-   */
-  async exportCheckpoint(partition: number, minPosition = 0): Promise<ExportedPartition> {
-    return this.#replicas.exportCheckpoint(partition, minPosition);
-  }
-
-  /** Returns a receiver that stores the sorted files of a peer's checkpoint. */
-  receiveCheckpoint(partition: number): CheckpointReceiver {
-    return this.#directory.disk.store(partition).receive();
-  }
-
-  /**
-   * Replaces a replica's state with a fetched checkpoint, which the snapshot `message` announced.
-   * If the message is stale, changes nothing and resolves with `false`. Pending writes that the
-   * checkpoint may contain get an unknown outcome. During the installation, the replica neither
-   * applies entries nor writes checkpoints.
-   */
-  installCheckpoint(
-    partition: number,
-    received: ReceivedCheckpoint,
-    message: Message,
-  ): Promise<boolean> {
-    return this.#awaitReplicaChange(this.#replicas.install(partition, received, message));
-  }
-
-  /**
-   * Adds a replica to the running node, as a learner with a new id. The leader then makes it a
-   * member with `RaftGroup.propose`. The replica starts from a peer's `checkpoint`, or else
-   * receives everything from the leader. Throws TrubaError BADCHANGE if the partition already has a
-   * local replica.
-   */
-  addReplica(partition: number, plan: ReplicaPlan, checkpoint?: ReceivedCheckpoint): Promise<void> {
-    return this.#awaitReplicaChange(this.#replicas.add(partition, plan, checkpoint));
-  }
-
-  /**
-   * Permanently ends a running or damaged replica. With `keep`, it becomes one of the
-   * {@link retiredFiles}. Throws TrubaError BADCHANGE if there is none.
-   */
-  removeReplica(partition: number, files: Removal = "delete"): Promise<void> {
-    if (this.peers.directory.forwards) this.routes[partition]?.useHost();
-    return this.#awaitReplicaChange(this.#replicas.remove(partition, files));
-  }
-
-  deleteRetiredFiles(partition: number): Promise<void> {
-    return this.#awaitReplicaChange(this.#replicas.deleteRetiredFiles(partition));
-  }
-
-  /** Stops the node after a fatal error. Writes in flight have an unknown outcome. */
-  fail(error: Error): void {
-    if (this.#failure !== undefined) return;
-    this.#failure = error;
-    const isRefused = error instanceof TrubaError && error.code === "BADCONFIG";
-    const why = `stopping the node: ${isRefused ? "its configuration was rejected" : "it can no longer make writes durable"}`;
-    this.#environment.logger.error({ error: errorText(error) }, why);
-    this.#condition.stop();
-    this.#logs.fail(error);
-    this.engine.disconnect(error);
-    this.#environment.clock.soon(() => this.peers.stop());
-    for (const partition of this.partitions) partition.end("fail");
-    this.routing.stop();
-    this.#documents?.fail(error);
-    // The state may be corrupt, so it must not be checkpointed.
-    void this.#rounds.stop();
-    void this.values.files.stop();
-    for (const { checkpointer } of this.partitions) checkpointer.stop();
-    this.#environment.clock.soon(() => {
-      for (const listener of this.#turnEnded) listener();
-      this.#fatal(error);
-    });
-  }
-
-  /**
-   * Awaits a replica change. Any failure other than BADCHANGE stops the node, because the change
-   * may be incomplete. The next start detects that.
-   */
-  async #awaitReplicaChange<T>(change: Promise<T>): Promise<T> {
-    try {
-      return await change;
-    } catch (error) {
-      const refused = error instanceof TrubaError && error.code === "BADCHANGE";
-      if (!refused && !this.#ended) this.fail(asError(error));
-      throw error;
-    } finally {
-      this.#turns.wake();
-    }
-  }
-
   #makePeers(options: ClusterOptions, logClock: LogClock): Cluster {
     return new Cluster(this.#environment, options, {
       node: this,
@@ -594,7 +387,7 @@ export class Node {
         this.#condition.setShortages(shortages);
         this.#turns.wake();
       },
-      addReplica: (partition, seat) => this.addReplica(partition, memberReplica(seat)),
+      addReplica: (partition, seat) => this.replicaChanges.add(partition, memberReplica(seat)),
       hosts: (link, incarnation) => this.routing.hosting.accept(link, incarnation),
       boundClock: (wallMs) => logClock.bound(wallMs),
       heardTime: (logMs) => {
@@ -604,7 +397,115 @@ export class Node {
     });
   }
 
-  #makeRouting(clock: Environment["clock"], options: NodeOptions): Routing {
+  #makeLogs(plans: OpenedDirectory["plans"], logClock: LogClock): RaftLogs {
+    const { wal, entryMaxBytes } = this.#directory;
+    return new RaftLogs({
+      wal,
+      entryMaxBytes,
+      random: this.#environment.random,
+      sender: this.peers,
+      keepsLog: (partition, index) => this.peers.retention.keeps(partition, index),
+      stamp: (batch, isOwn) => {
+        if (!isOwn || !isStamped(batch)) stampBatch(batch, logClock.now());
+      },
+      onFlushed: () => this.#turns.schedule.wake(),
+      priorityOf: (group) => plans[group]?.priority ?? 0,
+    });
+  }
+
+  #makePartitionParts(clock: Clock, idRoom: RequestIdBudget, options: NodeOptions): SharedParts {
+    const { random, logger } = this.#environment;
+    return {
+      clock,
+      random,
+      logger,
+      load: this.load,
+      runCounters: this.runCounters,
+      node: this.identity.nodeId,
+      incarnation: this.incarnation,
+      kinds: options.kinds,
+      memoryPressure: (partition) => this.memory.pressureIn(partition),
+      reserve: new SharedReserve({
+        clock,
+        replicas: () => this.replicas,
+        dataBytes: () => this.memory.dataBytes,
+      }),
+      targetLevel: () => this.cluster.level,
+      nameOf: (id) => this.engine.nameOf(id) ?? String(id),
+      referenceMinBytes: (current) => options.values?.minBytes ?? this.#defaultMinBytes(current),
+      watch: this.engine.watch,
+      idRoom,
+      wake: () => this.#turns.schedule.wake(),
+      onNotice: (partition, owner, notice) => this.routing.notice(partition, owner, notice),
+      onCutOff: (partition, isDone) => {
+        // A forwarded route detects cut-offs itself; its local replica may be absent or moving.
+        if (this.routes[partition]?.local !== undefined) this.#cutOff(partition, isDone);
+      },
+    };
+  }
+
+  #makeRequests(clock: Clock, idRoom: RequestIdBudget): Requests {
+    const { incarnation, identity, load, routes } = this;
+    const pipelineMaxBytes = Math.min(
+      this.memory.bufferBytes(limits.pipelineMaxBytes, 1 / 64),
+      (this.diskSize()?.totalBytes ?? Infinity) * limits.pipelineDiskRatio,
+    );
+    return new Requests({
+      clock,
+      random: this.#environment.random,
+      load,
+      idRoom,
+      identity,
+      incarnation,
+      pipelineMaxBytes,
+      database: this.database,
+      replicas: this.#replicas,
+      routes,
+      isAlone: () => this.engine.isAlone,
+      replicaCount: () => this.cluster.replicas,
+      documents: () => this.documents,
+    });
+  }
+
+  #makeReplicaChanges(): ReplicaChanges {
+    return new ReplicaChanges({
+      replicas: this.#replicas,
+      disk: this.#directory.disk,
+      lifecycle: this.#lifecycle,
+      beforeRemoval: (partition) => {
+        if (this.peers.directory.forwards) this.routes[partition]?.useHost();
+      },
+      fail: (error) => this.fail(error),
+      wake: () => this.#turns.wake(),
+    });
+  }
+
+  #makeShutdown(): Shutdown {
+    return new Shutdown({
+      clock: this.#environment.clock,
+      lifecycle: this.#lifecycle,
+      condition: this.#condition,
+      directory: this.#directory,
+      engine: this.engine,
+      logs: this.#logs,
+      replicas: this.#replicas,
+      turns: this.#turns,
+      rounds: this.#rounds,
+      requests: this.requests,
+      routing: this.routing,
+      peers: this.peers,
+      valueFiles: this.values.files,
+      backups: this.backups,
+      documents: () => this.#documents,
+      storeLevel: () => this.storeLevel(),
+      onFailed: (error) => {
+        for (const listener of this.#turnEnded) listener();
+        this.#fatal(error);
+      },
+    });
+  }
+
+  #makeRouting(clock: Clock, options: NodeOptions): Routing {
     const { incarnation, load, partitions, peers } = this;
     const node: RoutedNode = {
       clock,
@@ -629,7 +530,7 @@ export class Node {
     this.#environment.clock.soon(() => this.requests.owners.cutOff(partition, isDone));
   }
 
-  #makeValues(clock: Environment["clock"], options: NodeOptions): ValueStore {
+  #makeValues(clock: Clock, options: NodeOptions): ValueStore {
     const { wal, catalog, path } = this.#directory;
     const files = new ValueFiles({
       ...this.#environment,
@@ -653,7 +554,7 @@ export class Node {
     return this.engine.canKeepValues && current === Infinity ? limits.referenceMinBytes : current;
   }
 
-  #makeMemoryLimit(clock: Environment["clock"], options: NodeOptions["memory"]): MemoryLimit {
+  #makeMemoryLimit(clock: Clock, options: NodeOptions["memory"]): MemoryLimit {
     return new MemoryLimit({
       node: this,
       clock,
@@ -678,7 +579,7 @@ export class Node {
       replicas: () => this.#replicas,
       wake: () => this.#turns.wake(),
       fail: (error) => {
-        if (!this.#ended) this.fail(error);
+        if (!this.#lifecycle.hasEnded) this.fail(error);
       },
     });
   }
@@ -698,13 +599,20 @@ export class Node {
 
   async #start(): Promise<void> {
     const { clock, logger } = this.#environment;
+    const recovery = {
+      clock,
+      lifecycle: this.#lifecycle,
+      logs: this.#logs,
+      replicas: this.#replicas,
+      path: this.#directory.path,
+    };
     const started = clock.monotonicMs();
     await this.#replicas.load();
-    for (const partition of this.partitions) await this.#replay(partition);
+    for (const partition of this.partitions) await replay(recovery, partition);
     this.#directory.disk.logDamage();
     this.values.files.start();
     this.#logs.start();
-    if (this.engine.isAlone) await this.#lead();
+    if (this.engine.isAlone) await leadAlone(recovery);
     const wake = (): void => this.#turns.wake();
     this.#documents = await openDocuments(this.#environment, this.#directory, wake);
     const { membership, expected } = this.identity;
@@ -718,52 +626,16 @@ export class Node {
     await this.engine.start();
     this.memory.tick();
     this.storeLevel();
+    this.#lifecycle.serve();
     const rows = this.partitions.reduce((sum, partition) => sum + partition.state.rows, 0);
     const partitions = this.partitions.length;
     logger.info({ rows, partitions, ms: Math.round(clock.monotonicMs() - started) }, "recovered");
   }
 
-  /**
-   * Runs until every partition is serving. A sole voter needs only its disk and initial operations.
-   */
-  async #lead(): Promise<void> {
-    const { clock } = this.#environment;
-    for (;;) {
-      if (this.#failure !== undefined) throw this.#failure;
-      if (!this.#logs.busy)
-        for (const partition of this.partitions) if (partition.gathered) partition.seal();
-      if (!this.#logs.busy && this.#logs.ready) this.#logs.flush();
-      else if (this.#logs.busy) await delay(clock, 1);
-      // Sample this first: entries committed later may be missed by the replay below.
-      const idle = !this.#logs.busy && !this.#logs.ready;
-      for (const partition of this.partitions) await this.#replay(partition);
-      if (this.partitions.every(({ serves }) => serves)) return;
-      if (idle && !this.#logs.ready && !this.partitions.some(({ gathered }) => gathered)) {
-        throw new TrubaError(
-          "BADCONFIG",
-          `the data directory ${this.#directory.path} belongs to a cluster member and cannot run without the other replicas`,
-        );
-      }
-    }
-  }
-
-  async #replay(partition: Partition): Promise<void> {
-    const { clock } = this.#environment;
-    for (;;) {
-      const isDone = this.#replicas.replay(partition, clock.monotonicMs() + limits.applyTurnMaxMs);
-      if (isDone && partition.loading === undefined) return;
-      await (partition.loading ?? nextTurn(clock));
-    }
-  }
-
-  get #ended(): boolean {
-    return this.#failure !== undefined || this.#condition.stopped;
-  }
-
   /** Returns the callbacks through which the turns use the node. */
   static #turnCallbacks(node: Node): TurnCallbacks {
     return {
-      hasEnded: () => node.#ended,
+      hasEnded: () => node.#lifecycle.hasEnded,
       isDiskFull: () => node.#condition.diskFull || node.wal.statistics.waits,
       fail: (error) => node.fail(error),
       secondPassed: () => {

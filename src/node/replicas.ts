@@ -120,7 +120,7 @@ export class Replicas {
     }
   }
 
-  /** See `Node.exportCheckpoint`. */
+  /** See `ReplicaChanges.exportCheckpoint`. */
   async exportCheckpoint(id: number, minPosition: number): Promise<ExportedPartition> {
     const { checkpointer } = must(this.partitions[id]);
     const log = this.#logs[id];
@@ -158,7 +158,7 @@ export class Replicas {
     await this.#change(id, () => this.#add(id, plan, checkpoint));
   }
 
-  /** See `Node.removeReplica`. */
+  /** See `ReplicaChanges.remove`. */
   async remove(id: number, files: Removal): Promise<void> {
     if (
       this.#changing.has(id) ||

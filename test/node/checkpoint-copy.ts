@@ -10,7 +10,7 @@ export async function copyCheckpoint(
   partition: number,
   receiver: CheckpointReceiver,
 ): Promise<ReceivedCheckpoint> {
-  const exported = await from.exportCheckpoint(partition);
+  const exported = await from.replicaChanges.exportCheckpoint(partition);
   await receiver.begin(exported.manifest);
   for (const { name, bytes } of exported.files)
     await receiver.write(name, await exported.read(name, 0, bytes));

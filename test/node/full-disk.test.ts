@@ -68,7 +68,7 @@ suite("a full disk (P8)", () => {
   });
 
   test("a short disk does not hide a stricter refusal for lack of memory", () => {
-    const condition = new NodeCondition(() => {});
+    const condition = new NodeCondition({ phase: "serving", hasEnded: false }, () => {});
     const outcome = errorOutcome("MEMORYFULL", "full");
     condition.setMemoryFull({ anywhere: { outcome, admits: growthRanks.settings } });
     condition.setDiskSpace({ ...short, fitsResults: true, leasesMaxCount: 16 });

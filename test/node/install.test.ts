@@ -131,12 +131,12 @@ suite("installing a peer's checkpoint", () => {
     const message = await messageOf(story);
     behind.cutOff = false;
     await cluster.pass(2_000);
-    const receiver = behind.node.receiveCheckpoint(0);
+    const receiver = behind.node.replicaChanges.receiveCheckpoint(0);
     const leader = await cluster.leader();
     const received = await cluster.time.drive(copyCheckpoint(leader.node, 0, receiver));
     const before = behind.partition();
     assert.equal(
-      await cluster.time.drive(behind.node.installCheckpoint(0, received, message)),
+      await cluster.time.drive(behind.node.replicaChanges.installCheckpoint(0, received, message)),
       false,
     );
     await cluster.time.drive(receiver.abandon());
@@ -161,9 +161,9 @@ async function messageOf({ cluster, behind }: Story) {
 }
 
 function beforeInstall(node: Node, task: () => void): void {
-  const install = node.installCheckpoint.bind(node);
-  node.installCheckpoint = (partition, received, message) => {
-    node.installCheckpoint = install;
+  const install = node.replicaChanges.installCheckpoint.bind(node.replicaChanges);
+  node.replicaChanges.installCheckpoint = (partition, received, message) => {
+    node.replicaChanges.installCheckpoint = install;
     task();
     return install(partition, received, message);
   };

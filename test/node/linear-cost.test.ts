@@ -63,8 +63,8 @@ class CopyCounter implements Disposable {
 
 /** Sends the checkpoint through frames, split as a socket splits them, to the node's receiver. */
 async function transfer({ node }: RequestsWorld): Promise<void> {
-  const exported = await node.exportCheckpoint(0);
-  const receiver = node.receiveCheckpoint(0);
+  const exported = await node.replicaChanges.exportCheckpoint(0);
+  const receiver = node.replicaChanges.receiveCheckpoint(0);
   const pieces: Buffer[] = [];
   const [writer, reader] = [
     new FrameWriter(),

@@ -83,7 +83,9 @@ suite("the manifest's state", () => {
     await simulation.stop();
     makeEarly(simulation);
     assert.ok(await simulation.open());
-    const exported = await simulation.clock.drive(simulation.node.exportCheckpoint(0));
+    const exported = await simulation.clock.drive(
+      simulation.node.replicaChanges.exportCheckpoint(0),
+    );
     const manifest = decodeManifest(exported.manifest, path, 0);
     assert.match(String(must(manifest.state)["token"]), /^[0-9a-f]{80,}$/);
     exported.release();

@@ -163,14 +163,14 @@ suite("a partition without a local replica", () => {
     const host = must(cluster.all[2]);
     // Otherwise the node would follow the roster, and add the replica again.
     host.node.peers.stop();
-    await cluster.time.drive(host.node.removeReplica(1));
+    await cluster.time.drive(host.node.replicaChanges.remove(1));
     await cluster.ask(set(1), 1);
     await cluster.pass(200);
     assert.equal(host.node.raftGroups[1], undefined);
     assert.equal(host.partition(1).state.rows, 0);
     assert.equal(codeOf(host.ask(set(1), 1)), "NOTLEADER");
     await assert.rejects(host.partition(1).barrier(), { code: "NOTLEADER" });
-    await assert.rejects(host.node.exportCheckpoint(1), { code: "NOTLEADER" });
+    await assert.rejects(host.node.replicaChanges.exportCheckpoint(1), { code: "NOTLEADER" });
     assert.ok(await cluster.time.drive(host.node.checkpoint()));
   });
 });

@@ -248,9 +248,9 @@ suite("adding and removing replicas", () => {
     await using cluster = await clusterAtWork();
     const host = followerOf(cluster);
     const { node } = host;
-    const removeReplica = node.removeReplica.bind(node);
+    const removeReplica = node.replicaChanges.remove.bind(node.replicaChanges);
     const removed = new Promise((resolve) => {
-      node.removeReplica = (id) => {
+      node.replicaChanges.remove = (id) => {
         const removal = removeReplica(id);
         resolve(removal);
         return removal;
@@ -264,7 +264,7 @@ suite("adding and removing replicas", () => {
     await assert.rejects(removeReplica(1), { code: "BADCHANGE" });
     await expectReplaced(cluster, host, 1);
     const another = memberReplica({ replica: newId + 1, order: 2 });
-    await assert.rejects(host.node.addReplica(1, another), { code: "BADCHANGE" });
+    await assert.rejects(host.node.replicaChanges.add(1, another), { code: "BADCHANGE" });
     await expectEqual(cluster, 1, cluster.all);
     await host.restart("kill");
     assert.equal(replicaOn(host, 1), newId);
@@ -280,13 +280,13 @@ suite("a replica that is added with a peer's checkpoint", () => {
       const leader = await cluster.leader(1);
       const host = followerOf(cluster);
       await renumber(cluster, host, 1);
-      await cluster.time.drive(host.node.removeReplica(1));
+      await cluster.time.drive(host.node.replicaChanges.remove(1));
       const plan = memberReplica({ replica: newId, order: 2 });
-      const receiver = host.node.receiveCheckpoint(1);
+      const receiver = host.node.replicaChanges.receiveCheckpoint(1);
       const received = await cluster.time.drive(copyCheckpoint(leader.node, 1, receiver));
       const position = Number(received.state["position"]);
       host.files.failAfter(operations);
-      void host.node.addReplica(1, plan, received).catch(() => {});
+      void host.node.replicaChanges.add(1, plan, received).catch(() => {});
       await cluster.pass(20);
       const came = host.files.alive && host.node.raftGroups[1] !== undefined;
       host.files.failAfter(Infinity);
@@ -316,7 +316,7 @@ suite("P7: a removed replica never returns under its old id", () => {
       const host = followerOf(cluster);
       host.cutOff = true;
       host.node.peers.stop();
-      if (marked) await cluster.time.drive(host.node.removeReplica(1));
+      if (marked) await cluster.time.drive(host.node.replicaChanges.remove(1));
       const { nodeId } = host.node.identity;
       await host.stop();
       if (!marked) await removeInLog(cluster, host, nodeId);

@@ -26,7 +26,7 @@ async function filled(): Promise<ValueWorld> {
 
 /** Reads the value stream, and counts the values that it marks as damaged. */
 async function markedCount({ node, clock }: ValueWorld): Promise<number> {
-  const exported = await clock.drive(node.exportCheckpoint(0, 0));
+  const exported = await clock.drive(node.replicaChanges.exportCheckpoint(0, 0));
   const count = async (): Promise<number> => {
     let sum = 0;
     for await (const block of exported.values(0)) sum += countDamaged(block);

@@ -12,8 +12,8 @@ export function onSafeDiscard(
   hosts: readonly { readonly node: Node | undefined }[],
   listener: (discarded: PartitionReplica) => void,
 ): void {
-  const remove = node.removeReplica.bind(node);
-  node.removeReplica = (partition, files) => {
+  const remove = node.replicaChanges.remove.bind(node.replicaChanges);
+  node.replicaChanges.remove = (partition, files) => {
     const replica = node.raftGroups[partition]?.replica;
     const isFull = node.condition === "diskfull" || node.peers.checkpoints.lacksSpace;
     if (files === "discard" && isFull && replica !== undefined) {

@@ -152,7 +152,10 @@ export class Checkpoints {
     };
     link.enqueue(partition, message);
     link.flush();
-    const exported = await this.#node.exportCheckpoint(partition, positionIn(await awaitAck()));
+    const exported = await this.#node.replicaChanges.exportCheckpoint(
+      partition,
+      positionIn(await awaitAck()),
+    );
     let sentBytes = 0;
     const sendBytes = async (kind: number, body: Buffer): Promise<void> => {
       await sendSection(kind, body);
@@ -189,7 +192,7 @@ export class Checkpoints {
       return;
     // The log could not record the installation.
     if (node.isLogFull) return;
-    const receiver = node.receiveCheckpoint(partition);
+    const receiver = node.replicaChanges.receiveCheckpoint(partition);
     this.#receiving.add(partition);
     let values: ValueReceiver | undefined;
     try {
@@ -207,7 +210,9 @@ export class Checkpoints {
         else await receiver.write(name, part.body);
       }
       await values?.finish();
-      if (await node.installCheckpoint(partition, await receiver.finish(), message)) {
+      if (
+        await node.replicaChanges.installCheckpoint(partition, await receiver.finish(), message)
+      ) {
         this.installed++;
         this.#environment.logger.debug({ partition }, "installed checkpoint from the leader");
       }
