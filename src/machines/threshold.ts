@@ -64,7 +64,7 @@ export class ThresholdMachine implements Machine {
     if (this.#values.minBytes === Infinity)
       for (const each of referringTables)
         this.#values.track(must(this.#state.table(each.id)), each);
-    this.#values.minBytes = minBytes;
+    this.#values.setThreshold(minBytes);
   }
 }
 

@@ -78,12 +78,12 @@ export class HeldAnswers {
     const { outcome } = held;
     const isDelivery = outcome.kind === "tasks" || outcome.kind === "sessions";
     if (isDelivery)
-      reads.completion = (damageOf, unreadableOf) => {
+      reads.completeWith((damageOf, unreadableOf) => {
         const propose = (operation: OwnOperation): void =>
           this.#partition.propose({ ...operation, mayBeRefused: true });
         const readable = withoutUnreadable(outcome, unreadableOf, propose);
         held.outcome = withoutDamaged(readable, damageOf, propose);
-      };
+      });
     reads.start(isDelivery ? "delivery" : "outcome", (error) => {
       const isOutage = error instanceof TrubaError && error.code === "NOQUORUM";
       const code = isOutage ? "UNKNOWNOUTCOME" : "DATADAMAGED";

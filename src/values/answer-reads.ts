@@ -18,13 +18,12 @@ export type UnreadableOf = (buffers: readonly Uint8Array[]) => Unreadable | unde
 export type Completion = (damageOf: DamageOf, unreadableOf: UnreadableOf) => void;
 
 export class AnswerReads {
-  /** Without it, any damage fails the whole answer. */
-  completion: Completion | undefined;
   readonly #source: ValueSource;
   readonly #wanted: { reference: Reference; item: string; target: Buffer }[] = [];
   readonly #damage = new Map<Uint8Array | undefined, string>();
   readonly #unreadable = new Map<Uint8Array, Unreadable>();
   #outage: string | undefined;
+  #completion: Completion | undefined;
 
   constructor(source: ValueSource) {
     this.#source = source;
@@ -35,6 +34,11 @@ export class AnswerReads {
     const target = Buffer.alloc(length);
     this.#wanted.push({ reference, item, target });
     return target;
+  }
+
+  /** Without a completion, any damage fails the whole answer. */
+  completeWith(completion: Completion): void {
+    this.#completion = completion;
   }
 
   /** Calls `done` once, in a later turn. With an error, the answer must not be used. */
@@ -64,12 +68,12 @@ export class AnswerReads {
       return new TrubaError("NOQUORUM", this.#outage, {
         retryAfterMs: limits.notLeaderRetryAfterMs,
       });
-    if (this.completion === undefined) {
+    if (this.#completion === undefined) {
       const [text] = this.#damage.values();
       return text === undefined ? undefined : new TrubaError("DATADAMAGED", text);
     }
     try {
-      this.completion(
+      this.#completion(
         (buffers) => buffers.map((each) => this.#damage.get(each)).find(Boolean),
         (buffers) => buffers.map((each) => this.#unreadable.get(each)).find(Boolean),
       );

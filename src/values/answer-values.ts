@@ -85,7 +85,7 @@ export class AnswerValues {
 
   /** Lets an answer that {@link mustWait} finish itself in place. */
   afterReads(completion: Completion): void {
-    must(this.#reads, "the answer waits for no read").completion = completion;
+    must(this.#reads, "the answer waits for no read").completeWith(completion);
   }
 
   /** See `ValueSource.maybeReadAhead`. A value in its row needs no read. */

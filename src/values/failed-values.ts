@@ -12,18 +12,24 @@ interface AwaitedValue {
 }
 
 export class FailedValues {
-  /** The keys of the damaged values. */
-  readonly damaged = new Set<string>();
-  /** Why the last value was unreadable. */
-  cause = "";
-  /** The monotonic time at which the awaited values were last tried again. */
-  retriedAtMs = -Infinity;
+  readonly #damaged = new Set<string>();
   readonly #unreadable = new Set<string>();
   /** The least recently tried value comes first. */
   readonly #awaited = new Map<string, AwaitedValue>();
+  #cause = "";
+
+  /** The keys of the damaged values. */
+  get damaged(): ReadonlySet<string> {
+    return this.#damaged;
+  }
+
+  /** Why the last value was unreadable. */
+  get cause(): string {
+    return this.#cause;
+  }
 
   get isEmpty(): boolean {
-    return this.damaged.size === 0 && this.#unreadable.size === 0;
+    return this.#damaged.size === 0 && this.#unreadable.size === 0;
   }
 
   get unreadableCount(): number {
@@ -36,7 +42,7 @@ export class FailedValues {
   }
 
   keys(): string[] {
-    return [...this.damaged, ...this.#unreadable];
+    return [...this.#damaged, ...this.#unreadable];
   }
 
   /** `undefined` unless the value is awaited. */
@@ -57,18 +63,18 @@ export class FailedValues {
 
   addUnreadable(reference: NodeReference, cause: string, nowMs: number): void {
     this.#unreadable.add(this.#await(reference, nowMs));
-    this.cause = cause;
+    this.#cause = cause;
   }
 
   /** Adds a damaged value that a healed disk or a restored file may still bring back. */
   addLost(reference: NodeReference, nowMs: number): void {
-    this.damaged.add(this.#await(reference, nowMs));
+    this.#damaged.add(this.#await(reference, nowMs));
   }
 
   /** Adds a damaged value that is not awaited: its bytes are wrong, or a peer has a copy. */
   addDamaged(reference: NodeReference): void {
     this.delete(reference);
-    this.damaged.add(keyOf(reference));
+    this.#damaged.add(keyOf(reference));
   }
 
   delete(reference: NodeReference): void {
@@ -76,7 +82,7 @@ export class FailedValues {
   }
 
   deleteKey(key: string): void {
-    this.damaged.delete(key);
+    this.#damaged.delete(key);
     this.#unreadable.delete(key);
     this.#awaited.delete(key);
   }

@@ -20,6 +20,8 @@ interface RetryParts<Place> {
 
 export class ReadRetries<Place extends { readonly failures: FailedValues }> {
   readonly #parts: RetryParts<Place>;
+  /** The monotonic time at which the awaited values of each place were last tried again. */
+  readonly #retriedAtMs = new WeakMap<FailedValues, number>();
   #othersReadAtMs = -Infinity;
   #othersFailedAtMs = -Infinity;
   #running: Promise<void> | undefined;
@@ -51,7 +53,8 @@ export class ReadRetries<Place extends { readonly failures: FailedValues }> {
     const nowMs = this.#parts.clock.monotonicMs();
     const due = this.#parts.places().filter(({ failures }) => {
       const everyMs = failures.unreadableCount > 0 ? limits.valueRetryMs : limits.valueLostRetryMs;
-      return failures.awaitedCount > 0 && nowMs - failures.retriedAtMs >= everyMs;
+      const retriedAtMs = this.#retriedAtMs.get(failures) ?? -Infinity;
+      return failures.awaitedCount > 0 && nowMs - retriedAtMs >= everyMs;
     });
     if (due.length === 0) return;
     this.#running = this.#retryAll(due)
@@ -69,7 +72,7 @@ export class ReadRetries<Place extends { readonly failures: FailedValues }> {
     if (await this.#parts.canReadOthers()) this.#othersReadAtMs = clock.monotonicMs();
     else this.#othersFailedAtMs = clock.monotonicMs();
     for (const place of places) {
-      place.failures.retriedAtMs = clock.monotonicMs();
+      this.#retriedAtMs.set(place.failures, clock.monotonicMs());
       await this.#retry(place);
     }
   }

@@ -18,12 +18,11 @@ import type { ValueSource } from "./value-source.ts";
 const noEntry = Buffer.alloc(0);
 
 export class RowValues {
-  /** Values of at least this size become references. */
-  minBytes = Infinity;
   /** The total length of the values that rows refer to. */
   liveBytes = 0;
   /** Absent in a restore, which applies no entry and answers nothing. */
   readonly #source: ValueSource | undefined;
+  #minBytes = Infinity;
   #entry: Buffer = noEntry;
   #position = 0;
   /** The values that the next entry compares. `undefined` if one is unreadable. */
@@ -34,6 +33,16 @@ export class RowValues {
 
   constructor(source: ValueSource | undefined) {
     this.#source = source;
+  }
+
+  /** Values of at least this size become references. */
+  get minBytes(): number {
+    return this.#minBytes;
+  }
+
+  /** Call {@link track} for every referring table first. */
+  setThreshold(minBytes: number): void {
+    this.#minBytes = minBytes;
   }
 
   /** Counts a table's references, now and at every change. */
@@ -73,7 +82,7 @@ export class RowValues {
    */
   toStore(value: Value, isNeededSoon = true): Value {
     const { length } = value;
-    if (length < this.minBytes || isReference(value)) return value;
+    if (length < this.#minBytes || isReference(value)) return value;
     const entry = this.#entry;
     const offset = value.byteOffset - entry.byteOffset;
     if (value.buffer !== entry.buffer || offset < 0 || offset + length > entry.length) return value;

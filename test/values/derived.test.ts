@@ -118,7 +118,6 @@ suite("P7: the index of a kept segment", () => {
     await run.commit();
     const { files } = run.disk;
     const file = new ValueFile({ segment: 1, pack: 0, checkedAtMs: 0 });
-    file.hasLogName = true;
     const extents = new SegmentExtents();
     Array.from(extents.scan({ files, directory }, file));
     const bytes = Buffer.from(files.contents(`${directory}/${file.logName}`));
@@ -269,7 +268,7 @@ suite("P7: a missing value file", () => {
     files.truncateFile(segment.replace("2.", "3."), 100);
     const listed = openCatalog(files, "/data/wal", "retire").files;
     assert.deepEqual(
-      listed.filter((file) => file.checkedAtMs === 0).map((file) => file.segment),
+      listed.filter((file) => file.health.checkedAtMs === 0).map((file) => file.segment),
       [2, 3],
     );
   });

@@ -119,7 +119,7 @@ suite("the formats of values", () => {
     for (const index of upTo(40)) entries.put(index + 39, 2, 100 * index);
     entries.dropTo(50);
     const map = new FileMap([], () => entries, new SimulatedClock());
-    Object.assign(map.shareOf(0, 1) ?? {}, { durableBytes: 1 });
+    map.shareOf(0, 1)?.countDurable(1);
     const index = map.release(1, 4_096).unwrittenIndex;
     entries.forget(1);
     assert.deepEqual(
@@ -137,7 +137,7 @@ suite("the formats of values", () => {
     for (const [place, index] of [1, 2, 3, 2].entries()) entries.put(index, 1, 100 * place);
     entries.dropTo(2);
     const map = new FileMap([], () => entries, new SimulatedClock());
-    Object.assign(map.shareOf(0, 1) ?? {}, { durableBytes: 1 });
+    map.shareOf(0, 1)?.countDurable(1);
     const index = map.release(1, 4_096).unwrittenIndex;
     assert.deepEqual(
       [1, 2, 3].map((position) => index?.find(at(position))),

@@ -1,4 +1,5 @@
 /** Replaces the catalog, one change at a time. Every method rejects with system errors. */
+import { assert } from "../../base/assert.ts";
 import { errorText, systemErrorCode } from "../../base/errors.ts";
 import { commitFile, prepareFile, writeSyncedFile } from "../../state/replaced-file.ts";
 import { pathOf } from "../../wal/segment.ts";
@@ -62,9 +63,11 @@ export class CatalogWriter {
   /** Adds released segments whose indexes are durable. */
   list(segments: readonly ValueFile[]): Promise<void> {
     return this.#inTurn(async () => {
+      for (const { state } of segments)
+        assert(state === "indexed", "an index must be durable before its segment is listed");
       const { released } = this.#parts.map;
       await this.#write(released.filter((file) => file.isListed || segments.includes(file)));
-      for (const file of segments) file.isListed = true;
+      for (const file of segments) file.markListed();
     });
   }
 
@@ -78,8 +81,8 @@ export class CatalogWriter {
       await this.#write(withChange(listed, removed, added));
       // The counts have changed during the write.
       pack?.inherit(removed);
-      for (const file of removed) file.isListed = false;
-      for (const file of added) file.isListed = true;
+      for (const file of removed) file.markDropped();
+      for (const file of added) file.markListed();
       map.replace(removed, added);
     });
   }

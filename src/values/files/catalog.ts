@@ -18,7 +18,7 @@ import {
 import { ReadablePages } from "./readable-pages.ts";
 import { rebuildList } from "./rebuilt-catalog.ts";
 import type { ValueDirectory } from "./segment-extents.ts";
-import { ValueFile, isValueFileName } from "./value-file.ts";
+import { type StoredFile, ValueFile, isValueFileName } from "./value-file.ts";
 
 const formatVersion = 1;
 export const catalogName = "catalog";
@@ -38,18 +38,11 @@ export interface OpenedCatalog extends Catalog {
   readonly unindexed?: readonly ValueFile[];
 }
 
-interface StoredFile extends Pick<ValueFile, "segment" | "pack" | "bytes" | "checkedAtMs"> {
-  readonly transfer?: number | undefined;
-  readonly ranges: readonly (readonly [partition: number, first: number, last: number])[];
-}
-
 export function encodeCatalog({ nextPack, files, generation, lastSegment }: Catalog): Buffer {
-  const stored = files.map(
-    ({ segment, pack, bytes, checkedAtMs, transfer, shares }): StoredFile => {
-      const ranges = [...shares].map(([id, { first, last }]) => [id, first, last] as const);
-      return { segment, pack, bytes, checkedAtMs, transfer, ranges };
-    },
-  );
+  const stored = files.map(({ segment, pack, bytes, health, transfer, shares }): StoredFile => {
+    const ranges = [...shares].map(([id, { first, last }]) => [id, first, last] as const);
+    return { segment, pack, bytes, checkedAtMs: health.checkedAtMs, transfer, ranges };
+  });
   const content = { format: formatVersion, generation, lastSegment, nextPack, files: stored };
   return encodeCheckedJson(JSON.stringify(content));
 }
@@ -72,19 +65,17 @@ export function openCatalog(
   let loss: TrubaError | undefined;
   for (const file of catalog.files) {
     const missing = file.missingName(names);
-    file.isIncomplete =
-      missing !== undefined ||
-      (!file.hasLogName &&
-        ReadablePages.sizeOf(files, pathOf(directory, file.name)) !== file.bytes);
-    // The scrub takes it first, and so repairs it from other replicas.
-    if (file.isIncomplete) file.checkedAtMs = 0;
-    if (missing === undefined) continue;
-    const error = damaged(
-      pathOf(directory, missing),
-      "the file is listed in the catalog but missing",
-    );
-    if (onDamage === "refuse") file.refusal = error;
-    else loss ??= error;
+    if (missing !== undefined) {
+      const error = damaged(
+        pathOf(directory, missing),
+        "the file is listed in the catalog but missing",
+      );
+      file.health.markIncomplete(onDamage === "refuse" ? error : undefined);
+      if (onDamage === "retire") loss ??= error;
+    } else if (!file.hasLogName) {
+      const bytes = ReadablePages.sizeOf(files, pathOf(directory, file.name));
+      if (bytes !== file.bytes) file.health.markIncomplete();
+    }
   }
   const listed = new Set(catalog.files.flatMap(({ name, indexName }) => [name, indexName]));
   return {
@@ -102,9 +93,7 @@ function currentCatalog(disk: ValueDirectory, names: ReadonlySet<string>) {
   const { catalog: copy } = readCatalog(disk, catalogCopyName);
   const newer = newerOf({ main, copy }, names);
   const stored = newer ?? { nextPack: 1, files: [] };
-  // A segment is listed before it is renamed.
-  for (const file of stored.files)
-    file.hasLogName = file.pack === 0 && !names.has(file.name) && names.has(file.logName);
+  for (const file of stored.files) file.resumeRenaming(names);
   const isLastWritten = newer === main && main?.generation !== undefined;
   const isRebuilt = newer === undefined || isOutdated(newer, names, isLastWritten);
   const unlisted = unlistedFiles(stored, names);
@@ -152,7 +141,7 @@ export function decodeCatalog(bytes: Buffer, path: string): Catalog {
     throw damaged(path, "the list of files is invalid");
   return {
     nextPack,
-    files: files.map(fileOf),
+    files: files.map((stored) => ValueFile.fromCatalog(stored)),
     generation: isCount(generation) ? generation : undefined,
     lastSegment: isCount(lastSegment) ? lastSegment : undefined,
   };
@@ -173,14 +162,4 @@ function isStoredFile(value: unknown): value is StoredFile {
     Array.isArray(ranges) &&
     ranges.every((range) => Array.isArray(range) && range.length === 3 && range.every(isCount))
   );
-}
-
-function fileOf(stored: StoredFile): ValueFile {
-  const file = new ValueFile(stored);
-  file.bytes = stored.bytes;
-  file.transfer = stored.transfer;
-  file.isListed = true;
-  for (const [partition, first, last] of stored.ranges)
-    Object.assign(file.shareOf(partition), { first, last });
-  return file;
 }

@@ -45,21 +45,26 @@ interface FaultParts {
 }
 
 export class FileFaults {
-  isNodeRunning = false;
   readonly #parts: FaultParts;
+  #isNodeRunning = false;
 
   constructor(parts: FaultParts) {
     this.#parts = parts;
   }
 
+  /** Until this is called, the rules for a stopped node apply. */
+  start(): void {
+    this.#isNodeRunning = true;
+  }
+
   /** Records the failures, and visits each value with another replica's copy if there is one. */
   async repair(file: ValueFile, failed: readonly Failure[], visit: Visit): Promise<void> {
     const { others, retries, clock } = this.#parts;
-    file.hasFailed = true;
+    file.health.markFailed();
     const doubts = new Map<NodeReference, string>();
     const references = failed.map(({ reference }) => reference);
     const copies = await others.copiesOf(references, (each, why) => doubts.set(each, why));
-    if (copies.size > 0) file.isRepairable = true;
+    if (copies.size > 0) file.health.markRepairable();
     const count = retries.unreadable.count + failed.length;
     for (const failure of failed) {
       const { reference, bytes, damage, mayPass } = failure;
@@ -87,7 +92,7 @@ export class FileFaults {
   reportDoubts(file: ValueFile, failed: readonly Failure[], onDoubt: OnDoubt): void {
     for (const failure of failed) {
       if (!this.#isPassing(file, failure)) continue;
-      file.hasFailed = true;
+      file.health.markFailed();
       if (file.failures.sinceMs(failure.reference) === undefined)
         this.#addUnreadable(file, failure);
       onDoubt(failure.reference, failure.damage);
@@ -100,7 +105,7 @@ export class FileFaults {
     const sinceMs = this.#sinceMs(file, reference);
     if (code !== "ENOENT") return !retries.hasLasted(sinceMs);
     // A disk that reports a missing file works, even if no other value is left to prove it.
-    return this.isNodeRunning && clock.monotonicMs() - sinceMs < limits.valueUnreadableMaxMs;
+    return this.#isNodeRunning && clock.monotonicMs() - sinceMs < limits.valueUnreadableMaxMs;
   }
 
   #sinceMs(file: ValueFile, reference: NodeReference): number {
@@ -110,7 +115,7 @@ export class FileFaults {
   #addUnreadable(file: ValueFile, failure: Failure): void {
     const { failures } = file;
     if (failures.unreadableCount === 0) this.#log(failure, "cannot be read; its item waits");
-    file.isSuspect ||= failures.awaitedCount === 0;
+    if (failures.awaitedCount === 0) file.health.markSuspect();
     failures.addUnreadable(failure.reference, failure.damage, this.#parts.clock.monotonicMs());
   }
 
@@ -119,7 +124,7 @@ export class FileFaults {
     // A lost file would otherwise log a line for each of its values.
     if (failures.damaged.size === 0) this.#log(failure, `is damaged; ${remedy}`);
     if (!failure.mayPass) return failures.addDamaged(failure.reference);
-    file.isSuspect ||= failures.awaitedCount === 0;
+    if (failures.awaitedCount === 0) file.health.markSuspect();
     failures.addLost(failure.reference, this.#parts.clock.monotonicMs());
   }
 

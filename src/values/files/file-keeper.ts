@@ -9,6 +9,8 @@
  * 1. A file and its index are durable before the catalog lists them.
  * 2. A segment is renamed only after that, and segments leave the log oldest first.
  * 3. A file is deleted only once a durable catalog lacks it, and no read pins it.
+ *
+ * The states of a file (value-file.ts) assert the order of these steps.
  */
 import { assert, must } from "../../base/assert.ts";
 import { TrubaError, asError, errorText, systemErrorCode } from "../../base/errors.ts";
@@ -52,8 +54,6 @@ interface PlannedPack {
 const indexRatio = 33 / 32;
 
 export class FileKeeper {
-  /** Set while the disk is short. */
-  shortage: RewriteRule | undefined;
   /** The bytes that passes have written. */
   copiedBytes = 0;
   /** The damaged values that they have replaced with another replica's copy. */
@@ -77,6 +77,7 @@ export class FileKeeper {
   #isWoken = false;
   #isRunning = false;
   #keepsAll = false;
+  #shortage: RewriteRule | undefined;
   /** The files that a crash has left, until compaction begins. */
   #leftovers: string[] = [];
 
@@ -123,6 +124,11 @@ export class FileKeeper {
       this.wake();
     });
     this.wake();
+  }
+
+  /** `undefined` if the disk is not short. */
+  setShortage(rule: RewriteRule | undefined): void {
+    this.#shortage = rule;
   }
 
   async stop(): Promise<void> {
@@ -195,7 +201,7 @@ export class FileKeeper {
   }
 
   async #unlistDead(): Promise<void> {
-    const dead = this.#parts.map.released.filter((file) => !file.hasLogName && isDead(file));
+    const dead = this.#parts.map.released.filter((file) => file.state === "listed" && isDead(file));
     if (dead.length === 0 || this.#keepsAll) return this.#parts.writer.flush();
     await this.#parts.writer.replace(dead);
     this.delete(dead);
@@ -206,7 +212,9 @@ export class FileKeeper {
     for (const file of this.#unlisted) {
       if (writer.isStale) return;
       // Failed transfers must not pile up their packs meanwhile.
-      if (file.pins > 0 || (this.#keepsAll && file.segment > 0)) continue;
+      if (file.isPinned || (this.#keepsAll && file.segment > 0)) continue;
+      assert(!file.isListed, "a file that the catalog lists must not be deleted");
+      assert(file.state !== "incoming", "the packs of an unfinished transfer must not be deleted");
       await this.#unlink(file.indexName);
       if (this.#isReusable(file))
         wal.recycle({ path: pathOf(directory, file.name), length: file.bytes });
@@ -217,10 +225,12 @@ export class FileKeeper {
   }
 
   /** An error on a spare stops the log, so only a sound segment may become one. */
-  #isReusable({ pack, hasFailed, name, bytes }: ValueFile): boolean {
+  #isReusable({ pack, health, name, bytes }: ValueFile): boolean {
     const { files, directory } = this.#parts;
     const path = pathOf(directory, name);
-    return pack === 0 && !hasFailed && files.existsSync(path) && sizeOf(files, path) === bytes;
+    return (
+      pack === 0 && !health.hasFailed && files.existsSync(path) && sizeOf(files, path) === bytes
+    );
   }
 
   async #keepArrived(): Promise<void> {
@@ -230,16 +240,13 @@ export class FileKeeper {
     if (kept.length === 0) return;
     await writer.create();
     for (const file of kept) {
-      if (file.unwrittenIndex === undefined || !this.#arrived.includes(file)) continue;
-      file.pins++;
-      await writeSyncedFile(
-        files,
-        pathOf(directory, file.indexName),
-        file.unwrittenIndex.bytes,
-      ).finally(() => file.pins--);
-      file.unwrittenIndex = undefined;
+      const index = file.unwrittenIndex;
+      if (index === undefined || !this.#arrived.includes(file)) continue;
+      const path = pathOf(directory, file.indexName);
+      await file.whilePinned(() => writeSyncedFile(files, path, index.bytes));
+      file.markIndexed();
     }
-    await writer.list(kept.filter((file) => file.unwrittenIndex === undefined));
+    await writer.list(kept.filter(({ state }) => state === "indexed"));
     this.#passOn();
   }
 
@@ -259,7 +266,7 @@ export class FileKeeper {
 
   #renaming(file: ValueFile): { name: string; done(): void } {
     const done = (): void => {
-      file.hasLogName = false;
+      file.markRenamed();
       this.wake();
     };
     return { name: file.name, done };
@@ -279,7 +286,7 @@ export class FileKeeper {
     if (sources.every(isDead)) return;
     const bytes = sources.reduce((sum, file) => sum + file.total("durableBytes"), 0);
     if (bytes > this.#packMaxBytes()) return;
-    if (this.shortage !== undefined) this.#parts.wal.makeSpace(bytes * indexRatio);
+    if (this.#shortage !== undefined) this.#parts.wal.makeSpace(bytes * indexRatio);
     await this.#replaceByPack({ ...planned, sources }).finally(() => {
       this.#packWriter = undefined;
     });
@@ -288,21 +295,21 @@ export class FileKeeper {
   #plan(count: Count): ValueFile[][] {
     const { map, wal } = this.#parts;
     const uses = map.released.map((file) => {
-      const mayCopy = !file.hasLogName && file.failures.awaitedCount === 0 && !isDead(file);
-      const mustCopy = file.isRepairable;
+      const mayCopy = file.state === "listed" && file.failures.awaitedCount === 0 && !isDead(file);
+      const mustCopy = file.health.isRepairable;
       return { file, bytes: file.bytes, liveBytes: file.total(count), mayCopy, mustCopy };
     });
     const plan = planPacks(uses, {
       segmentBytes: wal.segmentBytes,
       maxBytes: () => this.#packMaxBytes(),
-      shortage: this.shortage,
+      shortage: this.#shortage,
     });
     return plan.map((sources) => sources.map(({ file }) => file));
   }
 
   /** A pack leaves space for the log and the checkpoints. A short disk gets it back with a gain. */
   #packMaxBytes(): number {
-    if (this.shortage === undefined) return this.#freeBytes() / 2;
+    if (this.#shortage === undefined) return this.#freeBytes() / 2;
     const bytes = this.#parts.wal.usableBytes();
     return Math.max(bytes / 2, (bytes - endBytesOf(this.#parts.wal.segmentBytes)) / indexRatio);
   }
@@ -319,7 +326,7 @@ export class FileKeeper {
 
   /** A pass that went on pausing could fall behind the writes, and break the bound on files. */
   get #isPassUrgent(): boolean {
-    return this.shortage !== undefined || this.#parts.wal.activeSegment > this.#passSegment + 1;
+    return this.#shortage !== undefined || this.#parts.wal.activeSegment > this.#passSegment + 1;
   }
 
   async #replaceByPack(planned: PlannedPack): Promise<void> {
@@ -338,8 +345,8 @@ export class FileKeeper {
     this.#unlisted.delete(pack);
     this.delete(replaced);
     this.copiedBytes += pack.bytes;
-    for (const { failures, isRepairable } of replaced)
-      for (const key of isRepairable ? failures.damaged : [])
+    for (const { failures, health } of replaced)
+      for (const key of health.isRepairable ? failures.damaged : [])
         if (!pack.failures.damaged.has(key)) this.repairedCount++;
   }
 
@@ -380,5 +387,5 @@ function isDead(file: ValueFile): boolean {
  * kept too, or all later segments would have to wait for the end of a backup.
  */
 function mayRecycle(file: ValueFile): boolean {
-  return isDead(file) && file.unwrittenIndex !== undefined && file.pins === 0;
+  return isDead(file) && file.state === "released" && !file.isPinned;
 }

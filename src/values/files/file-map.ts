@@ -128,8 +128,7 @@ export class FileMap {
     const file = this.#segment(segment);
     this.#inLog.delete(segment);
     if (listed !== undefined) return listed;
-    file.bytes = bytes;
-    file.unwrittenIndex = this.#indexOf(file);
+    file.markReleased(bytes, this.#indexOf(file));
     this.replace([], [file]);
     return file;
   }
@@ -149,7 +148,9 @@ export class FileMap {
     return this.#incoming.filter(({ shares }) => shares.has(partition));
   }
 
-  addIncoming(pack: ValueFile): void {
+  /** `transfer` is the position of the checkpoint that the pack came with. */
+  addIncoming(pack: ValueFile, transfer: number): void {
+    pack.markIncoming(transfer);
     this.#incoming = [...this.#incoming, pack];
   }
 
@@ -167,10 +168,9 @@ export class FileMap {
     const packs = this.takeIncoming(partition);
     this.maybeDropFrom(partition, must(packs[0]).shareOf(partition).first);
     for (const pack of packs) {
-      pack.transfer = undefined;
-      pack.isListed = true;
+      pack.markListed();
       // It must not appear to be dead while the rows are being loaded.
-      pack.shareOf(partition).durableBytes = pack.bytes;
+      pack.shareOf(partition).countDurable(pack.bytes);
     }
     this.replace([], packs);
     return true;
@@ -180,8 +180,8 @@ export class FileMap {
   maybeDropFrom(partition: number, position: number): boolean {
     const hadFiles = this.#shares[partition] !== undefined;
     for (const share of this.sharesOf(partition)) {
-      share.last = Math.min(share.last, position - 1);
-      if (share.first >= position) share.file.shares.delete(partition);
+      share.endBefore(position);
+      if (share.first >= position) share.file.dropShare(partition);
     }
     if (hadFiles) this.replace([], []);
     return hadFiles;
@@ -194,21 +194,20 @@ export class FileMap {
   #settleEstimates(partition: number, { position, installed }: LoadedCheckpoint): void {
     const shares = this.#shares[partition] ?? [];
     if (!shares.some(({ isEstimate }) => isEstimate)) return;
-    for (const share of shares) share.isEstimate = false;
+    for (const share of shares) share.confirmRange();
     const { oldest, last } = this.#placesOf(partition);
     const firstInLog = installed === 0 && oldest <= last ? oldest : Infinity;
     this.maybeDropFrom(partition, Math.min(position + 1, firstInLog));
   }
 
   /** The log's own table has no entry that Raft has overwritten, so the index has none either. */
-  #indexOf({ segment, shares }: ValueFile): FileIndex {
+  #indexOf(file: ValueFile): FileIndex {
     const extents: Extent[] = [];
-    for (const [partition, share] of shares) {
+    for (const [partition, share] of file.shares) {
       const places = this.#placesOf(partition);
-      share.first = places.oldest;
-      share.last = places.lastIn(segment);
+      share.setRange({ first: places.oldest, last: places.lastIn(file.segment) });
       // The replica was reset or removed, or its values here are dead. A read may still need them.
-      if (share.last < share.first || share.durableBytes === 0) shares.delete(partition);
+      if (share.last < share.first || share.durableBytes === 0) file.dropShare(partition);
       for (let position = share.first; position <= share.last; position++) {
         const fileOffset = this.offsetInLog({ partition, position, offset: 0 });
         extents.push({ partition, position, offset: 0, fileOffset });
@@ -220,7 +219,6 @@ export class FileMap {
   #segment(segment: number): ValueFile {
     if (!this.#inLog.has(segment)) {
       const file = new ValueFile({ segment, pack: 0, checkedAtMs: this.#clock.wallMs() });
-      file.hasLogName = true;
       this.#inLog.set(segment, file);
     }
     return must(this.#inLog.get(segment));

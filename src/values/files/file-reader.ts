@@ -5,7 +5,7 @@
  * A file is opened for each read. That costs little beside the read, and needs no descriptors to be
  * cached, or closed before a rename.
  */
-import { must } from "../../base/assert.ts";
+import { assert, must } from "../../base/assert.ts";
 import { checksum } from "../../base/checksum.ts";
 import { isOutOfFiles, systemErrorCode } from "../../base/errors.ts";
 import { Fifo } from "../../base/fifo.ts";
@@ -97,6 +97,7 @@ export class FileReader {
     visit: Visit,
     gapBytes: number = limits.valueReadGapBytes,
   ): Promise<void> {
+    assert(file.isPinned, "a file must be pinned while it is read");
     return this.#readAll({ file, visit, isInDoubt: false }, references, gapBytes);
   }
 
@@ -107,6 +108,7 @@ export class FileReader {
     visit: Visit,
     onDoubt: OnDoubt,
   ): Promise<void> {
+    assert(file.isPinned, "a file must be pinned while it is read");
     const reading: Reading = { file, visit, isInDoubt: false, onDoubt };
     return this.#readAll(reading, references, limits.valueReadGapBytes);
   }
@@ -176,8 +178,7 @@ export class FileReader {
     const held = new Set(this.#map.byFile(references).get(file));
     for (const reference of references) if (!held.has(reference)) file.failures.delete(reference);
     if (held.size === 0) return;
-    file.pins++;
-    await this.read(file, [...held], () => {}).finally(() => file.pins--);
+    await file.whilePinned(() => this.read(file, [...held], () => {}));
   }
 
   /** Whether any file with live values returns its first or last byte. */

@@ -44,7 +44,7 @@ export class FileWatch {
     const first = this.#next < released.length ? this.#next : 0;
     this.#next = first + limits.valueWatchCount;
     for (const file of released.slice(first, this.#next))
-      if (file.isListed && !file.hasLogName && !this.#isStopped) await this.#check(file);
+      if (file.state === "listed" && !this.#isStopped) await this.#check(file);
   }
 
   async #check(file: ValueFile): Promise<void> {
@@ -55,7 +55,7 @@ export class FileWatch {
     if (bytes === undefined || indexBytes === undefined || this.#sizes.get(file) === sizes) return;
     this.#sizes.set(file, sizes);
     reader.forget(file);
-    if (bytes < file.bytes || (await reader.indexOf(file)).isDamaged) file.isSuspect = true;
+    if (bytes < file.bytes || (await reader.indexOf(file)).isDamaged) file.health.markSuspect();
     reader.forget(file);
   }
 

@@ -58,8 +58,7 @@ export class IncomingValues {
       create: () => writer.newPack(0),
       complete(pack) {
         mustRun();
-        pack.transfer = position;
-        map.addIncoming(pack);
+        map.addIncoming(pack, position);
         writer.markStale();
       },
     });
@@ -95,6 +94,7 @@ export class IncomingValues {
     const packs = map.takeIncoming(partition);
     this.#receivers.delete(partition);
     if (packs.length === 0) return;
+    for (const pack of packs) pack.markDropped();
     keeper.rewriteCatalog();
     keeper.delete(packs);
   }

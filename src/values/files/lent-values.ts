@@ -39,10 +39,8 @@ export class LentValues {
     const found: Visit = (reference, bytes) => {
       if (missing.delete(reference)) visit(reference, bytes, undefined);
     };
-    const read = (file: ValueFile, own: readonly NodeReference[]): Promise<void> => {
-      file.pins++;
-      return reader.readIntact(file, own, found, onDoubt).finally(() => file.pins--);
-    };
+    const read = (file: ValueFile, own: readonly NodeReference[]): Promise<void> =>
+      file.whilePinned(() => reader.readIntact(file, own, found, onDoubt));
     await Promise.all([...map.byFile(references)].map(([file, own]) => read(file, own)));
     // A retired replica may have the last copy. The map has forgotten its entries, but the indexes
     // of its files have not.

@@ -30,9 +30,7 @@ export class PackSeries {
       await this.finish();
     this.#position = position;
     const writer = (this.#writer ??= new PackWriter(this.#disk, this.#owner.create()));
-    const share = writer.pack.shareOf(partition);
-    share.first = Math.min(share.first, position);
-    share.last = position;
+    writer.pack.shareOf(partition).extendTo(position);
     writer.add(value);
     await writer.writeSome();
   }

@@ -55,9 +55,9 @@ export class PackWriter {
     await this.#write();
     await this.#handle.syncData();
     this.close();
-    this.pack.bytes = this.bytes;
     const index = FileIndex.of(this.#extents);
     await writeSyncedFile(files, pathOf(directory, this.pack.indexName), index.bytes);
+    this.pack.markWritten(this.bytes);
   }
 
   close(): void {

@@ -15,7 +15,7 @@ export class PinnedShares implements PinnedValues {
   constructor(ranges: FileRange[], reader: FileReader) {
     this.#ranges = ranges;
     this.#reader = reader;
-    for (const { file } of ranges) file.pins++;
+    for (const { file } of ranges) file.pin();
   }
 
   async read(references: readonly NodeReference[], visit: Visit): Promise<void> {
@@ -26,10 +26,9 @@ export class PinnedShares implements PinnedValues {
       if (range === undefined) throw new TrubaError("STOPPED", "the exported values were released");
       const { file, last } = range;
       const count = prefixLength(rest, ({ position }) => position <= last);
-      file.pins++;
       const own = rest.slice(0, count);
-      const reading = this.#reader.read(file, own, visit, limits.valueExportGapBytes);
-      reads.push(reading.finally(() => file.pins--));
+      const read = () => this.#reader.read(file, own, visit, limits.valueExportGapBytes);
+      reads.push(file.whilePinned(read));
       rest = rest.slice(count);
     }
     await Promise.all(reads);
@@ -41,6 +40,6 @@ export class PinnedShares implements PinnedValues {
 
   #releaseBelow(position: number): void {
     const count = prefixLength(this.#ranges, ({ last }) => last < position);
-    for (const { file } of this.#ranges.splice(0, count)) file.pins--;
+    for (const { file } of this.#ranges.splice(0, count)) file.unpin();
   }
 }

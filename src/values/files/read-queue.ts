@@ -27,7 +27,7 @@ export class ReadQueue {
     if (this.#unstarted.size === 0) this.#parts.clock.soon(() => this.startAll());
     if (!this.#unstarted.has(file)) {
       this.#unstarted.set(file, new Map());
-      file.pins++;
+      file.pin();
     }
     must(this.#unstarted.get(file)).set(reference, sink);
   }
@@ -41,7 +41,7 @@ export class ReadQueue {
         )
         .catch((error: unknown) => onFailure(asError(error)))
         .finally(() => {
-          file.pins--;
+          file.unpin();
           this.#running.delete(running);
         });
       this.#running.add(running);

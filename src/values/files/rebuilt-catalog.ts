@@ -24,25 +24,26 @@ export function rebuildList(
   const doubtful = new Map<ValueFile, FileIndex>();
   for (const file of unlisted) {
     const index = indexOf(disk, file);
-    file.bytes = ReadablePages.sizeOf(disk.files, pathOf(disk.directory, file.name));
+    file.markRecovered(ReadablePages.sizeOf(disk.files, pathOf(disk.directory, file.name)));
     if (index.isDamaged) doubtful.set(file, index);
     else
       for (const [partition, positions] of index.positions())
-        Object.assign(file.shareOf(partition), { first: positions[0], last: positions.at(-1) });
+        file
+          .shareOf(partition)
+          .setRange({ first: must(positions[0]), last: must(positions.at(-1)) });
   }
   // The log releases a segment again if it still has it.
   const files = [...listed.filter(({ hasLogName }) => !hasLogName), ...unlisted];
   const ranges: Ranges = new Map();
   for (const file of files.sort((a, b) => b.pack - a.pack || b.segment - a.segment)) {
-    file.isListed = true;
-    file.transfer = undefined;
+    if (file.state === "incoming") file.markListed();
     for (const [partition, share] of file.shares) claim(ranges, partition, share, share.first);
   }
   // A damaged extent may have any position, so such a file gets only the gap around its median.
   for (const [file, index] of doubtful)
     for (const [partition, positions] of index.positions()) {
       const share = file.shareOf(partition);
-      Object.assign(share, { first: 1, last: positions.at(-1) });
+      share.setRange({ first: 1, last: must(positions.at(-1)) });
       claim(ranges, partition, share, must(positions[positions.length >>> 1]));
     }
   const ageOf = (file: ValueFile): number =>
@@ -67,10 +68,11 @@ function claim(ranges: Ranges, partition: number, share: FileShare, position: nu
     const first = Math.max(share.first, (taken[at - 1]?.last ?? 0) + 1);
     const last = Math.min(share.last, (taken[at]?.first ?? Infinity) - 1);
     if (first > last) continue;
-    taken.splice(at, 0, Object.assign(share, { first, last, isEstimate: true }));
+    share.estimateRange({ first, last });
+    taken.splice(at, 0, share);
     return;
   }
-  share.file.shares.delete(partition);
+  share.file.dropShare(partition);
 }
 
 /** Orders the files so that the ranges of each partition ascend. Empties `ranges`. */
@@ -87,7 +89,7 @@ function inOrder(ranges: Ranges, ageOf: (file: ValueFile) => number): ValueFile[
     for (const [partition, share] of file.shares) {
       const shares = must(ranges.get(partition));
       // Partitions disagree on the order if the older file has entries of a removed replica.
-      if (shares[0] !== share) file.shares.delete(partition);
+      if (shares[0] !== share) file.dropShare(partition);
       shares.splice(shares.indexOf(share), 1);
     }
   }

@@ -135,12 +135,12 @@ export class RebuiltIndexes {
   async #store(file: ValueFile, index: FileIndex): Promise<void> {
     const { files, directory } = this.#parts;
     const path = pathOf(directory, file.indexName);
-    file.pins++;
+    file.pin();
     try {
       await prepareFile(files, path, index.bytes);
       await commitFile(files, path);
     } finally {
-      file.pins--;
+      file.unpin();
     }
   }
 }

@@ -50,11 +50,14 @@ export class Scrub {
     // A time far in the future comes from a clock that was wrong.
     const due = map.all.filter(
       (file) =>
-        Math.abs(nowMs - file.checkedAtMs) >= this.#intervalMs(file) &&
+        Math.abs(nowMs - file.health.checkedAtMs) >= this.#intervalMs(file) &&
         (file.total("liveBytes") > 0 || !file.failures.isEmpty),
     );
     if (due.length === 0 || this.#isStopped) return;
-    due.sort((a, b) => Number(b.isSuspect) - Number(a.isSuspect) || a.checkedAtMs - b.checkedAtMs);
+    due.sort(
+      ({ health: a }, { health: b }) =>
+        Number(b.isSuspect) - Number(a.isSuspect) || a.checkedAtMs - b.checkedAtMs,
+    );
     this.#running = this.#check(due.slice(0, limits.valueScrubMaxFiles))
       .catch((error: unknown) => {
         if (isInterruption(error)) return;
@@ -71,8 +74,8 @@ export class Scrub {
   }
 
   #intervalMs(file: ValueFile): number {
-    const { isSuspect, failures } = file;
-    if (isSuspect) return 0;
+    const { health, failures } = file;
+    if (health.isSuspect) return 0;
     if (failures.isEmpty) return limits.valueScrubEveryMs;
     // A read that fails after its value has died must not keep the file from being repaired.
     const mayAwaitDead =
@@ -97,11 +100,10 @@ export class Scrub {
         for (const each of references) dead.delete(referenceKey(each, each.partition));
         for (const key of dead) file.failures.deleteKey(key);
       }
-      file.isSuspect = false;
-      file.pins++;
-      await this.#read(file, references).finally(() => file.pins--);
+      file.health.beginScrub();
+      await file.whilePinned(() => this.#read(file, references));
       if (this.#isStopped) return;
-      file.checkedAtMs = clock.wallMs();
+      file.health.endScrub(clock.wallMs());
     }
     if (files.some(({ isListed }) => isListed)) keeper.rewriteCatalog();
   }

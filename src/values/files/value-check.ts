@@ -45,10 +45,10 @@ export async function checkValues(options: ValueCheckOptions): Promise<ValueRepo
   for (const partition of partitions)
     await eachReference(rows, partition, (reference) => {
       const share = map.shareOf(partition, reference.position);
-      if (share?.file.refusal !== undefined) throw share.file.refusal;
+      share?.file.health.throwIfRefused();
       totals.count++;
       totals.bytes += reference.length;
-      if (share !== undefined) share.durableBytes += reference.length;
+      if (share !== undefined) share.countDurable(reference.length);
       else
         faults.set(
           referenceKey(reference, partition),

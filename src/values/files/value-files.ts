@@ -1,5 +1,4 @@
 /** The storage of values on a node that has its own log: its segments, kept segments and packs. */
-import { assert } from "../../base/assert.ts";
 import { asError } from "../../base/errors.ts";
 import type { RewriteRule } from "../../state/disk-shortage.ts";
 import { damaged } from "../../state/sorted-file-format.ts";
@@ -73,7 +72,7 @@ export class ValueFiles implements ValueStorage {
     if (checkpoint.position === 0 && this.#map.sharesOf(partition).length > 0) this.drop(partition);
     if (this.#map.maybeInstall(partition, checkpoint)) this.#keeper.rewriteCatalog();
     // A transfer must not resume after a gap: its sender may delete its own replica afterwards.
-    if (this.#map.incomingOf(partition).some(({ isIncomplete }) => isIncomplete))
+    if (this.#map.incomingOf(partition).some(({ health }) => health.isIncomplete))
       this.incoming.discard(partition);
   }
 
@@ -83,15 +82,14 @@ export class ValueFiles implements ValueStorage {
     this.#opened.delete(partition);
     this.#uncounted.add(partition);
     for (const share of this.#map.sharesOf(partition)) {
-      share.liveBytes = 0;
+      share.count(-share.liveBytes);
       share.file.failures.deletePartition(partition);
     }
   }
 
   count(partition: number, position: number, changedBytes: number): void {
     const share = this.#shareOf(partition, position);
-    share.liveBytes += changedBytes;
-    assert(share.liveBytes >= 0, "a file cannot lose more references than it has");
+    share.count(changedBytes);
     if (share.file.isListed && changedBytes < 0) this.#diedBytes -= changedBytes;
   }
 
@@ -104,7 +102,7 @@ export class ValueFiles implements ValueStorage {
   }
 
   frozen(partition: number): void {
-    for (const share of this.#map.sharesOf(partition)) share.frozenBytes = share.liveBytes;
+    for (const share of this.#map.sharesOf(partition)) share.frozen();
   }
 
   /**
@@ -116,7 +114,7 @@ export class ValueFiles implements ValueStorage {
   }
 
   checkpointed(partition: number, position: number): void {
-    for (const share of this.#map.sharesOf(partition)) share.durableBytes = share.frozenBytes;
+    for (const share of this.#map.sharesOf(partition)) share.checkpointed();
     this.#uncounted.delete(partition);
     this.incoming.discardUpTo(partition, position);
     this.#keeper.wake();
@@ -156,7 +154,8 @@ export class ValueFiles implements ValueStorage {
   /** Whether a damaged segment is on its way out of the log. */
   get isLeavingDamage(): boolean {
     const isKnown = this.#parts.wal.hasDamagedFile;
-    const isInLog = isKnown || this.#map.all.some((file) => file.hasFailed && file.hasLogName);
+    const isInLog =
+      isKnown || this.#map.all.some((file) => file.health.hasFailed && file.hasLogName);
     return isInLog && !this.#keeper.keepsAll;
   }
 
@@ -176,7 +175,7 @@ export class ValueFiles implements ValueStorage {
 
   /** Call it once all partitions are loaded. */
   start(): void {
-    this.#reader.faults.isNodeRunning = true;
+    this.#reader.faults.start();
     this.#keeper.start();
     this.#reader.rebuilt.start(this.#parts.catalog.unindexed ?? []);
   }
@@ -191,7 +190,8 @@ export class ValueFiles implements ValueStorage {
   /** Called every second. */
   tick(): void {
     for (const file of this.#map.all)
-      if (file.hasFailed && this.#map.isInLog(file)) this.#parts.wal.noteDamage(file.segment);
+      if (file.health.hasFailed && this.#map.isInLog(file))
+        this.#parts.wal.noteDamage(file.segment);
     const fail = (error: unknown): void => this.#parts.onFailure(asError(error));
     this.#reader.retries.tick(fail);
     if (this.#parts.others.exist) this.#watch.tick(fail);
@@ -207,7 +207,7 @@ export class ValueFiles implements ValueStorage {
 
   /** A short disk compacts all files that are under half live, and then those that `rule` allows. */
   setDiskShort(isShort: boolean, rule: RewriteRule = { deadRatio: 1, deadMinBytes: 0 }): void {
-    this.#keeper.shortage = isShort ? rule : undefined;
+    this.#keeper.setShortage(isShort ? rule : undefined);
   }
 
   get bytesInLog(): number {
@@ -241,7 +241,7 @@ export class ValueFiles implements ValueStorage {
 
   #shareOf(partition: number, position: number): FileShare {
     const share = this.#map.shareOf(partition, position);
-    if (share?.file.refusal !== undefined) throw share.file.refusal;
+    share?.file.health.throwIfRefused();
     if (share !== undefined) return share;
     throw damaged(
       this.#parts.directory,
