@@ -130,6 +130,12 @@ const planted = [
     finds: ["3: floor"],
   },
   {
+    title: "product code reads no variable of the tests",
+    path: "src/cli/a.ts",
+    text: `/** A. */\nexport const a = process.env["TRUBA_TEST_A"];\nexport const b = process.env.TEST_ROUND;\n`,
+    finds: ["2: test variable", "3: test variable"],
+  },
+  {
     title: "reports a folder without a floor",
     path: "src/attic/a.ts",
     text: `/** A. */\nexport const a = 1;\n`,

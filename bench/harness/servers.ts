@@ -14,7 +14,11 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 
 import { unreachable } from "../../src/base/assert.ts";
-import { testValuesVariable } from "../../src/values/value-options.ts";
+import {
+  testValueOptions,
+  testValuesVariable,
+  valuesEnvironment,
+} from "../../test/support/value-options.ts";
 import { programIn, main } from "../../test/support/build.ts";
 import { repository } from "../../test/support/repository.ts";
 import { freePort } from "../../test/support/resources.ts";
@@ -142,8 +146,9 @@ export class Arena {
     const port = await freePort();
     const environment =
       name === "rabbitmq" ? (await this.#erlang()).environment(data, port) : { ...process.env };
-    // The earlier build is the baseline, and may not know the variable.
-    if (name === "earlier") Reflect.deleteProperty(environment, testValuesVariable);
+    Reflect.deleteProperty(environment, testValuesVariable);
+    // The earlier build is the baseline, so it keeps its defaults.
+    if (name !== "earlier") Object.assign(environment, valuesEnvironment(testValueOptions()));
     const { program, args } = this.#command(name, port, data);
     args.push(...flags);
     const isModule = program.endsWith(".js");

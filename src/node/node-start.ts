@@ -10,7 +10,6 @@ import type { ClusterOptions } from "../cluster/cluster-parts.ts";
 import { assignmentOf } from "../cluster/roster/roster.ts";
 import { type KindSettings, checkKinds } from "../machines/sessions/kinds.ts";
 import { type OpenedCatalog, openCatalog } from "../values/files/catalog.ts";
-import type { ValueOptions } from "../values/value-options.ts";
 import { listLog } from "../wal/segment.ts";
 import type { DiskSpace } from "../wal/wal-options.ts";
 import { Wal } from "../wal/wal.ts";
@@ -66,6 +65,14 @@ export interface NodeOptions extends BootstrapOptions {
   readonly log?: DatabaseOptions | undefined;
   /** A standalone node raises the feature level of existing data only by `finishUpgrade`. */
   readonly keepsLevel?: boolean;
+}
+
+/** The data keeps its threshold when it is opened without these options. */
+export interface ValueOptions {
+  /** Values of at least this size become references. */
+  readonly minBytes: number;
+  /** Overrides the size of the cache. */
+  readonly cacheBytes?: number | undefined;
 }
 
 export function ownBuild(options: NodeOptions): Build {

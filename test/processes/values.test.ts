@@ -3,14 +3,16 @@ import assert from "node:assert/strict";
 import { readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
+import { main } from "../support/build.ts";
 import { until } from "../support/checks.ts";
 import { seedOfRound } from "../support/round.ts";
 import { textOf } from "../support/processes/client.ts";
 import { ServerProcess, anyPort, notBuilt, run } from "../support/processes/program.ts";
 import { runValueRounds } from "../long/crash/value-rounds.ts";
 import { TemporaryDirectory } from "../support/resources.ts";
+import { valuesEnvironment } from "../support/value-options.ts";
 
-const environment = { TRUBA_TEST_VALUES: "512,0" };
+const environment = valuesEnvironment({ minBytes: 512, cacheBytes: 0 });
 
 async function ends(code: number, words: string[], stderr: RegExp): Promise<void> {
   const end = await run(words);
@@ -31,13 +33,14 @@ suite("values on disk", { skip: notBuilt }, () => {
   });
 
   test("P7: verify names the damaged items, and status and metrics count them", async () => {
-    await using server = await ServerProcess.start({ environment, http: anyPort });
+    await using server = await ServerProcess.start({ main, environment, http: anyPort });
     const wal = join(server.data, "wal");
     const file = join(wal, "0000000000000001.val");
     using client = await server.connect();
     await client.call("QUEUE.PUSH", "default", "the task".padEnd(1_000));
     for (let key = 0; key < 40; key++)
       await client.call("SET", `key-${key}`, `the record ${key}.`.padEnd(1_000_000));
+    assert.match(await (await fetch(`${server.url}/metrics`)).text(), /values_cache_bytes 0\n/);
     await until(
       () => readdirSync(wal).includes("0000000000000001.val"),
       "a segment is kept",

@@ -3,10 +3,10 @@
  * without a cache. So the ordinary suites test that every surface can wait for a read.
  */
 import { Node } from "../../src/node/node.ts";
-import { testValueOptions } from "../../src/values/value-options.ts";
+import { testValueOptions } from "./value-options.ts";
 import { mutate } from "./mutate.ts";
 
-const values = testValueOptions(process.env);
+const values = testValueOptions();
 
 if (values !== undefined)
   mutate(

@@ -10,7 +10,7 @@ import { FileMap } from "../../src/values/files/file-map.ts";
 import { planPacks } from "../../src/values/files/compaction-plan.ts";
 import { referenceBefore, writeReference } from "../../src/values/reference.ts";
 import { ValueCache } from "../../src/values/value-cache.ts";
-import { testValueOptions } from "../../src/values/value-options.ts";
+import { testValueOptions } from "../support/value-options.ts";
 import { EntryIndex } from "../../src/wal/entry-index.ts";
 import { upTo } from "../support/numbered.ts";
 import { ValueWorld, valueOf } from "./value-world.ts";
@@ -221,5 +221,5 @@ suite("the cache of values", () => {
 test("a malformed TRUBA_TEST_VALUES is refused", () => {
   assert.deepEqual(testValueOptions({ TRUBA_TEST_VALUES: "1,0" }), { minBytes: 1, cacheBytes: 0 });
   for (const text of ["0", "yes", "512,"])
-    assert.throws(() => testValueOptions({ TRUBA_TEST_VALUES: text }), { code: "BADCONFIG" });
+    assert.throws(() => testValueOptions({ TRUBA_TEST_VALUES: text }), /must be MIN-BYTES/);
 });

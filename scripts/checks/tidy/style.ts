@@ -17,6 +17,7 @@ export function checkStyle(source: Source): Finding[] {
     ...checkHeader(source),
     ...checkComments(source),
     ...checkConstructs(source),
+    ...checkTestVariables(source),
   ];
 }
 
@@ -73,6 +74,15 @@ function checkComments(source: Source): Finding[] {
     }
   }
   return findings;
+}
+
+/** A switch for tests in the shipped code would also work in production. */
+function checkTestVariables(source: Source): Finding[] {
+  if (!/^(src|web)\//.test(source.path)) return [];
+  return [...source.text.matchAll(/\b(TRUBA_)?TEST_\w*/g)].map((match) => {
+    const text = `${match[0]}: read it in test/support, and pass an internal option`;
+    return source.finding({ start: match.index }, "test variable", text);
+  });
 }
 
 function checkConstructs(source: Source): Finding[] {

@@ -36,7 +36,6 @@ import { processFacts } from "../../server/status/process-facts.ts";
 import { ServerContext } from "../../server/server-context.ts";
 import { documentUpgrades } from "../../server/websocket/document-upgrades.ts";
 import { Upgrades } from "../../server/websocket/upgrades.ts";
-import { testValueOptions } from "../../values/value-options.ts";
 import { advertisedHttp, clusterOptions, warnOfPlainPeers } from "../config/cluster-options.ts";
 import {
   type LoadedConfiguration,
@@ -124,7 +123,6 @@ export async function runServe({ flags, unplaced, version }: ServeArguments): Pr
       diskReserveBytes: values.diskReserveBytes,
       waitForDataMs: values.waitForData,
       requestIdsBytes: values.requestIdsBytes,
-      values: testValueOptions(process.env),
       memory: {
         maxBytes: values.maxMemory,
         machineBytes: machineBytes(),

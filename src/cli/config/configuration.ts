@@ -11,7 +11,6 @@ import { addressText } from "../../base/network/addresses.ts";
 import { readPostgresAddress } from "../../postgres/address.ts";
 import type { PostgresOptions } from "../../postgres/primary.ts";
 import { isLoopback } from "../../server/access.ts";
-import { testValuesVariable } from "../../values/value-options.ts";
 import {
   type ConfigurationFiles,
   type FileNode,
@@ -311,11 +310,7 @@ function readEnvironment(
     if (name !== undefined) {
       const { named } = options[name];
       if (bareText(text) !== "" || named === true) layers.set(name, text, variable);
-    } else if (
-      !isServiceVariable(variable, text) &&
-      !used.has(variable) &&
-      variable !== testValuesVariable
-    ) {
+    } else if (!isServiceVariable(variable, text) && !used.has(variable)) {
       const hint = optionSuggestion(variable, [...names.keys()]);
       layers.problems.push({ source: variable, text: `unknown option${hint}` });
     }

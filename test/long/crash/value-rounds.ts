@@ -12,10 +12,12 @@ import { NodeFileSystem } from "../../../src/base/files/node-file-system.ts";
 import { chance, randomBelow } from "../../../src/base/random.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { openCatalog } from "../../../src/values/files/catalog.ts";
+import { main } from "../../support/build.ts";
 import { Deadline } from "../../support/durations.ts";
 import { type Client, Lost, fieldsOf, textOf } from "../../support/processes/client.ts";
 import type { CrashOptions } from "./crash-rounds.ts";
 import { ServerProcess, run, runServe } from "../../support/processes/program.ts";
+import { valuesEnvironment } from "../../support/value-options.ts";
 
 const workersCount = 8;
 const keysCount = 150;
@@ -31,7 +33,8 @@ export async function runValueRounds({
 }: Omit<CrashOptions, "loadMaxSteps">) {
   const random = new SeededRandom(seed);
   const data = join(directory, "data");
-  const options = { data, environment: { TRUBA_TEST_VALUES: "512,4194304" } };
+  const environment = valuesEnvironment({ minBytes: 512, cacheBytes: 4_194_304 });
+  const options = { data, main, environment };
   const workers = Array.from({ length: workersCount }, (_, id) => new Worker(id, random.u32()));
   const summary = { packs: 0, interruptedSteps: 0, valuesChecked: 0 };
   for (let round = 1; round <= rounds + 1; round++) {

@@ -4,8 +4,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
-import { present } from "../../../src/base/present.ts";
-import { testValuesVariable } from "../../../src/values/value-options.ts";
+import { testValueOptions, valuesEnvironment } from "../../support/value-options.ts";
 import { programIn } from "../../support/build.ts";
 import { eventually } from "../../support/checks.ts";
 import { PostgresServer } from "../../support/postgres/postgres-server.ts";
@@ -33,10 +32,10 @@ export interface Plan {
   readonly build: string;
 }
 
-const environment = {
-  NODE_OPTIONS: `--expose-gc --import ${import.meta.resolve("./probe.mjs")}`,
-  ...present({ [testValuesVariable]: process.env[testValuesVariable] }),
-};
+const environment = valuesEnvironment(
+  testValueOptions(),
+  `--expose-gc --import ${import.meta.resolve("./probe.mjs")}`,
+);
 
 export function segmentBytesOf({ target, segmentBytes }: Plan): number {
   return (
