@@ -55,7 +55,7 @@ export class Later<T> {
 }
 
 /** One recorded operation. */
-export interface AtomicCall<V extends Verb = Verb, Result = unknown> {
+export interface RecordedOperation<V extends Verb = Verb, Result = unknown> {
   readonly verb: V;
   readonly request: RequestOf<V> | Promise<RequestOf<V>>;
   /** The key that decides its partition, with a label for errors; `undefined` = the group's. */
@@ -72,7 +72,7 @@ export interface AtomicCall<V extends Verb = Verb, Result = unknown> {
 }
 
 export type RecordOne = <V extends Verb, Result = ResponseOf<V>>(
-  one: AtomicCall<V, Result>,
+  one: RecordedOperation<V, Result>,
 ) => Later<Result>;
 
 /** A queue in a group. */
@@ -120,7 +120,7 @@ export class GroupQueue<In> {
     this.#record({ verb: "queue.move", request, key: this.#key });
   }
 
-  get #key(): AtomicCall["key"] {
+  get #key(): RecordedOperation["key"] {
     return { text: this.#definition.name, of: "queue" };
   }
 }
@@ -296,7 +296,7 @@ export class GroupSession<In, Out = In> {
   }
 
   /** The parts of every operation on the session. Throws TrubaError FENCED unless it is held. */
-  #owned(): Pick<AtomicCall, "key" | "undone" | "onFull"> & { request: SessionHandle } {
+  #owned(): Pick<RecordedOperation, "key" | "undone" | "onFull"> & { request: SessionHandle } {
     const { held, keeper } = Session.partsOf(this.#session);
     held.mustBeHeld();
     return {
@@ -326,7 +326,10 @@ export class GroupSession<In, Out = In> {
     });
   }
 
-  #end<V extends Verb>(one: AtomicCall<V>, fate: "deleted" | "stored"): Later<ResponseOf<V>> {
+  #end<V extends Verb>(
+    one: RecordedOperation<V>,
+    fate: "deleted" | "stored",
+  ): Later<ResponseOf<V>> {
     const { held, keeper } = Session.partsOf(this.#session);
     const later = this.#record<V>({
       ...one,
@@ -345,7 +348,7 @@ export class GroupSession<In, Out = In> {
   }
 }
 
-function tagKey(tag: string | undefined): AtomicCall["key"] {
+function tagKey(tag: string | undefined): RecordedOperation["key"] {
   return tag === undefined ? undefined : { text: `{${tag}}`, of: "session tag" };
 }
 

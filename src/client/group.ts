@@ -20,7 +20,7 @@ import {
   type SessionDefinition,
 } from "./definitions.ts";
 import {
-  type AtomicCall,
+  type RecordedOperation,
   GroupQueue,
   GroupRecords,
   GroupSession,
@@ -49,7 +49,7 @@ export type Synchronous<T> = [T] extends [never]
 /** The argument of the `db.atomic` callback. Keys must share a partition: use one `{tag}`. */
 export class Group {
   readonly #sessions: SessionKeeper;
-  readonly #recorded: (AtomicCall & { readonly later: Later<unknown> })[] = [];
+  readonly #recorded: (RecordedOperation & { readonly later: Later<unknown> })[] = [];
   #open = true;
 
   /** For `db.atomic`: applies the recorded operations. */
@@ -170,7 +170,7 @@ export class Group {
   #settle(
     task: Task<unknown>,
     verb: "queue.ack" | "queue.nack",
-    request: AtomicCall<typeof verb>["request"],
+    request: RecordedOperation<typeof verb>["request"],
   ): void {
     const { held, keeper } = Task.partsOf(task);
     // Encoding a result runs the application's code, which may have settled the task.
@@ -260,7 +260,7 @@ export function refusalOf(error: unknown): GroupRefusal | undefined {
 }
 
 /** Adds the keys and their slots to a CROSSSLOT error, so that the user can fix them. */
-function withKeys(error: unknown, recorded: readonly AtomicCall[]): unknown {
+function withKeys(error: unknown, recorded: readonly RecordedOperation[]): unknown {
   if (!(error instanceof TrubaError) || error.code !== "CROSSSLOT") return error;
   const bytes = new TextEncoder();
   const bySlot = new Map<number, string>();

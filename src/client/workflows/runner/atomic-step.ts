@@ -155,7 +155,7 @@ async function requestsOf(call: AtomicCall, { keeper, keys }: AtomicParts): Prom
   }
 }
 
-/** The error as a {@link AtomicFailure}, if the user's operations caused it. */
+/** The error as an {@link AtomicFailure}, if the user's operations caused it. */
 function classifyError(thrown: unknown, { type }: AtomicCall): unknown {
   const error = thrown instanceof Unstored ? thrown.cause : thrown;
   if (!(error instanceof TrubaError)) return thrown;
