@@ -67,9 +67,9 @@ const modes: Readonly<Record<string, readonly string[]>> = {
 
 /** Bugs that no seed reaches must fail a test file. The first matching prefix applies. */
 const testFiles = [
-  ["ledger-", "test/client/workflows/ledger.test.ts"],
-  ["postgres-failover-", "test/processes/postgres-failover.test.ts"],
-  ["postgres-", "test/processes/postgres.test.ts"],
+  ["ledger-", "test/client/workflows/random/ledger.test.ts"],
+  ["postgres-failover-", "test/processes/postgres/postgres-failover.test.ts"],
+  ["postgres-", "test/processes/postgres/postgres.test.ts"],
   ["reader-", "test/node/database/inbox-reader.test.ts"],
   ["unit-last-copy-", "test/cluster/last-copy.test.ts"],
   ["unit-live-range-", "test/node/database/value-compactor.test.ts"],
@@ -85,7 +85,7 @@ const testFiles = [
   ["unit-transfer-", "test/values/cluster.test.ts"],
   ["unit-undo-", "test/client/workflows/cancel.test.ts"],
   ["unit-value-", "test/values/parts.test.ts"],
-  ["workflow-", "test/client/workflows/random.test.ts"],
+  ["workflow-", "test/client/workflows/random/random.test.ts"],
 ] as const;
 
 /** These are played on both engines. */

@@ -6,7 +6,7 @@
  *   npm test -- --all                        static checks and every test
  *   npm test -- --changed                    all whose inputs have changed since they last passed
  *   npm test -- --changed --since main       the same, trusting that all passed at that commit
- *   npm test -- wal/ processes/crash         the test files whose path has one of the words
+ *   npm test -- wal/ directory/crash         the test files whose path has one of the words
  *   npm test -- --only types,unit            all of some steps; --list names them
  *   npm test -- --failed                     the checks that failed in the last run
  *   TEST_ROUND=long npm test -- wal/         with the seeds and sizes of the long round

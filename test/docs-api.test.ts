@@ -22,7 +22,7 @@ const entryPoints = ["src/index.ts", "src/browser.ts"] as const;
 const names = entryPoints.map((entry) => exportsOf(repository, entry).map(({ name }) => name));
 const library = libraryDeclarations();
 
-/** Its examples need PostgreSQL, so test/processes/postgres-inbox.test.ts runs them. */
+/** Its examples need PostgreSQL, so test/processes/postgres/postgres-inbox.test.ts runs them. */
 const postgresPage = "docs/guides/transactions.md";
 
 const generated = (name: string): string =>

@@ -22,7 +22,7 @@ import {
   directoryConflictText,
   clusterConflictText,
   conflictingOption,
-} from "../src/node/option-conflict.ts";
+} from "../src/node/identity/option-conflict.ts";
 import { withoutOwnLog, readPostgresAddress } from "../src/postgres/address.ts";
 import {
   queueDeletedText,

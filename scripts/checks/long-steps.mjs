@@ -129,7 +129,7 @@ export const suites = {
     size: [1_000, 20_000],
   },
   "random-workflows": {
-    files: testFiles(["client/workflows/random."]),
+    files: testFiles(["client/workflows/random/random."]),
     variables: "SEED=@ SEEDS=#",
     size: [10, 500],
   },

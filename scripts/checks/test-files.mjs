@@ -58,9 +58,9 @@ export const postgresFiles = filesOf(`
 
 /** The quick tier's process suites: one or two cheap ones for each surface and engine. */
 export const quickProcessSuites = filesOf(`
-  processes/clients processes/console-queues processes/crash processes/documents-partition
-  processes/http processes/placement processes/postgres-inbox-status processes/readme
-  processes/tasks
+  processes/server/clients processes/console/console-queues processes/directory/crash processes/documents/documents-partition
+  processes/server/http processes/cluster/placement processes/postgres/postgres-inbox-status processes/library/readme
+  processes/work/tasks
 `);
 
 /**

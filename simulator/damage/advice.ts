@@ -5,7 +5,7 @@ import { silentLogger } from "../../src/base/logger.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { recoverCluster } from "../../src/node/backup/recover.ts";
 import { salvageIdentity } from "../../src/node/backup/salvaged-identity.ts";
-import { readOrMakeIdentity } from "../../src/node/identity.ts";
+import { readOrMakeIdentity } from "../../src/node/identity/identity.ts";
 import { Node } from "../../src/node/node.ts";
 import { Violation } from "../cluster/violation.ts";
 import type { MemberHost } from "../members/member-host.ts";

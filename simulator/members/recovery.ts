@@ -5,7 +5,7 @@ import { silentLogger } from "../../src/base/logger.ts";
 import { SeededRandom } from "../../src/base/seeded-random.ts";
 import { backUpFolder } from "../../src/node/backup/folder-backup.ts";
 import { recoverCluster } from "../../src/node/backup/recover.ts";
-import { readOrMakeIdentity } from "../../src/node/identity.ts";
+import { readOrMakeIdentity } from "../../src/node/identity/identity.ts";
 import { withLimits } from "../cluster/small-limits.ts";
 import { Violation } from "../cluster/violation.ts";
 import { type MemberHost, walSegmentBytes } from "./member-host.ts";

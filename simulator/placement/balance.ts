@@ -4,7 +4,7 @@
  */
 import { must } from "../../src/base/assert.ts";
 import { type Roster, memberOf } from "../../src/cluster/roster/roster.ts";
-import { partitionDirectory } from "../../src/node/partition-directory.ts";
+import { partitionDirectory } from "../../src/node/replicas/partition-directory.ts";
 import type { MemberHost } from "../members/member-host.ts";
 import type { Scene } from "./placement-shape.ts";
 

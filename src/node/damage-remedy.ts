@@ -3,7 +3,7 @@ import { moveAsideCommand, recoverCommand, advisesTrubaCommand } from "../base/a
 import { TrubaError, systemErrorCode } from "../base/errors.ts";
 import type { FileSystem } from "../base/files/file-system.ts";
 import { isError } from "../base/realm.ts";
-import { readIdentity } from "./identity.ts";
+import { readIdentity } from "./identity/identity.ts";
 
 /** Adds the remedy to damage or a read error that prevents a start, unless it has its own. */
 export function withDamageRemedy(error: unknown, files: FileSystem, directory: string): unknown {

@@ -2,7 +2,7 @@
  * Assembles a node: one WAL, an engine (engine.ts), the local replicas of the partitions, and the
  * turns that drive them (turns.ts). This file creates the parts, connects them and starts them.
  *
- * `open` recovers the data directory (node-start.ts, recovery.ts). A standalone node then leads
+ * `open` recovers the data directory (node-start.ts, log-replay.ts). A standalone node then leads
  * every partition. A cluster member opens as soon as it has recovered, and elections follow.
  * lifecycle.ts has the node's phase, and shutdown.ts stops the parts.
  */
@@ -35,27 +35,32 @@ import { ValueFiles } from "../values/files/value-files.ts";
 import { ValueStore } from "../values/value-store.ts";
 import type { DiskSpace, Wal } from "../wal/wal.ts";
 import { Backups } from "./backup/online-backup.ts";
-import { CheckpointRounds } from "./checkpoint-rounds.ts";
+import { CheckpointRounds } from "./replicas/checkpoint-rounds.ts";
 import { type Condition, NodeCondition } from "./condition.ts";
 import { withDamageRemedy } from "./damage-remedy.ts";
 import type { Engine } from "./engine.ts";
 import { RaftEngine } from "./raft-engine.ts";
 import { Lifecycle } from "./lifecycle.ts";
-import { leadAlone, replay } from "./recovery.ts";
-import { ReplicaChanges } from "./replica-changes.ts";
-import { Replicas, ReplicaDamage, type SharedParts } from "./replicas.ts";
+import { leadAlone, replay } from "./start/log-replay.ts";
+import { ReplicaChanges } from "./replicas/replica-changes.ts";
+import { Replicas, ReplicaDamage, type SharedParts } from "./replicas/replicas.ts";
 import { Shutdown } from "./shutdown.ts";
-import { type Identity, levelOfFormat } from "./identity.ts";
+import { type Identity, levelOfFormat } from "./identity/identity.ts";
 import { LogWatch } from "./log-watch.ts";
 import { MemoryLimit } from "./memory-limit.ts";
 import { MessageSender } from "./message-sender.ts";
-import { openDocuments } from "./node-documents.ts";
-import { type NodeOptions, type OpenedDirectory, openDirectory, ownBuild } from "./node-start.ts";
-import { type UnusableReplica, memberReplica } from "./replication.ts";
+import { openDocuments } from "./start/node-documents.ts";
+import {
+  type NodeOptions,
+  type OpenedDirectory,
+  openDirectory,
+  ownBuild,
+} from "./start/node-start.ts";
+import { type UnusableReplica, memberReplica } from "./replicas/replication.ts";
 import { Requests } from "./requests/requests.ts";
 import type { RoutedNode } from "./routing/route-parts.ts";
 import type { PartitionRoute } from "./routing/route.ts";
-import { maybeRaiseFormat } from "./older-versions.ts";
+import { maybeRaiseFormat } from "./start/older-versions.ts";
 import { Routing } from "./routing/routing.ts";
 import { DatabaseEngine } from "./database/database-engine.ts";
 import { type TurnCallbacks, TurnLoop } from "./turns.ts";
@@ -63,7 +68,7 @@ import { WorkWatch } from "./work-watch.ts";
 import { WorkerLists } from "./worker-lists.ts";
 import { WorkingSpace } from "./working-space.ts";
 
-export type { NodeOptions } from "./node-start.ts";
+export type { NodeOptions } from "./start/node-start.ts";
 
 export class Node {
   readonly identity: Identity;

@@ -6,8 +6,8 @@ import type { Cluster } from "../cluster/cluster.ts";
 import type { NodeWatch } from "../partition/failure-detector.ts";
 import type { Wal } from "../wal/wal.ts";
 import type { Engine } from "./engine.ts";
-import type { Identity } from "./identity.ts";
-import type { OpenedDirectory } from "./node-start.ts";
+import type { Identity } from "./identity/identity.ts";
+import type { OpenedDirectory } from "./start/node-start.ts";
 
 export class RaftEngine implements Engine {
   readonly view: ClusterView;

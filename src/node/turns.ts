@@ -15,7 +15,7 @@ import { logClockTickMs } from "../partition/log-clock.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { Wal } from "../wal/wal.ts";
 import type { Engine } from "./engine.ts";
-import type { Replicas } from "./replicas.ts";
+import type { Replicas } from "./replicas/replicas.ts";
 import { TurnSchedule } from "./turn-schedule.ts";
 
 /** The parts of the node that the turns use. */

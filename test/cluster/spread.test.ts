@@ -4,7 +4,7 @@ import { suite, test } from "node:test";
 import type { HostOptions, MemberHost } from "../../simulator/members/member-host.ts";
 import { must } from "../../src/base/assert.ts";
 import type { PartitionPlace, Placement } from "../../src/cluster/cluster-view.ts";
-import { partitionDirectory } from "../../src/node/partition-directory.ts";
+import { partitionDirectory } from "../../src/node/replicas/partition-directory.ts";
 import { healthError } from "../../src/node/readiness.ts";
 import { nameInPartition, upTo } from "../support/numbered.ts";
 import { World, why, wipe } from "./member-hosts.ts";

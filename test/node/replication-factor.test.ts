@@ -8,7 +8,7 @@ import {
   readReplicationFactor,
   ReplicationFactor,
   type StoredReplicationFactor,
-} from "../../src/node/replication-factor.ts";
+} from "../../src/node/identity/replication-factor.ts";
 
 const explicit = (stored: StoredReplicationFactor) =>
   new ReplicationFactor(stored, () => {}).explicitFactor;

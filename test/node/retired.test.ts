@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { encodeToken } from "../../src/log/raft/log-token.ts";
-import { memberReplica, soleReplica } from "../../src/node/replication.ts";
+import { memberReplica, soleReplica } from "../../src/node/replicas/replication.ts";
 import { type Machine, type Machines, emptyCluster } from "../cluster/machines.ts";
 import { copyCheckpoint } from "./checkpoint-copy.ts";
 import { set } from "./node-world.ts";

@@ -15,7 +15,7 @@ import type { ServerContext } from "../../src/server/server-context.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { SimulatedFileSystem } from "../../simulator/simulated-file-system.ts";
 import { SimulatedNetwork } from "../../simulator/simulated-network.ts";
-import type { ValueOptions } from "../../src/node/node-start.ts";
+import type { ValueOptions } from "../../src/node/start/node-start.ts";
 import { type GatewayChoice, TestedNode, isGatewayRun } from "../support/tested-node.ts";
 import { advertised, clientPort, type ContextOptions, serverContext } from "./ports.ts";
 

@@ -1,7 +1,7 @@
 /** Lets tests and benchmarks choose which values stay on disk, and how many are cached. */
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import type { ValueOptions } from "../../src/node/node-start.ts";
+import type { ValueOptions } from "../../src/node/start/node-start.ts";
 import { repository } from "./repository.ts";
 
 // @inputs test/support/processes/values-preload.mjs

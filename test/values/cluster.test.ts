@@ -12,7 +12,7 @@ import { placesOfValue, valueFileBytes } from "../../simulator/values/value-host
 import { must } from "../../src/base/assert.ts";
 import { detached } from "../../src/machines/owner.ts";
 import { recoverCluster } from "../../src/node/backup/recover.ts";
-import { readOrMakeIdentity } from "../../src/node/identity.ts";
+import { readOrMakeIdentity } from "../../src/node/identity/identity.ts";
 import { Node } from "../../src/node/node.ts";
 import { withLimits } from "../../simulator/cluster/small-limits.ts";
 import { upTo } from "../support/numbered.ts";

@@ -3,8 +3,12 @@ import { errorText, TrubaError } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/files/file-system.ts";
 import { userOfDirectory } from "../../base/ownership/read-lock.ts";
 import { NodeFileSystem } from "../../base/files/node-file-system.ts";
-import { partitionDirectory } from "../../node/partition-directory.ts";
-import { readOrMakeIdentity, restoringName, type StoredIdentity } from "../../node/identity.ts";
+import { partitionDirectory } from "../../node/replicas/partition-directory.ts";
+import {
+  readOrMakeIdentity,
+  restoringName,
+  type StoredIdentity,
+} from "../../node/identity/identity.ts";
 import { CommandFailure } from "../command-failure.ts";
 import { pathArgument } from "../path-argument.ts";
 import { systemEnvironment } from "../system-environment.ts";

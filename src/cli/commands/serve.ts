@@ -21,7 +21,7 @@ import type { Deliveries } from "../../delivery/deliveries.ts";
 import type { Links } from "../../documents/links/links.ts";
 import { documentLinks } from "../../node/document-links.ts";
 import { Node } from "../../node/node.ts";
-import { conflictingOption } from "../../node/option-conflict.ts";
+import { conflictingOption } from "../../node/identity/option-conflict.ts";
 import { warnOfUpgrade } from "../../node/upgrade.ts";
 import { PostgresDatabase } from "../../postgres/postgres-database.ts";
 import { isLoopback } from "../../server/access.ts";

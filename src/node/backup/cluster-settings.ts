@@ -1,5 +1,5 @@
 /** The cluster settings that are recorded in a backup header. */
-import type { StoredIdentity } from "../identity.ts";
+import type { StoredIdentity } from "../identity/identity.ts";
 import type { BackupHeader } from "./backup-format.ts";
 
 export type ClusterSettings = Omit<BackupHeader, "level" | "createdAtMs" | "estimatedBytes">;

@@ -14,7 +14,7 @@ import type { Directory } from "../../cluster/directory.ts";
 import type { Link } from "../../cluster/links/link.ts";
 import { memberOf } from "../../cluster/roster/roster.ts";
 import { emergencyStop } from "../emergency-stop.ts";
-import type { Identity } from "../identity.ts";
+import type { Identity } from "../identity/identity.ts";
 import {
   type Cut,
   type CutSource,

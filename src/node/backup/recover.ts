@@ -11,7 +11,7 @@ import { nextTurn } from "../../base/time/clock.ts";
 import type { ExportedDocument } from "../../documents/document-export.ts";
 import type { ValueHolder } from "../../machines/value-holders.ts";
 import { type ExportedPartition, exportedBytesOf } from "../../partition/exported-partition.ts";
-import type { StoredIdentity } from "../identity.ts";
+import type { StoredIdentity } from "../identity/identity.ts";
 import { type BackupPart, encodeBackup } from "./backup-format.ts";
 import { damageWarnings } from "./backup-reader.ts";
 import type { ClusterSettings } from "./cluster-settings.ts";

@@ -15,16 +15,16 @@ import type { DatabaseImport } from "../../log/database/log-database.ts";
 import { encodeToken } from "../../log/raft/log-token.ts";
 import { tokenOfMark } from "../../log/database/database-token.ts";
 import type { OfflinePartition } from "../../partition/offline-partition.ts";
-import { DiskReplicas } from "../disk-replicas.ts";
+import { DiskReplicas } from "../replicas/disk-replicas.ts";
 import {
   type StoredIdentity,
   beginRestore,
   finishRestore,
   formatOfLevel,
   randomName,
-} from "../identity.ts";
-import { firstReplicationFactor } from "../replication-factor.ts";
-import { soleReplica } from "../replication.ts";
+} from "../identity/identity.ts";
+import { firstReplicationFactor } from "../identity/replication-factor.ts";
+import { soleReplica } from "../replicas/replication.ts";
 import { upload } from "../database/database-transfer.ts";
 import type { BackupHeader } from "./backup-format.ts";
 import { openOfflineWal } from "./offline-wal.ts";

@@ -18,8 +18,8 @@ import { freshSource } from "../../documents/source-name.ts";
 import { rosterOperation } from "../../machines/members/members.ts";
 import { OperationReader, OperationWriter } from "../../machines/operation.ts";
 import type { OfflinePartition } from "../../partition/offline-partition.ts";
-import type { StoredIdentity } from "../identity.ts";
-import { soleReplica } from "../replication.ts";
+import type { StoredIdentity } from "../identity/identity.ts";
+import { soleReplica } from "../replicas/replication.ts";
 import type { ClusterSettings } from "./cluster-settings.ts";
 
 export interface NewMembers {

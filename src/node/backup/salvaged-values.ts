@@ -15,7 +15,7 @@ import { ValueCache } from "../../values/value-cache.ts";
 import type { ValueStorage } from "../../values/value-storage.ts";
 import { kinds, recordHeaderBytes, saltOf } from "../../wal/format.ts";
 import { recordsOf } from "../../wal/segment-records.ts";
-import type { StoredIdentity } from "../identity.ts";
+import type { StoredIdentity } from "../identity/identity.ts";
 import type { StoppedDirectory } from "./folder-backup.ts";
 
 /** `bytes` is verified, and valid during the call only. */

@@ -12,7 +12,7 @@ import type { RowSlot } from "../../machines/row-slots.ts";
 import { OfflinePartition, type TableRows } from "../../partition/offline-partition.ts";
 import { partitionOfSlot } from "../../slots/slots.ts";
 import { CheckpointStore } from "../../state/checkpoint-store.ts";
-import { partitionDirectory, removeFiles } from "../partition-directory.ts";
+import { partitionDirectory, removeFiles } from "../replicas/partition-directory.ts";
 
 /** The counts of partitions in the backup and after the restore. */
 export type PartitionCounts = Readonly<Record<"from" | "to", number>>;

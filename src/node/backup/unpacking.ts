@@ -12,7 +12,7 @@ import { CheckpointStore } from "../../state/checkpoint-store.ts";
 import { makeDirectoryDurably } from "../../state/store-directory.ts";
 import { inPartition } from "../../values/reference.ts";
 import { type StreamedValue, decodeBlock } from "../../values/value-block.ts";
-import { partitionDirectory } from "../partition-directory.ts";
+import { partitionDirectory } from "../replicas/partition-directory.ts";
 import type { BackupHeader } from "./backup-format.ts";
 import {
   type BackupItem,

@@ -12,7 +12,7 @@ import {
   identityDefaults,
   isConfirmed,
   readOrMakeIdentity,
-} from "../identity.ts";
+} from "../identity/identity.ts";
 import { DatabaseClock } from "./database-clock.ts";
 
 export interface DatabaseOptions {

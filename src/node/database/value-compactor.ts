@@ -18,7 +18,7 @@ import type { Partition } from "../../partition/partition.ts";
 import type { ExportedCheckpoint } from "../../state/checkpoint-transfer.ts";
 import type { Reference } from "../../values/reference.ts";
 import { type ReferenceScan, sortedReferences } from "../../values/sorted-references.ts";
-import type { DiskReplicas } from "../disk-replicas.ts";
+import type { DiskReplicas } from "../replicas/disk-replicas.ts";
 import type { DatabaseNodes } from "./database-nodes.ts";
 
 interface CompactorParts {

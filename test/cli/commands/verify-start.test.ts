@@ -5,8 +5,8 @@ import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
 import { MemoryFileSystem } from "../../../src/base/files/memory-file-system.ts";
 import { verifyData } from "../../../src/cli/commands/verify/verify.ts";
-import { readIdentity } from "../../../src/node/identity.ts";
-import { partitionDirectory } from "../../../src/node/partition-directory.ts";
+import { readIdentity } from "../../../src/node/identity/identity.ts";
+import { partitionDirectory } from "../../../src/node/replicas/partition-directory.ts";
 import { upTo } from "../../support/numbered.ts";
 import { ValueWorld } from "../../values/value-world.ts";
 

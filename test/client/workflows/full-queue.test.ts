@@ -10,7 +10,7 @@ import { json, queue, VirtualClock, workflow, type WorkflowContext } from "../..
 import { LocalChannel } from "../../../src/node/local-channel.ts";
 import { openNode, stopNode } from "../../support/node-builder.ts";
 import { upTo } from "../../support/numbered.ts";
-import { WorkerProcess } from "./random-process.ts";
+import { WorkerProcess } from "./random/random-process.ts";
 import { workshop } from "./workshop.ts";
 
 for (const name of ["{r}jobs", "{other}jobs"])

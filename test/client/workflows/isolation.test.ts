@@ -7,7 +7,7 @@ import { Truba } from "../../../src/client/truba.ts";
 import type { Owner } from "../../../src/machines/owner.ts";
 import { pluck } from "../../support/checks.ts";
 import { keepAlive } from "../../support/node-builder.ts";
-import { WorkerProcess } from "./random-process.ts";
+import { WorkerProcess } from "./random/random-process.ts";
 import { sampleWorld } from "./stored-workflow.ts";
 
 for (const [how, stepMs, crashMs] of [

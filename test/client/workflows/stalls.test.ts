@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { Truba } from "../../../src/client/truba.ts";
 import { workflow } from "../../../src/index.ts";
-import { WorkerProcess } from "./random-process.ts";
+import { WorkerProcess } from "./random/random-process.ts";
 import { sampleWorld } from "./stored-workflow.ts";
 
 test("a worker whose log time lags starts no step of a delivery that it reads too late", async () => {

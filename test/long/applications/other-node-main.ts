@@ -21,7 +21,7 @@ const node = join(folder.path, program);
 const bin = dirname(node);
 console.log(`Node ${execFileSync(node, ["--version"], { encoding: "utf8" }).trim()}`);
 const suites = [
-  "processes/package",
+  "processes/library/package",
   "base/network/node-network",
   "base/network/node-tls",
   "base/files/direct-appender",

@@ -7,7 +7,7 @@
 import { parseArgs } from "node:util";
 import { randomPlan } from "../../../simulator/ledger/program.ts";
 import { shrink } from "../../../simulator/ledger/smaller-plans.ts";
-import { playOnOneNode } from "../../client/workflows/ledger-play.ts";
+import { playOnOneNode } from "../../client/workflows/random/ledger-play.ts";
 
 const { values } = parseArgs({
   options: {

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { must } from "../../../src/base/assert.ts";
 import { connect } from "../../../src/embedded/connect.ts";
-import { partitionDirectory } from "../../../src/node/partition-directory.ts";
+import { partitionDirectory } from "../../../src/node/replicas/partition-directory.ts";
 import type { PlacementStatus } from "../../../src/protocol/cluster-status.ts";
 import { eventually } from "../../support/checks.ts";
 import { ClusterLoad } from "../cluster/cluster-load.ts";

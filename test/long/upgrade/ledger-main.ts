@@ -22,7 +22,7 @@ import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { VirtualClock } from "../../../src/base/time/virtual-clock.ts";
 import { Truba } from "../../../src/client/truba.ts";
 import { LocalChannel } from "../../../src/node/local-channel.ts";
-import { WorkerProcess } from "../../client/workflows/random-process.ts";
+import { WorkerProcess } from "../../client/workflows/random/random-process.ts";
 import { keepAlive, openNode, stopNode } from "../../support/node-builder.ts";
 
 const { values } = parseArgs({

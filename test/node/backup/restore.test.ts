@@ -12,7 +12,7 @@ import { detached } from "../../../src/machines/owner.ts";
 import { BackupReader } from "../../../src/node/backup/backup-reader.ts";
 import { backUpFolder } from "../../../src/node/backup/folder-backup.ts";
 import { restoreBackup } from "../../../src/node/backup/restore.ts";
-import { readOrMakeIdentity } from "../../../src/node/identity.ts";
+import { readOrMakeIdentity } from "../../../src/node/identity/identity.ts";
 import { type Machine, threeNodes } from "../../cluster/machines.ts";
 import { add } from "../../documents/documents-world.ts";
 import { textOf } from "../../support/checks.ts";

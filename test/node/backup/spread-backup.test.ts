@@ -10,7 +10,7 @@ import {
   type Recovery,
   recoverCluster,
 } from "../../../src/node/backup/recover.ts";
-import { makeDataDirectory, readOrMakeIdentity } from "../../../src/node/identity.ts";
+import { makeDataDirectory, readOrMakeIdentity } from "../../../src/node/identity/identity.ts";
 import type { Partition } from "../../../src/partition/partition.ts";
 import { partitionOfSlot, slotOfAscii } from "../../../src/slots/slots.ts";
 import { referenceBytes } from "../../../src/values/reference.ts";

@@ -6,7 +6,7 @@ import { shellWord } from "../../../base/shell-word.ts";
 import { addressText } from "../../../base/network/addresses.ts";
 import { closedInHandshake } from "../../../client/resp/resp-link.ts";
 import { unknownClusterId } from "../../../node/backup/salvaged-identity.ts";
-import type { StoredIdentity } from "../../../node/identity.ts";
+import type { StoredIdentity } from "../../../node/identity/identity.ts";
 import { saysTlsRequired } from "../../../protocol/matched-texts.ts";
 import { CommandFailure } from "../../command-failure.ts";
 import { cellText } from "../../output.ts";

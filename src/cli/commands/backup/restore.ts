@@ -13,13 +13,13 @@ import { refusedPushesName } from "../../../node/backup/restored-inbox.ts";
 import { damageWarnings, incompleteText } from "../../../node/backup/backup-reader.ts";
 import { lackingLines } from "../../../node/backup/lacking-items.ts";
 import { unpackBackup } from "../../../node/backup/unpacking.ts";
-import { partitionDirectory } from "../../../node/partition-directory.ts";
+import { partitionDirectory } from "../../../node/replicas/partition-directory.ts";
 import {
   finishRestore,
   interruptedRestore,
   makeDataDirectory,
   restoringName,
-} from "../../../node/identity.ts";
+} from "../../../node/identity/identity.ts";
 import { PostgresImport, notEmpty, storedClusterId } from "../../../postgres/postgres-import.ts";
 import type { PostgresOptions } from "../../../postgres/primary.ts";
 import {

@@ -5,7 +5,7 @@
 import { must } from "../../../base/assert.ts";
 import type { Address } from "../../../base/network/network.ts";
 import type { KnownNode } from "../../../cluster/cluster-view.ts";
-import type { Identity } from "../../../node/identity.ts";
+import type { Identity } from "../../../node/identity/identity.ts";
 import { slotOf, slotRange, slotsCount } from "../../../slots/slots.ts";
 import type { RespWriter } from "../../../protocol/resp/resp-writer.ts";
 import type { Call } from "../call.ts";

@@ -4,8 +4,8 @@
  */
 import { limits } from "../../../base/limits.ts";
 import { errorOutcome } from "../../../machines/outcome.ts";
-import { readPlacement } from "../../../node/placement-choice.ts";
-import { readReplicationFactor } from "../../../node/replication-factor.ts";
+import { readPlacement } from "../../../node/identity/placement-choice.ts";
+import { readReplicationFactor } from "../../../node/identity/replication-factor.ts";
 import { fixedSettingText } from "../../../protocol/matched-texts.ts";
 import { isWord, textOf } from "../call.ts";
 import { type ControlCommand, runCommand } from "../command.ts";

@@ -1,0 +1,213 @@
+/** `retry` with `from`. */
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import {
+  FatalError,
+  type SeenRun,
+  type StepContext,
+  workflow,
+  type WorkflowFunction,
+} from "../../../../src/index.ts";
+import { pluck } from "../../../support/checks.ts";
+import { failing, hanging, undoable, workshop } from "../workshop.ts";
+
+const timeline = ({ steps = [] }: SeenRun) =>
+  steps.map(({ name, state }) => `${name} ${state}`).join(", ");
+
+suite("going back to a step", () => {
+  test("succeeded calls get new keys and apply again, and a failed one keeps its key", async () => {
+    await using w = await workshop();
+    await w.db.queue("mails").create();
+    const keys: string[] = [];
+    const noted = ({ key }: StepContext) => keys.push(key);
+    await w.deploy(async (ctx) => {
+      await undoable(ctx, w.ran, "kept");
+      const price = await undoable(ctx, w.ran, "price", (step) => (noted(step), 5));
+      await ctx.atomic("mail", (group) => group.queue("mails").push(String(price)));
+      try {
+        await ctx.step("charge", (step) => noted(step) > 4 || failing("no")(), { attempts: 1 });
+      } finally {
+        await ctx.step("log", () => {});
+      }
+    });
+    await w.start();
+    await assert.rejects(w.runs.retry("r"), /retry it with only \["charge"\]/);
+    await w.runs.retry("r", { from: "price" });
+    assert.equal(
+      timeline(await w.after()),
+      "kept done, price skipped, mail skipped, charge skipped, log skipped, price done, mail done, charge failed, log done",
+    );
+    await w.runs.retry("r", { from: "price" });
+    assert.equal((await w.after()).state, "done");
+    assert.deepEqual(
+      keys.map((key) => keys.indexOf(key)),
+      [0, 1, 2, 1, 4, 1],
+    );
+    assert.deepEqual(w.ran, ["kept", "price", "price", "price"]);
+    assert.equal((await w.db.queue("mails").count()).waiting, 3);
+  });
+
+  test("consumed signals are offered again before newer ones, and sleeps begin anew", async () => {
+    await using w = await workshop();
+    await w.deploy(async (ctx) => {
+      const first = await ctx.waitFor("m");
+      const others = [await ctx.waitFor("m"), await ctx.waitFor("m", { timeout: 0 })];
+      await ctx.sleep("1h");
+      return [first, ...others, await ctx.waitFor("m")];
+    });
+    await w.runs.start(0, { id: "r", delay: 10 });
+    for (const value of [1, { é: null }, undefined, 4]) await w.runs.signal("r", "m", value);
+    await w.after("50m");
+    await w.runs.retry("r", { from: "m#2" });
+    assert.equal((await w.after("59m")).state, "waiting");
+    assert.deepEqual((await w.after("1m")).result, [1, { é: null }, true, 4]);
+  });
+
+  test("the output of skipped steps is discarded, even if its events were dropped", async () => {
+    await using w = await workshop(workflow("w", { eventsBytes: 1_024 }));
+    await w.deploy(async (ctx, input) => {
+      for (const name of "abc") await ctx.step(name, ({ emit }) => emit(name.repeat(600)));
+      return input === "first" ? ctx.restart() : ctx.waitFor("never");
+    });
+    const lines = w.follow((await w.start("first")).lastEvent);
+    await w.deploy();
+    await w.runs.retry("r", { from: "b" });
+    await w.after();
+    assert.deepEqual(lines, ["13 b/1/9 discard", "14 c/1/11 discard"]);
+  });
+
+  for (const cancels of [false, true])
+    test(`open children and tasks are cancelled first${cancels ? ", and a cancel overrides it" : ""}`, async () => {
+      await using w = await workshop();
+      await w.db.queue("q").create();
+      await w.deploy(async (ctx, input) => {
+        if (typeof input === "string") {
+          await ctx.step("s", () => w.ran.push(input), {
+            undo: () => w.pause(1_000).then(() => w.ran.push(`undo ${input}`)),
+          });
+          return ctx.waitFor("never");
+        }
+        const earlier = ctx.child("earlier", "w", "earlier");
+        await undoable(ctx, w.ran, "a");
+        return Promise.all([earlier, ctx.child("later", "w", "later"), ctx.task("t", "q", "t")]);
+      });
+      await w.start();
+      w.ran.length = 0;
+      await w.runs.retry("r", { from: "a" });
+      await w.runs.signal("r", "other");
+      assert.deepEqual(
+        [(await w.after(999)).waitsFor, w.ran, await w.db.queue("q").peek()],
+        ["children", [], []],
+      );
+      await assert.rejects(w.runs.retry("r", { from: "a" }), /is already going back/);
+      if (cancels) await w.runs.cancel("r");
+      assert.equal((await w.after("2s")).state, cancels ? "cancelled" : "waiting");
+      assert.deepEqual(w.ran, [
+        "undo later",
+        ...(cancels ? ["undo earlier", "undo a"] : ["a", "later"]),
+      ]);
+      assert.equal((await w.db.queue("q").count()).waiting, cancels ? 0 : 1);
+    });
+
+  test("a failed child resumes, unless its input has changed", async () => {
+    await using w = await workshop();
+    let price = -1;
+    await w.deploy(async (ctx, input) => {
+      if (input === undefined) return ctx.child("c", "w", await ctx.step("price", () => price));
+      await ctx.step("reserve", () => w.ran.push(input));
+      return ctx.step("charge", () => (input === -1 ? failing("no")() : input), { attempts: 1 });
+    });
+    await w.start();
+    await w.runs.retry("r", { from: "price" });
+    assert.equal((await w.after()).state, "failed");
+    price = 5;
+    await w.runs.retry("r", { from: "price" });
+    assert.deepEqual([(await w.after()).result, w.ran], [5, [-1, 5]]);
+    assert.deepEqual(pluck(await w.runs.list(), "state"), ["done", "done"]);
+  });
+
+  test("a step whose undo has run cannot be kept, and its scope gets a new deadline", async () => {
+    await using w = await workshop();
+    await w.deploy((run) =>
+      run.scope("s", { timeout: "1m" }, async (ctx) => {
+        await ctx.step("plain", () => w.ran.push("plain"));
+        await undoable(ctx, w.ran, "hotel");
+        await ctx.waitFor("paid");
+      }),
+    );
+    await w.start();
+    await w.after("1h");
+    await assert.rejects(w.runs.retry("r", { from: "paid" }), {
+      code: "RUNSTATE",
+      message: /would keep "hotel", whose undo has run/,
+    });
+    await w.runs.retry("r", { from: "hotel" });
+    assert.equal(
+      timeline(await w.after("59s")),
+      "s waiting, plain done, hotel skipped, paid skipped, hotel skipped, hotel done, paid waiting",
+    );
+    await w.runs.retry("r", { from: "s" });
+    await w.runs.signal("r", "paid");
+    assert.equal((await w.after()).state, "done");
+    assert.deepEqual(w.ran, ["plain", "hotel", "undo hotel", "hotel", "plain", "hotel"]);
+  });
+
+  test("going back to a step that a timeout has aborted skips that timeout too", async () => {
+    await using w = await workshop();
+    const slow = (step: StepContext) => w.ran.push(0) > 1 || hanging(step);
+    await w.deploy(async (run) => {
+      await run
+        .scope("outer", { timeout: "1s" }, (outer) =>
+          outer.scope("inner", (ctx) => ctx.step("slow", slow)),
+        )
+        .catch(() => run.waitFor("never"));
+    });
+    await w.start();
+    await w.after("1m");
+    await w.runs.retry("r", { from: "slow" });
+    assert.equal(
+      timeline(await w.after()),
+      "outer done, inner done, slow skipped, never skipped, slow done",
+    );
+  });
+
+  test("a blocked run goes back past the calls that its new code lacks", async () => {
+    await using w = await workshop();
+    const code =
+      (name: string): WorkflowFunction =>
+      async (ctx) => {
+        for (const each of ["kept", name]) await undoable(ctx, w.ran, each);
+        await ctx.waitFor("go");
+      };
+    await w.deploy(code("old"));
+    await w.start();
+    await w.deploy(code("new"));
+    await w.runs.signal("r", "go");
+    assert.equal((await w.after()).state, "blocked");
+    await w.runs.retry("r", { from: "old" });
+    assert.deepEqual([(await w.after()).state, w.ran], ["done", ["kept", "old", "new"]]);
+  });
+
+  test("each refusal names its cause, and changes nothing", async () => {
+    await using w = await workshop(workflow("w", { maxBytes: 1_024 }));
+    const refused = async (from: string, code: string, message: RegExp) => {
+      const before = await w.after();
+      await assert.rejects(w.runs.retry("r", { from }), { code, message });
+      assert.deepEqual(await w.after(), before);
+    };
+    await w.start();
+    await refused("a", "RUNSTATE", /is running; only a failed, blocked or waiting run/);
+    await w.deploy(async (ctx) => {
+      await ctx.step("a", () => "x".repeat(700), {
+        undo: () => Promise.reject(new FatalError("no")),
+      });
+      await ctx.waitFor("a");
+    });
+    await refused("b", "BADVALUE", /from is "b".*its last steps are a, a/);
+    await refused("", "BADVALUE", /from is ""/);
+    await refused("a", "BADVALUE", /it must be step:a or waitFor:a/);
+    await refused("step:a", "SESSIONTOOLONG", /would have 4 records of \d+ bytes/);
+    await w.runs.cancel("r");
+    await refused("step:a", "RUNSTATE", /is being cancelled/);
+  });
+});

@@ -1,0 +1,49 @@
+/** Retries that reopen a stop, and stops that interrupt a retry. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { bankWorkshop } from "../bank.ts";
+
+for (const request of [{}, { only: ["pay ann"] }])
+  test(`get shows a dropped wait as waiting again after retry(${JSON.stringify(request)})`, async () => {
+    await using w = await bankWorkshop();
+    w.bank.losing.add("ann");
+    await w.deploy((ctx) =>
+      ctx.scope("order", (inner) => Promise.all([w.bank.pay(inner, "ann"), inner.waitFor("go")])),
+    );
+    const stateOfWait = async () =>
+      (await w.after("1s")).steps?.findLast(({ name }) => name === "go")?.state;
+    await w.start();
+    assert.equal(await stateOfWait(), "dropped");
+    w.bank.losing.clear();
+    await w.runs.retry("r", request);
+    assert.equal(await stateOfWait(), "waiting");
+  });
+
+for (const [next, refunded, lostUndos] of [
+  ["ann", ["ann"], undefined],
+  ["bob", [], ["pay"]],
+] as const)
+  test(`a cancel during a retry that loads ${next} gives ann's key to no other undo`, async () => {
+    await using w = await bankWorkshop();
+    let due = "ann";
+    w.bank.losing.add(due);
+    await w.deploy(async (ctx) => {
+      const person = await ctx.step("load", () => w.pause(100).then(() => due));
+      await ctx.step("pay", ({ key }) => w.bank.transfer(person, key), {
+        attempts: 1,
+        undoUnfinished: true,
+        undo: () => w.bank.refunded.push(person),
+      });
+    });
+    await w.start();
+    await w.after("1s");
+    due = next;
+    await w.runs.retry("r", { from: "load" });
+    await w.after(50);
+    await w.runs.cancel("r");
+    const run = await w.after("1s");
+    assert.deepEqual(
+      [run.state, w.bank.refunded, run.lostUndos],
+      ["cancelled", refunded, lostUndos],
+    );
+  });
