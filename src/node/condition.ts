@@ -5,7 +5,7 @@ import { growthRanks } from "../machines/growth.ts";
 import { type ErrorOutcome, errorOutcome } from "../machines/outcome.ts";
 import type { WriteRefusal } from "../partition/proposal-target.ts";
 import type { DiskSpace } from "../wal/wal-options.ts";
-import type { Lifecycle } from "./lifecycle.ts";
+import type { NodeLifecycle } from "./lifecycle.ts";
 
 export type Condition = "serving" | "diskfull" | "draining" | "stopped";
 
@@ -21,7 +21,7 @@ const stopped = errorOutcome("STOPPED", "the node has stopped");
 
 export class NodeCondition {
   readonly #onChange: () => void;
-  readonly #lifecycle: Pick<Lifecycle, "phase" | "hasEnded">;
+  readonly #lifecycle: Pick<NodeLifecycle, "phase" | "hasEnded">;
   #space: DiskSpace | undefined;
   #memoryFull: MemoryRefusals = { anywhere: undefined };
   /** By partition: what the disks of its members refuse. */
@@ -29,7 +29,7 @@ export class NodeCondition {
   #forming: WriteRefusal | undefined;
 
   /** `onChange` is called whenever a reason other than the phase may have changed. */
-  constructor(lifecycle: Pick<Lifecycle, "phase" | "hasEnded">, onChange: () => void) {
+  constructor(lifecycle: Pick<NodeLifecycle, "phase" | "hasEnded">, onChange: () => void) {
     this.#lifecycle = lifecycle;
     this.#onChange = onChange;
   }

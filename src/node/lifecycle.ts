@@ -22,7 +22,7 @@ const nextPhase: Readonly<Record<Phase, Readonly<Record<PhaseEvent, Phase | null
   failed: { serve: "failed", drain: "failed", stop: "failed" },
 };
 
-export class Lifecycle {
+export class NodeLifecycle {
   readonly #logger: Logger;
   readonly #onRefusal: () => void;
   #phase: Phase = "starting";

@@ -40,7 +40,7 @@ import { type Condition, NodeCondition } from "./condition.ts";
 import { withDamageRemedy } from "./damage-remedy.ts";
 import type { Engine } from "./engine.ts";
 import { RaftEngine } from "./raft-engine.ts";
-import { Lifecycle } from "./lifecycle.ts";
+import { NodeLifecycle } from "./lifecycle.ts";
 import { leadAlone, replay } from "./start/log-replay.ts";
 import { ReplicaChanges } from "./replicas/replica-changes.ts";
 import { Replicas, ReplicaDamage, type SharedParts } from "./replicas/replicas.ts";
@@ -114,7 +114,7 @@ export class Node {
   readonly #rounds: CheckpointRounds;
   readonly #workingSpace: WorkingSpace;
   readonly #messages = new MessageSender(this);
-  readonly #lifecycle: Lifecycle;
+  readonly #lifecycle: NodeLifecycle;
   readonly #shutdown: Shutdown;
   readonly #condition: NodeCondition;
   #documents: Documents | undefined;
@@ -142,7 +142,7 @@ export class Node {
     this.retiredFiles = disk.retiredFiles.partitions;
     this.startedMs = environment.clock.wallMs();
     this.incarnation = randomSafeInteger(random);
-    this.#lifecycle = new Lifecycle(logger, () => this.#conditionChanged());
+    this.#lifecycle = new NodeLifecycle(logger, () => this.#conditionChanged());
     this.#condition = new NodeCondition(this.#lifecycle, () => this.#conditionChanged());
     this.memory = this.#makeMemoryLimit(clock, options.memory);
     this.logWatch = new LogWatch(this, logger);

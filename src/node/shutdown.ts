@@ -17,7 +17,7 @@ import type { Backups } from "./backup/online-backup.ts";
 import type { CheckpointRounds } from "./replicas/checkpoint-rounds.ts";
 import type { NodeCondition } from "./condition.ts";
 import type { Engine } from "./engine.ts";
-import type { Lifecycle } from "./lifecycle.ts";
+import type { NodeLifecycle } from "./lifecycle.ts";
 import type { OpenedDirectory } from "./start/node-start.ts";
 import type { Replicas } from "./replicas/replicas.ts";
 import type { Requests } from "./requests/requests.ts";
@@ -26,7 +26,7 @@ import type { TurnLoop } from "./turns.ts";
 
 interface ShutdownParts {
   readonly clock: Clock;
-  readonly lifecycle: Lifecycle;
+  readonly lifecycle: NodeLifecycle;
   readonly condition: NodeCondition;
   readonly directory: OpenedDirectory;
   readonly engine: Engine;

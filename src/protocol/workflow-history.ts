@@ -50,7 +50,7 @@ export interface RecordedError {
 }
 
 /** The error of a failed run, with what decides whether a retry can help. */
-export interface RunError extends RecordedError {
+export interface StoredRunError extends RecordedError {
   /** A retry with the same code would fail in the same way. */
   readonly needsNewCode?: true;
   /** The child whose failure has failed the run. */

@@ -5,14 +5,14 @@ import type { ExportedPartition } from "../../partition/exported-partition.ts";
 import type { Message } from "../../raft/vocabulary.ts";
 import type { CheckpointReceiver, ReceivedCheckpoint } from "../../state/checkpoint-transfer.ts";
 import type { DiskReplicas } from "./disk-replicas.ts";
-import type { Lifecycle } from "../lifecycle.ts";
+import type { NodeLifecycle } from "../lifecycle.ts";
 import type { Replicas } from "./replicas.ts";
 import type { ReplicaPlan } from "./replication.ts";
 
 interface ReplicaChangesParts {
   readonly replicas: Replicas;
   readonly disk: DiskReplicas;
-  readonly lifecycle: Pick<Lifecycle, "hasEnded">;
+  readonly lifecycle: Pick<NodeLifecycle, "hasEnded">;
   readonly beforeRemoval: (partition: number) => void;
   readonly fail: (error: Error) => void;
   readonly wake: () => void;

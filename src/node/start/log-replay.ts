@@ -4,12 +4,12 @@ import { limits } from "../../base/limits.ts";
 import { type Clock, delay, nextTurn } from "../../base/time/clock.ts";
 import type { RaftLogs } from "../../log/raft/raft-logs.ts";
 import type { Partition } from "../../partition/partition.ts";
-import type { Lifecycle } from "../lifecycle.ts";
+import type { NodeLifecycle } from "../lifecycle.ts";
 import type { Replicas } from "../replicas/replicas.ts";
 
 interface RecoveryParts {
   readonly clock: Clock;
-  readonly lifecycle: Pick<Lifecycle, "failure">;
+  readonly lifecycle: Pick<NodeLifecycle, "failure">;
   readonly logs: RaftLogs;
   readonly replicas: Replicas;
   /** The data directory. */

@@ -10,7 +10,7 @@ import {
   type CallName,
   decodeHistory,
   type HistoryEvent,
-  type RunError,
+  type StoredRunError,
   skippedPlaces,
 } from "../../../protocol/workflow-history.ts";
 import { runText } from "../../../protocol/workflow-names.ts";
@@ -304,7 +304,7 @@ function mayNeedUndo(event: HistoryEvent): boolean {
   return event.rules === undefined && event.type === "step" && event.event === "done";
 }
 
-function errorJson(error: unknown, facts?: Partial<RunError>): string {
+function errorJson(error: unknown, facts?: Partial<StoredRunError>): string {
   return JSON.stringify({ ...recordedError(error), ...facts });
 }
 

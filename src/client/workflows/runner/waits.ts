@@ -8,7 +8,7 @@ import { present, without } from "../../../base/present.ts";
 import type {
   CallName,
   RecordedError,
-  RunError,
+  StoredRunError,
   TaskReply,
 } from "../../../protocol/workflow-history.ts";
 import { type RunSignal, replacedChild } from "../../../protocol/verbs/workflow-verbs.ts";
@@ -212,7 +212,7 @@ function firstEndedWait(
 /** The error that a parent receives when its child failed, was cancelled or was removed. */
 export function childError({ type, name, data }: RunSignal): RecordedError {
   if (type === "failed") {
-    const { child: _, call: __, ...error } = parsed(data) as RunError;
+    const { child: _, call: __, ...error } = parsed(data) as StoredRunError;
     return without(error, "needsNewCode");
   }
   const code = type === "removed" ? "NORUN" : "RUNFAILED";

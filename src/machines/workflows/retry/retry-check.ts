@@ -4,7 +4,11 @@
  */
 import { must } from "../../../base/assert.ts";
 import { limits } from "../../../base/limits.ts";
-import { type CallName, type RunError, labelOfCall } from "../../../protocol/workflow-history.ts";
+import {
+  type CallName,
+  type StoredRunError,
+  labelOfCall,
+} from "../../../protocol/workflow-history.ts";
 import { isFinished } from "../../../protocol/verbs/workflow-verbs.ts";
 import { storedRefusal } from "../../error-wording.ts";
 import type { ErrorOutcome } from "../../outcome.ts";
@@ -123,7 +127,7 @@ export function namedCall<Call extends CallName>(
 export function failedCallsOf({ notes }: RunTables, states: RunCallStates): GraphCall[] {
   const { graph, run } = states;
   if (run.cancelRequested) return [];
-  const { message, call: originKey } = JSON.parse(must(notes.outcome(run))) as RunError;
+  const { message, call: originKey } = JSON.parse(must(notes.outcome(run))) as StoredRunError;
   const failed = graph.targets.filter(
     (call) =>
       states.stateOf(call) === "failed" &&
@@ -159,7 +163,7 @@ function stuckRunOf(tables: RunTables, failed: RunRow): RunRow | undefined {
     const hasNewCode = tables.workflows.alteredBy(run.kind) > sessionOf(tables, run).epoch;
     if (hasNewCode && !run.isFinal) return undefined;
     // Any client may have written the error.
-    const { needsNewCode, child } = JSON.parse(must(tables.notes.outcome(run))) as RunError;
+    const { needsNewCode, child } = JSON.parse(must(tables.notes.outcome(run))) as StoredRunError;
     if (run.isFinal || needsNewCode === true) stuck ??= run;
     else if (typeof child?.workflow === "string" && typeof child.id === "string")
       runs.push(childOf(tables, run, child));
