@@ -1,6 +1,6 @@
 /**
- * Texts that decide behaviour. The literals are what released versions write and look for, so do not
- * adapt them to a new wording.
+ * Texts that decide behaviour. The literals are what released versions write and look for, so do
+ * not adapt them to a new wording.
  */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";

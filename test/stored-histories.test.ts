@@ -1,4 +1,6 @@
-/** P10: stored histories of workflows (scripts/release/store-histories.ts) are replayed and shown. */
+/**
+ * P10: stored histories of workflows (scripts/release/store-histories.ts) are replayed and shown.
+ */
 import assert from "node:assert/strict";
 import { readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,7 @@
-/** P10: every operation of a release is applied as it was then (scripts/release/store-operations.ts). */
+/**
+ * P10: every operation of a release is applied as it was then
+ * (scripts/release/store-operations.ts).
+ */
 import assert from "node:assert/strict";
 import { readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";

@@ -1,2 +1,4 @@
-/** The entry point of dist/fastify.cjs. scripts/build/bundle.mjs explains why Fastify is bundled. */
+/**
+ * The entry point of dist/fastify.cjs. scripts/build/bundle.mjs explains why Fastify is bundled.
+ */
 export { fastify } from "fastify";

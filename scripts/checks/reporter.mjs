@@ -1,6 +1,7 @@
 /**
- * The reporter of `node:test` for a sequence of files (test/support/file-sequence.ts). It prints each event
- * as a line of JSON after {@link eventMark}, so that the runner can tell it from a test's output.
+ * The reporter of `node:test` for a sequence of files (test/support/file-sequence.ts). It prints
+ * each event as a line of JSON after {@link eventMark}, so that the runner can tell it from a
+ * test's output.
  */
 import { inspect } from "node:util";
 

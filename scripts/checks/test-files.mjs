@@ -49,17 +49,18 @@ function filesOf(names) {
 
 /** The library's suites, which run a second time with their log in PostgreSQL. */
 export const postgresFiles = filesOf(`
-  client/atomic client/attempts client/metrics client/placement client/records client/refusals
-  client/schedules client/queues/failures client/queues/queues client/queues/tasks
-  client/queues/workers client/sessions/lifecycle client/sessions/session-signals
-  client/sessions/session-turns client/sessions/sessions client/workflows/schedules
-  client/workflows/ways client/http/reclaim delivery/attempts client/failures client/queues/keys
+  client/atomic client/attempts client/failures client/http/reclaim client/metrics client/placement
+  client/queues/failures client/queues/keys client/queues/queues client/queues/tasks
+  client/queues/workers client/records client/refusals client/schedules client/sessions/lifecycle
+  client/sessions/session-signals client/sessions/session-turns client/sessions/sessions
+  client/workflows/schedules client/workflows/ways delivery/attempts
 `);
 
 /** The quick tier's process suites: one or two cheap ones for each surface and engine. */
 export const quickProcessSuites = filesOf(`
-  processes/server/clients processes/console/console-queues processes/directory/crash processes/documents/documents-partition
-  processes/server/http processes/cluster/placement processes/postgres/postgres-inbox-status processes/library/readme
+  processes/cluster/placement processes/console/console-queues processes/directory/crash
+  processes/documents/documents-partition processes/library/readme
+  processes/postgres/postgres-inbox-status processes/server/clients processes/server/http
   processes/work/tasks
 `);
 
@@ -69,22 +70,23 @@ export const quickProcessSuites = filesOf(`
  */
 export const slowUnitFiles = filesOf(`
   cli/commands/member-removal cli/repl/routing client/attempts client/clocks
-  client/documents/document-reconnect client/documents/documents client/lost-partition client/reclaim
-  client/queues/failures client/queues/tasks client/queues/workers client/reconnect
-  client/resp/routing client/sessions/session-signals client/workflows/inferred-types
-  client/workflows/spread client/workflows/versions client/workflows/ways cluster/member-changes
-  cluster/last-copy documents/documents-damage node/backup/recover-damage node/damage-table
-  machines/item-memory values/derived cluster/full-majority cluster/stuck-replicas
-  cluster/old-copy cluster/spread cluster/upgrade delivery/attempts docs-api documents/departures
-  documents/documents-crash documents/restored-member machines/queues/queue-cost node/backup/recover
+  client/documents/document-reconnect client/documents/documents client/http/reclaim
+  client/lost-partition client/queues/failures client/queues/keys client/queues/tasks
+  client/queues/workers client/reclaim client/reconnect client/resp/routing
+  client/sessions/session-signals client/workflows/inferred-types client/workflows/spread
+  client/workflows/versions client/workflows/ways cluster/full-majority cluster/last-copy
+  cluster/member-changes cluster/old-copy cluster/spread cluster/stuck-replicas cluster/upgrade
+  delivery/attempts docs-api documents/departures documents/documents-crash
+  documents/documents-damage documents/restored-member machines/item-memory
+  machines/queues/queue-cost node/backup/recover node/backup/recover-damage
   node/backup/restored-members node/backup/split node/backup/spread-backup node/crash-points
-  node/install node/large-writes node/linear-cost node/memory-limit node/replicated node/retired
-  node/routing/forwarding node/routing/gateway-work node/database/database-checkpoints partition/equals
-  postgres/connecting postgres/slow-line runner server/resp/bounds server/resp/bursts server/follower
-  server/forwarding server/gateway server/http/access server/http/api-page server/http/events
-  client/http/reclaim client/queues/keys server/status/health
-  server/members server/resp/redis-habits server/status/spread-status server/resp/takes server/transcripts
-  simulator/cluster simulator/documents simulator/handlers simulator/database simulator/workload
-  simulator/workflows
-  state/checkpoint-store-crash stored values/cluster values/compaction wal/crash-points wal/retire
+  node/damage-table node/database/database-checkpoints node/install node/large-writes
+  node/linear-cost node/memory-limit node/replicated node/retired node/routing/forwarding
+  node/routing/gateway-work partition/equals postgres/connecting postgres/slow-line runner
+  server/follower server/forwarding server/gateway server/http/access server/http/api-page
+  server/http/events server/members server/resp/bounds server/resp/bursts server/resp/redis-habits
+  server/resp/takes server/status/health server/status/spread-status server/transcripts
+  simulator/cluster simulator/database simulator/documents simulator/handlers simulator/workflows
+  simulator/workload state/checkpoint-store-crash stored values/cluster values/compaction
+  values/derived wal/crash-points wal/retire
 `);

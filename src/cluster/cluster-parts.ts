@@ -172,7 +172,9 @@ export interface ClusterParts {
   readonly refuse: (shortages: MemberShortages) => void;
   /** Creates an empty replica on this node. `order` is its rank among the partition's holders. */
   addReplica(partition: number, seat: { replica: ReplicaId; order: number }): Promise<void>;
-  /** A gateway has connected to forward requests. `incarnation` identifies the gateway's process. */
+  /**
+   * A gateway has connected to forward requests. `incarnation` identifies the gateway's process.
+   */
   hosts(link: Link, incarnation: number): void;
   /** See `LogClock.bound`. */
   boundClock(wallMs: number): void;

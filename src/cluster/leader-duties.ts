@@ -173,9 +173,9 @@ export class LeaderDuties {
 
   /**
    * Commits a no-op configuration entry (`touch`) after the last change. A replica syncs its commit
-   * index only together with a configuration entry (log/raft/wal-stager.ts). Without the extra entry,
-   * restarted voters could fall back to the previous configuration, and need a deleted replica for
-   * their majority.
+   * index only together with a configuration entry (log/raft/wal-stager.ts). Without the extra
+   * entry, restarted voters could fall back to the previous configuration, and need a deleted
+   * replica for their majority.
    */
   #maybeTouch(partition: number, group: RaftGroup): void {
     const { term, id: replica, isChanging, configuration } = group.raft;

@@ -1,8 +1,8 @@
 /**
  * An owner holds leased tasks and active sessions. It identifies a client connection by node, node
- * incarnation and connection number (docs/reference/queues-and-sessions.md#holders). When the client
- * goes away, its work is released immediately. *Detached* work has no owner, and is released only
- * when it times out.
+ * incarnation and connection number (docs/reference/queues-and-sessions.md#holders). When the
+ * client goes away, its work is released immediately. *Detached* work has no owner, and is released
+ * only when it times out.
  *
  * When the node goes away, the work of a client that reclaims passes to a *reservation*: an owner
  * without a connection. Leases and epochs stay valid, so the client can move the work to its next
@@ -27,7 +27,10 @@ export interface Owner {
   readonly connection: number;
 }
 
-/** A number that no incarnation has. Passing it as the current one selects all incarnations of a node. */
+/**
+ * A number that no incarnation has. Passing it as the current one selects all incarnations of a
+ * node.
+ */
 export const noIncarnation = 0;
 
 export const detached: Owner = { node: 0, incarnation: 0, connection: 0 };
@@ -184,7 +187,10 @@ export class Holdings {
     return found;
   }
 
-  /** Returns the lowest `maxCount` numbers held by the node's incarnations other than `incarnation`, ascending. */
+  /**
+   * Returns the lowest `maxCount` numbers held by the node's incarnations other than `incarnation`,
+   * ascending.
+   */
   ofOtherIncarnations(node: number, incarnation: number, maxCount: number): number[] {
     const found: number[] = [];
     for (const [each, { all }] of this.#nodes.get(node) ?? [])

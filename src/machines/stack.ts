@@ -207,7 +207,10 @@ export class MachineStack {
     return [...new Map(all.map((owner) => [owner.incarnation, owner])).values()];
   }
 
-  /** Releases or reserves the work held by the clients of a dead node, across all of its incarnations. */
+  /**
+   * Releases or reserves the work held by the clients of a dead node, across all of its
+   * incarnations.
+   */
   releaseNode(node: number, moment: Moment): Outcome {
     return this.#releaseOtherIncarnations({ node, incarnation: noIncarnation }, moment, false);
   }

@@ -44,7 +44,9 @@ export interface Engine {
   flush(): void;
   /** Called every second, until the node has stopped or failed. */
   tick(): void;
-  /** Finishes background work and disconnects. Called after the last turn, also of a failed node. */
+  /**
+   * Finishes background work and disconnects. Called after the last turn, also of a failed node.
+   */
   stop(): Promise<void>;
   /**
    * Disconnects at once, so that nothing waits for the log's service. Writes in flight to it have

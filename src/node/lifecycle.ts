@@ -13,7 +13,9 @@ import type { Logger } from "../base/logger.ts";
 export type Phase = "starting" | "serving" | "draining" | "stopped" | "failed";
 type PhaseEvent = "serve" | "drain" | "stop";
 
-/** `null` marks a bug: a node starts once, and nobody can drain or stop it before `open` returns. */
+/**
+ * `null` marks a bug: a node starts once, and nobody can drain or stop it before `open` returns.
+ */
 const nextPhase: Readonly<Record<Phase, Readonly<Record<PhaseEvent, Phase | null>>>> = {
   starting: { serve: "serving", drain: null, stop: null },
   serving: { serve: null, drain: "draining", stop: "stopped" },

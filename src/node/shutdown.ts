@@ -1,9 +1,9 @@
 /**
  * Stops the parts of a node in the right order. The methods are documented at `Node`.
  *
- * A planned shutdown is `finishWork`, `drain` and `stop`, of which only the last is required. `fail`
- * may come at any time, and ends the waits of the first two. A failed node still needs `stop`, which
- * releases its directory.
+ * A planned shutdown is `finishWork`, `drain` and `stop`, of which only the last is required.
+ * `fail` may come at any time, and ends the waits of the first two. A failed node still needs
+ * `stop`, which releases its directory.
  */
 import { must } from "../base/assert.ts";
 import { limits } from "../base/limits.ts";

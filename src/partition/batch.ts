@@ -12,8 +12,8 @@
  *     36  u32  how many times its writer has resent its pending batches
  *     40       operations (machines/operation.ts)
  *
- * From feature level 2 on, the entries of an inbox have writer 0 too (log/database/inbox.ts). They are
- * always applied: the database appends each of them once.
+ * From feature level 2 on, the entries of an inbox have writer 0 too (log/database/inbox.ts). They
+ * are always applied: the database appends each of them once.
  *
  * Formats 1 and 2 have the same bytes. Their writer is a node process, not registered in the log,
  * so they are always applied. Operations of format 1 (version 0.3.0 and earlier) are deduplicated

@@ -1,5 +1,6 @@
 /**
- * Loads and writes a partition's checkpoints, one at a time, then trims the log and merges sorted files.
+ * Loads and writes a partition's checkpoints, one at a time, then trims the log and merges sorted
+ * files.
  */
 import { assert } from "../base/assert.ts";
 import type { Clock } from "../base/time/clock.ts";
@@ -60,7 +61,10 @@ export class Checkpointer {
    * False for a manifest of an early version. It lists no members, so no peer can start from it.
    */
   #hasToken = true;
-  /** Whether a sorted file on disk is damaged. If so, the next checkpoint is a full one, from memory. */
+  /**
+   * Whether a sorted file on disk is damaged. If so, the next checkpoint is a full one, from
+   * memory.
+   */
   #isDamaged = false;
   /** Only the first failure of a series is an error, since a full disk is retried every second. */
   #isFailing = false;

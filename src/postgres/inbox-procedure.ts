@@ -1,7 +1,8 @@
 /**
  * The exchange procedure of a migrated schema. It settles and claims inbox rows in the same commit
- * as the plain exchange, and then reads the next rows (log/database/inbox.ts). exchange-call.ts builds its
- * arguments. It never waits for a row lock, so an operator's open transaction cannot block the log.
+ * as the plain exchange, and then reads the next rows (log/database/inbox.ts). exchange-call.ts
+ * builds its arguments. It never waits for a row lock, so an operator's open transaction cannot
+ * block the log.
  */
 import { limits } from "../base/limits.ts";
 import { byIndex, quoted, unsynced, wallMsSql } from "./schema.ts";

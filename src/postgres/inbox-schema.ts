@@ -1,6 +1,7 @@
 /**
- * What the migration adds to a schema: the inbox (log/database/inbox.ts), the functions that fill it, and
- * the exchange that empties it. Instances of version 0.4.0 use none of it, and keep working.
+ * What the migration adds to a schema: the inbox (log/database/inbox.ts), the functions that fill
+ * it, and the exchange that empties it. Instances of version 0.4.0 use none of it, and keep
+ * working.
  *
  * A push only inserts a row. It holds no lock that another push or a node needs.
  */

@@ -72,7 +72,10 @@ export async function checkCheckpoints(options: CheckpointCheckOptions): Promise
   return { manifest, rows, bytes, leftovers, damage };
 }
 
-/** Sorted files without a manifest mean that it was lost: it is durable before the first file is created. */
+/**
+ * Sorted files without a manifest mean that it was lost: it is durable before the first file is
+ * created.
+ */
 function checkNoSortedFiles(directory: string, names: readonly string[]): void {
   const file = names.find((name) => fileIdOf(name) !== undefined);
   if (file === undefined) return;
@@ -81,8 +84,8 @@ function checkNoSortedFiles(directory: string, names: readonly string[]): void {
 }
 
 /**
- * Reads an entire sorted file. Throws TrubaError DATADAMAGED or DATAVERSION unless it is intact and matches
- * `file`.
+ * Reads an entire sorted file. Throws TrubaError DATADAMAGED or DATAVERSION unless it is intact and
+ * matches `file`.
  */
 export async function checkWholeFile(
   options: CheckpointCheckOptions,

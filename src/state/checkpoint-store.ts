@@ -1,6 +1,7 @@
 /**
- * One partition's checkpoints on disk: immutable sorted files, and a manifest that lists the current ones.
- * One `addDelta` and one `maybeMerge` may run concurrently; the delta follows the merged file.
+ * One partition's checkpoints on disk: immutable sorted files, and a manifest that lists the
+ * current ones. One `addDelta` and one `maybeMerge` may run concurrently; the delta follows the
+ * merged file.
  *
  * Invariants
  * 1. Every file in the manifest on disk is complete; after an uncertain replacement, in either one.
@@ -86,8 +87,8 @@ export class CheckpointStore {
   }
 
   /**
-   * Opens or creates the directory, and checks the manifest's sorted files. `manifest` is undefined if
-   * there is no checkpoint. Throws system errors, or TrubaError DATADAMAGED (naming the file) or
+   * Opens or creates the directory, and checks the manifest's sorted files. `manifest` is undefined
+   * if there is no checkpoint. Throws system errors, or TrubaError DATADAMAGED (naming the file) or
    * DATAVERSION without changing anything.
    */
   static async open(
@@ -134,8 +135,9 @@ export class CheckpointStore {
   }
 
   /**
-   * Passes all rows to `sink` in time slices, oldest sorted file first, so a key's last row wins. Throws
-   * TrubaError DATADAMAGED with file, block and offset; the caller must then discard the rows.
+   * Passes all rows to `sink` in time slices, oldest sorted file first, so a key's last row wins.
+   * Throws TrubaError DATADAMAGED with file, block and offset; the caller must then discard the
+   * rows.
    */
   load(sink: RowSink): Promise<void> {
     assert(!this.#closed, "the checkpoint store is closed");
@@ -149,8 +151,9 @@ export class CheckpointStore {
   }
 
   /**
-   * Makes rows and their `state` (JSON, copied) durable: writes a sorted file if there are rows, then
-   * replaces the manifest. The first file omits deletions, since there are no older rows to hide.
+   * Makes rows and their `state` (JSON, copied) durable: writes a sorted file if there are rows,
+   * then replaces the manifest. The first file omits deletions, since there are no older rows to
+   * hide.
    *
    * Throws system errors (ENOSPC, EIO, …). The store is then unchanged, and the next call must
    * include these rows again. After a crash the new state may nevertheless be on disk.
@@ -159,7 +162,9 @@ export class CheckpointStore {
     return this.#begin(source, state, false);
   }
 
-  /** Like {@link addDelta}, but with all live rows, replacing all sorted files. Not during a merge. */
+  /**
+   * Like {@link addDelta}, but with all live rows, replacing all sorted files. Not during a merge.
+   */
   addBase(source: RowSource, state: object): Promise<void> {
     assert(this.#merging === undefined, "cannot add a base during a merge");
     return this.#begin(source, state, true);
@@ -189,9 +194,10 @@ export class CheckpointStore {
   }
 
   /**
-   * Merges sorted files if they are too large or too many; resolves with whether it did. `liveBytes` counts
-   * the live rows' keys, bodies and `fileRowHeaderBytes`. If called after each delta, it keeps files
-   * below 2 × `liveBytes` + `mergeMinBytes`, or 3 × during a merge, not counting newer deltas.
+   * Merges sorted files if they are too large or too many; resolves with whether it did.
+   * `liveBytes` counts the live rows' keys, bodies and `fileRowHeaderBytes`. If called after each
+   * delta, it keeps files below 2 × `liveBytes` + `mergeMinBytes`, or 3 × during a merge, not
+   * counting newer deltas.
    *
    * Does nothing during another merge, a load or an adoption, without disk space, or on `close`.
    * Throws TrubaError DATADAMAGED or system errors, in which case nothing has changed.
@@ -273,7 +279,9 @@ export class CheckpointStore {
     return Promise.resolve(exported);
   }
 
-  /** Starts receiving a checkpoint, kept apart until adopted. Its file ids are at least `minFileId`. */
+  /**
+   * Starts receiving a checkpoint, kept apart until adopted. Its file ids are at least `minFileId`.
+   */
   receive(minFileId = 0): CheckpointReceiver {
     assert(!this.#closed, "the checkpoint store is closed");
     const receiver = new CheckpointReceiver({
@@ -290,9 +298,10 @@ export class CheckpointStore {
   }
 
   /**
-   * Atomically replaces this checkpoint with a received one, then removes the old sorted files. `fields`
-   * override its state; the default marks it as installed. No delta or load may run meanwhile; a
-   * merge is cancelled. After a crash, either the old or the new checkpoint is found intact.
+   * Atomically replaces this checkpoint with a received one, then removes the old sorted files.
+   * `fields` override its state; the default marks it as installed. No delta or load may run
+   * meanwhile; a merge is cancelled. After a crash, either the old or the new checkpoint is found
+   * intact.
    *
    * Throws system errors; the store is then unchanged, and the checkpoint must be received again.
    */
@@ -365,7 +374,10 @@ export class CheckpointStore {
     }
   }
 
-  /** Writes an empty manifest before the first sorted file, so that files without one prove it was lost. */
+  /**
+   * Writes an empty manifest before the first sorted file, so that files without one prove it was
+   * lost.
+   */
   async #makeFirstManifest(): Promise<void> {
     if (this.#current.manifest !== undefined) return;
     await this.#current.replace([], (sortedFiles) => ({ sortedFiles, state: null }));
@@ -426,8 +438,9 @@ export class CheckpointStore {
   }
 
   /**
-   * Writes a sorted file under a new id and syncs the file, but not the directory. Returns `undefined` if
-   * `fill` returns false. On any failure the file is removed and never written again.
+   * Writes a sorted file under a new id and syncs the file, but not the directory. Returns
+   * `undefined` if `fill` returns false. On any failure the file is removed and never written
+   * again.
    */
   async #writeSortedFile(
     kind: SortedFile["kind"],

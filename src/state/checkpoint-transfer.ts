@@ -279,7 +279,10 @@ export class CheckpointReceiver {
     await handle.syncData();
   }
 
-  /** Rewrites the sorted file with its local id. Only the id and the header and footer checksums change. */
+  /**
+   * Rewrites the sorted file with its local id. Only the id and the header and footer checksums
+   * change.
+   */
   async #complete({ sent, id }: Arrival, handle: FileHandle): Promise<void> {
     const { partition } = this.#store;
     const path = this.#pathOf(id);

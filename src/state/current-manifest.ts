@@ -53,8 +53,8 @@ export class CurrentManifest {
 
   /**
    * Replaces the manifest with the result of `change`, then removes the files that it no longer
-   * lists. Calls are serialized. On a system error nothing has changed, and the `added` sorted files are
-   * removed.
+   * lists. Calls are serialized. On a system error nothing has changed, and the `added` sorted
+   * files are removed.
    */
   replace(
     added: readonly SortedFile[],
@@ -86,7 +86,8 @@ export class CurrentManifest {
     try {
       await commitFile(files, path);
     } catch (error) {
-      // The new manifest may be on disk, so keep its sorted files until a later manifest is durable.
+      // The new manifest may be on disk, so keep its sorted files until a later manifest is
+      // durable.
       for (const file of added) strays.add(this.pathOf(file));
       this.#isInDoubt = true;
       throw error;

@@ -1,6 +1,6 @@
 /**
- * A snapshot of a partition's changed rows, sorted for a checkpoint by table, order hash and key. The
- * rows' memory stays unchanged until the freeze ends, so sorting and writing can run in time
+ * A snapshot of a partition's changed rows, sorted for a checkpoint by table, order hash and key.
+ * The rows' memory stays unchanged until the freeze ends, so sorting and writing can run in time
  * slices.
  *
  * Rows are bucketed by the hash's highest byte to keep each sort short: a million rows need 256

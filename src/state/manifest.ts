@@ -1,7 +1,7 @@
 /**
- * The manifest lists a partition's current sorted files, and holds the small part of its state that is not
- * in tables. docs/inside/checkpoint-format.md shows the format. It is replaced atomically, so it is
- * valid even after a crash.
+ * The manifest lists a partition's current sorted files, and holds the small part of its state that
+ * is not in tables. docs/inside/checkpoint-format.md shows the format. It is replaced atomically,
+ * so it is valid even after a crash.
  */
 import { assert } from "../base/assert.ts";
 import { errorText, systemErrorCode, TrubaError } from "../base/errors.ts";

@@ -1,6 +1,6 @@
 /**
- * Plans and executes merges of sorted files, from file to file in one pass. The newest row of each key
- * wins. A merge has one of two triggers:
+ * Plans and executes merges of sorted files, from file to file in one pass. The newest row of each
+ * key wins. A merge has one of two triggers:
  *
  * - Space: the files exceed twice the live bytes. All are merged into one base, without deletions.
  * - Count: there are too many deltas. The newest files that together outweigh an older one are

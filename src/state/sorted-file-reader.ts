@@ -274,7 +274,10 @@ export class SortedFileReader {
   }
 }
 
-/** Checks a file's length, header and footer against the manifest. Throws like {@link SortedFileReader}. */
+/**
+ * Checks a file's length, header and footer against the manifest. Throws like
+ * {@link SortedFileReader}.
+ */
 export function checkSortedFile(
   files: FileSystem,
   directory: string,

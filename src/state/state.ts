@@ -117,7 +117,10 @@ export class State {
     return bytes;
   }
 
-  /** Loads a checkpoint row, oldest sorted file first. Throws TrubaError DATAVERSION for unknown tables. */
+  /**
+   * Loads a checkpoint row, oldest sorted file first. Throws TrubaError DATAVERSION for unknown
+   * tables.
+   */
   readonly load: RowSink = (table, source, keyStart, keyBytes, bodyStart, bodyBytes, deleted) => {
     const target = this.#tables.get(table);
     if (target === undefined) {

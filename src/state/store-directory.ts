@@ -1,4 +1,7 @@
-/** Inspects a partition's directory at startup: the manifest, its sorted files, and a crash's leftovers. */
+/**
+ * Inspects a partition's directory at startup: the manifest, its sorted files, and a crash's
+ * leftovers.
+ */
 import type { FileSystem } from "../base/files/file-system.ts";
 import { manifestName, manifestNewName, readManifest } from "./manifest.ts";
 import type { Manifest } from "./manifest.ts";

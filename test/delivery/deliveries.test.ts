@@ -1,6 +1,6 @@
 /**
- * Checks docs/guides/handlers.md over real sockets. test/processes/work/handlers.test.ts covers node
- * failures.
+ * Checks docs/guides/handlers.md over real sockets. test/processes/work/handlers.test.ts covers
+ * node failures.
  */
 import assert from "node:assert/strict";
 import type { ServerResponse } from "node:http";

@@ -1,4 +1,7 @@
-/** `db.console()` on each kind of handle. test/processes/console/console-mounted.test.ts has a browser. */
+/**
+ * `db.console()` on each kind of handle. test/processes/console/console-mounted.test.ts has a
+ * browser.
+ */
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { createServer, type RequestListener } from "node:http";

@@ -1,4 +1,7 @@
-/** Several handles on one directory. test/processes/directory/shared.test.ts has them in several processes. */
+/**
+ * Several handles on one directory. test/processes/directory/shared.test.ts has them in several
+ * processes.
+ */
 import assert from "node:assert/strict";
 import * as fs from "node:fs";
 import { dirname, join } from "node:path";

@@ -1,4 +1,7 @@
-/** Leaves a run in every situation of test/support/stored/stored-runs.ts, by the library of a release. */
+/**
+ * Leaves a run in every situation of test/support/stored/stored-runs.ts, by the library of a
+ * release.
+ */
 import assert from "node:assert/strict";
 import type { SeenRun, Truba, WorkflowWorker } from "../../../src/index.ts";
 import { eventually } from "../../../test/support/checks.ts";

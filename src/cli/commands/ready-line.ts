@@ -1,4 +1,6 @@
-/** The line that `truba serve` prints when it is ready. `truba dev` and users' scripts wait for it. */
+/**
+ * The line that `truba serve` prints when it is ready. `truba dev` and users' scripts wait for it.
+ */
 import type { Address } from "../../base/network/network.ts";
 import { addressText } from "../../base/network/addresses.ts";
 

@@ -247,7 +247,9 @@ export class HeldTask implements Placed {
     this.#seenMs = undefined;
   }
 
-  /** Notifies the holder once, although a refused acknowledgement makes the keeper track it again. */
+  /**
+   * Notifies the holder once, although a refused acknowledgement makes the keeper track it again.
+   */
   leaveHolder(): void {
     if (this.#isGone) return;
     this.#isGone = true;

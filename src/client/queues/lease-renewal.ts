@@ -67,7 +67,9 @@ export class LeaseRenewal {
     this.#timer?.cancel();
   }
 
-  /** If log time is only an estimate, or the node may have stalled too, the node decides instead. */
+  /**
+   * If log time is only an estimate, or the node may have stalled too, the node decides instead.
+   */
   expireIfCertain(held: HeldTask, nowMs: number): void {
     if (held.fate !== "held" || held.leaseEndsAtMs > nowMs) return;
     if (!this.#hasStalled() && this.#caller.channel.askTime === undefined)

@@ -43,8 +43,8 @@ export interface WorkOptions<Out = unknown> {
    * the error that ended the worker. Without it they are logged (`logger` of `open`, else the
    * console), at most once in ten seconds.
    *
-   * To type its value, declare the parameter, as in `task?: Task<Email>`. A `value` that does not fit
-   * the schema throws here too.
+   * To type its value, declare the parameter, as in `task?: Task<Email>`. A `value` that does not
+   * fit the schema throws here too.
    */
   readonly onError?: (error: unknown, task: Task<Out> | undefined) => void;
 }

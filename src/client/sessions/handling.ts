@@ -75,7 +75,8 @@ export class Handling<In, Out = In> extends SessionPool<Session<never, unknown>>
     options: HandleOptions<In, Out>,
     handler: SessionHandler<In, Out>,
   ) {
-    // A pool of `Session<In, Out>` would keep users from putting different handlings into one array.
+    // A pool of `Session<In, Out>` would keep users from putting different handlings into one
+    // array.
     super(parts, `sessions of kind "${parts.kind}"`, options as HandleOptions);
     this.#parts = parts;
     this.#handler = handler;

@@ -107,7 +107,10 @@ export class WorkflowValue {
     return this.#values !== undefined;
   }
 
-  /** @internal Returns `undefined` for `undefined`. The schema checks the value after a JSON round trip. */
+  /**
+   * @internal Returns `undefined` for `undefined`. The schema checks the value after a JSON round
+   * trip.
+   */
   async encode(value: unknown, isResult = false): Promise<string | undefined> {
     const text = value === undefined ? value : jsonText(value, this.#name, isResult);
     await this.#values?.check(parsed(text));

@@ -48,7 +48,9 @@ export interface PeerEvents {
   section(node: number, kind: number, partition: number, body: Buffer): void;
   /** A peer has connected to send a checkpoint. */
   checkpoint(link: Link): void;
-  /** A gateway has connected to forward requests. `incarnation` identifies the gateway's process. */
+  /**
+   * A gateway has connected to forward requests. `incarnation` identifies the gateway's process.
+   */
   forward(link: Link, incarnation: number): void;
   /** A peer that is making a backup has connected to fetch partitions. */
   backup(link: Link): void;
@@ -256,9 +258,9 @@ export class Peers {
       throw new PeerRefusal("BUSY", text);
     }
     const known = this.#peers.get(from);
-    // The same node id with another incarnation is either a restart or a copied data directory, and a copy
-    // could vote twice in one term. After a power loss the previous incarnation's link still looks open, so
-    // probe it: a reply proves that both processes are alive.
+    // The same node id with another incarnation is either a restart or a copied data directory, and
+    // a copy could vote twice in one term. After a power loss the previous incarnation's link still
+    // looks open, so probe it: a reply proves that both processes are alive.
     if (known !== undefined && known.incarnation !== incarnation && (await known.link.probe()))
       throw copiedDirectoryRefusal();
     if (!this.#isOpen) throw new PeerRefusal("BUSY", "the node is starting or stopping");
@@ -298,8 +300,8 @@ export class Peers {
   #install(node: number, peer: Peer): void {
     const { link } = peer;
     const known = this.#peers.get(node);
-    // Keep an existing link from another incarnation until it closes, so that two processes never speak for
-    // one node.
+    // Keep an existing link from another incarnation until it closes, so that two processes never
+    // speak for one node.
     const keepsExisting =
       known !== undefined && (known.incarnation !== peer.incarnation || outranks(known, peer));
     if (

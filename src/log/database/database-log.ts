@@ -120,7 +120,9 @@ export class DatabaseLog implements SharedLog {
     return barrier.promise;
   }
 
-  /** Deletes nothing: other nodes need the entries until a checkpoint in the database covers them. */
+  /**
+   * Deletes nothing: other nodes need the entries until a checkpoint in the database covers them.
+   */
   trim(upTo: Position): void {
     if (this.#failure !== undefined || upTo <= this.#checkpointed) return;
     assert(upTo <= this.#returned.position, "cannot trim entries that were not read");

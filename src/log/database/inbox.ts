@@ -1,12 +1,13 @@
 /**
- * The inbox of a `LogDatabase`: pushes that committed in the users' own SQL transactions, and are not
- * in a log yet. docs/inside/inbox.md explains why each becomes exactly one task.
+ * The inbox of a `LogDatabase`: pushes that committed in the users' own SQL transactions, and are
+ * not in a log yet. docs/inside/inbox.md explains why each becomes exactly one task.
  *
  *     waiting ── claim ──► claimed ── settle ──► deleted, if its push was accepted
  *                   ▲                    │
  *                   └────── refused ◄────┘
  *
- * A claim or settlement takes effect only if the database finds the cursor of its log's `LogRequest`.
+ * A claim or settlement takes effect only if the database finds the cursor of its log's
+ * `LogRequest`.
  */
 import type { Position } from "../shared-log.ts";
 

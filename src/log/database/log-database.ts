@@ -41,7 +41,8 @@ export interface Exchange {
   /** A random number that is stored with the new entries. */
   readonly mark: number;
   /**
-   * The lowest stamp for new entries, so that log time advances if the database's clock is set back.
+   * The lowest stamp for new entries, so that log time advances if the database's clock is set
+   * back.
    */
   readonly floorMs: number;
   /** Whether the response serves linearizable reads. If so, a deposed primary must not respond. */
@@ -103,8 +104,8 @@ export interface LogDatabase {
   /**
    * Connects to the service and checks it. An empty database is initialized with the cluster
    * `founded`. Resolves with the database's cluster and clock. Rejects with TrubaError BADCONFIG,
-   * DATAVERSION or NOQUORUM. `check` receives the database's cluster before anything is written, and
-   * may throw to reject it.
+   * DATAVERSION or NOQUORUM. `check` receives the database's cluster before anything is written,
+   * and may throw to reject it.
    */
   open(
     founded: DatabaseCluster,
@@ -126,8 +127,8 @@ export interface LogDatabase {
 }
 
 /**
- * Fills an empty database with a cluster whose logs begin at their checkpoints. Nothing is visible or
- * durable before {@link commit}.
+ * Fills an empty database with a cluster whose logs begin at their checkpoints. Nothing is visible
+ * or durable before {@link commit}.
  */
 export interface DatabaseImport extends CheckpointTarget {
   /** Rejects with TrubaError BADCONFIG if the database already holds a cluster. */

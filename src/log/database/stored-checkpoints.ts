@@ -1,5 +1,6 @@
 /**
- * The checkpoints of a `LogDatabase`, one per log. Calls may reject like those of the database itself.
+ * The checkpoints of a `LogDatabase`, one per log. Calls may reject like those of the database
+ * itself.
  */
 import type { Position } from "../shared-log.ts";
 

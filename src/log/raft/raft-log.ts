@@ -227,7 +227,8 @@ export class RaftLog implements SharedLog, RaftGroupReplica {
 
   /**
    * Offers the checkpoint in `message`, or the later `checkpoint`. If it returns true, the replica
-   * pauses; the caller must durably replace the state, and then call {@link resetTo}. Throws like `Raft.agreesWithLeader`.
+   * pauses; the caller must durably replace the state, and then call {@link resetTo}. Throws like
+   * `Raft.agreesWithLeader`.
    */
   installing(message: Message, checkpoint?: CheckpointPoint): boolean {
     const host = this.#host;

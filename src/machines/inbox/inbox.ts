@@ -1,6 +1,7 @@
 /**
- * Applies the pushes that a node has read from the database's inbox table (log/database/inbox.ts), and
- * stores which were rejected. Any node can then settle a claim, even after loading a checkpoint.
+ * Applies the pushes that a node has read from the database's inbox table (log/database/inbox.ts),
+ * and stores which were rejected. Any node can then settle a claim, even after loading a
+ * checkpoint.
  *
  *     push     u16 count, and for each: f64 number of the row, its operation without a request id
  *     forget   f64 position

@@ -1,7 +1,8 @@
 /**
  * The parts of runs that contain an error, from feature level 4 on: records of the history, the
- * outcome, and the ends of children and tasks among the pending signals. They are stored as changes to shared
- * samples (`failures/text-codec.ts`), and read back byte for byte, since a replay depends on them.
+ * outcome, and the ends of children and tasks among the pending signals. They are stored as changes
+ * to shared samples (`failures/text-codec.ts`), and read back byte for byte, since a replay depends
+ * on them.
  *
  *     key of a row     f64 number of the run, u32 place of the record, or 2^31 + place of the note
  *     body of a row    texts in Latin-1: the JSON up to a stack's frames, NUL and those frames, …

@@ -1,7 +1,7 @@
 /**
- * Cancels and timeouts. They only add a request to the pending signals, whatever their limits, since only a
- * worker knows what to undo. From feature level 4 on, a cancel keeps the run's deadline, and a
- * further one may shorten the wait for running steps.
+ * Cancels and timeouts. They only add a request to the pending signals, whatever their limits,
+ * since only a worker knows what to undo. From feature level 4 on, a cancel keeps the run's
+ * deadline, and a further one may shorten the wait for running steps.
  */
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";

@@ -1,6 +1,6 @@
 /**
- * The outcome and the pending signals of a run. A signal stays here until a turn consumes it. This keeps its
- * log time, and lets a run with a full history still receive a cancel.
+ * The outcome and the pending signals of a run. A signal stays here until a turn consumes it. This
+ * keeps its log time, and lets a run with a full history still receive a cancel.
  *
  *     key of a row     f64 number of the run, u32 place
  *     place 0          its result or its error, as JSON
@@ -42,7 +42,10 @@ export type StoredSignal = RunSignal & {
 };
 export type NewSignal = Omit<StoredSignal, "index">;
 
-/** Methods that change the pending signals return the run with its new counts, for the caller to store. */
+/**
+ * Methods that change the pending signals return the run with its new counts, for the caller to
+ * store.
+ */
 export class RunNotes {
   /** The size of all results, and of the errors that share no text. */
   outcomesBytes = 0;

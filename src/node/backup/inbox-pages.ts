@@ -1,6 +1,6 @@
 /**
- * The backup encoding of inbox rows (log/database/inbox.ts). Rows are spooled to a temporary file, because
- * an inbox can be larger than memory.
+ * The backup encoding of inbox rows (log/database/inbox.ts). Rows are spooled to a temporary file,
+ * because an inbox can be larger than memory.
  *
  *     page   JSON: a list of { id, verb, target, options, payload }; the payload is base64 or null
  */

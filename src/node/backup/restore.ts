@@ -75,8 +75,8 @@ export interface Restored extends Unpacked {
 
 /**
  * Rejects with TrubaError BADVALUE if `bump`, `partitions` or `members` is invalid, or with an
- * error of `unpackBackup` or `DatabaseImport`. The caller must then empty the directory, except after
- * UNKNOWNOUTCOME, when the database may have committed the restore.
+ * error of `unpackBackup` or `DatabaseImport`. The caller must then empty the directory, except
+ * after UNKNOWNOUTCOME, when the database may have committed the restore.
  */
 export async function restoreBackup(
   environment: Environment,

@@ -2,9 +2,9 @@
  * Manages the checkpoints of one partition whose log is in a database. Runs one job at a time.
  *
  * Every node writes checkpoints to its own disk as the log grows. The oldest live node also uploads
- * them to the database. That node rarely changes, so it uploads only new sorted files. Another node takes over
- * if the stored checkpoint falls far behind. A node that cannot continue from the database's log (it
- * is "adrift") downloads the stored checkpoint.
+ * them to the database. That node rarely changes, so it uploads only new sorted files. Another node
+ * takes over if the stored checkpoint falls far behind. A node that cannot continue from the
+ * database's log (it is "adrift") downloads the stored checkpoint.
  *
  * Stopping a node interrupts its upload, and the next upload deletes the pieces. However, a node
  * that has never seen the stored checkpoint advance finishes its upload first, because all nodes
@@ -84,7 +84,8 @@ export class DatabaseCheckpoints {
   #storedPosition: number | undefined;
   #hasSeenAdvance = false;
   /**
-   * Set if the last upload was left to the oldest node, and the database also lacks the previous one.
+   * Set if the last upload was left to the oldest node, and the database also lacks the previous
+   * one.
    */
   #isOverdue = false;
   #isUploading = false;

@@ -1,4 +1,6 @@
-/** A clock that takes its wall time from the database, so that a wrong local clock has no effect. */
+/**
+ * A clock that takes its wall time from the database, so that a wrong local clock has no effect.
+ */
 import type { Clock, Timer } from "../../base/time/clock.ts";
 
 export class DatabaseClock implements Clock {

@@ -35,7 +35,10 @@ export interface OpenedDatabase extends DatabaseOptions {
   readonly level: number;
 }
 
-/** Rejects like `LogDatabase.open`, or with BADCONFIG if the options, directory and database disagree. */
+/**
+ * Rejects like `LogDatabase.open`, or with BADCONFIG if the options, directory and database
+ * disagree.
+ */
 export async function openDatabase(
   environment: Environment,
   options: BootstrapOptions & Build & { readonly dataDirectory: string },

@@ -1,9 +1,9 @@
 /**
  * Uploads and downloads checkpoints between a node's disk and the database, in pieces.
  *
- * A sorted file is stored under a key that starts with the uploading node's id. A node that downloads the
- * file gives it a new id, but records the key in its manifest. Its own checkpoints can then
- * refer to the stored file.
+ * A sorted file is stored under a key that starts with the uploading node's id. A node that
+ * downloads the file gives it a new id, but records the key in its manifest. Its own checkpoints
+ * can then refer to the stored file.
  */
 import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
@@ -112,7 +112,8 @@ export async function download(
   const stored = await database.checkpoints.checkpoint(log);
   if (stored === undefined) return adopt(undefined);
   const manifest = keyed(stored, log, database.name);
-  // This node's later sorted files will share a manifest with the stored ones, so their ids must differ.
+  // This node's later sorted files will share a manifest with the stored ones, so their ids must
+  // differ.
   const receiver = disk.receive(manifest.nextFileId);
   try {
     await receiver.begin(encodeManifest(manifest));

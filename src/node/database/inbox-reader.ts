@@ -1,5 +1,6 @@
 /**
- * Moves inbox rows into the logs (log/database/inbox.ts), as part of the node's exchanges with the database.
+ * Moves inbox rows into the logs (log/database/inbox.ts), as part of the node's exchanges with the
+ * database.
  *
  * Claims make it safe for any number of nodes to do this. To avoid wasted work, only the oldest
  * node does. Another node takes over if the first waiting row stays unclaimed.

@@ -67,8 +67,9 @@ export type StoredIdentity = IdentityFacts &
     /** Set from a restore until the first start, which may choose the node's name. */
     readonly isRestored?: true;
     /**
-     * Set from a restore onto members until they have met (cluster/joining/restore-meeting.ts). Until then,
-     * `clusterId` repeats it, and the roster lacks the other members' node ids and sources.
+     * Set from a restore onto members until they have met (cluster/joining/restore-meeting.ts).
+     * Until then, `clusterId` repeats it, and the roster lacks the other members' node ids and
+     * sources.
      */
     readonly restoreId?: string;
     /** Set once this node has been contacted by its former cluster. The node never serves again. */

@@ -1,4 +1,6 @@
-/** The errors for options that differ from a node's identity. `truba serve` adds the flag to omit. */
+/**
+ * The errors for options that differ from a node's identity. `truba serve` adds the flag to omit.
+ */
 
 type Option = "clusterName" | "name" | "partitions";
 type Values = Readonly<Record<"actual" | "wanted", string | number>>;

@@ -57,7 +57,9 @@ interface ReplicasParts {
   /** Indexed by partition. Updated when replicas are added or removed. */
   readonly plans: (ReplicaPlan | undefined)[];
   readonly logs: RaftLogs;
-  /** The logs by partition, if they are in a database. In that case there are no plans or groups. */
+  /**
+   * The logs by partition, if they are in a database. In that case there are no plans or groups.
+   */
   readonly databaseLogs: readonly SharedLog[] | undefined;
   readonly wal: Wal;
   readonly disk: DiskReplicas;
@@ -68,7 +70,8 @@ interface ReplicasParts {
   readonly keyOrder: KeyOrder;
   readonly hasEnded: () => boolean;
   /**
-   * Whether this incarnation of the node has set its session kinds in the partition, locally or via a host.
+   * Whether this incarnation of the node has set its session kinds in the partition, locally or via
+   * a host.
    */
   readonly hasSetKinds: (partition: number) => boolean;
 }
@@ -185,8 +188,8 @@ export class Replicas {
   }
 
   /**
-   * Replaces a partition's state with the database's checkpoint, which may be older, or with an empty
-   * state. A rejection is fatal for the node.
+   * Replaces a partition's state with the database's checkpoint, which may be older, or with an
+   * empty state. A rejection is fatal for the node.
    */
   restart(id: number, received: ReceivedCheckpoint | undefined): Promise<void> {
     return this.#change(id, async () => {

@@ -1,6 +1,7 @@
 /**
  * The pending writes of a forwarded partition, which are buffered and then sent in order. They
- * count against the node's capacity (node/requests/backpressure.ts), like operations in a local batch.
+ * count against the node's capacity (node/requests/backpressure.ts), like operations in a local
+ * batch.
  */
 import { Fifo } from "../../base/fifo.ts";
 import { limits } from "../../base/limits.ts";

@@ -3,9 +3,9 @@
  * only one side has, or whose type differs.
  *
  * The public types are written out, because an editor shows no documentation for derived ones.
- * Those that users import are object types, not interfaces: an interface is not assignable to `Json`
- * or `Record<string, unknown>`, and programs rely on that assignment. The library extends each
- * interface named `…Fields` with the values that it decodes.
+ * Those that users import are object types, not interfaces: an interface is not assignable to
+ * `Json` or `Record<string, unknown>`, and programs rely on that assignment. The library extends
+ * each interface named `…Fields` with the values that it decodes.
  */
 import type { PeekedTask, QueueEvent, RequestOf, ResponseOf } from "../verbs/requests.ts";
 import type { OutputEvent, RunStep, WorkflowInfo } from "../verbs/workflow-verbs.ts";

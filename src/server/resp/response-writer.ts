@@ -1,4 +1,6 @@
-/** Writes responses (protocol/verbs/requests.ts): maps in field order, bytes as bulks, null as nil. */
+/**
+ * Writes responses (protocol/verbs/requests.ts): maps in field order, bytes as bulks, null as nil.
+ */
 import { assert } from "../../base/assert.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { isBytes } from "../../base/realm.ts";

@@ -1,6 +1,7 @@
 /**
- * Parses a call into a request by the table of verbs (protocol/verbs/verbs.ts): positional fields, then
- * options in any order. It only turns words into values, which protocol/verbs/request-check.ts checks.
+ * Parses a call into a request by the table of verbs (protocol/verbs/verbs.ts): positional fields,
+ * then options in any order. It only turns words into values, which protocol/verbs/request-check.ts
+ * checks.
  */
 import { assert } from "../../base/assert.ts";
 import { type ErrorCode, TrubaError } from "../../base/errors.ts";

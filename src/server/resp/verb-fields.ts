@@ -1,4 +1,6 @@
-/** Parses arguments by the types of protocol/verbs/field.ts. Errors name the field, value and limit. */
+/**
+ * Parses arguments by the types of protocol/verbs/field.ts. Errors name the field, value and limit.
+ */
 import { durationExamples, durationSuggestion, readDuration } from "../../base/time/duration.ts";
 import { type ErrorCode, TrubaError } from "../../base/errors.ts";
 import { secondsMax } from "../../protocol/verbs/field.ts";

@@ -1,4 +1,7 @@
-/** The status of a log in PostgreSQL: its connection, its inbox (log/database/inbox.ts), and warnings. */
+/**
+ * The status of a log in PostgreSQL: its connection, its inbox (log/database/inbox.ts), and
+ * warnings.
+ */
 import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";

@@ -244,8 +244,8 @@ export class ValueFile {
 }
 
 /**
- * One partition's part of a file. A checkpoint takes the *live* bytes at its freeze, and they become
- * the *durable* bytes when it ends. The counts are never stored: a load repeats them.
+ * One partition's part of a file. A checkpoint takes the *live* bytes at its freeze, and they
+ * become the *durable* bytes when it ends. The counts are never stored: a load repeats them.
  */
 export class FileShare {
   readonly file: ValueFile;

@@ -1,4 +1,7 @@
-/** Checks workflow types in the source. test/processes/library/package.test.ts checks the built ones. */
+/**
+ * Checks workflow types in the source. test/processes/library/package.test.ts checks the built
+ * ones.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ExampleFolder } from "../../support/docs/docs-examples.ts";

@@ -1,5 +1,6 @@
 /**
- * Runs the contracts on the simulated database. test/processes/postgres/postgres.test.ts uses a real one.
+ * Runs the contracts on the simulated database. test/processes/postgres/postgres.test.ts uses a
+ * real one.
  */
 import { SimulatedDatabase } from "../../../simulator/database/simulated-database.ts";
 import { DatabaseConnection } from "../../../simulator/database/database-connection.ts";

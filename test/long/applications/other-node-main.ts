@@ -1,7 +1,7 @@
 /**
  * Runs the package, socket and direct-write suites on another version of Node:
- * `node --import tsx test/long/applications/other-node-main.ts 24`. The binary comes from micromamba. The package must
- * have been built.
+ * `node --import tsx test/long/applications/other-node-main.ts 24`. The binary comes from
+ * micromamba. The package must have been built.
  */
 import { execFileSync, execSync, spawnSync } from "node:child_process";
 import { delimiter, dirname, join } from "node:path";

@@ -1,6 +1,6 @@
 /**
- * `node --import tsx test/long/handover/main.ts --by pm2 --rounds 20`: a program under load is replaced
- * repeatedly, and each new process starts before the old one exits. At the end every
+ * `node --import tsx test/long/handover/main.ts --by pm2 --rounds 20`: a program under load is
+ * replaced repeatedly, and each new process starts before the old one exits. At the end every
  * acknowledged task must exist and none may be acknowledged twice. No two processes may ever have
  * owned the data directory at the same time.
  *

@@ -1,4 +1,6 @@
-/** Runs on each platform of test/long/platforms/main.ts, as `node program.mjs ACTION [DIRECTORY]`. */
+/**
+ * Runs on each platform of test/long/platforms/main.ts, as `node program.mjs ACTION [DIRECTORY]`.
+ */
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";

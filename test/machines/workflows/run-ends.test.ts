@@ -1,4 +1,6 @@
-/** What happens when a run ends: to its parent's pending signals, its history, expiry and receipts. */
+/**
+ * What happens when a run ends: to its parent's pending signals, its history, expiry and receipts.
+ */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { withLimits } from "../../../simulator/cluster/small-limits.ts";

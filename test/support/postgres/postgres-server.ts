@@ -87,8 +87,8 @@ export class PostgresServer implements AsyncDisposable {
   }
 
   /**
-   * With `tls`, a directory from test/support/certificates.ts, the server requires TLS. With `hasSocket`,
-   * it also listens on a Unix socket in its directory.
+   * With `tls`, a directory from test/support/certificates.ts, the server requires TLS. With
+   * `hasSocket`, it also listens on a Unix socket in its directory.
    */
   static async create({
     tls = process.env["TRUBA_TEST_POSTGRES_TLS"] ?? false,

@@ -1,4 +1,7 @@
-/** The logs of scripts/release/store-operations.ts, and the replica that applies them then and today. */
+/**
+ * The logs of scripts/release/store-operations.ts, and the replica that applies them then and
+ * today.
+ */
 import type { Json } from "../../../src/base/json.ts";
 import { type Outcome, done } from "../../../src/machines/outcome.ts";
 import { BatchWaiters } from "../../../src/partition/answer.ts";

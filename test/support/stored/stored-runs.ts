@@ -1,7 +1,7 @@
 /**
  * The workflows whose runs are in test/stored/, one for each situation in which a run can be. A
- * release leaves the runs there (scripts/release/sample/runs.ts), and today's library continues them. The
- * calls of a stored workflow must stay as they are; add a workflow for a new situation.
+ * release leaves the runs there (scripts/release/sample/runs.ts), and today's library continues
+ * them. The calls of a stored workflow must stay as they are; add a workflow for a new situation.
  */
 import { must } from "../../../src/base/assert.ts";
 import type * as current from "../../../src/index.ts";

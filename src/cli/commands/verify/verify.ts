@@ -1,7 +1,7 @@
 /**
  * Checks a data directory without changing it: identity, log (by the recovery table), manifests,
- * sorted files, gaps between log and checkpoints, and values. A fault that prevents a start or loses a
- * value is damage; any other is a note.
+ * sorted files, gaps between log and checkpoints, and values. A fault that prevents a start or
+ * loses a value is damage; any other is a note.
  */
 import { TrubaError, errorText, systemErrorCode } from "../../../base/errors.ts";
 import type { FileSystem } from "../../../base/files/file-system.ts";

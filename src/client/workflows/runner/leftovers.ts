@@ -1,6 +1,7 @@
 /**
  * What the stops of a run have not undone, and how its error says so. All of it follows from the
- * history and the pending signals, since the delivery that ends a run is often not the one that saw the loss.
+ * history and the pending signals, since the delivery that ends a run is often not the one that saw
+ * the loss.
  */
 import { limits } from "../../../base/limits.ts";
 import { truncated } from "../../../protocol/reason.ts";

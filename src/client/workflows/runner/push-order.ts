@@ -32,7 +32,9 @@ export class PushOrder {
     this.#parts = parts;
   }
 
-  /** The time of a call's next attempt. A new pending signal may be a reply, which frees capacity. */
+  /**
+   * The time of a call's next attempt. A new pending signal may be a reply, which frees capacity.
+   */
   untilMsOf(call: Call): number {
     const refusal = call.begun === undefined ? this.#refusals?.get(call) : undefined;
     return refusal?.seen === this.#parts.turns.seen ? refusal.untilMs : call.untilMs;

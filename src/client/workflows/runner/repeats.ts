@@ -1,7 +1,8 @@
 /**
- * The worker's part of a retry that has named calls (`machines/workflows/retry/retry-plan.ts`). It gives
- * kept events back to the calls that the code makes again, and renews the key of a failed call that
- * may now be about something else. Each decision is recorded as a note, which replays follow.
+ * The worker's part of a retry that has named calls (`machines/workflows/retry/retry-plan.ts`). It
+ * gives kept events back to the calls that the code makes again, and renews the key of a failed
+ * call that may now be about something else. Each decision is recorded as a note, which replays
+ * follow.
  */
 import { must } from "../../../base/assert.ts";
 import { TrubaError } from "../../../base/errors.ts";

@@ -1,6 +1,7 @@
 /**
  * Stops the tasks of a run, and awaits their replies: a task that succeeds meanwhile must be undone.
- * The queue keeps the limit of that wait (machines/queues/operations/run-tasks.ts), so the run needs no worker.
+ * The queue keeps the limit of that wait (machines/queues/operations/run-tasks.ts), so the run
+ * needs no worker.
  */
 import { limits } from "../../../base/limits.ts";
 import type { PushedTask } from "../../../protocol/workflow-history.ts";

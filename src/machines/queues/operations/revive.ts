@@ -1,6 +1,7 @@
 /**
  * Returns dead tasks to their queue. A revive ignores the queue's size limit, because the caller
- * wants all the tasks back. `node/requests/sweep.ts` repeats the operations until all tasks are done.
+ * wants all the tasks back. `node/requests/sweep.ts` repeats the operations until all tasks are
+ * done.
  */
 import { must } from "../../../base/assert.ts";
 import { supports } from "../../../base/feature-level.ts";

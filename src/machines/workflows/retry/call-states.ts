@@ -1,4 +1,6 @@
-/** The recorded calls of a run, with what its pending signals and its children add to the history. */
+/**
+ * The recorded calls of a run, with what its pending signals and its children add to the history.
+ */
 import type { RunSignal } from "../../../protocol/verbs/workflow-verbs.ts";
 import { isOpenRun } from "../../../protocol/verbs/workflow-verbs.ts";
 import { CallGraph, type GraphCall } from "./call-graph.ts";
@@ -11,7 +13,9 @@ export class RunCallStates {
   readonly run: RunRow;
   readonly graph: CallGraph;
   readonly #tables: RunTables;
-  /** The first end of each child and task among the pending signals, which the code would receive. */
+  /**
+   * The first end of each child and task among the pending signals, which the code would receive.
+   */
   readonly #ends = new Map<string, RunSignal>();
 
   /** `undefined` if the history cannot be read, or has been dropped. */

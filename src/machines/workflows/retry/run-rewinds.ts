@@ -1,7 +1,7 @@
 /**
- * Applies a retry to a run's history and pending signals. It needs no worker. If going back skips open
- * children, the run is suspended until they have undone their steps. Its history stays as it is
- * until then, so that a cancel can still undo everything.
+ * Applies a retry to a run's history and pending signals. It needs no worker. If going back skips
+ * open children, the run is suspended until they have undone their steps. Its history stays as it
+ * is until then, so that a cancel can still undo everything.
  */
 import { encodeEvent } from "../../../protocol/workflow-history.ts";
 import { isOpenRun } from "../../../protocol/verbs/workflow-verbs.ts";
