@@ -93,7 +93,7 @@ suite("the browser entry point", () => {
       paths.includes("src/client/truba.ts") && paths.includes("src/client/http/http-channel.ts"),
     );
     const wrong = paths.filter(
-      (path) => !/^src\/(browser\.ts|client\/|base\/|protocol\/|placement\/|patch\/)/.test(path),
+      (path) => !/^src\/(browser\.ts|client\/|base\/|protocol\/|slots\/|patch\/)/.test(path),
     );
     assert.deepEqual(wrong, []);
     assert.ok(!paths.some((path) => /resp/.test(path)), paths.join("\n"));
