@@ -213,7 +213,7 @@ suite("P7: a disk error leaves the store unchanged", () => {
   test("after a failed sync, writes the rows to a new file instead of retrying the sync", async () => {
     const { world, store } = await newStore();
     await addRows(world, store, first);
-    world.disk.fail({ on: "sync", code: "EIO", path: /\.file$/ });
+    world.disk.fail({ on: "sync", code: "EIO", path: /\.run$/ });
     const created: string[] = [];
     world.disk.onOperation = ({ kind, path }) => void (kind === "create" && created.push(path));
     await assert.rejects(addRows(world, store, second), { code: "EIO" });
@@ -247,7 +247,7 @@ suite("P7: a disk error leaves the store unchanged", () => {
     world.disk.flipBit("/data/partitions/0007/00000002.run", 200_000, 3);
     await assert.rejects(world.clock.drive(store.maybeMerge(0)), {
       code: "DATADAMAGED",
-      message: /00000002\.file: block \d+ at offset \d+/,
+      message: /00000002\.run: block \d+ at offset \d+/,
     });
     assert.deepEqual(
       store.sortedFiles.map((file) => file.id),

@@ -205,7 +205,7 @@ suite("checkpoint store", () => {
     world.disk.flipBit(`${directory}/${sortedFileName(1)}`, 70, 3);
     await assert.rejects(world.clock.drive(store.check()), {
       code: "DATADAMAGED",
-      message: /00000001\.file/,
+      message: /00000001\.run/,
     });
     const all = new SortedRows(rows({ "1/a": "new", "1/b": "b", "1/gone": undefined }));
     await world.clock.drive(store.addBase(all, { at: 3 }));
