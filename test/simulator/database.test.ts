@@ -5,6 +5,7 @@ import { HostLives } from "../../simulator/cluster/host-lives.ts";
 import { Trace } from "../../simulator/cluster/trace.ts";
 import { SimulatedClock } from "../../simulator/simulated-clock.ts";
 import { DatabaseCluster } from "../../simulator/database/database-cluster.ts";
+import { DatabaseConnection } from "../../simulator/database/database-connection.ts";
 import { runDatabaseSeed, untilRecovered } from "../../simulator/database/database-run.ts";
 import { requireValues } from "../../simulator/values/value-audit.ts";
 import { must } from "../../src/base/assert.ts";
@@ -71,6 +72,26 @@ suite("nodes on a simulated database", () => {
       return report;
     });
     assert.equal((await runDatabaseSeed(1)).hash, first?.hash);
+  });
+
+  test("P4: a starting node does not release another's work because of an outdated list", async (t) => {
+    const { cluster, copy, call } = await calm({ deadAfterMs: 60_000 });
+    await cluster.time.drive(call(0, "session.new", newSession));
+    const holder = must(cluster.nodeOn(0)).identity.nodeId;
+    // Its first list is from before the holder's start, and the next read fails.
+    let reads = 0;
+    t.mock.method(DatabaseConnection.prototype, "beat", async (node: number, facts: string) => {
+      const rows = cluster.database.beat(node, facts);
+      if (node === holder || ++reads > 2) return rows;
+      if (reads === 2) throw new Error("the connection was reset");
+      return rows.filter((row) => row.node !== holder);
+    });
+    const host = must(cluster.machines[1]);
+    host.die("kill");
+    host.start();
+    await cluster.pass(3_000);
+    assert.ok(copy(1).serves);
+    assert.equal(copy(1).stack.sessions.totals.active, 1);
   });
 
   test("no client gets NOKIND after a database failover has lost the session kinds", async () => {

@@ -206,7 +206,8 @@ export class DatabaseEngine implements Engine {
     const found = this.#host
       .replicas()
       .partitions.map((partition) => ({ partition, writers: partition.writers }));
-    await this.view.sendHeartbeat();
+    // Rows that were read before these writers were found may lack a node that has started since.
+    if (!(await this.view.maybeReadAgain())) return;
     for (const { partition, writers } of found)
       for (const writer of writers)
         if (this.view.isUnlisted(writer.node)) partition.propose(ended(writer));

@@ -129,7 +129,7 @@ export class DatabaseNodes implements ClusterView, NodeWatch {
 
   /** Whether no running node can still read a value that was dead at this position. */
   async haveAllPassed(log: number, position: number): Promise<boolean> {
-    if (!(await this.#maybeReadAgain())) return false;
+    if (!(await this.maybeReadAgain())) return false;
     const running = this.#others.filter(({ node }) => this.mayBeRunning(node));
     return [this.#parts.facts(), ...running].every(
       ({ needed }) => (needed?.[log] ?? position) >= position,
@@ -201,7 +201,7 @@ export class DatabaseNodes implements ClusterView, NodeWatch {
 
   async agreeOnLevel(upgrade: Upgrade): Promise<void> {
     if (this.level >= upgrade.level) return;
-    if (!(await this.#maybeReadAgain()))
+    if (!(await this.maybeReadAgain()))
       throw new TrubaError(
         "NOQUORUM",
         `cannot read the list of instances from ${this.#parts.database.name}`,
@@ -210,7 +210,7 @@ export class DatabaseNodes implements ClusterView, NodeWatch {
   }
 
   /** A heartbeat in flight may have read the rows before another instance started. */
-  async #maybeReadAgain(): Promise<boolean> {
+  async maybeReadAgain(): Promise<boolean> {
     await this.#beating;
     const askedMs = this.#parts.clock.monotonicMs();
     await this.sendHeartbeat();
