@@ -147,6 +147,7 @@ export interface ClusterNode {
     remove(partition: number, files: Removal): Promise<void>;
     deleteRetiredFiles(partition: number): Promise<void>;
   };
+  readonly documents: { readonly idle: boolean };
   drain(): Promise<void>;
   fail(error: Error): void;
 }

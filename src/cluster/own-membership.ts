@@ -106,8 +106,10 @@ export class OwnMembership {
     const endMs = clock.monotonicMs() + limits.documentHandOverMaxMs;
     await Promise.race([node.drain(), delay(clock, limits.documentHandOverMaxMs)]);
     const mayWait = (): boolean => statuses.current.length > 0 && clock.monotonicMs() < endMs;
-    while (!this.documents.isDrained() && mayWait()) await delay(clock, 10);
-    if (!this.documents.isDrained())
+    // A change that is not durable yet may still be acknowledged before the node stops.
+    const isHandedOver = (): boolean => node.documents.idle && this.documents.isDrained();
+    while (!isHandedOver() && mayWait()) await delay(clock, 10);
+    if (!isHandedOver())
       logger.warn({}, "some document changes may exist only on this node; keep its data directory");
   }
 
