@@ -97,6 +97,10 @@ export const featureLevels = {
   purgeDone: 4,
   /** Deleting a queue also removes its events, kept tasks, dedup ids and rate windows. */
   wholeQueueDeletion: 4,
+  /** Tasks count their losses: `maxLosses`, and the flags `last` and `alone` of a delivery. */
+  taskLosses: 4,
+  /** A dead task has the time of its death: `keepDead` and `onDead`. */
+  taskDeaths: 4,
   /** A stop awaits the handler of a run's task. The reply has its error, and says if it has acted. */
   taskStops: 4,
   /** Rules 3 of histories, and the delivery of such runs only to workers that know them. */

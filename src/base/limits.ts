@@ -40,6 +40,8 @@ export const limits = {
   deliveriesDefaultCount: 20,
   /** Highest delivery limit that can be set on a queue. */
   deliveriesMaxCount: 1_000_000,
+  /** A task that has lost this many workers in a row runs alone. */
+  taskLossesBeforeIsolationCount: 3,
   /** Maximum delay of a task or a session: ten years. */
   delayMaxMs: 315_576_000_000,
   /** Maximum length of a deduplication id. */

@@ -6,13 +6,18 @@
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
-import { present } from "../base/present.ts";
+import { present, without } from "../base/present.ts";
 import { slotOf } from "../slots/slots.ts";
 import type { QueueOrder, QueueSettings } from "../protocol/results/queue-results.ts";
 import { type Int64, policyDefaults } from "../protocol/verbs/requests.ts";
 import { type Duration, optionalMs } from "./duration.ts";
 import { nameGiven, type NamesOf, optionsOf } from "./options.ts";
-import { policiesOf, policyOptionNames, type Rate } from "./queues/queue-policies.ts";
+import {
+  type KeepDead,
+  policiesOf,
+  policyOptionNames,
+  type Rate,
+} from "./queues/queue-policies.ts";
 import { rawValues, SchemaValues, type ValueCodec, acceptAll } from "./values.ts";
 
 /** The input type of a definition without a schema: bytes, text, or a value stored as JSON. */
@@ -63,6 +68,16 @@ export interface QueueOptions<
   /** The number of deliveries after which a task is dead; 0 = unlimited. Default 20. */
   readonly maxDeliveries?: number;
   /**
+   * This many lost workers or leases cost a task no attempt; one more makes it dead. Default: each
+   * counts towards `maxDeliveries`.
+   */
+  readonly maxLosses?: number;
+  /**
+   * Removes the oldest dead tasks, as with `{ for: "7d", count: 1000 }`. Not with `deadLetter`.
+   * Default: all stay.
+   */
+  readonly keepDead?: KeepDead;
+  /**
    * The queue that dead tasks move to, in the same log entry. `true` = `{name}.dead`, on the same
    * partition. Default: dead tasks stay.
    */
@@ -84,7 +99,7 @@ const queueNames: NamesOf<QueueOptions> = {
   schema: true,
   priorities: true,
   order: true,
-  ...policyOptionNames,
+  ...without(policyOptionNames, "onDead"),
 };
 
 /** A queue, defined by {@link queue}. */

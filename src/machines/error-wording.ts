@@ -49,6 +49,11 @@ const refusals = {
     text: (queue: string, key: string) =>
       `queue "${queue}" has no task with the key ${JSON.stringify(key)}`,
   },
+  keptDeadLetters: {
+    code: "BADVALUE",
+    text: (queue: string, deadLetter: string) =>
+      `queue "${queue}" cannot have both keepDead and deadLetter: its dead tasks wait in queue "${deadLetter}", where keepDead does not remove them; choose one, and use onDead to handle dead tasks that stay`,
+  },
   workflowInUse: {
     code: "RUNSTATE",
     text: (workflow: string, count: number) =>

@@ -51,6 +51,7 @@ export class HeldTask implements Placed {
   readonly lease: number;
   readonly priority: Int64;
   readonly deliveries: number;
+  readonly isLast: boolean;
   readonly pushedAtMs: number;
   readonly payload: Uint8Array;
   readonly group: string | undefined;
@@ -83,6 +84,7 @@ export class HeldTask implements Placed {
     this.lease = delivered.lease;
     this.priority = delivered.priority;
     this.deliveries = delivered.deliveries;
+    this.isLast = delivered.last === true;
     this.pushedAtMs = delivered.pushedAtMs;
     this.payload = delivered.payload;
     this.group = delivered.group;

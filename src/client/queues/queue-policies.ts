@@ -1,7 +1,10 @@
 /** Converts the alterable settings of a queue from options to request fields. */
 import { TrubaError } from "../../base/errors.ts";
 import { present } from "../../base/present.ts";
-import type { QueuePolicies } from "../../protocol/verbs/requests.ts";
+import { shown } from "../../base/shown-value.ts";
+import { type QueuePolicies, policyDefaults } from "../../protocol/verbs/requests.ts";
+import { verbs } from "../../protocol/verbs/verbs.ts";
+import type { Caller } from "../caller.ts";
 import { type Duration, optionalMs } from "../duration.ts";
 import { type NamesOf, optionsOf } from "../options.ts";
 
@@ -11,6 +14,14 @@ import { type NamesOf, optionsOf } from "../options.ts";
 export interface Rate {
   readonly max: number;
   readonly per?: Duration;
+}
+
+/** Limits for the dead tasks of a queue. Those that died first are removed. Give one or both. */
+export interface KeepDead {
+  /** How long a task is kept after its death. Default: no limit. */
+  readonly for?: Duration;
+  /** How many dead tasks are kept. Default: no limit. */
+  readonly count?: number;
 }
 
 /** The settings that `alter` may change; `undefined` keeps a setting, `null` removes it. */
@@ -25,6 +36,11 @@ export interface QueueChanges {
   readonly rate?: Rate | null;
   readonly keep?: Duration | null;
   readonly keepValues?: boolean;
+  readonly maxLosses?: number | null;
+  /** Replaces both limits. */
+  readonly keepDead?: KeepDead | null;
+  /** Set it to false once no worker has that hook any more, so that `keepDead` spares no task. */
+  readonly onDead?: boolean;
 }
 
 export const policyOptionNames: NamesOf<QueueChanges> = {
@@ -38,12 +54,15 @@ export const policyOptionNames: NamesOf<QueueChanges> = {
   rate: "nullable",
   keep: "nullable",
   keepValues: true,
+  maxLosses: "nullable",
+  keepDead: "nullable",
+  onDead: true,
 };
 
 /** Throws TrubaError BADVALUE for a wrong duration or rate. */
 export function policiesOf(changes: QueueChanges, queue: string): QueuePolicies {
   const { maxSize, maxPayload, lease, maxDeliveries, deadLetter, dedupWindow } = changes;
-  const { concurrency, rate, keep, keepValues } = changes;
+  const { concurrency, rate, keep, keepValues, maxLosses, keepDead, onDead } = changes;
   const of = `of queue "${queue}"`;
   return present({
     maxSize,
@@ -56,7 +75,33 @@ export function policiesOf(changes: QueueChanges, queue: string): QueuePolicies 
     ...(rate === undefined ? {} : rateOf(rate, `the rate ${of}`)),
     keepMs: keep === null ? null : optionalMs(keep, `keep ${of}`),
     keepValues,
+    maxLosses,
+    ...(keepDead === undefined ? {} : keepDeadOf(keepDead, of)),
+    onDead,
   });
+}
+
+/** The defaults that `create` restores: those that the server knows, and that no worker sets. */
+export function restoredDefaults(caller: Caller): QueuePolicies {
+  const restored = verbs["queue.alter"].fields.filter(
+    ({ name, feature }) => name !== "onDead" && (feature === undefined || caller.supports(feature)),
+  );
+  return Object.fromEntries(
+    Object.entries(policyDefaults).filter(([policy]) =>
+      restored.some(({ name }) => name === policy),
+    ),
+  );
+}
+
+function keepDeadOf(keepDead: KeepDead | null, of: string): QueuePolicies {
+  if (keepDead === null) return { keepDeadMs: null, keepDeadCount: null };
+  const names: NamesOf<KeepDead> = { for: true, count: true };
+  const given = typeof keepDead === "object" ? optionsOf(keepDead, names, `keepDead ${of}`) : {};
+  const keepDeadMs = optionalMs(given.for, `keepDead.for ${of}`) ?? null;
+  const keepDeadCount = given.count ?? null;
+  if ((keepDeadMs ?? keepDeadCount) !== null) return { keepDeadMs, keepDeadCount };
+  const text = `keepDead ${of} is ${shown(keepDead)}; it needs for or count, as in { for: "7d", count: 1000 }`;
+  throw new TrubaError("BADVALUE", text);
 }
 
 function rateOf(rate: Rate | null, name: string): QueuePolicies {

@@ -1,13 +1,12 @@
 /** The public API of a queue. */
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
-import { present, without } from "../../base/present.ts";
+import { present } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
 import { nextTurn } from "../../base/time/clock.ts";
 import type { QueueStats } from "../../protocol/results/queue-results.ts";
 import {
   type DeliveredTask,
-  policyDefaults,
   checkBulkPush,
   type PeekedTask,
 } from "../../protocol/verbs/requests.ts";
@@ -47,7 +46,12 @@ import {
   type TaskName,
   taskRequest,
 } from "./queue-options.ts";
-import { policiesOf, policyOptionNames, type QueueChanges } from "./queue-policies.ts";
+import {
+  policiesOf,
+  policyOptionNames,
+  type QueueChanges,
+  restoredDefaults,
+} from "./queue-policies.ts";
 import { Schedules } from "../schedules.ts";
 import { decoded, resultOf, type SeenTask, type TaskStatus, type FoundTask } from "./seen-task.ts";
 import { Task, taskOf } from "./task.ts";
@@ -113,10 +117,7 @@ export class Queue<In, Out = In, Result = unknown> {
     const { created } = await this.#caller.call("queue.create", request, given);
     if (created || !alter) return created;
     const { implementation: _, order: __, priorityMin: ___, priorityMax: ____, ...own } = settings;
-    const defaults = this.#caller.supports("keepValues")
-      ? policyDefaults
-      : without(policyDefaults, "keepValues");
-    const policies = { queue: this.name, ...defaults, ...own };
+    const policies = { queue: this.name, ...restoredDefaults(this.#caller), ...own };
     await this.#caller.call("queue.alter", policies, { signal });
     return false;
   }

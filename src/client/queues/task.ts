@@ -8,6 +8,7 @@ import { type Duration, optionalDelayMs, optionalMs } from "../duration.ts";
 import { givenRequest } from "../given-request.ts";
 import type { HeldTask } from "./held-task.ts";
 import { jsonText } from "../json-value.ts";
+import { notSupported } from "../older-server.ts";
 import { type NamesOf, optionsOf } from "../options.ts";
 import type { LeaseKeeper } from "./lease-keeper.ts";
 import type { NackFields } from "./settlement-batches.ts";
@@ -158,6 +159,12 @@ export class Task<Out> implements AsyncDisposable {
   /** How many times the task has been delivered, including this time. */
   get deliveries(): number {
     return this.#held.deliveries;
+  }
+
+  /** Whether a failure of this delivery makes the task dead. It needs feature level 4. */
+  get isLast(): boolean {
+    if (this.#held.isLast || this.#keeper.caller.supports("taskLosses")) return this.#held.isLast;
+    throw notSupported("taskLosses", "task.isLast");
   }
 
   get pushedAt(): Date {

@@ -6,14 +6,19 @@ import { slotOfAscii } from "../../slots/slots.ts";
 import { canonicalInt64 } from "../../protocol/int64.ts";
 import { oneOfText } from "../../protocol/matched-texts.ts";
 import { truncateReason } from "../../protocol/reason.ts";
-import { type RequestOf, type VerbOf, targetOf } from "../../protocol/verbs/requests.ts";
+import {
+  type QueuePolicies,
+  type RequestOf,
+  type VerbOf,
+  targetOf,
+} from "../../protocol/verbs/requests.ts";
 import { checkedStack } from "../../protocol/stack.ts";
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
 import { type Owner, writeOwner } from "../owner.ts";
 import { writeInt64 } from "./rows/int64.ts";
 import { checkedAt, pushOperation, writeLabel } from "./push-operation.ts";
 import { pushAt, pushDelay, pushPriority } from "./operations/push.ts";
-import { encodeRules, policyNames, rulesOf } from "./rows/queue-rules.ts";
+import { encodeRules, hasDeathRules, policyNames, rulesOf } from "./rows/queue-rules.ts";
 import { checkDeadLetter, checkedRules } from "./queue-settings-check.ts";
 import { nackDead, nackReason, nackUncounted, nackStack, nackTraits } from "./operations/settle.ts";
 
@@ -180,7 +185,7 @@ function createOperation(request: RequestOf<"queue.create">): Operation {
     writer.u8(request.ifAbsent === true ? 1 : 0);
     writer.bytesOf(rules);
   });
-  return needingIf(request.keepValues === true, "keepValues", operation);
+  return needingPolicies(request, operation);
 }
 
 function alterOperation(request: RequestOf<"queue.alter">): Operation {
@@ -194,7 +199,12 @@ function alterOperation(request: RequestOf<"queue.alter">): Operation {
     if (mask >= 0x80) writer.u8(mask >> 7);
     writer.bytesOf(rules);
   });
-  return needingIf(request.keepValues === true, "keepValues", operation);
+  return needingPolicies(request, operation);
+}
+
+function needingPolicies(policies: QueuePolicies, operation: Operation): Operation {
+  const keeping = needingIf(policies.keepValues === true, "keepValues", operation);
+  return needingIf(hasDeathRules(rulesOf(policies)), "taskDeaths", keeping);
 }
 
 function cancelOperation(request: RequestOf<"queue.cancel">): Operation {

@@ -202,6 +202,7 @@ export class QueueReader {
 
   #optionalStats({ rules, groups, number }: QueueState): Partial<QueueStats> {
     const { concurrency, rate, ratePeriodMs, keepMs, keepValues } = rules;
+    const { maxLosses, keepDeadMs, keepDeadCount, onDead } = rules;
     const deadLetters = this.#tables.deadLetters.get(number)?.size;
     return {
       ...(concurrency === null ? {} : { concurrency }),
@@ -211,6 +212,10 @@ export class QueueReader {
       ...(deadLetters === undefined ? {} : { deadLetters }),
       ...(keepValues && { keepValues }),
       ...present({ done: this.#tables.done.byQueue.get(number)?.size }),
+      ...(maxLosses !== null && { maxLosses }),
+      ...(keepDeadMs !== null && { keepDeadMs }),
+      ...(keepDeadCount !== null && { keepDeadCount }),
+      ...(onDead && { onDead }),
     };
   }
 }

@@ -141,11 +141,9 @@ function resultFields(
   return previewBytes === undefined ? { result } : { result, resultBytes: whole.length };
 }
 
-function noteFields(
-  notes: TaskNotes | undefined,
-  previewBytes: number | undefined,
-): TaskNotes | undefined {
+function noteFields(notes: TaskNotes | undefined, previewBytes: number | undefined) {
+  const shown = notes && without(notes, "lossesInRow");
   const last = notes?.failures?.at(-1);
-  if (previewBytes === undefined || last === undefined) return notes;
-  return { ...notes, failures: [without(last, "stack")] };
+  if (previewBytes === undefined || last === undefined) return shown;
+  return { ...shown, failures: [without(last, "stack")] };
 }

@@ -66,6 +66,14 @@ export type QueueStats = {
   readonly keepValues?: boolean;
   /** The number of done tasks that are kept with their values; absent if there are none. */
   readonly done?: number;
+  /** The number of lost workers or leases that cost a task no attempt, if they are counted apart. */
+  readonly maxLosses?: number;
+  /** How long a dead task is kept, if there is a limit. */
+  readonly keepDeadMs?: number;
+  /** How many dead tasks are kept, if there is a limit. */
+  readonly keepDeadCount?: number;
+  /** Whether a worker has had an `onDead` hook, so that dead tasks are kept for it. */
+  readonly onDead?: boolean;
 };
 
 /** The settings in a queue's definition, named as in {@link QueueStats}; absent = the default. */
@@ -85,6 +93,10 @@ export type QueueSettings = {
   readonly ratePeriodMs?: number;
   readonly keepMs?: number | null;
   readonly keepValues?: boolean;
+  readonly maxLosses?: number | null;
+  readonly keepDeadMs?: number | null;
+  readonly keepDeadCount?: number | null;
+  readonly onDead?: boolean;
 };
 
 /** A delivery that ended without an acknowledgement. */
@@ -115,6 +127,10 @@ interface TaskFields {
   readonly failures?: readonly TaskFailure[];
   /** When its last delivery began, in ms since 1970. Only with `keepValues`. */
   readonly startedAtMs?: number;
+  /** How many workers or leases it has lost; absent if none, and once it is dead. */
+  readonly losses?: number;
+  /** True while a dead task waits for a worker's `onDead` hook. */
+  readonly awaitsOnDead?: boolean;
   /** The leased task with the same key, until whose end this one is delayed. */
   readonly waitsFor?: number;
   /** When it ended, in ms since 1970. */

@@ -135,6 +135,21 @@ const keepValues = onOff(
   "whether done tasks keep their payloads, for the keep time or else one hour (default: no)",
 );
 
+const maxLosses = count(
+  "number of lost workers or leases that cost a task no delivery; one more makes it dead (default: each counts as a delivery)",
+  { max: limits.deliveriesMaxCount, example: 2 },
+);
+const keepDeadMs = duration("how long a dead task is kept (default: no limit)", {
+  max: limits.delayMaxMs,
+});
+const keepDeadCount = count("how many dead tasks are kept; the oldest go (default: no limit)", {
+  max: limits.queueSizeMaxCount,
+  example: 1_000,
+});
+const onDead = onOff(
+  "whether dead tasks are kept for a worker's onDead hook, for up to a day; such a worker turns this on",
+);
+
 /** Settings that may be altered later. */
 export const policies = {
   maxSize: maxSize.option("MAXSIZE"),
@@ -148,6 +163,10 @@ export const policies = {
   ratePeriodMs: ratePeriodMs.option("PER"),
   keepMs: keepMs.orNull().option("KEEP"),
   keepValues: keepValues.featureOption("keepValues", "KEEPVALUES"),
+  maxLosses: maxLosses.orNull().featureOption("taskLosses", "MAXLOSSES"),
+  keepDeadMs: keepDeadMs.orNull().featureOption("taskDeaths", "KEEPDEAD"),
+  keepDeadCount: keepDeadCount.orNull().featureOption("taskDeaths", "KEEPDEADCOUNT"),
+  onDead: onDead.featureOption("taskDeaths", "ONDEAD"),
 };
 
 export const settings = {
@@ -194,6 +213,10 @@ export const stats = {
   done: count(
     "number of done tasks that are kept with their payloads; absent if there are none",
   ).optional(),
+  maxLosses: maxLosses.optional(),
+  keepDeadMs: keepDeadMs.optional(),
+  keepDeadCount: keepDeadCount.optional(),
+  onDead: onDead.optional(),
 };
 
 const labels = {
@@ -223,6 +246,8 @@ const notes = {
   failures: list(failure, `the last ${limits.failuresKeptCount} failed deliveries`).optional(),
   progress: progress.optional(),
   startedAtMs,
+  losses: count("number of workers or leases that the task has lost; absent if none").optional(),
+  awaitsOnDead: flag("true while a dead task waits for a worker's onDead hook").optional(),
 };
 const dueAtMs = moment("when the task's delay or lease ends, or 0 if it has neither");
 const expiresAtMs = moment("when the task expires, or 0 if it never does");
@@ -240,6 +265,10 @@ export const deliveredTask = object({
   ...labels,
   idempotencyKey: text(
     "for the task of a workflow run: the key by which another service recognizes a repeat",
+  ).optional(),
+  last: flag("true if a failure of this delivery makes the task dead").optional(),
+  alone: flag(
+    "true if the task keeps losing its worker, so that no other work should run beside it",
   ).optional(),
 });
 

@@ -67,6 +67,10 @@ export const policyDefaults: Required<QueuePolicies> = {
   ratePeriodMs: 1_000,
   keepMs: null,
   keepValues: false,
+  maxLosses: null,
+  keepDeadMs: null,
+  keepDeadCount: null,
+  onDead: false,
 };
 
 /** Whether a task in this state is unfinished and not dead. */

@@ -52,8 +52,9 @@ function writeMap(value: Readonly<Record<string, unknown>>, reply: RespWriter): 
 export function writeCompactTasks(tasks: readonly DeliveredTask[], reply: RespWriter): void {
   reply.array(tasks.length);
   for (const task of tasks) {
-    const { group, traceparent, key, idempotencyKey } = task;
-    const hasLabels = (group ?? traceparent ?? key ?? idempotencyKey) !== undefined;
+    const { group, traceparent, key, idempotencyKey, last, alone } = task;
+    const hasLabels =
+      (group ?? traceparent ?? key ?? idempotencyKey ?? last ?? alone) !== undefined;
     reply.array(hasLabels ? 9 : 8);
     reply.integer(task.task);
     reply.integer(task.lease);
@@ -63,7 +64,7 @@ export function writeCompactTasks(tasks: readonly DeliveredTask[], reply: RespWr
     writeResponse(task.leaseEndsAtMs, reply);
     reply.ownedBulk(asBuffer(task.payload));
     writeResponse(task.leaseMs, reply);
-    if (hasLabels) writeMap({ group, traceparent, key, idempotencyKey }, reply);
+    if (hasLabels) writeMap({ group, traceparent, key, idempotencyKey, last, alone }, reply);
   }
 }
 

@@ -33,7 +33,8 @@ suite("counting attempts with real processes", { skip: notBuilt }, () => {
       for (let crashes = 0; crashes < 3; crashes++)
         assert.equal((await runTool(process.execPath, args)).stdout, "");
       const { stdout, stderr } = await runTool(process.execPath, args);
-      const reasons = "poison the holder's connection ended\nits owner's connection ended\n";
+      const reasons =
+        "poison its worker crashed or lost its connection\nits owner's connection ended\n";
       assert.equal(stdout, reasons, stderr);
     });
   }

@@ -1,5 +1,6 @@
 /** What the failures of tasks cost their queue, and what successes earn (`failures/breakers.ts`). */
 import type { Moment } from "../../machine.ts";
+import { maxDeliveriesOf } from "./attempts.ts";
 import type { QueueTables } from "../queue-tables.ts";
 import type { QueueState } from "../queue.ts";
 
@@ -14,7 +15,8 @@ export function spendCredit(
   const { uncounted, delayMs, dead = false } = asked;
   // A delay alone costs memory too, because the queue goes on to unpack its next tasks.
   if (uncounted && delayMs === 0 && !dead) return undefined;
-  const { maxDeliveries, keepMs } = queue.rules;
+  const { keepMs } = queue.rules;
+  const maxDeliveries = maxDeliveriesOf(tables, queue, number);
   const counted = tables.deliveries.deliveriesAt(tables.deliveries.find(number));
   const isLast = dead || (!uncounted && maxDeliveries > 0 && counted >= maxDeliveries);
   const hasFailed = tables.notes.hasFailures(number);

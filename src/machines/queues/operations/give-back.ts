@@ -9,6 +9,8 @@ import { haveSameFrames } from "../../../protocol/stack.ts";
 import type { TaskReply } from "../../../protocol/workflow-history.ts";
 import { ownedValue } from "../../../values/reference.ts";
 import type { Moment } from "../../machine.ts";
+import { maxDeliveriesOf } from "./attempts.ts";
+import { noLosses } from "../rows/note-rows.ts";
 import { spendCredit } from "./failure-credit.ts";
 import { queuedTask } from "./key-rules.ts";
 import { insertQueue } from "./queue-admin.ts";
@@ -30,7 +32,7 @@ export interface GiveBackOptions {
   readonly stack?: string | undefined;
   /** Of the holder's error. Only the task's run gets them, and only if the task ends now. */
   readonly traits?: string | undefined;
-  /** The node's own reason. Recorded if the task has notes or dies, or its queue keeps events. */
+  /** Marks a loss. Recorded if the task has notes or dies, or its queue keeps events. */
   readonly cause?: string;
 }
 
@@ -44,13 +46,15 @@ export const holderDisconnected: GiveBackOptions = {
   ...leaseEnded,
   cause: "the holder's connection ended",
 };
+/** Replaces the cause of {@link holderDisconnected}, which older feature levels must still store. */
+const workerLost = "its worker crashed or lost its connection";
 
 /** Ends the delivery of a leased task. */
 export function giveBack(
   tables: QueueTables,
   moment: Moment,
   number: number,
-  asked: GiveBackOptions,
+  given: GiveBackOptions,
 ): void {
   const task = tables.tasks.find(number);
   assert(task !== 0, "a leased task has no row");
@@ -59,6 +63,7 @@ export function giveBack(
     endTask(tables, moment, number, cancelled);
     return;
   }
+  const asked = countLoss(tables, queue, number, given);
   const { replies } = tables;
   const isOfRun = replies.has(number) && supports(tables.context.level(), "taskStops");
   const reply = isOfRun ? replyOf(asked) : undefined;
@@ -69,8 +74,8 @@ export function giveBack(
   // The count of deliveries omits uncounted ones, and a move resets it.
   if (isOfRun && reply?.hadNoEffect !== true) replies.markActed(number);
   const counted = tables.deliveries.deliveriesAt(tables.deliveries.find(number));
-  const { maxDeliveries } = queue.rules;
-  if (!asked.uncounted) {
+  const maxDeliveries = maxDeliveriesOf(tables, queue, number);
+  if (!given.uncounted) {
     tables.context.work.tasks.failed++;
     tables.activity.count(queue, "failed");
   }
@@ -96,6 +101,7 @@ export function giveBack(
   if (!options.uncounted) announce(tables, moment, queue, number, { type: "failed", detail });
   const key = tables.tasks.uniqueKeyOf(task);
   if (dies) {
+    tables.notes.setLosses(number, noLosses);
     announceEnd(tables, moment, number, task, { type: "dead", detail, reply });
     const name = options.stays === true ? null : queue.rules.deadLetter;
     deadLetterTask(tables, moment, { number, task, queue, deliveries, name });
@@ -105,6 +111,26 @@ export function giveBack(
   else if (options.delayMs > 0)
     tables.deliveries.putDelayed(number, deliveries, moment.timestamp + options.delayMs);
   else tables.deliveries.putWaiting(number, deliveries);
+}
+
+/** Updates the task's losses, and returns what `maxLosses` makes of this end of its delivery. */
+function countLoss(
+  { notes, context }: QueueTables,
+  { rules: { maxLosses } }: QueueState,
+  number: number,
+  end: GiveBackOptions,
+): GiveBackOptions {
+  if (end.uncounted || !supports(context.level(), "taskLosses")) return end;
+  const { losses, lossesInRow } = notes.lossesOf(number);
+  if (end.cause === undefined) {
+    if (lossesInRow > 0) notes.setLosses(number, { losses, lossesInRow: 0 });
+    return end;
+  }
+  notes.setLosses(number, { losses: losses + 1, lossesInRow: lossesInRow + 1 });
+  const cause = end === holderDisconnected ? workerLost : end.cause;
+  if (maxLosses === null) return { ...end, cause };
+  if (losses < maxLosses) return { ...end, cause, uncounted: true };
+  return { ...end, cause: `${cause} (loss ${losses + 1}; maxLosses is ${maxLosses})`, dead: true };
 }
 
 /** A death without a reason may be that of a finished task, on a full disk. */

@@ -6,6 +6,7 @@ import type { OperationReader } from "../../operation.ts";
 import { type ErrorOutcome, type QueueOutcome, errorOutcome } from "../../outcome.ts";
 import { takeOut } from "./bundling.ts";
 import { dead, delayed, leased } from "../rows/delivery-row.ts";
+import { noLosses } from "../rows/note-rows.ts";
 import { readInt64 } from "../rows/int64.ts";
 import { takenKeyError, taskOfKey } from "./key-rules.ts";
 import { pushAt, pushDelay, pushPriority, pushError, priorityError } from "./push.ts";
@@ -80,6 +81,7 @@ export function moveTask(
   const isBlocked = deliveries.isBlocked(delivery);
   const payload = ownedValue(tasks.payload(task));
   if (!stays) announceEnd(tables, moment, number, task, { type: "moved", detail: to.nameBytes });
+  if (!stays) tables.notes.setLosses(number, noLosses);
   tables.removeTask(number, task);
   if ((flags & pushAt) !== 0) deliveries.putUntil(number, count, timeMs);
   else if (timeMs > 0) deliveries.putDelayed(number, count, moment.timestamp + timeMs);

@@ -6,6 +6,7 @@ import type { Moment } from "../../machine.ts";
 import type { OperationReader } from "../../operation.ts";
 import { type Owner, readOwner } from "../../owner.ts";
 import type { ErrorOutcome, TasksOutcome } from "../../outcome.ts";
+import { deliveryFlags, survivedLosses } from "./attempts.ts";
 import { openBundle } from "./bundling.ts";
 import { nextTask } from "./failure-credit.ts";
 import { queueFor, readName } from "./queue-admin.ts";
@@ -60,7 +61,9 @@ export function popTasks(
     bytes += tables.tasks.payloadBytes(task);
     if (tasks.length > 0 && bytes > limits.takeMaxBytes) break;
     openBundle(tables, number);
-    tasks.push(leaseTask(tables, number, task, terms));
+    const flags = deliveryFlags(tables, queue, number);
+    const delivered = leaseTask(tables, number, task, terms);
+    tasks.push(flags === undefined ? delivered : Object.assign(delivered, flags));
     if (queue.rules.keepValues) tables.notes.set(number, { startedAtMs: moment.timestamp });
   }
   if (tasks.length > 0) tables.breakers.delivered(queue.number, moment.timestamp);
@@ -90,12 +93,13 @@ function readAhead({ tasks, context }: QueueTables, queue: QueueState): void {
  * If a holder dies, its prefetched tasks use up an attempt although no handler has seen them. So
  * only a first delivery is prefetched, and only if the queue allows a second one.
  */
-export function mayPrefetch(
-  { deliveries }: QueueTables,
-  queue: QueueState,
-  number: number,
-): boolean {
-  return queue.rules.maxDeliveries !== 1 && deliveries.deliveriesAt(deliveries.find(number)) === 0;
+export function mayPrefetch(tables: QueueTables, queue: QueueState, number: number): boolean {
+  const { deliveries, notes } = tables;
+  return (
+    deliveries.deliveriesAt(deliveries.find(number)) === 0 &&
+    notes.lossesOf(number).losses === 0 &&
+    survivedLosses(tables, queue, number) > 0
+  );
 }
 
 function leaseTask(

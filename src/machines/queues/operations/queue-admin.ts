@@ -2,6 +2,7 @@
 import { must } from "../../../base/assert.ts";
 import { supports } from "../../../base/feature-level.ts";
 import { limits } from "../../../base/limits.ts";
+import { storedRefusal } from "../../error-wording.ts";
 import type { Moment } from "../../machine.ts";
 import type { OperationReader } from "../../operation.ts";
 import { type ErrorOutcome, type QueueOutcome, errorOutcome } from "../../outcome.ts";
@@ -12,6 +13,7 @@ import {
   decodeRules,
   defaultRules,
   encodeRules,
+  keepsDeadLetters,
 } from "../rows/queue-rules.ts";
 import type { QueueTables } from "../queue-tables.ts";
 
@@ -83,6 +85,8 @@ export function createQueue(
   const rules = decodeRules(operation.buffer, operation.at);
   const known = tables.find(place.source, place.start, place.bytes);
   const name = nameText(place);
+  if (keepsDeadLetters(rules))
+    return storedRefusal("keptDeadLetters", name, must(rules.deadLetter));
   if (known === undefined)
     return insertQueue(tables, moment, name, rules) === undefined ? tooManyQueues(name) : changed;
   if (!ifAbsent) return errorOutcome("QUEUEEXISTS", `there is a queue "${name}" already`);
@@ -109,6 +113,8 @@ export function alterQueue(
   if ("kind" in queue) return queue;
   const changes = decodeRules(operation.buffer, operation.at);
   const rules = alteredRules(queue.rules, changes, mask);
+  if (keepsDeadLetters(rules))
+    return storedRefusal("keptDeadLetters", queue.name, must(rules.deadLetter));
   // Below level 3 the outcome is always "changed", and request ids store it.
   if (
     supports(tables.context.level(), "unchangedAlter") &&

@@ -1,5 +1,5 @@
 /**
- * A task's failures, progress and start time, stored in a separate row. Most tasks have no such
+ * A task's failures, losses, progress and start time, in a separate row. Most tasks have no such
  * row. From feature level 4 on, a failure moves the task's failures to `failure-rows.ts`.
  *
  *     key    f64 number of the task
@@ -16,7 +16,16 @@ import { type SlotByNumber, type TableSlots, slotsByKey } from "../../row-slots.
 const tableId = 13;
 const failureTableIds = { rows: 51, samples: 52 };
 
-export interface TaskNotes {
+/** See `attempts.ts`. */
+interface Losses {
+  readonly losses: number;
+  /** The losses since the last failure that a holder has reported. */
+  readonly lossesInRow: number;
+}
+
+export const noLosses: Losses = { losses: 0, lossesInRow: 0 };
+
+export interface TaskNotes extends Partial<Losses> {
   readonly failures?: readonly TaskFailure[];
   readonly progress?: string;
   /** When the last delivery began. Only queues with `keepValues` record it. */
@@ -38,6 +47,17 @@ export class NoteRows {
     const notes = this.#read(number);
     const failures = this.failures.of(number);
     return failures === undefined ? notes : { failures, ...notes };
+  }
+
+  lossesOf(number: number): Losses {
+    const notes = this.#read(number);
+    return notes?.losses === undefined ? noLosses : (notes as Losses);
+  }
+
+  setLosses(number: number, counts: Losses): void {
+    const { losses, lossesInRow: _, ...others } = this.#read(number) ?? {};
+    if (counts.losses > 0) this.#write(number, { ...others, ...counts });
+    else if (losses !== undefined) this.#write(number, others);
   }
 
   hasFailures(number: number): boolean {
@@ -64,9 +84,7 @@ export class NoteRows {
     if (!supports(this.#context.level(), "sharedFailures"))
       return this.#write(number, { ...others, failures });
     this.failures.put(number, failures);
-    if (earlier === undefined) return;
-    if (Object.keys(others).length > 0) this.#write(number, others);
-    else this.#rows.maybeRemove(number);
+    if (earlier !== undefined) this.#write(number, others);
   }
 
   remove(number: number): void {
@@ -79,7 +97,10 @@ export class NoteRows {
     return json && (JSON.parse(json.toString()) as TaskNotes);
   }
 
-  #write(number: number, { failures, progress, startedAtMs }: TaskNotes): void {
-    this.#rows.put(number, Buffer.from(JSON.stringify({ failures, progress, startedAtMs })));
+  #write(number: number, notes: TaskNotes): void {
+    const { failures, progress, startedAtMs, losses, lossesInRow } = notes;
+    const json = JSON.stringify({ failures, progress, startedAtMs, losses, lossesInRow });
+    if (json === "{}") this.#rows.maybeRemove(number);
+    else this.#rows.put(number, Buffer.from(json));
   }
 }

@@ -3,14 +3,15 @@
  *
  *      0  u8   0 fifo, 1 priority, 2 range
  *      1  u8   flags: 1 highest first, 2 has a priority range, 4 has a maximum size,
- *              8 has a maximum payload, 16 marks its dead letters, 32 has the optional last part,
- *              64 keeps values
+ *              8 has a maximum payload, 16 marks its dead letters, 32 has the first optional part,
+ *              64 keeps values, 128 has the second optional part
  *      2  i64  lowest priority         10  i64  highest priority
  *     18  u32  maximum size            22  u32  maximum payload, bytes
  *     26  f64  lease, ms               34  u32  maximum deliveries, 0 = unlimited
  *     38  f64  dedup window, ms        46  u8   bytes of the dead-letter queue's name, 0 = none
  *     47       that name
  *              [u32 concurrency, u32 rate, f64 period of the rate in ms, f64 keep in ms; 0 = none]
+ *              [f64 each: maximum losses, ms and count of kept dead tasks, -1 = none; u8 onDead]
  */
 import { must } from "../../../base/assert.ts";
 import type { QueueImplementation, QueueOrder } from "../../../protocol/results/queue-results.ts";
@@ -38,6 +39,10 @@ export interface QueueRules {
   readonly ratePeriodMs: number;
   readonly keepMs: number | null;
   readonly keepValues: boolean;
+  readonly maxLosses: number | null;
+  readonly keepDeadMs: number | null;
+  readonly keepDeadCount: number | null;
+  readonly onDead: boolean;
   /** Whether dead letters record this queue as origin. False if version ≤ 0.4 set `deadLetter`. */
   readonly marksDead: boolean;
 }
@@ -53,6 +58,7 @@ export const defaultRules: QueueRules = {
 };
 
 const implementations = ["fifo", "priority", "range"] as const;
+const deathNames = ["maxLosses", "keepDeadMs", "keepDeadCount", "onDead"] as const;
 /** A policy's index in this list is its bit in the mask of an alter operation. */
 export const policyNames = [
   "maxSize",
@@ -66,6 +72,7 @@ export const policyNames = [
   "ratePeriodMs",
   "keepMs",
   "keepValues",
+  ...deathNames,
 ] as const satisfies readonly (keyof QueuePolicies)[];
 
 const flagHighest = 1;
@@ -75,15 +82,23 @@ const flagMaxPayload = 8;
 const flagMarksDead = 16;
 const flagTail = 32;
 const flagKeepValues = 64;
+const flagDeathRules = 128;
 const fixedBytes = 47;
 const tailBytes = 24;
+const deathBytes = 25;
 const tailNames = ["concurrency", "rate", "ratePeriodMs", "keepMs"] as const;
+
+/** Whether a policy for losses or dead tasks is set, which needs feature level 4. */
+export function hasDeathRules(rules: QueueRules): boolean {
+  return deathNames.some((policy) => rules[policy] !== defaultRules[policy]);
+}
 
 export function encodeRules(rules: QueueRules): Buffer {
   const name = Buffer.from(rules.deadLetter ?? "", "latin1");
   const hasTail = tailNames.some((policy) => rules[policy] !== defaultRules[policy]);
   const tail = fixedBytes + name.length;
-  const bytes = Buffer.alloc(tail + (hasTail ? tailBytes : 0));
+  const deaths = tail + (hasTail ? tailBytes : 0);
+  const bytes = Buffer.alloc(deaths + (hasDeathRules(rules) ? deathBytes : 0));
   bytes[0] = implementations.indexOf(rules.implementation);
   bytes[1] =
     (rules.order === "highest" ? flagHighest : 0) |
@@ -102,6 +117,13 @@ export function encodeRules(rules: QueueRules): Buffer {
   bytes.writeDoubleLE(rules.dedupMs, 38);
   bytes[46] = name.length;
   name.copy(bytes, fixedBytes);
+  if (hasDeathRules(rules)) {
+    bytes[1] |= flagDeathRules;
+    bytes.writeDoubleLE(rules.maxLosses ?? -1, deaths);
+    bytes.writeDoubleLE(rules.keepDeadMs ?? -1, deaths + 8);
+    bytes.writeDoubleLE(rules.keepDeadCount ?? -1, deaths + 16);
+    bytes[deaths + 24] = Number(rules.onDead);
+  }
   if (!hasTail) return bytes;
   bytes.writeUInt32LE(rules.concurrency ?? 0, tail);
   bytes.writeUInt32LE(rules.rate ?? 0, tail + 4);
@@ -117,6 +139,12 @@ export function decodeRules(bytes: Buffer, at: number): QueueRules {
   const nameStart = at + fixedBytes;
   const tail = nameStart + nameBytes;
   const hasTail = (flags & flagTail) !== 0;
+  const hasDeaths = (flags & flagDeathRules) !== 0;
+  const deaths = tail + (hasTail ? tailBytes : 0);
+  const limitAt = (offset: number): number | null => {
+    const limit = hasDeaths ? bytes.readDoubleLE(deaths + offset) : -1;
+    return limit < 0 ? null : limit;
+  };
   return {
     implementation: must(implementations[must(bytes[at])]),
     order: (flags & flagHighest) === 0 ? "lowest" : "highest",
@@ -133,6 +161,10 @@ export function decodeRules(bytes: Buffer, at: number): QueueRules {
     ratePeriodMs: hasTail ? bytes.readDoubleLE(tail + 8) : defaultRules.ratePeriodMs,
     keepMs: hasTail ? bytes.readDoubleLE(tail + 16) || null : null,
     keepValues: (flags & flagKeepValues) !== 0,
+    maxLosses: limitAt(0),
+    keepDeadMs: limitAt(8),
+    keepDeadCount: limitAt(16),
+    onDead: hasDeaths && bytes[deaths + 24] === 1,
     marksDead: (flags & flagMarksDead) !== 0,
   };
 }
@@ -155,6 +187,11 @@ export function alteredRules(rules: QueueRules, changes: QueueRules, mask: numbe
     ...Object.fromEntries(given.map((name) => [name, changes[name]])),
     marksDead: given.includes("deadLetter") ? changes.marksDead : rules.marksDead,
   };
+}
+
+/** Whether the rules limit dead tasks that never stay in the queue. */
+export function keepsDeadLetters({ deadLetter, keepDeadMs, keepDeadCount }: QueueRules): boolean {
+  return deadLetter !== null && (keepDeadMs ?? keepDeadCount) !== null;
 }
 
 /** Returns the reason why the rules forbid this priority, or `undefined` if they allow it. */

@@ -2,6 +2,8 @@
 import { must } from "../../../base/assert.ts";
 import { TrubaError } from "../../../base/errors.ts";
 import { limits } from "../../../base/limits.ts";
+import { without } from "../../../base/present.ts";
+import { policyDefaults } from "../../../protocol/verbs/requests.ts";
 import { detached } from "../../../machines/owner.ts";
 import type { Requests } from "../../../node/requests/requests.ts";
 import { withoutFields } from "../../../protocol/verbs/field.ts";
@@ -65,13 +67,9 @@ function createRoute(requests: Requests, route: Route): Route {
         if (!(error instanceof TrubaError) || error.code !== "QUEUEEXISTS") throw error;
         const queue = must(call.parameters["queue"]);
         const stats = await requests.call("queue.stats", { queue }, { owner: detached });
-        const found = toWire({
-          concurrency: null,
-          rate: null,
-          keepMs: null,
-          keepValues: false,
-          ...stats,
-        }) as Readonly<Record<string, unknown>>;
+        const found = toWire({ ...without(policyDefaults, "ratePeriodMs"), ...stats }) as Readonly<
+          Record<string, unknown>
+        >;
         const wanted: Readonly<Record<string, unknown>> = {
           implementation: "fifo",
           order: "lowest",

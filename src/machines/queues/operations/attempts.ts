@@ -1,0 +1,41 @@
+/**
+ * How many failures and losses a task has left. A loss is a delivery that ends without a word from
+ * its holder: the lease expires, or the holder is gone.
+ */
+import { supports } from "../../../base/feature-level.ts";
+import { limits } from "../../../base/limits.ts";
+import type { QueueTables } from "../queue-tables.ts";
+import type { QueueState } from "../queue.ts";
+
+/** 0 = unlimited. */
+export function maxDeliveriesOf(_tables: QueueTables, queue: QueueState, _number: number): number {
+  return queue.rules.maxDeliveries;
+}
+
+/** How many losses in a row a waiting task would survive. */
+export function survivedLosses(tables: QueueTables, queue: QueueState, number: number): number {
+  const { maxLosses } = queue.rules;
+  if (maxLosses === null) return survivedFailures(tables, queue, number);
+  return Math.max(0, maxLosses - tables.notes.lossesOf(number).losses);
+}
+
+/** The warnings for the consumer of a waiting task, or `undefined` if there is none. */
+export function deliveryFlags(
+  tables: QueueTables,
+  queue: QueueState,
+  number: number,
+): { last?: true; alone?: true } | undefined {
+  const last = survivedFailures(tables, queue, number) === 0;
+  const { losses, lossesInRow } = tables.notes.lossesOf(number);
+  const alone =
+    lossesInRow >= limits.taskLossesBeforeIsolationCount ||
+    (losses > 0 && survivedLosses(tables, queue, number) === 0);
+  if (!(last || alone) || !supports(tables.context.level(), "taskLosses")) return undefined;
+  return { ...(last && { last }), ...(alone && { alone }) };
+}
+
+function survivedFailures(tables: QueueTables, queue: QueueState, number: number): number {
+  const { deliveries } = tables;
+  const maxDeliveries = maxDeliveriesOf(tables, queue, number) || Infinity;
+  return Math.max(0, maxDeliveries - deliveries.deliveriesAt(deliveries.find(number)) - 1);
+}
