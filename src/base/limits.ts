@@ -44,6 +44,8 @@ export const limits = {
   taskLossesBeforeIsolationCount: 3,
   /** Maximum delay of a task or a session: ten years. */
   delayMaxMs: 315_576_000_000,
+  /** Default cap on a back-off. A longer first delay raises the cap to 16 times that delay. */
+  backoffDefaultMaxMs: 300_000,
   /** Maximum length of a deduplication id. */
   dedupIdMaxBytes: 128,
   /** Maximum length of a task's key. */
@@ -252,8 +254,6 @@ export const limits = {
   handlerSlotsMaxCount: 1_024,
   /** Maximum size of a handler's response. It fits the largest record with every byte escaped. */
   handlerAnswerMaxBytes: 8_388_608,
-  /** Cap on the exponential back-off after failed deliveries, unless `delay` is longer. */
-  handlerBackoffMaxMs: 300_000,
   /** Consecutive failures that open a handler's circuit breaker. One 429 or refusal is enough. */
   breakerFailuresCount: 5,
   /** Delay before the first probe of a handler that is down. */

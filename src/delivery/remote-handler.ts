@@ -1,6 +1,5 @@
 /** This node's client for one HTTP handler: timeouts, circuit breaker, back-off and counters. */
 import { systemErrorCode } from "../base/errors.ts";
-import { limits } from "../base/limits.ts";
 import { present } from "../base/present.ts";
 import { Attempt } from "../client/attempt.ts";
 import { Backoff } from "../client/backoff.ts";
@@ -74,8 +73,7 @@ export class RemoteHandler {
     this.#caller = caller;
     this.#endpoint = endpoint;
     this.breaker = new Breaker(caller.clock, () => this.#changed());
-    const maxMs = Math.max(delayMs, limits.handlerBackoffMaxMs);
-    this.#backoff = new Backoff(caller.random, delayMs, maxMs);
+    this.#backoff = new Backoff(caller.random, delayMs);
     this.#failureLog = new ErrorReporter(caller, this.title, undefined);
   }
 
