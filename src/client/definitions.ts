@@ -24,12 +24,12 @@ import { rawValues, SchemaValues, type ValueCodec, acceptAll } from "./values.ts
 export type RawIn = Uint8Array | string | number | boolean | null | object;
 type SchemaOrNone = StandardSchemaV1 | undefined;
 /**
- * The type that is written with a schema, or {@link RawIn} without one. Tests for a member because,
+ * The type that is written with a schema, or `Raw` without one. Tests for a member because,
  * without `strict`, `undefined` matches any type.
  */
-export type InOf<S extends SchemaOrNone> = "~standard" extends keyof S
+export type InOf<S extends SchemaOrNone, Raw = RawIn> = "~standard" extends keyof S
   ? StandardSchemaV1.InferInput<NonNullable<S>>
-  : RawIn;
+  : Raw;
 /** The type that is read with a schema, or bytes without one. */
 export type OutOf<S extends SchemaOrNone> = "~standard" extends keyof S
   ? StandardSchemaV1.InferOutput<NonNullable<S>>
@@ -102,12 +102,12 @@ const queueNames: NamesOf<QueueOptions> = {
   ...without(policyOptionNames, "onDead"),
 };
 
-/** A queue, defined by {@link queue}. */
-export interface QueueDefinition<In, Out = In, Result = unknown> {
+/** A queue, defined by {@link queue}. Its `result` schema turns a `ResultInput` into a `Result`. */
+export interface QueueDefinition<In, Out = In, Result = unknown, ResultInput = unknown> {
   readonly name: string;
   readonly settings: QueueSettings;
   readonly values: ValueCodec<In, Out>;
-  readonly results?: ValueCodec<unknown, Result>;
+  readonly results?: ValueCodec<ResultInput, Result>;
 }
 
 /**
@@ -121,12 +121,12 @@ export interface QueueDefinition<In, Out = In, Result = unknown> {
 export function queue<S extends SchemaOrNone = undefined, R extends SchemaOrNone = undefined>(
   name: string,
   options?: QueueOptions<S, R>,
-): QueueDefinition<InOf<S>, OutOf<S>, OutOf<R>> {
+): QueueDefinition<InOf<S>, OutOf<S>, OutOf<R>, InOf<R, unknown>> {
   const of = `queue "${nameGiven(name, "the name of a queue")}"`;
   const given = optionsOf<QueueOptions<S, R>>(options, queueNames, of);
   const defined = { name, settings: queueSettings(name, given), values: codecOf(given.schema, of) };
   if (given.result === undefined) return defined;
-  return { ...defined, results: codecOf<R>(given.result, `a result of ${of}`) };
+  return { ...defined, results: codecOf<R, unknown>(given.result, `a result of ${of}`) };
 }
 
 /**
@@ -230,12 +230,12 @@ export function definitionOf<Definition extends { readonly values: unknown }>(
   return isDefinition ? given : make(given);
 }
 
-function codecOf<S extends SchemaOrNone>(
+function codecOf<S extends SchemaOrNone, Raw = RawIn>(
   schema: S | undefined,
   name: string,
-): ValueCodec<InOf<S>, OutOf<S>> {
+): ValueCodec<InOf<S, Raw>, OutOf<S>> {
   const values = schema === undefined ? rawValues : new SchemaValues(schema, name);
-  return values as ValueCodec<InOf<S>, OutOf<S>>;
+  return values as ValueCodec<InOf<S, Raw>, OutOf<S>>;
 }
 
 function queueSettings(

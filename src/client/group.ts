@@ -32,6 +32,7 @@ import type { SessionKeeper } from "./sessions/session-keeper.ts";
 import { functionGiven, optionsOf } from "./options.ts";
 import type { Session } from "./sessions/session.ts";
 import { ackNames, type AckOptions, nackFields, type NackOptions, Task } from "./queues/task.ts";
+import type { TaskResult } from "./queues/task-result.ts";
 import {
   type WorkflowDefinition,
   workflowGiven,
@@ -98,8 +99,11 @@ export class Group {
    * waits while the node's disk or memory is full.
    * @example group.ack(task, { result: "sent" });
    */
-  ack(task: Task<unknown>, options?: AckOptions): void {
-    const { result } = optionsOf(options, ackNames, "ack");
+  ack<Wanted, Result extends Wanted, Given>(
+    task: Task<unknown, Wanted>,
+    options?: AckOptions<TaskResult<Result, Given>>,
+  ): void {
+    const { result } = optionsOf<AckOptions>(options, ackNames, "ack");
     const leases = leasesOf(task);
     if (result === undefined) return this.#settle(task, "queue.ack", leases);
     const request = Task.encodeResult(task, result).then((bytes) => ({ ...leases, result: bytes }));

@@ -74,6 +74,7 @@ export type {
 } from "./sessions/sessions.ts";
 export type { OpenTelemetry } from "./traced-caller.ts";
 export type { ResultOptions } from "./queues/task-ends.ts";
+export type { ResultHandler, TaskResult } from "./queues/task-result.ts";
 export type { AckOptions, NackOptions, Task } from "./queues/task.ts";
 export type { ScheduleOptions, Schedules, SeenSchedule } from "./schedules.ts";
 export { Truba, type TrubaOptions } from "./truba.ts";

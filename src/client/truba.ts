@@ -118,9 +118,9 @@ export class Truba implements AsyncDisposable {
    * Returns a queue by its definition, or by name without a schema. Sends no request.
    * @example const emails = db.queue(emailQueue);
    */
-  queue<In, Out, Result = unknown>(
-    definition: QueueDefinition<In, Out, Result>,
-  ): Queue<In, Out, Result>;
+  queue<In, Out, Result = unknown, ResultInput = unknown>(
+    definition: QueueDefinition<In, Out, Result, ResultInput>,
+  ): Queue<In, Out, Result, ResultInput>;
   queue(name: string): Queue<RawIn, Uint8Array, Uint8Array>;
   queue<In, Out>(definition: QueueDefinition<In, Out> | string): Queue<In, Out> {
     // A name selects the overload for bytes.

@@ -37,7 +37,9 @@ export interface ConsumerParts<Out> extends TaskCodecs<Out> {
  * (NOQUEUE) or access is denied (NOPERM). Prefetched tasks then return to the queue; yielded tasks
  * stay yours. Reconnects are invisible to the loop.
  */
-export class Consumer<Out> implements AsyncIterableIterator<Task<Out>>, AsyncDisposable {
+export class Consumer<Out, ResultInput = unknown>
+  implements AsyncIterableIterator<Task<Out, ResultInput>>, AsyncDisposable
+{
   readonly #parts: ConsumerParts<Out>;
   readonly #reader: FeedReader<TaskFeed>;
   readonly #prefetch: number;
@@ -64,7 +66,7 @@ export class Consumer<Out> implements AsyncIterableIterator<Task<Out>>, AsyncDis
    * Waits for the next task.
    * @example const { value: task } = await consumer.next();
    */
-  async next(): Promise<IteratorResult<Task<Out>, undefined>> {
+  async next(): Promise<IteratorResult<Task<Out, ResultInput>, undefined>> {
     do {
       // A loop that does not await its acknowledgements must pause too while the node is full.
       const mayTake = this.#reader.isOpen && this.#reader.feed.waitingForSpace < this.#prefetch;
@@ -80,7 +82,7 @@ export class Consumer<Out> implements AsyncIterableIterator<Task<Out>>, AsyncDis
    * Ends the iteration. A loop calls it on early exit.
    * @example await consumer.return();
    */
-  async return(): Promise<IteratorResult<Task<Out>, undefined>> {
+  async return(): Promise<IteratorResult<Task<Out, ResultInput>, undefined>> {
     if (this.#reader.isOpen) this.#last?.abandon();
     await this[Symbol.asyncDispose]();
     return { done: true, value: undefined };

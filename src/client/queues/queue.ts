@@ -55,6 +55,7 @@ import {
 import { Schedules } from "../schedules.ts";
 import { decoded, resultOf, type SeenTask, type TaskStatus, type FoundTask } from "./seen-task.ts";
 import { Task, taskOf } from "./task.ts";
+import type { ResultHandler } from "./task-result.ts";
 import type { ResultOptions } from "./task-ends.ts";
 import {
   type InboxReceipt,
@@ -76,7 +77,7 @@ export interface QueueParts {
  * A queue. `In` is the pushed type, `Out` the delivered type. Methods reject with TrubaError:
  * NOQUEUE until some client has called {@link Queue.create}. The queue `default` creates itself.
  */
-export class Queue<In, Out = In, Result = unknown> {
+export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
   readonly #definition: QueueDefinition<In, Out, Result>;
   readonly #caller: Caller;
   readonly #keeper: LeaseKeeper;
@@ -282,7 +283,7 @@ export class Queue<In, Out = In, Result = unknown> {
    * Takes the next task; `undefined` if none is available within `wait`.
    * @example await using task = await emails.pop({ wait: "5s" });
    */
-  async pop(options?: PopOptions): Promise<Task<Out> | undefined> {
+  async pop(options?: PopOptions): Promise<Task<Out, ResultInput> | undefined> {
     return (await this.popMany(1, options))[0];
   }
 
@@ -290,7 +291,7 @@ export class Queue<In, Out = In, Result = unknown> {
    * Takes up to `count` tasks, at most 1,024; waits for the first only.
    * @example const tasks = await emails.popMany(100, { lease: "5m" });
    */
-  async popMany(count: number, options?: PopOptions): Promise<Task<Out>[]> {
+  async popMany(count: number, options?: PopOptions): Promise<Task<Out, ResultInput>[]> {
     const given = optionsOf(options, popNames, "pop");
     const leaseMs = optionalMs(given.lease, "lease");
     const queue = this.name;
@@ -318,7 +319,7 @@ export class Queue<In, Out = In, Result = unknown> {
    *   await task.ack();
    * }
    */
-  consume(options?: ConsumeOptions): Consumer<Out> {
+  consume(options?: ConsumeOptions): Consumer<Out, ResultInput> {
     return new Consumer(this.#parts, optionsOf(options, consumeNames, "consume"));
   }
 
@@ -327,10 +328,16 @@ export class Queue<In, Out = In, Result = unknown> {
    * The lease is extended while the handler runs.
    * @example await using worker = emails.work({ concurrency: 32 }, (task) => send(task.value));
    */
-  work(handler: TaskHandler<Out>): Worker<Out>;
+  work<Given = never>(handler: ResultHandler<Out, ResultInput, Given>): Worker<Out>;
   // P9: an `onError` without types keeps its `unknown` value, which programs cast to any type.
-  work(options: WorkOptions, handler: TaskHandler<Out>): Worker<Out>;
-  work(options: WorkOptions<Out>, handler: TaskHandler<Out>): Worker<Out>;
+  work<Given = never>(
+    options: WorkOptions,
+    handler: ResultHandler<Out, ResultInput, Given>,
+  ): Worker<Out>;
+  work<Given = never>(
+    options: WorkOptions<Out>,
+    handler: ResultHandler<Out, ResultInput, Given>,
+  ): Worker<Out>;
   work(...given: [TaskHandler<Out>] | [WorkOptions<Out>, TaskHandler<Out>]): Worker<Out> {
     const [options, handler] = handlerGiven<WorkOptions<Out>, TaskHandler<Out>>(given, "work");
     return new Worker(this.#parts, optionsOf(options, workNames, "work"), handler);

@@ -12,6 +12,7 @@ import { notSupported } from "../older-server.ts";
 import { type NamesOf, optionsOf } from "../options.ts";
 import type { LeaseKeeper } from "./lease-keeper.ts";
 import type { NackFields } from "./settlement-batches.ts";
+import type { TaskResult } from "./task-result.ts";
 import { jsonOf, rawValues, textOf, type ValueCodec } from "../values.ts";
 import { traitsOf } from "../error-traits.ts";
 
@@ -35,9 +36,9 @@ const nackNames: NamesOf<NackOptions> = {
 };
 
 /** Options of `ack`. */
-export interface AckOptions {
+export interface AckOptions<Result = unknown> {
   /** Kept for `queue.result`. Must fit the `result` schema; without one: bytes, text or JSON. */
-  readonly result?: unknown;
+  readonly result?: Result | undefined;
 }
 
 export const ackNames: NamesOf<AckOptions> = { result: "nullable" };
@@ -59,7 +60,7 @@ export interface TaskParts {
  * the queue), or the lease ends. With `await using`, an unsettled task goes back at the end of the
  * scope, and the delivery does not count.
  */
-export class Task<Out> implements AsyncDisposable {
+export class Task<Out, ResultInput = unknown> implements AsyncDisposable {
   readonly #held: HeldTask;
   readonly #keeper: LeaseKeeper;
   readonly #decoded: Out | TrubaError;
@@ -198,8 +199,8 @@ export class Task<Out> implements AsyncDisposable {
    * acknowledgements of one event loop turn are batched.
    * @example await task.ack({ result: "sent" });
    */
-  async ack(options?: AckOptions): Promise<void> {
-    const { result } = optionsOf(options, ackNames, "ack");
+  async ack<Given>(options?: AckOptions<TaskResult<ResultInput, Given>>): Promise<void> {
+    const { result } = optionsOf<AckOptions>(options, ackNames, "ack");
     const bytes = result === undefined ? undefined : await Task.encodeResult(this, result);
     await this.#keeper.ack(this.#held, bytes);
   }

@@ -14,6 +14,14 @@ const threads = db.sessions(truba.session("threads", { record: truba.json<Email>
 const sums = db.sessions(truba.session("sums", { record: truba.json<number>() }));
 const orders = db.workflows("order");
 const handler = () => {};
+
+interface Receipt { state: "sent" | "held"; at?: string; hops?: string[]; size?: [number, number] }
+const result = truba.json<Receipt>();
+const letters = db.queue(truba.queue("letters", { schema: truba.json<Email>(), result }));
+const letter = (await letters.pop())!;
+// This schema reads text and returns a number.
+declare const length: { "~standard": Omit<ReturnType<typeof truba.json<number>>["~standard"], "types"> & { types?: { input: string; output: number } } };
+const lengths = db.queue(truba.queue("lengths", { schema: truba.json<Email>(), result: length }));
 `;
 
 /** P9: this compiles with 0.6.0, so do not adapt it to a change. */
@@ -54,6 +62,41 @@ const queues: truba.Queue<never, unknown>[] = [emails, numbers];
 const kinds: truba.Sessions<never, unknown>[] = [threads, sums];
 interface OwnStats extends truba.QueueStats { owner: string }
 interface OwnOptions extends truba.WorkOptions { owner: string }
+
+// Results that are right, absent or untyped.
+declare const anything: unknown, shared: truba.TaskHandler<Email>, ack: truba.AckOptions;
+letters.work(() => ({ state: "sent", size: [1, 2] }));
+letters.work({ concurrency: 2 }, async ({ value }) => ({ state: "sent", size: [1, 2], more: value.to }));
+letters.work(async ({ value }) => { if (value.to) return { state: "held" }; });
+letters.work(({ value }) => value.to ? { state: "held" } : Promise.resolve({ state: "sent" }));
+letters.work(() => Promise.resolve().then(() => ({ state: "sent" })));
+letters.work(() => new Promise((resolve) => setTimeout(resolve, 1)));
+letters.work(async () => ({ state: "sent", at: new Date(), hops: [] as readonly string[] }));
+letters.work((task) => task.ack({ result: { state: "sent", at: new Date() } }));
+letters.work(async (task: truba.Task<Email>) => { await task.ack({ result: anything }); });
+letters.work(() => { throw new Error(); });
+letters.work(() => JSON.parse(""));
+letters.work(() => anything);
+letters.work(async () => anything);
+letters.work(work, shared);
+letters.work(handler);
+lengths.work(({ value }) => value.to);
+emails.work(() => Symbol());
+db.queue(truba.queue("trees", { result: truba.json<truba.Json>() })).work(() => [{ at: new Date() }]);
+const either = letter.task ? letter : (await lengths.pop())!;
+await Promise.all([letter.ack(ack), letter.ack({ result: undefined }), either.ack()]);
+await db.atomic((group) => {
+  group.ack(letter, { result: { state: "sent" } });
+  group.ack(letter, ack);
+  group.ack(either);
+});
+const annotated: [truba.Task<Email>, truba.Consumer<Email>, truba.Queue<Email, Email, Receipt>] =
+  [letter, letters.consume(), letters];
+const defined: truba.QueueDefinition<string, Uint8Array, Receipt> = truba.queue("q", { result });
+function answer<T>(make: () => Promise<T>) {
+  db.queue(truba.queue("q", { result: truba.json<T>() })).work(make);
+  emails.work(make);
+}
 `;
 
 const withInAndOut = [
@@ -72,6 +115,21 @@ const withInAndOut = [
   "SharedDocument",
 ];
 
+const wrongResults = [
+  `letters.work(() => 5)`,
+  `letters.work(() => null)`,
+  `letters.work(async () => ({}))`,
+  `letters.work(async () => ({ state: "lost" }))`,
+  `letters.work({ concurrency: 2 }, async ({ value }) => value)`,
+  `letters.work(async ({ value }) => value.to ? { state: "sent" } : 5)`,
+  `letters.work((task: truba.Task<Email>) => task.value)`,
+  `letters.work((task) => task.ack({ result: 5 }))`,
+  `lengths.work(() => 5)`,
+  `await letter.ack({ result: { state: "sent", hops: [1] } })`,
+  `for await (const task of letters.consume()) await task.ack({ result: 5 })`,
+  `await db.atomic((group) => group.ack(letter, { result: {} }))`,
+];
+
 const current = `
 type Same<A, B> = (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? true : false;
 declare function typeOf<Value>(value: Value): { is<Wanted>(same: Same<Value, Wanted>): void };
@@ -86,6 +144,8 @@ sums.handle(ofThreads, handler);
 numbers.work({ onError(_, task?: truba.Task<Email>) {} }, handler);
 
 ${withInAndOut.map((name) => `true satisfies Same<truba.${name}<Email>, truba.${name}<Email, Email>>;`).join("\n")}
+
+${wrongResults.map((line) => `// @ts-expect-error a wrong result\n${line};`).join("\n")}
 
 const logger: truba.Logger = console;
 
