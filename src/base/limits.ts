@@ -42,6 +42,14 @@ export const limits = {
   deliveriesMaxCount: 1_000_000,
   /** A task that has lost this many workers in a row runs alone. */
   taskLossesBeforeIsolationCount: 3,
+  /** The `onDead` hook of a task is given up after it has thrown this many times. */
+  onDeadFailuresMaxCount: 5,
+  /** It is also given up after this many starts, in case it crashes its worker. */
+  onDeadStartsMaxCount: 10,
+  /** The delay after the first failure of an `onDead` hook. Each further one is four times as long. */
+  onDeadBackoffMs: 1_000,
+  /** How long `keepDead` spares a dead task whose `onDead` hook has not ended: one day. */
+  onDeadWaitMaxMs: 86_400_000,
   /** Maximum delay of a task or a session: ten years. */
   delayMaxMs: 315_576_000_000,
   /** Default cap on a back-off. A longer first delay raises the cap to 16 times that delay. */

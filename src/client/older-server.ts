@@ -52,6 +52,7 @@ function featuresOf({ verb, request }: AnyRequest): [Feature, string][] {
     used.push(["taskSearch", "a search of tasks needs"]);
   if (verb === "queue.purge" && request.state === "done")
     used.push(["purgeDone", "a purge of done tasks needs"]);
+  if (verb === "queue.deaths") used.push(["taskDeaths", "onDead needs"]);
   if (verb === "workflow.delete") used.push(["workflowDeletion", "deleting a workflow needs"]);
   if (verb === "workflow.events") used.push(["runEvents", "the events of a run need"]);
   if ("workflow" in request && "group" in request)

@@ -22,11 +22,27 @@ export interface MachineContext {
   readonly answers: AnswerValues;
 }
 
+/** For the node's log: `task 7 of queue "a" WHAT: WHY`. */
+export interface TaskWarning {
+  readonly queue: string;
+  readonly task: number;
+  readonly what: string;
+  readonly why: string;
+}
+
 export class Notices {
   /** Whether holders may be connected to this replica, directly or through a gateway. */
   isWanted = false;
   /** Undelivered notices. The partition drains this list; a failed group removes its notices. */
   readonly pending: { readonly owner: Owner; readonly notice: Notice }[] = [];
+  /** Drained and removed in the same way. */
+  readonly warnings: TaskWarning[] = [];
+  /** Whether this replica logs warnings: one does, and none during a replay. */
+  logsWarnings = (): boolean => false;
+
+  warn(warning: TaskWarning): void {
+    if (this.logsWarnings()) this.warnings.push(warning);
+  }
 
   add(owner: Owner, notice: Notice): void {
     if (this.isWanted) this.pending.push({ owner, notice });

@@ -122,6 +122,8 @@ export const operationCodes = {
   pressureSet: define(163, { effect: "drains", level: 4 }),
   workflowRetryOnly: define(164, { effect: "configures", level: 4 }),
   queueStopForRun: define(165, { effect: "drains", level: 4 }),
+  queueOnDead: define(166, "queue.ondead"),
+  queueReport: define(167, "queue.report"),
   queuePurgeDone: define(168, { effect: "drains", level: 4 }),
 } as const;
 

@@ -282,6 +282,7 @@ export class MachineStack {
     let at = operation.at;
     let readBytes = 0;
     const noticesBefore = this.notices.pending.length;
+    const warningsBefore = this.notices.warnings.length;
     this.#workBeforeAtomic.copyFrom(this.work);
     this.queues.activity.beginAtomic();
     this.#state.undo.begin();
@@ -296,6 +297,7 @@ export class MachineStack {
       if (reason !== undefined) {
         this.#state.undo.rollback();
         this.notices.pending.length = noticesBefore;
+        this.notices.warnings.length = warningsBefore;
         this.work.copyFrom(this.#workBeforeAtomic);
         this.queues.activity.rollBackAtomic();
         return { kind: "aborted", index, code: reason.code, text: reason.text };

@@ -12,6 +12,7 @@ import type { Machine } from "./machine.ts";
 import { type Operation, type OperationReader, operationCodes } from "./operation.ts";
 import { type Outcome, done } from "./outcome.ts";
 import { bundleReferences } from "./queues/rows/bundle-row.ts";
+import { deadCopyReferences } from "./queues/deaths.ts";
 import { doneTaskReferences } from "./queues/rows/done-tasks.ts";
 import { eventReferences } from "./queues/rows/event-rows.ts";
 import { taskReferences } from "./queues/rows/task-row.ts";
@@ -29,6 +30,7 @@ export const referringTables: readonly ReferringTable[] = [
   taskReferences,
   bundleReferences,
   doneTaskReferences,
+  deadCopyReferences,
   eventReferences,
   sessionReferences,
   signalReferences,

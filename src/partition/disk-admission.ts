@@ -23,6 +23,7 @@ import type { DiskRestriction } from "./proposal-target.ts";
 const refusedAtEnd: ReadonlySet<number> = new Set([
   operationCodes.queuePop,
   operationCodes.queueExtend,
+  operationCodes.queueReport,
   operationCodes.queueRevive,
   operationCodes.queueReviveFound,
   operationCodes.sessionTake,

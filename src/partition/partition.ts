@@ -73,6 +73,7 @@ import { type NodeWatch, FailureDetector } from "./failure-detector.ts";
 import { logBlocked } from "./stall-check.ts";
 import { StalledEntries } from "./stalled-entries.ts";
 import { Waiters } from "./waiters.ts";
+import { TaskWarnings } from "./task-warnings.ts";
 import { type WriterProgress, Writers } from "./writers.ts";
 
 export interface PartitionParts {
@@ -149,6 +150,7 @@ export class Partition implements ProposalTarget {
   readonly #lifecycle = new Lifecycle();
   /** How the predecessor ended, if this object has one. */
   readonly #replacement: Replacement | undefined;
+  readonly #taskWarnings: TaskWarnings;
   readonly #stack: MachineStack;
   readonly #moment: Moment = { timestamp: 0, position: 0, number: 0, seed: 0 };
   readonly #writers = new Writers();
@@ -196,6 +198,8 @@ export class Partition implements ProposalTarget {
     this.state = new State(parts.random.u32());
     this.#stack = new MachineStack(this.state, this.#moment, parts);
     this.#stack.notices.isWanted = true;
+    this.#stack.notices.logsWarnings = () => this.ledTerm > 0;
+    this.#taskWarnings = new TaskWarnings(parts);
     this.#stack.workflows.events.listener = (workflow, event) => {
       if (event === "deleted") parts.runCounters?.forget(workflow);
       else if (this.ledTerm > 0) parts.runCounters?.add(workflow, event);
@@ -653,7 +657,8 @@ export class Partition implements ProposalTarget {
     this.#admission.progressed();
     this.#parts.values?.forgetLost();
     const { idRoom, onNotice } = this.#parts;
-    const { pending } = this.#stack.notices;
+    const { pending, warnings } = this.#stack.notices;
+    if (warnings.length > 0) this.#taskWarnings.log(warnings.splice(0));
     if (pending.length > 0)
       for (const { owner, notice } of pending.splice(0))
         this.#held.afterOutcomes(() => onNotice?.(this.id, owner, notice));

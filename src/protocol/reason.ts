@@ -54,3 +54,9 @@ function objectText(value: object): string {
   const isOwn = typeof toText === "function" && toText !== Reflect.get({}, "toString");
   return isOwn && !Array.isArray(value) ? String(toText.call(value)) : JSON.stringify(value);
 }
+
+/** The reason that the library gives for a task that its program has left open. */
+export const unsettledTask = "its consumer was closed without settling it";
+
+/** Stands in for the reason of a dead task that has none. */
+export const noReason = "its last delivery was given back without a reason";

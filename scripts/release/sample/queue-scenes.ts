@@ -161,6 +161,28 @@ export const queueScenes: Readonly<Record<string, Scene>> = {
     log.call("queue.ack", pop(log));
     log.apply(pressureOperation(0));
   },
+  "losses, hooks and limits of dead tasks"(log) {
+    log.needLevel(4);
+    const policies = { maxLosses: 1, keepDeadMs: hourMs, keepDeadCount: 1, onDead: false };
+    log.call("queue.create", { queue: "limited", ...policies });
+    const moving = { keepDeadMs: null, keepDeadCount: null, deadLetter: `{${queue}}.dead` };
+    for (const changes of [policies, moving]) {
+      log.call("queue.alter", { queue, ...changes });
+      log.call("queue.ondead", { queue });
+      push(log);
+      for (let losses = 0; losses < 2; losses++) {
+        pop(log);
+        log.pass(hourMs);
+      }
+      for (const end of ["release", "failed", "done"] as const) {
+        const { tasks } = log.stack.queues.read("queue.deaths", { queue });
+        const leases = tasks.map(({ task, lease }) => ({ task, lease }));
+        for (const step of ["start", "extend", end] as const)
+          log.call("queue.report", { queue, step, leases });
+        log.pass(hourMs);
+      }
+    }
+  },
   "bundled events, and the removal of what is kept"(log) {
     log.needLevel(4);
     log.call("queue.alter", { queue, keepMs: hourMs, keepValues: true });

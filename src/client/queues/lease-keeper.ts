@@ -9,7 +9,7 @@ import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { PlacedSet } from "../../base/placed-set.ts";
 import type { Notice } from "../../protocol/notice.ts";
-import { reasonOf, unstoredResult } from "../../protocol/reason.ts";
+import { reasonOf, unsettledTask, unstoredResult } from "../../protocol/reason.ts";
 import type { DeliveredTask, Lease } from "../../protocol/verbs/requests.ts";
 import { type Caller, isDiskFull, isNodeFull, isUnstorable } from "../caller.ts";
 import type { Loss, SendReclaim } from "../../protocol/channel.ts";
@@ -123,14 +123,13 @@ export class LeaseKeeper {
    */
   beforeClose(): void {
     const hasConnection = this.caller.channel.onLoss !== undefined;
-    const reason = "its consumer was closed without settling it";
     this.#isClosing = true;
     for (const held of this.#held) {
       if (held.waitsForSpace) this.refuse(held);
       if (held.fate !== "held") continue;
       if (held.unstored !== undefined) this.#drop(held, deadBy(held.unstored.error));
       else if (held.use === "abandoned" || (held.holder === undefined && hasConnection))
-        this.#drop(held, { reason });
+        this.#drop(held, { reason: unsettledTask });
     }
   }
 

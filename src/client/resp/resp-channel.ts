@@ -338,6 +338,15 @@ export class RespChannel implements Channel {
       const [page] = await firstItems((sink) => this.output({ ...request, credit: 1 }, sink), wait);
       return page ?? this.call(verb, now as typeof request, { signal, untilMs });
     }
+    if (verb === "queue.deaths") {
+      const watch = {
+        words: ["QUEUE.WATCHDEATHS", request.queue],
+        queue: request.queue,
+        credit: 1,
+      };
+      await firstItems((sink) => this.#subscribe({ ...watch, sink }), wait);
+      return this.call(verb, now as typeof request, { signal, untilMs });
+    }
     const credit = request.count ?? 1;
     if (verb === "queue.pop") {
       const taken = await this.call(verb, now as typeof request, { signal, untilMs });

@@ -102,7 +102,7 @@ export class RespSubscription implements Subscription, Unsent {
   pushed(kind: string, [content, text]: readonly RespReply[]): void {
     if (kind === "truba.ended") this.refuse(new TrubaError(codeOf(textIn(content)), textIn(text)));
     else if (kind === "truba.document") this.#deliver([documentResponseIn(content ?? null)]);
-    else if (/^truba\.(tasks|sessions|events|result|output)$/.test(kind))
+    else if (/^truba\.(tasks|sessions|events|result|output|deaths)$/.test(kind))
       this.#deliver(itemsIn(content));
   }
 

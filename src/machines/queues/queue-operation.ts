@@ -12,6 +12,7 @@ import {
   type VerbOf,
   targetOf,
 } from "../../protocol/verbs/requests.ts";
+import { reportSteps } from "../../protocol/verbs/queue-fields.ts";
 import { checkedStack } from "../../protocol/stack.ts";
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
 import { type Owner, writeOwner } from "../owner.ts";
@@ -48,6 +49,11 @@ const builders: Builders<Exclude<QueueVerb, VerbOf<"queue", "read">>> = {
   "queue.purge": (request) => purgeOperation(request, 0),
   "queue.pause": ({ queue }) => named(queue, operationCodes.queuePause, (writer) => writer.u8(1)),
   "queue.resume": ({ queue }) => named(queue, operationCodes.queuePause, (writer) => writer.u8(0)),
+  "queue.ondead": ({ queue }) => named(queue, operationCodes.queueOnDead),
+  "queue.report": (request) =>
+    onLeases(request, operationCodes.queueReport, (writer) =>
+      writer.u8(reportSteps.indexOf(request.step)),
+    ),
   "queue.revive": (request) => reviveOperation(request, 0),
 };
 

@@ -17,13 +17,14 @@ import {
 } from "../../protocol/verbs/requests.ts";
 import { markDamaged } from "../damaged-items.ts";
 import { dead, delayed, leased, taskStates, waiting } from "./rows/delivery-row.ts";
+import { hookLeaseMs } from "./operations/dead-tasks.ts";
 import { taskOfKey } from "./operations/key-rules.ts";
 import { defaultName } from "./operations/queue-admin.ts";
 import { type QueueRules, defaultRules } from "./rows/queue-rules.ts";
 import type { QueueTables } from "./queue-tables.ts";
 import type { QueueState } from "./queue.ts";
 import { searchTasks } from "./task-search.ts";
-import { eventView, statusView, taskView } from "./task-view.ts";
+import { deathView, eventView, statusView, taskView } from "./task-view.ts";
 
 export type QueueReadVerb = VerbOf<"queue", "read">;
 
@@ -39,6 +40,7 @@ export class QueueReader {
     "queue.stats": (request) => this.#stats(request.queue, this.#queue(request.queue)),
     "queue.list": (request) => this.#list(request),
     "queue.task": (request) => this.#task(request),
+    "queue.deaths": (request) => this.#deaths(request),
     "queue.events": (request) => this.#events(request),
   };
 
@@ -173,6 +175,23 @@ export class QueueReader {
         page.missed = last - after - page.events.length;
       });
     return page;
+  }
+
+  #deaths(request: RequestOf<"queue.deaths">): ResponseOf<"queue.deaths"> {
+    const { deaths, notes, context } = this.#tables;
+    const queue = this.#queue(request.queue);
+    const rules = queue?.rules ?? defaultRules;
+    const tasks: ReturnType<typeof deathView>[] = [];
+    let bytes = 0;
+    for (const number of deaths.ready(queue?.number ?? 0, request.count ?? 1)) {
+      const task = deathView(this.#tables, number);
+      bytes += valueBytes(task) + notes.bytesOf(number);
+      if (tasks.length > 0 && bytes > limits.takeMaxBytes) break;
+      tasks.push(task);
+    }
+    if (context.answers.mustWait)
+      context.answers.afterReads((damageOf) => markDamaged(tasks, damageOf));
+    return { tasks, leaseMs: hookLeaseMs(rules), onDead: rules.onDead };
   }
 
   #list(request: RequestOf<"queue.list">): ResponseOf<"queue.list"> {

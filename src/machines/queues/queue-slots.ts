@@ -5,15 +5,14 @@ import { type RowSlot, type TableSlots, slotsByKey } from "../row-slots.ts";
 import type { QueueTables } from "./queue-tables.ts";
 
 export function queueRowSlots(tables: QueueTables): TableSlots[] {
-  const { queues, tasks, bundles, done } = tables;
+  const { queues, tasks, bundles, done, deaths } = tables;
   const slots = new Map(
     tables.names.map((name) => [must(tables.named(name)).number, slotOfAscii(name)]),
   );
   const ofQueue = (number: number): RowSlot => slots.get(number) ?? "none";
   const ofTask = (number: number): RowSlot => {
-    const rows = tasks.find(number) === 0 ? done.rows : tasks;
-    const task = rows.find(number);
-    return task === 0 ? "none" : ofQueue(rows.queueOf(task));
+    const rows = [tasks, done.rows, deaths.copies].find((each) => each.find(number) !== 0);
+    return rows === undefined ? "none" : ofQueue(rows.queueOf(rows.find(number)));
   };
   return [
     // Every new partition inherits the last queue number, as it does the operation number.
@@ -24,6 +23,7 @@ export function queueRowSlots(tables: QueueTables): TableSlots[] {
     { table: tasks.table, slotOf: (address) => ofQueue(tasks.queueOf(address)) },
     { table: bundles.table, slotOf: (address) => ofQueue(bundles.queueOf(address)) },
     slotsByKey(done.rows.table, ofTask),
+    slotsByKey(deaths.copies.table, ofTask),
     slotsByKey(tables.deliveries.table, ofTask),
     tables.replies.slots(ofTask),
     ...tables.notes.slots(ofTask),

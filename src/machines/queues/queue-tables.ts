@@ -19,8 +19,9 @@ import { SortedRows } from "../sorted-rows.ts";
 import { ActivityRing } from "./activity-ring.ts";
 import { BundleList } from "./bundle-list.ts";
 import { BundleRows } from "./rows/bundle-row.ts";
+import { Deaths, anyDeath } from "./deaths.ts";
 import { DedupRows } from "./rows/dedup-rows.ts";
-import { DeliveryRows, delayed, leased, waiting } from "./rows/delivery-row.ts";
+import { DeliveryRows, dead, delayed, leased, waiting } from "./rows/delivery-row.ts";
 import { DoneTasks } from "./rows/done-tasks.ts";
 import { EventRows } from "./rows/event-rows.ts";
 import { Leftovers } from "./rows/leftovers.ts";
@@ -58,6 +59,7 @@ export class QueueTables {
   readonly events: EventRows;
   readonly replies: ReplyRows;
   readonly done: DoneTasks;
+  readonly deaths: Deaths;
   readonly keys: TaskKeys;
   readonly leftovers: Leftovers;
   /** Rows of (lease deadline, task number). */
@@ -120,6 +122,11 @@ export class QueueTables {
     this.events = new EventRows(state, (task) => {
       if (this.done.maybeRemove(task)) this.notes.remove(task);
     });
+    this.deaths = new Deaths(state, {
+      deliveries: this.deliveries,
+      queueOf: (number) => this.existing(number),
+      onReady: (queue) => this.onEvent?.(queue, anyDeath),
+    });
     this.keys = new TaskKeys(this.tasks, state.heap);
     this.leftovers = new Leftovers(context, state.heap, [
       this.events,
@@ -162,12 +169,19 @@ export class QueueTables {
     this.events.loaded();
     this.replies.loaded();
     this.done.loaded();
-    this.leftovers.loaded((queue) => this.#byNumber.get(queue)?.wasDeleted === false);
+    this.deaths.loaded();
+    this.leftovers.loaded((queue) => this.existing(queue) !== undefined);
     this.#loading = false;
   }
 
   named(name: string): QueueState | undefined {
     return this.#byName.get(name);
+  }
+
+  /** Looks up a queue by number, unless it has been deleted. */
+  existing(number: number): QueueState | undefined {
+    const queue = this.#byNumber.get(number);
+    return queue?.wasDeleted === false ? queue : undefined;
   }
 
   /** Looks up a queue by the name at the given range of `source`. */
@@ -192,6 +206,11 @@ export class QueueTables {
     const task = this.tasks.find(number);
     if (task === 0 || this.tasks.queueOf(task) === queue.number) return task;
     return this.tasks.originOf(task)?.queue === queue.number ? task : 0;
+  }
+
+  /** The table of a dead task or of a copy. */
+  rowsOfDead(number: number): TaskRows {
+    return this.tasks.find(number) === 0 ? this.deaths.copies : this.tasks;
   }
 
   /** How many more tasks the queue may deliver now, given its settings and the pressure. */
@@ -296,6 +315,7 @@ export class QueueTables {
       if (before === 0) this.#queueCreated(row);
       else this.#queueAltered(row);
     } else this.#queueDeleted(this.queues.read(before).number);
+    this.deaths.planRemoval(this.queues.numberOf(after === 0 ? before : after));
   }
 
   #queueCreated(row: QueueState["row"]): void {
@@ -348,6 +368,7 @@ export class QueueTables {
       const queue = this.queueOf(before);
       queue.payloadBytes -= this.tasks.payloadBytes(before);
       this.#leave(queue, state, before, number);
+      if (state === dead) this.deaths.indexRow(this.tasks, before, "delete");
       if (!this.tasks.isPlain(before)) {
         this.#regroup(queue, before, state, absent);
         this.#indexDeadLetter(before, "delete");
@@ -361,6 +382,7 @@ export class QueueTables {
       const isPlain = this.tasks.isPlain(after);
       if (!isPlain && this.tasks.isGrouped(after)) queue.groups ??= this.#createGroups(queue);
       this.#enter(queue, state, after, number);
+      if (state === dead) this.deaths.indexRow(this.tasks, after, "add");
       if (isPlain) return;
       this.#regroup(queue, after, absent, state);
       this.#indexDeadLetter(after, "add");
@@ -420,10 +442,11 @@ export class QueueTables {
     if (before !== 0) this.#unindexDelivery(before, number);
     if (after !== 0) this.#indexDelivery(after, number);
     const task = this.tasks.find(number);
-    if (task === 0) return;
     const from = deliveries.stateAt(before);
     const to = deliveries.stateAt(after);
-    if (from === to) return;
+    if (from === dead) this.#indexDeath(number, before, "delete");
+    if (to === dead) this.#indexDeath(number, after, "add");
+    if (task === 0 || from === to) return;
     const queue = this.queueOf(task);
     this.#leave(queue, from, task, number);
     this.#enter(queue, to, task, number);
@@ -431,6 +454,12 @@ export class QueueTables {
     this.#regroup(queue, task, from, to);
     this.keys.index(task, from, "delete");
     this.keys.index(task, to, "add");
+  }
+
+  #indexDeath(number: number, delivery: number, change: "add" | "delete"): void {
+    const rows = this.rowsOfDead(number);
+    const task = rows.find(number);
+    if (task !== 0) this.deaths.indexRow(rows, task, change, delivery);
   }
 
   /** Indexes a delivery's deadline and owner. */

@@ -19,6 +19,7 @@ import type { Outcome } from "../outcome.ts";
 import type { TableSlots } from "../row-slots.ts";
 import type { ActivityRing } from "./activity-ring.ts";
 import { leased } from "./rows/delivery-row.ts";
+import { handleDeadTasks, registerHook, reportDeaths } from "./operations/dead-tasks.ts";
 import { nextTask } from "./operations/failure-credit.ts";
 import { giveBack, holderDisconnected, leaseEnded, notHandled } from "./operations/give-back.ts";
 import { mayPrefetch, popTasks } from "./operations/pop.ts";
@@ -202,6 +203,10 @@ export class QueueMachine implements TimedMachine, Holder {
       case operationCodes.queuePurgeDone:
         if (tables.context.pressure.has("refusesResults")) tables.roomChanged();
         return purgeDone(tables, operation, moment);
+      case operationCodes.queueOnDead:
+        return registerHook(tables, operation, moment);
+      case operationCodes.queueReport:
+        return reportDeaths(tables, operation, moment);
       case operationCodes.queueRevive:
         return reviveTasks(tables, operation, moment);
       case operationCodes.queueReviveFound:
@@ -239,14 +244,17 @@ export class QueueMachine implements TimedMachine, Holder {
       rates.deadlines.nextDue(),
       this.#tables.breakers.nextDue(this.#moment.timestamp),
       events.nextDue(),
+      this.#tables.deaths.hookDeadlines.first(),
+      Math.max(this.#tables.deaths.removals.first(), this.#moment.timestamp),
     );
   }
 
-  /** Handles stops, leases, delays, expiries, dedup ids, rate windows, events and deleted queues. */
+  /** Handles the deadlines that have passed, and then what deleted queues have left. */
   handleDue(moment: Moment, maxRows: number): number {
     const tables = this.#tables;
     const { timestamp } = moment;
-    let rows = 0;
+    // First, so that those who wait for a task see its death before `keepDead` removes it.
+    let rows = handleDeadTasks(tables, moment, Math.ceil(maxRows / 2));
     const { stopDeadlines } = tables.replies;
     for (; rows < maxRows && stopDeadlines.first() <= timestamp; rows++)
       giveUpTask(tables, moment, stopDeadlines.first(1));

@@ -3,6 +3,7 @@ import { assert, must } from "../../base/assert.ts";
 import { present, without } from "../../base/present.ts";
 import type { PeekedTask, QueueEvent, ResponseOf } from "../../protocol/verbs/requests.ts";
 import type { Value } from "../../values/reference.ts";
+import { nextHookLease } from "./operations/dead-tasks.ts";
 import type { BundledTask } from "./rows/bundle-row.ts";
 import { dead, delayed, leased, taskStates } from "./rows/delivery-row.ts";
 import type { StoredEvent } from "./rows/event-rows.ts";
@@ -37,6 +38,7 @@ export function taskView(
     ...payloadFields(tables, number, tasks.payload(task), previewBytes),
     ...tasks.labelsOf(task),
     ...noteFields(tables.notes.of(number), previewBytes),
+    ...(state === dead && deathFields(tables, queue, number, origin ? 0 : delivery)),
     ...(deliveries.isBlocked(delivery) && {
       waitsFor: keys.leased(queue.number, must(tasks.keyOf(task))),
     }),
@@ -59,6 +61,33 @@ export function statusView(
     "the event does not end a task",
   );
   return { task: number, state, endedAtMs: atMs, ...details, ...resultFields(tables, end) };
+}
+
+/** A dead task, or the copy of a dead letter, for its `onDead` hook. */
+export function deathView(
+  tables: QueueTables,
+  number: number,
+): ResponseOf<"queue.deaths">["tasks"][number] {
+  const { deliveries, notes } = tables;
+  const death = deliveries.deathAt(deliveries.find(number));
+  const rows = tables.rowsOfDead(number);
+  const row = rows.find(number);
+  const task = death.copyOf || number;
+  return {
+    task,
+    state: "dead",
+    priority: rows.priorityOf(row),
+    deliveries: death.deliveries,
+    pushedAtMs: rows.pushedAtMs(row),
+    dueAtMs: 0,
+    expiresAtMs: 0,
+    ...payloadFields(tables, task, rows.payload(row), undefined),
+    ...rows.labelsOf(row),
+    ...noteFields(notes.of(number), undefined),
+    endedAtMs: death.diedAtMs,
+    lease: nextHookLease(death),
+    hookLosses: Math.max(0, death.hookStarts - death.hookFailures),
+  };
 }
 
 export function eventView(
@@ -118,6 +147,17 @@ function doneView(
     ...noteFields(notes.of(number), previewBytes),
     endedAtMs: end.atMs,
     ...resultFields(tables, end, previewBytes),
+  };
+}
+
+/** `delivery` is 0 for a dead letter. */
+function deathFields(tables: QueueTables, queue: QueueState, number: number, delivery: number) {
+  if (delivery === 0)
+    return tables.deaths.copyOf(queue.number, number) !== 0 && { awaitsOnDead: true };
+  const { diedAtMs, isReported } = tables.deliveries.deathAt(delivery);
+  return {
+    ...(diedAtMs !== 0 && { endedAtMs: diedAtMs }),
+    ...(queue.rules.onDead && !isReported && { awaitsOnDead: true }),
   };
 }
 

@@ -190,6 +190,7 @@ export class Requests {
     if (asked.verb === "queue.task") return this.watches.task(asked.request, signal);
     if (asked.verb === "workflow.result") return this.watches.result(asked.request, signal);
     if (asked.verb === "workflow.events") return this.watches.output(asked.request, signal);
+    if (asked.verb === "queue.deaths") return this.watches.deaths(asked.request, signal);
     if (asked.verb === "queue.events") return this.watches.events(asked.request, signal);
     try {
       if (this.isAlone) return readRequest(asked, routes);

@@ -7,7 +7,7 @@ import { outputSubject } from "../../partition/watchers.ts";
 import { slotOfName } from "../../slots/slots.ts";
 import { checkedCount } from "../../protocol/checked-count.ts";
 import { checkedRequest } from "../../protocol/verbs/request-check.ts";
-import type { RequestOf, ResponseOf } from "../../protocol/verbs/requests.ts";
+import { type RequestOf, type ResponseOf, needsWorker } from "../../protocol/verbs/requests.ts";
 import { isOpenRun } from "../../protocol/verbs/workflow-verbs.ts";
 import { PageFeed } from "./page-feed.ts";
 import { type AnswerOf, hasNews } from "../routing/queries.ts";
@@ -45,24 +45,32 @@ export class Watches {
   /** Delivers one `workflow.result` response, once the run has ended and there is credit. */
   subscribeToResult(run: RunName, credit: number, sink: ItemsSink<RunResult>): TakeSubscription {
     checkedRequest("workflow.result", run);
-    const closed = new AbortController();
-    const { signal } = closed;
-    let hasBegun = false;
-    const wait = async (): Promise<void> => {
+    return subscribeOnce(credit, sink, async (signal) => {
       let result: RunResult;
       do result = await this.result({ ...run, waitMs: limits.waitMaxMs }, signal);
       while (isOpenRun(result.state));
-      if (!signal.aborted) sink.items([result]);
-    };
-    const give = (count: number): void => {
-      if (checkedCount("credit", count, 0, limits.creditMaxCount) === 0 || hasBegun) return;
-      hasBegun = true;
-      wait().catch((error: unknown) => {
-        if (!signal.aborted) sink.ended(errorOf(outcomeOf(error)));
-      });
-    };
-    give(credit);
-    return { credit: give, close: () => closed.abort() };
+      return result;
+    });
+  }
+
+  deaths(
+    given: RequestOf<"queue.deaths">,
+    signal?: AbortSignal,
+  ): Promise<ResponseOf<"queue.deaths">> {
+    const request = checkedRequest("queue.deaths", given);
+    return this.#routeOf(request.queue).query("deaths", request, {
+      waitMs: request.waitMs,
+      signal,
+    });
+  }
+
+  /** Delivers the queue's name once, when a wait of `queue.deaths` would end. */
+  subscribeToDeaths(queue: string, credit: number, sink: ItemsSink<object>): TakeSubscription {
+    return subscribeOnce(credit, sink, async (signal) => {
+      for (;;)
+        if (needsWorker(await this.deaths({ queue, waitMs: limits.waitMaxMs }, signal)))
+          return { queue };
+    });
   }
 
   output(given: RequestOf<"workflow.events">, signal?: AbortSignal): Promise<OutputPage> {
@@ -152,4 +160,24 @@ export class Watches {
     const request = after === undefined ? asked : { ...asked, after };
     return route.query("events", { request, number }, { ...options, isLocal: !route.mayForward });
   }
+}
+
+/** A subscription to one item, whose wait begins with the first credit. */
+function subscribeOnce<Item>(
+  credit: number,
+  sink: ItemsSink<Item>,
+  wait: (signal: AbortSignal) => Promise<Item>,
+): TakeSubscription {
+  const closed = new AbortController();
+  const { signal } = closed;
+  let hasBegun = false;
+  const give = (count: number): void => {
+    if (checkedCount("credit", count, 0, limits.creditMaxCount) === 0 || hasBegun) return;
+    hasBegun = true;
+    wait(signal)
+      .then((item) => signal.aborted || sink.items([item]))
+      .catch((error: unknown) => signal.aborted || sink.ended(errorOf(outcomeOf(error))));
+  };
+  give(credit);
+  return { credit: give, close: () => closed.abort() };
 }

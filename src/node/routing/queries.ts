@@ -20,6 +20,7 @@ import {
   type RequestOf,
   type ResponseOf,
   isPending,
+  needsWorker,
   type Verb,
 } from "../../protocol/verbs/requests.ts";
 import { verbs } from "../../protocol/verbs/verbs.ts";
@@ -31,6 +32,7 @@ import type { WaitingRead } from "./waiting-reads.ts";
 
 /** Repeats a read until it has a result, or until the caller's wait time has elapsed. */
 export type Until = <Answer>(wait: WaitingRead<Answer>) => Promise<Answer>;
+import { anyDeath } from "../../machines/queues/deaths.ts";
 
 type Page = ResponseOf<"queue.events">;
 
@@ -132,6 +134,21 @@ export const queries = {
       itemOf: () => found.number,
       read: ({ stack }) => stack.workflows.reads.events(request, found),
       isAnswer: (page) => hasNews(page),
+    });
+  },
+
+  /** Waits for a dead task whose `onDead` hook can start. */
+  deaths(
+    partition: Partition,
+    request: RequestOf<"queue.deaths">,
+    until: Until,
+  ): Promise<ResponseOf<"queue.deaths">> {
+    mustSupport(partition, "queue.deaths");
+    return until({
+      subject: request.queue,
+      itemOf: () => anyDeath,
+      read: ({ stack }) => stack.queues.read("queue.deaths", request),
+      isAnswer: needsWorker,
     });
   },
 

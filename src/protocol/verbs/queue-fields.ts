@@ -272,7 +272,7 @@ export const deliveredTask = object({
   ).optional(),
 });
 
-export const peekedTask = object({
+const listed = {
   task,
   state: choice(listedStates, "state of the task"),
   priority,
@@ -288,7 +288,16 @@ export const peekedTask = object({
   result: result.optional(),
   ...wholeSizes,
   damaged,
+};
+export const peekedTask = object(listed);
+
+export const unreportedTask = object({
+  ...listed,
+  lease: lease.with({ help: "lease number for QUEUE.REPORT" }),
+  hookLosses: count("number of earlier starts of its hook whose lease expired"),
 });
+/** A step is logged as its index in this list. */
+export const reportSteps = ["start", "extend", "done", "failed", "release"] as const;
 
 const ends = ["dead", "done", "cancelled", "expired", "moved"] as const;
 const endDetails = {

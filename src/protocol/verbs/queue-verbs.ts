@@ -41,6 +41,8 @@ import {
   listedStates,
   stackOption,
   stopping,
+  reportSteps,
+  unreportedTask,
 } from "./queue-fields.ts";
 import { textUpTo, unicodeUpTo } from "../text-formats.ts";
 import { defineVerbs } from "./verb-facts.ts";
@@ -380,6 +382,44 @@ export const queueVerbs = defineVerbs(common, {
     request: { queue },
     response: { changed },
     errors: ["NOQUEUE"],
+  },
+  "queue.ondead": {
+    kind: "write",
+    traits: { partition: "queue", effect: "drains", waits: false, traced: false, level: 4 },
+    since: "0.7.0",
+    help: "For workers: record that a worker has a hook for dead tasks, so that they are kept for it.",
+    request: { queue },
+    response: { changed },
+    errors: ["NOQUEUE", "NOTSUPPORTED"],
+  },
+  "queue.deaths": {
+    kind: "read",
+    traits: { partition: "queue", effect: "none", waits: true, traced: false, level: 4 },
+    since: "0.7.0",
+    help: "For workers: list the dead tasks whose hook can start. With WAIT, block until there is one, or until ONDEAD is off.",
+    request: { queue, count: taking.count, waitMs: taking.waitMs },
+    response: {
+      tasks: list(unreportedTask),
+      leaseMs: duration("how long a start or an extension of a hook lasts"),
+      onDead: flag("false if QUEUE.ONDEAD is needed"),
+    },
+    errors: ["NOQUEUE", "NOTSUPPORTED"],
+  },
+  "queue.report": {
+    kind: "write",
+    traits: { partition: "queue", effect: "drains", waits: false, traced: false, level: 4 },
+    since: "0.7.0",
+    help: "For workers: record a step of the hooks of dead tasks. Of several workers, one can start a hook; the others find the task in lost.",
+    request: {
+      queue,
+      step: choice(
+        reportSteps,
+        "start or extend the lease; end it as done or failed; or release it, because the hook has not run",
+      ),
+      leases,
+    },
+    response: settled,
+    errors: ["NOQUEUE", "NOTSUPPORTED"],
   },
   "queue.revive": {
     kind: "admin",

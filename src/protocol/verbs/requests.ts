@@ -115,3 +115,8 @@ export function holdsWork(verb: Verb, request: object): boolean {
 export function giveBackRequest(queue: string, tasks: readonly Lease[]): RequestOf<"queue.nack"> {
   return { queue, leases: tasks.map(({ task, lease }) => ({ task, lease })), uncounted: true };
 }
+
+/** Whether a worker with an `onDead` hook has something to do, so that its wait ends. */
+export function needsWorker({ tasks, onDead }: ResponseOf<"queue.deaths">): boolean {
+  return tasks.length > 0 || !onDead;
+}

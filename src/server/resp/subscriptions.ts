@@ -5,6 +5,7 @@
  *     >3 truba.sessions <id> <array of sessions>
  *     >3 truba.events   <id> <array of QUEUE.EVENTS replies>
  *     >3 truba.result   <id> <array of at most one WORKFLOW.RESULT reply>    only once
+ *     >3 truba.deaths   <id> <array of one map with the queue's name>        only once
  *     >3 truba.output   <id> <array of WORKFLOW.EVENTS replies>
  *     >3 truba.document <id> <event>            a map: see protocol/verbs/document-fields.ts
  *     >2 truba.notice   <notice>                after SUBSCRIPTION.NOTICES: see protocol/notice.ts
@@ -25,7 +26,7 @@ import type { RespWriter } from "../../protocol/resp/resp-writer.ts";
 import type { ClientConnection } from "./client-connection.ts";
 import { writeCompactTasks, writeDocumentAnswer, writeResponse } from "./response-writer.ts";
 
-export type PushKind = `truba.${"tasks" | "sessions" | "events" | "result" | "output"}`;
+export type PushKind = `truba.${"tasks" | "sessions" | "events" | "result" | "output" | "deaths"}`;
 
 export class Subscriptions {
   readonly #open = new Map<number, TakeSubscription>();

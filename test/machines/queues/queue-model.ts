@@ -139,6 +139,9 @@ export class QueueModel {
       case "queue.move":
         return this.#move(asked.request);
       case "queue.peek":
+      case "queue.ondead":
+      case "queue.deaths":
+      case "queue.report":
       case "queue.count":
       case "queue.stats":
       case "queue.list":

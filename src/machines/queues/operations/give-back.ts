@@ -3,13 +3,15 @@ import { assert } from "../../../base/assert.ts";
 import { supports } from "../../../base/feature-level.ts";
 import { limits } from "../../../base/limits.ts";
 import { present, without } from "../../../base/present.ts";
-import { unstoredResult } from "../../../protocol/reason.ts";
+import { noReason, unsettledTask, unstoredResult } from "../../../protocol/reason.ts";
 import type { TaskFailure } from "../../../protocol/results/queue-results.ts";
 import { haveSameFrames } from "../../../protocol/stack.ts";
 import type { TaskReply } from "../../../protocol/workflow-history.ts";
 import { ownedValue } from "../../../values/reference.ts";
 import type { Moment } from "../../machine.ts";
 import { maxDeliveriesOf } from "./attempts.ts";
+import { dropCopy, keepCopy } from "./dead-tasks.ts";
+import { newDeath } from "../rows/delivery-row.ts";
 import { noLosses } from "../rows/note-rows.ts";
 import { spendCredit } from "./failure-credit.ts";
 import { queuedTask } from "./key-rules.ts";
@@ -102,6 +104,9 @@ export function giveBack(
   const key = tables.tasks.uniqueKeyOf(task);
   if (dies) {
     tables.notes.setLosses(number, noLosses);
+    const why = unseenCause(options);
+    if (why !== undefined)
+      tables.context.notices.warn({ queue: queue.name, task: number, what: "is dead", why });
     announceEnd(tables, moment, number, task, { type: "dead", detail, reply });
     const name = options.stays === true ? null : queue.rules.deadLetter;
     deadLetterTask(tables, moment, { number, task, queue, deliveries, name });
@@ -131,6 +136,12 @@ function countLoss(
   if (maxLosses === null) return { ...end, cause };
   if (losses < maxLosses) return { ...end, cause, uncounted: true };
   return { ...end, cause: `${cause} (loss ${losses + 1}; maxLosses is ${maxLosses})`, dead: true };
+}
+
+/** Why a task has died, unless its handler has failed or asked for that, and so knows of it. */
+function unseenCause({ cause, reason, dead, stays }: GiveBackOptions): string | undefined {
+  if (reason !== undefined) return stays === true || reason === unsettledTask ? reason : undefined;
+  return cause ?? (dead === true ? undefined : noReason);
 }
 
 /** A death without a reason may be that of a finished task, on a full disk. */
@@ -170,14 +181,17 @@ function deadLetterTask(
     name === null
       ? undefined
       : (tables.named(name) ?? insertQueue(tables, moment, name, defaultRules));
+  dropCopy(tables, queue, number);
   const row = tables.tasks.read(task);
   const { priority } = row;
   if (target === undefined) {
     if (row.expiresAtMs !== 0)
       tables.tasks.put({ ...row, expiresAtMs: 0 }, tables.tasks.payload(task));
-    tables.deliveries.putDead(number, deliveries);
+    const hasTime = supports(tables.context.level(), "taskDeaths");
+    tables.deliveries.putDead(number, newDeath(deliveries, hasTime ? moment.timestamp : undefined));
     return;
   }
+  if (queue.rules.onDead) keepCopy(tables, moment, task, deliveries);
   // Without an origin, its key would have to be free in the dead-letter queue.
   const isMarked = queue.rules.marksDead || row.key !== undefined;
   const payload = ownedValue(tables.tasks.payload(task));

@@ -8,6 +8,7 @@ import { takeOut } from "./bundling.ts";
 import { dead, delayed, leased } from "../rows/delivery-row.ts";
 import { noLosses } from "../rows/note-rows.ts";
 import { readInt64 } from "../rows/int64.ts";
+import { dropCopy } from "./dead-tasks.ts";
 import { takenKeyError, taskOfKey } from "./key-rules.ts";
 import { pushAt, pushDelay, pushPriority, pushError, priorityError } from "./push.ts";
 import { queueFor, readName } from "./queue-admin.ts";
@@ -30,6 +31,7 @@ export function cancelTask(
   takeOut(tables, queue, number);
   const task = tables.taskOf(queue, number);
   if (task === 0) return { kind: "queue", changed: false };
+  dropCopy(tables, queue, number);
   if (tables.queueOf(task) !== queue) announce(tables, moment, queue, number, cancelled);
   endTask(tables, moment, number, cancelled);
   return { kind: "queue", changed: true };
@@ -81,6 +83,7 @@ export function moveTask(
   const isBlocked = deliveries.isBlocked(delivery);
   const payload = ownedValue(tasks.payload(task));
   if (!stays) announceEnd(tables, moment, number, task, { type: "moved", detail: to.nameBytes });
+  dropCopy(tables, to, number);
   if (!stays) tables.notes.setLosses(number, noLosses);
   tables.removeTask(number, task);
   if ((flags & pushAt) !== 0) deliveries.putUntil(number, count, timeMs);

@@ -12,6 +12,7 @@ import type { OperationReader } from "../../operation.ts";
 import type { CountOutcome, ErrorOutcome } from "../../outcome.ts";
 import { dead, leased } from "../rows/delivery-row.ts";
 import { noLosses } from "../rows/note-rows.ts";
+import { dropCopy } from "./dead-tasks.ts";
 import { takenKeyError } from "./key-rules.ts";
 import type { QueueTables } from "../queue-tables.ts";
 import type { QueueState } from "../queue.ts";
@@ -135,6 +136,7 @@ function revive(tables: QueueTables, moment: Moment, queue: QueueState, number: 
   const { priority } = must(row.origin);
   const payload = ownedValue(tasks.payload(task));
   announceEnd(tables, moment, number, task, { type: "moved", detail: queue.nameBytes });
+  dropCopy(tables, queue, number);
   tables.notes.setLosses(number, noLosses);
   tables.removeTask(number, task);
   tasks.put({ ...row, queue: queue.number, priority, origin: undefined }, payload);

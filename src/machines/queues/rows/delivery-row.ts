@@ -9,6 +9,12 @@
  *                     for a waiting task: its turn (`task-groups.ts`); 0 = none
  *            13  f64  number of the operation that delivered it, while it is leased
  *            21       its owner, if any: f64 node, f64 incarnation, f64 connection
+ *
+ * From feature level 4 on, a dead task has a {@link Death}:
+ *
+ *             0  plus 16 if it is reported
+ *             5  f64  log time of its death, ms
+ *            13  [u8 starts and u8 failures of its hook, f64 that hook's deadline, f64 copy of]
  */
 import { viewOf } from "../../../base/bytes.ts";
 import type { TaskState } from "../../../protocol/results/queue-results.ts";
@@ -24,6 +30,8 @@ const heldBytes = 45;
 const stateMask = 3;
 const delayedByWall = 5;
 const flagBlocked = 8;
+const flagReported = 16;
+const hookBytes = 31;
 
 export const waiting = 0;
 export const delayed = 1;
@@ -36,6 +44,28 @@ export const taskStates = [
   "leased",
   "dead",
 ] as const satisfies readonly TaskState[];
+
+/** The state of a dead task and of its `onDead` hook. See `deaths.ts`. */
+export interface Death {
+  readonly deliveries: number;
+  /** 0 if it died below feature level 4. */
+  readonly diedAtMs: number;
+  readonly isReported: boolean;
+  readonly hookStarts: number;
+  readonly hookFailures: number;
+  /** When the hook's lease or back-off ends, or 0. */
+  readonly hookUntilMs: number;
+  /** For a copy, the number of its dead letter. Otherwise 0. */
+  readonly copyOf: number;
+}
+
+const noHook = { hookStarts: 0, hookFailures: 0, hookUntilMs: 0, copyOf: 0 };
+
+/** A virtual clock may begin at 0, which here means that the time is unknown. */
+export function newDeath(deliveries: number, atMs: number | undefined): Death {
+  const diedAtMs = atMs === undefined ? 0 : Math.max(1, atMs);
+  return { deliveries, diedAtMs, isReported: false, ...noHook };
+}
 
 export class DeliveryRows {
   readonly table: Table;
@@ -141,8 +171,35 @@ export class DeliveryRows {
     else this.putWaiting(number, 0);
   }
 
-  putDead(number: number, deliveries: number): void {
-    this.#put(number, dead, deliveries, 0);
+  deathAt(address: number): Death {
+    const view = this.table.slab.view(address);
+    const body = this.table.bodyStart(address);
+    const death = {
+      deliveries: this.deliveriesAt(address),
+      diedAtMs: this.dueAt(address),
+      isReported: (this.#stateByte(address) & flagReported) !== 0,
+      ...noHook,
+    };
+    if (this.table.bodyEnd(address) - body === plainBytes) return death;
+    death.hookStarts = view.getUint8(body + 13);
+    death.hookFailures = view.getUint8(body + 14);
+    death.hookUntilMs = view.getFloat64(body + 15, true);
+    death.copyOf = view.getFloat64(body + 23, true);
+    return death;
+  }
+
+  putDead(number: number, death: Death): void {
+    const { deliveries, diedAtMs, hookStarts, copyOf } = death;
+    const state = death.isReported ? dead | flagReported : dead;
+    if (hookStarts === 0 && copyOf === 0) return this.#put(number, state, deliveries, diedAtMs);
+    const address = this.#prepare(number, state, deliveries, diedAtMs, hookBytes);
+    const view = this.table.slab.view(address);
+    const body = this.table.bodyStart(address);
+    view.setUint8(body + 13, hookStarts);
+    view.setUint8(body + 14, death.hookFailures);
+    view.setFloat64(body + 15, death.hookUntilMs, true);
+    view.setFloat64(body + 23, copyOf, true);
+    this.table.put(address);
   }
 
   putLeased(

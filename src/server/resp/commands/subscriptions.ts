@@ -275,6 +275,21 @@ export const subscriptionCommands: readonly Command[] = [
   },
   {
     ...subscribe({
+      name: "QUEUE.WATCHDEATHS",
+      fields: [...verbs["queue.ondead"].fields, creditField],
+      help: "For workers: wait like QUEUE.DEATHS, without blocking the connection. Then `>3 truba.deaths id answers` is pushed once; call QUEUE.DEATHS. RESP3 only.",
+      keys: [1, 1, 1],
+      pushes: "truba.deaths",
+      check: () => Promise.resolve(),
+      begin: (parsed, count, { context }, sink) =>
+        context.node.requests.watches.subscribeToDeaths(textIn(parsed, "queue"), count, sink),
+    }),
+    role: "read",
+    since: verbs["queue.deaths"].since,
+    flags: ["readonly", ...facts.flags],
+  },
+  {
+    ...subscribe({
       name: "WORKFLOW.WATCH",
       fields: [...verbs["workflow.get"].fields, creditField],
       help: "Subscribe to a run's result. When the run is done, failed or cancelled, the WORKFLOW.RESULT reply is pushed once as `>3 truba.result id answers`. If the connection has too much unread output, the list is empty; call WORKFLOW.RESULT instead. RESP3 only.",

@@ -1,0 +1,164 @@
+/**
+ * Indexes dead tasks by their time of death, for `keepDead` and `onDead`. A death is *reported* once
+ * a hook has succeeded for it, or was given up.
+ *
+ * A dead letter may be acknowledged before the hook of its former queue has run. So that queue keeps
+ * a *copy* under a number of its own, with a delivery row and notes like any dead task.
+ */
+import { limits } from "../../base/limits.ts";
+import { CountedMap, type HeapMeter } from "../../state/heap-meter.ts";
+import type { State } from "../../state/state.ts";
+import { NumberSet, numberSetBytes } from "../number-set.ts";
+import { SortedRows, sortedRowsBytes } from "../sorted-rows.ts";
+import type { QueueState } from "./queue.ts";
+import type { Death, DeliveryRows } from "./rows/delivery-row.ts";
+import type { QueueRules } from "./rows/queue-rules.ts";
+import { TaskRows, taskReferences } from "./rows/task-row.ts";
+
+export const deadCopyReferences = {
+  ...taskReferences,
+  id: 61,
+  itemOf: () => "copy of a dead letter for onDead",
+};
+
+/** Watchers of this task number wake when a death can be reported. */
+export const anyDeath = -1;
+
+interface DeathParts {
+  readonly deliveries: DeliveryRows;
+  /** Returns `undefined` for a deleted queue. */
+  queueOf(number: number): QueueState | undefined;
+  onReady(queue: string): void;
+}
+
+/** When a dead task or copy is due, and its number. */
+type Deadline = readonly [dueMs: number, number: number];
+
+const never: Deadline = [Infinity, 0];
+
+export class Deaths {
+  readonly copies: TaskRows;
+  /** Rows of (time, number) for the next removal in each queue. */
+  readonly removals: SortedRows;
+  /** Rows of (end of a hook's lease or back-off, number). */
+  readonly hookDeadlines: SortedRows;
+  /** Rows of (number of a dead letter, number of its copy). */
+  readonly #copyNumbers: SortedRows;
+  readonly #byQueue: CountedMap<number, QueueDeaths>;
+  readonly #parts: DeathParts;
+
+  constructor(state: State, parts: DeathParts) {
+    this.#parts = parts;
+    this.removals = new SortedRows(2, state.heap);
+    this.hookDeadlines = new SortedRows(2, state.heap);
+    this.#copyNumbers = new SortedRows(2, state.heap);
+    this.#byQueue = new CountedMap(state.heap, 3 * sortedRowsBytes + numberSetBytes);
+    this.copies = new TaskRows(state, deadCopyReferences.id);
+    this.copies.table.onChange = (before, after) => {
+      if (before !== 0) this.indexRow(this.copies, before, "delete");
+      if (after !== 0) this.indexRow(this.copies, after, "add");
+    };
+  }
+
+  loaded(): void {
+    this.copies.table.each((address) => this.indexRow(this.copies, address, "add"));
+  }
+
+  /** The numbers of the first tasks and copies whose hook can start. */
+  ready(queue: number, maxCount: number): number[] {
+    return this.#byQueue.get(queue)?.ready.lowest(maxCount) ?? [];
+  }
+
+  /** Returns the number of the queue's copy of a dead letter, or 0. */
+  copyOf(queue: number, task: number): number {
+    let found = 0;
+    this.#copyNumbers.each(task - 1, (letter, copy) => {
+      if (letter === task && this.copies.queueOf(this.copies.find(copy)) === queue) found = copy;
+      return letter === task;
+    });
+    return found;
+  }
+
+  /** Indexes a dead task or a copy, by default with its current delivery row. */
+  indexRow(rows: TaskRows, task: number, change: "add" | "delete", delivery?: number): void {
+    const { deliveries } = this.#parts;
+    const number = rows.numberOf(task);
+    const queue = rows.queueOf(task);
+    const death = deliveries.deathAt(delivery ?? deliveries.find(number));
+    let deaths = this.#byQueue.get(queue);
+    if (deaths === undefined)
+      this.#byQueue.set(queue, (deaths = new QueueDeaths(this.#byQueue.heap)));
+    deaths.setOf(death)[change](death.diedAtMs, number);
+    if (death.copyOf !== 0) this.#copyNumbers[change](death.copyOf, number);
+    if (death.hookUntilMs !== 0) this.hookDeadlines[change](death.hookUntilMs, number);
+    else if (!death.isReported && death.diedAtMs !== 0) {
+      deaths.ready[change](number);
+      const found = this.#parts.queueOf(queue);
+      if (change === "add" && found !== undefined) this.#parts.onReady(found.name);
+    }
+    this.planRemoval(queue);
+    if (deaths.isEmpty) this.#byQueue.delete(queue);
+  }
+
+  /** Call after the queue was created, altered or deleted. */
+  planRemoval(queue: number): void {
+    const deaths = this.#byQueue.get(queue);
+    if (deaths === undefined) return;
+    if (deaths.planned[0] < Infinity) this.removals.delete(...deaths.planned);
+    deaths.planned = deaths.nextRemoval(this.#parts.queueOf(queue)?.rules);
+    if (deaths.planned[0] < Infinity) this.removals.add(...deaths.planned);
+  }
+}
+
+/** One queue's deaths, as rows of (time of death, number). */
+class QueueDeaths {
+  readonly ready: NumberSet;
+  planned = never;
+  readonly #reported: SortedRows;
+  readonly #unreported: SortedRows;
+  readonly #copies: SortedRows;
+
+  constructor(heap: HeapMeter) {
+    this.ready = new NumberSet(heap);
+    this.#reported = new SortedRows(2, heap);
+    this.#unreported = new SortedRows(2, heap);
+    this.#copies = new SortedRows(2, heap);
+  }
+
+  get isEmpty(): boolean {
+    return this.#reported.size + this.#unreported.size + this.#copies.size === 0;
+  }
+
+  setOf({ copyOf, isReported }: Death): SortedRows {
+    if (copyOf !== 0) return this.#copies;
+    return isReported ? this.#reported : this.#unreported;
+  }
+
+  /** A spared task never pushes one of the newest `keepDeadCount` out. */
+  nextRemoval(rules: QueueRules | undefined): Deadline {
+    const sparedMs = rules?.onDead === true ? limits.onDeadWaitMaxMs : 0;
+    const keptMs = rules?.keepDeadMs ?? Infinity;
+    const keptCount = rules?.keepDeadCount ?? Infinity;
+    const [reported, unreported] = [this.#reported, this.#unreported];
+    // A task that died below feature level 4 is due for getting its time.
+    const needsTimes = sparedMs > 0 || Math.min(keptMs, keptCount) < Infinity;
+    if (needsTimes && unreported.first() === 0) return firstAfter(unreported, 0);
+    const isReportedOlder =
+      reported.size > 0 && unreported.size > 0 && reported.isAheadOf(unreported);
+    const oldest = isReportedOlder ? reported : unreported;
+    const keptMsIn = (rows: SortedRows): number =>
+      (rows === oldest ? reported.size + unreported.size : rows.size) > keptCount ? 0 : keptMs;
+    return [
+      firstAfter(reported, keptMsIn(reported)),
+      firstAfter(unreported, Math.max(sparedMs, keptMsIn(unreported))),
+      firstAfter(this.#copies, sparedMs),
+    ].reduce((earliest, each) => (each[0] < earliest[0] ? each : earliest));
+  }
+}
+
+/** Rounds up, so that one `due` operation removes the deaths of a whole second. */
+function firstAfter(rows: SortedRows, keptMs: number): Deadline {
+  if (rows.size === 0) return never;
+  const dueMs = keptMs === 0 ? rows.first() : Math.ceil((rows.first() + keptMs) / 1_000) * 1_000;
+  return [dueMs, rows.first(1)];
+}
