@@ -23,9 +23,10 @@ export interface PoolOptions<Subject> {
   readonly onError?: OnError<Subject>;
 }
 
+const byUser = "pause";
+
 export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
   protected readonly backoff: Backoff;
-  protected readonly concurrency: number;
   /** Restores the context of the `work` call, since a delivery arrives in an unrelated one. */
   protected readonly inContext: InContext;
   readonly #name: string | undefined;
@@ -43,6 +44,9 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
   #onStop: (() => void) | undefined;
   #onIdle: (() => void) | undefined;
   readonly #onOverdue = (): void => this.#reporter.overdue();
+  /** The reasons for which the pool takes no work for now. */
+  readonly #suspensions = new Set<string>();
+  #concurrency: number;
   #isTaking = true;
   #failure: Error | undefined;
 
@@ -57,7 +61,7 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
     if (options.onError !== undefined) functionGiven(options.onError, "onError");
     this.#reporter = new ErrorReporter(caller, of, options.onError);
     this.backoff = Backoff.of(caller.random, options.backoff);
-    this.concurrency = atLeastOne(options.concurrency ?? 1, "concurrency");
+    this.#concurrency = atLeastOne(options.concurrency ?? 1, "concurrency");
     this.#timeoutMs = optionalMs(options.timeout, "timeout");
   }
 
@@ -81,12 +85,53 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
   }
 
   /**
-   * Stops immediately and aborts the signals of running handlers.
+   * Stops immediately and aborts the signals of running handlers. Their work is no longer kept
+   * alive, so another worker gets it even if a handler hangs.
    * @example worker.close();
    */
   close(): void {
     this.#stopTaking();
+    this.stopRenewals();
     this.#closed.abort(new TrubaError("CLOSED", "the database was closed"));
+  }
+
+  /**
+   * Starts no more work in this worker until `resume`. Running handlers and steps finish, and work
+   * that has not begun goes back uncounted.
+   * @example worker.pause();
+   */
+  pause(): void {
+    this.suspend(byUser, true);
+  }
+
+  /**
+   * Takes work again after `pause`. A stopped worker stays stopped.
+   * @example worker.resume();
+   */
+  resume(): void {
+    this.suspend(byUser, false);
+  }
+
+  /**
+   * Changes the maximum number of handlers. Running ones finish. Throws TrubaError BADVALUE unless
+   * it is a whole number from 1 to 10,000.
+   * @example worker.setConcurrency(8);
+   */
+  setConcurrency(concurrency: number): void {
+    const before = this.#concurrency;
+    this.#concurrency = atLeastOne(concurrency, "concurrency");
+    if (concurrency < before) this.stopDeliveries();
+    if (this.mayStart) this.takeWork();
+  }
+
+  /** The maximum number of handlers running at a time. */
+  get concurrency(): number {
+    return this.#concurrency;
+  }
+
+  /** True between `pause` and `resume`. */
+  get isPaused(): boolean {
+    return this.#suspensions.has(byUser);
   }
 
   /** Same as {@link stop}. */
@@ -97,12 +142,31 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
   protected abstract isBusy(): boolean;
   /** Whether a handler is running. A pool that is busy without one waits for the node. */
   protected abstract isWorking(): boolean;
+  /** Subscribes unless it has, and fills the free handlers. */
+  protected abstract takeWork(): void;
+  /** Closes the subscription, if any, and gives back the work that has not begun. */
+  protected abstract stopDeliveries(): void;
+  /** Called once, when the pool stops for good. */
   protected abstract unsubscribe(): void;
+  protected abstract stopRenewals(): void;
   /** Resolves when prefetched work has been returned to the node. */
   protected givenBack?(): Promise<void>;
 
   protected get isTaking(): boolean {
     return this.#isTaking;
+  }
+
+  /** Whether the pool is neither stopped nor suspended. */
+  protected get mayStart(): boolean {
+    return this.#isTaking && this.#suspensions.size === 0;
+  }
+
+  /** Sets or clears one reason to take no work. The pool continues once no reason is left. */
+  protected suspend(reason: string, isSuspended: boolean): void {
+    if (isSuspended) this.#suspensions.add(reason);
+    else this.#suspensions.delete(reason);
+    if (this.mayStart) this.takeWork();
+    else this.stopDeliveries();
   }
 
   protected get isClosed(): boolean {

@@ -1,4 +1,7 @@
-/** A subscription to tasks or sessions that keeps its credit and resubscribes with back-off. */
+/**
+ * A subscription to tasks or sessions that keeps its credit and resubscribes with back-off.
+ * Credit cannot be taken back. A consumer that wants less closes it, and opens another one.
+ */
 import { assert } from "../base/assert.ts";
 import { TrubaError } from "../base/errors.ts";
 import type { Timer } from "../base/time/clock.ts";
@@ -7,14 +10,12 @@ import type { Loss, SendReclaim, Subscription, SubscriptionSink } from "../proto
 
 export interface LastingOptions<Item> {
   readonly caller: Caller;
-  /** The maximum number of items that the consumer holds at a time. */
-  readonly credit: number;
-  /** The part of the credit that items of an earlier subscription still use. */
-  readonly used?: number;
+  /** How many more items the consumer would accept now. It may be negative. */
+  wanted(): number;
   /** May throw the same errors that `ended` reports. */
   subscribe(credit: number, sink: SubscriptionSink<Item>, ahead?: number): Subscription;
-  /** The part of the credit currently used for prefetching; `undefined`: not sent to the node. */
-  ahead?(): number | undefined;
+  /** The number of items that may be prefetched, given this unused credit; `undefined`: not sent. */
+  ahead?(credit: number): number | undefined;
   items(items: readonly Item[]): void;
   /** Resolves when all pending settlements have reached the node. */
   settled(): Promise<void>;
@@ -29,10 +30,10 @@ export interface LastingOptions<Item> {
 export class LastingSubscription<Item> {
   readonly #options: LastingOptions<Item>;
   #current: Subscription | undefined;
-  /** Unused credit: granted to the channel, or about to be. */
-  #free: number;
-  /** The part of the unused credit that has not been sent yet. */
-  #unsent = 0;
+  /** The unused credit of {@link #current}. */
+  #credit = 0;
+  /** The number of delivered items that are not finished. */
+  #heldCount = 0;
   #sentAhead: number | undefined;
   #flushScheduled = false;
   #failures = 0;
@@ -43,22 +44,18 @@ export class LastingSubscription<Item> {
 
   constructor(options: LastingOptions<Item>) {
     this.#options = options;
-    this.#free = options.credit - (options.used ?? 0);
     // Deferred, because the owner's constructor is still running.
-    options.caller.clock.soon(() => this.#subscribe());
-  }
-
-  /** Returns the credit of `count` finished items. Credit is sent once per event loop turn. */
-  giveBack(count: number): void {
-    this.#free += count;
-    assert(this.#free <= this.#options.credit, "returned credit exceeds the total");
-    if (!this.#open) this.#maybeRelease();
-    if (!this.#open || this.#retry !== undefined) return;
-    this.#unsent += count;
     this.scheduleFlush();
   }
 
-  /** Schedules sending the credit, because it or its prefetch share may have changed. */
+  /** One of its items is no longer held. */
+  finished(): void {
+    assert(this.#heldCount > 0, "an item is finished that was not delivered");
+    this.#heldCount--;
+    if (!this.#open) this.#maybeRelease();
+  }
+
+  /** Call when `wanted` or `ahead` may have changed. Credit is sent once per event loop turn. */
   scheduleFlush(): void {
     if (this.#flushScheduled) return;
     this.#flushScheduled = true;
@@ -75,7 +72,7 @@ export class LastingSubscription<Item> {
 
   #maybeRelease(): void {
     const current = this.#current;
-    if (this.#free < this.#options.credit || current === undefined) return;
+    if (this.#heldCount > 0 || current === undefined) return;
     this.#current = undefined;
     // The node must receive the last settlements before the subscription ends.
     void this.#options.settled().then(() => current.release?.());
@@ -84,31 +81,21 @@ export class LastingSubscription<Item> {
   #flush(): void {
     this.#flushScheduled = false;
     if (!this.#open || this.#retry !== undefined) return;
-    const ahead = this.#options.ahead?.();
+    const count = Math.max(0, this.#options.wanted() - this.#credit);
+    this.#credit += count;
+    const ahead = this.#options.ahead?.(this.#credit);
     const newAhead = ahead === this.#sentAhead ? undefined : ahead;
-    if (this.#unsent === 0 && newAhead === undefined) return;
-    if (this.#current === undefined) this.#subscribe();
-    else {
-      this.#current.credit(this.#unsent, newAhead);
-      this.#unsent = 0;
-      this.#sentAhead = ahead;
-    }
-  }
-
-  /** Subscribes with all free credit. If there is none, `#flush` subscribes when some returns. */
-  #subscribe(): void {
-    this.#retry = undefined;
-    if (!this.#open || this.#current !== undefined) return;
-    this.#unsent = 0;
-    if (this.#free > 0) this.#subscribeWith(this.#free, this.#options.ahead?.());
+    this.#sentAhead = ahead;
+    if (this.#current === undefined) {
+      if (count > 0) this.#subscribeWith(count, ahead);
+    } else if (count > 0 || newAhead !== undefined) this.#current.credit(count, newAhead);
   }
 
   /** Moves items to a new stream, even after `close`. It gets credit only after the response. */
   readonly #reclaim: SendReclaim = async (verb, request, options) => {
-    if (this.#current === undefined && this.#free < this.#options.credit) {
+    if (this.#current === undefined && this.#heldCount > 0) {
       this.#retry?.cancel();
       this.#retry = undefined;
-      this.#unsent = this.#free;
       this.#subscribeWith(0, undefined);
     }
     try {
@@ -142,8 +129,9 @@ export class LastingSubscription<Item> {
 
   #take(items: readonly Item[]): void {
     this.#failures = 0;
-    this.#free -= items.length;
-    assert(this.#free >= 0, "deliveries exceed the credit");
+    this.#heldCount += items.length;
+    this.#credit -= items.length;
+    assert(this.#credit >= 0, "deliveries exceed the credit");
     this.#options.items(items);
   }
 
@@ -151,6 +139,7 @@ export class LastingSubscription<Item> {
     const { caller } = this.#options;
     const reclaim = this.#current?.reclaim && this.#reclaim;
     this.#generation++;
+    this.#credit = 0;
     this.#current = undefined;
     if (!(error instanceof TrubaError && this.#retries(error))) {
       if (!this.#open) return;
@@ -159,7 +148,10 @@ export class LastingSubscription<Item> {
     }
     if (this.#open) {
       const waitMs = caller.waitMs(++this.#failures, error);
-      this.#retry = caller.clock.after(waitMs, () => this.#subscribe());
+      this.#retry = caller.clock.after(waitMs, () => {
+        this.#retry = undefined;
+        this.#flush();
+      });
     }
     if (error.code === "NOCONNECTION" && caller.channel.onLoss === undefined)
       this.#options.lost({ reclaim });

@@ -36,6 +36,7 @@ import {
 import { levelAfter } from "../older-server.ts";
 import { answerOf, documentExchange, documentPath, wholeExchange } from "./http-documents.ts";
 import { HttpFailover, type NodeStatus } from "./http-failover.ts";
+import { giveBackSessions, giveBackTasks } from "../give-back.ts";
 import { HttpStream } from "./http-stream.ts";
 import {
   badAnswer,
@@ -154,12 +155,13 @@ export class HttpChannel implements Channel {
     const { queue, leaseMs, credit, ahead } = demand;
     const name = supports(this.level, "workerLists") ? demand.name : undefined;
     const query = queryText({ credit, leaseMs, ahead, name, reclaims: this.#reclaims });
-    return this.#stream(`/v1/queues/${encodeURIComponent(queue)}/tasks${query}`, sink);
+    const path = `/v1/queues/${encodeURIComponent(queue)}/tasks${query}`;
+    return this.#stream(path, sink, (late) => giveBackTasks(this, queue, late));
   }
 
   sessions({ kinds, credit }: SessionDemand, sink: SubscriptionSink<DeliveredSession>): HttpStream {
     const query = queryText({ kinds: kinds.join(","), credit, reclaims: this.#reclaims });
-    return this.#stream(`/v1/sessions/due${query}`, sink);
+    return this.#stream(`/v1/sessions/due${query}`, sink, (late) => giveBackSessions(this, late));
   }
 
   where(key: string, options?: CallOptions): Promise<KeyPlace> {
@@ -168,7 +170,7 @@ export class HttpChannel implements Channel {
   }
 
   watch(document: string, sink: WatchSink): Watching {
-    const stream = this.#stream(`${documentPath(document)}/events`, sink, false);
+    const stream = this.#stream(`${documentPath(document)}/events`, sink);
     // A watch holds no work, so its stream can be released immediately.
     return { close: () => stream.release() };
   }
@@ -254,7 +256,11 @@ export class HttpChannel implements Channel {
     return new SharedStreams({ clock, fetch: (sent) => this.#fetch(url, sent) });
   }
 
-  #stream<Item>(path: string, sink: SubscriptionSink<Item>, holds = true): HttpStream {
+  #stream<Item>(
+    path: string,
+    sink: SubscriptionSink<Item>,
+    tooLate?: (items: readonly Item[]) => void,
+  ): HttpStream {
     if (this.#state !== "open") throw channelClosed();
     const stream = new HttpStream({
       clock: this.#options.clock,
@@ -267,8 +273,8 @@ export class HttpChannel implements Channel {
       notice: (notice) => {
         for (const listener of this.#noticeListeners) listener(notice);
       },
-      holds,
-      reclaims: holds && this.#reclaims !== undefined,
+      tooLate: tooLate && ((items) => tooLate(items as readonly Item[])),
+      reclaims: tooLate !== undefined && this.#reclaims !== undefined,
       sink: {
         items: (items: readonly Item[]) => sink.items(items),
         ended: (error) => {

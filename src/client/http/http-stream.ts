@@ -29,8 +29,8 @@ export interface HttpStreamParts {
   /** Sends a request about the subscription. */
   send(sent: HttpExchange): Promise<unknown>;
   notice(notice: Notice): void;
-  /** True if the stream delivers tasks or sessions, which the node takes back when it ends. */
-  readonly holds: boolean;
+  /** Set if the stream delivers tasks or sessions. Gives back those that arrive after `close`. */
+  readonly tooLate: ((items: readonly unknown[]) => void) | undefined;
   /** True if the node was asked to reserve them for a reclaim. */
   readonly reclaims: boolean;
   readonly sink: SubscriptionSink<unknown>;
@@ -117,7 +117,7 @@ export class HttpStream implements Subscription {
 
   /** Closes gracefully, so that items in flight are returned uncounted. Waits at most a second. */
   async finish(): Promise<void> {
-    if (this.#parts.holds) {
+    if (this.#parts.tooLate !== undefined) {
       this.close();
       const timer = this.#parts.clock.after(1_000, this.#onStopped);
       await this.#stopped;
@@ -175,8 +175,8 @@ export class HttpStream implements Subscription {
   }
 
   #items(items: readonly object[]): void {
-    // Items that arrive after `close` go back when the stream ends.
     if (this.#state === "open") this.#parts.sink.items(items);
+    else if (this.#state === "closing") this.#parts.tooLate?.(items);
   }
 
   /** Sends the close or the new credit, once the id is known. */

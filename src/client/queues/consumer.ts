@@ -53,7 +53,7 @@ export class Consumer<Out, ResultInput = unknown>
     this.#prefetch = prefetch;
     // A loop that has settled its task is about to ask for the next.
     const freeHandlers = (started: number): number => Math.max(this.#waiting, 1 - started);
-    const feed = { prefetch, lease: options.lease, freeHandlers };
+    const feed = { prefetch: () => prefetch, lease: options.lease, freeHandlers };
     const open = (listener: FeedListener) => new TaskFeed(parts, feed, listener);
     this.#reader = new FeedReader(parts.running, options.signal, open);
   }

@@ -35,6 +35,8 @@ type TaskUse =
 export interface TaskHolder {
   /** True once the holder has stopped. Its tasks then do not wait for a full node. */
   readonly isClosed: boolean;
+  /** False once its handlers were aborted, so that a hung one does not keep its task for ever. */
+  readonly renewsLeases: boolean;
   /** Called once per task, when it is settled or lost. */
   gone(held: HeldTask): void;
   /** Called with 1 when one of its tasks begins to wait for a full node, and with -1 afterwards. */
@@ -63,6 +65,8 @@ export class HeldTask implements Placed {
   readonly leaseMs: number;
   readonly holder: TaskHolder | undefined;
   place = 0;
+  /** The subscription that has delivered it. Its holder may have had several. */
+  subscription: { finished(): void } | undefined;
   /** Reports the refusal that began a wait for space. Default: it is logged. */
   onFull: ((error: unknown) => void) | undefined;
   #fate: TaskFate = "held";

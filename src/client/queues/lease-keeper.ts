@@ -210,12 +210,14 @@ export class LeaseKeeper {
     if (wasHeld) held.leaveHolder();
   }
 
-  /** Reclaims or loses the tasks of a lost connection, or of one holder's lost stream. */
-  disconnected(loss: Loss, holder?: TaskHolder): void {
+  /** Reclaims or loses the tasks of a lost connection, or of one subscription's lost stream. */
+  disconnected(loss: Loss, stream?: HeldTask["subscription"]): void {
     if (loss.failure !== undefined) return this.loseAll(loss.failure);
     if (loss.spares?.(this.queue) === true) return;
-    if (holder === undefined) this.#lastLoss = loss;
-    const tasks = [...this.#held].filter((held) => holder === undefined || held.holder === holder);
+    if (stream === undefined) this.#lastLoss = loss;
+    const tasks = [...this.#held].filter(
+      (held) => stream === undefined || held.subscription === stream,
+    );
     if (loss.reclaim !== undefined) return this.#reclaim(tasks, loss.reclaim);
     const why = "the connection was lost, so the node has taken the task back";
     for (const held of tasks) this.lose(held, leaseLost(this.queue, held, why));

@@ -128,7 +128,8 @@ export class LeaseRenewal {
       const leftMs = held.leaseEndsAtMs - nowMs;
       // The queue's partition may have another leader, whose time is ahead of the channel's.
       const leastMs = Math.min(leftMs, held.countDown(ownMs));
-      const isKept = held.use === "running" || held.waitsForSpace;
+      const isRunning = held.use === "running" && held.holder?.renewsLeases !== false;
+      const isKept = isRunning || held.waitsForSpace;
       if (held.use === "prefetched" && leastMs < held.leaseMs / 2) this.#actions.refuse(held);
       else if (leftMs <= 0 && !(isKept && hasStalled)) hasEnded = true;
       else if (held.unstored !== undefined && !isKept && leastMs < held.leaseMs / 4)

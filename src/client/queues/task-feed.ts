@@ -4,7 +4,7 @@ import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
 import { saysQueueDeleted } from "../../protocol/matched-texts.ts";
 import type { DeliveredTask } from "../../protocol/verbs/requests.ts";
-import type { Caller } from "../caller.ts";
+import type { TaskDemand } from "../../protocol/channel.ts";
 import { type Duration, optionalMs } from "../duration.ts";
 import type { FeedListener } from "../feed-reader.ts";
 import type { HeldTask, TaskHolder } from "./held-task.ts";
@@ -13,7 +13,7 @@ import type { LeaseKeeper } from "./lease-keeper.ts";
 
 export interface TaskFeedOptions {
   /** The maximum number of tasks that are buffered or handed out. */
-  readonly prefetch: number;
+  prefetch(): number;
   readonly lease: Duration | undefined;
   readonly name?: string | undefined;
   /** How many more tasks could start now, given `started` unsettled ones. */
@@ -24,60 +24,82 @@ export interface TaskFeedOptions {
 
 export class TaskFeed implements TaskHolder {
   isClosed = false;
+  renewsLeases = true;
   /** The number of finished tasks that wait for a full node. Each occupies a handler. */
   waitingForSpace = 0;
   readonly #keeper: LeaseKeeper;
-  readonly #subscription: LastingSubscription<DeliveredTask>;
+  readonly #options: TaskFeedOptions;
+  readonly #demand: Omit<TaskDemand, "credit">;
+  #subscription: LastingSubscription<DeliveredTask> | undefined;
   readonly #waiting = new Fifo<HeldTask>();
   readonly #listener: FeedListener;
+  /** The tasks of {@link #waiting} that are still held. */
+  #bufferedCount = 0;
   #started = 0;
 
   constructor(
-    { caller, keeper }: { readonly caller: Caller; readonly keeper: LeaseKeeper },
+    { keeper }: { readonly keeper: LeaseKeeper },
     options: TaskFeedOptions,
     listener: FeedListener,
   ) {
-    const { prefetch, lease } = options;
+    this.#options = options;
     this.#keeper = keeper;
     this.#listener = listener;
     const name = options.name?.slice(0, limits.workerNameMaxLength);
-    const request = {
+    this.#demand = {
       queue: keeper.queue,
-      ...present({ leaseMs: optionalMs(lease, "lease"), name }),
+      ...present({ leaseMs: optionalMs(options.lease, "lease"), name }),
     };
-    this.#subscription = new LastingSubscription({
+    this.resume();
+  }
+
+  /** Subscribes, or updates the credit of the subscription. */
+  resume(): void {
+    if (this.#subscription !== undefined) return this.handlersChanged();
+    const keeper = this.#keeper;
+    const options = this.#options;
+    const { caller } = keeper;
+    const subscription: LastingSubscription<DeliveredTask> = new LastingSubscription({
       caller,
-      credit: prefetch,
-      subscribe: (credit, sink, ahead) => caller.channel.tasks({ ...request, credit, ahead }, sink),
-      ahead: () => {
+      wanted: () => options.prefetch() - this.#started - this.#bufferedCount,
+      subscribe: (credit, sink, ahead) =>
+        caller.channel.tasks({ ...this.#demand, credit, ahead }, sink),
+      ahead: (credit) => {
         if (!caller.supports("prefetch")) return undefined;
-        return Math.max(0, prefetch - this.#started - options.freeHandlers(this.#started));
+        return Math.max(0, credit + this.#bufferedCount - options.freeHandlers(this.#started));
       },
       items: (tasks) => {
-        for (const task of tasks) this.#waiting.push(keeper.hold(task, this));
-        listener.ready();
+        for (const task of tasks) {
+          const held = keeper.hold(task, this);
+          held.subscription = subscription;
+          this.#waiting.push(held);
+        }
+        this.#bufferedCount += tasks.length;
+        this.#listener.ready();
       },
       settled: () => keeper.settled(),
-      lost: (loss) => keeper.disconnected(loss, this),
+      lost: (loss) => keeper.disconnected(loss, subscription),
       retries: (error) => {
         // Nodes use one code for a missing queue, and for one deleted during the subscription.
         if (error.code !== "NOQUEUE" || saysQueueDeleted(error.message)) return false;
         options.onMissing?.(error);
         return options.onMissing !== undefined;
       },
-      ended: (error) => listener.ended(error),
+      ended: (error) => this.#listener.ended(error),
     });
+    this.#subscription = subscription;
   }
 
   /** Returns the next buffered task whose lease is still valid, if any. */
   take(): HeldTask | undefined {
     for (let held = this.#waiting.first; held !== undefined; held = this.#waiting.first) {
       // Until the task is reclaimed, another worker may be running it.
-      if (!this.isClosed && this.#keeper.isReclaiming(held)) return undefined;
-      if (!this.isClosed && this.#keeper.maybePostpone(this)) return undefined;
+      if (this.#keeper.isReclaiming(held)) return undefined;
+      if (this.#keeper.maybePostpone(this)) return undefined;
       this.#waiting.shift();
       if (held.fate !== "held") continue;
       held.take();
+      this.#bufferedCount--;
       this.#started++;
       if (!this.#keeper.hasEnded(held)) return held;
       // The lease has expired, so another consumer may already have the task.
@@ -87,8 +109,10 @@ export class TaskFeed implements TaskHolder {
   }
 
   gone(held: HeldTask): void {
-    if (held.use !== "prefetched") this.#started--;
-    this.#subscription.giveBack(1);
+    if (held.use === "prefetched") this.#bufferedCount--;
+    else this.#started--;
+    held.subscription?.finished();
+    this.handlersChanged();
   }
 
   waitsChanged(change: 1 | -1): void {
@@ -103,13 +127,19 @@ export class TaskFeed implements TaskHolder {
 
   /** The number of free handlers has changed. */
   handlersChanged(): void {
-    this.#subscription.scheduleFlush();
+    this.#subscription?.scheduleFlush();
   }
 
   /** Stops deliveries and returns the buffered tasks uncounted. */
+  suspend(): void {
+    this.#subscription?.close();
+    this.#subscription = undefined;
+    for (let held = this.#waiting.shift(); held !== undefined; held = this.#waiting.shift())
+      if (held.fate === "held") this.#keeper.refuse(held);
+  }
+
   close(): void {
     this.isClosed = true;
-    this.#subscription.close();
-    for (let held = this.take(); held !== undefined; held = this.take()) this.#keeper.refuse(held);
+    this.suspend();
   }
 }

@@ -1,5 +1,6 @@
 /** Runs a handler for each task of a queue. */
 import { TrubaError } from "../../base/errors.ts";
+import { limits } from "../../base/limits.ts";
 import type { HandlerContext } from "../attempt.ts";
 import type { BackoffOptions } from "../backoff.ts";
 import { FatalError } from "../fatal-error.ts";
@@ -83,10 +84,12 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
     super(parts.caller, parts.running, `queue "${parts.keeper.queue}"`, options as WorkOptions);
     this.#parts = parts;
     this.#handler = handler;
-    const ahead = parts.isLimited ? 0 : this.concurrency;
-    const prefetch = atLeastOne(options.prefetch ?? this.concurrency + ahead, "prefetch");
+    const { prefetch } = options;
+    if (prefetch !== undefined) atLeastOne(prefetch, "prefetch");
+    const byDefault = (): number =>
+      Math.min(this.concurrency * (parts.isLimited ? 1 : 2), limits.creditMaxCount);
     const feed = {
-      prefetch: Math.max(prefetch, this.concurrency),
+      prefetch: () => Math.max(prefetch ?? byDefault(), this.concurrency),
       lease: options.lease,
       name: options.name,
       freeHandlers: () => this.#freeHandlers,
@@ -112,6 +115,19 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
     return this.#activeCount > 0;
   }
 
+  protected takeWork(): void {
+    this.#feed.resume();
+    this.#fill();
+  }
+
+  protected stopDeliveries(): void {
+    this.#feed.suspend();
+  }
+
+  protected stopRenewals(): void {
+    this.#feed.renewsLeases = false;
+  }
+
   protected unsubscribe(): void {
     this.#feed.close();
   }
@@ -125,7 +141,7 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
   }
 
   #fill(): void {
-    while (this.isTaking && this.#freeHandlers > 0) {
+    while (this.mayStart && this.#freeHandlers > 0) {
       const held = this.#feed.take();
       if (held === undefined) return;
       this.#activeCount++;

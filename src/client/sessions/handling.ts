@@ -122,9 +122,10 @@ export class Handling<In, Out = In> extends SessionPool<Session<never, unknown>>
     const run = async (): Promise<void> => {
       try {
         session = await this.#sessionOf(held, delivered);
-        do await this.#step(session, held);
-        while (!session.settled && (this.isTaking || !keeper.caller.supports("sessionTurns")));
-        // This handler is stopping, so let another handler continue with the next step.
+        let isFirst = true;
+        for (; !session.settled && this.#mayStep(isFirst); isFirst = false)
+          await this.#step(session, held);
+        // This handler is stopping or paused, so let another handler continue with the next step.
         if (!session.settled) await keeper.release(held);
       } catch (error) {
         const failure = error instanceof Unstored ? error.cause : error;
@@ -143,6 +144,12 @@ export class Handling<In, Out = In> extends SessionPool<Session<never, unknown>>
     await processing(keeper.caller, work, run).catch((error: unknown) =>
       this.report(error, session, { session: id }),
     );
+  }
+
+  /** Below feature level 2, giving a session back would count as a repeat. */
+  #mayStep(isFirst: boolean): boolean {
+    if (!this.#parts.keeper.caller.supports("sessionTurns")) return true;
+    return !this.isPaused && (isFirst || this.isTaking);
   }
 
   async #sessionOf(held: HeldSession, delivered: DeliveredSession): Promise<Session<In, Out>> {

@@ -210,6 +210,11 @@ export class SessionKeeper {
     this.#untrack(held);
   }
 
+  /** The session stays held, until its handler ends it or its silence timeout expires. */
+  stopHeartbeats(held: HeldSession): void {
+    this.#touched.delete(held);
+  }
+
   lose(held: HeldSession, error: Error): void {
     this.#untrack(held);
     held.lose(error);

@@ -19,10 +19,9 @@ type Subscription = LastingSubscription<DeliveredSession>;
 export abstract class SessionPool<Subject> extends HandlerPool<Subject> {
   readonly #parts: SessionPoolParts;
   #subscription: Subscription | undefined;
-  /** Each with the subscriptions whose credit it uses: its own, and those made after a pause. */
-  readonly #held = new Map<HeldSession, Subscription[]>();
+  /** Each with the subscription that has delivered it. */
+  readonly #held = new Map<HeldSession, Subscription>();
   #touchEveryMs: number | undefined;
-  #isPaused = false;
 
   constructor(parts: SessionPoolParts, of: string, options: PoolOptions<Subject>) {
     super(parts.keeper.caller, parts.running, of, options);
@@ -42,7 +41,11 @@ export abstract class SessionPool<Subject> extends HandlerPool<Subject> {
   }
 
   protected unsubscribe(): void {
-    this.#subscription?.close();
+    this.stopDeliveries();
+  }
+
+  protected stopRenewals(): void {
+    for (const held of this.#held.keys()) this.#parts.keeper.stopHeartbeats(held);
   }
 
   /**
@@ -54,16 +57,14 @@ export abstract class SessionPool<Subject> extends HandlerPool<Subject> {
     silenceOf().then(
       (silenceMs) => {
         this.#touchEveryMs = silenceMs / heartbeatsPerSilence;
-        this.#subscribe();
+        this.takeWork();
       },
       (error: unknown) => this.fail(error as Error),
     );
   }
 
-  /** Stops or resumes deliveries. Those that are on their way still arrive. */
-  protected pause(isPaused: boolean): void {
-    this.#isPaused = isPaused;
-    if (!isPaused) return this.#subscribe();
+  /** The channel gives back the sessions that are on their way. */
+  protected stopDeliveries(): void {
     this.#subscription?.close();
     this.#subscription = undefined;
   }
@@ -76,16 +77,15 @@ export abstract class SessionPool<Subject> extends HandlerPool<Subject> {
   /** Called if a partition lacks the kind. Returns whether to subscribe again. */
   protected abstract awaitsKind(): boolean;
 
-  #subscribe(): void {
+  protected takeWork(): void {
     const touchEveryMs = this.#touchEveryMs;
-    if (!this.isTaking || this.#isPaused || this.#subscription || touchEveryMs === undefined)
-      return;
+    if (!this.mayStart || touchEveryMs === undefined) return;
+    if (this.#subscription !== undefined) return this.#subscription.scheduleFlush();
     const { keeper } = this.#parts;
     const { channel } = keeper.caller;
     const subscription: Subscription = new LastingSubscription({
       caller: keeper.caller,
-      credit: this.concurrency,
-      used: this.#held.size,
+      wanted: () => this.concurrency - this.#held.size,
       subscribe: (credit, sink) => channel.sessions({ kinds: [this.takenKind()], credit }, sink),
       items: (sessions) => {
         for (const one of sessions) this.#take(one, touchEveryMs, subscription);
@@ -93,26 +93,23 @@ export abstract class SessionPool<Subject> extends HandlerPool<Subject> {
       // A session's credit returns only after its last write.
       settled: () => Promise.resolve(),
       lost: (loss) => {
-        const own = [...this.#held].flatMap(([held, [first]]) =>
-          first === subscription ? held : [],
-        );
+        const own = [...this.#held].flatMap(([held, from]) => (from === subscription ? held : []));
         keeper.disconnected(loss, new Set(own));
       },
       retries: ({ code }) => code === "NOKIND" && this.awaitsKind(),
       ended: (error) => this.fail(error),
     });
     this.#subscription = subscription;
-    for (const subscriptions of this.#held.values()) subscriptions.push(subscription);
   }
 
   #take(delivered: DeliveredSession, touchEveryMs: number, from: Subscription): void {
     const held = this.#parts.keeper.hold(delivered, { detached: false, touchEveryMs });
-    const subscriptions = [from];
-    this.#held.set(held, subscriptions);
+    this.#held.set(held, from);
     void this.inContext(() => this.handle(held, delivered)).finally(() => {
       this.#parts.keeper.abandon(held);
       this.#held.delete(held);
-      for (const subscription of subscriptions) subscription.giveBack(1);
+      from.finished();
+      this.#subscription?.scheduleFlush();
       this.maybeFinish();
     });
   }

@@ -70,7 +70,7 @@ type WorkerParts = CodeParts & { readonly running: Set<Running>; readonly isolat
 export class WorkflowWorker extends SessionPool<FailingRun> {
   readonly #host: DeliveryHost;
   readonly #isolation: Isolation;
-  readonly #followIsolation = (): void => this.pause(this.#isolation.isPaused);
+  readonly #followIsolation = (): void => this.suspend("isolation", this.#isolation.isPaused);
   readonly #deliveries = new Set<RunDelivery>();
   #defineTimer: Timer | undefined;
   #levelTimer: Timer | undefined;
@@ -108,6 +108,11 @@ export class WorkflowWorker extends SessionPool<FailingRun> {
     });
   }
 
+  protected override stopDeliveries(): void {
+    super.stopDeliveries();
+    if (this.isPaused) for (const delivery of this.#deliveries) delivery.isDraining = true;
+  }
+
   protected override unsubscribe(): void {
     this.#defineTimer?.cancel();
     this.#levelTimer?.cancel();
@@ -137,8 +142,8 @@ export class WorkflowWorker extends SessionPool<FailingRun> {
       // Over HTTP, only reading the time refreshes the level.
       caller.channel.serverNowMs();
       if (!caller.supports("runRules3")) return this.#awaitUpgrade();
-      this.pause(true);
-      this.#followIsolation();
+      this.stopDeliveries();
+      this.takeWork();
     });
   }
 

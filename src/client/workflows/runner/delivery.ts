@@ -458,7 +458,10 @@ export class RunDelivery {
     if (this.#isNotified) return void (this.#isNotified = false);
     const checkMs = this.#hasUnnamedSteps ? limits.stepReportMs : limits.runCheckMs;
     const delayMs = Math.min(Math.max(1, deadlineMs - this.#turns.nowMs), checkMs);
-    const timer = this.#host.keeper.caller.clock.after(delayMs, this.#askNode);
+    const timer = this.#host.keeper.caller.clock.after(delayMs, () => {
+      // A turn is also a heartbeat, with which a hung step of a closed worker would keep its run.
+      if (!this.#host.isClosed()) this.#askNode();
+    });
     await this.#notified();
     timer.cancel();
   }
