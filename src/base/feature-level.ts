@@ -95,6 +95,8 @@ export const featureLevels = {
   /** The events of a purge or of a mass expiry share rows. */
   eventBundles: 4,
   purgeDone: 4,
+  /** A lease keeps its start and the name of its worker. */
+  leaseOrigins: 4,
   /** Deleting a queue also removes its events, kept tasks, dedup ids and rate windows. */
   wholeQueueDeletion: 4,
   /** Tasks count their losses: `maxLosses`, and the flags `last` and `alone` of a delivery. */

@@ -48,6 +48,12 @@ export function ownerText({ incarnation, connection }: Owner): string {
   return `${incarnation}:${connection}`;
 }
 
+/** The owner as a list of tasks names it. */
+export function holderText(owner: Owner): string {
+  if (isDetached(owner)) return "detached";
+  return owner.node === detached.node ? "reserved" : ownerText(owner);
+}
+
 /** Whether the owner's client has announced that it reclaims its work after reconnecting. */
 export function isReclaiming(owner: Owner): boolean {
   return owner.connection < 0;

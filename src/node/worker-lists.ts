@@ -43,7 +43,8 @@ export class WorkerLists {
     const requests = this.#requests();
     const { owners } = requests;
     const names = new Map<Owner, (string | undefined)[]>();
-    for (const { taker } of requests.routeOf(slotOfName(queue)).waiters.of({ queue })) {
+    const route = requests.routeOf(slotOfName(queue));
+    for (const { taker } of route.waiters.of({ queue })) {
       if (taker === undefined) continue;
       if (!names.has(taker.owner)) names.set(taker.owner, []);
       names.get(taker.owner)?.push(taker.name);
@@ -52,7 +53,9 @@ export class WorkerLists {
     const waiting = [...names.keys()].sort(
       (a, b) => Math.abs(a.connection) - Math.abs(b.connection),
     );
-    const all = [...new Set([...waiting, ...owners.lastTakersOf(queue)])];
+    const listed = new Set(waiting.map(({ connection }) => connection));
+    const others = owners.possibleHoldersOf(queue, route.id);
+    const all = [...waiting, ...others.filter(({ connection }) => !listed.has(connection))];
     const workers = all.slice(0, limits.workersShownMaxCount).map((owner) => {
       const given = names.get(owner) ?? [];
       const { via, address, client, sinceMs } = owners.describe(owner);

@@ -28,6 +28,7 @@ export const queueActivity = {
 
 const worker = {
   node: text("the node that the worker is connected to"),
+  holder: text("the id of its connection, as queue.peek reports it with holders"),
   via: choice(
     ["resp", "http", "embedded", "handler", "detached"],
     "handler is an HTTP handler; detached stands for all waiting pops that have no holder",

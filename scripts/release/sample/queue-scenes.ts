@@ -111,6 +111,11 @@ export const queueScenes: Readonly<Record<string, Scene>> = {
     }
     log.call("queue.nack", { ...pop(log), reason: "thrown", stack: "at a:1" });
   },
+  "a named worker holds a task"(log) {
+    log.needLevel(4);
+    push(log);
+    log.apply(popOperation({ queue, worker: Buffer.from("mailer") }, log.owner));
+  },
   "pause, move, cancel and purge"(log) {
     const task = push(log);
     for (const verb of ["queue.pause", "queue.resume"] as const) {

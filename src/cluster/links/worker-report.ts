@@ -1,7 +1,7 @@
 /** What the nodes tell each other about the workers of queues; see node/worker-lists.ts. */
 import type { QueueWorker } from "../../protocol/overview.ts";
 
-export interface ConnectedWorker extends Omit<QueueWorker, "node" | "held"> {
+export interface ConnectedWorker extends Omit<QueueWorker, "node" | "holder" | "held"> {
   /** See `ownerText`. */
   readonly owner: string;
 }

@@ -10,6 +10,8 @@ export interface QueueHolders {
   readonly leased: number;
   /** Task counts by {@link ownerText}, among the first `limits.heldTasksReadMaxCount` leases. */
   readonly byOwner: Readonly<Record<string, number>>;
+  /** The names of the workers that took those tasks. Version 0.6.0 does not send them. */
+  readonly namesByOwner?: Readonly<Record<string, readonly string[]>>;
 }
 
 /** The reads of one queue return `undefined` if it does not exist. */
@@ -58,6 +60,7 @@ export class QueueDashboard {
     const queue = this.#tables.named(name);
     if (queue === undefined) return undefined;
     const counts = new Map<string, number>();
+    const namesByOwner: Record<string, string[]> = {};
     let readCount = 0;
     queue.walk(leased, 0, (number) => {
       const delivery = deliveries.find(number);
@@ -65,9 +68,12 @@ export class QueueDashboard {
         deliveries.isHeld(delivery) ? deliveries.ownerAt(delivery) : detached,
       );
       counts.set(owner, (counts.get(owner) ?? 0) + 1);
+      const worker = deliveries.leaseOriginAt(delivery)?.worker?.toString();
+      if (worker && !namesByOwner[owner]?.includes(worker))
+        (namesByOwner[owner] ??= []).push(worker);
       return ++readCount < limits.heldTasksReadMaxCount;
     });
-    return { leased: queue.count(leased), byOwner: Object.fromEntries(counts) };
+    return { leased: queue.count(leased), byOwner: Object.fromEntries(counts), namesByOwner };
   }
 
   #namesOf(isWanted: (queue: QueueState) => boolean): string[] {

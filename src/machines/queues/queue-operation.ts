@@ -16,6 +16,7 @@ import { reportSteps } from "../../protocol/verbs/queue-fields.ts";
 import { checkedStack } from "../../protocol/stack.ts";
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
 import { type Owner, writeOwner } from "../owner.ts";
+import { popNamed } from "./operations/pop.ts";
 import { writeInt64 } from "./rows/int64.ts";
 import { checkedAt, pushOperation, writeLabel } from "./push-operation.ts";
 import { pushAt, pushDelay, pushPriority } from "./operations/push.ts";
@@ -76,14 +77,23 @@ export function queueOperation<V extends QueueVerb>(
  * more tasks than that, the partition must be at feature level 2.
  */
 export function popOperation(
-  { queue, count = 1, leaseMs = 0 }: RequestOf<"queue.pop">,
+  {
+    queue,
+    count = 1,
+    leaseMs = 0,
+    worker,
+  }: RequestOf<"queue.pop"> & { worker?: Buffer | undefined },
   owner: Owner,
   startable = Infinity,
 ): Operation {
   return named(queue, operationCodes.queuePop, (writer) => {
-    writer.u16(count);
+    writer.u16(worker === undefined ? count : count | popNamed);
     writer.f64(leaseMs);
     writeOwner(writer, owner);
+    if (worker !== undefined) {
+      writer.u16(worker.length);
+      writer.bytesOf(worker);
+    }
     if (startable < count) writer.u16(startable);
   });
 }

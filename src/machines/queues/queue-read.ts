@@ -24,7 +24,7 @@ import { type QueueRules, defaultRules } from "./rows/queue-rules.ts";
 import type { QueueTables } from "./queue-tables.ts";
 import type { QueueState } from "./queue.ts";
 import { searchTasks } from "./task-search.ts";
-import { deathView, eventView, statusView, taskView } from "./task-view.ts";
+import { deathView, eventView, holderView, statusView, taskView } from "./task-view.ts";
 
 export type QueueReadVerb = VerbOf<"queue", "read">;
 
@@ -79,7 +79,8 @@ export class QueueReader {
         next = found && tasks.at(-1)?.task;
         break;
       }
-      tasks.push(task);
+      const showsHolder = request.holders === true && task.state === "leased";
+      tasks.push(showsHolder ? Object.assign(task, holderView(this.#tables, number)) : task);
     }
     const page = { tasks, ...present({ next }) };
     const { answers } = this.#tables.context;

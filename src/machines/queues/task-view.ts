@@ -4,6 +4,7 @@ import { present, without } from "../../base/present.ts";
 import type { PeekedTask, QueueEvent, ResponseOf } from "../../protocol/verbs/requests.ts";
 import type { Value } from "../../values/reference.ts";
 import { nextHookLease } from "./operations/dead-tasks.ts";
+import { detached, holderText } from "../owner.ts";
 import type { BundledTask } from "./rows/bundle-row.ts";
 import { dead, delayed, leased, taskStates } from "./rows/delivery-row.ts";
 import type { StoredEvent } from "./rows/event-rows.ts";
@@ -87,6 +88,19 @@ export function deathView(
     endedAtMs: death.diedAtMs,
     lease: nextHookLease(death),
     hookLosses: Math.max(0, death.hookStarts - death.hookFailures),
+  };
+}
+
+/** Who holds a leased task, and since when. */
+export function holderView(
+  { deliveries }: QueueTables,
+  number: number,
+): Pick<PeekedTask, "holder" | "worker" | "heldSinceMs"> {
+  const delivery = deliveries.find(number);
+  const origin = deliveries.leaseOriginAt(delivery);
+  return {
+    holder: holderText(deliveries.isHeld(delivery) ? deliveries.ownerAt(delivery) : detached),
+    ...present({ worker: origin?.worker?.toString(), heldSinceMs: origin?.sinceMs }),
   };
 }
 

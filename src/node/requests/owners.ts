@@ -48,7 +48,7 @@ export class Owners {
   /** Keyed by connection. */
   readonly #listeners = new Map<number, OwnerListener>();
   /** By connection: the queue that it has last asked for tasks, and when it first asked any. */
-  readonly #takers = new Map<number, { owner: Owner; queue: string; sinceMs: number }>();
+  readonly #takers = new Map<number, { queue: string; sinceMs: number }>();
   /** The connections whose work is reserved when they close. */
   readonly #reconnecting = new Set<number>();
 
@@ -98,17 +98,21 @@ export class Owners {
   }
 
   /** Notes a pop or subscription, so that a worker can be listed while it is busy. */
-  asksForTasks(owner: Owner, queue: string): void {
-    const { connection } = owner;
+  asksForTasks({ connection }: Owner, queue: string): void {
     const taker = this.#takers.get(connection);
     if (taker !== undefined) taker.queue = queue;
     else if (this.#listeners.has(connection))
-      this.#takers.set(connection, { owner, queue, sinceMs: this.#logTimeMs() });
+      this.#takers.set(connection, { queue, sinceMs: this.#logTimeMs() });
   }
 
-  /** The connections whose last pop or subscription was for this queue. */
-  lastTakersOf(queue: string): Owner[] {
-    return [...this.#takers.values()].filter((it) => it.queue === queue).map(({ owner }) => owner);
+  /** The connections that may hold tasks of a queue; first those that last asked for it. */
+  possibleHoldersOf(queue: string, partition: number): Owner[] {
+    const rankOf = (connection: number) => (this.#takers.get(connection)?.queue === queue ? 0 : 1);
+    const { node, incarnation } = this.#self;
+    return [...this.#listeners.keys()]
+      .filter((connection) => this.#held.get(connection)?.has(partition))
+      .sort((a, b) => rankOf(a) - rankOf(b))
+      .map((connection) => ({ node, incarnation, connection }));
   }
 
   describe({ connection }: Owner): ClientFacts & { readonly sinceMs: number | undefined } {

@@ -149,7 +149,7 @@ export class WorkDispatcher {
     const { queue, leaseMs } = request;
     checkName(request.name);
     const pop = leaseMs === undefined ? { queue } : { queue, leaseMs };
-    const { route, operation } = this.#queue(pop, owner);
+    const { route, operation } = this.#queue(pop, owner, request.name);
     if (isMissing(route, queue))
       throw new TrubaError("NOQUEUE", `there is no queue ${JSON.stringify(queue)}`);
     this.#parts.holds(owner, route.id);
@@ -195,12 +195,17 @@ export class WorkDispatcher {
   #queue(
     request: RequestOf<"queue.pop">,
     owner: Owner,
+    workerName?: string,
   ): { route: PartitionRoute; operation: WaitingParts["operation"]; asked: Operation } {
-    const operation = (count: number, startable: number): Operation =>
-      popOperation({ ...request, count }, owner, startable);
     const asked = operationOf({ verb: "queue.pop", request }, { owner, tag: "" });
     const { routes } = this.#parts;
-    return { route: must(routes[partitionOfSlot(asked.slot, routes.length)]), operation, asked };
+    const route = must(routes[partitionOfSlot(asked.slot, routes.length)]);
+    const name = workerName ? Buffer.from(workerName) : undefined;
+    const operation = (count: number, startable: number): Operation => {
+      const worker = supports(route.level, "leaseOrigins") ? name : undefined;
+      return popOperation({ ...request, count, worker }, owner, startable);
+    };
+    return { route, operation, asked };
   }
 
   #sessions(request: RequestOf<"session.take">, owner: Owner): WaitingParts {

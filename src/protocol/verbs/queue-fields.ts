@@ -289,7 +289,14 @@ const listed = {
   ...wholeSizes,
   damaged,
 };
-export const peekedTask = object(listed);
+export const peekedTask = object({
+  ...listed,
+  holder: text(
+    "with HOLDERS: the id of the connection that holds the task, or detached, or reserved",
+  ).optional(),
+  worker: text("with HOLDERS: the name of the subscription that took the task").optional(),
+  heldSinceMs: moment("with HOLDERS: when the lease began").optional(),
+});
 
 export const unreportedTask = object({
   ...listed,

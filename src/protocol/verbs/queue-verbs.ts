@@ -321,6 +321,10 @@ export const queueVerbs = defineVerbs(common, {
       match,
       newest: flag("list the highest task numbers first").featureOption("taskSearch", "NEWEST"),
       previewBytes,
+      holders: flag("show who holds each leased task, and since when").featureOption(
+        "leaseOrigins",
+        "HOLDERS",
+      ),
     },
     response: {
       tasks: list(peekedTask),

@@ -53,8 +53,11 @@ export async function workersOfQueue(
     unlistedCount += list?.unlistedCount ?? 0;
     for (const { owner, ...worker } of list?.workers ?? []) {
       const held = holders && worker.via !== "detached" ? (holders.byOwner[owner] ?? 0) : undefined;
+      // A worker has no subscription while it stops, or while reclaimed tasks fill it.
+      const name = worker.name ?? holders?.namesByOwner?.[owner]?.toSorted().join(", ");
+      const holder = worker.via === "detached" ? worker.via : owner;
       if (worker.waits > 0 || held)
-        workers.push({ node: known.name, ...worker, ...present({ held }) });
+        workers.push({ node: known.name, holder, ...worker, ...present({ name, held }) });
     }
   }
   const otherHeld = holders && workers.reduce((left, { held = 0 }) => left - held, holders.leased);

@@ -1,5 +1,6 @@
 /** The pop operation, which leases waiting tasks to a consumer. */
 import { must } from "../../../base/assert.ts";
+import { supports } from "../../../base/feature-level.ts";
 import { limits } from "../../../base/limits.ts";
 import type { DeliveredTask } from "../../../protocol/verbs/requests.ts";
 import type { Moment } from "../../machine.ts";
@@ -12,6 +13,7 @@ import { nextTask } from "./failure-credit.ts";
 import { queueFor, readName } from "./queue-admin.ts";
 import type { QueueTables } from "../queue-tables.ts";
 import type { QueueState } from "../queue.ts";
+import type { LeaseOrigin } from "../rows/delivery-row.ts";
 import { endTask, expired } from "./task-end.ts";
 
 interface LeaseTerms {
@@ -19,7 +21,11 @@ interface LeaseTerms {
   readonly leaseMs: number;
   readonly leaseEndsAtMs: number;
   readonly owner: Owner;
+  readonly origin: LeaseOrigin | undefined;
 }
+
+/** Added to the count if the owner is followed by u16 bytes and the name of its worker. */
+export const popNamed = 0x8000;
 
 /**
  * Body: name, u16 count, f64 lease ms (0 = the queue's default), owner, [u16 number of tasks that
@@ -32,9 +38,11 @@ export function popTasks(
 ): TasksOutcome | ErrorOutcome {
   const queue = queueFor(tables, moment, readName(operation));
   if ("kind" in queue) return queue;
-  const count = Math.min(operation.u16(), tables.allowance(queue));
+  const asked = operation.u16();
+  const count = Math.min(asked & ~popNamed, tables.allowance(queue));
   const leaseMs = operation.f64();
   const owner = readOwner(operation);
+  const worker = (asked & popNamed) === 0 ? undefined : operation.bytes(operation.u16());
   const startable = operation.at < operation.end ? operation.u16() : count;
   const tasks: DeliveredTask[] = [];
   const effectiveLeaseMs = leaseMs === 0 ? queue.rules.leaseMs : leaseMs;
@@ -43,6 +51,9 @@ export function popTasks(
     leaseMs: effectiveLeaseMs,
     leaseEndsAtMs: moment.timestamp + effectiveLeaseMs,
     owner,
+    origin: supports(tables.context.level(), "leaseOrigins")
+      ? { sinceMs: moment.timestamp, worker }
+      : undefined,
   };
   let bytes = 0;
   let dropped = 0;
@@ -106,10 +117,10 @@ function leaseTask(
   tables: QueueTables,
   number: number,
   task: number,
-  { lease, leaseMs, leaseEndsAtMs, owner }: LeaseTerms,
+  { lease, leaseMs, leaseEndsAtMs, owner, origin }: LeaseTerms,
 ): DeliveredTask {
   const deliveries = tables.deliveries.deliveriesAt(tables.deliveries.find(number)) + 1;
-  tables.deliveries.putLeased(number, deliveries, leaseEndsAtMs, lease, owner);
+  tables.deliveries.putLeased(number, deliveries, leaseEndsAtMs, lease, owner, origin);
   const delivered = {
     task: number,
     lease,

@@ -15,6 +15,11 @@
  *             0  plus 16 if it is reported
  *             5  f64  log time of its death, ms
  *            13  [u8 starts and u8 failures of its hook, f64 that hook's deadline, f64 copy of]
+ *
+ * A lease that begins from feature level 4 on always has an owner, which may be `detached`, and:
+ *
+ *            45  f64  log time at which the lease began, ms
+ *            53       the name of its worker, in UTF-8; may be empty
  */
 import { viewOf } from "../../../base/bytes.ts";
 import type { TaskState } from "../../../protocol/results/queue-results.ts";
@@ -27,6 +32,7 @@ const keyBytes = 8;
 const plainBytes = 13;
 const leasedBytes = 21;
 const heldBytes = 45;
+const describedBytes = 53;
 const stateMask = 3;
 const delayedByWall = 5;
 const flagBlocked = 8;
@@ -65,6 +71,12 @@ const noHook = { hookStarts: 0, hookFailures: 0, hookUntilMs: 0, copyOf: 0 };
 export function newDeath(deliveries: number, atMs: number | undefined): Death {
   const diedAtMs = atMs === undefined ? 0 : Math.max(1, atMs);
   return { deliveries, diedAtMs, isReported: false, ...noHook };
+}
+
+/** What a lease keeps through extensions and reclaims, for operators to see. */
+export interface LeaseOrigin {
+  readonly sinceMs: number;
+  readonly worker: Buffer | undefined;
 }
 
 export class DeliveryRows {
@@ -122,7 +134,19 @@ export class DeliveryRows {
   }
 
   isHeld(address: number): boolean {
-    return this.table.bodyEnd(address) - this.table.bodyStart(address) === heldBytes;
+    const bytes = this.table.bodyEnd(address) - this.table.bodyStart(address);
+    return bytes >= heldBytes && this.table.f64(address, leasedBytes + 16) !== detached.connection;
+  }
+
+  /** Returns a copy, or `undefined` for a lease that began below feature level 4. */
+  leaseOriginAt(address: number): LeaseOrigin | undefined {
+    const { table } = this;
+    const start = table.bodyStart(address) + describedBytes;
+    const end = table.bodyEnd(address);
+    if (end < start) return undefined;
+    const worker =
+      end > start ? Buffer.from(table.slab.buffer(address).subarray(start, end)) : undefined;
+    return { sinceMs: table.f64(address, heldBytes), worker };
   }
 
   /** Returns the task's owner. Requires that {@link isHeld} is true. */
@@ -208,43 +232,46 @@ export class DeliveryRows {
     dueAtMs: number,
     lease: number,
     owner: Owner,
+    origin: LeaseOrigin | undefined,
   ): void {
-    const held = !isDetached(owner);
-    const address = this.#prepare(
-      number,
-      leased,
-      deliveries,
-      dueAtMs,
-      held ? heldBytes : leasedBytes,
-    );
+    let bytes = isDetached(owner) ? leasedBytes : heldBytes;
+    if (origin !== undefined) bytes = describedBytes + (origin.worker?.length ?? 0);
+    const address = this.#prepare(number, leased, deliveries, dueAtMs, bytes);
     const view = this.table.slab.view(address);
     const body = this.table.bodyStart(address);
     view.setFloat64(body + 13, lease, true);
-    if (held) {
+    if (bytes >= heldBytes) {
       view.setFloat64(body + leasedBytes, owner.node, true);
       view.setFloat64(body + leasedBytes + 8, owner.incarnation, true);
       view.setFloat64(body + leasedBytes + 16, owner.connection, true);
+    }
+    if (origin !== undefined) {
+      view.setFloat64(body + heldBytes, origin.sinceMs, true);
+      if (origin.worker) this.table.slab.buffer(address).set(origin.worker, body + describedBytes);
     }
     this.table.put(address);
   }
 
   /** Extends the current lease until `dueAtMs`. */
   putExtended(address: number, dueAtMs: number): void {
-    const owner = this.isHeld(address) ? this.ownerAt(address) : detached;
-    const number = this.numberOf(address);
-    this.putLeased(number, this.deliveriesAt(address), dueAtMs, this.leaseAt(address), owner);
+    this.#changeLease(address, dueAtMs, this.isHeld(address) ? this.ownerAt(address) : detached);
   }
 
   /** Gives the current lease to another owner. */
   putOwner(address: number, owner: Owner): void {
-    const number = this.numberOf(address);
-    const dueAtMs = this.dueAt(address);
-    this.putLeased(number, this.deliveriesAt(address), dueAtMs, this.leaseAt(address), owner);
+    this.#changeLease(address, this.dueAt(address), owner);
   }
 
   remove(number: number): void {
     this.#keyView.setFloat64(0, number, true);
     this.table.remove(this.#key, 0, keyBytes);
+  }
+
+  #changeLease(address: number, dueAtMs: number, owner: Owner): void {
+    const number = this.numberOf(address);
+    const lease = this.leaseAt(address);
+    const origin = this.leaseOriginAt(address);
+    this.putLeased(number, this.deliveriesAt(address), dueAtMs, lease, owner, origin);
   }
 
   #stateByte(address: number): number {
