@@ -97,6 +97,10 @@ export const featureLevels = {
   purgeDone: 4,
   /** A lease keeps its start and the name of its worker. */
   leaseOrigins: 4,
+  /** A task has a name, and its own limit of deliveries and back-off. */
+  taskProfiles: 4,
+  /** Keys and dedup ids of more than 128 bytes. */
+  longKeys: 4,
   /** Deleting a queue also removes its events, kept tasks, dedup ids and rate windows. */
   wholeQueueDeletion: 4,
   /** Tasks count their losses: `maxLosses`, and the flags `last` and `alone` of a delivery. */

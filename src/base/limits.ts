@@ -54,10 +54,16 @@ export const limits = {
   delayMaxMs: 315_576_000_000,
   /** Default cap on a back-off. A longer first delay raises the cap to 16 times that delay. */
   backoffDefaultMaxMs: 300_000,
+  /** Default first delay of a back-off. */
+  backoffDefaultFirstMs: 1_000,
   /** Maximum length of a deduplication id. */
-  dedupIdMaxBytes: 128,
+  dedupIdMaxBytes: 1_024,
   /** Maximum length of a task's key. */
-  taskKeyMaxBytes: 128,
+  taskKeyMaxBytes: 1_024,
+  /** Maximum length of a task's key or deduplication id below feature level 4. */
+  shortKeyMaxBytes: 128,
+  /** Maximum length of a task's name. */
+  taskNameMaxBytes: 128,
   /** Maximum length of the text that a search of tasks looks for. */
   taskMatchMaxBytes: 200,
   /** Default number of tasks that a peek returns. */

@@ -1,7 +1,9 @@
 /** Exponential back-off with a cap and jitter. */
 import { limits } from "../base/limits.ts";
+import { present } from "../base/present.ts";
 import type { Random } from "../base/random.ts";
-import { type Duration, durationMs, optionalMs } from "./duration.ts";
+import { type BackoffRange, backoffDelayMs, backoffRange } from "../base/time/backoff-range.ts";
+import { type Duration, optionalMs } from "./duration.ts";
 import { type NamesOf, optionsOf } from "./options.ts";
 import { RetryLater } from "./retry-later.ts";
 
@@ -16,33 +18,35 @@ export interface BackoffOptions {
 const backoffNames: NamesOf<BackoffOptions> = { first: true, max: true };
 
 export class Backoff {
-  readonly #firstMs: number;
-  readonly #maxMs: number;
+  readonly #range: BackoffRange;
   readonly #random: Random;
 
-  constructor(random: Random, firstMs: number, maxMs = defaultMaxMs(firstMs)) {
+  constructor(random: Random, firstMs: number, maxMs?: number) {
     this.#random = random;
-    this.#firstMs = firstMs;
-    this.#maxMs = Math.min(maxMs, limits.delayMaxMs);
+    this.#range = backoffRange(firstMs, maxMs);
   }
 
   /** A `max` below `first` is not refused, since that would fail the runs of deployed code. */
   static of(random: Random, options: BackoffOptions | undefined): Backoff {
-    const { first = "1s", max } = optionsOf(options, backoffNames, "backoff");
-    return new Backoff(random, durationMs(first, "backoff.first"), optionalMs(max, "backoff.max"));
+    const { firstMs = limits.backoffDefaultFirstMs, maxMs } = backoffGiven(options);
+    return new Backoff(random, firstMs, maxMs);
   }
 
   /**
    * The delay after `attempts` failures (1 or more): 50 to 100 % of the doubled time, unless the
-   * last `failure` asks for another.
+   * last `failure` asks for another. A task may bring its own `range`.
    */
-  delayMs(attempts: number, failure?: unknown): number {
+  delayMs(attempts: number, failure?: unknown, range = this.#range): number {
     if (failure instanceof RetryLater) return failure.delayMs;
-    const full = Math.min(this.#maxMs, this.#firstMs * 2 ** Math.min(attempts - 1, 52));
-    return Math.round(full * (0.5 + this.#random.u32() / 0x2_0000_0000));
+    return backoffDelayMs(range, attempts, this.#random.u32() / 0x1_0000_0000);
   }
 }
 
-function defaultMaxMs(firstMs: number): number {
-  return firstMs > limits.backoffDefaultMaxMs ? 16 * firstMs : limits.backoffDefaultMaxMs;
+/** The given times, without defaults. Throws TrubaError BADVALUE. */
+export function backoffGiven(options: BackoffOptions | undefined): Partial<BackoffRange> {
+  const { first, max } = optionsOf(options, backoffNames, "backoff");
+  return present({
+    firstMs: optionalMs(first, "backoff.first"),
+    maxMs: optionalMs(max, "backoff.max"),
+  });
 }

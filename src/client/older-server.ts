@@ -1,6 +1,8 @@
 /** An older server rejects newer requests as malformed. Replaces that error with upgrade advice. */
 import { TrubaError } from "../base/errors.ts";
 import { type Feature, featureLevels, maxLevel, supports } from "../base/feature-level.ts";
+import { limits } from "../base/limits.ts";
+import { isLongKey } from "../protocol/push-rules.ts";
 import { type AnyRequest, isSearch } from "../protocol/verbs/requests.ts";
 import { verbs } from "../protocol/verbs/verbs.ts";
 import type { Channel } from "../protocol/channel.ts";
@@ -57,6 +59,10 @@ function featuresOf({ verb, request }: AnyRequest): [Feature, string][] {
   if (verb === "workflow.events") used.push(["runEvents", "the events of a run need"]);
   if ("workflow" in request && "group" in request)
     used.push(["runGroups", "a group of runs needs"]);
+  if ("queue" in request && "key" in request && isLongKey(request.key))
+    used.push(["longKeys", `a key of more than ${limits.shortKeyMaxBytes} bytes needs`]);
+  if ("dedup" in request && isLongKey(request.dedup))
+    used.push(["longKeys", `a dedup id of more than ${limits.shortKeyMaxBytes} bytes needs`]);
   for (const { name, feature } of verbs[verb].fields)
     if (feature !== undefined && name in request) used.push([feature, `${name} needs`]);
   return used;

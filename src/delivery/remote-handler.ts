@@ -2,6 +2,7 @@
 import { systemErrorCode } from "../base/errors.ts";
 import { present } from "../base/present.ts";
 import { Attempt } from "../client/attempt.ts";
+import type { BackoffRange } from "../base/time/backoff-range.ts";
 import { Backoff } from "../client/backoff.ts";
 import type { Caller } from "../client/caller.ts";
 import { ErrorReporter } from "../client/error-reporter.ts";
@@ -120,12 +121,12 @@ export class RemoteHandler {
   }
 
   /** Counts and logs a failed delivery. Returns the back-off in milliseconds. */
-  failed(error: unknown, facts: Failure): number {
+  failed(error: unknown, facts: Failure, own?: BackoffRange): number {
     this.#counters.failures++;
     this.#lastError = reasonOf(error);
     this.#failureLog.failed(this.#lastError, undefined, facts);
     const cause = error instanceof HandlerDown ? error.cause : error;
-    return Math.max(this.#backoff.delayMs(facts.attempt), retryAfterOf(cause));
+    return Math.max(this.#backoff.delayMs(facts.attempt, undefined, own), retryAfterOf(cause));
   }
 
   close(): void {

@@ -54,7 +54,7 @@ export class TaskCourier implements Courier<DeliveredTask> {
   async #settle(held: HeldTask, delivered: DeliveredTask): Promise<void> {
     const { queue } = this.#keeper;
     const { task, lease, deliveries: attempt, pushedAtMs, group, key, traceparent } = delivered;
-    const labels = { group, key, idempotencyKey: delivered.idempotencyKey };
+    const labels = { name: delivered.name, group, key, idempotencyKey: delivered.idempotencyKey };
     const data = { queue, task, attempt, lease, ...labels, payload: jsonBytes(delivered.payload) };
     // The lease is left out, so every attempt has the same id and the handler can deduplicate.
     const identity = [queue, task, pushedAtMs];
@@ -63,7 +63,7 @@ export class TaskCourier implements Courier<DeliveredTask> {
       await this.#handler.ask(String(task), event, held.signal);
     } catch (error) {
       held.mustBeHeld(queue);
-      const delayMs = this.#handler.failed(error, { id: task, attempt });
+      const delayMs = this.#handler.failed(error, { id: task, attempt }, held.backoff);
       if (error instanceof HandlerDown)
         return this.#keeper.nack(held, { delayMs: error.afterMs ?? delayMs, uncounted: true });
       return this.#keeper.nack(held, {

@@ -5,7 +5,7 @@
  */
 import { limits } from "../base/limits.ts";
 import { OperationReader, operationCodes } from "./operation.ts";
-import { pushMany } from "./queues/operations/push.ts";
+import { pushMany, readProfile } from "./queues/operations/push.ts";
 import { readName } from "./queues/operations/queue-admin.ts";
 import { type SessionRow, isUndelivered } from "./sessions/session-row.ts";
 import { readTurn } from "./sessions/turn-operation.ts";
@@ -49,6 +49,7 @@ function passesTasksOn({ queues, pressure, values }: MachineStack, group: Buffer
     const { code } = operation;
     if (code === operationCodes.queuePushTraced) operation.skip(operation.u8());
     else if (code !== operationCodes.queuePush && code !== operationCodes.queueAck) return false;
+    added.bytes += readProfile(operation)?.length ?? 0;
     readName(operation);
     if (code === operationCodes.queueAck) {
       if (operation.u16() === 0) return false;

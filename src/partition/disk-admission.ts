@@ -14,7 +14,7 @@ import {
 } from "../machines/operation.ts";
 import type { ErrorOutcome } from "../machines/outcome.ts";
 import { nameText, readName } from "../machines/queues/operations/queue-admin.ts";
-import { nackDead, nackUncounted } from "../machines/queues/operations/settle.ts";
+import { readNack } from "../machines/queues/operations/settle.ts";
 import { readTurn } from "../machines/sessions/turn-operation.ts";
 import type { MachineStack } from "../machines/stack.ts";
 import type { DiskRestriction } from "./proposal-target.ts";
@@ -79,15 +79,21 @@ export class DiskAdmission {
   }
 }
 
-function isCostlyFailure({ queues }: MachineStack, operation: OperationReader): boolean {
-  if (operation.code === operationCodes.queueNack) {
-    // A task that returns at once is the next to be delivered, so no further task needs rows.
-    // A death is always stored, because its task must not run again.
-    if (queues.deliversOnce(nameText(readName(operation)))) return false;
-    return (operation.u8() & ~(nackUncounted | nackDead)) !== 0 || operation.f64() > 0;
-  }
+function isCostlyFailure(stack: MachineStack, operation: OperationReader): boolean {
+  if (operation.code === operationCodes.queueNack) return isCostlyNack(stack, operation);
   if (operation.code !== operationCodes.sessionTurn) return false;
   // The session's tag, number and epoch come first.
   operation.skip(operation.u8() + 16);
   return readTurn(operation).reason !== "";
+}
+
+function isCostlyNack({ queues }: MachineStack, operation: OperationReader): boolean {
+  const queue = nameText(readName(operation));
+  const nack = readNack(operation);
+  const hasText = (nack.reason ?? nack.stack ?? nack.traits) !== undefined;
+  const tasks = Array.from({ length: operation.u16() }, () => operation.bytes(16).readDoubleLE());
+  // A death is always stored, because its task must not run again.
+  if (tasks.some((task) => queues.deliversOnce(queue, task))) return false;
+  // A task that returns at once is the next to be delivered, so no further task needs rows.
+  return hasText || tasks.some((task) => queues.isDelayedBy(nack, task));
 }

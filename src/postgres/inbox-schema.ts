@@ -6,7 +6,14 @@
  * A push only inserts a row. It holds no lock that another push or a node needs.
  */
 import { exchangeProcedure } from "./inbox-procedure.ts";
-import { keyedPush, plainPush, pushFunctions, pushSignatures } from "./push-function.ts";
+import {
+  keyedPush,
+  namedPush,
+  optionType,
+  plainPush,
+  pushFunctions,
+  pushSignatures,
+} from "./push-function.ts";
 import { quoted, wallMsSql } from "./schema.ts";
 
 /** The NOTIFY payload that announces a push. */
@@ -32,6 +39,21 @@ export function inboxUpdateSql(schema: string): string {
     ...pushFunctions(s, keyedPush),
     exchangeProcedure(schema, 3),
   ].join("\n\n");
+}
+
+/** What version 0.7.0 adds. It replaces the earlier overloads of `push`, for their limits. */
+export function namedPushSql(schema: string): string {
+  const s = quoted(schema);
+  return [
+    `CREATE DOMAIN ${optionType(s)} AS text;`,
+    ...[plainPush, keyedPush, namedPush].flatMap((form) => pushFunctions(s, form)),
+    `CREATE FUNCTION ${s}.push_level() RETURNS int LANGUAGE sql IMMUTABLE AS 'SELECT 4';`,
+  ].join("\n\n");
+}
+
+export function namedPushGrantsSql({ schema, role }: { schema: string; role: string }): string {
+  const signatures = pushSignatures(quoted(schema), namedPush).join(",\n  ");
+  return `GRANT EXECUTE ON ROUTINE ${signatures} TO ${quoted(role)};`;
 }
 
 export function inboxUpdateGrantsSql({ schema, role }: { schema: string; role: string }): string {

@@ -3,7 +3,14 @@
  * signatures and meaning, so instances of the earlier version can still run and start.
  */
 import { TrubaError, errorText, systemErrorCode } from "../base/errors.ts";
-import { inboxGrantsSql, inboxSql, inboxUpdateGrantsSql, inboxUpdateSql } from "./inbox-schema.ts";
+import {
+  inboxGrantsSql,
+  inboxSql,
+  inboxUpdateGrantsSql,
+  inboxUpdateSql,
+  namedPushGrantsSql,
+  namedPushSql,
+} from "./inbox-schema.ts";
 import { type Primary, readFacts } from "./primary.ts";
 import { grantsSql, quoted, schemaFormat, schemaSql } from "./schema.ts";
 import { valueGrantsSql, valueSql } from "./value-schema.ts";
@@ -27,6 +34,7 @@ const parts: readonly Part[] = [
     grants: inboxUpdateGrantsSql,
   },
   { routine: "reclaim", replaces: "append", sql: valueSql, grants: valueGrantsSql },
+  { routine: "push_level", replaces: "push", sql: namedPushSql, grants: namedPushGrantsSql },
 ];
 
 /** A script for a schema owner to run. It works on an empty database and on any schema version. */
@@ -115,8 +123,9 @@ async function missingParts({ session }: Primary, schema: string): Promise<Part[
 async function mayAdd({ session }: Primary, schema: string, { replaces }: Part): Promise<boolean> {
   if (replaces === undefined) return true;
   const [[isOwner] = []] = await session.query(
-    "SELECT pg_has_role(proowner, 'USAGE') FROM pg_proc WHERE oid = to_regproc($1)",
-    [`${quoted(schema)}.${replaces}`],
+    `SELECT bool_and(pg_has_role(proowner, 'USAGE')) FROM pg_proc
+     WHERE pronamespace = to_regnamespace($1) AND proname = $2`,
+    [quoted(schema), replaces],
   );
   return isOwner !== "f";
 }

@@ -22,8 +22,10 @@ const pushOptions = [
 interface Form {
   queueType(s: string): string;
   readonly options: readonly (readonly [name: string, type: string])[];
-  /** SQL for the row's verb, and what the form adds to the checks and to the row's options. */
-  readonly verb: string;
+  /** The options whose type is {@link optionType} instead of `text`. */
+  readonly domainOptions?: readonly string[];
+  /** SQL for the cases of the row's verb, and what the form adds to the checks and to its options. */
+  readonly verbs: string;
   readonly checks: string;
   readonly fields: string;
 }
@@ -31,7 +33,7 @@ interface Form {
 export const plainPush: Form = {
   queueType: () => "text",
   options: pushOptions,
-  verb: "'queue.push'",
+  verbs: verbOfLong("dedup"),
   checks: "",
   fields: "",
 };
@@ -44,7 +46,9 @@ export const plainPush: Form = {
 export const keyedPush: Form = {
   queueType: (s) => `${s}.queue_name`,
   options: [...pushOptions, ["key", "text"], ["if_exists", "text"]],
-  verb: "CASE WHEN key IS NULL THEN 'queue.push' ELSE 'queue.pushkey' END",
+  verbs: `${plainPush.verbs}
+    ${verbOfLong("key")}
+    WHEN key IS NOT NULL THEN 'queue.pushkey'`,
   checks: `
     ${checkLabel("key", limits.taskKeyMaxBytes)}
     WHEN if_exists NOT IN ('keep', 'replace')
@@ -53,30 +57,67 @@ export const keyedPush: Form = {
   fields: ", 'key', key, 'ifExists', if_exists",
 };
 
+/** In the same way, these lose against the keyed ones unless a call has one of their own options. */
+export const namedPush: Form = {
+  ...keyedPush,
+  options: [
+    ...keyedPush.options,
+    ["name", "text"],
+    ["max_deliveries", "bigint"],
+    ["backoff", "interval"],
+    ["backoff_max", "interval"],
+  ],
+  domainOptions: ["key", "if_exists"],
+  verbs: `WHEN num_nonnulls(name, max_deliveries, backoff, backoff_max) > 0 THEN 'queue.push4'
+    ${keyedPush.verbs}`,
+  checks: `${keyedPush.checks}
+    ${checkLabel("name", limits.taskNameMaxBytes)}
+    WHEN max_deliveries NOT BETWEEN 0 AND ${limits.deliveriesMaxCount}
+      THEN format('max_deliveries is %s; it must be from 0 to ${limits.deliveriesMaxCount}', max_deliveries)
+    ${checkInterval("backoff", 0)}
+    ${checkInterval("backoff_max", 0)}
+    WHEN ${ms("backoff")} > ${ms("backoff_max")}
+      THEN format('backoff is %s, above backoff_max; raise backoff_max, or leave it out', backoff)`,
+  fields: `${keyedPush.fields}, 'name', name, 'maxDeliveries', max_deliveries,
+    'backoffMs', ${ms("backoff")}, 'backoffMaxMs', ${ms("backoff_max")}`,
+};
+
+export function optionType(s: string): string {
+  return `${s}.push_option`;
+}
+
 /** The signatures of the form's overloads, for GRANT. */
 export function pushSignatures(s: string, form: Form): string[] {
-  const options = form.options.map(([, type]) => type).join(", ");
+  const options = typedOptions(s, form)
+    .map(([, type]) => type)
+    .join(", ");
   return Object.keys(payloadTypes).map(
     (type) => `${s}.push(${form.queueType(s)}, ${type}, ${options})`,
   );
 }
 
 export function pushFunctions(s: string, form: Form): string[] {
-  const options = form.options.map(([name, type]) => `${name} ${type} = NULL`).join(", ");
+  const options = typedOptions(s, form)
+    .map(([name, type]) => `${name} ${type} = NULL`)
+    .join(", ");
   const names = form.options.map(([name]) => name).join(", ");
   return Object.entries(payloadTypes).map(([type, bytes]) => {
     const body =
       type === "bytea"
         ? pushBody(s, form)
         : `BEGIN RETURN ${s}.push(queue, ${bytes}, ${names}); END`;
-    return `CREATE FUNCTION ${s}.push(queue ${form.queueType(s)}, payload ${type},
+    return `CREATE OR REPLACE FUNCTION ${s}.push(queue ${form.queueType(s)}, payload ${type},
   ${options}
 ) RETURNS uuid LANGUAGE plpgsql AS $$\n${body} $$;`;
   });
 }
 
+function typedOptions(s: string, { options, domainOptions = [] }: Form): Form["options"] {
+  return options.map(([name, type]) => [name, domainOptions.includes(name) ? optionType(s) : type]);
+}
+
 /** Checks the fixed limits up front, because a row that exceeds one could never be pushed. */
-function pushBody(s: string, { verb, checks, fields }: Form): string {
+function pushBody(s: string, { verbs, checks, fields }: Form): string {
   const { queueNameMaxBytes, valueMaxBytes, dedupIdMaxBytes, taskGroupMaxBytes } = limits;
   return `DECLARE problem text := CASE
     WHEN queue IS NULL OR length(queue) NOT BETWEEN 1 AND ${queueNameMaxBytes} OR queue ~ '[^!-~]'
@@ -92,13 +133,19 @@ function pushBody(s: string, { verb, checks, fields }: Form): string {
     ${checkLabel("dedup", dedupIdMaxBytes)}
     ${checkLabel("task_group", taskGroupMaxBytes)}${checks}
   END;
+  verb text := CASE ${verbs}
+    ELSE 'queue.push' END;
 BEGIN
   IF problem IS NOT NULL THEN RAISE invalid_parameter_value USING MESSAGE = problem; END IF;
-  RETURN ${s}.inbox_add(gen_random_uuid()::text, NULL, ${verb}, queue, json_strip_nulls(json_build_object(
+  RETURN ${s}.inbox_add(gen_random_uuid()::text, NULL, verb, queue, json_strip_nulls(json_build_object(
     'priority', priority::text, 'delayMs', ${ms("delay")},
     'atMs', ${ms("run_at")}, 'expiryMs', ${ms("expiry")},
     'dedup', dedup, 'group', task_group${fields}))::text, payload);
 END`;
+}
+
+function verbOfLong(name: string): string {
+  return `WHEN length(convert_to(${name}, 'UTF8')) > ${limits.shortKeyMaxBytes} THEN 'queue.push4'`;
 }
 
 function ms(name: string): string {

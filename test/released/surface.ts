@@ -17,7 +17,7 @@ import {
   optionNames,
 } from "../../src/cli/config/options.ts";
 import { open } from "../../src/index.ts";
-import { keyedPush } from "../../src/postgres/push-function.ts";
+import { namedPush } from "../../src/postgres/push-function.ts";
 import { Field, type FieldFacts, type Fields } from "../../src/protocol/verbs/field.ts";
 import { verbs } from "../../src/protocol/verbs/verbs.ts";
 import { commandTable } from "../../src/server/resp/command-table.ts";
@@ -53,7 +53,7 @@ export async function surface(): Promise<readonly string[]> {
     ...[...(await metricsTable()).matchAll(/`(truba_\w+)` \| (\w+)/g)].map(
       ([, name, type]) => `metric ${name} ${type}`,
     ),
-    ...keyedPush.options.map(
+    ...namedPush.options.map(
       ([name, type], index) => `sql push option ${index + 1} ${name} ${type}`,
     ),
   ];

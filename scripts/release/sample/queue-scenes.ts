@@ -209,6 +209,24 @@ export const queueScenes: Readonly<Record<string, Scene>> = {
       log.apply(log.operation("queue.pushmany", { queue, payloads, ...options }));
     log.pass(1_000);
   },
+  "names, overrides and long keys"(log) {
+    log.needLevel(4);
+    log.call("queue.alter", { queue, keepMs: hourMs, deadLetter: `{${queue}}.dead` });
+    const profile = { name: "mail", maxDeliveries: 3, backoffMs: 500, backoffMaxMs: 900 };
+    const key = "k".repeat(limits.taskKeyMaxBytes);
+    push(log, { ...profile, key, dedup: key });
+    log.call("queue.nack", { ...pop(log), delayMs: 0 });
+    log.call("queue.nack", pop(log));
+    log.call("queue.move", { queue, key, delayMs: 0 });
+    log.call("queue.nack", pop(log));
+    log.call("queue.revive", { queue, key });
+    log.call("queue.cancel", { queue, key });
+    log.call("queue.move", { queue, key });
+    const payloads = Array.from({ length: 1_100 }, () => large);
+    for (const name of ["a", "b", "c", "d", "e"])
+      log.apply(log.operation("queue.pushmany", { queue, payloads, ...profile, name }));
+    log.call("queue.purge", { queue });
+  },
   bundles(log) {
     log.needLevel(3);
     const payloads = Array.from({ length: 1_000 }, () => large);

@@ -248,7 +248,8 @@ export const runScenes: Readonly<Record<string, Scene>> = {
     });
     log.call("queue.extend", stopped("given up"));
     log.call("workflow.checktask", { ...address("given up"), cancel: true });
-    log.call("workflow.pushtask", { ...address("waiting"), payload: large });
+    const profile = { name: "mail", maxDeliveries: 3, backoffMs: 500, backoffMaxMs: 900 };
+    log.call("workflow.pushtask", { ...address("waiting"), payload: large, ...profile });
     for (const call of ["given up", "waiting", "lost"])
       log.call("workflow.checktask", { ...address(call), stop: true, graceMs: 500 });
     log.pass(1_000);

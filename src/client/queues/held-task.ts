@@ -8,6 +8,8 @@ import { isFinalStop } from "../unknown-outcome.ts";
 import type { Placed } from "../../base/placed-set.ts";
 import type { DeliveredTask, Int64, Lease } from "../../protocol/verbs/requests.ts";
 import type { Loss } from "../../protocol/channel.ts";
+import type { BackoffRange } from "../../base/time/backoff-range.ts";
+import { backoffOfPush } from "../../protocol/push-rules.ts";
 
 /** A settlement counts from its call, so the node's response can still change the fate. */
 type TaskFate =
@@ -58,6 +60,9 @@ export class HeldTask implements Placed {
   readonly payload: Uint8Array;
   readonly group: string | undefined;
   readonly key: string | undefined;
+  readonly name: string | undefined;
+  readonly maxDeliveries: number | undefined;
+  readonly backoff: BackoffRange | undefined;
   /** Set if a workflow run waits for the task. */
   readonly idempotencyKey: string | undefined;
   readonly traceparent: string | undefined;
@@ -93,6 +98,9 @@ export class HeldTask implements Placed {
     this.payload = delivered.payload;
     this.group = delivered.group;
     this.key = delivered.key;
+    this.name = delivered.name;
+    this.maxDeliveries = delivered.maxDeliveries;
+    this.backoff = backoffOfPush(delivered);
     this.idempotencyKey = delivered.idempotencyKey;
     this.traceparent = delivered.traceparent;
     this.#leaseEndsAtMs = delivered.leaseEndsAtMs;

@@ -1,8 +1,11 @@
 /** The options of queue methods, and their conversion to push requests. */
 import { TrubaError } from "../../base/errors.ts";
+import { present } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
+import type { Profile, PushFields } from "../../protocol/push-rules.ts";
 import type { TaskState } from "../../protocol/results/queue-results.ts";
 import type { Int64, RequestOf } from "../../protocol/verbs/requests.ts";
+import { type BackoffOptions, backoffGiven } from "../backoff.ts";
 import { type CallLimits, limitNames, writeNames, type WriteOptions } from "../caller.ts";
 import { type Duration, momentMs, optionalDelayMs, optionalMs } from "../duration.ts";
 import { type NamesOf, optionsOf, nameGiven } from "../options.ts";
@@ -13,6 +16,12 @@ export interface PushOptions extends WriteOptions, TaskOptions {}
 
 /** Options of a push in an atomic group. */
 export type TaskOptions = {
+  /** What kind of task this is, up to 128 bytes. Unlike a key, many tasks may share it. */
+  readonly name?: string;
+  /** Overrides the queue's `maxDeliveries` for this task; 0 = unlimited. */
+  readonly maxDeliveries?: number;
+  /** Overrides the worker's `backoff`, and also delays a `nack` that has no `delay`. */
+  readonly backoff?: BackoffOptions;
   /** A queue without priorities accepts only 0 (else PRIORITYOUTOFRANGE). Default 0. */
   readonly priority?: Int64;
   /** How long to wait before the task can be delivered. */
@@ -27,8 +36,8 @@ export type TaskOptions = {
   /** A second push with this id in the queue's window adds nothing and returns the first task. */
   readonly dedup?: string;
   /**
-   * Your name for the task, up to 128 bytes. It is unique in the queue until the task ends or dies.
-   * Not for `pushMany`.
+   * Your identifier for the task, up to 1 KiB. It is unique in the queue until the task ends or
+   * dies. Not for `pushMany`.
    */
   readonly key?: string;
   /**
@@ -46,6 +55,9 @@ export type TaskOptions = {
 };
 
 export const taskNames: NamesOf<TaskOptions> = {
+  name: true,
+  maxDeliveries: true,
+  backoff: true,
   priority: true,
   delay: true,
   expiry: true,
@@ -150,7 +162,7 @@ export interface PeekOptions<State = TaskState> extends CallLimits {
 
 /** Options of a `peek` that searches. */
 export interface SearchOptions extends PeekOptions<TaskState | "done" | "any"> {
-  /** Only tasks with this text in their payload, key, group, result or errors. Case-sensitive. */
+  /** Only tasks with this text in their name, payload, key, group, result or errors. Case matters. */
   readonly match?: string;
   /** Truncates payloads and results, so that they may no longer fit their schema. */
   readonly previewBytes?: number;
@@ -190,8 +202,6 @@ export function moveRequest(
   return pushFields({ ...taskRequest(queue, task), to: name }, changes);
 }
 
-type PushFields = Omit<RequestOf<"queue.push">, "queue" | "payload">;
-
 export function pushRequest(
   queue: string,
   payload: Uint8Array,
@@ -218,7 +228,14 @@ export function pushFields<Request extends object>(
   if (traceparent !== undefined) fields.traceparent = traceparent;
   if (key !== undefined) fields.key = key;
   if (ifExists !== undefined) fields.ifExists = ifExists;
-  return fields;
+  if ((options.name ?? options.maxDeliveries ?? options.backoff) === undefined) return fields;
+  return Object.assign(fields, profileFields(options));
+}
+
+/** A task's name and overrides as fields of a request. Throws TrubaError BADVALUE. */
+function profileFields({ name, maxDeliveries, backoff }: TaskOptions): Profile {
+  const { firstMs, maxMs } = backoffGiven(backoff);
+  return present({ name, maxDeliveries, backoffMs: firstMs, backoffMaxMs: maxMs });
 }
 
 /** Like `optionsOf`, with a hint for BullMQ's `add(name, data)`, whose data arrives as options. */
@@ -228,7 +245,6 @@ export function pushOptionsOf<Options extends object>(
   names: NamesOf<Options>,
   of: string,
 ): Partial<Options> {
-  const hint =
-    "; a task has no name, so if this object is its data, pass it first: push({ name, data })";
+  const hint = "; if this object is the task's data, pass it first: push(data, { name })";
   return optionsOf(given, names, of, "BADVALUE", typeof value === "string" ? hint : "");
 }

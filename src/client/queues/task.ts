@@ -18,7 +18,7 @@ import { traitsOf } from "../error-traits.ts";
 
 /** Options of `nack`. */
 export interface NackOptions {
-  /** How long to wait before redelivery. Default: no delay. */
+  /** How long to wait before redelivery. Default: the task's own `backoff`, or no delay. */
   readonly delay?: Duration;
   /** Why it failed, as text or an error. The task keeps it, with the error's stack. */
   readonly reason?: unknown;
@@ -137,6 +137,16 @@ export class Task<Out, ResultInput = unknown> implements AsyncDisposable {
 
   get group(): string | undefined {
     return this.#held.group;
+  }
+
+  /** The name that it was pushed with. */
+  get name(): string | undefined {
+    return this.#held.name;
+  }
+
+  /** The limit of deliveries that it was pushed with. Without one, the queue's applies. */
+  get maxDeliveries(): number | undefined {
+    return this.#held.maxDeliveries;
   }
 
   /** The key that it was pushed with. */

@@ -1,6 +1,7 @@
 /** Runs a handler for each task of a queue. */
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
+import { present } from "../../base/present.ts";
 import type { HandlerContext } from "../attempt.ts";
 import type { BackoffOptions } from "../backoff.ts";
 import { FatalError } from "../fatal-error.ts";
@@ -192,7 +193,7 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
     const isDone = held.unstored !== undefined && held.unstored.error === reason;
     // A handler that was interrupted by shutdown does not count as failed.
     if (isDone || this.isClosed) return this.#parts.keeper.giveBack(held);
-    const delay = this.backoff.delayMs(held.deliveries, reason);
+    const delay = this.backoff.delayMs(held.deliveries, reason, held.backoff);
     const { keeper } = this.#parts;
     const next = reason instanceof FatalError ? { dead: true } : { delay };
     return keeper.nack(held, nackFields({ held, keeper }, { ...next, reason }));
@@ -213,7 +214,8 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
   }
 
   #reportFailure(error: unknown, task: Task<unknown>): void {
-    this.report(error, task, { task: task.task, deliveries: task.deliveries });
+    const name = present({ taskName: task.name });
+    this.report(error, task, { task: task.task, ...name, deliveries: task.deliveries });
   }
 }
 

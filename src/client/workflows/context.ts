@@ -75,6 +75,12 @@ export interface ChildOptions<Result> {
 
 /** Options of `ctx.task`. */
 export interface TaskCallOptions<Result> {
+  /** The task's `name`, for its consumers and for lists. Default: none. */
+  readonly name?: string;
+  /** Overrides the queue's `maxDeliveries` for this task; 0 = unlimited. */
+  readonly maxDeliveries?: number;
+  /** Overrides the `backoff` of the queue's workers. */
+  readonly backoff?: BackoffOptions;
   /** The task's priority. Default 0. */
   readonly priority?: Int64;
   /** A group's tasks are delivered in order, one at a time. */

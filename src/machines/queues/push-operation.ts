@@ -1,8 +1,9 @@
 /** Encodes a push of one or several tasks. `push.ts` documents the layout. */
-import { TrubaError } from "../../base/errors.ts";
-import { featureLevels } from "../../base/feature-level.ts";
+import { createHash } from "node:crypto";
+import { levelOfFeatures } from "../../base/feature-level.ts";
 import { slotOfAscii } from "../../slots/slots.ts";
 import { canonicalInt64 } from "../../protocol/int64.ts";
+import { checkPush, featureOfKey, isLongKey } from "../../protocol/push-rules.ts";
 import { type RequestOf, checkBulkPush } from "../../protocol/verbs/requests.ts";
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
 import { writeInt64 } from "./rows/int64.ts";
@@ -16,6 +17,8 @@ import {
   pushMany,
   pushPriority,
 } from "./operations/push.ts";
+import { writeLabel } from "./rows/short-text.ts";
+import { encodeProfile } from "./rows/task-profile.ts";
 
 export function pushOperation(
   request: Omit<RequestOf<"queue.push">, "payload">,
@@ -23,13 +26,16 @@ export function pushOperation(
 ): Operation {
   const { queue, delayMs = 0, expiryMs = 0, dedup, group, traceparent } = request;
   const priority = canonicalInt64(request.priority ?? 0);
-  const atMs = checkedAt(request);
-  const { key, ifExists } = request;
+  const { key, ifExists, atMs = 0 } = request;
   if (Array.isArray(payload)) checkBulkPush(request);
-  if (ifExists !== undefined && key === undefined)
-    throw new TrubaError("BADVALUE", `ifExists is "${ifExists}", which requires a key`);
+  checkPush(request);
+  const profile = encodeProfile(request);
   const encode = (writer: OperationWriter): void => {
     writeLabel(writer, traceparent);
+    if (profile !== undefined) {
+      writer.u8(0);
+      writer.short(profile);
+    }
     writer.shortAscii(queue);
     writer.u8(
       (priority === 0 ? 0 : pushPriority) |
@@ -46,7 +52,7 @@ export function pushOperation(
     if (expiryMs !== 0) writer.f64(expiryMs);
     if (atMs !== 0) writer.f64(atMs);
     writeLabel(writer, group);
-    writeLabel(writer, dedup);
+    if (dedup !== undefined) writeDedup(writer, dedup);
     if (key !== undefined) writer.u8(ifExists === "replace" ? 1 : 0);
     writeLabel(writer, key);
     if (Array.isArray(payload)) writePayloads(writer, payload);
@@ -58,18 +64,18 @@ export function pushOperation(
     code,
     slot: slotOfAscii(queue),
     encode,
-    level: key === undefined ? undefined : featureLevels.taskKeys,
+    level: levelOfFeatures(
+      key !== undefined && featureOfKey(key),
+      isLongKey(dedup) && "longKeys",
+      profile !== undefined && "taskProfiles",
+    ),
   };
 }
 
-/** Returns the absolute due time of a push or move, or 0 if it has none. Throws BADVALUE. */
-export function checkedAt({ atMs, delayMs }: { atMs?: number; delayMs?: number }): number {
-  if (atMs === undefined || delayMs === undefined) return atMs ?? 0;
-  throw new TrubaError("BADVALUE", "specify either a delay or an absolute time (at), not both");
-}
-
-export function writeLabel(writer: OperationWriter, label: string | undefined): void {
-  if (label !== undefined) writer.shortText(label);
+/** The id becomes a row's key, which is short. No text equals a digest, since UTF-8 has no 0xff. */
+function writeDedup(writer: OperationWriter, id: string): void {
+  if (!isLongKey(id)) return writer.shortText(id);
+  writer.short(Buffer.concat([Buffer.of(0xff), createHash("sha256").update(id).digest()]));
 }
 
 function writePayloads(writer: OperationWriter, payloads: readonly Buffer[]): void {

@@ -5,6 +5,7 @@ import { type Feature, featureLevels } from "../../base/feature-level.ts";
 import { slotOfAscii } from "../../slots/slots.ts";
 import { canonicalInt64 } from "../../protocol/int64.ts";
 import { oneOfText } from "../../protocol/matched-texts.ts";
+import { checkedAt, featureOfKey, isLongKey } from "../../protocol/push-rules.ts";
 import { truncateReason } from "../../protocol/reason.ts";
 import {
   type QueuePolicies,
@@ -18,11 +19,19 @@ import { type Operation, type OperationWriter, operationCodes } from "../operati
 import { type Owner, writeOwner } from "../owner.ts";
 import { popNamed } from "./operations/pop.ts";
 import { writeInt64 } from "./rows/int64.ts";
-import { checkedAt, pushOperation, writeLabel } from "./push-operation.ts";
+import { writeLabel } from "./rows/short-text.ts";
+import { pushOperation } from "./push-operation.ts";
 import { pushAt, pushDelay, pushPriority } from "./operations/push.ts";
 import { encodeRules, hasDeathRules, policyNames, rulesOf } from "./rows/queue-rules.ts";
 import { checkDeadLetter, checkedRules } from "./queue-settings-check.ts";
-import { nackDead, nackReason, nackUncounted, nackStack, nackTraits } from "./operations/settle.ts";
+import {
+  nackAtOnce,
+  nackDead,
+  nackReason,
+  nackUncounted,
+  nackStack,
+  nackTraits,
+} from "./operations/settle.ts";
 
 export type QueueVerb = VerbOf<"queue">;
 
@@ -142,7 +151,7 @@ export function reviveOperation(
     if (hasTail) writer.f64(after);
     writeLabel(writer, key);
   });
-  return needingIf(hasTail, "reviveCursor", operation);
+  return needingIf(hasTail, isLongKey(key) ? "longKeys" : "reviveCursor", operation);
 }
 
 /** `next` is the cursor of the search that found the tasks, unless it has ended. */
@@ -228,7 +237,12 @@ function cancelOperation(request: RequestOf<"queue.cancel">): Operation {
   const operation = named(request.queue, operationCodes.queueCancel, (writer) =>
     writeTarget(writer, target),
   );
-  return needingIf(typeof target === "string", "taskKeys", operation);
+  return needingKey(target, operation);
+}
+
+function needingKey(target: number | string, operation: Operation): Operation {
+  if (typeof target === "number") return operation;
+  return { ...operation, level: featureLevels[featureOfKey(target)] };
 }
 
 function writeTarget(writer: OperationWriter, target: number | string): void {
@@ -258,7 +272,7 @@ function moveOperation(request: RequestOf<"queue.move">): Operation {
     writeInt64(writer, priority);
     writer.f64(timeMs);
   });
-  return needingIf(typeof target === "string", "taskKeys", operation);
+  return needingKey(target, operation);
 }
 
 function ackOperation(request: RequestOf<"queue.ack">): Operation {
@@ -290,7 +304,8 @@ function nackOperation(request: RequestOf<"queue.nack">): Operation {
         (dead === true ? nackDead : 0) |
         (reason === undefined ? 0 : nackReason) |
         (stack === "" ? 0 : nackStack) |
-        (traits === undefined ? 0 : nackTraits),
+        (traits === undefined ? 0 : nackTraits) |
+        (request.delayMs === 0 ? nackAtOnce : 0),
     );
     writer.f64(delayMs);
     if (reason !== undefined) writeDetail(writer, reason);

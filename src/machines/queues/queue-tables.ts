@@ -91,6 +91,8 @@ export class QueueTables {
   readonly #totals = [0, 0, 0, 0];
   #latest: QueueState | undefined;
   #loading = false;
+  /** The number of task rows with a profile. Without any, a delivery saves the lookup. */
+  #profilesCount = 0;
 
   constructor(state: State, moment: Moment, context: MachineContext) {
     this.leases = new SortedRows(2, state.heap);
@@ -211,6 +213,12 @@ export class QueueTables {
   /** The table of a dead task or of a copy. */
   rowsOfDead(number: number): TaskRows {
     return this.tasks.find(number) === 0 ? this.deaths.copies : this.tasks;
+  }
+
+  /** Returns the profile of a task that has a row, unless it is a dead letter. */
+  overridesOf(number: number): Buffer | undefined {
+    const task = this.#profilesCount === 0 ? 0 : this.tasks.find(number);
+    return task === 0 ? undefined : this.tasks.overridesOf(task);
   }
 
   /** How many more tasks the queue may deliver now, given its settings and the pressure. */
@@ -370,6 +378,7 @@ export class QueueTables {
       this.#leave(queue, state, before, number);
       if (state === dead) this.deaths.indexRow(this.tasks, before, "delete");
       if (!this.tasks.isPlain(before)) {
+        if (this.tasks.hasProfile(before)) this.#profilesCount--;
         this.#regroup(queue, before, state, absent);
         this.#indexDeadLetter(before, "delete");
         this.keys.index(before, state, "delete");
@@ -384,6 +393,7 @@ export class QueueTables {
       this.#enter(queue, state, after, number);
       if (state === dead) this.deaths.indexRow(this.tasks, after, "add");
       if (isPlain) return;
+      if (this.tasks.hasProfile(after)) this.#profilesCount++;
       this.#regroup(queue, after, absent, state);
       this.#indexDeadLetter(after, "add");
       this.keys.index(after, state, "add");

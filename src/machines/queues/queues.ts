@@ -37,6 +37,8 @@ import { failDamagedTask, settleTasks } from "./operations/settle.ts";
 import { dropTasksOfDeletedQueues, purgeDone, purgeTasks } from "./operations/sweep.ts";
 import { expireTasks, nextExpiry } from "./operations/task-expiry.ts";
 import { statusView } from "./task-view.ts";
+import { maxDeliveriesOf } from "./operations/attempts.ts";
+import { type Nack, withBackoff } from "./operations/task-backoff.ts";
 
 /** What the rows and index entries of a delayed task need beyond a bundled one. */
 const failedTaskBytes = 140;
@@ -107,14 +109,16 @@ export class QueueMachine implements TimedMachine, Holder {
     return failures.memoryBytes + failedTaskBytes * failures.count;
   }
 
-  /** How much of the task's payload would leave the memory, and how many events its queue keeps. */
+  /** How much of the task's data would leave the memory, and how many events its queue keeps. */
   effectOfAck(number: number): { freedBytes: number; keptCount: number } {
     const { tasks, events } = this.#tables;
     const task = tasks.find(number);
     if (task === 0) return { freedBytes: 0, keptCount: 0 };
     const queue = this.#tables.queueOf(task);
     const payload = tasks.payload(task);
-    const freedBytes = queue.rules.keepValues || isReference(payload) ? 0 : payload.length;
+    const bytes =
+      (isReference(payload) ? 0 : payload.length) + (tasks.profileOf(task)?.length ?? 0);
+    const freedBytes = queue.rules.keepValues ? 0 : bytes;
     return { freedBytes, keptCount: events.countOf(queue.number) };
   }
 
@@ -127,8 +131,14 @@ export class QueueMachine implements TimedMachine, Holder {
     return this.#tables.totals;
   }
 
-  deliversOnce(queue: string): boolean {
-    return this.#tables.named(queue)?.rules.maxDeliveries === 1;
+  deliversOnce(queue: string, task: number): boolean {
+    const found = this.#tables.named(queue);
+    return found !== undefined && maxDeliveriesOf(this.#tables, found, task) === 1;
+  }
+
+  /** Whether the task would be delayed by the nack, or by its own back-off. */
+  isDelayedBy(nack: Nack, task: number): boolean {
+    return withBackoff(this.#tables, this.#moment, task, nack).delayMs > 0;
   }
 
   leasedCount(queue: string): number {

@@ -11,7 +11,8 @@ import { RowIndex } from "../../state/row-index.ts";
 import { keyHash } from "../../state/row.ts";
 import { dead, leased } from "./rows/delivery-row.ts";
 import { KeyIndex } from "./rows/key-index.ts";
-import { type TaskRows, textAt } from "./rows/task-row.ts";
+import { textAt, textEnd, textStart } from "./rows/short-text.ts";
+import type { TaskRows } from "./rows/task-row.ts";
 
 export class TaskKeys {
   readonly #tasks: TaskRows;
@@ -89,14 +90,16 @@ export class TaskKeys {
   #hasKey(task: number, key: Buffer): boolean {
     const buffer = this.#tasks.table.slab.buffer(task);
     const at = this.#tasks.keyAt(task);
-    if (buffer[at] !== key.length) return false;
-    for (let i = 0; i < key.length; i++) if (buffer[at + 1 + i] !== key[i]) return false;
+    const start = textStart(buffer, at);
+    if (textEnd(buffer, at) - start !== key.length) return false;
+    for (let i = 0; i < key.length; i++) if (buffer[start + i] !== key[i]) return false;
     return true;
   }
 
   #hashOfRow(task: number, at: number): number {
     const buffer = this.#tasks.table.slab.buffer(task);
-    return this.#hash(this.#tasks.queueOf(task), buffer, at + 1, buffer[at] as number);
+    const start = textStart(buffer, at);
+    return this.#hash(this.#tasks.queueOf(task), buffer, start, textEnd(buffer, at) - start);
   }
 
   #hash(queue: number, source: Buffer, start: number, bytes: number): number {

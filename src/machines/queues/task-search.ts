@@ -10,6 +10,7 @@ import type { SortedNumbers } from "../number-set.ts";
 import { taskStates } from "./rows/delivery-row.ts";
 import type { QueueTables } from "./queue-tables.ts";
 import type { QueueState } from "./queue.ts";
+import { nameIn } from "./rows/task-profile.ts";
 
 type Search = RequestOf<"queue.peek">;
 
@@ -56,7 +57,7 @@ export function searchTasks(
   }
 }
 
-/** Looks for a text in the payload, key, group, result and failures of tasks. */
+/** Looks for a text in the name, payload, key, group, result and failures of tasks. */
 class TaskFilter {
   /** The work so far. */
   cost = 0;
@@ -79,10 +80,12 @@ class TaskFilter {
     if (this.unread.length > 0) this.unread = [];
     const live = tasks.find(number);
     const bundled = live === 0 ? this.#queue.bundledTask(number) : undefined;
-    if (bundled !== undefined) return this.#has(bundled.payload);
+    if (bundled !== undefined)
+      return this.#has(nameIn(bundled.profile)) || this.#has(bundled.payload);
     const rows = live === 0 ? done.rows : tasks;
     const task = live || rows.find(number);
     return (
+      this.#has(rows.nameOf(task)) ||
       this.#has(rows.payload(task)) ||
       this.#has(rows.keyOf(task)) ||
       rows.groupOf(task)?.includes(this.#text) === true ||

@@ -11,6 +11,7 @@ import type { StoredEvent } from "./rows/event-rows.ts";
 import type { TaskNotes } from "./rows/note-rows.ts";
 import type { QueueTables } from "./queue-tables.ts";
 import type { QueueState } from "./queue.ts";
+import { profileOf } from "./rows/task-profile.ts";
 
 /** Returns `undefined` unless the task is in the queue, is its dead letter, or is done and kept. */
 export function taskView(
@@ -37,7 +38,7 @@ export function taskView(
     dueAtMs: state === delayed || state === leased ? deliveries.dueAt(delivery) : 0,
     expiresAtMs: tasks.expiresAtMs(task),
     ...payloadFields(tables, number, tasks.payload(task), previewBytes),
-    ...tasks.labelsOf(task),
+    ...tasks.labelsOf(task, origin && tasks.profileOf(task)),
     ...noteFields(tables.notes.of(number), previewBytes),
     ...(state === dead && deathFields(tables, queue, number, origin ? 0 : delivery)),
     ...(deliveries.isBlocked(delivery) && {
@@ -121,7 +122,7 @@ export function eventView(
 
 function bundledView(
   tables: QueueTables,
-  { number, priority, pushedAtMs, expiresAtMs, traceparent, payload }: BundledTask,
+  { number, priority, pushedAtMs, expiresAtMs, traceparent, profile, payload }: BundledTask,
   previewBytes: number | undefined,
 ): PeekedTask {
   return {
@@ -134,6 +135,7 @@ function bundledView(
     expiresAtMs,
     ...payloadFields(tables, number, payload, previewBytes),
     ...present({ traceparent }),
+    ...(profile && profileOf(profile)),
   };
 }
 

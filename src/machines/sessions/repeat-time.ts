@@ -2,6 +2,7 @@
  * Computes the due time of a stored session as an absolute log time, from the batch's time and
  * seed. Replaying the log therefore produces the same times on any node, at any later time.
  */
+import { jitterOf } from "../jitter.ts";
 import type { Moment } from "../machine.ts";
 import type { Kind } from "./kind-rows.ts";
 
@@ -17,20 +18,8 @@ export function dueAfter(moment: Moment, afterMs: number): number {
 /** Returns the kind's delay plus deterministic jitter for the given session. */
 export function kindDelayMs(kind: Kind, moment: Moment, session: number): number {
   if (kind.spreadMs === 0) return kind.delayMs;
-  const part = mixed(moment.seed, moment.number, session) / 0x1_0000_0000;
+  const part = jitterOf(moment, session);
   return kind.delayMs + Math.floor(part * (kind.spreadMs + 1));
-}
-
-/** A seeded 32-bit hash (MurmurHash3 finalizer) that differs for each session of an operation. */
-function mixed(seed: number, number: number, session: number): number {
-  let hash = seed | 0;
-  for (const value of [number, Math.floor(number / 0x1_0000_0000), session]) {
-    hash ^= value | 0;
-    hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);
-    hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35);
-    hash ^= hash >>> 16;
-  }
-  return hash >>> 0;
 }
 
 /** A special delay for a store: use the kind's default delay. */

@@ -209,9 +209,11 @@ function startingSignalOperation(request: RequestOf<"workflow.signal">, input: s
 /** The layout is in `queues/operations/run-tasks.ts`. */
 function pushTaskOperation(request: RequestOf<"workflow.pushtask">): Operation {
   const { queue, payload, priority, delayMs, atMs, expiryMs, group, traceparent = "" } = request;
+  const { name, maxDeliveries, backoffMs, backoffMaxMs } = request;
+  const profile = present({ name, maxDeliveries, backoffMs, backoffMaxMs });
   const address = addressIn(request);
   const push = pushOperation(
-    { queue, ...present({ priority, delayMs, atMs, expiryMs, group }) },
+    { queue, ...present({ priority, delayMs, atMs, expiryMs, group }), ...profile },
     asBuffer(payload),
   );
   const encode = (writer: OperationWriter): void => {
@@ -219,7 +221,7 @@ function pushTaskOperation(request: RequestOf<"workflow.pushtask">): Operation {
     writer.bytesOf(address.bytes);
     push.encode(writer);
   };
-  return { code: operationCodes.queuePushForRun, slot: push.slot, encode };
+  return { ...push, code: operationCodes.queuePushForRun, encode };
 }
 
 function checkTaskOperation(request: RequestOf<"workflow.checktask">): Operation {

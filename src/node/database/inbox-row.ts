@@ -6,6 +6,8 @@
  *     queue.push       QUEUE           the task's payload
  *     queue.pushkey    QUEUE           the same, for a task with a key
  *     queue.pushmany   QUEUE           for each task: u32 bytes (little-endian), then the bytes
+ *     queue.push4      QUEUE           as queue.push, with any option of feature level 4
+ *     queue.pushmany4  QUEUE           as queue.pushmany, likewise
  *     session.new      session KIND    the first record, if any
  *     workflow.start   workflow NAME   the input as JSON, if any
  *     workflow.timed   workflow NAME   the same, for a run with a delay, timeout or group
@@ -16,20 +18,29 @@
 import { asBuffer } from "../../base/bytes.ts";
 import { TrubaError, errorText } from "../../base/errors.ts";
 import { featureLevels } from "../../base/feature-level.ts";
+import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
 import type { InboxPush } from "../../log/database/inbox.ts";
 import type { Operation } from "../../machines/operation.ts";
 import { detached } from "../../machines/owner.ts";
 import { isTimed } from "../../machines/workflows/workflow-bodies.ts";
+import { type PushFields, hasProfile, isLongKey } from "../../protocol/push-rules.ts";
+import { checked } from "../../protocol/verbs/request-check.ts";
 import type { AnyRequest } from "../../protocol/verbs/requests.ts";
 import { operationOf } from "../requests/request-operation.ts";
 
 const keyedVerb = "queue.pushkey";
 const timedVerb = "workflow.timed";
+const level4Verbs = { "queue.push": "queue.push4", "queue.pushmany": "queue.pushmany4" } as const;
+const level4Options = {
+  name: `a task's name, maxDeliveries or backoff, or a key or dedup id of more than ${limits.shortKeyMaxBytes} bytes,`,
+  level: featureLevels.taskProfiles,
+};
 /** The options that need a newer verb. */
-const newerOptions = new Map([
+const newerOptions = new Map<string, { name: string; level: number }>([
   [keyedVerb, { name: "key", level: featureLevels.taskKeys }],
   [timedVerb, { name: "a run's delay, timeout or group", level: featureLevels.timedRuns }],
+  ...Object.values(level4Verbs).map((verb) => [verb, level4Options] as const),
 ]);
 const lengthBytes = 4;
 /** Retries are grouped by target, so prefixes keep kinds and workflows distinct from queues. */
@@ -51,11 +62,13 @@ export function inboxPushOf(asked: AnyRequest, id: string): InboxPush {
   if (asked.verb === "queue.push") {
     const { queue, payload, ...options } = asked.request;
     const push = row(queue, options, payload);
+    if (needsLevel4(options)) return { ...push, verb: level4Verbs[asked.verb] };
     return options.key === undefined ? push : { ...push, verb: keyedVerb };
   }
   if (asked.verb === "queue.pushmany") {
     const { queue, payloads, ...options } = asked.request;
-    return row(queue, options, joined(payloads));
+    const push = row(queue, options, joined(payloads));
+    return needsLevel4(options) ? { ...push, verb: level4Verbs[asked.verb] } : push;
   }
   if (asked.verb === "workflow.start") {
     const { workflow, input, ...options } = asked.request;
@@ -118,13 +131,22 @@ function requestOf({ verb, target, options, payload }: InboxPush): AnyRequest {
       request: { ...given, workflow, ...(payload && { input: payload.toString() }) },
     };
   }
-  if (verb !== "queue.push" && verb !== keyedVerb && verb !== "queue.pushmany")
-    throw unknownVerb(verb);
+  const plain = verb.startsWith("queue.pushmany") ? "queue.pushmany" : "queue.push";
+  const newest = level4Verbs[plain];
+  if (verb !== plain && verb !== keyedVerb && verb !== newest) throw unknownVerb(verb);
   if (payload === undefined) throw new Error("it has no payload");
-  if ("key" in given && verb !== keyedVerb) throw new Error(`a key needs the verb ${keyedVerb}`);
-  if (verb !== "queue.pushmany")
-    return { verb: "queue.push", request: { ...given, queue: target, payload } };
-  return { verb, request: { ...given, queue: target, payloads: split(payload) } };
+  if ("key" in given && verb === plain) throw new Error(`a key needs the verb ${keyedVerb}`);
+  const asked = checked<Extract<AnyRequest, { verb: typeof plain }>>(
+    plain === "queue.push"
+      ? { verb: plain, request: { ...given, queue: target, payload } }
+      : { verb: plain, request: { ...given, queue: target, payloads: split(payload) } },
+  );
+  if (verb === newest || !needsLevel4(asked.request)) return asked;
+  throw new Error(`${level4Options.name} needs the verb ${newest}`);
+}
+
+function needsLevel4(options: PushFields): boolean {
+  return hasProfile(options) || isLongKey(options.key) || isLongKey(options.dedup);
 }
 
 function joined(payloads: readonly Uint8Array[]): Buffer {
@@ -150,6 +172,6 @@ function split(all: Buffer): Buffer[] {
 }
 
 function unknownVerb(verb: string): TrubaError {
-  const text = `verb is ${shown(verb)}; the inbox accepts queue.push, queue.pushkey, queue.pushmany, session.new, workflow.start and workflow.timed`;
+  const text = `verb is ${shown(verb)}; the inbox accepts queue.push, queue.pushkey, queue.pushmany, queue.push4, queue.pushmany4, session.new, workflow.start and workflow.timed`;
   return new TrubaError("NOTSUPPORTED", text);
 }

@@ -39,7 +39,7 @@ import { verbs } from "../../protocol/verbs/verbs.ts";
 import { cacheMiss } from "../../values/answer-values.ts";
 import { AllPartitionsSink } from "./all-partitions-sink.ts";
 import { callDocument } from "./request-document.ts";
-import { kindOf, operationOf, responseOf } from "./request-operation.ts";
+import { asReleased, kindOf, operationOf, responseOf } from "./request-operation.ts";
 import { isMiss, queryRequest, readRequest, slotOfRequest } from "./request-read.ts";
 import { lacksTag, requestIdOf, tagOfId, tagOfRequest } from "./request-tags.ts";
 import { type OwnerListener, Owners } from "./owners.ts";
@@ -372,7 +372,7 @@ export class Requests {
     const asked = { verb, request } as AnyRequest;
     // Generate a tag only if it is needed, which is rare.
     const tag = lacksTag(asked) ? (context?.tag ?? this.newTag(context ?? {})) : "";
-    const operation = operationOf(asked, { owner, tag });
+    const operation = operationOf(asReleased(asked, this), { owner, tag });
     if (holdsWork(verb, request)) this.owners.mayHold(owner, this.routeOf(operation.slot).id);
     return operation;
   }

@@ -123,6 +123,14 @@ interface TaskFields {
   readonly traceparent?: string;
   /** The key that it was pushed with. */
   readonly key?: string;
+  /** The name that it was pushed with. */
+  readonly name?: string;
+  /** Its own limit of deliveries, which overrides the queue's; 0 = unlimited. */
+  readonly maxDeliveries?: number;
+  /** The first delay of its own back-off, in ms. */
+  readonly backoffMs?: number;
+  /** The longest delay of its own back-off, in ms. */
+  readonly backoffMaxMs?: number;
   /** Its latest failed deliveries. */
   readonly failures?: readonly TaskFailure[];
   /** When its last delivery began, in ms since 1970. Only with `keepValues`. */
@@ -198,6 +206,8 @@ export interface QueueEventFields extends EndFields, PreviewFields {
   readonly deliveries: number;
   /** When the event occurred, in ms since 1970. */
   readonly atMs: number;
+  /** The task's name. */
+  readonly name?: string;
   /** The task's key. */
   readonly key?: string;
   /** When the task's last delivery began, in ms since 1970. Only with `keepValues`. */

@@ -26,7 +26,7 @@ export const task = count("task number", { min: 1, example: 41 });
 export const payload = bytes("the task's data", { sizeCode: "PAYLOADTOOLARGE" });
 export const priority = int64("priority of the task", { example: 5 });
 export const listedStates = ["waiting", "delayed", "leased", "dead", "done"] as const;
-export const key = text("the caller's name for the task", {
+export const key = text("the caller's identifier for the task", {
   format: unicodeUpTo(limits.taskKeyMaxBytes),
 });
 export const delayMs = duration("delay before the task can be delivered", {
@@ -219,10 +219,40 @@ export const stats = {
   onDead: onDead.optional(),
 };
 
+const backoffMs = duration("delay after the first failure; it doubles with each further one", {
+  max: limits.delayMaxMs,
+});
+const profile = {
+  name: text("what kind of task this is; many tasks may have the same name", {
+    format: unicodeUpTo(limits.taskNameMaxBytes),
+  }).optional(),
+  maxDeliveries: count(
+    "the task's own limit of deliveries, instead of the queue's; 0 = unlimited",
+    {
+      max: limits.deliveriesMaxCount,
+    },
+  ).optional(),
+  backoffMs: backoffMs.optional(),
+  backoffMaxMs: backoffMs.with({ help: "longest delay after a failure" }).optional(),
+};
+
+/** The options that give a task its name and its overrides. */
+export const taskProfile = {
+  name: profile.name.featureOption("taskProfiles", "NAME"),
+  maxDeliveries: profile.maxDeliveries.featureOption("taskProfiles", "MAXDELIVERIES"),
+  backoffMs: backoffMs.featureOption("taskProfiles", "BACKOFF"),
+  backoffMaxMs: backoffMs.featureOption(
+    "taskProfiles",
+    "BACKOFFMAX",
+    "longest delay after a failure (default: 5m, or 16 times a longer BACKOFF)",
+  ),
+};
+
 const labels = {
   group: taskGroup.optional(),
   traceparent: traceparent.optional(),
   key: key.optional(),
+  ...profile,
 };
 const startedAtMs = moment("when the last delivery began; only with keepValues").optional();
 const endedAtMs = moment("when the task ended").optional();
@@ -339,6 +369,7 @@ export const queueEvent = object({
   ...endDetails,
   progress: progress.optional(),
   key: labels.key,
+  name: labels.name,
   payload: payload.with({ help: "the data of a done task; only with keepValues" }).optional(),
   startedAtMs,
   ...wholeSizes,

@@ -35,6 +35,7 @@ import {
   stats,
   task,
   taskGroup,
+  taskProfile,
   taskStatus,
   traceparent,
   key,
@@ -66,7 +67,7 @@ const target = {
 const match = text("", { format: unicodeUpTo(limits.taskMatchMaxBytes) }).featureOption(
   "taskSearch",
   "MATCH",
-  "only tasks with this text in their payload, key, group, result or errors; case-sensitive",
+  "only tasks with this text in their name, payload, key, group, result or errors; case-sensitive",
 );
 const previewBytes = count(
   "return only this many bytes of each payload and result, and only a task's last reason",
@@ -83,6 +84,7 @@ export const pushOptions = {
   atMs: atMs.option("AT"),
   group: taskGroup.option("GROUP"),
   traceparent: traceparent.option("TRACEPARENT"),
+  ...taskProfile,
 };
 export const pushErrors = [
   "NOQUEUE",
@@ -140,7 +142,7 @@ export const queueVerbs = defineVerbs(common, {
       key: key.featureOption(
         "taskKeys",
         "KEY",
-        "your name for the task; unique in the queue until the task ends or dies",
+        "your identifier for the task; unique in the queue until the task ends or dies",
       ),
       ifExists: choice(
         ["keep", "replace"],
@@ -198,7 +200,10 @@ export const queueVerbs = defineVerbs(common, {
     request: {
       queue,
       leases,
-      delayMs: delayMs.option("DELAY"),
+      delayMs: delayMs.option(
+        "DELAY",
+        "delay before the task can be delivered (default: its own back-off, or none)",
+      ),
       uncounted: flag("do not count this delivery as an attempt").option("UNCOUNTED"),
       reason: reason.option(
         "REASON",

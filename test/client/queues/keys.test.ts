@@ -136,7 +136,10 @@ for (const way of ways)
     test("wrong keys and options are refused by name", async () => {
       const jobs = await here.queue(definition);
       const calls = [
-        [() => jobs.push("a", { key: "k".repeat(129) }), /key is 129 bytes; it must be 1 to 128/],
+        [
+          () => jobs.push("a", { key: "k".repeat(1_025) }),
+          /key is 1025 bytes; it must be 1 to 1024/,
+        ],
         [() => jobs.push("a", { key: "\ud800" }), /valid Unicode/],
         [() => jobs.push("a", { ifExists: "replace" }), /requires a key/],
         [() => jobs.pushMany(["a"], { key }), /a key names one task/],

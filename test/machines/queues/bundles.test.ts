@@ -65,6 +65,7 @@ suite("bundles of waiting tasks", () => {
     ["an expiry", { expiryMs: 60_000 }, 42],
     ["a traceparent", { traceparent }, 60],
     ["an expiry and a traceparent", { expiryMs: 60_000, traceparent }, 72],
+    ["a name and overrides", { name: "send-mail", maxDeliveries: 3, backoffMs: 500 }, 32],
   ] as const) {
     test(`a task with ${name} needs under ${maxBytes} bytes in a long queue`, () => {
       const world = worldOf(new Slab());
@@ -78,6 +79,7 @@ suite("bundles of waiting tasks", () => {
       assert.ok(bytes < maxBytes, `${bytes} bytes`);
     });
 
+    if ("name" in options) continue;
     for (const [when, level, bundleMaxTasks] of [
       ["at feature level 3", 3, 4],
       ["among many without", maxLevel, 9],
@@ -268,7 +270,10 @@ function drawStep(draws: Draws, { replica }: QueueWorld, leases: Lease[]): Step 
       return draws.oneIn(2) ? ask("queue.ack", held) : ask("queue.nack", { ...held, ...manner });
     }
     const hex = (count: number) => draws.bytes(count).toString("hex");
+    const hasProfile = replica.stack.level.current === maxLevel && draws.oneIn(2);
     const parts = {
+      ...(hasProfile &&
+        draws.pick([{ name: "n1" }, { name: "é22", backoffMs: 9 }, { maxDeliveries: 1 }])),
       ...(draws.oneIn(2) && { expiryMs: 1 + draws.below(600) }),
       ...(draws.oneIn(3) && { traceparent: `00-${hex(16)}-${hex(8)}-${hex(1)}` }),
     };

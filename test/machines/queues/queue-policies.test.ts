@@ -92,8 +92,8 @@ const malformed: Partial<Record<QueueVerb, readonly Refusal[]>> = {
     [{ delayMs: -1 }, /delayMs is -1/],
     [{ delayMs: limits.delayMaxMs + 1 }, /delayMs .* 0 to 315576000000:/],
     [{ expiryMs: 0 }, /expiryMs is 0/],
-    [{ dedup: "" }, /dedup is 0 bytes; it must be 1 to 128/],
-    [{ dedup: "é".repeat(65) }, /dedup is 130 bytes/],
+    [{ dedup: "" }, /dedup is 0 bytes; it must be 1 to 1024/],
+    [{ dedup: "é".repeat(513) }, /dedup is 1026 bytes/],
   ],
   "queue.pop": [
     [{ count: 0 }, /count is 0; .*1 to 1024/],

@@ -277,10 +277,13 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
       ["'q', 'x', expiry => '0s'", /expiry is 00:00:00; it must be from 1 ms/],
       ["'q', 'x', run_at => 'infinity'", /run_at is infinity; it must be in the years/],
       ["'q', 'x', delay => '1s', run_at => now()", /use one of them/],
-      ["'q', 'x', key => repeat('é', 65)", /key is 'é+'; it must be 1 to 128 bytes/],
+      ["'q', 'x', key => repeat('é', 513)", /key is 'é+'; it must be 1 to 1024 bytes/],
+      ["'q', 'x', name => ''", /name is ''; it must be 1 to 128 bytes/],
+      ["'q', 'x', max_deliveries => -1", /max_deliveries is -1; it must be from 0/],
+      ["'q', 'x', backoff => '2 s', backoff_max => '1 s'", /above backoff_max/],
       ["'q', 'x', key => 'k', if_exists => 'skip'", /if_exists is 'skip'; it must be keep or/],
       ["'q', 'x', if_exists => 'keep'", /if_exists is given, but key is NULL/],
-      ["'q', 'x', dedup => ''", /dedup is ''; it must be 1 to 128 bytes/],
+      ["'q', 'x', dedup => ''", /dedup is ''; it must be 1 to 1024 bytes/],
       ["'q', 'x', task_group => repeat('é', 65)", /task_group is 'é+'; it must be 1 to 128/],
     ] as const) {
       const call = sql(server.url, `SELECT ${it.log.schema}.push(${given})`);

@@ -155,6 +155,9 @@ export function atomicAsk(name: string, record: AtomicAsk["record"], random: Ran
 }
 
 const taskNames: NamesOf<UnfinishedTaskOptions<unknown>> = {
+  name: true,
+  maxDeliveries: true,
+  backoff: true,
   priority: true,
   group: true,
   delay: true,

@@ -23,6 +23,7 @@ import { recordedError } from "./recorded-error.ts";
 import type { RunKeys } from "./run-keys.ts";
 import { acceptedOutput, changeBySchema, type Schema } from "./schema-change.ts";
 import { checkValueSize, spaceBeside } from "../value-size.ts";
+import { hasProfile } from "../../../protocol/push-rules.ts";
 
 type Done = Extract<CallEvent, { event: "done" }>;
 
@@ -37,6 +38,8 @@ type TaskOutcome =
 
 /** The error for a call that the feature level does not allow. */
 export function unsupportedTask(caller: Caller, call: Call<TaskAsk>): TrubaError | undefined {
+  if (hasProfile(call.push) && !caller.supports("taskProfiles"))
+    return notSupported("taskProfiles", `name, maxDeliveries or backoff of ${callText(call)}`);
   if (caller.supports("taskStops")) return undefined;
   if (call.undoesUnfinished)
     return notSupported("taskStops", `undoUnfinished of ${callText(call)}`);

@@ -6,10 +6,11 @@ import { supports } from "../../../base/feature-level.ts";
 import { limits } from "../../../base/limits.ts";
 import type { QueueTables } from "../queue-tables.ts";
 import type { QueueState } from "../queue.ts";
+import { limitIn } from "../rows/task-profile.ts";
 
 /** 0 = unlimited. */
-export function maxDeliveriesOf(_tables: QueueTables, queue: QueueState, _number: number): number {
-  return queue.rules.maxDeliveries;
+export function maxDeliveriesOf(tables: QueueTables, queue: QueueState, number: number): number {
+  return limitIn(tables.overridesOf(number)) ?? queue.rules.maxDeliveries;
 }
 
 /** How many losses in a row a waiting task would survive. */

@@ -108,7 +108,7 @@ function eligibleTask(tables: QueueTables, number: number): BundledTask | undefi
   const expiresAtMs = tasks.expiresAtMs(task);
   const fits =
     (tasks.isPlain(task) && expiresAtMs === 0) ||
-    (tasks.isPlainOrTraced(task) && supports(tables.context.level(), "wideBundles"));
+    (tasks.fitsWideBundle(task) && supports(tables.context.level(), "wideBundles"));
   if (!fits) return undefined;
   if (deliveries.find(number) !== 0 || notes.bytesOf(number) > 0 || replies.has(number))
     return undefined;
@@ -116,12 +116,14 @@ function eligibleTask(tables: QueueTables, number: number): BundledTask | undefi
   if (!isReference(payload)) return undefined;
   const traceparent = tasks.traceparentOf(task);
   if (traceparent !== undefined && !isTraceparent(traceparent)) return undefined;
+  const profile = tasks.profileOf(task);
   return {
     number,
     priority: tasks.priorityOf(task),
     pushedAtMs: tasks.pushedAtMs(task),
     expiresAtMs,
     traceparent,
+    profile: profile && Buffer.from(profile),
     payload,
   };
 }
@@ -138,6 +140,7 @@ function putRow(tables: QueueTables, queue: number, task: BundledTask): void {
     traceparent:
       task.traceparent === undefined ? undefined : Buffer.from(task.traceparent, "latin1"),
     key: undefined,
+    profile: task.profile,
   };
   tables.tasks.put(row, task.payload);
 }

@@ -192,8 +192,8 @@ function deadLetterTask(
     return;
   }
   if (queue.rules.onDead) keepCopy(tables, moment, task, deliveries);
-  // Without an origin, its key would have to be free in the dead-letter queue.
-  const isMarked = queue.rules.marksDead || row.key !== undefined;
+  // Without an origin, its key would have to be free there, and its overrides would apply.
+  const isMarked = queue.rules.marksDead || row.key !== undefined || row.profile !== undefined;
   const payload = ownedValue(tables.tasks.payload(task));
   tables.removeTask(number, task);
   tables.tasks.put(

@@ -1,4 +1,5 @@
 /** The rules of task keys that several operations share (Q30 to Q33). */
+import { limits } from "../../../base/limits.ts";
 import { storedRefusal } from "../../error-wording.ts";
 import type { Moment } from "../../machine.ts";
 import type { ErrorOutcome } from "../../outcome.ts";
@@ -32,7 +33,7 @@ export function takenKeyError(
 ): ErrorOutcome | undefined {
   if (key === undefined) return undefined;
   const task = queuedTask(tables, moment, queue, key) || tables.keys.leased(queue.number, key);
-  return task === 0 ? undefined : storedRefusal("keyTaken", queue.name, key.toString(), task);
+  return task === 0 ? undefined : storedRefusal("keyTaken", queue.name, keyInRefusal(key), task);
 }
 
 /** Returns the task that a key names: its newest pending one, or else the last that ended, or 0. */
@@ -46,4 +47,13 @@ export function taskOfKey(
     keys.leased(number, key) ||
     Math.max(keys.dead(number, key), events.lastEndedWith(number, key))
   );
+}
+
+/** A request id could not store a refusal that cites a long key in full. */
+export function keyInRefusal(key: Buffer): string {
+  if (key.length <= limits.shortKeyMaxBytes) return key.toString();
+  const half = limits.shortKeyMaxBytes / 2;
+  const ends = `${key.toString("utf8", 0, half)}…${key.toString("utf8", key.length - half)}`;
+  // The cut may have split a character.
+  return ends.replaceAll("\ufffd", "");
 }

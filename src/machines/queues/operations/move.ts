@@ -9,13 +9,14 @@ import { dead, delayed, leased } from "../rows/delivery-row.ts";
 import { noLosses } from "../rows/note-rows.ts";
 import { readInt64 } from "../rows/int64.ts";
 import { dropCopy } from "./dead-tasks.ts";
-import { takenKeyError, taskOfKey } from "./key-rules.ts";
+import { keyInRefusal, takenKeyError, taskOfKey } from "./key-rules.ts";
 import { pushAt, pushDelay, pushPriority, pushError, priorityError } from "./push.ts";
 import { queueFor, readName } from "./queue-admin.ts";
 import { fittedPriority } from "../rows/queue-rules.ts";
 import type { QueueTables } from "../queue-tables.ts";
 import type { QueueState } from "../queue.ts";
 import { announce, announceEnd, cancelled, endTask } from "./task-end.ts";
+import { readLabel } from "../rows/short-text.ts";
 
 /** Body: name, task as in {@link readTarget}. A key names its leased task and the replacement. */
 export function cancelTask(
@@ -58,7 +59,7 @@ export function moveTask(
 
   takeOut(tables, queue, number);
   const task = tables.taskOf(queue, number);
-  if (task === 0 && key !== undefined) return storedRefusal("noKey", queue.name, key.toString());
+  if (task === 0 && key !== undefined) return storedRefusal("noKey", queue.name, keyInRefusal(key));
   if (task === 0) return errorOutcome("NOTASK", `queue "${queue.name}" has no task ${number}`);
   const delivery = deliveries.find(number);
   const state = deliveries.stateAt(delivery);
@@ -98,7 +99,7 @@ export function moveTask(
 }
 
 /**
- * Reads f64 task. If that is 0, u8 bytes and a key follow, and `number` is 0 for an unknown key.
+ * Reads f64 task. If that is 0, a key follows, and `number` is 0 for an unknown key.
  */
 function readTarget(
   tables: QueueTables,
@@ -107,6 +108,6 @@ function readTarget(
 ): { number: number; key?: Buffer } {
   const number = operation.f64();
   if (number !== 0) return { number };
-  const key = operation.bytes(operation.u8());
+  const key = readLabel(operation);
   return { number: taskOfKey(tables, queue, key), key };
 }

@@ -13,6 +13,7 @@ import { priorityProblem } from "../rows/queue-rules.ts";
 import type { QueueTables } from "../queue-tables.ts";
 import type { QueueState } from "../queue.ts";
 import { endTask, replaced } from "./task-end.ts";
+import { readLabel } from "../rows/short-text.ts";
 
 export const pushPriority = 1;
 export const pushDelay = 2;
@@ -33,8 +34,9 @@ interface Push {
 }
 
 /**
- * Body: name, u8 flags as above, [i64 priority], [f64 delay ms], [f64 expiry ms], [f64 moment ms],
- * [u8 bytes, group], [u8 bytes, dedup id], [u8 1 to replace, u8 bytes, key], payload.
+ * Body: [u8 0, profile], name, u8 flags as above, [i64 priority], [f64 delay ms], [f64 expiry ms],
+ * [f64 moment ms], [group], [dedup id], [u8 1 to replace, key], payload. `short-text.ts` has the
+ * layout of the texts.
  *
  * Instead of the payload, a bulk push has u16 count, u32 bytes of the largest payload, and each
  * payload after its u32 length. Its tasks get consecutive operation numbers.
@@ -46,6 +48,7 @@ export function pushTask(
   moment: Moment,
   traceparent?: Buffer,
 ): PushedOutcome | ErrorOutcome {
+  const profile = readProfile(operation);
   const name = readName(operation);
   const flags = operation.u8();
   const push: Push = {
@@ -59,7 +62,7 @@ export function pushTask(
   const idStart = operation.skip(idBytes);
   const hasKey = (flags & pushKey) !== 0;
   const replaces = hasKey && operation.u8() === 1;
-  const key = hasKey ? operation.bytes(operation.u8()) : undefined;
+  const key = hasKey ? readLabel(operation) : undefined;
   const { buffer, at, end } = operation;
   const queue = queueFor(tables, moment, name);
   if ("kind" in queue) return queue;
@@ -100,6 +103,7 @@ export function pushTask(
       group: push.group,
       traceparent,
       key,
+      profile,
     };
     const isNeededSoon = queue.payloadBytes < limits.valueCachedQueueBytes;
     const stored = tables.context.values.toStore(payload, isNeededSoon);
@@ -114,6 +118,13 @@ export function pushTask(
   tables.context.work.tasks.added += count;
   tables.activity.count(queue, "added", count);
   return { kind: "pushed", task: number, duplicate: false };
+}
+
+/** All flags are in use. A zero can mark the profile, because the name of a queue is never empty. */
+export function readProfile(operation: OperationReader): Buffer | undefined {
+  if (operation.buffer[operation.at] !== 0) return undefined;
+  operation.skip(1);
+  return readLabel(operation);
 }
 
 /** Returns an error if the queue cannot accept `count` more tasks, otherwise `undefined`. */

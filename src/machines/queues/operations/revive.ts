@@ -18,10 +18,11 @@ import type { QueueTables } from "../queue-tables.ts";
 import type { QueueState } from "../queue.ts";
 import { sweptQueue } from "./sweep.ts";
 import { announceEnd } from "./task-end.ts";
+import { readLabel } from "../rows/short-text.ts";
 
 /**
  * Body: name, f64 task (0 = all), f64 highest task number as in a purge, and from feature level 3
- * [f64 task to start after, [u8 bytes, key of the task]].
+ * [f64 task to start after, [key of the task]].
  */
 export function reviveTasks(
   tables: QueueTables,
@@ -35,7 +36,7 @@ export function reviveTasks(
   const upTo = operation.f64() || moment.number;
   const after = operation.at < operation.end ? operation.f64() : 0;
   if (operation.at < operation.end) {
-    const key = operation.bytes(operation.u8());
+    const key = readLabel(operation);
     return reviveOne(tables, moment, queue, tables.keys.dead(queue.number, key));
   }
   const numbers = nextDeadTasks(tables, queue, { after, upTo });

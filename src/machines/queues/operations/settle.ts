@@ -11,16 +11,19 @@ import {
 import { readOwner } from "../../owner.ts";
 import { leased } from "../rows/delivery-row.ts";
 import { earnCredit } from "./failure-credit.ts";
-import { type GiveBackOptions, giveBack } from "./give-back.ts";
+import { giveBack } from "./give-back.ts";
 import { isMissingDefault, nameText, noQueue, readName } from "./queue-admin.ts";
 import type { QueueTables } from "../queue-tables.ts";
 import { announce, done, endTask } from "./task-end.ts";
+import { type Nack, withBackoff } from "./task-backoff.ts";
 
 export const nackUncounted = 1;
 export const nackDead = 2;
 export const nackReason = 4;
 export const nackStack = 8;
 export const nackTraits = 16;
+/** The delay of 0 was given, so the task's own back-off does not apply. */
+export const nackAtOnce = 32;
 
 /**
  * Body: name, then
@@ -68,7 +71,8 @@ export function settleTasks(
     if (delivery !== 0 && earnsCredit) earnCredit(tables, must(queue), number);
     if (delivery === 0) lost.push(number);
     else if (code === operationCodes.queueAck) endTask(tables, moment, number, done, task);
-    else if (options !== undefined) giveBack(tables, moment, number, options);
+    else if (options !== undefined)
+      giveBack(tables, moment, number, withBackoff(tables, moment, number, options));
     else if (code === operationCodes.queueExtend)
       tables.deliveries.putExtended(delivery, leaseEndsAtMs);
     else if (owner !== undefined) tables.deliveries.putOwner(delivery, owner);
@@ -107,13 +111,14 @@ export function failDamagedTask(
   return { kind: "queue", changed };
 }
 
-function readNack(operation: OperationReader): GiveBackOptions {
+export function readNack(operation: OperationReader): Nack {
   const flags = operation.u8();
   const text = (flag: number): string | undefined =>
     (flags & flag) === 0 ? undefined : operation.bytes(operation.u32()).toString("utf8");
   return {
     uncounted: (flags & nackUncounted) !== 0,
     dead: (flags & nackDead) !== 0,
+    isAtOnce: (flags & nackAtOnce) !== 0,
     delayMs: operation.f64(),
     reason: text(nackReason),
     stack: text(nackStack),

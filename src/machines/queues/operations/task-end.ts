@@ -137,9 +137,20 @@ export function announce(
   // Round up to whole seconds, so that one `due` operation removes a full second of events.
   const untilMs = Math.ceil((atMs + (keepMs ?? limits.keepDefaultMs)) / 1_000) * 1_000;
   const deliveries = tables.deliveries.deliveriesAt(tables.deliveries.find(task));
-  const key = task === 0 ? undefined : tables.tasks.keyOf(tables.tasks.find(task));
+  const row = tables.tasks.find(task);
+  const key = row === 0 ? undefined : tables.tasks.keyOf(row);
+  const name = row === 0 ? undefined : tables.tasks.nameOf(row);
   const stored = type === "done" && detail ? tables.context.values.toStore(detail) : detail;
-  tables.events.add(queue.number, { type, task, deliveries, detail: stored, key, atMs, untilMs });
+  tables.events.add(queue.number, {
+    type,
+    task,
+    deliveries,
+    detail: stored,
+    key,
+    name,
+    atMs,
+    untilMs,
+  });
   const isDropped = type === "cancelled" || type === "expired";
   if (isDropped && supports(tables.context.level(), "eventBundles"))
     tables.events.bundleNewest(queue.number);

@@ -8,7 +8,8 @@
  *            16  f64  base of numbers, f64 base of push times, f64 base of positions
  *            40  f64  lowest position, f64 total length of the payloads
  *            56       the tasks, by ascending number
- *                     [[u8 0], u8 optional parts of all its tasks: 1 expiry, 2 trace context]
+ *                     [their profiles, as in `shared-texts.ts`], [u8 0], [with profiles: u16 count]
+ *                     [u8 optional parts of all its tasks: 1 expiry, 2 trace context, 4 profile]
  *     task    0  u32  number, u32 push time
  *             8  u32  position, u32 offset, u32 length and u32 checksum of its payload
  *            24       [f64 expiry, log time in ms; 0 = none]
@@ -24,6 +25,7 @@ import type { State } from "../../../state/state.ts";
 import type { Table } from "../../../state/table.ts";
 import type { Reference, ReferringTable } from "../../../values/reference.ts";
 import { int64At, setInt64At } from "./int64.ts";
+import { encodeSharedTexts, sharedTextAt } from "./shared-texts.ts";
 
 const tableId = 46;
 const keyBytes = 8;
@@ -36,6 +38,7 @@ const tasksAt = 56;
 const plainTaskBytes = 24;
 const partExpiry = 1;
 const partTrace = 2;
+const partProfile = 4;
 const expiryBytes = 8;
 const traceBytes = 25;
 const noTrace = "00".repeat(traceBytes);
@@ -70,6 +73,7 @@ export interface BundledTask {
   /** 0 if the task does not expire. */
   readonly expiresAtMs: number;
   readonly traceparent: string | undefined;
+  readonly profile: Buffer | undefined;
   readonly payload: Reference;
 }
 
@@ -119,7 +123,9 @@ export class BundleRows {
     const parts = tasks.reduce((all, task) => all | partsOf(task), 0);
     const taskBytes = taskBytesOf(parts);
     const tasksEnd = tasksAt + tasks.length * taskBytes;
-    const bytes = parts === 0 ? tasksEnd : (tasksEnd + 1) | 1;
+    const profiles = encodeSharedTexts(tasks.map(({ profile }) => profile));
+    const trailerBytes = profiles.length === 0 ? 1 : profiles.length + 3;
+    const bytes = parts === 0 ? tasksEnd : (tasksEnd + trailerBytes) | 1;
     const address = table.prepare(this.#key, 0, keyBytes, bytes);
     const buffer = table.slab.buffer(address);
     const view = table.slab.view(address);
@@ -142,7 +148,9 @@ export class BundleRows {
       if ((parts & partExpiry) !== 0) view.setFloat64(at + plainTaskBytes, expiresAtMs, true);
       if ((parts & partTrace) !== 0) writeTrace(buffer, at + taskBytes - traceBytes, traceparent);
     });
-    if (parts !== 0) buffer.writeUIntBE(parts, body + tasksEnd, bytes - tasksEnd);
+    buffer.fill(0, body + tasksEnd, body + bytes).set(profiles, body + tasksEnd);
+    if (profiles.length > 0) view.setUint16(body + bytes - 3, tasks.length, true);
+    if (parts !== 0) buffer[body + bytes - 1] = parts;
     table.put(address);
   }
 
@@ -210,13 +218,19 @@ export class BundleRows {
     const { view, start, parts } = body;
     const ageMs = view.getUint32(startOf(body, index) + 4, true);
     const traceAt = startOf(body, index + 1) - traceBytes;
+    const buffer = this.table.slab.buffer(address);
+    const profile =
+      (parts & partProfile) === 0
+        ? undefined
+        : sharedTextAt(buffer, startOf(body, body.count), index);
     return {
       number: numberAt(body, index),
       priority: this.priorityOf(address),
       pushedAtMs: view.getFloat64(start + timeBaseAt, true) - ageMs,
       expiresAtMs: (parts & partExpiry) === 0 ? 0 : expiryAt(body, index),
-      traceparent:
-        (parts & partTrace) === 0 ? undefined : readTrace(this.table.slab.buffer(address), traceAt),
+      traceparent: (parts & partTrace) === 0 ? undefined : readTrace(buffer, traceAt),
+      // The task may outlive the bundle.
+      profile: profile && Buffer.from(profile),
       payload: payloadAt(body, index),
     };
   }
@@ -230,11 +244,19 @@ export class BundleRows {
 function bodyAt(view: DataView, start: number, end: number): Body {
   const parts = (end - start) % 2 === 0 ? 0 : view.getUint8(end - 1);
   const taskBytes = taskBytesOf(parts);
-  return { view, start, parts, taskBytes, count: Math.floor((end - start - tasksAt) / taskBytes) };
+  const count =
+    (parts & partProfile) === 0
+      ? Math.floor((end - start - tasksAt) / taskBytes)
+      : view.getUint16(end - 3, true);
+  return { view, start, parts, taskBytes, count };
 }
 
-function partsOf({ expiresAtMs, traceparent }: BundledTask): number {
-  return (expiresAtMs === 0 ? 0 : partExpiry) | (traceparent === undefined ? 0 : partTrace);
+function partsOf({ expiresAtMs, traceparent, profile }: BundledTask): number {
+  return (
+    (expiresAtMs === 0 ? 0 : partExpiry) |
+    (traceparent === undefined ? 0 : partTrace) |
+    (profile === undefined ? 0 : partProfile)
+  );
 }
 
 function taskBytesOf(parts: number): number {

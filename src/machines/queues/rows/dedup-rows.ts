@@ -1,7 +1,7 @@
 /**
  * The table of deduplication ids.
  *
- *     key    f64 number of the queue, then the id
+ *     key    f64 number of the queue, then the id, or the digest of a long one
  *     body   f64 number of the task pushed with it, f64 log time at which the id expires, ms
  *
  * Ids are removed in order of (expiry, task). An expired id is ignored even before its removal.
@@ -18,7 +18,7 @@ const bodyBytes = 16;
 export class DedupRows {
   readonly table: Table;
   readonly deadlines: QueueDeadlines;
-  readonly #key = Buffer.alloc(numberBytes + limits.dedupIdMaxBytes);
+  readonly #key = Buffer.alloc(numberBytes + limits.shortKeyMaxBytes);
 
   constructor(state: State) {
     const table = (this.table = state.addTable(tableId));

@@ -6,14 +6,17 @@
  * It is stored as an event (`event-rows.ts`) with the number of its last event, its lowest task and
  * its earliest time. The detail is:
  *
- *     0  u8   count
+ *     0  u8   count, plus 128 if any task has a name
  *     1       for each event: u32 task and u16 time, both above the row's, and u16 deliveries
- *             if any task has a key, for each event: u8 bytes (0 = none), key
+ *             [u16 bytes, the names as in `shared-texts.ts`]
+ *             if any task has a key, for each event: its key as in `short-text.ts` (empty = none)
  */
-import { textAt, writeText } from "./task-row.ts";
+import { encodeSharedTexts, sharedTextAt } from "./shared-texts.ts";
+import { textAt, textBytes, textEnd, writeText } from "./short-text.ts";
 
 const entriesAt = 1;
 const entryBytes = 8;
+const flagNames = 128;
 const noKey = Buffer.alloc(0);
 
 /** The fields in which the events of a bundle differ. */
@@ -22,6 +25,7 @@ export interface BundledEvent {
   readonly atMs: number;
   readonly deliveries: number;
   readonly key: Buffer | undefined;
+  readonly name: Buffer | undefined;
 }
 
 export class EventBundle {
@@ -39,9 +43,12 @@ export class EventBundle {
       task: Math.min(...events.map(({ task }) => task)),
       atMs: Math.min(...events.map(({ atMs }) => atMs)),
     };
-    const keysBytes = events.reduce((sum, { key }) => sum + (key?.length ?? 0), 0);
-    const bytes = Buffer.alloc(startOf(events.length) + (keysBytes && keysBytes + events.length));
-    let at = bytes.writeUInt8(events.length);
+    const keys = events.some(({ key }) => key) ? events.map(({ key }) => key ?? noKey) : [];
+    const keysBytes = keys.reduce((sum, key) => sum + textBytes(key), 0);
+    const names = encodeSharedTexts(events.map(({ name }) => name));
+    const namesBytes = names.length === 0 ? 0 : 2 + names.length;
+    const bytes = Buffer.alloc(startOf(events.length) + namesBytes + keysBytes);
+    let at = bytes.writeUInt8(events.length + (namesBytes === 0 ? 0 : flagNames));
     for (const { task, atMs, deliveries } of events) {
       if (task - base.task > 0xffff_ffff || Math.max(atMs - base.atMs, deliveries) > 0xffff)
         return undefined;
@@ -49,12 +56,14 @@ export class EventBundle {
       at = bytes.writeUInt16LE(atMs - base.atMs, at);
       at = bytes.writeUInt16LE(deliveries, at);
     }
-    if (keysBytes > 0) for (const { key } of events) at = writeText(bytes, at, key ?? noKey);
+    if (namesBytes > 0) bytes.set(names, bytes.writeUInt16LE(names.length, at));
+    at += namesBytes;
+    for (const key of keys) at = writeText(bytes, at, key);
     return new EventBundle(base, bytes);
   }
 
   get count(): number {
-    return this.bytes.readUInt8(0);
+    return this.bytes.readUInt8(0) & ~flagNames;
   }
 
   /** The index of the task's event, or -1. */
@@ -73,14 +82,20 @@ export class EventBundle {
       atMs: base.atMs + bytes.readUInt16LE(start + 4),
       deliveries: bytes.readUInt16LE(start + 6),
       key: this.#keyAt(index),
+      name: this.#hasNames ? sharedTextAt(bytes, startOf(this.count) + 2, index) : undefined,
     };
+  }
+
+  get #hasNames(): boolean {
+    return (this.bytes.readUInt8(0) & flagNames) !== 0;
   }
 
   #keyAt(index: number): Buffer | undefined {
     const { bytes } = this;
     let at = startOf(this.count);
+    if (this.#hasNames) at += 2 + bytes.readUInt16LE(at);
     if (at === bytes.length) return undefined;
-    for (let skipped = 0; skipped < index; skipped++) at += 1 + (bytes[at] as number);
+    for (let skipped = 0; skipped < index; skipped++) at = textEnd(bytes, at);
     return bytes[at] === 0 ? undefined : textAt(bytes, at);
   }
 }

@@ -6,12 +6,12 @@
  *     body    0  u8   type, its index in `types`
  *             1  u8   flags: 1 has a detail, 2 has the key of its task,
  *                     4 a reference replaces the detail, which is a result,
- *                     8 the detail is a bundle of events; see `event-bundle.ts`
+ *                     8 the detail is a bundle of events (`event-bundle.ts`), 16 has its name
  *             2  u32  deliveries of the task
  *             6  f64  task, 0 = none
  *            14  f64  log time, ms
  *            22  f64  log time until which it is kept, ms
- *            30       [u8 bytes, key],
+ *            30       [key] and [name] as in `short-text.ts`,
  *                     detail: the result, the reason, the progress or the name of the new queue
  *
  * The row with event number 0 holds the queue's last event number, as f64.
@@ -37,7 +37,7 @@ import { SortedRows, sortedRowsBytes } from "../../sorted-rows.ts";
 import { type BundledEvent, EventBundle } from "./event-bundle.ts";
 import { KeyIndex } from "./key-index.ts";
 import type { RowsOfQueues } from "./leftovers.ts";
-import { textAt, writeText } from "./task-row.ts";
+import { textAt, textBytes, writeText } from "./short-text.ts";
 
 const tableId = 15;
 const keyBytes = 16;
@@ -47,6 +47,7 @@ const flagDetail = 1;
 const flagKey = 2;
 const flagReference = 4;
 const flagBundle = 8;
+const flagName = 16;
 /** Bundles are indexed by ranges of this many task numbers, which saves an entry for each task. */
 const rangeTasks = 1_024;
 
@@ -75,6 +76,7 @@ export interface NewEvent {
   readonly deliveries: number;
   readonly detail: Value | undefined;
   readonly key: Buffer | undefined;
+  readonly name?: Buffer | undefined;
   readonly atMs: number;
   readonly untilMs: number;
 }
@@ -242,8 +244,8 @@ export class EventRows implements RowsOfQueues {
 
   #put(queue: number, number: number, event: NewEvent, detailFlag = flagDetail): void {
     const table = this.#table;
-    const { detail, key } = event;
-    const bytes = detailOffset(key) + (detail === undefined ? 0 : storedBytesOf(detail));
+    const { detail, key, name } = event;
+    const bytes = detailOffset(key, name) + (detail === undefined ? 0 : storedBytesOf(detail));
     const address = table.prepare(this.#keyOf(queue, number), 0, keyBytes, bytes);
     const buffer = table.slab.buffer(address);
     const body = table.bodyStart(address);
@@ -251,13 +253,15 @@ export class EventRows implements RowsOfQueues {
     buffer[body + 1] =
       (detail === undefined ? 0 : detailFlag) |
       (key === undefined ? 0 : flagKey) |
+      (name === undefined ? 0 : flagName) |
       (detail !== undefined && isReference(detail) ? flagReference : 0);
     buffer.writeUInt32LE(event.deliveries, body + 2);
     buffer.writeDoubleLE(event.task, body + 6);
     buffer.writeDoubleLE(event.atMs, body + 14);
     buffer.writeDoubleLE(event.untilMs, body + 22);
     if (key !== undefined) writeText(buffer, body + fixedBytes, key);
-    if (detail !== undefined) writeValue(buffer, body + detailOffset(key), detail);
+    if (name !== undefined) writeText(buffer, body + fixedBytes + textBytes(key), name);
+    if (detail !== undefined) writeValue(buffer, body + detailOffset(key, name), detail);
     table.put(address);
   }
 
@@ -266,12 +270,20 @@ export class EventRows implements RowsOfQueues {
     const buffer = table.slab.buffer(address);
     const body = table.bodyStart(address);
     const type = this.#typeAt(address);
-    const { task, deliveries, atMs, key } = this.#fieldsOf(address, event);
-    const facts = { event, type, task, deliveries, atMs, ...(key && { key: key.toString() }) };
+    const { task, deliveries, atMs, key, name } = this.#fieldsOf(address, event);
+    const facts = {
+      event,
+      type,
+      task,
+      deliveries,
+      atMs,
+      ...(key && { key: key.toString() }),
+      ...(name && { name: name.toString() }),
+    };
     if (!this.#hasFlag(address, flagDetail)) return facts;
     const end = table.bodyEnd(address);
     if (hasReference(buffer, body, end)) return { ...facts, result: referenceBefore(buffer, end) };
-    const detail = buffer.subarray(body + detailOffset(key), end);
+    const detail = buffer.subarray(body + detailOffset(key, name), end);
     if (type === "done") return { ...facts, result: detail };
     const text = detail.toString("utf8");
     if (type === "progress") return { ...facts, progress: text };
@@ -353,11 +365,14 @@ export class EventRows implements RowsOfQueues {
   #fieldsAt(address: number): BundledEvent {
     const buffer = this.#table.slab.buffer(address);
     const body = this.#table.bodyStart(address);
+    const key = this.#taskKeyAt(address);
+    const nameAt = body + fixedBytes + textBytes(key);
     return {
       task: buffer.readDoubleLE(body + 6),
       atMs: buffer.readDoubleLE(body + 14),
       deliveries: buffer.readUInt32LE(body + 2),
-      key: this.#taskKeyAt(address),
+      key,
+      name: this.#hasFlag(address, flagName) ? textAt(buffer, nameAt) : undefined,
     };
   }
 
@@ -404,8 +419,8 @@ function rangeOf(task: number): number {
   return Math.floor(task / rangeTasks);
 }
 
-function detailOffset(key: Buffer | undefined): number {
-  return fixedBytes + (key === undefined ? 0 : 1 + key.length);
+function detailOffset(key: Buffer | undefined, name: Buffer | undefined): number {
+  return fixedBytes + textBytes(key) + textBytes(name);
 }
 
 function hasReference(buffer: Buffer, bodyStart: number, bodyEnd: number): boolean {

@@ -7,12 +7,13 @@
  *             8  u48  log time at which it was pushed, ms
  *            14  u8   flags: 1 has a priority (else 0), 2 has an expiry, 4 is a dead letter,
  *                     8 has a group, 16 has a traceparent, 32 has a key,
- *                     64 a reference replaces the payload
+ *                     64 a reference replaces the payload, 128 has a profile (`task-profile.ts`)
  *            15       [i64 priority], [f64 expiry, log time in ms],
  *                     [f64 queue in which it died, i64 priority and u32 deliveries there],
- *                     [u8 bytes, group], [u8 bytes, traceparent], [u8 bytes, key], payload
+ *                     [group], [traceparent], [key] and [profile] as in `short-text.ts`, payload
  */
 import { viewOf } from "../../../base/bytes.ts";
+import type { Profile } from "../../../protocol/push-rules.ts";
 import type { Int64 } from "../../../protocol/verbs/requests.ts";
 import type { State } from "../../../state/state.ts";
 import type { Table } from "../../../state/table.ts";
@@ -26,6 +27,8 @@ import {
   writeValue,
 } from "../../../values/reference.ts";
 import { int64At, setInt64At } from "./int64.ts";
+import { textAt, textBytes, textEnd, textStart, writeText } from "./short-text.ts";
+import { nameIn, profileOf } from "./task-profile.ts";
 
 const tableId = 4;
 const keyBytes = 8;
@@ -38,8 +41,9 @@ const flagGroup = 8;
 const flagTrace = 16;
 const flagKey = 32;
 const flagReference = 64;
+const flagProfile = 128;
 /** A pseudo-flag that locates the payload, which follows all optional parts. */
-const flagPayload = 128;
+const flagPayload = 256;
 const originBytes = 20;
 
 export const taskReferences: ReferringTable = {
@@ -57,7 +61,8 @@ interface Origin {
   readonly deliveries: number;
 }
 
-type Labels = Partial<Record<"group" | "traceparent" | "key", string>>;
+type Labels = Partial<Record<"group" | "traceparent" | "key" | "name", string>> &
+  Omit<Profile, "name">;
 
 export interface NewTask {
   readonly number: number;
@@ -70,6 +75,7 @@ export interface NewTask {
   readonly group: Buffer | undefined;
   readonly traceparent: Buffer | undefined;
   readonly key: Buffer | undefined;
+  readonly profile: Buffer | undefined;
 }
 
 export class TaskRows {
@@ -91,15 +97,16 @@ export class TaskRows {
     const { table } = this;
     const hasPriority = task.priority !== 0;
     const hasExpiry = task.expiresAtMs > 0;
-    const { origin, group, traceparent, key } = task;
+    const { origin, group, traceparent, key, profile } = task;
     const headBytes =
       fixedBytes +
       (hasPriority ? 8 : 0) +
       (hasExpiry ? 8 : 0) +
       (origin === undefined ? 0 : originBytes) +
-      (group === undefined ? 0 : 1 + group.length) +
-      (traceparent === undefined ? 0 : 1 + traceparent.length) +
-      (key === undefined ? 0 : 1 + key.length);
+      textBytes(group) +
+      textBytes(traceparent) +
+      textBytes(key) +
+      textBytes(profile);
     this.#keyView.setFloat64(0, task.number, true);
     const address = table.prepare(this.#key, 0, keyBytes, headBytes + storedBytesOf(payload));
     const buffer = table.slab.buffer(address);
@@ -113,6 +120,7 @@ export class TaskRows {
       (group === undefined ? 0 : flagGroup) |
       (traceparent === undefined ? 0 : flagTrace) |
       (key === undefined ? 0 : flagKey) |
+      (profile === undefined ? 0 : flagProfile) |
       (isReference(payload) ? flagReference : 0);
     at += fixedBytes;
     if (hasPriority) {
@@ -128,6 +136,7 @@ export class TaskRows {
     if (group !== undefined) at = writeText(buffer, at, group);
     if (traceparent !== undefined) at = writeText(buffer, at, traceparent);
     if (key !== undefined) at = writeText(buffer, at, key);
+    if (profile !== undefined) at = writeText(buffer, at, profile);
     writeValue(buffer, at, payload);
     table.put(address);
   }
@@ -137,6 +146,7 @@ export class TaskRows {
     const group = this.groupOf(address);
     const traceparent = this.traceparentOf(address);
     const key = this.keyOf(address);
+    const profile = this.profileOf(address);
     return {
       number: this.numberOf(address),
       queue: this.queueOf(address),
@@ -147,6 +157,7 @@ export class TaskRows {
       group: group === undefined ? undefined : Buffer.from(group),
       traceparent: traceparent === undefined ? undefined : Buffer.from(traceparent),
       key: key && Buffer.from(key),
+      profile: profile && Buffer.from(profile),
     };
   }
 
@@ -183,13 +194,13 @@ export class TaskRows {
     return buffer.readDoubleLE(body + fixedBytes + ((flags & flagPriority) === 0 ? 0 : 8));
   }
 
-  /** Whether the task has no origin, group, traceparent or key. */
+  /** Whether the task has no origin, group, traceparent, key or profile. */
   isPlain(address: number): boolean {
     return (this.#flagsOf(address) & ~flagReference) < flagOrigin;
   }
 
-  /** Like {@link isPlain}, but allows a traceparent. */
-  isPlainOrTraced(address: number): boolean {
+  /** Like {@link isPlain}, but allows a traceparent and a profile. */
+  fitsWideBundle(address: number): boolean {
     return (this.#flagsOf(address) & (flagOrigin | flagGroup | flagKey)) === 0;
   }
 
@@ -223,7 +234,7 @@ export class TaskRows {
     return at === 0 ? undefined : textAt(this.table.slab.buffer(address), at);
   }
 
-  /** Returns the offset of the key's u8 length in the row's buffer, or 0 if it has no key. */
+  /** Returns the offset of the key's length in the row's buffer, or 0 if it has no key. */
   keyAt(address: number): number {
     return (this.#flagsOf(address) & flagKey) === 0 ? 0 : this.#startOf(address, flagKey);
   }
@@ -234,8 +245,27 @@ export class TaskRows {
     return isUnique ? this.keyOf(address) : undefined;
   }
 
-  /** Returns the task's group, traceparent and key, if it has them, as response fields. */
-  labelsOf(address: number): Labels {
+  hasProfile(address: number): boolean {
+    return (this.#flagsOf(address) & flagProfile) !== 0;
+  }
+
+  /** Returns the profile without a copy. It is valid until the row changes. */
+  profileOf(address: number): Buffer | undefined {
+    if (!this.hasProfile(address)) return undefined;
+    return textAt(this.table.slab.buffer(address), this.#startOf(address, flagProfile));
+  }
+
+  /** Like {@link profileOf}, but `undefined` for a dead letter, which follows its new queue. */
+  overridesOf(address: number): Buffer | undefined {
+    return (this.#flagsOf(address) & flagOrigin) === 0 ? this.profileOf(address) : undefined;
+  }
+
+  nameOf(address: number): Buffer | undefined {
+    return nameIn(this.profileOf(address));
+  }
+
+  /** Returns the task's group, traceparent, key, name and overrides as response fields. */
+  labelsOf(address: number, overrides = this.overridesOf(address)): Labels {
     const labels: Labels = {};
     const group = this.groupOf(address);
     const traceparent = this.traceparentOf(address);
@@ -243,6 +273,9 @@ export class TaskRows {
     if (group !== undefined) labels.group = group;
     if (traceparent !== undefined) labels.traceparent = traceparent;
     if (key !== undefined) labels.key = key;
+    if (overrides !== undefined) return Object.assign(labels, profileOf(overrides));
+    const name = this.nameOf(address);
+    if (name !== undefined) labels.name = name.toString();
     return labels;
   }
 
@@ -266,7 +299,7 @@ export class TaskRows {
     if ((this.#flagsOf(address) & flag) === 0) return undefined;
     const buffer = this.table.slab.buffer(address);
     const at = this.#startOf(address, flag);
-    return buffer.toString("utf8", at + 1, at + 1 + (buffer[at] as number));
+    return buffer.toString("utf8", textStart(buffer, at), textEnd(buffer, at));
   }
 
   /** Returns the offset of the optional part with this flag. */
@@ -279,21 +312,10 @@ export class TaskRows {
     if ((before & flagPriority) !== 0) at += 8;
     if ((before & flagExpiry) !== 0) at += 8;
     if ((before & flagOrigin) !== 0) at += originBytes;
-    if ((before & flagGroup) !== 0) at += 1 + (buffer[at] as number);
-    if ((before & flagTrace) !== 0) at += 1 + (buffer[at] as number);
-    if ((before & flagKey) !== 0) at += 1 + (buffer[at] as number);
+    if ((before & flagGroup) !== 0) at = textEnd(buffer, at);
+    if ((before & flagTrace) !== 0) at = textEnd(buffer, at);
+    if ((before & flagKey) !== 0) at = textEnd(buffer, at);
+    if ((before & flagProfile) !== 0) at = textEnd(buffer, at);
     return at;
   }
-}
-
-/** Returns what {@link writeText} wrote, without a copy. */
-export function textAt(buffer: Buffer, at: number): Buffer {
-  return buffer.subarray(at + 1, at + 1 + (buffer[at] as number));
-}
-
-/** Writes a u8 length and the text, and returns the end offset. */
-export function writeText(buffer: Buffer, at: number, text: Buffer): number {
-  buffer[at] = text.length;
-  buffer.set(text, at + 1);
-  return at + 1 + text.length;
 }

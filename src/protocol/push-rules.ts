@@ -1,0 +1,52 @@
+/** The rules of a push that involve several fields or the feature level, but no state. */
+import { TrubaError } from "../base/errors.ts";
+import type { Feature } from "../base/feature-level.ts";
+import { limits } from "../base/limits.ts";
+import { type BackoffRange, backoffRange } from "../base/time/backoff-range.ts";
+import { durationText } from "../base/time/duration.ts";
+import { fitsBytes } from "./text-formats.ts";
+import type { RequestOf } from "./verbs/requests.ts";
+
+export type PushFields = Omit<RequestOf<"queue.push">, "queue" | "payload">;
+
+/** A task's name, and the settings in which it overrides its queue and its worker. */
+export type Profile = Pick<PushFields, "name" | "maxDeliveries" | "backoffMs" | "backoffMaxMs">;
+
+/** Throws TrubaError BADVALUE if the options contradict each other. */
+export function checkPush(push: PushFields): void {
+  const { key, ifExists, backoffMs = 0, backoffMaxMs = Infinity } = push;
+  checkedAt(push);
+  if (ifExists !== undefined && key === undefined)
+    throw new TrubaError("BADVALUE", `ifExists is "${ifExists}", which requires a key`);
+  if (backoffMs > backoffMaxMs)
+    throw new TrubaError(
+      "BADVALUE",
+      `backoff begins at ${durationText(backoffMs)}, above its max of ${durationText(backoffMaxMs)}; raise the max, or leave it out`,
+    );
+}
+
+/** Returns the absolute due time of a push or move, or 0 if it has none. Throws BADVALUE. */
+export function checkedAt({ atMs, delayMs }: { atMs?: number; delayMs?: number }): number {
+  if (atMs === undefined || delayMs === undefined) return atMs ?? 0;
+  throw new TrubaError("BADVALUE", "specify either a delay or an absolute time (at), not both");
+}
+
+export function hasProfile({ name, maxDeliveries, backoffMs, backoffMaxMs }: Profile): boolean {
+  return (name ?? maxDeliveries ?? backoffMs ?? backoffMaxMs) !== undefined;
+}
+
+/** The task's own back-off with its defaults, or `undefined` if it has none. */
+export function backoffOfPush({ backoffMs, backoffMaxMs }: Profile): BackoffRange | undefined {
+  if (backoffMs !== undefined) return backoffRange(backoffMs, backoffMaxMs);
+  if (backoffMaxMs === undefined) return undefined;
+  return backoffRange(Math.min(limits.backoffDefaultFirstMs, backoffMaxMs), backoffMaxMs);
+}
+
+/** Whether a key or dedup id needs the feature `longKeys`. */
+export function isLongKey(key: string | undefined): boolean {
+  return key !== undefined && !fitsBytes(key, limits.shortKeyMaxBytes);
+}
+
+export function featureOfKey(key: string): Feature {
+  return isLongKey(key) ? "longKeys" : "taskKeys";
+}
