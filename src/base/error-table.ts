@@ -58,7 +58,7 @@ export const errorKinds = {
     status: 409,
     retryable: false,
     meaning:
-      "The item already exists. Either NX was given for an existing record, another task has this key, a run with this id has a different input, or another session kind has this number.",
+      "The item already exists. Either NX was given for an existing record, another task has this key, a run with this id has a different input, a schedule's last firing is unfinished, or another session kind has this number.",
   },
   NOTFOUND: {
     status: 404,

@@ -101,6 +101,9 @@ export const featureLevels = {
   taskProfiles: 4,
   /** Keys and dedup ids of more than 128 bytes. */
   longKeys: 4,
+  scheduleIntervals: 4,
+  /** A schedule knows the work of its last firing, and can skip due times until that has ended. */
+  scheduleOverlap: 4,
   /** Deleting a queue also removes its events, kept tasks, dedup ids and rate windows. */
   wholeQueueDeletion: 4,
   /** Tasks count their losses: `maxLosses`, and the flags `last` and `alone` of a delivery. */

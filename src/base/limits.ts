@@ -292,6 +292,8 @@ export const limits = {
   schedulePayloadMaxBytes: 65_536,
   /** Maximum characters in each of a schedule's cron pattern, time zone and placeholder. */
   scheduleTextMaxCount: 512,
+  /** Shortest interval of a schedule. */
+  scheduleEveryMinMs: 1_000,
   /** With catch-up `none`, a schedule still fires if it is at most this late. */
   scheduleGraceMs: 10_000,
   /** Initial delay before a schedule retries a firing that was rejected. */

@@ -1,4 +1,5 @@
 /** The schedules of one queue, session kind or workflow. */
+import { present } from "../base/present.ts";
 import type { Int64, RequestOf } from "../protocol/verbs/requests.ts";
 import type { ScheduleInfo, Fired, ScheduleFields } from "../protocol/results/schedule-results.ts";
 import {
@@ -10,27 +11,34 @@ import {
   writeNames,
   type WriteOptions,
 } from "./caller.ts";
-import { momentMs } from "./duration.ts";
+import { type Duration, momentMs, optionalMs } from "./duration.ts";
 import { nameGiven, type NamesOf, optionsOf } from "./options.ts";
 import { type ValueCodec, withValue } from "./values.ts";
 import { defineWhereAvailable } from "./workflows/define.ts";
 
-/** Options of `create`. One of `cron` and `at` is required. */
+/** Options of `create`. One of `cron`, `every` and `at` is required. */
 export interface ScheduleOptions extends WriteOptions {
   /** `[second] minute hour day month weekday`, or a name such as `@daily`. */
   readonly cron?: string;
   /** IANA time zone of `cron`. Default UTC. */
   readonly timeZone?: string;
+  /** An interval of at least 1 s. The first due time is one interval after the creation. */
+  readonly every?: Duration;
   /** A single due time: a date, RFC 3339, or milliseconds since 1970. */
   readonly at?: Date | string | number;
   /** Which missed due times fire: none, the latest one (default), or all. */
   readonly catchUp?: ScheduleInfo["catchUp"];
+  /**
+   * `"skip"` does not fire while the last firing's task, session or run is unfinished. Default
+   * `"allow"`.
+   */
+  readonly overlap?: "allow" | "skip";
   /** A placeholder in the value. Its first occurrence is replaced by the due time, in RFC 3339. */
   readonly placeholder?: string;
   /** The priority of the pushed tasks. Default 0. */
   readonly priority?: Int64;
   /**
-   * The group of the tasks or runs, so that firings do not overlap. For runs it must be the
+   * The group of the tasks or runs, so that they run one at a time. For runs it must be the
    * schedule's name, or the `{tag}` in that name.
    */
   readonly group?: string;
@@ -39,7 +47,9 @@ export interface ScheduleOptions extends WriteOptions {
 const createNames: NamesOf<ScheduleOptions> = {
   cron: true,
   timeZone: true,
+  every: true,
   at: true,
+  overlap: true,
   catchUp: true,
   placeholder: true,
   priority: true,
@@ -82,11 +92,12 @@ export class Schedules<In, Out = In> {
    */
   async create(name: string, value: In, options: ScheduleOptions): Promise<boolean> {
     const given = optionsOf(options, createNames, "create");
-    const { at, signal, requestId: _, ...settings } = given;
+    const { at, every, signal, requestId: _, ...settings } = given;
     const request = {
       ...settings,
       ...this.#named(name),
       ...(at === undefined ? {} : { atMs: momentMs(at, "at") }),
+      ...present({ everyMs: optionalMs(every, "every") }),
       payload: await this.#values.encode(value),
     };
     const define = () =>
@@ -128,8 +139,8 @@ export class Schedules<In, Out = In> {
   }
 
   /**
-   * Resumes firing; false if it was not paused. A cron schedule continues from now, and a single
-   * due time in the past counts as missed.
+   * Resumes firing; false if it was not paused. A repeating schedule continues from now, and a
+   * single due time in the past counts as missed.
    * @example await emails.schedules.resume("digest");
    */
   async resume(name: string, options?: WriteOptions): Promise<boolean> {
@@ -139,7 +150,7 @@ export class Schedules<In, Out = In> {
 
   /**
    * Fires once now, even if paused, without changing the due times. Resolves with the `task`, the
-   * `session` or the run's `id`.
+   * `session` or the run's `id`. Rejects with EXISTS if `overlap` forbids a firing now.
    * @example const { task } = await emails.schedules.run("digest");
    */
   async run(name: string, options?: WriteOptions): Promise<Fired> {

@@ -54,6 +54,11 @@ const refusals = {
     text: (queue: string, deadLetter: string) =>
       `queue "${queue}" cannot have both keepDead and deadLetter: its dead tasks wait in queue "${deadLetter}", where keepDead does not remove them; choose one, and use onDead to handle dead tasks that stay`,
   },
+  firingUnfinished: {
+    code: "EXISTS",
+    text: (schedule: string, work: string, id: string) =>
+      `schedule "${schedule}" has overlap "skip", and its ${work} ${id} is unfinished; wait until that ends, or ${work === "session" ? "remove" : "cancel"} it`,
+  },
   workflowInUse: {
     code: "RUNSTATE",
     text: (workflow: string, count: number) =>

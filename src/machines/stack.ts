@@ -99,7 +99,7 @@ export class MachineStack {
     this.workflows = new WorkflowMachine(state, this.sessions);
     this.members = new RosterMachine(state);
     this.level = new LevelMachine(state);
-    this.schedules = new ScheduleMachine(state, this);
+    this.schedules = new ScheduleMachine(state, this, context);
     this.inbox = new InboxMachine(state, (push, at) => this.#applyOne(push, at));
     this.#machines = [
       this.level,

@@ -54,7 +54,7 @@ function table(db: Truba): readonly (readonly [() => Promise<unknown>, ErrorCode
     [() => full.events().next(), "NOEVENTS", /the keep option/],
     [() => full.result(1), "NOEVENTS"],
 
-    [() => schedule(), "BADVALUE", /one of cron and at/],
+    [() => schedule(), "BADVALUE", /one of cron, every and at/],
     [() => schedule({ cron, timezone: "UTC" }), "BADVALUE", /timeZone/],
     [() => schedule({ cron: 5 }), "BADVALUE", /^cron is/],
     [() => schedule({ cron: "1,".repeat(300) }), "BADVALUE", /at most 512/],

@@ -36,6 +36,16 @@ for (const way of ways)
       await assert.rejects(schedules.get("s"), { code: "NOSCHEDULE" });
     });
 
+    test("a schedule reports its interval and its unfinished firing", async () => {
+      const { schedules } = here.db.queue("default");
+      await schedules.create("s", "x", { every: "90m", overlap: "skip" });
+      const { task } = await schedules.run("s");
+      const { everyMs, overlap, skipped, unfinished } = await schedules.get("s");
+      assert.deepEqual([everyMs, overlap, skipped, unfinished], [5_400_000, "skip", 0, `${task}`]);
+      const message = new RegExp(`its task ${task} is unfinished`);
+      await assert.rejects(schedules.run("s"), { code: "EXISTS", message });
+    });
+
     test("a due schedule starts a session that reaches its handler", async () => {
       const sessions = here.db.sessions(closing);
       const seen: unknown[] = [];

@@ -57,18 +57,35 @@ suite("schedules", () => {
     ["all", "01:00 02:00 03:00 "],
   ])
     for (const outage of ["sleep", "crash"])
-      test(`catch-up "${catchUp}" fires the right missed due times after a ${outage}`, async () => {
-        await create({ cron: "@hourly", catchUp });
-        if (outage === "sleep") await sleep(3.5 * hour);
-        else {
-          await world.die();
-          world.clock.shiftWall(3.5 * hour);
-          await world.start();
-          assert.deepEqual(await create({ cron: "@hourly", catchUp }), { created: false });
-        }
-        await sleep(0.5 * hour + 5_000);
-        assert.equal(await fired(), `${missed}04:00`);
-      });
+      for (const timing of [{ cron: "@hourly" }, { everyMs: hour }])
+        test(`catch-up "${catchUp}" fires the right missed times of ${Object.keys(timing).join()} after a ${outage}`, async () => {
+          await create({ ...timing, catchUp });
+          if (outage === "sleep") await sleep(3.5 * hour);
+          else {
+            await world.die();
+            world.clock.shiftWall(3.5 * hour);
+            await world.start();
+            assert.deepEqual(await create({ ...timing, catchUp }), { created: false });
+          }
+          await sleep(0.5 * hour + 5_000);
+          assert.equal(await fired(), `${missed}04:00`);
+        });
+
+  test("an interval counts from its creation, a change or a resume, but not from a repeated create", async () => {
+    await sleep(7 * minute);
+    for (let start = 0; start < 5; start++) {
+      await create({ everyMs: hour });
+      await sleep(0.5 * hour);
+    }
+    await create({ everyMs: 2 * hour });
+    await sleep(3 * hour);
+    await call("schedule.pause", named);
+    await call("schedule.resume", named);
+    await sleep(2 * hour);
+    await create({ cron: "@hourly" });
+    await sleep(hour);
+    assert.equal(await fired(), "01:07 02:07 04:37 07:37 08:00");
+  });
 
   test("catch-up fires the latest missed due time even if it is the current millisecond", async () => {
     await create({ cron: "@hourly" });

@@ -193,4 +193,14 @@ export const partitionScenes: Readonly<Record<string, Scene>> = {
     for (const target of [{ queue }, { workflow: "w" }])
       fire(log, { schedule: "{g}s", ...target, ...hourly, group: "g" });
   },
+  overlaps(log) {
+    log.needLevel(4);
+    log.call("workflow.define", { workflow: "w" });
+    for (const target of [{ queue }, { kind: "job" }, { workflow: "w" }]) {
+      const name = { schedule: "s", ...target };
+      for (let round = 0; round < 2; round++)
+        fire(log, { ...name, everyMs: hourMs, overlap: "skip" });
+      log.refuse("EXISTS", "schedule.run", name);
+    }
+  },
 };

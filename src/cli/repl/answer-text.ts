@@ -170,8 +170,11 @@ const listColumns: Readonly<Partial<Record<string, readonly string[]>>> = {
     "workflow",
     "state",
     "cron",
+    "everyMs",
     "timeZone",
     "nextAtMs",
+    "skipped",
+    "unfinished",
     "error",
   ],
   workflows: ["workflow", "version", "keepMs", ...runStates],
@@ -204,6 +207,7 @@ const minorFields = new Set([
   "bytes",
   "repeats",
   "timeZone",
+  "unfinished",
   "keepMs",
 ]);
 

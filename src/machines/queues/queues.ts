@@ -18,7 +18,7 @@ import { type Holder, type Owner, type Release, reservationFor } from "../owner.
 import type { Outcome } from "../outcome.ts";
 import type { TableSlots } from "../row-slots.ts";
 import type { ActivityRing } from "./activity-ring.ts";
-import { leased } from "./rows/delivery-row.ts";
+import { dead, leased } from "./rows/delivery-row.ts";
 import { handleDeadTasks, registerHook, reportDeaths } from "./operations/dead-tasks.ts";
 import { nextTask } from "./operations/failure-credit.ts";
 import { giveBack, holderDisconnected, leaseEnded, notHandled } from "./operations/give-back.ts";
@@ -154,6 +154,17 @@ export class QueueMachine implements TimedMachine, Holder {
   statusOf(queue: string, task: number): ResponseOf<"queue.task"> | undefined {
     const found = this.#tables.named(queue);
     return found && statusView(this.#tables, found, task);
+  }
+
+  /** Whether the task is waiting, delayed or leased in this queue. */
+  isPending(queue: string, number: number): boolean {
+    const { tasks, deliveries } = this.#tables;
+    const found = this.#tables.named(queue);
+    const task = tasks.find(number);
+    if (task === 0) return found?.bundledTask(number) !== undefined;
+    return (
+      tasks.queueOf(task) === found?.number && deliveries.stateAt(deliveries.find(number)) !== dead
+    );
   }
 
   rank(search: QueueSearch, nowMs: number): QueueRanking {

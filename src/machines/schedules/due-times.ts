@@ -1,5 +1,5 @@
 /**
- * Computes due times from cron patterns and time zones. Nodes may have different time-zone data, so
+ * Computes due times from intervals and cron patterns. Nodes may have different time-zone data, so
  * this code never runs while the log is applied. The leader computes each step and logs it.
  */
 import { Cron } from "croner";
@@ -35,17 +35,21 @@ export function hasDueTimes(cron: string): boolean {
 }
 
 function firstDueTime(schedule: Schedule, wallMs: number): number {
-  const { atMs, lastAtMs, sinceMs } = schedule;
+  const { atMs, everyMs, lastAtMs, sinceMs } = schedule;
   if (atMs !== null) return atMs === lastAtMs ? finished : atMs;
   // If the wall clock was set back, both log time and the last firing may be ahead of it.
-  return after(patternOf(schedule), Math.max(lastAtMs, Math.min(sinceMs, wallMs)));
+  const fromMs = Math.max(lastAtMs, Math.min(sinceMs, wallMs));
+  return everyMs === undefined ? after(patternOf(schedule), fromMs) : fromMs + everyMs;
 }
 
 function firing(schedule: Schedule, wallMs: number): Omit<ScheduleStep, "retryAtMs"> {
-  const { catchUp } = schedule;
+  const { catchUp, everyMs } = schedule;
   let dueAtMs = schedule.nextAtMs;
   let nextAtMs = finished;
-  if (schedule.cron !== null) {
+  if (everyMs !== undefined) {
+    if (catchUp !== "all" && wallMs > dueAtMs) dueAtMs = wallMs - ((wallMs - dueAtMs) % everyMs);
+    nextAtMs = dueAtMs + everyMs;
+  } else if (schedule.cron !== null) {
     const pattern = patternOf(schedule);
     nextAtMs = after(pattern, dueAtMs);
     if (catchUp !== "all" && nextAtMs !== finished && nextAtMs <= wallMs) {

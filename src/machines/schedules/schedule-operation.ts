@@ -13,7 +13,7 @@
 import { isUtf8 } from "node:buffer";
 import { asBuffer } from "../../base/bytes.ts";
 import { TrubaError } from "../../base/errors.ts";
-import { featureLevels } from "../../base/feature-level.ts";
+import { levelOfFeatures } from "../../base/feature-level.ts";
 import { present } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
 import { parseJson } from "../../patch/json-text.ts";
@@ -50,20 +50,23 @@ export function scheduleOperation(asked: Extract<AnyRequest, { verb: ScheduleVer
   if (verb === "schedule.get" || verb === "schedule.list")
     throw new TrubaError("NOTSUPPORTED", `${verb} is a read and cannot be written to the log`);
   const name = checkedName(request);
-  const body =
-    verb === "schedule.create" ? encodeSchedule(definitionOf(name, request)) : keyOf(name);
-  const hasGroup = verb === "schedule.create" && request.group !== undefined;
+  const definition = verb === "schedule.create" ? definitionOf(name, request) : undefined;
+  const body = definition === undefined ? keyOf(name) : encodeSchedule(definition);
   return {
     code: codes[verb],
     slot: scheduleSlot(name),
-    level: levelOf(name, hasGroup),
+    level: levelOf(definition ?? name),
     encode: (writer) => writer.bytesOf(body, 0, body.length),
   };
 }
 
-function levelOf({ workflow }: ScheduleName, hasGroup: boolean): number | undefined {
-  if (workflow === undefined) return hasGroup ? featureLevels.scheduleGroups : undefined;
-  return hasGroup ? featureLevels.runGroups : featureLevels.workflows;
+function levelOf({ workflow, group, everyMs, overlap }: Partial<Definition>): number | undefined {
+  return levelOfFeatures(
+    workflow !== undefined && "workflows",
+    group !== undefined && (workflow === undefined ? "scheduleGroups" : "runGroups"),
+    everyMs !== undefined && "scheduleIntervals",
+    overlap !== undefined && "scheduleOverlap",
+  );
 }
 
 /** Builds a step, which takes effect only if the schedule still has the version it was made for. */
@@ -108,21 +111,9 @@ export function targetsCount({ queue, kind, workflow }: RequestOf<"schedule.list
 }
 
 function definitionOf(name: ScheduleName, request: RequestOf<"schedule.create">): Definition {
-  const {
-    cron = null,
-    timeZone = "UTC",
-    atMs = null,
-    catchUp = "one",
-    placeholder = null,
-    priority = 0,
-    group,
-  } = request;
+  const { placeholder = null, priority = 0, group } = request;
   const payload = asBuffer(request.payload ?? new Uint8Array());
-  if ((cron === null) === (atMs === null))
-    throwBadValue(oneOfText("schedule", "needs exactly", ["cron", "at"]));
-  if (cron !== null) checkTimeZone(timeZone);
-  else if (request.timeZone !== undefined)
-    throwBadValue("timeZone applies only to cron; the time in at includes its own UTC offset");
+  const timing = timingOf(request);
   if (name.queue === null && request.priority !== undefined)
     throwBadValue("priority applies only to a schedule that targets a queue");
   if (name.kind !== null && group !== undefined)
@@ -134,9 +125,30 @@ function definitionOf(name: ScheduleName, request: RequestOf<"schedule.create">)
   if (placeholder !== null && (placeholder === "" || !payload.includes(placeholder)))
     throwBadValue(`placeholder is ${shown(placeholder)}; it must occur in the payload`);
   if (name.workflow !== undefined && payload.length > 0) checkInput({ payload, placeholder });
-  const pattern = cron === null ? null : checkedPattern(cron);
-  const timing = { cron: pattern, timeZone: cron === null ? null : timeZone, atMs, catchUp };
   return { ...name, ...timing, priority: String(priority), group, placeholder, payload };
+}
+
+function timingOf(
+  request: RequestOf<"schedule.create">,
+): Pick<Definition, "cron" | "timeZone" | "everyMs" | "atMs" | "catchUp" | "overlap"> {
+  const { cron, everyMs, atMs, timeZone = "UTC", catchUp = "one" } = request;
+  if ([cron, everyMs, atMs].filter((given) => given !== undefined).length !== 1)
+    throwBadValue(oneOfText("schedule", "needs exactly", ["cron", "every", "at"]));
+  if (cron !== undefined) checkTimeZone(timeZone);
+  else if (request.timeZone !== undefined)
+    throwBadValue(
+      `timeZone applies only to cron; ${atMs === undefined ? "every is the same interval in all zones" : "the time in at includes its own UTC offset"}`,
+    );
+  const overlap = request.overlap === "skip" ? request.overlap : undefined;
+  if (overlap !== undefined && atMs !== undefined)
+    throwBadValue('overlap "skip" applies only to cron and every; a schedule with at fires once');
+  if (overlap !== undefined && catchUp === "all")
+    throwBadValue(
+      'overlap "skip" would skip the due times that catchUp "all" makes up for; choose one, or use group to run all firings one at a time',
+    );
+  const pattern =
+    cron === undefined ? { cron: null, timeZone: null } : { cron: checkedPattern(cron), timeZone };
+  return { ...pattern, everyMs, atMs: atMs ?? null, catchUp, overlap };
 }
 
 /** The payload must be JSON before substitution too, because the library's `get` parses it. */

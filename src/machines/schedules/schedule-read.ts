@@ -11,20 +11,19 @@ import { errorOf } from "../outcome.ts";
 import { nextStep } from "./due-times.ts";
 import { checkedName, targetsCount } from "./schedule-operation.ts";
 import { type Schedule, finished, keyOf, unplanned } from "./schedule-row.ts";
-import type { ScheduleTable } from "./schedule-table.ts";
-import { noSchedule } from "./schedules.ts";
+import { type ScheduleMachine, noSchedule } from "./schedules.ts";
 
 type ReadVerb = VerbOf<"schedule", "read">;
 type ScheduleRead = Extract<AnyRequest, { verb: ReadVerb }>;
 
 /** Throws TrubaError NOSCHEDULE, or for a bad request. */
-export function readSchedules(asked: ScheduleRead, table: ScheduleTable): ResponseOf<ReadVerb> {
-  if (asked.verb === "schedule.list") return { schedules: list(asked.request, table) };
+export function readSchedules(asked: ScheduleRead, machine: ScheduleMachine): ResponseOf<ReadVerb> {
+  if (asked.verb === "schedule.list") return { schedules: list(asked.request, machine) };
   const name = checkedName(asked.request);
-  const found = table.get(keyOf(name));
+  const found = machine.table.get(keyOf(name));
   if (found === undefined) throw errorOf(noSchedule(keyOf(name)));
   return {
-    ...infoOf(found),
+    ...infoOf(found, machine),
     priority: must(parseInt64(found.priority)),
     ...present({ group: found.group }),
     placeholder: found.placeholder,
@@ -41,7 +40,8 @@ export function mergeSchedules(
   return firstKeys([...byKey.keys()].sort(), request).map((key) => must(byKey.get(key)));
 }
 
-function list(request: RequestOf<"schedule.list">, table: ScheduleTable): ScheduleInfo[] {
+function list(request: RequestOf<"schedule.list">, machine: ScheduleMachine): ScheduleInfo[] {
+  const { table } = machine;
   const { queue = null, kind = null, workflow } = request;
   if (targetsCount(request) > 1)
     throw new TrubaError(
@@ -51,7 +51,7 @@ function list(request: RequestOf<"schedule.list">, table: ScheduleTable): Schedu
   const name = { schedule: "", queue, kind, ...present({ workflow }) };
   const target = targetsCount(request) === 0 ? "" : keyOf(name).toString();
   const keys = target === "" ? table.keys : table.keys.filter((key) => key.endsWith(target));
-  return firstKeys(keys, request).map((key) => infoOf(must(table.get(Buffer.from(key)))));
+  return firstKeys(keys, request).map((key) => infoOf(must(table.get(Buffer.from(key))), machine));
 }
 
 /**
@@ -72,7 +72,7 @@ function nameIn(key: string): string {
   return key.slice(0, key.indexOf(" "));
 }
 
-function infoOf(row: Schedule): ScheduleInfo {
+function infoOf(row: Schedule, machine: ScheduleMachine): ScheduleInfo {
   const { schedule, queue, kind, cron, timeZone, atMs, catchUp, lastAtMs, firings, error } = row;
   let next = row.paused ? finished : row.nextAtMs;
   // A read right after `create` may arrive before the leader has planned the first step.
@@ -80,5 +80,13 @@ function infoOf(row: Schedule): ScheduleInfo {
   const state = row.paused ? "paused" : next === finished ? "done" : "active";
   const progress = { nextAtMs: Math.max(next, 0), lastAtMs, firings, error };
   const name = { schedule, queue, kind, ...present({ workflow: row.workflow }) };
-  return { ...name, state, cron, timeZone, atMs, catchUp, ...progress };
+  const { everyMs, overlap, skipped = 0, lastSkippedAtMs } = row;
+  const skips = overlap && {
+    overlap,
+    skipped,
+    lastSkippedAtMs,
+    unfinished: machine.unfinishedOf(row),
+  };
+  const optional = present({ everyMs, ...skips });
+  return { ...name, state, cron, timeZone, atMs, catchUp, ...progress, ...optional };
 }

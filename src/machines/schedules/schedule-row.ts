@@ -18,6 +18,9 @@ export interface Definition
   readonly priority: string;
   /** Needs feature level 2. Omitted if there is no group, so that the JSON matches level 1. */
   readonly group?: string | undefined;
+  /** These need feature level 4, and are omitted in the same way. */
+  readonly everyMs?: number | undefined;
+  readonly overlap?: "skip" | undefined;
   readonly placeholder: string | null;
   readonly payload: Buffer;
 }
@@ -27,7 +30,9 @@ export const unplanned = -1;
 /** A value of `nextAtMs`: the schedule has no further due times. */
 export const finished = 0;
 
-export interface Schedule extends Definition {
+export type Schedule = Definition & Progress;
+
+interface Progress {
   /** The number of the last operation that changed the schedule. */
   readonly version: number;
   readonly paused: boolean;
@@ -40,6 +45,10 @@ export interface Schedule extends Definition {
   readonly error: ErrorCode | null;
   /** After an error: the wall time of the next attempt. */
   readonly retryAtMs: number;
+  /** From feature level 4 on: the number of the last firing's task, session or run. */
+  readonly lastWork?: number | undefined;
+  readonly skipped?: number | undefined;
+  readonly lastSkippedAtMs?: number | undefined;
 }
 
 /** The members of the stored JSON. The digest depends on their order. */
@@ -63,7 +72,19 @@ const members: (keyof Schedule)[] = [
   "firings",
   "error",
   "retryAtMs",
+  "everyMs",
+  "overlap",
+  "lastWork",
+  "skipped",
+  "lastSkippedAtMs",
 ];
+
+/** What a schedule keeps when its definition is replaced. */
+export function progressOf(schedule: Schedule): Omit<Progress, "version" | "error" | "retryAtMs"> {
+  const { paused, sinceMs, nextAtMs, lastAtMs, firings, lastWork, skipped, lastSkippedAtMs } =
+    schedule;
+  return { paused, sinceMs, nextAtMs, lastAtMs, firings, lastWork, skipped, lastSkippedAtMs };
+}
 
 export function keyOf(name: ScheduleName): Buffer {
   return Buffer.from(`${name.schedule} ${targetText(name)}`);

@@ -4,14 +4,16 @@
  * version of a schedule, only the first takes effect.
  */
 import { must } from "../../base/assert.ts";
+import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
 import { tagOfKey } from "../../slots/tags.ts";
 import { parseInt64 } from "../../protocol/int64.ts";
 import { noWorkflowText } from "../../protocol/matched-texts.ts";
 import type { State } from "../../state/state.ts";
-import { reworded } from "../error-wording.ts";
+import { reworded, storedRefusal } from "../error-wording.ts";
 import type { Machine, Moment } from "../machine.ts";
+import type { MachineContext } from "../notices.ts";
 import {
   OperationReader,
   OperationWriter,
@@ -24,6 +26,7 @@ import { detached } from "../owner.ts";
 import { queueOperation } from "../queues/queue-operation.ts";
 import type { QueueMachine } from "../queues/queues.ts";
 import type { TableSlots } from "../row-slots.ts";
+import { sessionIdText } from "../sessions/session-id.ts";
 import type { SessionMachine } from "../sessions/sessions.ts";
 import type { Start } from "../workflows/workflow-bodies.ts";
 import { checkedStart } from "../workflows/workflow-operation.ts";
@@ -35,6 +38,7 @@ import {
   keyOf,
   keyText,
   payloadAt,
+  progressOf,
   unplanned,
 } from "./schedule-row.ts";
 import { ScheduleTable } from "./schedule-table.ts";
@@ -45,6 +49,7 @@ interface Targets {
   readonly workflows: WorkflowMachine;
 }
 
+const neverFired = { paused: false, lastAtMs: 0, firings: 0 } as const;
 const noError = { error: null, retryAtMs: 0 } as const;
 
 /** Schedules follow the wall clock, not log time. See partition/wall-duties.ts. */
@@ -53,12 +58,14 @@ export class ScheduleMachine implements Machine {
   readonly table: ScheduleTable;
   readonly #state: State;
   readonly #targets: Targets;
+  readonly #context: MachineContext;
   #writer: OperationWriter | undefined;
 
-  constructor(state: State, targets: Targets) {
+  constructor(state: State, targets: Targets, context: MachineContext) {
     this.table = new ScheduleTable(state);
     this.#state = state;
     this.#targets = targets;
+    this.#context = context;
   }
 
   /** The body layouts are documented in schedule-operation.ts. */
@@ -70,7 +77,7 @@ export class ScheduleMachine implements Machine {
     if (code === operationCodes.scheduleDelete) return changed(this.table.remove(body));
     const schedule = this.table.get(body);
     if (schedule === undefined) return noSchedule(body);
-    if (code === operationCodes.scheduleRun) return this.#fire(schedule, moment.timestamp, moment);
+    if (code === operationCodes.scheduleRun) return this.#run(schedule, moment);
     code satisfies CodeOf<"schedulePause" | "scheduleResume">;
     const paused = code === operationCodes.schedulePause;
     if (schedule.paused === paused) return changed(false);
@@ -84,6 +91,21 @@ export class ScheduleMachine implements Machine {
 
   rowSlots(): TableSlots[] {
     return [this.table.slots()];
+  }
+
+  /**
+   * The task number, session id or run id that keeps the schedule from firing. That work has the
+   * schedule's slot, so it is in this partition. It is looked up each time, so none of the ways in
+   * which work can end has to notify the schedule.
+   */
+  unfinishedOf({ schedule, queue, overlap, lastWork }: Schedule): string | undefined {
+    if (overlap === undefined || lastWork === undefined) return undefined;
+    const { queues, sessions } = this.#targets;
+    if (queue !== null) return queues.isPending(queue, lastWork) ? String(lastWork) : undefined;
+    // The session of a run is dead if the run has failed, and gone if it has finished.
+    const session = sessions.rowOf(lastWork);
+    if (session === undefined || session.state === "dead") return undefined;
+    return sessionIdText(lastWork, must(tagOfKey(schedule)));
   }
 
   #create(definition: Definition, moment: Moment): Outcome {
@@ -100,12 +122,33 @@ export class ScheduleMachine implements Machine {
     this.#state.undo.rollback();
     if (trial.kind === "error" && trial.code !== "QUEUEFULL") return trial;
     // Programs re-create their schedules at each start, and that must not drop a missed due time.
+    const kept = known === undefined ? neverFired : progressOf(known);
     const progress =
       known !== undefined && hasSameTiming(known, definition)
-        ? known
-        : { paused: false, lastAtMs: 0, firings: 0, ...known, ...fromNow(moment) };
-    this.#put({ ...progress, ...definition, group: definition.group, ...noError }, moment);
+        ? progressOf(known)
+        : { ...kept, ...fromNow(moment) };
+    this.#put({ ...progress, ...definition, ...noError }, moment);
     return changed(known === undefined);
+  }
+
+  #run(schedule: Schedule, moment: Moment): Outcome {
+    const { queue, kind } = schedule;
+    const unfinished = this.unfinishedOf(schedule);
+    if (unfinished !== undefined) {
+      const work = queue !== null ? "task" : kind !== null ? "session" : "run";
+      return storedRefusal("firingUnfinished", schedule.schedule, work, unfinished);
+    }
+    const lastWork = this.#workToRecord(moment);
+    const outcome = this.#fire(schedule, moment.timestamp, moment);
+    // The version stays, because a step that was proposed meanwhile is still right.
+    if (outcome.kind !== "error" && lastWork !== undefined)
+      this.table.put({ ...schedule, lastWork });
+    return outcome;
+  }
+
+  /** Every schedule records its work, so that `overlap` holds from the moment when it is added. */
+  #workToRecord(moment: Moment): number | undefined {
+    return supports(this.#context.level(), "scheduleOverlap") ? moment.number : undefined;
   }
 
   #step(operation: OperationReader, moment: Moment): Outcome {
@@ -118,6 +161,12 @@ export class ScheduleMachine implements Machine {
     if (schedule === undefined || schedule.version !== version) return done;
     // A deposed leader's step is timestamped by its successor, whose clock may still be behind.
     if (dueAtMs > moment.timestamp) return done;
+    if (dueAtMs > 0 && this.unfinishedOf(schedule) !== undefined) {
+      const skip = { skipped: (schedule.skipped ?? 0) + 1, lastSkippedAtMs: dueAtMs };
+      this.#put({ ...schedule, ...skip, ...noError, nextAtMs }, moment);
+      return done;
+    }
+    const lastWork = this.#workToRecord(moment);
     let outcome: Outcome = done;
     if (nextAtMs === unplanned)
       outcome = errorOutcome("BADVALUE", "the node cannot read its pattern or time zone");
@@ -128,7 +177,7 @@ export class ScheduleMachine implements Machine {
       // The proposer logs every error outcome, so return an error only when its code changes.
       return code === schedule.error ? done : errorOutcome(code, `${keyText(key)}: ${text}`);
     }
-    const fired = dueAtMs > 0 ? { lastAtMs: dueAtMs, firings: schedule.firings + 1 } : {};
+    const fired = dueAtMs > 0 ? { lastAtMs: dueAtMs, firings: schedule.firings + 1, lastWork } : {};
     this.#put({ ...schedule, ...fired, ...noError, nextAtMs }, moment);
     return done;
   }
@@ -198,5 +247,7 @@ function fromNow(moment: Moment): Pick<Schedule, "sinceMs" | "nextAtMs"> {
 }
 
 function hasSameTiming(a: Definition, b: Definition): boolean {
-  return a.cron === b.cron && a.timeZone === b.timeZone && a.atMs === b.atMs;
+  return (
+    a.cron === b.cron && a.timeZone === b.timeZone && a.atMs === b.atMs && a.everyMs === b.everyMs
+  );
 }

@@ -51,7 +51,7 @@ export const queries = {
     mustSupport(partition, asked.verb);
     // A schedule needs the level of its target.
     if ("workflow" in asked.request) mustSupport(partition, "workflow.start");
-    if (isRequestOf("schedule.", asked)) return readSchedules(asked, stack.schedules.table);
+    if (isRequestOf("schedule.", asked)) return readSchedules(asked, stack.schedules);
     if (isRequestOf("session.", asked)) return stack.sessions.read(asked.verb, asked.request);
     if (isRequestOf("workflow.", asked))
       return stack.workflows.reads.read(asked, partition.time.now());

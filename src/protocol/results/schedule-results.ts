@@ -13,7 +13,7 @@ export type ScheduleInfo = {
   readonly workflow?: string;
   /** `done` means that it will not fire again. */
   readonly state: "active" | "paused" | "done";
-  /** The cron pattern, unless it fires only once. */
+  /** The cron pattern, unless it has an interval or fires only once. */
   readonly cron: string | null;
   /** The IANA time zone of `cron`. */
   readonly timeZone: string | null;
@@ -29,6 +29,16 @@ export type ScheduleInfo = {
   readonly firings: number;
   /** The code of the error that blocks the next firing. */
   readonly error: string | null;
+  /** The interval between due times, in ms. */
+  readonly everyMs?: number;
+  /** Absent if firings may overlap. */
+  readonly overlap?: "allow" | "skip";
+  /** With `overlap: "skip"`, the number of due times skipped so far. */
+  readonly skipped?: number;
+  /** The last skipped due time, in ms since 1970. */
+  readonly lastSkippedAtMs?: number;
+  /** The number of the task, or the id of the session or run, until whose end it skips. */
+  readonly unfinished?: string;
 };
 
 export interface ScheduleFields extends ScheduleInfo {

@@ -4,6 +4,7 @@ import {
   bytes,
   choice,
   count,
+  duration,
   flag,
   int64,
   list,
@@ -31,6 +32,14 @@ const timeZone = text("IANA time zone of the cron pattern (default: UTC)", {
   example: "Europe/Berlin",
 });
 const atMs = moment("time of a single firing, instead of a cron pattern");
+const everyMs = duration("interval between due times, instead of a cron pattern", {
+  min: limits.scheduleEveryMinMs,
+  max: limits.delayMaxMs,
+});
+const overlap = choice(
+  ["allow", "skip"],
+  "whether to fire while the last firing's task, session or run is unfinished: allow (default) or skip",
+);
 const catchUp = choice(
   ["none", "one", "all"],
   "how many missed firings to make up for: none, one (default) or all",
@@ -68,6 +77,13 @@ const info = {
   lastAtMs: moment("due time of the last firing, or 0 if there was none"),
   firings: count("number of firings so far"),
   error: text("code of the error that is blocking the next firing").orNull(),
+  everyMs: everyMs.optional(),
+  overlap: overlap.optional(),
+  skipped: count("number of due times skipped to avoid an overlap").optional(),
+  lastSkippedAtMs: moment("the last of those due times").optional(),
+  unfinished: text(
+    "number of the task, or id of the session or run, until whose end due times are skipped",
+  ).optional(),
 };
 
 const targetErrors = [
@@ -87,7 +103,7 @@ export const scheduleVerbs = defineVerbs(common, {
   "schedule.create": {
     kind: "admin",
     traits: { partition: "schedule", effect: "adds", waits: false, traced: false, level: 1 },
-    help: "Create or replace a schedule. Specify one target (QUEUE, KIND or WORKFLOW), and either CRON or AT.",
+    help: "Create or replace a schedule. Specify one target (QUEUE, KIND or WORKFLOW), and one of CRON, EVERY and AT.",
     request: {
       ...named,
       cron: cron.option("CRON"),
@@ -101,6 +117,8 @@ export const scheduleVerbs = defineVerbs(common, {
         "GROUP",
         "group of the tasks or runs, so that they do not overlap; for runs, the schedule's name or its {tag}",
       ),
+      everyMs: everyMs.featureOption("scheduleIntervals", "EVERY"),
+      overlap: overlap.featureOption("scheduleOverlap", "OVERLAP"),
     },
     response: { created: flag("false if an existing schedule was replaced") },
     errors: [...targetErrors, "TOOLARGE", "TOOMANY"],
@@ -137,7 +155,7 @@ export const scheduleVerbs = defineVerbs(common, {
   "schedule.resume": {
     kind: "admin",
     traits: { partition: "schedule", effect: "configures", waits: false, traced: false, level: 1 },
-    help: "Resume a paused schedule. A cron schedule skips the firings that it missed while paused.",
+    help: "Resume a paused schedule. A repeating schedule skips the firings that it missed while paused.",
     request: named,
     response: { changed },
     errors: ["NOSCHEDULE"],
@@ -152,7 +170,7 @@ export const scheduleVerbs = defineVerbs(common, {
       session: name("session", "id of the session").orNull(),
       id: text("id of the run").optional(),
     },
-    errors: ["NOSCHEDULE", "QUEUEFULL", ...targetErrors],
+    errors: ["NOSCHEDULE", "QUEUEFULL", "EXISTS", ...targetErrors],
   },
   "schedule.delete": {
     kind: "admin",

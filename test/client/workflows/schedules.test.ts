@@ -3,9 +3,10 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import * as z from "zod";
 import { must } from "../../../src/base/assert.ts";
-import { workflow } from "../../../src/index.ts";
+import { FatalError, workflow } from "../../../src/index.ts";
 import { pluck, until } from "../../support/checks.ts";
 import { suiteWorld, ways } from "../ways.ts";
+import { workshop } from "./workshop.ts";
 
 const past = "2020-02-29T12:00:00.000Z";
 const never = { at: "2999-01-01" };
@@ -42,3 +43,28 @@ for (const way of ways)
       assert.equal(await schedules.delete("{shop}s"), true);
     });
   });
+
+suite("workflow schedules that skip overlaps", () => {
+  test("a run prevents firings while it waits or restarts, and each of its ends allows one", async () => {
+    await using w = await workshop();
+    await w.deploy(async (ctx) => {
+      const how = await ctx.waitFor("end");
+      if (how === "restart") await ctx.restart(null);
+      if (how === "fail") await ctx.step("fail", () => Promise.reject(new FatalError("no")));
+    });
+    const { runs } = w;
+    await runs.schedules.create("s", null, { every: "1s", overlap: "skip" });
+    await w.clock.advance("3s");
+    const firings: number[] = [];
+    for (const act of [
+      ...["restart", "done", "fail"].map((how) => (id: string) => runs.signal(id, "end", how)),
+      (id: string) => runs.cancel(id),
+      (id: string) => runs.remove(id),
+    ]) {
+      await act(must((await runs.schedules.get("s")).unfinished));
+      await w.clock.advance("3s");
+      firings.push((await runs.schedules.get("s")).firings);
+    }
+    assert.deepEqual(firings, [1, 2, 3, 4, 5]);
+  });
+});

@@ -171,6 +171,7 @@ async function schedules({ truba, db, tag, onError }: LoadContext): Promise<Lane
     fired.emit(value === "tick" ? "tick" : "single", value);
   });
   await queue.schedules.create(`${tag}ticks`, "tick", { cron: "* * * * * *" });
+  await queue.schedules.create(`${tag}skips`, "tick", { every: "1s", overlap: "skip" });
   const fireOnce = async (value: string): Promise<void> => {
     const name = `${tag}${randomUUID()}`;
     const [[received]] = await Promise.all([
@@ -187,6 +188,7 @@ async function schedules({ truba, db, tag, onError }: LoadContext): Promise<Lane
       await fireOnce(payload(1 / 2));
     },
     async rest() {
+      await queue.schedules.delete(`${tag}skips`);
       // The pattern must still be firing.
       await once(fired, "tick");
       await queue.schedules.delete(`${tag}ticks`);

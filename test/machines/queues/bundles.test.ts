@@ -61,6 +61,13 @@ suite("bundles of waiting tasks", () => {
     assert.ok(memoryBytes() - before < 30 * 50_000, `${memoryBytes() - before} bytes`);
   });
 
+  test("a schedule sees a bundled task as unfinished", () => {
+    const world = worldOf(new Slab());
+    const tasks = pushPlain(world, limits.bundleAfterTasks + 1);
+    assert.equal(rowsOf(world).bundles, 1);
+    assert.ok(tasks.every((task) => world.queues.isPending(queue, task)));
+  });
+
   for (const [name, options, maxBytes] of [
     ["an expiry", { expiryMs: 60_000 }, 42],
     ["a traceparent", { traceparent }, 60],
