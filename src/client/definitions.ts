@@ -7,6 +7,7 @@ import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { present, without } from "../base/present.ts";
+import { refuseSurplus } from "../base/surplus-arguments.ts";
 import { slotOf } from "../slots/slots.ts";
 import type { QueueOrder, QueueSettings } from "../protocol/results/queue-results.ts";
 import { type Int64, policyDefaults } from "../protocol/verbs/requests.ts";
@@ -40,6 +41,7 @@ export type OutOf<S extends SchemaOrNone> = "~standard" extends keyof S
  * @example const emailQueue = queue("emails", { schema: json<{ to: string }>() });
  */
 export function json<T = unknown>(): StandardSchemaV1<T, T> {
+  refuseSurplus("json", 0, arguments);
   return { "~standard": { version: 1, vendor: "truba", validate: acceptAll } };
 }
 
@@ -122,6 +124,7 @@ export function queue<S extends SchemaOrNone = undefined, R extends SchemaOrNone
   name: string,
   options?: QueueOptions<S, R>,
 ): QueueDefinition<InOf<S>, OutOf<S>, OutOf<R>, InOf<R, unknown>> {
+  refuseSurplus("queue", 2, arguments);
   const of = `queue "${nameGiven(name, "the name of a queue")}"`;
   const given = optionsOf<QueueOptions<S, R>>(options, queueNames, of);
   const defined = { name, settings: queueSettings(name, given), values: codecOf(given.schema, of) };
@@ -192,6 +195,7 @@ export function session<S extends SchemaOrNone = undefined>(
   kind: string,
   options?: SessionOptions<S>,
 ): SessionDefinition<InOf<S>, OutOf<S>> {
+  refuseSurplus("session", 2, arguments);
   const name = `session kind "${nameGiven(kind, "the kind of a session")}"`;
   const given = optionsOf<SessionOptions<S>>(options, sessionNames, name);
   const { number, delay, spread, repeats, maxBytes, silence } = given;
@@ -218,6 +222,7 @@ export interface RecordDefinition<In, Out = In> {
 export function records<S extends SchemaOrNone = undefined>(options?: {
   readonly schema?: S;
 }): RecordDefinition<InOf<S>, OutOf<S>> {
+  refuseSurplus("records", 1, arguments);
   return { values: codecOf(optionsOf(options, { schema: true }, "records").schema, "a record") };
 }
 

@@ -1,6 +1,7 @@
 /** The operations of an atomic group on queues, records and sessions. */
 import { type ErrorCode, TrubaError } from "../base/errors.ts";
 import { present } from "../base/present.ts";
+import { guardMethods } from "../base/surplus-arguments.ts";
 import { placedRecordKey } from "../slots/tags.ts";
 import type { StoredResponse } from "../protocol/results/session-results.ts";
 import type { RequestOf, ResponseOf, SessionHandle, Verb } from "../protocol/verbs/requests.ts";
@@ -77,6 +78,10 @@ export type RecordOne = <V extends Verb, Result = ResponseOf<V>>(
 
 /** A queue in a group. */
 export class GroupQueue<In> {
+  static {
+    guardMethods(this, "group.queue()");
+  }
+
   readonly #definition: QueueDefinition<In, unknown>;
   readonly #record: RecordOne;
 
@@ -127,6 +132,10 @@ export class GroupQueue<In> {
 
 /** Records in a group. A failed condition aborts the whole group. */
 export class GroupRecords<In> {
+  static {
+    guardMethods(this, "group.records()");
+  }
+
   readonly #definition: RecordDefinition<In, unknown>;
   readonly #record: RecordOne;
 
@@ -171,6 +180,10 @@ export class GroupRecords<In> {
 
 /** Sessions of a kind in a group. */
 export class GroupSessions<In, Out = In> {
+  static {
+    guardMethods(this, "group.sessions()");
+  }
+
   readonly #definition: SessionDefinition<In, Out>;
   readonly #keeper: SessionKeeper;
   readonly #record: RecordOne;
@@ -235,6 +248,10 @@ export class GroupSessions<In, Out = In> {
 
 /** An owned session in a group. */
 export class GroupSession<In, Out = In> {
+  static {
+    guardMethods(this, "group.session()");
+  }
+
   readonly #session: Session<In, Out>;
   readonly #record: RecordOne;
 

@@ -5,20 +5,22 @@
  */
 import { assert } from "../base/assert.ts";
 import { type ErrorCode, TrubaError } from "../base/errors.ts";
+import { guardMethods } from "../base/surplus-arguments.ts";
 import { slotOf } from "../slots/slots.ts";
 import type { AnyRequest, RequestOf, ResponseOf, Verb } from "../protocol/verbs/requests.ts";
 import type { Caller, WriteOptions } from "./caller.ts";
 import type { GroupRefusal } from "../protocol/channel.ts";
-import {
-  definitionOf,
-  queue,
-  type QueueDefinition,
-  type RawIn,
-  type RecordDefinition,
-  records,
-  session,
-  type SessionDefinition,
+import type {
+  InOf,
+  OutOf,
+  QueueDefinition,
+  QueueOptions,
+  RawIn,
+  RecordDefinition,
+  SessionDefinition,
+  SessionOptions,
 } from "./definitions.ts";
+import { handleCounts, queueOf, recordsOf, sessionOf, workflowOf } from "./given-definitions.ts";
 import {
   type RecordedOperation,
   GroupQueue,
@@ -33,10 +35,13 @@ import { functionGiven, optionsOf } from "./options.ts";
 import type { Session } from "./sessions/session.ts";
 import { ackNames, type AckOptions, nackFields, type NackOptions, Task } from "./queues/task.ts";
 import type { TaskResult } from "./queues/task-result.ts";
-import {
-  type WorkflowDefinition,
-  workflowGiven,
-  type WorkflowTypes,
+import type {
+  Schema,
+  Schemas,
+  TypesOfSchemas,
+  WorkflowDefinition,
+  WorkflowOptions,
+  WorkflowTypes,
 } from "./workflows/definition.ts";
 import { GroupWorkflows } from "./workflows/group-workflows.ts";
 
@@ -49,6 +54,10 @@ export type Synchronous<T> = [T] extends [never]
 
 /** The argument of the `db.atomic` callback. Keys must share a partition: use one `{tag}`. */
 export class Group {
+  static {
+    guardMethods(this, "group", { counts: handleCounts });
+  }
+
   readonly #sessions: SessionKeeper;
   readonly #recorded: (RecordedOperation & { readonly later: Later<unknown> })[] = [];
   #open = true;
@@ -88,9 +97,13 @@ export class Group {
    * @example group.queue(emailQueue).push({ to: "ann" });
    */
   queue<In, Out>(definition: QueueDefinition<In, Out>): GroupQueue<In>;
+  queue<S extends Schema = undefined, R extends Schema = undefined>(
+    name: string,
+    options: QueueOptions<S, R> | undefined,
+  ): GroupQueue<InOf<S>>;
   queue(name: string): GroupQueue<RawIn>;
-  queue(definition: QueueDefinition<unknown, unknown> | string): GroupQueue<never> {
-    const defined = definitionOf<QueueDefinition<never, unknown>>(definition, queue);
+  queue(...given: unknown[]): GroupQueue<never> {
+    const defined = queueOf(given);
     return new GroupQueue(defined, this.#record);
   }
 
@@ -135,9 +148,10 @@ export class Group {
    * @example group.records().set("{order-7}.state", "paid");
    */
   records<In, Out>(definition: RecordDefinition<In, Out>): GroupRecords<In>;
+  records<S extends Schema = undefined>(options: { readonly schema?: S }): GroupRecords<InOf<S>>;
   records(): GroupRecords<RawIn>;
-  records(definition: RecordDefinition<unknown, unknown> = records()): GroupRecords<never> {
-    return new GroupRecords(definition, this.#record);
+  records(given?: object): GroupRecords<never> {
+    return new GroupRecords(recordsOf(given), this.#record);
   }
 
   /**
@@ -145,11 +159,13 @@ export class Group {
    * @example group.sessions(checkout).start({ step: "reserved" });
    */
   sessions<In, Out>(definition: SessionDefinition<In, Out>): GroupSessions<In, Out>;
+  sessions<S extends Schema = undefined>(
+    kind: string,
+    options: SessionOptions<S> | undefined,
+  ): GroupSessions<InOf<S>, OutOf<S>>;
   sessions(kind: string): GroupSessions<RawIn, Uint8Array>;
-  sessions(
-    definition: SessionDefinition<unknown, unknown> | string,
-  ): GroupSessions<never, unknown> {
-    const defined = definitionOf<SessionDefinition<never, unknown>>(definition, session);
+  sessions(...given: unknown[]): GroupSessions<never, unknown> {
+    const defined = sessionOf(given);
     return new GroupSessions(defined, this.#sessions, this.#record);
   }
 
@@ -157,10 +173,20 @@ export class Group {
    * Starts and signals the runs of a workflow.
    * @example group.workflows(order).start({ sku: "pear" });
    */
+  workflows<
+    Input extends Schema = undefined,
+    Result extends Schema = undefined,
+    Signals extends Schemas = undefined,
+    Events extends Schema = undefined,
+  >(
+    name: string,
+    options: WorkflowOptions<Input, Result, Signals, Events> | undefined,
+  ): GroupWorkflows<TypesOfSchemas<Input, Result, Signals, Events>>;
   workflows<Types extends WorkflowTypes = WorkflowTypes>(
     definition: WorkflowDefinition<Types> | string,
-  ): GroupWorkflows<Types> {
-    return new GroupWorkflows(workflowGiven(definition), this.#record);
+  ): GroupWorkflows<Types>;
+  workflows(...given: unknown[]): GroupWorkflows<WorkflowTypes> {
+    return new GroupWorkflows(workflowOf(given), this.#record);
   }
 
   /**

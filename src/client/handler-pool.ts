@@ -4,6 +4,7 @@ import { captureContext, type InContext } from "../base/async-context.ts";
 import type { Clock } from "../base/time/clock.ts";
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
+import { guardMethods } from "../base/surplus-arguments.ts";
 import { type Abortable, Attempt } from "./attempt.ts";
 import { Backoff, type BackoffOptions } from "./backoff.ts";
 import type { Caller } from "./caller.ts";
@@ -26,6 +27,12 @@ export interface PoolOptions<Subject> {
 const byUser = "pause";
 
 export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
+  static {
+    guardMethods(this, "worker", {
+      only: ["stop", "finished", "close", "pause", "resume", "setConcurrency"],
+    });
+  }
+
   protected readonly backoff: Backoff;
   /** Restores the context of the `work` call, since a delivery arrives in an unrelated one. */
   protected readonly inContext: InContext;

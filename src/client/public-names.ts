@@ -74,8 +74,8 @@ export type {
 } from "./sessions/sessions.ts";
 export type { OpenTelemetry } from "./traced-caller.ts";
 export type { ResultOptions } from "./queues/task-ends.ts";
-export type { ResultHandler, TaskResult } from "./queues/task-result.ts";
-export type { AckOptions, NackOptions, Task } from "./queues/task.ts";
+export type { TaskResult } from "./queues/task-result.ts";
+export type { AckOptions, NackOptions, ResultHandler, Task } from "./queues/task.ts";
 export type { ScheduleOptions, Schedules, SeenSchedule } from "./schedules.ts";
 export { Truba, type TrubaOptions } from "./truba.ts";
 export type { ReadableValue, ValueCodec } from "./values.ts";
@@ -101,6 +101,7 @@ export {
   type NewRunOptions,
   type SchemaTypes,
   type StartingOptions,
+  type TypesOfSchemas,
   type ValueArguments,
   type ValueTypes,
   workflow,

@@ -1,6 +1,7 @@
 /** The public API of records. */
 import { TrubaError } from "../base/errors.ts";
 import { present } from "../base/present.ts";
+import { guardMethods } from "../base/surplus-arguments.ts";
 import type { RecordStatusResponse, RequestOf } from "../protocol/verbs/requests.ts";
 import {
   type Caller,
@@ -62,6 +63,10 @@ export interface RecordValue<Out> extends ReadableValue {
  * partition. Keys that are version 4 UUIDs may be in upper case.
  */
 export class Records<In, Out = In> {
+  static {
+    guardMethods(this, "records");
+  }
+
   readonly #definition: RecordDefinition<In, Out>;
   readonly #caller: Caller;
 

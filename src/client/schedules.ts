@@ -1,5 +1,6 @@
 /** The schedules of one queue, session kind or workflow. */
 import { present } from "../base/present.ts";
+import { guardMethods } from "../base/surplus-arguments.ts";
 import type { Int64, RequestOf } from "../protocol/verbs/requests.ts";
 import type { ScheduleInfo, Fired, ScheduleFields } from "../protocol/results/schedule-results.ts";
 import {
@@ -67,6 +68,10 @@ type ScheduleOwner = Pick<RequestOf<"schedule.get">, "queue" | "kind" | "workflo
 
 /** Schedules push a task, open a session for its handler or start a run, once at each due time. */
 export class Schedules<In, Out = In> {
+  static {
+    guardMethods(this, "schedules");
+  }
+
   readonly #target: ScheduleOwner;
   readonly #values: ValueCodec<In, Out>;
   readonly #caller: Caller;

@@ -6,6 +6,7 @@ import type { Json } from "../base/json.ts";
 import { limits } from "../base/limits.ts";
 import { present } from "../base/present.ts";
 import { HeldSet } from "../base/time/process-hold.ts";
+import { guardMethods } from "../base/surplus-arguments.ts";
 import type { KeyPlace } from "../protocol/heartbeat.ts";
 import type { QueueStats } from "../protocol/results/queue-results.ts";
 import type { ScheduleInfo } from "../protocol/results/schedule-results.ts";
@@ -21,18 +22,25 @@ import {
 } from "./caller.ts";
 import type { Channel } from "../protocol/channel.ts";
 import type { ConsoleHandler, ConsoleOptions } from "./console-options.ts";
-import {
-  definitionOf,
-  queue,
-  type QueueDefinition,
-  type RawIn,
-  type RecordDefinition,
-  records,
-  session,
-  type SessionDefinition,
+import type {
+  InOf,
+  OutOf,
+  QueueDefinition,
+  QueueOptions,
+  RawIn,
+  RecordDefinition,
+  SessionDefinition,
+  SessionOptions,
 } from "./definitions.ts";
+import {
+  documentOf,
+  handleCounts,
+  queueOf,
+  recordsOf,
+  sessionOf,
+  workflowOf,
+} from "./given-definitions.ts";
 import { SharedDocument } from "./documents/document.ts";
-import { anyJson, type DocumentValues, schemaValues } from "./documents/document-values.ts";
 import { type Duration, durationMs } from "./duration.ts";
 import type { Running } from "./feed-reader.ts";
 import { Group, type Synchronous } from "./group.ts";
@@ -43,10 +51,13 @@ import { Queue } from "./queues/queue.ts";
 import { Records } from "./records.ts";
 import { Sessions } from "./sessions/sessions.ts";
 import { type OpenTelemetry, TracedCaller } from "./traced-caller.ts";
-import {
-  type WorkflowDefinition,
-  workflowGiven,
-  type WorkflowTypes,
+import type {
+  Schema,
+  Schemas,
+  TypesOfSchemas,
+  WorkflowDefinition,
+  WorkflowOptions,
+  WorkflowTypes,
 } from "./workflows/definition.ts";
 import { Isolation } from "./workflows/runner/isolation.ts";
 import { Workflows } from "./workflows/workflows.ts";
@@ -70,6 +81,10 @@ export function clientTimeoutMs({ timeout = limits.clientTimeoutMs }: TrubaOptio
  * `open` or `connect`. Close it, or declare it with `await using`.
  */
 export class Truba implements AsyncDisposable {
+  static {
+    guardMethods(this, "db", { counts: handleCounts });
+  }
+
   readonly #caller: Caller;
   readonly #sessionKeeper: SessionKeeper;
   readonly #isolation: Isolation;
@@ -115,16 +130,20 @@ export class Truba implements AsyncDisposable {
   }
 
   /**
-   * Returns a queue by its definition, or by name without a schema. Sends no request.
+   * Returns a queue by its definition, or by the name and options that would define it. Sends no
+   * request: `create` stores the settings.
    * @example const emails = db.queue(emailQueue);
    */
   queue<In, Out, Result = unknown, ResultInput = unknown>(
     definition: QueueDefinition<In, Out, Result, ResultInput>,
   ): Queue<In, Out, Result, ResultInput>;
+  queue<S extends Schema = undefined, R extends Schema = undefined>(
+    name: string,
+    options: QueueOptions<S, R> | undefined,
+  ): Queue<InOf<S>, OutOf<S>, OutOf<R>, InOf<R, unknown>>;
   queue(name: string): Queue<RawIn, Uint8Array, Uint8Array>;
-  queue<In, Out>(definition: QueueDefinition<In, Out> | string): Queue<In, Out> {
-    // A name selects the overload for bytes.
-    const defined = definitionOf(definition, queue as (name: string) => QueueDefinition<In, Out>);
+  queue<In, Out>(...given: unknown[]): Queue<In, Out> {
+    const defined = queueOf(given) as QueueDefinition<In, Out>;
     const keeper = this.#leaseKeeper(defined.name);
     return new Queue(defined, { caller: this.#caller, keeper, running: this.#running });
   }
@@ -140,30 +159,38 @@ export class Truba implements AsyncDisposable {
   }
 
   /**
-   * Returns the sessions of a kind, by its definition, or by name for untyped records.
+   * Returns the sessions of a kind, by its definition, or by its name and options.
    * @example const checkouts = db.sessions(checkout);
    */
   sessions<In, Out>(definition: SessionDefinition<In, Out>): Sessions<In, Out>;
+  sessions<S extends Schema = undefined>(
+    kind: string,
+    options: SessionOptions<S> | undefined,
+  ): Sessions<InOf<S>, OutOf<S>>;
   sessions(kind: string): Sessions<RawIn, Uint8Array>;
-  sessions<In, Out>(definition: SessionDefinition<In, Out> | string): Sessions<In, Out> {
-    const make = session as (kind: string) => SessionDefinition<In, Out>;
-    const defined = definitionOf(definition, make);
+  sessions<In, Out>(...given: unknown[]): Sessions<In, Out> {
+    const defined = sessionOf(given) as SessionDefinition<In, Out>;
     return new Sessions(defined, this.#sessionKeeper, this.#running);
   }
 
   /**
-   * Returns the runs of a workflow, by its definition, or by name for plain JSON.
+   * Returns the runs of a workflow, by its definition, or by its name and options.
    * @example const orders = db.workflows(order);
    */
+  workflows<
+    Input extends Schema = undefined,
+    Result extends Schema = undefined,
+    Signals extends Schemas = undefined,
+    Events extends Schema = undefined,
+  >(
+    name: string,
+    options: WorkflowOptions<Input, Result, Signals, Events> | undefined,
+  ): Workflows<TypesOfSchemas<Input, Result, Signals, Events>>;
   workflows<Types extends WorkflowTypes = WorkflowTypes>(
     definition: WorkflowDefinition<Types> | string,
-  ): Workflows<Types> {
-    return new Workflows(
-      workflowGiven(definition),
-      this.#sessionKeeper,
-      this.#running,
-      this.#isolation,
-    );
+  ): Workflows<Types>;
+  workflows(...given: unknown[]): Workflows<WorkflowTypes> {
+    return new Workflows(workflowOf(given), this.#sessionKeeper, this.#running, this.#isolation);
   }
 
   /**
@@ -176,13 +203,16 @@ export class Truba implements AsyncDisposable {
   }
 
   /**
-   * Returns the key-value store, typed by a definition or holding plain bytes.
+   * Returns the key-value store, typed by a definition or a schema, or holding plain bytes.
    * @example const stock = db.records(records({ schema: json<number>() }));
    */
   records<In, Out>(definition: RecordDefinition<In, Out>): Records<In, Out>;
+  records<S extends Schema = undefined>(options: {
+    readonly schema?: S;
+  }): Records<InOf<S>, OutOf<S>>;
   records(): Records<RawIn, Uint8Array>;
-  records(definition: RecordDefinition<unknown, unknown> = records()): Records<never, unknown> {
-    return new Records(definition, this.#caller);
+  records(given?: object): Records<never, unknown> {
+    return new Records(recordsOf(given), this.#caller);
   }
 
   /**
@@ -197,10 +227,8 @@ export class Truba implements AsyncDisposable {
     name: string,
     schema: S,
   ): SharedDocument<StandardSchemaV1.InferInput<S>, StandardSchemaV1.InferOutput<S>>;
-  document(name: string, schema?: StandardSchemaV1): SharedDocument<unknown, unknown> {
-    const values: DocumentValues<unknown, unknown> =
-      schema === undefined ? anyJson : schemaValues(schema, name);
-    nameGiven(name, "the name of a document");
+  document(...given: unknown[]): SharedDocument<unknown, unknown> {
+    const { name, values } = documentOf(given);
     return new SharedDocument({ name, values, caller: this.#caller, running: this.#running });
   }
 

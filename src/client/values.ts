@@ -6,6 +6,7 @@
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { TrubaError } from "../base/errors.ts";
 import { isBytes } from "../base/realm.ts";
+import { warnOfSurplus } from "../base/surplus-arguments.ts";
 import { jsonText } from "./json-value.ts";
 
 /** Encodes and decodes values. Both directions throw, or reject with, TrubaError BADVALUE. */
@@ -78,8 +79,18 @@ export function readable<Facts extends object>(
   facts: Facts,
   bytes: Uint8Array,
 ): Facts & ReadableValue {
-  Object.defineProperty(facts, "text", { value: () => textOf(bytes) });
-  Object.defineProperty(facts, "json", { value: () => jsonOf(bytes) });
+  Object.defineProperty(facts, "text", {
+    value(...surplus: unknown[]) {
+      warnOfSurplus("text", surplus);
+      return textOf(bytes);
+    },
+  });
+  Object.defineProperty(facts, "json", {
+    value(...surplus: unknown[]) {
+      warnOfSurplus("json", surplus);
+      return jsonOf(bytes);
+    },
+  });
   return facts as Facts & ReadableValue;
 }
 

@@ -5,6 +5,7 @@ import { NodeTlsNetwork } from "../base/network/node-tls-network.ts";
 import { SystemClock } from "../base/time/system-clock.ts";
 import { SystemRandom } from "../base/system-random.ts";
 import { addressList, parseAddress } from "../base/network/addresses.ts";
+import { refuseSurplus } from "../base/surplus-arguments.ts";
 import { type NamesOf, optionsOf, nameGiven } from "../client/options.ts";
 import { RespChannel } from "../client/resp/resp-channel.ts";
 import { clientTimeoutMs, Truba, trubaNames, type TrubaOptions } from "../client/truba.ts";
@@ -50,6 +51,7 @@ export async function connect(
   addresses: string | readonly string[],
   given?: ConnectOptions,
 ): Promise<Truba> {
+  refuseSurplus("connect", 2, arguments);
   const options = optionsOf(given, connectNames, "connect");
   for (const name of ["token", "name"] as const) nameGiven(options[name] ?? "", name);
   const clock = new SystemClock({ keepsAlive: true });

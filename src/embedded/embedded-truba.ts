@@ -1,4 +1,5 @@
 /** The result of `open`: a database that can also serve other processes. */
+import { guardMethods } from "../base/surplus-arguments.ts";
 import type { ClientWorld } from "../client/caller.ts";
 import type { Channel } from "../protocol/channel.ts";
 import { Truba, type TrubaOptions } from "../client/truba.ts";
@@ -60,6 +61,10 @@ export interface Administration extends Pick<
 
 /** A database that runs in this process: a {@link Truba} that can also serve other processes. */
 export class EmbeddedTruba extends Truba {
+  static {
+    guardMethods(this, "db", { counts: { backup: 1 } });
+  }
+
   readonly #administration: Administration;
 
   /** Internal. Use `open` to get an instance. */
@@ -83,7 +88,7 @@ export class EmbeddedTruba extends Truba {
    * (invalid options) or CLOSED.
    * @example const { url } = await db.listen({ port: 8080 }); // http://127.0.0.1:8080
    */
-  listen(options?: ListenOptions): Promise<Listening> {
+  async listen(options?: ListenOptions): Promise<Listening> {
     return this.#administration.listen(options);
   }
 
@@ -127,7 +132,9 @@ export class EmbeddedTruba extends Truba {
    * Rejects with TrubaError BADCHANGE if an instance runs an older version.
    * @example const { level } = await db.finishUpgrade();
    */
-  finishUpgrade(options?: { readonly without?: readonly string[] }): Promise<{ level: number }> {
+  async finishUpgrade(options?: {
+    readonly without?: readonly string[];
+  }): Promise<{ level: number }> {
     return this.#administration.finishUpgrade(options);
   }
 }

@@ -10,6 +10,7 @@ import { ProcessHold } from "../base/time/process-hold.ts";
 import { shown } from "../base/shown-value.ts";
 import { SystemClock } from "../base/time/system-clock.ts";
 import { SystemRandom } from "../base/system-random.ts";
+import { refuseSurplus } from "../base/surplus-arguments.ts";
 import { optionalMs } from "../client/duration.ts";
 import { kindOfClient } from "../machines/sessions/kinds.ts";
 import { emergencyStop } from "../node/emergency-stop.ts";
@@ -51,6 +52,7 @@ export async function open(
   given?: OpenOptions,
 ): Promise<EmbeddedTruba> {
   const inMemory = isMemory(where);
+  refuseSurplus("open", inMemory ? 1 : 2, arguments);
   const directory = inMemory ? "memory" : directoryOf(where, given);
   const options = checkedOpenOptions(inMemory ? where : (given as MemoryOptions));
   // The two modes differ only for `link/..`, and existing data depends on that.

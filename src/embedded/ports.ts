@@ -5,6 +5,7 @@ import type { Logger } from "../base/logger.ts";
 import type { Address } from "../base/network/network.ts";
 import { unloadable } from "../base/unloadable.ts";
 import { addressText } from "../base/network/addresses.ts";
+import { warnOfSurplus } from "../base/surplus-arguments.ts";
 import { type NamesOf, optionsOf } from "../client/options.ts";
 import { emergencyStop } from "../node/emergency-stop.ts";
 import type { Node } from "../node/node.ts";
@@ -57,7 +58,8 @@ export class Ports {
     });
     this.#mustBeOpen();
     const { http, client } = ports;
-    const close = async (): Promise<void> => {
+    const close = async (...surplus: unknown[]): Promise<void> => {
+      warnOfSurplus("listening.close", surplus);
       if (!this.#open.delete(opening)) return;
       await ports.close();
       await ports.stop();

@@ -2,6 +2,7 @@
 import { TrubaError, errorText } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import { addressText } from "../base/network/addresses.ts";
+import { warnOfSurplus } from "../base/surplus-arguments.ts";
 import type { Node } from "../node/node.ts";
 import type { Listening, ListenOptions } from "./embedded-truba.ts";
 import { Ports, checkedListenOptions } from "./ports.ts";
@@ -32,7 +33,8 @@ export class SharedPorts {
       throw new TrubaError("BADCONFIG", text);
     }
     const options = clientPort === undefined ? rest : { ...rest, clientPort };
-    const close = async (): Promise<void> => {
+    const close = async (...surplus: unknown[]): Promise<void> => {
+      warnOfSurplus("listening.close", surplus);
       const opening = this.#wanted.get(options);
       this.#wanted.delete(options);
       await (await opening?.catch(() => undefined))?.close();

@@ -11,6 +11,7 @@
  * only through an event: a call of `advance` or `shiftWall`, or an ordinary timer. So periodic
  * checks run on time for a few seconds after each event, and are then postponed until the next one.
  */
+import { guardMethods } from "../surplus-arguments.ts";
 import type { Clock, Timer } from "./clock.ts";
 import { durationExamples, durationSuggestion, readDuration } from "./duration.ts";
 import { TrubaError } from "../errors.ts";
@@ -32,6 +33,10 @@ const settleMs = 2_000;
 
 /** A clock for tests that moves only through {@link VirtualClock.advance}. */
 export class VirtualClock implements Clock {
+  static {
+    guardMethods(this, "clock", { only: ["advance", "shiftWall"] });
+  }
+
   readonly #startMs: number;
   #elapsedMs = 0;
   #shiftMs = 0;

@@ -2,6 +2,7 @@
 import { sha256 } from "@noble/hashes/sha2.js";
 import { bytesToHex, utf8ToBytes } from "@noble/hashes/utils.js";
 import type { Json } from "../../base/json.ts";
+import { guardMethods } from "../../base/surplus-arguments.ts";
 import { parseJson } from "../../patch/json-text.ts";
 import { decodePatch } from "../../patch/patch.ts";
 import { Tree } from "../../patch/tree.ts";
@@ -50,6 +51,10 @@ const anyChange = { upsert: false, maxWeight: Infinity };
 export class DocumentSubscription<Out>
   implements AsyncIterableIterator<DocumentUpdate<Out>>, AsyncDisposable
 {
+  static {
+    guardMethods(this, "subscription", { only: ["close"] });
+  }
+
   readonly #parts: DocumentParts<never, Out>;
   readonly #reader: FeedReader<DocumentFeed>;
   #tree: Tree | undefined;

@@ -3,6 +3,7 @@ import { TrubaError } from "../../base/errors.ts";
 import { present } from "../../base/present.ts";
 import { isDate } from "../../base/realm.ts";
 import { shown } from "../../base/shown-value.ts";
+import { guardMethods } from "../../base/surplus-arguments.ts";
 import { parseJson } from "../../patch/json-text.ts";
 import type {
   Accepted,
@@ -111,6 +112,10 @@ const evictWaitMs = 2_000;
  * UNKNOWNOUTCOME.
  */
 export class SharedDocument<In, Out = In> {
+  static {
+    guardMethods(this, "document");
+  }
+
   readonly name: string;
   readonly #parts: DocumentParts<In, Out>;
 

@@ -4,6 +4,7 @@ import { browserFetch, type Fetch } from "../../base/network/browser-fetch.ts";
 import { BrowserRandom } from "../../base/browser-random.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { addressList } from "../../base/network/addresses.ts";
+import { refuseSurplus } from "../../base/surplus-arguments.ts";
 import { HttpChannel } from "./http-channel.ts";
 import { type NamesOf, optionsOf } from "../options.ts";
 import { clientTimeoutMs, Truba, trubaNames, type TrubaOptions } from "../truba.ts";
@@ -37,6 +38,7 @@ export async function connect(
   urls: string | URL | readonly (string | URL)[],
   given?: HttpConnectOptions,
 ): Promise<Truba> {
+  refuseSurplus("connect", 2, arguments);
   const options = optionsOf(given, connectNames, "connect");
   const [first, ...others] = addressList(urls);
   const clock = new BrowserClock();

@@ -1,4 +1,5 @@
 /** Tasks of a queue as an async iterator. */
+import { guardMethods } from "../../base/surplus-arguments.ts";
 import type { Caller } from "../caller.ts";
 import type { Duration } from "../duration.ts";
 import { type FeedListener, FeedReader, type Running } from "../feed-reader.ts";
@@ -40,6 +41,10 @@ export interface ConsumerParts<Out> extends TaskCodecs<Out> {
 export class Consumer<Out, ResultInput = unknown>
   implements AsyncIterableIterator<Task<Out, ResultInput>>, AsyncDisposable
 {
+  static {
+    guardMethods(this, "consumer", { only: ["close"] });
+  }
+
   readonly #parts: ConsumerParts<Out>;
   readonly #reader: FeedReader<TaskFeed>;
   readonly #prefetch: number;

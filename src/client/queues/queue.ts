@@ -4,6 +4,7 @@ import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
 import { nextTurn } from "../../base/time/clock.ts";
+import { guardMethods } from "../../base/surplus-arguments.ts";
 import type { QueueStats } from "../../protocol/results/queue-results.ts";
 import {
   type DeliveredTask,
@@ -54,8 +55,7 @@ import {
 } from "./queue-policies.ts";
 import { Schedules } from "../schedules.ts";
 import { decoded, resultOf, type SeenTask, type TaskStatus, type FoundTask } from "./seen-task.ts";
-import { Task, taskOf } from "./task.ts";
-import type { ResultHandler } from "./task-result.ts";
+import { type ResultHandler, Task, taskOf } from "./task.ts";
 import type { ResultOptions } from "./task-ends.ts";
 import {
   type InboxReceipt,
@@ -78,6 +78,10 @@ export interface QueueParts {
  * NOQUEUE until some client has called {@link Queue.create}. The queue `default` creates itself.
  */
 export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
+  static {
+    guardMethods(this, "queue", { counts: { work: 2 } });
+  }
+
   readonly #definition: QueueDefinition<In, Out, Result>;
   readonly #caller: Caller;
   readonly #keeper: LeaseKeeper;

@@ -1,6 +1,4 @@
 /** The types that let the compiler check a task's result against the queue's `result` schema. */
-import type { HandlerContext } from "../attempt.ts";
-import type { Task } from "./task.ts";
 
 /**
  * A result for a schema that accepts `Wanted`. The compiler infers `Given`, which passes too if it
@@ -8,13 +6,8 @@ import type { Task } from "./task.ts";
  */
 export type TaskResult<Wanted, Given = never> = Wanted | IfFitting<Given, Wanted, Given>;
 
-/** A `TaskHandler` that returns nothing or a {@link TaskResult}. */
-export type ResultHandler<Out, Wanted, Given = never> = (
-  task: Task<Out, Wanted>,
-  context: HandlerContext,
-) => Wanted | void | PromiseLike<Wanted | void> | IfFitting<Awaited<Given>, Wanted | void, Given>;
-
-type IfFitting<Value, Wanted, Then> = unknown extends Value
+/** `Then` if `Value` is untyped or can be stored as a `Wanted`, and otherwise `never`. */
+export type IfFitting<Value, Wanted, Then> = unknown extends Value
   ? Then
   : [Value] extends [StoredAs<Wanted>]
     ? Then

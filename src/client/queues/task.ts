@@ -3,7 +3,9 @@ import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
+import { guardMethods } from "../../base/surplus-arguments.ts";
 import type { Int64 } from "../../protocol/verbs/requests.ts";
+import type { HandlerContext } from "../attempt.ts";
 import { type Duration, optionalDelayMs, optionalMs } from "../duration.ts";
 import { givenRequest } from "../given-request.ts";
 import type { HeldTask } from "./held-task.ts";
@@ -12,7 +14,7 @@ import { notSupported } from "../older-server.ts";
 import { type NamesOf, optionsOf } from "../options.ts";
 import type { LeaseKeeper } from "./lease-keeper.ts";
 import type { NackFields } from "./settlement-batches.ts";
-import type { TaskResult } from "./task-result.ts";
+import type { IfFitting, TaskResult } from "./task-result.ts";
 import { jsonOf, rawValues, textOf, type ValueCodec } from "../values.ts";
 import { traitsOf } from "../error-traits.ts";
 
@@ -43,6 +45,12 @@ export interface AckOptions<Result = unknown> {
 
 export const ackNames: NamesOf<AckOptions> = { result: "nullable" };
 
+/** A `TaskHandler` that returns nothing or a {@link TaskResult}. */
+export type ResultHandler<Out, Wanted, Given = never> = (
+  task: Task<Out, Wanted>,
+  context: HandlerContext,
+) => Wanted | void | PromiseLike<Wanted | void> | IfFitting<Awaited<Given>, Wanted | void, Given>;
+
 /** How the tasks of a queue are decoded and their results encoded. */
 export interface TaskCodecs<Out> {
   readonly values: ValueCodec<never, Out>;
@@ -61,6 +69,10 @@ export interface TaskParts {
  * scope, and the delivery does not count.
  */
 export class Task<Out, ResultInput = unknown> implements AsyncDisposable {
+  static {
+    guardMethods(this, "task", { warns: true });
+  }
+
   readonly #held: HeldTask;
   readonly #keeper: LeaseKeeper;
   readonly #decoded: Out | TrubaError;

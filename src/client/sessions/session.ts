@@ -1,6 +1,7 @@
 /** The owner's handle on a session. */
 import { TrubaError } from "../../base/errors.ts";
 import { shown } from "../../base/shown-value.ts";
+import { guardMethods } from "../../base/surplus-arguments.ts";
 import type { StoredResponse } from "../../protocol/results/session-results.ts";
 import type { WaitingSignal } from "../../protocol/verbs/requests.ts";
 import { writeNames, type WriteOptions } from "../caller.ts";
@@ -38,6 +39,10 @@ export interface SessionParts<In, Out> {
  * scope stores it, due immediately. Writes reject with TrubaError FENCED once it has another owner.
  */
 export class Session<In, Out = In> implements AsyncDisposable {
+  static {
+    guardMethods(this, "session");
+  }
+
   readonly #parts: SessionParts<In, Out>;
   readonly #facts: SessionFacts<Out>;
   #records: readonly Out[];

@@ -4,6 +4,7 @@ import { TrubaError } from "../../base/errors.ts";
 import { present } from "../../base/present.ts";
 import { isDate } from "../../base/realm.ts";
 import { shown } from "../../base/shown-value.ts";
+import { guardMethods } from "../../base/surplus-arguments.ts";
 import { nearestTimeMs } from "../../protocol/moment.ts";
 import type {
   KindInfo,
@@ -127,6 +128,10 @@ export interface SeenSession<Out> extends SessionInfo {
 
 /** Sessions of one kind. Records are written as `In` and read as `Out`. */
 export class Sessions<In, Out = In> {
+  static {
+    guardMethods(this, "sessions", { counts: { handle: 2 } });
+  }
+
   readonly #definition: SessionDefinition<In, Out>;
   readonly #keeper: SessionKeeper;
   readonly #running: Set<Running>;

@@ -3,6 +3,7 @@ import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { TrubaError } from "../../base/errors.ts";
 import { present } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
+import { refuseSurplus } from "../../base/surplus-arguments.ts";
 import type { RequestOf } from "../../protocol/verbs/requests.ts";
 import type { WorkflowSettings } from "../../protocol/results/workflow-results.ts";
 import { type Duration, optionalDelayMs, optionalMs } from "../duration.ts";
@@ -10,8 +11,8 @@ import { jsonText } from "../json-value.ts";
 import { nameGiven, type NamesOf, optionsOf } from "../options.ts";
 import { SchemaValues } from "../values.ts";
 
-type Schema = StandardSchemaV1 | undefined;
-type Schemas = Readonly<Record<string, StandardSchemaV1>> | undefined;
+export type Schema = StandardSchemaV1 | undefined;
+export type Schemas = Readonly<Record<string, StandardSchemaV1>> | undefined;
 
 /** The types of one value: as it is written, and as it is read. */
 export interface ValueTypes {
@@ -37,6 +38,16 @@ export interface WorkflowTypes {
   readonly signals: Readonly<Record<string, ValueTypes>>;
   readonly events?: ValueTypes;
 }
+
+/** The {@link WorkflowTypes} of a workflow with these schemas. */
+export type TypesOfSchemas<Input, Result, Signals, Events> = {
+  input: SchemaTypes<Input>;
+  result: SchemaTypes<Result>;
+  signals: [keyof Signals] extends [never]
+    ? WorkflowTypes["signals"]
+    : { [Name in keyof Signals & string]: SchemaTypes<Signals[Name]> };
+  events: SchemaTypes<Events>;
+};
 
 /** The types of the values that a workflow's steps emit. */
 export type EventTypes<Types> = Types extends { readonly events: ValueTypes }
@@ -155,14 +166,8 @@ export function workflow<
 >(
   name: string,
   options?: WorkflowOptions<Input, Result, Signals, Events>,
-): WorkflowDefinition<{
-  input: SchemaTypes<Input>;
-  result: SchemaTypes<Result>;
-  signals: [keyof Signals] extends [never]
-    ? WorkflowTypes["signals"]
-    : { [Name in keyof Signals & string]: SchemaTypes<Signals[Name]> };
-  events: SchemaTypes<Events>;
-}> {
+): WorkflowDefinition<TypesOfSchemas<Input, Result, Signals, Events>> {
+  refuseSurplus("workflow", 2, arguments);
   const of = `workflow "${nameGiven(name, "the name of a workflow")}"`;
   const given = optionsOf<AnyOptions>(options, workflowNames, of);
   const { signals, version = 1, keepBytes, maxBytes, eventsBytes } = given;

@@ -5,8 +5,8 @@ import { recognizeCopies } from "../../base/realm.ts";
 export class Cancelled extends Error {
   override readonly name = "Cancelled";
 
-  constructor(message = "the run was cancelled") {
-    super(message);
+  constructor(message = "the run was cancelled", options?: { readonly cause?: unknown }) {
+    super(message, options);
   }
 }
 

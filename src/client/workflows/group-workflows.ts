@@ -1,4 +1,5 @@
 /** The operations of an atomic group on the runs of a workflow. */
+import { guardMethods } from "../../base/surplus-arguments.ts";
 import type { Started } from "../../protocol/results/workflow-results.ts";
 import type { Later, RecordOne } from "../group-operations.ts";
 import { optionsOf } from "../options.ts";
@@ -15,6 +16,10 @@ import {
 
 /** The runs of a workflow in a group. */
 export class GroupWorkflows<Types extends WorkflowTypes> {
+  static {
+    guardMethods(this, "group.workflows()", { counts: { start: 2, signal: 4 } });
+  }
+
   readonly #definition: WorkflowDefinition<Types>;
   readonly #record: RecordOne;
 

@@ -3,6 +3,7 @@ import { TrubaError } from "../../base/errors.ts";
 import { present } from "../../base/present.ts";
 import { randomUuid } from "../../base/random.ts";
 import { shown } from "../../base/shown-value.ts";
+import { guardMethods } from "../../base/surplus-arguments.ts";
 import type { ResponseOf } from "../../protocol/verbs/requests.ts";
 import { checkTag } from "../../protocol/text-formats.ts";
 import type {
@@ -137,6 +138,10 @@ const startNames = { ...newRunNames, ...writeNames, ...transactionNames };
 
 /** The runs of one workflow. Methods that name a missing run reject with NORUN. */
 export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
+  static {
+    guardMethods(this, "workflows", { counts: { work: 2 } });
+  }
+
   readonly #definition: WorkflowDefinition<Types>;
   readonly #keeper: SessionKeeper;
   readonly #caller: Caller;
@@ -393,7 +398,7 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
    * would block. Not in browsers.
    * @example for (const { id, reason } of await orders.check(newCode)) console.error(id, reason);
    */
-  check(code: WorkflowFunction<Types>, options?: CallLimits): Promise<readonly BlockedRun[]> {
+  async check(code: WorkflowFunction<Types>, options?: CallLimits): Promise<readonly BlockedRun[]> {
     const parts = { keeper: this.#keeper, definition: this.#definition };
     return checkRuns({ ...parts, code }, options);
   }

@@ -63,6 +63,11 @@ const kinds: truba.Sessions<never, unknown>[] = [threads, sums];
 interface OwnStats extends truba.QueueStats { owner: string }
 interface OwnOptions extends truba.WorkOptions { owner: string }
 
+// Methods as callbacks.
+["a"].map(db.queue, db).map((each) => each.work(({ value }) => value.byteLength));
+["a"].map(db.sessions, db).map((each) => each.start("a"));
+["a"].map(db.workflows, db).map((each) => each.start("a"));
+
 // Results that are right, absent or untyped.
 declare const anything: unknown, shared: truba.TaskHandler<Email>, ack: truba.AckOptions;
 letters.work(() => ({ state: "sent", size: [1, 2] }));
@@ -125,6 +130,7 @@ const wrongResults = [
   `letters.work((task: truba.Task<Email>) => task.value)`,
   `letters.work((task) => task.ack({ result: 5 }))`,
   `lengths.work(() => 5)`,
+  `db.queue("q", { result }).work(() => 5)`,
   `await letter.ack({ result: { state: "sent", hops: [1] } })`,
   `for await (const task of letters.consume()) await task.ack({ result: 5 })`,
   `await db.atomic((group) => group.ack(letter, { result: {} }))`,
@@ -146,6 +152,13 @@ numbers.work({ onError(_, task?: truba.Task<Email>) {} }, handler);
 ${withInAndOut.map((name) => `true satisfies Same<truba.${name}<Email>, truba.${name}<Email, Email>>;`).join("\n")}
 
 ${wrongResults.map((line) => `// @ts-expect-error a wrong result\n${line};`).join("\n")}
+
+const schema = truba.json<Email>();
+typeOf(db.queue("q", { schema, result, lease: "1m" })).is<typeof letters>(true);
+typeOf(db.queue("q", { lease: "1m" })).is<typeof raw>(true);
+typeOf(db.sessions("s", { record: schema })).is<typeof threads>(true);
+typeOf(db.records({ schema })).is<truba.Records<Email>>(true);
+typeOf(await db.workflows("w", { result }).result("id")).is<Receipt>(true);
 
 const logger: truba.Logger = console;
 

@@ -1,6 +1,7 @@
 /** Builds the `ctx` of a scope, whose methods register calls in a replay. */
 import { must } from "../../../base/assert.ts";
 import type { Random } from "../../../base/random.ts";
+import { warnOfSurplus } from "../../../base/surplus-arguments.ts";
 import { functionGiven } from "../../options.ts";
 import type { Call, CallTree, Scope, ScopeOutcome } from "./call-tree.ts";
 import {
@@ -47,8 +48,9 @@ type ScopeWork = (ctx: WorkflowContext) => unknown;
 export function contextOf(host: ContextHost, scope: Scope): WorkflowContext {
   const { id, version, definition, random } = host.parts;
   const { calls, scopes, values } = host;
-  const call = (ask: () => Ask): Promise<never> =>
+  const call = (method: string, surplus: unknown[], ask: () => Ask): Promise<never> =>
     guarded(host, () => {
+      warnOfSurplus(method, surplus);
       const added = calls.add(ask(), scope);
       host.readInput(added);
       return added.promise;
@@ -56,26 +58,45 @@ export function contextOf(host: ContextHost, scope: Scope): WorkflowContext {
   const members: Omit<WorkflowContext, "isLong"> = {
     id,
     version,
-    now() {
+    now(...surplus: unknown[]) {
+      warnOfSurplus("ctx.now", surplus);
       host.admitsCall();
       return values.now();
     },
-    uuid() {
+    uuid(...surplus: unknown[]) {
+      warnOfSurplus("ctx.uuid", surplus);
       host.admitsCall();
       return values.uuid();
     },
-    step: (name: string, work: StepAsk["work"], options?: object) =>
-      call(() => stepAsk(name, work, options, { random, inherited: scope.rules })),
-    sleep: (until) => call(() => sleepAsk(until)),
-    waitFor: (names: string | readonly string[], options?: WaitOptions) =>
-      call(() => waitAsk(names, options, definition)),
-    child: (name, child, ...[input, options]) =>
-      call(() => childAsk(name, child, input, { options, random })),
-    task: (name: string, queue: TaskAsk["definition"] | string, value: unknown, options?: object) =>
-      call(() => taskAsk(name, queue, value, { options, random, inherited: scope.rules })),
-    atomic: (name, record) => call(() => atomicAsk(name, record, random)),
-    scope: (name: string, first: ScopeOptions | ScopeWork, second?: ScopeWork) =>
+    step: (name: string, work: StepAsk["work"], options?: object, ...surplus: unknown[]) =>
+      call("ctx.step", surplus, () =>
+        stepAsk(name, work, options, { random, inherited: scope.rules }),
+      ),
+    sleep: (until, ...surplus: unknown[]) => call("ctx.sleep", surplus, () => sleepAsk(until)),
+    waitFor: (names: string | readonly string[], options?: WaitOptions, ...surplus: unknown[]) =>
+      call("ctx.waitFor", surplus, () => waitAsk(names, options, definition)),
+    child: (name, child, ...[input, options, ...surplus]) =>
+      call("ctx.child", surplus, () => childAsk(name, child, input, { options, random })),
+    task: (
+      name: string,
+      queue: TaskAsk["definition"] | string,
+      value: unknown,
+      options?: object,
+      ...surplus: unknown[]
+    ) =>
+      call("ctx.task", surplus, () =>
+        taskAsk(name, queue, value, { options, random, inherited: scope.rules }),
+      ),
+    atomic: (name, record, ...surplus: unknown[]) =>
+      call("ctx.atomic", surplus, () => atomicAsk(name, record, random)),
+    scope: (
+      name: string,
+      first: ScopeOptions | ScopeWork,
+      second?: ScopeWork,
+      ...surplus: unknown[]
+    ) =>
       guarded(host, () => {
+        warnOfSurplus("ctx.scope", surplus);
         const [options, work] =
           typeof first === "function" && second === undefined
             ? [undefined, first]
@@ -84,15 +105,17 @@ export function contextOf(host: ContextHost, scope: Scope): WorkflowContext {
         functionGiven(work, `the work of scope "${name}"`);
         return runScope(host, scopes.open(ask, scope), must(work));
       }),
-    rollback: () =>
+    rollback: (...surplus: unknown[]) =>
       guarded(host, () => {
+        warnOfSurplus("ctx.rollback", surplus);
         const rollback = scopes.rollback(scope, host.rules);
         // Avoid an unhandled rejection: the code may await the promise later, or never.
         rollback.catch(() => {});
         return rollback;
       }),
-    restart: (input) =>
+    restart: (input?: unknown, ...surplus: unknown[]) =>
       guarded(host, () => {
+        warnOfSurplus("ctx.restart", surplus);
         // A branch that was stopped must not end the run.
         if (scope.path.every(({ state, call: opener }) => state === "open" || opener === undefined))
           host.restart(input, scope);

@@ -3,6 +3,7 @@ import { assert } from "../../../base/assert.ts";
 import { errorText, TrubaError } from "../../../base/errors.ts";
 import { limits } from "../../../base/limits.ts";
 import type { Timer } from "../../../base/time/clock.ts";
+import { warnOfSurplus } from "../../../base/surplus-arguments.ts";
 import { type CallName, labelOfCall } from "../../../protocol/workflow-history.ts";
 import type { RunningStep } from "../../../protocol/results/workflow-results.ts";
 import { type Abortable, type Attempt, HandlerTimeout } from "../../attempt.ts";
@@ -173,10 +174,12 @@ export class Steps {
     const parts = this.#parts;
     const { controller, startedAtMs } = running;
     const attempt = parts.attempt([parts.held, controller], call.timeoutMs);
-    const emit = (value: unknown): Promise<void> =>
-      running.hasEnded || !this.running.has(call)
+    const emit = (value: unknown, ...surplus: unknown[]): Promise<void> => {
+      warnOfSurplus("emit", surplus);
+      return running.hasEnded || !this.running.has(call)
         ? Promise.resolve()
         : (running.output ??= new AttemptOutput(parts.output, call)).emit(value);
+    };
     const key = typeof call.keyed === "string" ? call.keyed : parts.keyOf(call.keyed ?? call);
     const members = { emit, attempt: call.attempts + 1, key };
     const context = withGetter(members, "signal", () => attempt.signal);
