@@ -87,13 +87,13 @@ export const errorKinds = {
     status: 409,
     retryable: false,
     meaning:
-      "A queue with this name already exists. With IFABSENT, this means that the existing queue has a different type.",
+      "A queue with this name already exists. With IFABSENT, this means that the existing queue lacks some of the priorities or has another order. Alter it to add priorities.",
   },
   BADPRIORITYRANGE: {
     status: 400,
     retryable: false,
     meaning:
-      "The priority range is invalid. Its minimum exceeds its maximum, a bound is missing, or it is too wide for the queue type.",
+      "The priority range is invalid. Its minimum exceeds its maximum, a bound is missing, it is too wide for the queue type, or an alter would remove priorities or reverse their order.",
   },
   BADMAXSIZE: {
     status: 400,
@@ -130,7 +130,7 @@ export const errorKinds = {
     status: 400,
     retryable: false,
     meaning:
-      "The priority is outside the queue's range, or the queue does not use priorities. Nothing was added.",
+      "The priority is outside the queue's range, or the queue does not use priorities. Nothing was added. Alter the queue to add priorities.",
   },
   LEASELOST: {
     status: 409,

@@ -101,6 +101,8 @@ export const featureLevels = {
   taskProfiles: 4,
   /** Keys and dedup ids of more than 128 bytes. */
   longKeys: 4,
+  /** A queue can gain priorities, and a create accepts an existing queue that has more. */
+  gainedPriorities: 4,
   scheduleIntervals: 4,
   /** A schedule knows the work of its last firing, and can skip due times until that has ended. */
   scheduleOverlap: 4,

@@ -19,6 +19,7 @@ import {
   policyOptionNames,
   type Rate,
 } from "./queues/queue-policies.ts";
+import { priorityFields } from "./queues/priority-fields.ts";
 import { rawValues, SchemaValues, type ValueCodec, acceptAll } from "./values.ts";
 
 /** The input type of a definition without a schema: bytes, text, or a value stored as JSON. */
@@ -54,7 +55,10 @@ export interface QueueOptions<
   readonly schema?: S;
   /** The schema of results. Workers then store their return values. Default: bytes. */
   readonly result?: R;
-  /** The allowed priorities: any signed 64-bit number, or a range. Default: none, so FIFO. */
+  /**
+   * The allowed priorities: any signed 64-bit number, or a range. An existing queue gains them by
+   * `create({ alter: true })`. Default: none, so FIFO.
+   */
   readonly priorities?: "any" | { readonly min: Int64; readonly max: Int64 };
   /**
    * Whether the `"lowest"` or `"highest"` priority goes first. Tasks of equal priority go in push
@@ -99,8 +103,6 @@ export interface QueueOptions<
 const queueNames: NamesOf<QueueOptions> = {
   result: true,
   schema: true,
-  priorities: true,
-  order: true,
   ...without(policyOptionNames, "onDead"),
 };
 
@@ -248,10 +250,9 @@ function queueSettings(
   options: QueueOptions<SchemaOrNone, SchemaOrNone>,
 ): QueueSettings {
   const { priorities, order, deadLetter, result, keepValues, ...policies } = options;
-  const range = typeof priorities === "object" ? priorities : undefined;
   return {
-    implementation: implementationOf(name, priorities),
-    ...present({ order, priorityMin: range?.min, priorityMax: range?.max }),
+    implementation: "fifo",
+    ...priorityFields(present({ priorities, order }), name),
     // An older server would refuse the default too.
     ...(keepValues ? { keepValues } : {}),
     ...(result === undefined && !keepValues ? {} : { keepMs: limits.keepDefaultMs }),
@@ -259,28 +260,6 @@ function queueSettings(
     ...policiesOf(policies, name),
     ...present({ deadLetter: deadLetter === true ? deadLetterOf(name) : deadLetter }),
   };
-}
-
-/** A small priority range uses an array of queues; other priorities use a heap. */
-function implementationOf(
-  name: string,
-  priorities: QueueOptions["priorities"],
-): "fifo" | "priority" | "range" {
-  if (priorities === undefined) return "fifo";
-  if (priorities === "any") return "priority";
-  const of = `priorities of queue "${name}"`;
-  const { min, max } = optionsOf(priorities, { min: true, max: true }, of);
-  if (min === undefined || max === undefined)
-    throw new TrubaError("BADVALUE", `${of} need both min and max`);
-  for (const bound of [min, max]) {
-    if (typeof bound === "bigint" || Number.isSafeInteger(bound)) continue;
-    throw new TrubaError(
-      "BADVALUE",
-      `a priority of queue "${name}" is ${bound}; it must be an integer (a bigint above 2^53 - 1)`,
-    );
-  }
-  const width = BigInt(max) - BigInt(min) + 1n;
-  return width <= BigInt(limits.priorityRangeMaxCount) ? "range" : "priority";
 }
 
 /** Derives a dead-letter queue name that hashes to the same slot as the queue. */

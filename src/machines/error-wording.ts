@@ -4,6 +4,7 @@
  * it has left the state.
  */
 import { limits } from "../base/limits.ts";
+import { priorityAdvice } from "../protocol/priority-advice.ts";
 import { remedyPhrases } from "../protocol/retry-preview.ts";
 import { runText } from "../protocol/workflow-names.ts";
 import { type Outcome, type ErrorOutcome, errorOutcome } from "./outcome.ts";
@@ -22,11 +23,17 @@ const wordings: readonly (readonly [stored: RegExp, shown: string])[] = [
   [/^(queue \S+ has tasks in \d+ groups), the limit/, "$1, which is the limit"],
   [/^(queue \S+) is not made: (.*), the limit/, "$1 was not created: $2, which is the limit"],
   [/^there is a (queue \S+) already/, "$1 already exists"],
-  [/^there is a (queue \S+) of (another .*) already:/, "$1 already exists with $2:"],
-  [/^(priority \S+) does not go into (queue \S+): it takes/, "$1 is out of range; $2 accepts"],
+  [
+    /^there is a (queue \S+) of (another .*) already: (.*)/,
+    `$1 already exists with $2: $3; ${priorityAdvice}`,
+  ],
+  [
+    /^(priority \S+) does not go into (queue \S+): it takes (.*)/,
+    `$1 is out of range; $2 accepts $3; ${priorityAdvice}`,
+  ],
   [
     /^(priority \S+) does not go into (queue \S+): it is of type fifo .*/,
-    "$1 is out of range; $2 is of type fifo and accepts only priority 0",
+    `$1 is out of range; $2 is of type fifo and accepts only priority 0; ${priorityAdvice}`,
   ],
   [/^there is no kind of sessions named/, "there is no session kind named"],
   [/^(kind \S+) is not created: (.*), the limit/, "$1 was not created: $2, which is the limit"],
@@ -53,6 +60,16 @@ const refusals = {
     code: "BADVALUE",
     text: (queue: string, deadLetter: string) =>
       `queue "${queue}" cannot have both keepDead and deadLetter: its dead tasks wait in queue "${deadLetter}", where keepDead does not remove them; choose one, and use onDead to handle dead tasks that stay`,
+  },
+  lostPriorities: {
+    code: "BADPRIORITYRANGE",
+    text: (queue: string, min: string | null, max: string | null) =>
+      `queue "${queue}" cannot lose priorities, which its tasks and clients may use; ${min === null ? "it accepts any, so keep that" : `give a range that includes ${min === max ? min : `${min} to ${max}`}`}, or use a new queue`,
+  },
+  reversedOrder: {
+    code: "BADPRIORITYRANGE",
+    text: (queue: string, order: string) =>
+      `queue "${queue}" has priorities, so its order cannot change; keep the order "${order}", or use a new queue`,
   },
   firingUnfinished: {
     code: "EXISTS",

@@ -77,6 +77,25 @@ export class NumberSet {
     this.#heap.bytes -= Array.isArray(more) ? arrayBytes : sortedRowsBytes;
   }
 
+  copy(): NumberSet {
+    const more = this.#more;
+    const copy = new NumberSet(this.#heap);
+    copy.#only = this.#only;
+    if (more === undefined) return copy;
+    copy.#more = Array.isArray(more) ? [...more] : more.copy();
+    this.#heap.bytes += Array.isArray(more) ? arrayBytes : sortedRowsBytes;
+    return copy;
+  }
+
+  clear(): void {
+    const more = this.#more;
+    this.#only = 0;
+    this.#more = undefined;
+    if (more === undefined) return;
+    if (!Array.isArray(more)) more.clear();
+    this.#heap.bytes -= Array.isArray(more) ? arrayBytes : sortedRowsBytes;
+  }
+
   /**
    * Visits the numbers above `after` in ascending order until `visit` returns false. Returns true
    * if it reached the end. The set must not change during the iteration.

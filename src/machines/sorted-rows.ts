@@ -134,6 +134,23 @@ export class SortedRows {
     return cellsCount / this.#width;
   }
 
+  /** Copies whole blocks, which is many times faster than adding each row. */
+  copy(): SortedRows {
+    const copy = new SortedRows(this.#width, this.#heap);
+    for (const { cells, from, to } of this.#blocks) {
+      copy.#blocks.push({ cells: cells.slice(), from, to });
+      copy.#firsts.push(cells[from] as number);
+      this.#heap.bytes += bytesOf(cells);
+    }
+    copy.#size = this.#size;
+    return copy;
+  }
+
+  clear(): void {
+    while (this.#blocks.length > 0) this.#removeBlock(this.#blocks.length - 1);
+    this.#size = 0;
+  }
+
   /** Returns the lowest first number above `after`, or Infinity if there is none. */
   above(after: number): number {
     let found = Infinity;

@@ -51,7 +51,11 @@ export const queueScenes: Readonly<Record<string, Scene>> = {
     log.call("queue.create", { queue: "range", ...range, ifAbsent: true });
     log.call("queue.create", { queue: "highest", implementation: "priority", order: "highest" });
     log.refuse("QUEUEEXISTS", "queue.create", { queue: "range" });
-    log.refuse("QUEUEEXISTS", "queue.create", { queue: "range", ifAbsent: true });
+    log.refuse("QUEUEEXISTS", "queue.create", {
+      queue: "range",
+      implementation: "priority",
+      ifAbsent: true,
+    });
     log.refuse("PRIORITYOUTOFRANGE", "queue.push", { queue: "range", payload: small, priority: 6 });
     push(log, { queue: "highest", priority: -(2n ** 63n) });
     for (const name of ["range", "highest"]) {
@@ -68,6 +72,17 @@ export const queueScenes: Readonly<Record<string, Scene>> = {
     }
     log.call("queue.delete", { queue: "range" });
     log.refuse("NOQUEUE", "queue.push", { queue: "range", payload: small });
+  },
+  "gained priorities"(log) {
+    for (const options of [{}, { group: "g" }]) push(log, options);
+    const range = { implementation: "range", priorityMin: -5, priorityMax: 5 } as const;
+    log.call("queue.alter", { queue, ...range, order: "highest", maxSize: 9 });
+    log.call("queue.create", { queue, ifAbsent: true });
+    log.refuse("BADPRIORITYRANGE", "queue.alter", { queue, ...range, order: "lowest" });
+    log.refuse("BADPRIORITYRANGE", "queue.alter", { queue, ...range, priorityMax: 4 });
+    log.call("queue.alter", { queue, implementation: "priority" });
+    push(log, { priority: 6 });
+    pop(log, { count: 3 });
   },
   policies(log) {
     const sizes = { maxSize: 3, maxPayloadBytes: 80, maxDeliveries: 1, concurrency: 2, rate: 4 };

@@ -8,6 +8,7 @@
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { Clock, Timer } from "../../base/time/clock.ts";
+import { priorityAdvice } from "../../protocol/priority-advice.ts";
 import type { QueueSettings } from "../../protocol/results/queue-results.ts";
 import type { AnyRequest, Int64 } from "../../protocol/verbs/requests.ts";
 import type { Channel } from "../../protocol/channel.ts";
@@ -83,6 +84,6 @@ function refusalOf({ queue, priority = 0, payloads }: Push, known: Limits): Trub
   const allowed = isFifo ? "has no priorities, and allows only 0" : `allows ${min} to ${max}`;
   return new TrubaError(
     "PRIORITYOUTOFRANGE",
-    `priority is ${priority}; queue "${queue}" ${allowed}`,
+    `priority is ${priority}; queue "${queue}" ${allowed}; ${priorityAdvice}`,
   );
 }

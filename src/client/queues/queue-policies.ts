@@ -2,7 +2,8 @@
 import { TrubaError } from "../../base/errors.ts";
 import { present } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
-import { type QueuePolicies, policyDefaults } from "../../protocol/verbs/requests.ts";
+import type { QueueOrder } from "../../protocol/results/queue-results.ts";
+import { type Int64, type QueuePolicies, policyDefaults } from "../../protocol/verbs/requests.ts";
 import { verbs } from "../../protocol/verbs/verbs.ts";
 import type { Caller } from "../caller.ts";
 import { type Duration, optionalMs } from "../duration.ts";
@@ -26,6 +27,10 @@ export interface KeepDead {
 
 /** The settings that `alter` may change; `undefined` keeps a setting, `null` removes it. */
 export interface QueueChanges {
+  /** They must include those that the queue has, which for a FIFO queue is 0. */
+  readonly priorities?: "any" | { readonly min: Int64; readonly max: Int64 };
+  /** Only for a FIFO queue that gains `priorities`. */
+  readonly order?: QueueOrder;
   readonly maxSize?: number | null;
   readonly maxPayload?: number | null;
   readonly lease?: Duration;
@@ -44,6 +49,8 @@ export interface QueueChanges {
 }
 
 export const policyOptionNames: NamesOf<QueueChanges> = {
+  priorities: true,
+  order: true,
   maxSize: "nullable",
   maxPayload: "nullable",
   lease: true,

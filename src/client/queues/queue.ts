@@ -47,12 +47,9 @@ import {
   type TaskName,
   taskRequest,
 } from "./queue-options.ts";
-import {
-  policiesOf,
-  policyOptionNames,
-  type QueueChanges,
-  restoredDefaults,
-} from "./queue-policies.ts";
+import { policiesOf, policyOptionNames, type QueueChanges } from "./queue-policies.ts";
+import { priorityFields } from "./priority-fields.ts";
+import { createQueue } from "./queue-creation.ts";
 import { Schedules } from "../schedules.ts";
 import { decoded, resultOf, type SeenTask, type TaskStatus, type FoundTask } from "./seen-task.ts";
 import { type ResultHandler, Task, taskOf } from "./task.ts";
@@ -110,21 +107,13 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
 
   /**
    * Creates the queue unless it exists; true if it was created. With `alter: true` an existing
-   * queue takes the definition's settings. Rejects with QUEUEEXISTS if its type or priorities
-   * differ.
+   * queue takes the definition's settings, and gains its priorities. Rejects with QUEUEEXISTS if
+   * the queue is left without some of them, or has another order.
    * @example await emails.create({ alter: true }); // at each start of the program
    */
   async create(options?: CreateOptions): Promise<boolean> {
     const given = optionsOf(options, createNames, "create");
-    const { ifAbsent = true, alter = false, signal } = given;
-    const { settings } = this.#definition;
-    const request = { queue: this.name, ...settings, ifAbsent };
-    const { created } = await this.#caller.call("queue.create", request, given);
-    if (created || !alter) return created;
-    const { implementation: _, order: __, priorityMin: ___, priorityMax: ____, ...own } = settings;
-    const policies = { queue: this.name, ...restoredDefaults(this.#caller), ...own };
-    await this.#caller.call("queue.alter", policies, { signal });
-    return false;
+    return createQueue(this.#caller, { queue: this.name, ...this.#definition.settings }, given);
   }
 
   /**
@@ -132,8 +121,9 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
    * @example await emails.alter({ rate: { max: 100, per: "1m" }, maxSize: null });
    */
   async alter(changes: QueueChanges, options?: WriteOptions): Promise<boolean> {
-    const policies = policiesOf(optionsOf(changes, policyOptionNames, "alter"), this.name);
-    const request = { queue: this.name, ...policies };
+    const given = optionsOf(changes, policyOptionNames, "alter");
+    const queue = this.name;
+    const request = { queue, ...policiesOf(given, queue), ...priorityFields(given, queue) };
     const limited = optionsOf(options, writeNames, "alter");
     return (await this.#caller.call("queue.alter", request, limited)).altered;
   }

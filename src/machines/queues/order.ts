@@ -23,6 +23,21 @@ export interface Order {
    * `from` is the priority to begin with, which must have tasks.
    */
   each(visit: (fifo: TaskList) => boolean, from?: Int64): void;
+  /** Gives up the tasks, for the constructor of another order. This one must not be used again. */
+  release(): OrderedTasks;
+}
+
+/** Orders pass on whole lists, so that a long queue changes its type without a stall. */
+export interface OrderedTasks {
+  readonly numbers: NumberSet;
+  /** None is empty. */
+  readonly lists: readonly TaskList[];
+}
+
+export function listsOf(order: Order): TaskList[] {
+  const lists: TaskList[] = [];
+  order.each((list) => lists.push(list) > 0);
+  return lists;
 }
 
 /** The waiting tasks of one priority that have rows, sorted by number. */

@@ -6,7 +6,7 @@ import { CountedMap, type HeapMeter } from "../../state/heap-meter.ts";
 import { NumberSet } from "../number-set.ts";
 import { SortedRows } from "../sorted-rows.ts";
 import { highWordOf, int64Of, lowWordOf } from "./rows/int64.ts";
-import { type Order, TaskList, taskListBytes } from "./order.ts";
+import { type Order, type OrderedTasks, TaskList, listsOf, taskListBytes } from "./order.ts";
 
 export class PriorityOrder implements Order {
   readonly emptyBytes = 600;
@@ -19,11 +19,12 @@ export class PriorityOrder implements Order {
   /** The most recently used list. */
   #latest: TaskList | undefined;
 
-  constructor(order: QueueOrder, heap: HeapMeter) {
+  constructor(order: QueueOrder, heap: HeapMeter, tasks?: OrderedTasks) {
     this.#fifos = new CountedMap(heap, taskListBytes);
     this.#priorities = new SortedRows(2, heap);
-    this.numbers = new NumberSet(heap);
+    this.numbers = tasks?.numbers ?? new NumberSet(heap);
     this.#sign = order === "lowest" ? 1 : -1;
+    for (const list of tasks?.lists ?? []) this.#addList(list);
   }
 
   add(priority: Int64, number: number): void {
@@ -64,15 +65,24 @@ export class PriorityOrder implements Order {
     return fifo;
   }
 
+  release(): OrderedTasks {
+    const lists = listsOf(this);
+    for (const { priority } of lists) this.#fifos.delete(priority);
+    this.#priorities.clear();
+    return { numbers: this.numbers, lists };
+  }
+
   #fifoAt(high: number, low: number): TaskList {
     return must(this.listOf(int64Of(this.#sign * high, this.#sign * low)));
   }
 
   /** Returns the list for this priority, and creates it if needed. */
   #fifoFor(priority: Int64): TaskList {
-    const known = this.listOf(priority);
-    if (known !== undefined) return known;
-    const fifo = new TaskList(priority, this.#fifos.heap);
+    return this.listOf(priority) ?? this.#addList(new TaskList(priority, this.#fifos.heap));
+  }
+
+  #addList(fifo: TaskList): TaskList {
+    const { priority } = fifo;
     this.#fifos.set(priority, fifo);
     const sign = this.#sign;
     this.#priorities.add(sign * highWordOf(priority), sign * lowWordOf(priority));

@@ -23,7 +23,7 @@ import { writeLabel } from "./rows/short-text.ts";
 import { pushOperation } from "./push-operation.ts";
 import { pushAt, pushDelay, pushPriority } from "./operations/push.ts";
 import { encodeRules, hasDeathRules, policyNames, rulesOf } from "./rows/queue-rules.ts";
-import { checkDeadLetter, checkedRules } from "./queue-settings-check.ts";
+import { checkedRules } from "./queue-settings-check.ts";
 import {
   nackAtOnce,
   nackDead,
@@ -214,17 +214,27 @@ function createOperation(request: RequestOf<"queue.create">): Operation {
 }
 
 function alterOperation(request: RequestOf<"queue.alter">): Operation {
-  checkDeadLetter(request);
+  const { implementation, order, priorityMin, priorityMax } = request;
+  const setsPriorities = (implementation ?? priorityMin ?? priorityMax) !== undefined;
+  if (order !== undefined && !setsPriorities)
+    throw new TrubaError(
+      "BADVALUE",
+      "order can be altered only while a fifo queue gains priorities; give those too",
+    );
   let mask = 0;
   for (const [bit, policy] of policyNames.entries())
     if (request[policy] !== undefined) mask |= 1 << bit;
-  const rules = encodeRules(rulesOf(request));
-  const operation = named(request.queue, operationCodes.queueAlter, (writer) => {
+  const rules = encodeRules(
+    checkedRules({ ...request, implementation: implementation ?? "priority" }),
+  );
+  const code = setsPriorities ? operationCodes.queueAlterPriorities : operationCodes.queueAlter;
+  const operation = named(request.queue, code, (writer) => {
+    if (setsPriorities) writer.u8(order === undefined ? 0 : 1);
     writer.u8(mask < 0x80 ? mask : 0x80 | (mask & 0x7f));
     if (mask >= 0x80) writer.u8(mask >> 7);
     writer.bytesOf(rules);
   });
-  return needingPolicies(request, operation);
+  return needingIf(setsPriorities, "gainedPriorities", needingPolicies(request, operation));
 }
 
 function needingPolicies(policies: QueuePolicies, operation: Operation): Operation {

@@ -8,7 +8,7 @@ import type { Int64, RequestOf } from "../../protocol/verbs/requests.ts";
 import { queueNamePattern } from "../../protocol/text-formats.ts";
 import { type QueueRules, rulesOf } from "./rows/queue-rules.ts";
 
-/** Builds the rules of a new queue. Throws BADPRIORITYRANGE, NOPRIORITYRANGE or BADVALUE. */
+/** Builds the rules of a create or alter. Throws BADPRIORITYRANGE, NOPRIORITYRANGE or BADVALUE. */
 export function checkedRules(settings: RequestOf<"queue.create">): QueueRules {
   const { implementation = "fifo", order = "lowest" } = settings;
   const range = checkedRange(implementation, settings);
@@ -56,7 +56,7 @@ function badRange(text: string): TrubaError {
 }
 
 /** Dead tasks move in one operation, so both queues must share a slot, and thus a partition. */
-export function checkDeadLetter({ queue, deadLetter }: RequestOf<"queue.alter">): void {
+function checkDeadLetter({ queue, deadLetter }: RequestOf<"queue.alter">): void {
   if (typeof deadLetter !== "string") return;
   if (deadLetter === queue)
     throw new TrubaError("BADVALUE", `queue "${queue}" cannot be its own deadLetter queue`);

@@ -5,8 +5,9 @@ import { NumberSet, type SortedNumbers, numberSetBytes } from "../number-set.ts"
 import type { BundleList } from "./bundle-list.ts";
 import type { BundledTask } from "./rows/bundle-row.ts";
 import { dead, delayed, leased, waiting } from "./rows/delivery-row.ts";
-import type { Order, TaskList } from "./order.ts";
+import type { Order, OrderedTasks, TaskList } from "./order.ts";
 import { PriorityOrder } from "./priority-order.ts";
+import { isSameType } from "./queue-priorities.ts";
 import type { QueueRow } from "./rows/queue-row.ts";
 import type { QueueRules } from "./rows/queue-rules.ts";
 import { RangeOrder } from "./range-order.ts";
@@ -45,7 +46,7 @@ export class QueueState {
   /** The queue's newest row in activity-ring.ts. */
   activityRow = -1;
   /** The waiting tasks that are in neither a group nor a bundle. */
-  readonly order: Order;
+  order: Order;
   /** The bundled tasks, by priority. No list is empty. */
   readonly bundles: Map<Int64, BundleList>;
   /** Created when the queue receives its first grouped task. */
@@ -53,8 +54,10 @@ export class QueueState {
   readonly #delayed: NumberSet;
   readonly #leased: NumberSet;
   readonly #dead: NumberSet;
+  readonly #heap: HeapMeter;
 
   constructor(row: QueueRow, heap: HeapMeter) {
+    this.#heap = heap;
     this.bundles = new CountedMap(heap, 2 * numberSetBytes);
     this.#delayed = new NumberSet(heap);
     this.#leased = new NumberSet(heap);
@@ -77,9 +80,17 @@ export class QueueState {
     return this.#row;
   }
 
-  /** Replaces the row after an alter. The type, order and priority range never change. */
+  /** Replaces the row after an alter, or after its undo. The rules must allow all present tasks. */
   set row(row: QueueRow) {
+    const keepsOrder = haveSameOrder(this.rules, row.rules);
     this.#row = row;
+    if (keepsOrder) return;
+    const heap = this.#heap;
+    const replace = (order: Order): Order => orderOf(row.rules, heap, order.release());
+    heap.bytes -= this.emptyBytes;
+    this.order = replace(this.order);
+    this.groups?.replaceLine(replace);
+    heap.bytes += this.emptyBytes;
   }
 
   get rules(): QueueRules {
@@ -235,10 +246,16 @@ export class QueueState {
   }
 }
 
-export function orderOf(rules: QueueRules, heap: HeapMeter): Order {
+export function orderOf(rules: QueueRules, heap: HeapMeter, tasks?: OrderedTasks): Order {
   const { implementation, priorityMin, priorityMax } = rules;
-  if (implementation === "fifo") return new SingleOrder(heap);
+  if (implementation === "fifo") return new SingleOrder(heap, tasks);
   if (implementation === "range" && priorityMin !== null && priorityMax !== null)
-    return new RangeOrder(rules.order, { min: priorityMin, max: priorityMax }, heap);
-  return new PriorityOrder(rules.order, heap);
+    return new RangeOrder(rules.order, { min: priorityMin, max: priorityMax }, heap, tasks);
+  return new PriorityOrder(rules.order, heap, tasks);
+}
+
+/** A {@link PriorityOrder} ignores the range, and may have too many lists to pass on quickly. */
+function haveSameOrder(a: QueueRules, b: QueueRules): boolean {
+  const ignoresRange = a.implementation === "priority" && b.implementation === "priority";
+  return ignoresRange ? a.order === b.order : isSameType(a, b);
 }

@@ -214,6 +214,7 @@ export class QueueMachine implements TimedMachine, Holder {
       case operationCodes.queueCreate:
         return createQueue(tables, operation, moment);
       case operationCodes.queueAlter:
+      case operationCodes.queueAlterPriorities:
         return alterQueue(tables, operation, moment);
       case operationCodes.queueDelete:
         return deleteQueue(tables, operation);

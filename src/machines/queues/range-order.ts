@@ -9,7 +9,7 @@ import type { HeapMeter } from "../../state/heap-meter.ts";
 import { NumberSet } from "../number-set.ts";
 import { BitTree } from "./bit-tree.ts";
 import { differenceOf } from "./rows/int64.ts";
-import { type Order, TaskList, taskListBytes } from "./order.ts";
+import { type Order, type OrderedTasks, TaskList, listsOf, taskListBytes } from "./order.ts";
 
 const pageCount = 256;
 
@@ -37,8 +37,9 @@ export class RangeOrder implements Order {
     order: QueueOrder,
     range: { readonly min: Int64; readonly max: Int64 },
     heap: HeapMeter,
+    tasks?: OrderedTasks,
   ) {
-    this.numbers = new NumberSet(heap);
+    this.numbers = tasks?.numbers ?? new NumberSet(heap);
     this.#heap = heap;
     this.#lowestFirst = order === "lowest";
     this.#min = range.min;
@@ -47,10 +48,11 @@ export class RangeOrder implements Order {
     this.#pages = Array.from({ length: Math.ceil(this.#width / pageCount) });
     this.#pageBytes = 88 + 8 * Math.min(pageCount, this.#width);
     this.emptyBytes = 400 + 8 * this.#pages.length + this.#nonEmpty.memoryBytes + this.#pageBytes;
+    for (const list of tasks?.lists ?? []) this.#addList(list);
   }
 
   add(priority: Int64, number: number): void {
-    (this.listOf(priority) ?? this.#addList(priority)).add(number);
+    (this.listOf(priority) ?? this.#addList(new TaskList(priority, this.#heap))).add(number);
     this.numbers.add(number);
   }
 
@@ -78,14 +80,20 @@ export class RangeOrder implements Order {
       if (!visit(this.#fifoAt(place))) return;
   }
 
-  #addList(priority: Int64): TaskList {
-    const place = differenceOf(priority, this.#min);
+  release(): OrderedTasks {
+    const lists = listsOf(this);
+    for (const { priority } of lists) this.#removeList(differenceOf(priority, this.#min));
+    return { numbers: this.numbers, lists };
+  }
+
+  #addList(list: TaskList): TaskList {
+    const place = differenceOf(list.priority, this.#min);
     assert(place >= 0 && place < this.#width, "the priority is out of range");
     const page = (this.#pages[Math.floor(place / pageCount)] ??= this.#takePage());
     page.usedCount++;
     this.#nonEmpty.add(place);
     this.#heap.bytes += taskListBytes;
-    return (page.lists[place % pageCount] = new TaskList(priority, this.#heap));
+    return (page.lists[place % pageCount] = list);
   }
 
   #takePage(): Page {

@@ -44,7 +44,7 @@ export class TaskGroups {
   readonly waiting: NumberSet;
   readonly #tasks: TaskRows;
   readonly #deliveries: DeliveryRows;
-  readonly #line: Order;
+  #line: Order;
   readonly #heap: HeapMeter;
   readonly #byName = new Map<string, TaskGroup>();
   readonly #byPlace = new Map<number, TaskGroup>();
@@ -77,6 +77,11 @@ export class TaskGroups {
   /** The number of waiting tasks that are blocked by another task in their group. */
   get blockedCount(): number {
     return this.waiting.size - this.#byPlace.size;
+  }
+
+  /** For a queue whose priorities have changed. Each group keeps its place. */
+  replaceLine(replace: (line: Order) => Order): void {
+    this.#line = replace(this.#line);
   }
 
   /** Chooses the next task to deliver: `single` (the first ungrouped task, or 0) or a group's. */

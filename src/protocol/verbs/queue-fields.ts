@@ -169,6 +169,22 @@ export const policies = {
   onDead: onDead.featureOption("taskDeaths", "ONDEAD"),
 };
 
+/** The options with which an existing queue gains priorities. */
+export const gainedPriorities = {
+  implementation: implementation.featureOption(
+    "gainedPriorities",
+    "TYPE",
+    "new queue type, which must accept all priorities that the queue accepts now; priority without a range accepts any",
+  ),
+  order: order.featureOption(
+    "gainedPriorities",
+    "ORDER",
+    "whether the lowest or the highest priority is delivered first; only for a fifo queue that gains priorities",
+  ),
+  priorityMin: priorityMin.featureOption("gainedPriorities", "MIN"),
+  priorityMax: priorityMax.featureOption("gainedPriorities", "MAX"),
+};
+
 export const settings = {
   implementation: implementation.option("TYPE"),
   order: order.option("ORDER"),

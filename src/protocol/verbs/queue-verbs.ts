@@ -23,6 +23,7 @@ import {
   payload,
   payloads,
   peekedTask,
+  gainedPriorities,
   policies,
   priority,
   progress,
@@ -105,7 +106,7 @@ export const queueVerbs = defineVerbs(common, {
     request: {
       queue,
       ...settings,
-      ifAbsent: flag("do nothing if the queue already exists with the same type").option(
+      ifAbsent: flag("do nothing if the queue already exists and accepts these priorities").option(
         "IFABSENT",
       ),
     },
@@ -116,13 +117,13 @@ export const queueVerbs = defineVerbs(common, {
     kind: "admin",
     traits: { partition: "queue", effect: "configures", waits: false, traced: false, level: 1 },
     help: "Change the settings of a queue. Existing tasks are not modified.",
-    request: { queue, ...policies },
+    request: { queue, ...policies, ...gainedPriorities },
     response: {
       altered: flag(
         "false if the queue already had these settings; always true below feature level 3",
       ),
     },
-    errors: ["NOQUEUE"],
+    errors: ["NOQUEUE", "BADPRIORITYRANGE", "NOPRIORITYRANGE"],
   },
   "queue.delete": {
     kind: "admin",

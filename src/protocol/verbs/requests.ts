@@ -40,8 +40,11 @@ export type DocumentRequest = Extract<AnyRequest, { verb: DocumentVerb }>;
 /** The result of a record write: its status, and the record's version (0 = no record). */
 export type RecordStatusResponse = ResponseOf<"record.set">;
 
-/** The settings that can be altered. `undefined` keeps a setting, and `null` removes it. */
-export type QueuePolicies = Omit<RequestOf<"queue.alter">, "queue">;
+/** The settings that say which priorities a queue accepts, and in which order. */
+export const priorityNames = ["implementation", "order", "priorityMin", "priorityMax"] as const;
+export type PriorityName = (typeof priorityNames)[number];
+/** The other settings of a queue. `undefined` keeps a setting, and `null` removes it. */
+export type QueuePolicies = Omit<RequestOf<"queue.alter">, "queue" | PriorityName>;
 /** Identifies one delivery of a task by its task number and lease number. */
 export type Lease = RequestOf<"queue.check">["leases"][number];
 export type DeliveredTask = ResponseOf<"queue.pop">["tasks"][number];

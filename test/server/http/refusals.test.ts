@@ -152,12 +152,8 @@ const refusals: Readonly<Record<string, readonly Exchange[]>> = {
   queues: [
     [del("/v1/queues/none"), "404 NOQUEUE"],
     [post("/v1/queues/none/tasks"), "404 NOQUEUE"],
-    [put(queue, {}), "409 QUEUEEXISTS", /its implementation is range/],
-    [
-      put(queue, { ...range, leaseMs: 1_000 }),
-      "409 QUEUEEXISTS",
-      /its leaseMs is 60000; use PATCH/,
-    ],
+    [put(queue, { implementation: "priority" }), "409 QUEUEEXISTS", /its implementation is range/],
+    [put(queue, { leaseMs: 1_000 }), "409 QUEUEEXISTS", /its leaseMs is 60000; use PATCH/],
     [put(`/v1/queues/${"q".repeat(256)}`), "400 BADQUEUENAME"],
     [put("/v1/queues/%C3%A4"), "400 BADQUEUENAME"],
     [create({ deadLetter: "a b" }), "400 BADQUEUENAME"],

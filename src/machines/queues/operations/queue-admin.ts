@@ -4,8 +4,9 @@ import { supports } from "../../../base/feature-level.ts";
 import { limits } from "../../../base/limits.ts";
 import { storedRefusal } from "../../error-wording.ts";
 import type { Moment } from "../../machine.ts";
-import type { OperationReader } from "../../operation.ts";
+import { type OperationReader, operationCodes } from "../../operation.ts";
 import { type ErrorOutcome, type QueueOutcome, errorOutcome } from "../../outcome.ts";
+import { includesPriorities, isSameType, rangeOf, reversesOrder } from "../queue-priorities.ts";
 import type { QueueState } from "../queue.ts";
 import {
   type QueueRules,
@@ -90,7 +91,11 @@ export function createQueue(
   if (known === undefined)
     return insertQueue(tables, moment, name, rules) === undefined ? tooManyQueues(name) : changed;
   if (!ifAbsent) return errorOutcome("QUEUEEXISTS", `there is a queue "${name}" already`);
-  if (isSameType(known.rules, rules)) return unchanged;
+  // The previous release of a program must still start after the next one has added priorities.
+  const fits = supports(tables.context.level(), "gainedPriorities")
+    ? includesPriorities
+    : isSameType;
+  if (fits(known.rules, rules)) return unchanged;
   return errorOutcome(
     "QUEUEEXISTS",
     `there is a queue "${name}" of another type, order or priority range already: ${typeText(known.rules)}`,
@@ -100,6 +105,9 @@ export function createQueue(
 /**
  * Body: name, bit mask of the policies to change, rules with their new values. The mask's low 7
  * bits are in a u8. If the top bit of that byte is set, a second u8 with the higher bits follows.
+ *
+ * With the code `queueAlterPriorities`, the queue also takes the type and range of these rules. The
+ * name is then followed by a u8, which is 1 if it takes their order too.
  */
 export function alterQueue(
   tables: QueueTables,
@@ -107,12 +115,18 @@ export function alterQueue(
   moment: Moment,
 ): QueueOutcome | ErrorOutcome {
   const place = readName(operation);
+  const setsPriorities = operation.code === operationCodes.queueAlterPriorities;
+  const setsOrder = setsPriorities && operation.u8() === 1;
   const low = operation.u8();
   const mask = low < 0x80 ? low : (low & 0x7f) | (operation.u8() << 7);
   const queue = queueFor(tables, moment, place);
   if ("kind" in queue) return queue;
   const changes = decodeRules(operation.buffer, operation.at);
-  const rules = alteredRules(queue.rules, changes, mask);
+  const { order } = setsOrder ? changes : queue.rules;
+  const { implementation, priorityMin, priorityMax } = setsPriorities ? changes : queue.rules;
+  const priorities = { implementation, order, priorityMin, priorityMax };
+  const rules = { ...alteredRules(queue.rules, changes, mask), ...priorities };
+  if (!includesPriorities(rules, queue.rules)) return lostPriorities(queue, rules);
   if (keepsDeadLetters(rules))
     return storedRefusal("keptDeadLetters", queue.name, must(rules.deadLetter));
   // Below level 3 the outcome is always "changed", and request ids store it.
@@ -159,13 +173,10 @@ export function isMissingDefault(tables: QueueTables, place: NameRange): boolean
   return queue === undefined && nameText(place) === defaultName;
 }
 
-function isSameType(a: QueueRules, b: QueueRules): boolean {
-  return (
-    a.implementation === b.implementation &&
-    a.order === b.order &&
-    a.priorityMin === b.priorityMin &&
-    a.priorityMax === b.priorityMax
-  );
+function lostPriorities({ name, rules }: QueueState, wanted: QueueRules): ErrorOutcome {
+  if (reversesOrder(wanted, rules)) return storedRefusal("reversedOrder", name, rules.order);
+  const { min, max } = rangeOf(rules) ?? {};
+  return storedRefusal("lostPriorities", name, min?.toString() ?? null, max?.toString() ?? null);
 }
 
 function typeText(rules: QueueRules): string {

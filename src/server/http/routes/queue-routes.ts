@@ -3,8 +3,10 @@ import { must } from "../../../base/assert.ts";
 import { TrubaError } from "../../../base/errors.ts";
 import { limits } from "../../../base/limits.ts";
 import { without } from "../../../base/present.ts";
-import { policyDefaults } from "../../../protocol/verbs/requests.ts";
+import { policyDefaults, priorityNames } from "../../../protocol/verbs/requests.ts";
 import { detached } from "../../../machines/owner.ts";
+import { includesPriorities } from "../../../machines/queues/queue-priorities.ts";
+import { checkedRules } from "../../../machines/queues/queue-settings-check.ts";
 import type { Requests } from "../../../node/requests/requests.ts";
 import { withoutFields } from "../../../protocol/verbs/field.ts";
 import { verbs } from "../../../protocol/verbs/verbs.ts";
@@ -25,7 +27,11 @@ export function queueRoutes(requests: Requests): readonly Route[] {
   return [
     route("queue.list", "GET /v1/queues", "List queues by name, with their settings and counts"),
     createRoute(requests, create),
-    route("queue.alter", `PATCH ${path}`, "Change a queue's policies; null clears a policy"),
+    route(
+      "queue.alter",
+      `PATCH ${path}`,
+      "Change a queue's policies, or add priorities; null clears a policy",
+    ),
     route("queue.stats", `GET ${path}`, "Get a queue's settings and counts"),
     route("queue.delete", `DELETE ${path}`, "Delete a queue and all its tasks", {
       errors: ["NOQUEUE"],
@@ -75,13 +81,21 @@ function createRoute(requests: Requests, route: Route): Route {
           order: "lowest",
           ...call.json,
         };
+        const { request } = requestOf("queue.create", { ...call.json, queue });
+        const accepted = new Set<string>(
+          includesPriorities(stats, checkedRules(request)) ? priorityNames : [],
+        );
         const other = Object.entries(wanted).find(
-          ([name, value]) => name in found && String(found[name]) !== String(value),
+          ([name, value]) =>
+            name in found && !accepted.has(name) && String(found[name]) !== String(value),
         );
         if (other === undefined) return jsonAnswer({ created: false });
         const [name] = other;
         const text = `queue ${JSON.stringify(queue)} already exists, and its ${name} is ${String(found[name])}`;
-        throw new TrubaError("QUEUEEXISTS", `${text}; use PATCH to change its policies`);
+        throw new TrubaError(
+          "QUEUEEXISTS",
+          `${text}; use PATCH to change its policies or add priorities`,
+        );
       }
     },
   };

@@ -1,0 +1,48 @@
+/** Creates a queue, or brings an existing one up to its definition. */
+import { TrubaError } from "../../base/errors.ts";
+import type { RequestOf } from "../../protocol/verbs/requests.ts";
+import type { Caller } from "../caller.ts";
+import { notSupported } from "../older-server.ts";
+import type { CreateOptions } from "./queue-options.ts";
+import { restoredDefaults } from "./queue-policies.ts";
+
+type Defined = RequestOf<"queue.alter">;
+
+/** Returns whether the queue was created. */
+export async function createQueue(
+  caller: Caller,
+  defined: Defined,
+  options: CreateOptions,
+): Promise<boolean> {
+  const { ifAbsent = true, alter = false, signal } = options;
+  try {
+    const { created } = await caller.call("queue.create", { ...defined, ifAbsent }, options);
+    if (created || !alter) return created;
+  } catch (error) {
+    const exists = error instanceof TrubaError && error.code === "QUEUEEXISTS";
+    if (!exists || !ifAbsent || !alter) throw error;
+    await addPriorities(caller, defined, options);
+    return false;
+  }
+  // The queue may have more priorities than the definition, and keeps them.
+  const { implementation: _, order: __, priorityMin: ___, priorityMax: ____, ...own } = defined;
+  await caller.call("queue.alter", { ...restoredDefaults(caller), ...own }, { signal });
+  return false;
+}
+
+/** Also sets the policies. Rejects with QUEUEEXISTS if the queue cannot have these priorities. */
+async function addPriorities(
+  caller: Caller,
+  defined: Defined,
+  { signal }: CreateOptions,
+): Promise<void> {
+  if (!caller.supports("gainedPriorities")) {
+    const subject = `queue "${defined.queue}" already exists with another type, order or priority range, and adding priorities`;
+    throw new TrubaError("QUEUEEXISTS", notSupported("gainedPriorities", subject).message);
+  }
+  const request = { order: "lowest", ...restoredDefaults(caller), ...defined } as const;
+  await caller.call("queue.alter", request, { signal }).catch((cause: unknown) => {
+    if (!(cause instanceof TrubaError) || cause.code !== "BADPRIORITYRANGE") throw cause;
+    throw new TrubaError("QUEUEEXISTS", cause.message, { cause });
+  });
+}
