@@ -3,6 +3,7 @@ import { present } from "../base/present.ts";
 import { guardMethods } from "../base/surplus-arguments.ts";
 import type { Int64, RequestOf } from "../protocol/verbs/requests.ts";
 import type { ScheduleInfo, Fired, ScheduleFields } from "../protocol/results/schedule-results.ts";
+import type { BackoffOptions } from "./backoff.ts";
 import {
   type Caller,
   type CallLimits,
@@ -14,6 +15,7 @@ import {
 } from "./caller.ts";
 import { type Duration, momentMs, optionalMs } from "./duration.ts";
 import { nameGiven, type NamesOf, optionsOf } from "./options.ts";
+import { profileFields } from "./queues/queue-options.ts";
 import { type ValueCodec, withValue } from "./values.ts";
 import { defineWhereAvailable } from "./workflows/define.ts";
 
@@ -38,6 +40,12 @@ export interface ScheduleOptions extends WriteOptions {
   readonly placeholder?: string;
   /** The priority of the pushed tasks. Default 0. */
   readonly priority?: Int64;
+  /** The name of the pushed tasks. */
+  readonly name?: string;
+  /** Overrides the queue's `maxDeliveries` for these tasks. */
+  readonly maxDeliveries?: number;
+  /** Overrides the worker's `backoff` for these tasks. */
+  readonly backoff?: BackoffOptions;
   /**
    * The group of the tasks or runs, so that they run one at a time. For runs it must be the
    * schedule's name, or the `{tag}` in that name.
@@ -54,6 +62,9 @@ const createNames: NamesOf<ScheduleOptions> = {
   catchUp: true,
   placeholder: true,
   priority: true,
+  name: true,
+  maxDeliveries: true,
+  backoff: true,
   group: true,
   ...writeNames,
 };
@@ -97,9 +108,10 @@ export class Schedules<In, Out = In> {
    */
   async create(name: string, value: In, options: ScheduleOptions): Promise<boolean> {
     const given = optionsOf(options, createNames, "create");
-    const { at, every, signal, requestId: _, ...settings } = given;
+    const { at, every, signal, requestId: _, backoff: __, ...settings } = given;
     const request = {
       ...settings,
+      ...profileFields(given),
       ...this.#named(name),
       ...(at === undefined ? {} : { atMs: momentMs(at, "at") }),
       ...present({ everyMs: optionalMs(every, "every") }),

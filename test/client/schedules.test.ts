@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { z } from "zod";
+import { must } from "../../src/base/assert.ts";
 import { queue, session } from "../../src/client/definitions.ts";
 import { until } from "../support/checks.ts";
 import { suiteWorld, ways } from "./ways.ts";
@@ -44,6 +45,23 @@ for (const way of ways)
       assert.deepEqual([everyMs, overlap, skipped, unfinished], [5_400_000, "skip", 0, `${task}`]);
       const message = new RegExp(`its task ${task} is unfinished`);
       await assert.rejects(schedules.run("s"), { code: "EXISTS", message });
+    });
+
+    test("a schedule gives its tasks a name and overrides, until it is replaced without them", async () => {
+      const target = here.db.queue("default");
+      const { schedules } = target;
+      for (const [options, wanted] of [
+        [{ name: "né", maxDeliveries: 0, backoff: { first: 5, max: 9 } }, "né 0 5 9"],
+        [{}, "   "],
+      ] as const) {
+        await schedules.create("named", "x", { every: "1d", ...options });
+        const task = await target.task(must((await schedules.run("named")).task));
+        for (const seen of [must(task), await schedules.get("named")])
+          assert.equal(
+            [seen.name, seen.maxDeliveries, seen.backoffMs, seen.backoffMaxMs].join(" "),
+            wanted,
+          );
+      }
     });
 
     test("a due schedule starts a session that reaches its handler", async () => {

@@ -90,9 +90,12 @@ suite("schedules that skip overlaps", () => {
       [{ atMs: Date.UTC(2999, 0), overlap: "skip" }, /only to cron and every/],
       [{ ...skipping, cron: "@daily" }, /one of cron, every and at/],
       [{ ...skipping, timeZone: "UTC" }, /timeZone applies only to cron/],
+      [{ ...skipping, backoffMs: 2, backoffMaxMs: 1 }, /above its max/],
       [{ everyMs: 90 }, /every/],
     ] as const)
       await assert.rejects(world.call("schedule.create", { ...named, ...options }), { message });
+    const ofKind = { schedule: "s", kind: "job", ...skipping, name: "n" };
+    await assert.rejects(world.call("schedule.create", ofKind), /name applies only to/);
     assert.deepEqual(await world.call("schedule.list", {}), { schedules: [] });
   });
 });

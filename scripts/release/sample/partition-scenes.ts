@@ -193,6 +193,10 @@ export const partitionScenes: Readonly<Record<string, Scene>> = {
     for (const target of [{ queue }, { workflow: "w" }])
       fire(log, { schedule: "{g}s", ...target, ...hourly, group: "g" });
   },
+  "named firings"(log) {
+    const profile = { name: "digest", maxDeliveries: 2, backoffMs: 500, backoffMaxMs: 900 };
+    fire(log, { schedule: "s", queue, cron: "@hourly", ...profile });
+  },
   overlaps(log) {
     log.needLevel(4);
     log.call("workflow.define", { workflow: "w" });

@@ -233,7 +233,7 @@ export function pushFields<Request extends object>(
 }
 
 /** A task's name and overrides as fields of a request. Throws TrubaError BADVALUE. */
-function profileFields({ name, maxDeliveries, backoff }: TaskOptions): Profile {
+export function profileFields({ name, maxDeliveries, backoff }: TaskOptions): Profile {
   const { firstMs, maxMs } = backoffGiven(backoff);
   return present({ name, maxDeliveries, backoffMs: firstMs, backoffMaxMs: maxMs });
 }

@@ -18,6 +18,7 @@ import { present } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
 import { parseJson } from "../../patch/json-text.ts";
 import { oneOfText } from "../../protocol/matched-texts.ts";
+import { checkPush, hasProfile } from "../../protocol/push-rules.ts";
 import { slotOf } from "../../slots/slots.ts";
 import { tagOfKey } from "../../slots/tags.ts";
 import type { AnyRequest, RequestOf, ResponseOf, VerbOf } from "../../protocol/verbs/requests.ts";
@@ -31,6 +32,7 @@ import {
   encodeSchedule,
   keyOf,
   payloadAt,
+  profileIn,
 } from "./schedule-row.ts";
 import { checkTimeZone, checkedPattern } from "./timing-check.ts";
 
@@ -60,12 +62,14 @@ export function scheduleOperation(asked: Extract<AnyRequest, { verb: ScheduleVer
   };
 }
 
-function levelOf({ workflow, group, everyMs, overlap }: Partial<Definition>): number | undefined {
+function levelOf(definition: Partial<Definition>): number | undefined {
+  const { workflow, group, everyMs, overlap } = definition;
   return levelOfFeatures(
     workflow !== undefined && "workflows",
     group !== undefined && (workflow === undefined ? "scheduleGroups" : "runGroups"),
     everyMs !== undefined && "scheduleIntervals",
     overlap !== undefined && "scheduleOverlap",
+    hasProfile(definition) && "taskProfiles",
   );
 }
 
@@ -114,8 +118,12 @@ function definitionOf(name: ScheduleName, request: RequestOf<"schedule.create">)
   const { placeholder = null, priority = 0, group } = request;
   const payload = asBuffer(request.payload ?? new Uint8Array());
   const timing = timingOf(request);
-  if (name.queue === null && request.priority !== undefined)
-    throwBadValue("priority applies only to a schedule that targets a queue");
+  const profile = profileIn(request);
+  const [ofTasks] = Object.keys(present({ priority: request.priority, ...profile }));
+  if (name.queue === null && ofTasks !== undefined)
+    throwBadValue(`${ofTasks} applies only to a schedule that targets a queue`);
+  // A firing encodes its push while the log is applied, where nothing may throw.
+  checkPush(profile);
   if (name.kind !== null && group !== undefined)
     throwBadValue("group applies only to a schedule that targets a queue or a workflow");
   if (name.workflow !== undefined && group !== undefined && group !== tagOfKey(name.schedule))
@@ -125,7 +133,15 @@ function definitionOf(name: ScheduleName, request: RequestOf<"schedule.create">)
   if (placeholder !== null && (placeholder === "" || !payload.includes(placeholder)))
     throwBadValue(`placeholder is ${shown(placeholder)}; it must occur in the payload`);
   if (name.workflow !== undefined && payload.length > 0) checkInput({ payload, placeholder });
-  return { ...name, ...timing, priority: String(priority), group, placeholder, payload };
+  return {
+    ...name,
+    ...timing,
+    ...profile,
+    priority: String(priority),
+    group,
+    placeholder,
+    payload,
+  };
 }
 
 function timingOf(

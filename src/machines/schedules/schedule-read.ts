@@ -10,7 +10,7 @@ import type { ScheduleInfo } from "../../protocol/results/schedule-results.ts";
 import { errorOf } from "../outcome.ts";
 import { nextStep } from "./due-times.ts";
 import { checkedName, targetsCount } from "./schedule-operation.ts";
-import { type Schedule, finished, keyOf, unplanned } from "./schedule-row.ts";
+import { type Schedule, finished, keyOf, profileIn, unplanned } from "./schedule-row.ts";
 import { type ScheduleMachine, noSchedule } from "./schedules.ts";
 
 type ReadVerb = VerbOf<"schedule", "read">;
@@ -28,6 +28,7 @@ export function readSchedules(asked: ScheduleRead, machine: ScheduleMachine): Re
     ...present({ group: found.group }),
     placeholder: found.placeholder,
     payload: Buffer.from(found.payload),
+    ...profileIn(found),
   };
 }
 

@@ -38,6 +38,7 @@ import {
   keyOf,
   keyText,
   payloadAt,
+  profileIn,
   progressOf,
   unplanned,
 } from "./schedule-row.ts";
@@ -193,11 +194,9 @@ export class ScheduleMachine implements Machine {
       return sessions.start({ kind: must(kind), tag, data }, moment);
     }
     const priority = must(parseInt64(definition.priority));
+    const request = { queue, payload, priority, ...present({ group }), ...profileIn(definition) };
     this.#writer ??= new OperationWriter();
-    this.#writer.write(
-      queueOperation("queue.push", { queue, payload, priority, ...present({ group }) }, detached),
-      undefined,
-    );
+    this.#writer.write(queueOperation("queue.push", request, detached), undefined);
     const push = new OperationReader();
     push.open(this.#writer.take(), 0);
     return queues.apply(push, moment);

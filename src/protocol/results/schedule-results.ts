@@ -48,6 +48,14 @@ export interface ScheduleFields extends ScheduleInfo {
   readonly group?: string;
   /** The text in the value that each firing replaces with its due time. */
   readonly placeholder: string | null;
+  /** The name of its tasks. */
+  readonly name?: string;
+  /** Their own limit of deliveries. */
+  readonly maxDeliveries?: number;
+  /** The first delay of their own back-off, in ms. */
+  readonly backoffMs?: number;
+  /** Its longest delay, in ms. */
+  readonly backoffMaxMs?: number;
 }
 
 /** The result of a schedule's `run`. */

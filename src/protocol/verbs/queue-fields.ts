@@ -238,7 +238,7 @@ export const stats = {
 const backoffMs = duration("delay after the first failure; it doubles with each further one", {
   max: limits.delayMaxMs,
 });
-const profile = {
+export const profile = {
   name: text("what kind of task this is; many tasks may have the same name", {
     format: unicodeUpTo(limits.taskNameMaxBytes),
   }).optional(),

@@ -14,7 +14,7 @@ import {
   page,
   text,
 } from "./field.ts";
-import { queue, task, taskGroup } from "./queue-fields.ts";
+import { profile, queue, task, taskGroup, taskProfile } from "./queue-fields.ts";
 import { checkKindName, checkScheduleName } from "../text-formats.ts";
 import { defineVerbs } from "./verb-facts.ts";
 
@@ -119,6 +119,7 @@ export const scheduleVerbs = defineVerbs(common, {
       ),
       everyMs: everyMs.featureOption("scheduleIntervals", "EVERY"),
       overlap: overlap.featureOption("scheduleOverlap", "OVERLAP"),
+      ...taskProfile,
     },
     response: { created: flag("false if an existing schedule was replaced") },
     errors: [...targetErrors, "TOOLARGE", "TOOMANY"],
@@ -134,6 +135,7 @@ export const scheduleVerbs = defineVerbs(common, {
       group: taskGroup.optional(),
       placeholder: placeholder.orNull(),
       payload,
+      ...profile,
     },
     errors: ["NOSCHEDULE"],
   },

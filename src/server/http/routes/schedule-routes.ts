@@ -1,13 +1,16 @@
 /** Schedules, below the queue, kind or workflow that they belong to. */
 import { TrubaError } from "../../../base/errors.ts";
 import type { Requests } from "../../../node/requests/requests.ts";
+import { taskProfile } from "../../../protocol/verbs/queue-fields.ts";
 import type { Route } from "../route.ts";
 import { routeMaker } from "../verb-routes.ts";
 
+const ofTasks = ["priority", ...Object.keys(taskProfile)];
+
 const targets = [
   { base: "/v1/queues/{queue}/schedules", without: ["kind", "workflow"] },
-  { base: "/v1/sessions/kinds/{kind}/schedules", without: ["queue", "workflow", "priority"] },
-  { base: "/v1/workflows/{workflow}/schedules", without: ["queue", "kind", "priority"] },
+  { base: "/v1/sessions/kinds/{kind}/schedules", without: ["queue", "workflow", ...ofTasks] },
+  { base: "/v1/workflows/{workflow}/schedules", without: ["queue", "kind", ...ofTasks] },
 ] as const;
 
 export function scheduleRoutes(requests: Requests): readonly Route[] {
