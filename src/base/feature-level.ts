@@ -103,6 +103,8 @@ export const featureLevels = {
   longKeys: 4,
   /** A queue can gain priorities, and a create accepts an existing queue that has more. */
   gainedPriorities: 4,
+  /** A push or move is refused if the task would expire before it is due. */
+  earlyExpiryCheck: 4,
   scheduleIntervals: 4,
   /** A schedule knows the work of its last firing, and can skip due times until that has ended. */
   scheduleOverlap: 4,

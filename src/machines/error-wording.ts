@@ -4,7 +4,9 @@
  * it has left the state.
  */
 import { limits } from "../base/limits.ts";
+import { durationText } from "../base/time/duration.ts";
 import { priorityAdvice } from "../protocol/priority-advice.ts";
+import { earlyExpiryText } from "../protocol/push-rules.ts";
 import { remedyPhrases } from "../protocol/retry-preview.ts";
 import { runText } from "../protocol/workflow-names.ts";
 import { type Outcome, type ErrorOutcome, errorOutcome } from "./outcome.ts";
@@ -60,6 +62,12 @@ const refusals = {
     code: "BADVALUE",
     text: (queue: string, deadLetter: string) =>
       `queue "${queue}" cannot have both keepDead and deadLetter: its dead tasks wait in queue "${deadLetter}", where keepDead does not remove them; choose one, and use onDead to handle dead tasks that stay`,
+  },
+  earlyExpiry: { code: "BADVALUE", text: earlyExpiryText },
+  movedPastExpiry: {
+    code: "BADVALUE",
+    text: (task: number, leftMs: number, waitMs: number) =>
+      `task ${task} reaches its expiry in ${durationText(leftMs)}, but would be due in ${durationText(waitMs)}, so it could never run; choose an earlier time, or cancel it and push it again`,
   },
   lostPriorities: {
     code: "BADPRIORITYRANGE",

@@ -130,6 +130,8 @@ function pushBody(s: string, { verbs, checks, fields }: Form): string {
       THEN format('run_at is %s; it must be in the years 1974 to 9999', run_at)
     ${checkInterval("delay", 0)}
     ${checkInterval("expiry", 1)}
+    WHEN ${ms("expiry")} <= coalesce(${ms("delay")}, ${ms("run_at")} - ${ms("clock_timestamp()")})
+      THEN format('expiry is %s and counts from the push, so the task would expire before it is due; add its delay to expiry', expiry)
     ${checkLabel("dedup", dedupIdMaxBytes)}
     ${checkLabel("task_group", taskGroupMaxBytes)}${checks}
   END;

@@ -31,6 +31,26 @@ export function checkedAt({ atMs, delayMs }: { atMs?: number; delayMs?: number }
   throw new TrubaError("BADVALUE", "specify either a delay or an absolute time (at), not both");
 }
 
+/** For a client that must refuse before the queue can. Throws TrubaError BADVALUE. */
+export function checkExpiry(push: PushFields, nowMs: number): void {
+  const { expiryMs = 0 } = push;
+  const waitMs = dueInMs(push, nowMs);
+  if (expiryMs > 0 && expiryMs <= waitMs)
+    throw new TrubaError("BADVALUE", earlyExpiryText(expiryMs, waitMs));
+}
+
+/** The time until the task of a push is due. It is negative for a time in the past. */
+export function dueInMs(
+  { atMs = 0, delayMs = 0 }: { atMs?: number; delayMs?: number },
+  nowMs: number,
+): number {
+  return atMs === 0 ? delayMs : atMs - nowMs;
+}
+
+export function earlyExpiryText(expiryMs: number, waitMs: number): string {
+  return `expiry is ${durationText(expiryMs)} and counts from the push, but the task is due in ${durationText(waitMs)}, so it could never run; add that delay to expiry`;
+}
+
 export function hasProfile({ name, maxDeliveries, backoffMs, backoffMaxMs }: Profile): boolean {
   return (name ?? maxDeliveries ?? backoffMs ?? backoffMaxMs) !== undefined;
 }

@@ -84,6 +84,12 @@ export const queueScenes: Readonly<Record<string, Scene>> = {
     push(log, { priority: 6 });
     pop(log, { count: 3 });
   },
+  "early expiries"(log) {
+    const never = { queue, payload: small, delayMs: 900, expiryMs: 500 };
+    log.once(log.operation("queue.push", never));
+    const { task } = log.call("queue.push", { ...never, delayMs: 100 });
+    log.once(log.operation("queue.move", { queue, task, atMs: log.nowMs + hourMs }));
+  },
   policies(log) {
     const sizes = { maxSize: 3, maxPayloadBytes: 80, maxDeliveries: 1, concurrency: 2, rate: 4 };
     const times = { leaseMs: 2_000, dedupMs: 3_000, ratePeriodMs: 9_000, keepMs: hourMs };

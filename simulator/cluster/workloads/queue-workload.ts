@@ -123,14 +123,18 @@ export class QueueWorkload {
   #push(plan: QueuePlan, random: Random): AnyRequest {
     const { delays, delayMaxMs, expiries, dedups, payloadMaxBytes } = this.shape;
     const priority = pick(random, plan.priorities);
+    const payload = this.#parts.book.stamped(random, payloadMaxBytes);
+    const delayMs = chance(random, delays) ? 1 + randomBelow(random, delayMaxMs) : 0;
     return {
       verb: "queue.push",
       request: {
         queue: plan.name,
-        payload: this.#parts.book.stamped(random, payloadMaxBytes),
+        payload,
         ...(priority === 0 ? {} : { priority }),
-        ...(chance(random, delays) ? { delayMs: 1 + randomBelow(random, delayMaxMs) } : {}),
-        ...(chance(random, expiries) ? { expiryMs: 200 + randomBelow(random, 3_000) } : {}),
+        ...(delayMs === 0 ? {} : { delayMs }),
+        ...(chance(random, expiries)
+          ? { expiryMs: Math.max(delayMs + 1, 200 + randomBelow(random, 3_000)) }
+          : {}),
         ...(chance(random, dedups) ? { dedup: `d${randomBelow(random, 4)}` } : {}),
       },
     };

@@ -6,9 +6,11 @@
  * queue's real settings. All other pushes need no node.
  */
 import { TrubaError } from "../../base/errors.ts";
+import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import type { Clock, Timer } from "../../base/time/clock.ts";
 import { priorityAdvice } from "../../protocol/priority-advice.ts";
+import { checkExpiry } from "../../protocol/push-rules.ts";
 import type { QueueSettings } from "../../protocol/results/queue-results.ts";
 import type { AnyRequest, Int64 } from "../../protocol/verbs/requests.ts";
 import type { Channel } from "../../protocol/channel.ts";
@@ -39,9 +41,11 @@ export class PushLimits {
     this.#clock = clock;
   }
 
-  /** Rejects with TrubaError PAYLOADTOOLARGE or PRIORITYOUTOFRANGE. */
+  /** Rejects with TrubaError BADVALUE, PAYLOADTOOLARGE or PRIORITYOUTOFRANGE. */
   async check({ verb, request }: AnyRequest, defined: Limits): Promise<void> {
     if (verb !== "queue.push" && verb !== "queue.pushmany") return;
+    if (supports(this.#channel.level, "earlyExpiryCheck"))
+      checkExpiry(request, this.#clock.wallMs());
     const { queue, priority } = request;
     const push = {
       queue,

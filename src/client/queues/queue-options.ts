@@ -31,7 +31,10 @@ export type TaskOptions = {
    * is due immediately.
    */
   readonly at?: Date | string | number;
-  /** The task is dropped after this time, unless a consumer holds it then. */
+  /**
+   * The task is dropped this long after the push, unless a consumer holds it then. So it must be
+   * longer than the wait for `delay` or `at`.
+   */
   readonly expiry?: Duration;
   /** A second push with this id in the queue's window adds nothing and returns the first task. */
   readonly dedup?: string;

@@ -89,7 +89,10 @@ export interface TaskCallOptions<Result> {
   readonly delay?: Duration;
   /** A time instead of `delay`: a Date, RFC 3339 text or milliseconds since 1970. */
   readonly at?: Date | string | number;
-  /** The task is dropped after this time, unless a consumer holds it then. */
+  /**
+   * The task is dropped this long after the push, unless a consumer holds it then. So it must be
+   * longer than the wait for `delay` or `at`.
+   */
   readonly expiry?: Duration;
   /** Compensates for the finished task. It runs as a step of the run. */
   readonly undo?: (result: Result, step: StepContext) => unknown;

@@ -50,10 +50,13 @@ import { textUpTo, unicodeUpTo } from "../text-formats.ts";
 import { defineVerbs } from "./verb-facts.ts";
 
 const leaseOption = leaseMs.option("LEASE", "lease duration (default: the queue's setting)");
-const expiryMs = duration("time after which the task is dropped, unless it is leased", {
-  min: 1,
-  max: limits.delayMaxMs,
-});
+const expiryMs = duration(
+  "time from the push until the task is dropped, unless it is leased; it must end after the task is due",
+  {
+    min: 1,
+    max: limits.delayMaxMs,
+  },
+);
 const dedup = text(
   "deduplication id; another push with this id within the deduplication window is ignored",
   { format: textUpTo(limits.dedupIdMaxBytes), example: "order-7" },

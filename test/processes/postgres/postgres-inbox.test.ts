@@ -234,6 +234,9 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
       message: /^tx is a pg Pool/,
     });
     await assert.rejects(jobs.push("x", { tx, signal: AbortSignal.abort("stop") }), /stop/);
+    const never = { tx, expiry: "1h", at: "2999-01-01" } as const;
+    await assert.rejects(jobs.push("x", never), /could never run/);
+    await assert.rejects(jobs.pushMany(["x"], never), /could never run/);
     await jobs.push("good", { tx });
     await tx.query("COMMIT");
     await untilRows(it.log, 0);
@@ -274,6 +277,8 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
       ["'q', NULL", /payload is NULL/],
       ["'q', repeat('x', 1048577)", /payload is 1048577 bytes; the limit is 1048576/],
       ["'q', 'x', delay => '-1s'", /delay is -00:00:01; it must be from 0 ms to 10 years/],
+      ["'q', 'x', delay => '1h', expiry => '1h'", /would expire before it is due/],
+      ["'q', 'x', run_at => now() + '1d', expiry => '1h'", /would expire before it is due/],
       ["'q', 'x', expiry => '0s'", /expiry is 00:00:00; it must be from 1 ms/],
       ["'q', 'x', run_at => 'infinity'", /run_at is infinity; it must be in the years/],
       ["'q', 'x', delay => '1s', run_at => now()", /use one of them/],

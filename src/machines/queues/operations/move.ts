@@ -10,7 +10,7 @@ import { noLosses } from "../rows/note-rows.ts";
 import { readInt64 } from "../rows/int64.ts";
 import { dropCopy } from "./dead-tasks.ts";
 import { keyInRefusal, takenKeyError, taskOfKey } from "./key-rules.ts";
-import { pushAt, pushDelay, pushPriority, pushError, priorityError } from "./push.ts";
+import { expiresFirst, pushAt, pushDelay, pushPriority, pushError, priorityError } from "./push.ts";
 import { queueFor, readName } from "./queue-admin.ts";
 import { fittedPriority } from "../rows/queue-rules.ts";
 import type { QueueTables } from "../queue-tables.ts";
@@ -73,6 +73,10 @@ export function moveTask(
     ? priorityError(to, priority)
     : pushError(to, { priority, group: row.group }, tasks.payloadBytes(task), 1);
   if (refused !== undefined) return refused;
+  const leftMs = Math.max(0, row.expiresAtMs - moment.timestamp);
+  const waitMs = (flags & pushAt) === 0 ? timeMs : timeMs - moment.timestamp;
+  if (row.expiresAtMs !== 0 && waitMs > 0 && expiresFirst(tables, leftMs, waitMs))
+    return storedRefusal("movedPastExpiry", number, leftMs, waitMs);
   const origin = stays ? row.origin : undefined;
   const takesKey = origin === undefined && (!stays || state === dead);
   const taken = takesKey ? takenKeyError(tables, moment, to, row.key) : undefined;

@@ -1,7 +1,10 @@
 /** Applies push operations. */
+import { supports } from "../../../base/feature-level.ts";
 import { limits } from "../../../base/limits.ts";
+import { dueInMs } from "../../../protocol/push-rules.ts";
 import type { Int64 } from "../../../protocol/verbs/requests.ts";
 import { isReference } from "../../../values/reference.ts";
+import { storedRefusal } from "../../error-wording.ts";
 import type { Moment } from "../../machine.ts";
 import { type OperationReader, operationCodes } from "../../operation.ts";
 import { type ErrorOutcome, type PushedOutcome, errorOutcome } from "../../outcome.ts";
@@ -58,6 +61,11 @@ export function pushTask(
     atMs: (flags & pushAt) === 0 ? 0 : operation.f64(),
     group: (flags & pushGroup) === 0 ? undefined : operation.bytes(operation.u8()),
   };
+  if (push.expiryMs !== 0) {
+    const waitMs = dueInMs(push, moment.timestamp);
+    if (expiresFirst(tables, push.expiryMs, waitMs))
+      return storedRefusal("earlyExpiry", push.expiryMs, waitMs);
+  }
   const idBytes = (flags & pushDedup) === 0 ? 0 : operation.u8();
   const idStart = operation.skip(idBytes);
   const hasKey = (flags & pushKey) !== 0;
@@ -125,6 +133,11 @@ export function readProfile(operation: OperationReader): Buffer | undefined {
   if (operation.buffer[operation.at] !== 0) return undefined;
   operation.skip(1);
   return readLabel(operation);
+}
+
+/** Whether to refuse a task that expires in `leftMs` and is due in `waitMs` (Q72). */
+export function expiresFirst(tables: QueueTables, leftMs: number, waitMs: number): boolean {
+  return leftMs <= waitMs && supports(tables.context.level(), "earlyExpiryCheck");
 }
 
 /** Returns an error if the queue cannot accept `count` more tasks, otherwise `undefined`. */
