@@ -13,3 +13,17 @@ export function captureContext(): InContext {
   const origin = new AsyncResource("Truba");
   return (run) => origin.runInAsyncScope(() => new AsyncResource("Truba").runInAsyncScope(run));
 }
+
+/** The part of `AsyncLocalStorage` that the library uses. */
+interface ContextVariable<Value> {
+  run<T>(value: Value, code: () => T): T;
+  getStore(): Value | undefined;
+  /** From a `run` until this call, every promise of the process may cost more. */
+  disable(): void;
+}
+
+/** In a browser, the variable never has a value. */
+export function contextVariable<Value>(): ContextVariable<Value> {
+  if (hooks !== undefined) return new hooks.AsyncLocalStorage<Value>();
+  return { run: (_value, code) => code(), getStore: () => undefined, disable() {} };
+}

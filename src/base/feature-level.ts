@@ -108,6 +108,8 @@ export const featureLevels = {
   scheduleIntervals: 4,
   /** A schedule knows the work of its last firing, and can skip due times until that has ended. */
   scheduleOverlap: 4,
+  /** Sessions count their losses, and work that waits to run alone is delivered provisionally. */
+  isolation: 4,
   /** Deleting a queue also removes its events, kept tasks, dedup ids and rate windows. */
   wholeQueueDeletion: 4,
   /** Tasks count their losses: `maxLosses`, and the flags `last` and `alone` of a delivery. */

@@ -40,7 +40,7 @@ export const limits = {
   deliveriesDefaultCount: 20,
   /** Highest delivery limit that can be set on a queue. */
   deliveriesMaxCount: 1_000_000,
-  /** A task that has lost this many workers in a row runs alone. */
+  /** A task or session that has lost this many workers in a row runs alone. */
   taskLossesBeforeIsolationCount: 3,
   /** The `onDead` hook of a task is given up after it has thrown this many times. */
   onDeadFailuresMaxCount: 5,
@@ -196,8 +196,12 @@ export const limits = {
   stepGraceDefaultMs: 30_000,
   /** A run that has lost this many workers in a row without progress is executed alone. */
   runLossesBeforeIsolationCount: 5,
-  /** Maximum time that such a run waits for other runs, and that they then wait for it. */
-  runIsolationMaxMs: 60_000,
+  /** Maximum time that work which must run alone waits for other work, and that this then waits for it. */
+  isolationPauseMaxMs: 60_000,
+  /** Time for which workers resume after such a pause, before more work runs alone. */
+  isolationBreakMs: 10_000,
+  /** Time after which the next work that must run alone starts beside the previous one. */
+  isolationTurnMaxMs: 600_000,
   /** Default number of runs that a worker executes concurrently. */
   runsDefaultCount: 16,
   /** How long a `ctx.atomic` group is accepted after its worker last updated the run: one hour. */

@@ -31,6 +31,7 @@ import {
 import type { ConsoleHandler, ConsoleOptions } from "./console-options.ts";
 import { type Change, changeAttempts } from "./documents/retried-change.ts";
 import { givenPair, givenRequest } from "./given-request.ts";
+import { Isolation } from "./isolation.ts";
 import { withLibraryAdvice } from "./library-advice.ts";
 import { withUpgradeAdvice } from "./older-server.ts";
 import type { NamesOf } from "./options.ts";
@@ -123,6 +124,7 @@ export class Caller {
   readonly logger: Logger;
   readonly stalls: Stalls;
   readonly stopWait: StopWait;
+  readonly isolation: Isolation;
   readonly #timeoutMs: number;
   readonly #pushLimits: PushLimits;
   /** The queues to which this client has pushed a key in an SQL transaction. */
@@ -147,6 +149,7 @@ export class Caller {
     this.logger = unfailingLogger(parts.logger ?? consoleLogger);
     this.stalls = new Stalls(parts.clock);
     this.stopWait = new StopWait(parts.clock, () => this.retryNow());
+    this.isolation = new Isolation(parts.clock, this.logger);
     this.#timeoutMs = parts.timeoutMs;
     this.#hold = parts.hold;
     this.#pushLimits = new PushLimits(parts);

@@ -5,12 +5,14 @@ import type { Clock } from "../base/time/clock.ts";
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { guardMethods } from "../base/surplus-arguments.ts";
+import type { Logger } from "../base/logger.ts";
 import { type Abortable, Attempt } from "./attempt.ts";
 import { Backoff, type BackoffOptions } from "./backoff.ts";
 import type { Caller } from "./caller.ts";
 import { ErrorReporter, type OnError } from "./error-reporter.ts";
 import { type Duration, optionalMs } from "./duration.ts";
 import type { Running } from "./feed-reader.ts";
+import type { Isolation, Member, Suspect } from "./isolation.ts";
 import { takeWorkerName } from "./named-workers.ts";
 import { atLeastOne, functionGiven, nameGiven } from "./options.ts";
 import type { StopWait } from "./stop-wait.ts";
@@ -25,6 +27,7 @@ export interface PoolOptions<Subject> {
 }
 
 const byUser = "pause";
+const forSuspect = "isolation";
 
 export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
   static {
@@ -36,6 +39,9 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
   protected readonly backoff: Backoff;
   /** Restores the context of the `work` call, since a delivery arrives in an unrelated one. */
   protected readonly inContext: InContext;
+  protected readonly isolation: Isolation;
+  readonly #member: Member;
+  readonly #logger: Logger;
   readonly #name: string | undefined;
   #freeName: (() => void) | undefined;
   readonly #clock: Clock;
@@ -61,6 +67,14 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
   constructor(caller: Caller, running: Set<Running>, of: string, options: PoolOptions<Subject>) {
     this.#clock = caller.clock;
     this.#stopWait = caller.stopWait;
+    this.#logger = caller.logger;
+    this.isolation = caller.isolation;
+    this.#member = {
+      of,
+      isTaking: () => this.#isTaking,
+      settled: async () => this.givenBack?.(),
+      follow: () => this.suspend(forSuspect, this.isolation.pauses(this.#member)),
+    };
     this.inContext = captureContext();
     this.#name = options.name === undefined ? undefined : nameGiven(options.name, "name");
     this.#running = running;
@@ -183,9 +197,25 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
   /** Called by the subclass once it is constructed. */
   protected start(): void {
     this.#running.add(this);
-    if (this.#name !== undefined) this.#freeName = takeWorkerName(this.#name, this.#stopTaking);
+    this.isolation.join(this.#member);
+    if (this.isolation.pauses(this.#member)) this.#member.follow();
+    if (this.#name !== undefined) {
+      const named = { name: this.#name, of: this.#member.of };
+      this.#freeName = takeWorkerName(named, this.#stopTaking, this.#logger);
+    }
     if (this.#signal?.aborted === true) this.#stopTaking();
     else onAbort(this.#signal, this.#stopTaking);
+  }
+
+  /** Whether ordinary work should end soon, because a suspect waits for that. */
+  protected get yieldsToSuspect(): boolean {
+    return this.#suspensions.has(forSuspect);
+  }
+
+  /** See {@link Isolation.run}. */
+  protected runAlone(suspect: Suspect): Promise<void> {
+    const mayStart = (): boolean => !this.isPaused && suspect.mayStart();
+    return this.isolation.run(this.#member, { ...suspect, mayStart });
   }
 
   /** Starts an attempt that aborts when any of `holders` aborts or the database is closed. */
@@ -222,6 +252,7 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
   protected maybeFinish(): void {
     if (this.#isTaking || this.isBusy()) return;
     this.#running.delete(this);
+    this.isolation.leave(this.#member);
     this.#onIdle?.();
   }
 
@@ -247,6 +278,7 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
     this.#freeName?.();
     offAbort(this.#signal, this.#stopTaking);
     this.unsubscribe();
+    this.isolation.stopped(this.#member);
     this.#onStop?.();
     this.maybeFinish();
   };

@@ -1,13 +1,30 @@
 /** The named workers of this process. They are global, since a hot reload may reload Truba too. */
+import type { Logger } from "../base/logger.ts";
 
 /** Other copies and versions of the library share this key, and the type of its value. */
 const key = Symbol.for("truba.namedWorkers");
 
+/** Stops a worker. `of` names its queue, kind or workflow, except in version 0.6.0. */
+type Stop = (() => void) & { readonly of?: string };
+
 /** Stops the worker that had this name. Returns a function that frees the name again. */
-export function takeWorkerName(name: string, stop: () => void): () => void {
-  const scope = globalThis as { [key]?: Map<string, () => void> };
-  const workers = (scope[key] ??= new Map());
-  workers.get(name)?.();
-  workers.set(name, stop);
+export function takeWorkerName(
+  { name, of }: { readonly name: string; readonly of: string },
+  stop: () => void,
+  logger: Logger,
+): () => void {
+  const scope = globalThis as { [key]?: Map<string, Stop> };
+  const workers = (scope[key] ??= new Map<string, Stop>());
+  const earlier = workers.get(name);
+  if (earlier?.of !== undefined && earlier.of !== of)
+    logger.warn(
+      {},
+      `the worker of ${earlier.of} is stopped, because the worker of ${of} has taken its name "${name}"; give each worker of a process its own name`,
+    );
+  earlier?.();
+  workers.set(
+    name,
+    Object.assign(() => stop(), { of }),
+  );
   return () => void workers.delete(name);
 }

@@ -59,7 +59,6 @@ import type {
   WorkflowOptions,
   WorkflowTypes,
 } from "./workflows/definition.ts";
-import { Isolation } from "./workflows/runner/isolation.ts";
 import { Workflows } from "./workflows/workflows.ts";
 
 /** Options of every client, however it is connected. */
@@ -87,7 +86,6 @@ export class Truba implements AsyncDisposable {
 
   readonly #caller: Caller;
   readonly #sessionKeeper: SessionKeeper;
-  readonly #isolation: Isolation;
   readonly #leaseKeepers = new Map<string, LeaseKeeper>();
   readonly #running: Set<Running>;
   readonly #mountConsole: ClientWorld["mountConsole"];
@@ -118,7 +116,6 @@ export class Truba implements AsyncDisposable {
       opentelemetry === undefined ? new Caller(parts) : new TracedCaller(parts, opentelemetry);
     this.#running = new HeldSet(world.hold);
     this.#sessionKeeper = new SessionKeeper(this.#caller);
-    this.#isolation = new Isolation(this.#sessionKeeper);
     channel.onLoss?.((loss) => {
       this.#sessionKeeper.disconnected(loss);
       if (loss.failure !== undefined) this.#caller.retryNow();
@@ -190,7 +187,7 @@ export class Truba implements AsyncDisposable {
     definition: WorkflowDefinition<Types> | string,
   ): Workflows<Types>;
   workflows(...given: unknown[]): Workflows<WorkflowTypes> {
-    return new Workflows(workflowOf(given), this.#sessionKeeper, this.#running, this.#isolation);
+    return new Workflows(workflowOf(given), this.#sessionKeeper, this.#running);
   }
 
   /**

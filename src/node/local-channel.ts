@@ -8,6 +8,7 @@ import {
   type Channel,
   type Loss,
   type OutputDemand,
+  type SessionDemand,
   type Subscription,
   type SubscriptionSink,
   type TaskDemand,
@@ -183,10 +184,7 @@ export class LocalChannel implements Channel {
     );
   }
 
-  sessions(
-    request: { readonly kinds: readonly string[]; readonly credit: number },
-    sink: SubscriptionSink<DeliveredSession>,
-  ): Subscription {
+  sessions(request: SessionDemand, sink: SubscriptionSink<DeliveredSession>): Subscription {
     this.#mustBeOpen();
     return this.#keep(
       this.#requests.takes.sessions(request, this.#owner, this.#explaining(sink)),

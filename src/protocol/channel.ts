@@ -28,6 +28,8 @@ export interface CallOptions {
 export interface TaskDemand {
   readonly queue: string;
   readonly leaseMs?: number;
+  /** Work that must run alone is delivered provisionally. Ignored below feature level 4. */
+  readonly isolates?: boolean | undefined;
   readonly credit: number;
   /** The part of the credit for tasks that cannot start immediately. Needs feature level 2. */
   readonly ahead?: number | undefined;
@@ -37,6 +39,8 @@ export interface TaskDemand {
 
 export interface SessionDemand {
   readonly kinds: readonly string[];
+  /** As in {@link TaskDemand}. */
+  readonly isolates?: boolean | undefined;
   readonly credit: number;
 }
 

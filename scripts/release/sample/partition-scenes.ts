@@ -5,6 +5,7 @@ import { withoutDamaged } from "../../../src/machines/damaged-items.ts";
 import { inboxForgetOperation, inboxPushOperation } from "../../../src/machines/inbox/inbox.ts";
 import { rosterOperation } from "../../../src/machines/members/members.ts";
 import { operationCodes } from "../../../src/machines/operation.ts";
+import { popOperation } from "../../../src/machines/queues/queue-operation.ts";
 import {
   flagLater,
   flagNx,
@@ -17,6 +18,7 @@ import { RecordOperation } from "../../../src/machines/records/record-request.ts
 import { nextStep } from "../../../src/machines/schedules/due-times.ts";
 import { checkedName, stepOperation } from "../../../src/machines/schedules/schedule-operation.ts";
 import { keyOf } from "../../../src/machines/schedules/schedule-row.ts";
+import { takeOperation } from "../../../src/machines/sessions/session-operation.ts";
 import {
   closed,
   digestReport,
@@ -137,6 +139,22 @@ export const partitionScenes: Readonly<Record<string, Scene>> = {
     const [crashed, orderly] = log.stack.reservations();
     log.apply(disconnected(must(crashed)));
     log.apply(closed(must(orderly)));
+  },
+  "work that runs alone"(log) {
+    log.needLevel(4);
+    const { owner, session } = hold(log, 2);
+    const take = () => {
+      log.apply(disconnected(owner));
+      const popped = log.apply(popOperation({ queue, isolates: true }, owner));
+      const taken = log.apply(takeOperation({ kinds: ["job"] }, { owner, isolates: true }));
+      assert.ok(popped.kind === "tasks" && taken.kind === "sessions");
+      return { ...must(popped.tasks[0]), epoch: must(taken.sessions[0]).epoch };
+    };
+    for (let losses = 0; losses < 3; losses++) take();
+    const { task, lease, epoch } = take();
+    log.call("queue.extend", { queue, leases: [{ task, lease }], begin: true });
+    log.call("session.touch", { ...session, epoch, begin: true });
+    take();
   },
   "a declaration of death that expires"(log) {
     log.needLevel(3);

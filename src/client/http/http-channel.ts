@@ -154,14 +154,31 @@ export class HttpChannel implements Channel {
   tasks(demand: TaskDemand, sink: SubscriptionSink<DeliveredTask>): HttpStream {
     const { queue, leaseMs, credit, ahead } = demand;
     const name = supports(this.level, "workerLists") ? demand.name : undefined;
-    const query = queryText({ credit, leaseMs, ahead, name, reclaims: this.#reclaims });
+    const query = queryText({
+      credit,
+      leaseMs,
+      ahead,
+      name,
+      isolates: this.#isolates(demand),
+      reclaims: this.#reclaims,
+    });
     const path = `/v1/queues/${encodeURIComponent(queue)}/tasks${query}`;
     return this.#stream(path, sink, (late) => giveBackTasks(this, queue, late));
   }
 
-  sessions({ kinds, credit }: SessionDemand, sink: SubscriptionSink<DeliveredSession>): HttpStream {
-    const query = queryText({ kinds: kinds.join(","), credit, reclaims: this.#reclaims });
+  sessions(demand: SessionDemand, sink: SubscriptionSink<DeliveredSession>): HttpStream {
+    const { kinds, credit } = demand;
+    const query = queryText({
+      kinds: kinds.join(","),
+      credit,
+      isolates: this.#isolates(demand),
+      reclaims: this.#reclaims,
+    });
     return this.#stream(`/v1/sessions/due${query}`, sink, (late) => giveBackSessions(this, late));
+  }
+
+  #isolates({ isolates }: TaskDemand | SessionDemand): string | undefined {
+    return isolates === true && supports(this.level, "isolation") ? "true" : undefined;
   }
 
   where(key: string, options?: CallOptions): Promise<KeyPlace> {
@@ -263,6 +280,7 @@ export class HttpChannel implements Channel {
   ): HttpStream {
     if (this.#state !== "open") throw channelClosed();
     const stream = new HttpStream({
+      isolates: path.includes("&isolates=true"),
       clock: this.#options.clock,
       open: async (signal) => {
         const chosen = this.#nodeChosen();

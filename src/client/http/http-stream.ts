@@ -33,6 +33,8 @@ export interface HttpStreamParts {
   readonly tooLate: ((items: readonly unknown[]) => void) | undefined;
   /** True if the node was asked to reserve them for a reclaim. */
   readonly reclaims: boolean;
+  /** True if the node can stop deliveries, and still count a later crash. */
+  readonly isolates: boolean;
   readonly sink: SubscriptionSink<unknown>;
   /** The stream has ended. */
   over(): void;
@@ -56,6 +58,8 @@ export class HttpStream implements Subscription {
   readonly #stopped: Promise<void>;
   #onStopped = (): void => {};
   #state: "open" | "closing" | "over" = "open";
+  /** Set once no handler works on its items. */
+  #isFinishing = false;
   #watch: Timer | undefined;
 
   constructor(parts: HttpStreamParts) {
@@ -118,7 +122,10 @@ export class HttpStream implements Subscription {
   /** Closes gracefully, so that items in flight are returned uncounted. Waits at most a second. */
   async finish(): Promise<void> {
     if (this.#parts.tooLate !== undefined) {
-      this.close();
+      const mustRepeat = this.#state === "closing" && this.#parts.isolates && !this.#isFinishing;
+      this.#isFinishing = true;
+      if (mustRepeat) this.#flush();
+      else this.close();
       const timer = this.#parts.clock.after(1_000, this.#onStopped);
       await this.#stopped;
       timer.cancel();
@@ -184,7 +191,9 @@ export class HttpStream implements Subscription {
     if (this.#id === undefined) return;
     const path = `subscriptions/${this.#id}`;
     const credit = { count: this.#credit, ahead: this.#ahead };
-    if (this.#state !== "open")
+    if (this.#state !== "open" && this.#parts.isolates && !this.#isFinishing)
+      void this.#tell({ method: "DELETE", path: `/v1/${path}?working=true` });
+    else if (this.#state !== "open")
       void this.#tell({ method: "DELETE", path: `/v1/${path}` }).then(this.#onStopped);
     else if (credit.count > 0 || credit.ahead !== undefined)
       void this.#tell(post(`${path}/credit`, credit));

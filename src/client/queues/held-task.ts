@@ -56,6 +56,9 @@ export class HeldTask implements Placed {
   readonly priority: Int64;
   readonly deliveries: number;
   readonly isLast: boolean;
+  /** See `isolation.ts`. */
+  readonly isSuspect: boolean;
+  readonly isProvisional: boolean;
   readonly pushedAtMs: number;
   readonly payload: Uint8Array;
   readonly group: string | undefined;
@@ -94,6 +97,8 @@ export class HeldTask implements Placed {
     this.priority = delivered.priority;
     this.deliveries = delivered.deliveries;
     this.isLast = delivered.last === true;
+    this.isSuspect = delivered.alone === true;
+    this.isProvisional = delivered.provisional === true;
     this.pushedAtMs = delivered.pushedAtMs;
     this.payload = delivered.payload;
     this.group = delivered.group;

@@ -176,6 +176,17 @@ export class LeaseKeeper {
     }
   }
 
+  /** Makes a provisional delivery count. */
+  async begin(held: HeldTask, signal: AbortSignal): Promise<void> {
+    const request = { queue: this.queue, leases: [leaseOf(held)], leaseMs: held.leaseMs };
+    const { stopping } = await this.caller.call(
+      "queue.extend",
+      { ...request, begin: true },
+      { signal },
+    );
+    this.#stop(stopping);
+  }
+
   /** Renews the lease. Throws and rejects like {@link ack}. */
   extend(held: HeldTask, leaseMs: number): Promise<void> {
     this.#mustBeHeld(held);

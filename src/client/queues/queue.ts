@@ -258,6 +258,7 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
    */
   async result(task: TaskName, options?: ResultOptions): Promise<Result> {
     const given = optionsOf(options, { onProgress: true, ...limitNames }, "result");
+    this.#caller.isolation.awaits(`queue "${this.name}"`);
     return resultOf(
       await this.#keeper.ends.wait(taskRequest(this.name, task), given),
       this.#definition,

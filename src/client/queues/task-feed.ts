@@ -16,6 +16,7 @@ export interface TaskFeedOptions {
   prefetch(): number;
   readonly lease: Duration | undefined;
   readonly name?: string | undefined;
+  readonly isolates?: boolean;
   /** How many more tasks could start now, given `started` unsettled ones. */
   freeHandlers(started: number): number;
   /** If set, the feed waits for a missing queue, and calls this after each attempt. */
@@ -48,7 +49,7 @@ export class TaskFeed implements TaskHolder {
     const name = options.name?.slice(0, limits.workerNameMaxLength);
     this.#demand = {
       queue: keeper.queue,
-      ...present({ leaseMs: optionalMs(options.lease, "lease"), name }),
+      ...present({ leaseMs: optionalMs(options.lease, "lease"), name, isolates: options.isolates }),
     };
     this.resume();
   }

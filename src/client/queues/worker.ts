@@ -93,6 +93,7 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
       prefetch: () => Math.max(prefetch ?? byDefault(), this.concurrency),
       lease: options.lease,
       name: options.name,
+      isolates: true,
       freeHandlers: () => this.#freeHandlers,
       onMissing: (error: Error) => this.reportMissing(error),
     };
@@ -146,13 +147,30 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
       const held = this.#feed.take();
       if (held === undefined) return;
       this.#activeCount++;
-      void this.inContext(() => this.#handle(held));
+      held.beginHandler();
+      void this.inContext(() => (held.isSuspect ? this.#handleAlone(held) : this.#handle(held)));
     }
+  }
+
+  /** While the task waits for its turn, it occupies a handler, and its lease is renewed. */
+  #handleAlone(held: HeldTask): Promise<void> {
+    const { keeper } = this.#parts;
+    return this.runAlone({
+      name: `task ${held.task}`,
+      isProvisional: held.isProvisional,
+      mayStart: () => held.fate === "held" && !held.wasStopped,
+      begin: (signal) => keeper.begin(held, signal),
+      run: () => this.#handle(held),
+      giveBack: () => {
+        if (held.fate === "held") keeper.refuse(held);
+        this.#endHandler(held);
+      },
+    });
   }
 
   async #handle(held: HeldTask): Promise<void> {
     const { caller, keeper, results } = this.#parts;
-    held.beginHandler();
+    const round = held.isSuspect ? undefined : this.isolation.beginWork();
     const attempt = this.attempt([held]);
     const made = taskOf(held, keeper, this.#parts);
     const task = made instanceof Promise ? await made : made;
@@ -180,13 +198,18 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
       this.#reportFailure(error, task);
     } finally {
       attempt.end();
-      // If the handler's atomic group fails later, nobody settles the task. Its lease must expire.
-      held.endHandler();
-      this.#activeCount--;
-      this.#fill();
-      this.#feed.handlersChanged();
-      this.maybeFinish();
+      if (round !== undefined) this.isolation.endWork(round);
+      this.#endHandler(held);
     }
+  }
+
+  #endHandler(held: HeldTask): void {
+    // If the handler's atomic group fails later, nobody settles the task. Its lease must expire.
+    held.endHandler();
+    this.#activeCount--;
+    this.#fill();
+    this.#feed.handlersChanged();
+    this.maybeFinish();
   }
 
   #retryLater(held: HeldTask, reason: unknown): Promise<void> {
@@ -202,6 +225,7 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
   /** `stop` and `finished` wait for the settlement; the next handler does not. */
   #settle(task: Task<Out>, settlement: Promise<void>, wasAborted = false): void {
     this.#settling++;
+    const round = this.isolation.beginWork();
     settlement
       .catch((error: unknown) => {
         if (!this.isClosed) this.#reportFailure(error, task);
@@ -209,6 +233,7 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
       })
       .finally(() => {
         this.#settling--;
+        this.isolation.endWork(round);
         this.maybeFinish();
       });
   }

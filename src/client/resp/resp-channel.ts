@@ -230,18 +230,19 @@ export class RespChannel implements Channel {
   }
 
   tasks(demand: TaskDemand, sink: SubscriptionSink<DeliveredTask>): RespSubscription {
-    const { queue, leaseMs, credit, ahead, name } = demand;
+    const { queue, leaseMs, credit, ahead, name, isolates } = demand;
     const lease = leaseMs === undefined ? [] : ["LEASE", secondsText(leaseMs)];
     const tooLate = (tasks: readonly DeliveredTask[]): void => giveBackTasks(this, queue, tasks);
     const words = ["QUEUE.SUBSCRIBE", queue, ...lease];
     const newerWords = ["COMPACT", ...(name ? ["NAME", name] : [])];
-    return this.#subscribe({ words, newerWords, queue, credit, ahead, sink, tooLate });
+    return this.#subscribe({ words, newerWords, isolates, queue, credit, ahead, sink, tooLate });
   }
 
   sessions(demand: SessionDemand, sink: SubscriptionSink<DeliveredSession>): RespSubscription {
     const words = ["SESSION.SUBSCRIBE", demand.kinds.join(",")];
     const tooLate = (late: readonly DeliveredSession[]): void => giveBackSessions(this, late);
-    return this.#subscribe({ words, credit: demand.credit, sink, tooLate }, anySession);
+    const { credit, isolates } = demand;
+    return this.#subscribe({ words, isolates, credit, sink, tooLate }, anySession);
   }
 
   output(

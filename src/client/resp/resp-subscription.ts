@@ -23,6 +23,8 @@ export interface RespSubscriptionParts {
   readonly queue?: string;
   /** Options of the command that are left out below feature level 3. */
   readonly newerWords?: readonly string[];
+  /** Left out below feature level 4. */
+  readonly isolates?: boolean | undefined;
   /** Absent for a document, which needs none. */
   readonly credit?: number;
   readonly ahead?: number | undefined;
@@ -69,7 +71,9 @@ export class RespSubscription implements Subscription, Unsent {
   send(link: RespLink): void {
     if (this.#state !== "open") return;
     const { words, credit, newerWords = [] } = this.#parts;
-    const options = supports(link.heartbeat?.level, "workerLists") ? newerWords : [];
+    const options = supports(link.heartbeat?.level, "workerLists") ? [...newerWords] : [];
+    if (this.#parts.isolates === true && supports(link.heartbeat?.level, "isolation"))
+      options.push("ISOLATES");
     this.#link = link;
     link.write(
       credit === undefined ? words : [...words, ...options, "CREDIT", ...this.#takeCredit()],

@@ -123,7 +123,7 @@ export class Handling<In, Out = In> extends SessionPool<Session<never, unknown>>
       try {
         session = await this.#sessionOf(held, delivered);
         let isFirst = true;
-        for (; !session.settled && this.#mayStep(isFirst); isFirst = false)
+        for (; !session.settled && this.#mayStep(delivered, isFirst); isFirst = false)
           await this.#step(session, held);
         // This handler is stopping or paused, so let another handler continue with the next step.
         if (!session.settled) await keeper.release(held);
@@ -147,8 +147,9 @@ export class Handling<In, Out = In> extends SessionPool<Session<never, unknown>>
   }
 
   /** Below feature level 2, giving a session back would count as a repeat. */
-  #mayStep(isFirst: boolean): boolean {
+  #mayStep({ alone }: DeliveredSession, isFirst: boolean): boolean {
     if (!this.#parts.keeper.caller.supports("sessionTurns")) return true;
+    if (this.yieldsToSuspect && alone !== true) return false;
     return !this.isPaused && (isFirst || this.isTaking);
   }
 

@@ -102,6 +102,11 @@ export class SessionKeeper {
     return this.#write(held, "session.touch", {}, options);
   }
 
+  /** Makes a provisional delivery count. */
+  begin(held: HeldSession, signal: AbortSignal): Promise<unknown> {
+    return this.#write(held, "session.touch", { begin: true }, { signal });
+  }
+
   delete(held: HeldSession, options?: WriteOptions): Promise<unknown> {
     return this.#whileFull(held, options, () => {
       this.end(held, "deleted");

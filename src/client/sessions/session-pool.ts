@@ -1,6 +1,7 @@
 /**
  * Takes due sessions of one kind and keeps them alive, for session handlers and workflow workers.
  */
+import { limits } from "../../base/limits.ts";
 import type { DeliveredSession } from "../../protocol/verbs/requests.ts";
 import type { Running } from "../feed-reader.ts";
 import { HandlerPool, type PoolOptions } from "../handler-pool.ts";
@@ -86,7 +87,8 @@ export abstract class SessionPool<Subject> extends HandlerPool<Subject> {
     const subscription: Subscription = new LastingSubscription({
       caller: keeper.caller,
       wanted: () => this.concurrency - this.#held.size,
-      subscribe: (credit, sink) => channel.sessions({ kinds: [this.takenKind()], credit }, sink),
+      subscribe: (credit, sink) =>
+        channel.sessions({ kinds: [this.takenKind()], credit, isolates: true }, sink),
       items: (sessions) => {
         for (const one of sessions) this.#take(one, touchEveryMs, subscription);
       },
@@ -105,7 +107,9 @@ export abstract class SessionPool<Subject> extends HandlerPool<Subject> {
   #take(delivered: DeliveredSession, touchEveryMs: number, from: Subscription): void {
     const held = this.#parts.keeper.hold(delivered, { detached: false, touchEveryMs });
     this.#held.set(held, from);
-    void this.inContext(() => this.handle(held, delivered)).finally(() => {
+    const round = isSuspect(delivered) ? undefined : this.isolation.beginWork();
+    void this.inContext(() => this.#admit(held, delivered)).finally(() => {
+      if (round !== undefined) this.isolation.endWork(round);
       this.#parts.keeper.abandon(held);
       this.#held.delete(held);
       from.finished();
@@ -113,4 +117,33 @@ export abstract class SessionPool<Subject> extends HandlerPool<Subject> {
       this.maybeFinish();
     });
   }
+
+  #admit(held: HeldSession, delivered: DeliveredSession): Promise<void> {
+    const { keeper } = this.#parts;
+    if (!isSuspect(delivered))
+      return this.yieldsToSuspect ? this.#release(held) : this.handle(held, delivered);
+    const { session, run, repeats, provisional } = delivered;
+    return this.runAlone({
+      name: run === undefined ? `session ${session}` : `run "${run.id}"`,
+      isProvisional: provisional === true,
+      // A run has losses to spare, so even one that crashes after hours is found before the limit.
+      ...(run && { patience: 2 ** (repeats - limits.runLossesBeforeIsolationCount - 1) }),
+      mayStart: () => held.fate === "held",
+      begin: (signal) => keeper.begin(held, signal),
+      run: () => this.handle(held, delivered),
+      giveBack: () => this.#release(held),
+    });
+  }
+
+  async #release(held: HeldSession): Promise<void> {
+    const { keeper } = this.#parts;
+    if (held.fate !== "held") return;
+    // If this fails, the node stores the session when its silence timeout expires.
+    await keeper.release(held).catch((error: unknown) => keeper.lose(held, error as Error));
+  }
+}
+
+/** Below feature level 4 the node marks no suspects, but the repeats of a run are all losses. */
+export function isSuspect({ alone, run, repeats }: DeliveredSession): boolean {
+  return alone === true || (run !== undefined && repeats > limits.runLossesBeforeIsolationCount);
 }

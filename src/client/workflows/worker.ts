@@ -14,12 +14,11 @@ import { type CallLimits, isDiskFull, isTriedAgain, limitNames } from "../caller
 import type { Running } from "../feed-reader.ts";
 import type { HeldSession } from "../sessions/held-session.ts";
 import { functionGiven, type NamesOf, optionsOf } from "../options.ts";
-import { SessionPool } from "../sessions/session-pool.ts";
+import { isSuspect, SessionPool } from "../sessions/session-pool.ts";
 import { processing } from "../traced-caller.ts";
 import { defineWhereAvailable } from "./define.ts";
 import { RunDelivery } from "./runner/delivery.ts";
 import type { DeliveryHost } from "./runner/delivery-end.ts";
-import type { Isolation } from "./runner/isolation.ts";
 import { Replay } from "./runner/replay.ts";
 import { SharedOutput } from "./runner/shared-output.ts";
 
@@ -64,13 +63,11 @@ export interface BlockedRun {
 }
 
 type CodeParts = Pick<DeliveryHost, "keeper" | "definition" | "code">;
-type WorkerParts = CodeParts & { readonly running: Set<Running>; readonly isolation: Isolation };
+type WorkerParts = CodeParts & { readonly running: Set<Running> };
 
 /** A running worker. It stops on request, when its signal aborts, or when the database closes. */
 export class WorkflowWorker extends SessionPool<FailingRun> {
   readonly #host: DeliveryHost;
-  readonly #isolation: Isolation;
-  readonly #followIsolation = (): void => this.suspend("isolation", this.#isolation.isPaused);
   readonly #deliveries = new Set<RunDelivery>();
   #defineTimer: Timer | undefined;
   #levelTimer: Timer | undefined;
@@ -95,9 +92,6 @@ export class WorkflowWorker extends SessionPool<FailingRun> {
         this.report(error, run, run);
       },
     };
-    this.#isolation = parts.isolation;
-    this.#isolation.listeners.add(this.#followIsolation);
-    this.#followIsolation();
     this.begin(async () => {
       const refusal = await this.#define();
       if (refusal !== undefined) {
@@ -110,13 +104,13 @@ export class WorkflowWorker extends SessionPool<FailingRun> {
 
   protected override stopDeliveries(): void {
     super.stopDeliveries();
-    if (this.isPaused) for (const delivery of this.#deliveries) delivery.isDraining = true;
+    for (const delivery of this.#deliveries)
+      delivery.isDraining ||= this.isPaused || (this.yieldsToSuspect && !delivery.isIsolated);
   }
 
   protected override unsubscribe(): void {
     this.#defineTimer?.cancel();
     this.#levelTimer?.cancel();
-    this.#isolation.listeners.delete(this.#followIsolation);
     super.unsubscribe();
   }
 
@@ -181,11 +175,12 @@ export class WorkflowWorker extends SessionPool<FailingRun> {
     const work = { destination: definition.name, id: must(run).id, traceparent };
     return processing(keeper.caller, work, async () => {
       const delivery = new RunDelivery(this.#host, held, delivered);
+      delivery.isIsolated = isSuspect(delivered);
       this.#deliveries.add(delivery);
       const { channel } = keeper.caller;
       // A node that was still catching up has reported too low a level, which could fail the run.
       if (channel.level !== maxLevel && channel.isNodeReady === false) await channel.askTime?.();
-      await this.#isolation.run(delivery, held, delivered.repeats, () => this.isTaking);
+      await delivery.run();
       this.#deliveries.delete(delivery);
     });
   }

@@ -52,7 +52,6 @@ import {
   type WorkflowTypes,
 } from "./definition.ts";
 import { type RunEvent, runEvents, type RunEventsOptions } from "./event-reader.ts";
-import type { Isolation } from "./runner/isolation.ts";
 import {
   type BlockedRun,
   checkRuns,
@@ -146,15 +145,8 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
   readonly #keeper: SessionKeeper;
   readonly #caller: Caller;
   readonly #running: Set<Running>;
-  readonly #isolation: Isolation;
 
-  constructor(
-    definition: WorkflowDefinition<Types>,
-    keeper: SessionKeeper,
-    running: Set<Running>,
-    isolation: Isolation,
-  ) {
-    this.#isolation = isolation;
+  constructor(definition: WorkflowDefinition<Types>, keeper: SessionKeeper, running: Set<Running>) {
     this.#definition = definition;
     this.#keeper = keeper;
     this.#caller = keeper.caller;
@@ -191,10 +183,7 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
   ): WorkflowWorker {
     const [options, code] = handlerGiven<WorkflowWorkOptions, unknown>(given, "work");
     const parts = { keeper: this.#keeper, running: this.#running, definition: this.#definition };
-    return startWorker(
-      { ...parts, isolation: this.#isolation, code: code as WorkflowFunction },
-      options,
-    );
+    return startWorker({ ...parts, code: code as WorkflowFunction }, options);
   }
 
   /**
@@ -276,6 +265,7 @@ export class Workflows<Types extends WorkflowTypes = WorkflowTypes> {
   async result(id: string, options?: CallLimits): Promise<Types["result"]["out"]> {
     const given = optionsOf(options, limitNames, "result");
     const request = { waitMs, ...runRequest(this.#definition, id) };
+    this.#caller.isolation.awaits(`workflow "${this.name}"`);
     // A call that follows the signal for the next run waits for that run.
     let awaitsNext: boolean | undefined;
     for (;;) {

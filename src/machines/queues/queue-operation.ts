@@ -17,7 +17,7 @@ import { reportSteps } from "../../protocol/verbs/queue-fields.ts";
 import { checkedStack } from "../../protocol/stack.ts";
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
 import { type Owner, writeOwner } from "../owner.ts";
-import { popNamed } from "./operations/pop.ts";
+import { popIsolates, popNamed } from "./operations/pop.ts";
 import { writeInt64 } from "./rows/int64.ts";
 import { writeLabel } from "./rows/short-text.ts";
 import { pushOperation } from "./push-operation.ts";
@@ -48,8 +48,7 @@ const builders: Builders<Exclude<QueueVerb, VerbOf<"queue", "read">>> = {
   "queue.pop": popOperation,
   "queue.ack": ackOperation,
   "queue.nack": nackOperation,
-  "queue.extend": (request) =>
-    onLeases(request, operationCodes.queueExtend, (writer) => writer.f64(request.leaseMs ?? 0)),
+  "queue.extend": extendOperation,
   "queue.reclaim": (request, owner) =>
     onLeases(request, operationCodes.queueReclaim, (writer) => writeOwner(writer, owner)),
   "queue.check": (request) => onLeases(request, operationCodes.queueCheck),
@@ -91,12 +90,15 @@ export function popOperation(
     count = 1,
     leaseMs = 0,
     worker,
-  }: RequestOf<"queue.pop"> & { worker?: Buffer | undefined },
+    isolates,
+  }: RequestOf<"queue.pop"> & { worker?: Buffer | undefined; isolates?: boolean },
   owner: Owner,
   startable = Infinity,
 ): Operation {
   return named(queue, operationCodes.queuePop, (writer) => {
-    writer.u16(worker === undefined ? count : count | popNamed);
+    writer.u16(
+      count | (worker === undefined ? 0 : popNamed) | (isolates === true ? popIsolates : 0),
+    );
     writer.f64(leaseMs);
     writeOwner(writer, owner);
     if (worker !== undefined) {
@@ -197,6 +199,18 @@ function onLeases(
       writer.f64(lease);
     }
   });
+}
+
+function extendOperation(request: RequestOf<"queue.extend">): Operation {
+  const plain = onLeases(request, operationCodes.queueExtend, (writer) =>
+    writer.f64(request.leaseMs ?? 0),
+  );
+  if (request.begin !== true) return plain;
+  const encode = (writer: OperationWriter): void => {
+    plain.encode(writer);
+    writer.u8(1);
+  };
+  return { ...plain, encode, level: featureLevels.isolation };
 }
 
 function writeDetail(writer: OperationWriter, detail: Buffer): void {

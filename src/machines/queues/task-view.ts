@@ -198,7 +198,7 @@ function resultFields(
 }
 
 function noteFields(notes: TaskNotes | undefined, previewBytes: number | undefined) {
-  const shown = notes && without(notes, "lossesInRow");
+  const shown = notes && without(without(notes, "lossesInRow"), "provisionalLease");
   const last = notes?.failures?.at(-1);
   if (previewBytes === undefined || last === undefined) return shown;
   return { ...shown, failures: [without(last, "stack")] };

@@ -9,6 +9,7 @@ import { type Owner, detached } from "../owner.ts";
 import { eventSummary } from "./event-summary.ts";
 import { dueAfter, kindDelayMs, useKindDelay, notHandled } from "./repeat-time.ts";
 import { sessionIdText } from "./session-id.ts";
+import { type SessionLoss, countLoss, isSuspect } from "./session-losses.ts";
 import type { RecordsSize } from "./session-notes.ts";
 import type { SessionTables } from "./session-read.ts";
 import {
@@ -144,6 +145,8 @@ export class SessionLifecycle {
     }
     if (turn.replaces) records.drop(number, 0, session.recordsCount);
     written = this.#withRecords(written, turn.records);
+    if (turn.next === "sleep") notes.setLosses(number, undefined);
+    else if (turn.next === "retry" || turn.records.length > 0) notes.interruptLosses(number);
     if (turn.next === "hold") return this.#put("appended", this.#touched(written, moment));
     if (turn.next === "release") return this.release(written, moment, turn.afterMs);
     if (turn.next === "sleep") this.#succeeded(session);
@@ -183,6 +186,7 @@ export class SessionLifecycle {
   store(session: SessionRow, afterMs: number, reason: string, moment: Moment): SessionOutcome {
     if (afterMs === notHandled) return this.release(session, moment);
     const { notes, kinds } = this.#tables;
+    notes.interruptLosses(session.number);
     if (reason === "") {
       notes.setFailures(session.number, 0);
       this.#succeeded(session);
@@ -192,16 +196,19 @@ export class SessionLifecycle {
       if (delayMs !== undefined) return this.release(session, moment, Math.max(delayMs, askedMs));
     }
     notes.setLastError(session.number, reason);
-    return this.postponeDelivery(session, afterMs, moment);
+    return this.#postpone(session, afterMs, moment);
+  }
+
+  /** Ends a delivery whose owner is gone. A provisional one has not begun, and does not count. */
+  lose(session: SessionRow, loss: SessionLoss, moment: Moment): SessionOutcome {
+    if (this.#tables.notes.maybeEndProvisional(session.number))
+      return this.release(session, moment);
+    const cause = countLoss(this.#tables, session, loss);
+    return this.#postpone(session, loss === "silence" ? useKindDelay : 0, moment, cause);
   }
 
   /** Postpones the session by `afterMs` (or {@link useKindDelay}). It dies at its repeat limit. */
-  postponeDelivery(
-    session: SessionRow,
-    afterMs: number,
-    moment: Moment,
-    cause?: string,
-  ): SessionOutcome {
+  #postpone(session: SessionRow, afterMs: number, moment: Moment, cause?: string): SessionOutcome {
     const kind = this.#tables.kinds.of(session.kind);
     const delayMs = afterMs === useKindDelay ? kindDelayMs(kind, moment, session.number) : afterMs;
     if (cause !== undefined) this.#count("failed", session.kind);
@@ -241,7 +248,7 @@ export class SessionLifecycle {
     return this.#wake({ ...session, epoch: moment.number }, [], moment.timestamp);
   }
 
-  deliver(session: SessionRow, owner: Owner, moment: Moment): DeliveredSession {
+  deliver(session: SessionRow, owner: Owner, moment: Moment, isolates: boolean): DeliveredSession {
     const { kinds, rows, records, notes, runs } = this.#tables;
     const kind = kinds.of(session.kind);
     const repeats = session.repeats + 1;
@@ -251,6 +258,8 @@ export class SessionLifecycle {
     const traceparent = notes.text(session.number, "traceparent");
     const failures = notes.failures(session.number);
     const id = idOf(session);
+    const alone = isSuspect(this.#tables, session);
+    if (alone && isolates) notes.markProvisional(session.number);
     return {
       session: id,
       epoch,
@@ -261,6 +270,7 @@ export class SessionLifecycle {
       ...(traceparent === undefined ? {} : { traceparent }),
       ...(failures === 0 ? {} : { failures }),
       ...(kinds.isWorkflow(kind.number) && { run: runs().delivered(session.number, moment) }),
+      ...(alone && { alone, ...(isolates && { provisional: true }) }),
     };
   }
 
@@ -273,6 +283,7 @@ export class SessionLifecycle {
   ): SessionOutcome {
     const { maxRepeats } = this.#tables.kinds.of(session.kind);
     const unowned = { ...session, epoch: moment.number, owner: detached };
+    this.#tables.notes.maybeEndProvisional(session.number);
     const signals = this.#tables.notes.takeSignals(session.number);
     if (signals !== undefined) return this.#wake(unowned, signals, moment.timestamp);
     if (maxRepeats > 0 && session.repeats >= maxRepeats) return this.#die(unowned, cause);
@@ -282,6 +293,8 @@ export class SessionLifecycle {
   /** From feature level 2 on, a dead session always has a last error. */
   #die(session: SessionRow, cause?: string): SessionOutcome {
     const { notes, context } = this.#tables;
+    notes.setLosses(session.number, undefined);
+    notes.maybeEndProvisional(session.number);
     if (supports(context.level(), "causeOfDeath")) {
       const defaultReason = `it was given up after ${session.repeats} deliveries`;
       if (cause !== undefined || notes.text(session.number, "reason") === undefined)

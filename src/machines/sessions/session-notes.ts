@@ -6,6 +6,8 @@
  *           1          the reason for the last failure, as text
  *           2          signals received while active: u32 pending records, u32 their bytes
  *           3 …        those records, or their references as in session-records.ts
+ *           65,531     empty: the current delivery is provisional (feature level 4)
+ *           65,532     f64 consecutive losses, once there has been one (feature level 4)
  *           65,533     for a run: its running steps, as JSON (feature level 3)
  *           65,534     the stack of the last failure, as text (feature level 3)
  *           65,535     f64 consecutive deliveries that ended with a retry (feature level 2)
@@ -33,6 +35,8 @@ const places = {
   reason: 1,
   signals: 2,
   firstRecord: 3,
+  provisional: 0xfffb,
+  losses: 0xfffc,
   runningSteps: 0xfffd,
   stack: 0xfffe,
   failures: 0xffff,
@@ -104,6 +108,30 @@ export class SessionNotes {
     else this.#putNumber(session, places.failures, count);
   }
 
+  /** The consecutive losses; `undefined` if there has been none since the last sleep or death. */
+  losses(session: number): number | undefined {
+    return this.#number(session, places.losses);
+  }
+
+  setLosses(session: number, count: number | undefined): void {
+    if (count === undefined) this.#rows.maybeRemove(session, places.losses);
+    else this.#putNumber(session, places.losses, count);
+  }
+
+  /** An owner has survived its work on the session. */
+  interruptLosses(session: number): void {
+    if (this.losses(session) !== undefined) this.setLosses(session, 0);
+  }
+
+  markProvisional(session: number): void {
+    this.#rows.put(session, places.provisional, Buffer.alloc(0));
+  }
+
+  /** Returns whether the delivery was provisional. */
+  maybeEndProvisional(session: number): boolean {
+    return this.#rows.maybeRemove(session, places.provisional);
+  }
+
   /** Copies the pending signals into an answer. Those of feature level 1 get the session's time. */
   signals({ number, tag, openedAtMs }: SessionRow): WaitingSignal[] {
     return Array.from({ length: this.waiting(number).recordsCount }, (_, i) => ({
@@ -145,6 +173,8 @@ export class SessionNotes {
     this.setText(session, "runningSteps", "");
     this.setLastError(session, "");
     this.setFailures(session, 0);
+    this.setLosses(session, undefined);
+    this.maybeEndProvisional(session);
     this.takeSignals(session);
   }
 

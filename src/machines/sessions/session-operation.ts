@@ -7,7 +7,8 @@
  *     open             as new, with u8 bytes and a traceparent after the owner;
  *                      with flag 4 it starts stored, and f64 after ms precedes the data
  *     append, replace  id, f64 epoch, data
- *     touch, delete    id, f64 epoch
+ *     touch            id, f64 epoch, [u8 1: a provisional delivery begins]
+ *     delete           id, f64 epoch
  *     reclaim          id, f64 epoch, owner
  *     store            id, f64 epoch, f64 after ms
  *                      (-1 = the kind's delay, -2 = immediately and uncounted), [reason]
@@ -16,7 +17,7 @@
  *     remove           u8 bytes of the kind (0 = any), kind, id
  *     turn             id, f64 epoch, then see turn-operation.ts
  *     create kind      u8 1 to alter, one kind: see kind-rows.ts
- *     take             owner, u16 count, u16 kinds, for each u8 bytes, name
+ *     take             owner, u16 count, u16 kinds, for each u8 bytes, name, [u8 1: isolates]
  *     revive           id
  *     name kinds       f64 node, kinds: see kind-rows.ts
  *     close kind       u8 bytes of the kind, kind
@@ -60,7 +61,7 @@ const builders: Builders<Exclude<SessionVerb, VerbOf<"session", "read">>> = {
   "session.new": newOperation,
   "session.append": (request) => withData(operationCodes.sessionAppend, request),
   "session.replace": (request) => withData(operationCodes.sessionReplace, request),
-  "session.touch": (request) => held(operationCodes.sessionTouch, request),
+  "session.touch": touchOperation,
   "session.reclaim": (request, { owner }) =>
     held(operationCodes.sessionReclaim, request, (writer) => writeOwner(writer, owner)),
   "session.delete": (request) => held(operationCodes.sessionDelete, request),
@@ -94,6 +95,12 @@ export function sessionOperation<V extends SessionVerb>(
  */
 export function giveBackOperation({ session, epoch }: SessionHandle): Operation {
   return storeOperation({ session, epoch, afterMs: notHandled });
+}
+
+function touchOperation(request: RequestOf<"session.touch">): Operation {
+  if (request.begin !== true) return held(operationCodes.sessionTouch, request);
+  const operation = held(operationCodes.sessionTouch, request, (writer) => writer.u8(1));
+  return { ...operation, level: featureLevels.isolation };
 }
 
 function storeOperation(request: RequestOf<"session.store">): Operation {
@@ -202,13 +209,17 @@ function turnOperation(request: RequestOf<"session.turn">): Operation {
 }
 
 /** Its slot is unused: a take applies to whichever partition it is sent to. */
-function takeOperation(request: RequestOf<"session.take">, { owner }: Context): Operation {
+export function takeOperation(
+  request: RequestOf<"session.take">,
+  { owner, isolates }: { readonly owner: Owner; readonly isolates?: boolean },
+): Operation {
   const kinds = new Set(request.kinds);
   const encode = (writer: OperationWriter): void => {
     writeOwner(writer, owner);
     writer.u16(request.count ?? 1);
     writer.u16(kinds.size);
     for (const kind of kinds) writer.shortAscii(kind);
+    if (isolates === true) writer.u8(1);
   };
   return { code: operationCodes.sessionTake, slot: 0, encode };
 }

@@ -54,7 +54,6 @@ import { SessionRecords } from "./session-records.ts";
 import { fenced, noKind, noSession, otherKind, repeatLimit } from "./session-errors.ts";
 import { type SessionRow, SessionRows } from "./session-row.ts";
 import { readTurn } from "./turn-operation.ts";
-import { useKindDelay } from "./repeat-time.ts";
 
 const breakersTableId = 59;
 
@@ -283,12 +282,7 @@ export class SessionMachine implements TimedMachine, Holder {
     let rows = this.#tables.breakers.handleDue(moment.timestamp, maxRows);
     for (; rows < maxRows && silences.first() <= moment.timestamp; rows++) {
       const session = this.#rows.read(this.#rows.find(silences.first(1)));
-      this.#life.postponeDelivery(
-        session,
-        useKindDelay,
-        moment,
-        "its owner was silent for too long",
-      );
+      this.#life.lose(session, "silence", moment);
     }
     return rows;
   }
@@ -455,6 +449,7 @@ export class SessionMachine implements TimedMachine, Holder {
       case operationCodes.sessionReclaim:
         return this.#life.touch({ ...session, owner: readOwner(operation) }, moment);
       default:
+        if (operation.at < operation.end) this.#tables.notes.maybeEndProvisional(session.number);
         return this.#life.touch(session, moment);
     }
   }
@@ -469,6 +464,7 @@ export class SessionMachine implements TimedMachine, Holder {
       if (ofKind === undefined) return noKind(name);
       lanes.push(...ofKind);
     }
+    const isolates = operation.at < operation.end;
     const sessions: DeliveredSession[] = [];
     let bytes = 0;
     while (sessions.length < count) {
@@ -482,7 +478,7 @@ export class SessionMachine implements TimedMachine, Holder {
       this.#tables.breakers.delivered(lane.kind, moment.timestamp);
       const isFavoured = this.#tables.pacing.delivered(lane, moment.timestamp);
       const paced = isFavoured === session.isFavoured ? session : { ...session, isFavoured };
-      sessions.push(this.#life.deliver(paced, owner, moment));
+      sessions.push(this.#life.deliver(paced, owner, moment, isolates));
     }
     return { kind: "sessions", sessions };
   }
@@ -520,7 +516,7 @@ export class SessionMachine implements TimedMachine, Holder {
       const reservation = reservationFor(session.owner, release);
       if (reservation !== undefined) this.#rows.put({ ...session, owner: reservation });
       else if (isOrderly) this.#life.release(session, moment);
-      else this.#life.postponeDelivery(session, 0, moment, "its owner's connection ended");
+      else this.#life.lose(session, "disconnection", moment);
     }
     return numbers.length;
   }

@@ -8,9 +8,10 @@ import type { Operation } from "../../machines/operation.ts";
 import { type Outcome, errorOf } from "../../machines/outcome.ts";
 import { type Owner, detached } from "../../machines/owner.ts";
 import { popOperation } from "../../machines/queues/queue-operation.ts";
-import { giveBackOperation } from "../../machines/sessions/session-operation.ts";
+import { giveBackOperation, takeOperation } from "../../machines/sessions/session-operation.ts";
 import type { OutcomeSink } from "../../partition/answer.ts";
 import type { WorkSource } from "../../partition/work-view.ts";
+import type { SessionDemand } from "../../protocol/channel.ts";
 import { partitionOfSlot } from "../../slots/slots.ts";
 import {
   type DeliveredSession,
@@ -139,6 +140,7 @@ export class WorkDispatcher {
     request: {
       readonly queue: string;
       readonly name?: string | undefined;
+      readonly isolates?: boolean | undefined;
       readonly leaseMs?: number | undefined;
       readonly credit: number;
       readonly ahead?: number | undefined;
@@ -149,7 +151,7 @@ export class WorkDispatcher {
     const { queue, leaseMs } = request;
     checkName(request.name);
     const pop = leaseMs === undefined ? { queue } : { queue, leaseMs };
-    const { route, operation } = this.#queue(pop, owner, request.name);
+    const { route, operation } = this.#queue(pop, owner, request.name, request.isolates);
     if (isMissing(route, queue))
       throw new TrubaError("NOQUEUE", `there is no queue ${JSON.stringify(queue)}`);
     this.#parts.holds(owner, route.id);
@@ -176,14 +178,23 @@ export class WorkDispatcher {
    * Subscribes to sessions. Throws TrubaError for a bad request, or with NOTLEADER or OVERLOADED.
    */
   sessions(
-    request: { readonly kinds: readonly string[]; readonly credit: number },
+    request: SessionDemand,
     owner: Owner,
     sink: ItemsSink<DeliveredSession>,
   ): TakeSubscription {
     // Otherwise the subscription would permanently skip a replica that is still arriving or
     // loading.
     for (const route of availableOf(this.#parts.routes)) route.mustAcceptWaiters();
-    return this.#subscribe(this.#sessions({ kinds: request.kinds }, owner), request, {
+    const { kinds } = request;
+    const parts = this.#sessions({ kinds }, owner);
+    // A take may go to any of the partitions.
+    const operation = (count: number): Operation => {
+      const isolates =
+        request.isolates === true &&
+        parts.routes.every(({ level }) => supports(level, "isolation"));
+      return takeOperation({ kinds, count }, { owner, isolates });
+    };
+    return this.#subscribe({ ...parts, operation }, request, {
       items: (outcome) => {
         if (outcome.kind === "sessions") sink.items(outcome.sessions);
       },
@@ -196,6 +207,7 @@ export class WorkDispatcher {
     request: RequestOf<"queue.pop">,
     owner: Owner,
     workerName?: string,
+    mayIsolate = false,
   ): { route: PartitionRoute; operation: WaitingParts["operation"]; asked: Operation } {
     const asked = operationOf({ verb: "queue.pop", request }, { owner, tag: "" });
     const { routes } = this.#parts;
@@ -203,7 +215,8 @@ export class WorkDispatcher {
     const name = workerName ? Buffer.from(workerName) : undefined;
     const operation = (count: number, startable: number): Operation => {
       const worker = supports(route.level, "leaseOrigins") ? name : undefined;
-      return popOperation({ ...request, count, worker }, owner, startable);
+      const isolates = mayIsolate && supports(route.level, "isolation");
+      return popOperation({ ...request, count, worker, isolates }, owner, startable);
     };
     return { route, operation, asked };
   }

@@ -316,6 +316,9 @@ export const deliveredTask = object({
   alone: flag(
     "true if the task keeps losing its worker, so that no other work should run beside it",
   ).optional(),
+  provisional: flag(
+    "true if losing this delivery does not count until an extend with begin",
+  ).optional(),
 });
 
 const listed = {

@@ -226,7 +226,15 @@ export const queueVerbs = defineVerbs(common, {
     kind: "write",
     traits: { partition: "queue", effect: "drains", waits: false, traced: false, level: 1 },
     help: "Renew leases, starting from the current time.",
-    request: { queue, leases, leaseMs: leaseOption },
+    request: {
+      queue,
+      leases,
+      leaseMs: leaseOption,
+      begin: flag("For workers: provisional deliveries count from now on").featureOption(
+        "isolation",
+        "BEGIN",
+      ),
+    },
     response: { ...settled, leaseEndsAtMs: moment("when the leases end"), stopping },
     errors: ["NOQUEUE", "LEASELOST"],
   },

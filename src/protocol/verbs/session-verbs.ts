@@ -99,7 +99,13 @@ const failures = count(
 const run = deliveredRun
   .with({ help: "state of the run; present only for workflow workers" })
   .optional();
-const extras = { traceparent: traceparent.optional(), failures, run };
+const alone = flag(
+  "true if the session keeps losing its worker, so that no other work should run beside it",
+).optional();
+const provisional = flag(
+  "true if losing this delivery does not count until a touch with begin",
+).optional();
+const extras = { traceparent: traceparent.optional(), failures, run, alone, provisional };
 const ofKind = kind.option("KIND", "fail unless the session has this kind");
 
 /** The ways in which a turn can end. Each is encoded as its index in this list. */
@@ -151,7 +157,14 @@ export const sessionVerbs = defineVerbs(common, {
     kind: "write",
     traits: { partition: "session", effect: "drains", waits: false, traced: false, level: 1 },
     help: "Keep a session active by restarting its silence timeout. In MULTI: abort the transaction unless the epoch is still current.",
-    request: { session, epoch },
+    request: {
+      session,
+      epoch,
+      begin: flag("For workers: a provisional delivery counts from now on").featureOption(
+        "isolation",
+        "BEGIN",
+      ),
+    },
     response: { dueAtMs: moment("when the session will count as hung"), signals },
     errors: ownerErrors,
   },

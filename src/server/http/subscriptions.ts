@@ -64,9 +64,12 @@ export class EventSubscriptions {
     return this.#must(id).credit(count, ahead);
   }
 
-  /** Stops deliveries. On disconnect, held items are released uncounted. Throws NOSUBSCRIPTION. */
-  stop(id: string): void {
-    this.#must(id).stop();
+  /**
+   * Stops deliveries. On disconnect, held items are released uncounted, unless the client still
+   * works on them. Throws TrubaError NOSUBSCRIPTION.
+   */
+  stop(id: string, isWorking = false): void {
+    this.#must(id).stop(isWorking);
   }
 
   /** The holder of the stream's items. Throws TrubaError NOSUBSCRIPTION. */
@@ -101,6 +104,7 @@ class EventSubscription {
   #lent = 0;
   #ahead: number;
   #stopped = false;
+  #isOrderly = false;
 
   constructor(subscribed: Subscribed, requests: Requests, output: EventOutput) {
     this.#requests = requests;
@@ -146,7 +150,8 @@ class EventSubscription {
     return credit;
   }
 
-  stop(): void {
+  stop(isWorking = false): void {
+    this.#isOrderly ||= !isWorking;
     this.#stopped = true;
     this.#subscription.close();
   }
@@ -160,7 +165,7 @@ class EventSubscription {
 
   /** Called when the client disconnects. */
   closed(): void {
-    const isOrderly = this.#stopped;
+    const isOrderly = this.#isOrderly;
     this.stop();
     this.#requests.closeOwner(this.owner, isOrderly);
   }

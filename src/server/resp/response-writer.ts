@@ -52,7 +52,7 @@ function writeMap(value: Readonly<Record<string, unknown>>, reply: RespWriter): 
 export function writeCompactTasks(tasks: readonly DeliveredTask[], reply: RespWriter): void {
   reply.array(tasks.length);
   for (const task of tasks) {
-    const { group, traceparent, key, idempotencyKey, last, alone } = task;
+    const { group, traceparent, key, idempotencyKey, last, alone, provisional } = task;
     const hasLabels =
       (group ?? traceparent ?? key ?? idempotencyKey ?? last ?? alone) !== undefined;
     reply.array(hasLabels ? 9 : 8);
@@ -64,7 +64,8 @@ export function writeCompactTasks(tasks: readonly DeliveredTask[], reply: RespWr
     writeResponse(task.leaseEndsAtMs, reply);
     reply.ownedBulk(asBuffer(task.payload));
     writeResponse(task.leaseMs, reply);
-    if (hasLabels) writeMap({ group, traceparent, key, idempotencyKey, last, alone }, reply);
+    if (hasLabels)
+      writeMap({ group, traceparent, key, idempotencyKey, last, alone, provisional }, reply);
   }
 }
 

@@ -1,18 +1,21 @@
 /** A run that crashes its worker, among runs whose steps take longer than that. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { silentLogger } from "../../../src/base/logger.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { delay } from "../../../src/base/time/clock.ts";
 import { Truba } from "../../../src/client/truba.ts";
 import type { Owner } from "../../../src/machines/owner.ts";
+import type { Channel } from "../../../src/protocol/channel.ts";
 import { pluck } from "../../support/checks.ts";
 import { keepAlive } from "../../support/node-builder.ts";
 import { WorkerProcess } from "./random/random-process.ts";
 import { sampleWorld } from "./stored-workflow.ts";
 
-for (const [how, stepMs, crashMs] of [
-  ["at once", 5_000, 0],
-  ["after more than a minute", 100_000, 70_000],
+for (const [how, stepMs, crashMs, isolates] of [
+  ["at once", 5_000, 0, true],
+  ["without provisional deliveries", 5_000, 0, false],
+  ["after more than a minute", 100_000, 70_000, true],
 ] as const)
   test(`P4: runs that crash their worker ${how} fail alone, whatever workflow the others have`, async (t) => {
     using _ = keepAlive();
@@ -32,7 +35,11 @@ for (const [how, stepMs, crashMs] of [
         delivered() {},
         write: (_requests, send) => send(),
       });
-      const own = new Truba(process.channel, { clock: process.clock, random });
+      const channel: Channel = {
+        ...process.channel,
+        sessions: (demand, sink) => process.channel.sessions({ ...demand, isolates }, sink),
+      };
+      const own = new Truba(channel, { clock: process.clock, random, logger: silentLogger });
       current = process;
       const work = async (id: string): Promise<void> => {
         await delay(process.clock, id.startsWith("poison") ? crashMs : stepMs);

@@ -34,7 +34,7 @@ suite("counting attempts with real processes", { skip: notBuilt }, () => {
         assert.equal((await runTool(process.execPath, args)).stdout, "");
       const { stdout, stderr } = await runTool(process.execPath, args);
       const reasons =
-        "poison its worker crashed or lost its connection\nits owner's connection ended\n";
+        "poison its worker crashed or lost its connection\nits worker crashed or lost its connection\n";
       assert.equal(stdout, reasons, stderr);
     });
   }

@@ -56,7 +56,7 @@ export function giveBack(
   tables: QueueTables,
   moment: Moment,
   number: number,
-  given: GiveBackOptions,
+  end: GiveBackOptions,
 ): void {
   const task = tables.tasks.find(number);
   assert(task !== 0, "a leased task has no row");
@@ -65,6 +65,10 @@ export function giveBack(
     endTask(tables, moment, number, cancelled);
     return;
   }
+  const lease = tables.deliveries.leaseAt(tables.deliveries.find(number));
+  // A task that has not begun cannot have crashed its worker.
+  const isExcused = tables.notes.maybeEndProvisional(number, lease) && end.cause !== undefined;
+  const given = isExcused ? notHandled : end;
   const asked = countLoss(tables, queue, number, given);
   const { replies } = tables;
   const isOfRun = replies.has(number) && supports(tables.context.level(), "taskStops");

@@ -26,6 +26,8 @@ interface LeaseTerms {
 
 /** Added to the count if the owner is followed by u16 bytes and the name of its worker. */
 export const popNamed = 0x8000;
+/** Added to the count if tasks that must run alone are delivered provisionally. */
+export const popIsolates = 0x4000;
 
 /**
  * Body: name, u16 count, f64 lease ms (0 = the queue's default), owner, [u16 number of tasks that
@@ -39,7 +41,7 @@ export function popTasks(
   const queue = queueFor(tables, moment, readName(operation));
   if ("kind" in queue) return queue;
   const asked = operation.u16();
-  const count = Math.min(asked & ~popNamed, tables.allowance(queue));
+  const count = Math.min(asked & ~(popNamed | popIsolates), tables.allowance(queue));
   const leaseMs = operation.f64();
   const owner = readOwner(operation);
   const worker = (asked & popNamed) === 0 ? undefined : operation.bytes(operation.u16());
@@ -75,6 +77,10 @@ export function popTasks(
     const flags = deliveryFlags(tables, queue, number);
     const delivered = leaseTask(tables, number, task, terms);
     tasks.push(flags === undefined ? delivered : Object.assign(delivered, flags));
+    if (flags?.alone === true && (asked & popIsolates) !== 0) {
+      tables.notes.set(number, { provisionalLease: terms.lease });
+      Object.assign(delivered, { provisional: true });
+    }
     if (queue.rules.keepValues) tables.notes.set(number, { startedAtMs: moment.timestamp });
   }
   if (tasks.length > 0) tables.breakers.delivered(queue.number, moment.timestamp);

@@ -35,6 +35,7 @@ export const nackAtOnce = 32;
  *     extend    f64 lease ms, 0 = the queue's default
  *     reclaim   the new owner
  *     all       u16 count, then that many pairs of f64 task and f64 lease
+ *     extend    [u8 1: provisional deliveries begin]
  */
 export function settleTasks(
   tables: QueueTables,
@@ -55,6 +56,7 @@ export function settleTasks(
       : 0;
   const owner = code === operationCodes.queueReclaim ? readOwner(operation) : undefined;
   const count = operation.u16();
+  const begins = code === operationCodes.queueExtend && operation.at + count * 16 < operation.end;
   const earnsCredit =
     tables.breakers.count > 0 &&
     (code === operationCodes.queueAck || code === operationCodes.queueResult);
@@ -69,6 +71,7 @@ export function settleTasks(
     const isOwn = task !== 0 && tables.tasks.queueOf(task) === queue?.number;
     const delivery = isOwn ? heldDelivery(tables, number, lease) : 0;
     if (delivery !== 0 && earnsCredit) earnCredit(tables, must(queue), number);
+    if (delivery !== 0 && begins) tables.notes.maybeEndProvisional(number, lease);
     if (delivery === 0) lost.push(number);
     else if (code === operationCodes.queueAck) endTask(tables, moment, number, done, task);
     else if (options !== undefined)

@@ -6,6 +6,7 @@
  *     body   {@link TaskNotes} as JSON
  */
 import { supports } from "../../../base/feature-level.ts";
+import { without } from "../../../base/present.ts";
 import type { TaskFailure } from "../../../protocol/results/queue-results.ts";
 import type { State } from "../../../state/state.ts";
 import { FailureRows } from "../../failures/failure-rows.ts";
@@ -28,6 +29,8 @@ export const noLosses: Losses = { losses: 0, lossesInRow: 0 };
 export interface TaskNotes extends Partial<Losses> {
   readonly failures?: readonly TaskFailure[];
   readonly progress?: string;
+  /** The lease of a delivery whose worker has not begun it, because the task waits to run alone. */
+  readonly provisionalLease?: number;
   /** When the last delivery began. Only queues with `keepValues` record it. */
   readonly startedAtMs?: number;
 }
@@ -58,6 +61,14 @@ export class NoteRows {
     const { losses, lossesInRow: _, ...others } = this.#read(number) ?? {};
     if (counts.losses > 0) this.#write(number, { ...others, ...counts });
     else if (losses !== undefined) this.#write(number, others);
+  }
+
+  /** Returns whether the delivery with this lease was provisional. */
+  maybeEndProvisional(number: number, lease: number): boolean {
+    const notes = this.#read(number);
+    if (notes?.provisionalLease !== lease) return false;
+    this.#write(number, without(notes, "provisionalLease"));
+    return true;
   }
 
   hasFailures(number: number): boolean {
@@ -98,8 +109,15 @@ export class NoteRows {
   }
 
   #write(number: number, notes: TaskNotes): void {
-    const { failures, progress, startedAtMs, losses, lossesInRow } = notes;
-    const json = JSON.stringify({ failures, progress, startedAtMs, losses, lossesInRow });
+    const { failures, progress, startedAtMs, losses, lossesInRow, provisionalLease } = notes;
+    const json = JSON.stringify({
+      failures,
+      progress,
+      startedAtMs,
+      losses,
+      lossesInRow,
+      provisionalLease,
+    });
     if (json === "{}") this.#rows.maybeRemove(number);
     else this.#rows.put(number, Buffer.from(json));
   }

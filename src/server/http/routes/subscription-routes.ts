@@ -32,8 +32,16 @@ const reclaims = flag(
   "if the node stops or dies, reserve held items for the client to reclaim",
 ).optional();
 
+const isolates = flag(
+  "deliver work that must run alone provisionally; the worker then sends begin before it starts",
+).optional();
+
 const reserve = flag(
   "after reclaims=true: reserve the held items when the stream closes",
+).optional();
+
+const working = flag(
+  "the held items are still being worked on, so they count as lost if the stream closes before a plain DELETE",
 ).optional();
 
 const stream = (what: string): string =>
@@ -46,8 +54,8 @@ const stream = (what: string): string =>
 
 const { leaseMs } = verbs["queue.pop"].request;
 const name = text("a name for the list of the queue's workers").optional();
-const taskQuery = { credit, leaseMs, ahead, reclaims, name };
-const sessionQuery = { kinds: verbs["session.take"].request.kinds, credit, reclaims };
+const taskQuery = { credit, leaseMs, ahead, reclaims, name, isolates };
+const sessionQuery = { kinds: verbs["session.take"].request.kinds, credit, reclaims, isolates };
 
 const parameters = {
   id: text("id of the stream", { example: "7f0a4a52-3f70-4d9e-9f5e-0c8f4a1f2b77" }),
@@ -94,7 +102,13 @@ export function subscriptionRoutes(
             from: { address: call.remoteHost, client: call.headers["user-agent"] },
             begin: (owner, lent, sink) =>
               takes.tasks(
-                { queue, leaseMs: query.leaseMs, name: query.name, ...lent },
+                {
+                  queue,
+                  leaseMs: query.leaseMs,
+                  name: query.name,
+                  isolates: query.isolates,
+                  ...lent,
+                },
                 owner,
                 sink,
               ),
@@ -121,7 +135,11 @@ export function subscriptionRoutes(
             event: "sessions",
             ...wanted,
             begin: (owner, lent, sink) =>
-              takes.sessions({ kinds, credit: lent.credit }, owner, sink),
+              takes.sessions(
+                { kinds, credit: lent.credit, isolates: wanted.isolates },
+                owner,
+                sink,
+              ),
           },
         );
       },
@@ -183,14 +201,14 @@ function controlRoutes(requests: Requests, subscriptions: EventSubscriptions): r
       ...facts,
       summary: "Stop deliveries; delivered items stay held until the stream closes",
       parameters,
-      query: { reserve },
+      query: { reserve, working },
       answers: { 204: { description: "done" } },
       errors: ["NOSUBSCRIPTION"],
       handle: (call) => {
         const id = must(call.parameters["id"]);
         if (call.query["reserve"] === true)
           requests.owners.expectReconnect(subscriptions.ownerOf(id));
-        subscriptions.stop(id);
+        subscriptions.stop(id, call.query["working"] === true);
         return { status: 204, body: { kind: "none" } };
       },
     },

@@ -36,6 +36,13 @@ const aheadField: VerbField = {
   help: "part of the credit reserved for prefetching; only first deliveries use it",
 };
 
+const isolatesField: VerbField = {
+  name: "isolates",
+  type: "flag",
+  word: "ISOLATES",
+  help: "deliver work that must run alone provisionally; the worker then sends BEGIN before it starts",
+};
+
 const idField: VerbField = {
   name: "id",
   type: "count",
@@ -223,6 +230,7 @@ export const subscriptionCommands: readonly Command[] = [
         word: "COMPACT",
         help: "push each task as an array: task, lease, priority, deliveries, pushedAtMs, leaseEndsAtMs, payload, leaseMs, and a map of further fields if it has any",
       },
+      isolatesField,
     ],
     help: "Subscribe to a queue. Leased tasks are pushed as `>3 truba.tasks id tasks`; the last push is `>4 truba.ended id code text`. RESP3 only.",
     keys: [1, 1, 1],
@@ -233,18 +241,27 @@ export const subscriptionCommands: readonly Command[] = [
       const request = { queue, credit: count, leaseMs: numberIn(parsed, "leaseMs") };
       const ahead = numberIn(parsed, "ahead");
       const name = parsed["name"] === undefined ? undefined : textIn(parsed, "name");
-      return context.node.requests.takes.tasks({ ...request, ahead, name }, owner, sink);
+      const isolates = parsed["isolates"] === true;
+      return context.node.requests.takes.tasks({ ...request, isolates, ahead, name }, owner, sink);
     },
   }),
   subscribe({
     name: "SESSION.SUBSCRIBE",
-    fields: [{ name: "kinds", type: "kinds", help: "comma-separated session kinds" }, creditField],
+    fields: [
+      { name: "kinds", type: "kinds", help: "comma-separated session kinds" },
+      creditField,
+      isolatesField,
+    ],
     help: "Subscribe to due sessions as their handler. They are pushed as `>3 truba.sessions id sessions`; the last push is `>4 truba.ended id code text`. RESP3 only.",
     keys: [0, 0, 0],
     pushes: "truba.sessions",
     check: (parsed, requests) => requests.checkSubscription({ kinds: kindsIn(parsed) }),
     begin(parsed, count, { context, owner }, sink) {
-      const request = { kinds: kindsIn(parsed), credit: count };
+      const request = {
+        kinds: kindsIn(parsed),
+        credit: count,
+        isolates: parsed["isolates"] === true,
+      };
       return context.node.requests.takes.sessions(request, owner, sink);
     },
   }),

@@ -1,0 +1,209 @@
+/** Tasks and sessions that keep losing their worker, in worker processes on a virtual clock. */
+import assert from "node:assert/strict";
+import { suite, test, type TestContext } from "node:test";
+import { silentLogger } from "../../src/base/logger.ts";
+import { SeededRandom } from "../../src/base/seeded-random.ts";
+import { delay } from "../../src/base/time/clock.ts";
+import { Truba } from "../../src/client/truba.ts";
+import { queue, session } from "../../src/index.ts";
+import type { Owner } from "../../src/machines/owner.ts";
+import { keepAlive } from "../support/node-builder.ts";
+import { never, WorkerProcess } from "./workflows/random/random-process.ts";
+import { sampleWorld } from "./workflows/stored-workflow.ts";
+
+const hourMs = 3_600_000;
+const oneLoss = { maxDeliveries: 1, maxLosses: 1 };
+
+/** `work("good 50")` takes 50 ms, and `work("bad 50")` then crashes the process. */
+type Program = (db: Truba, work: (text: string) => Promise<void>) => unknown;
+
+async function farm(t: TestContext, settings: { maxDeliveries: number } = oneLoss) {
+  const alive = keepAlive();
+  const opened = await sampleWorld();
+  const { db, world } = opened;
+  const { clock, node } = world;
+  // A local channel always closes in an orderly way, which would not count as a crash.
+  const closeOwner = node.requests.closeOwner.bind(node.requests);
+  t.mock.method(node.requests, "closeOwner", (owner: Owner) => closeOwner(owner, false));
+  const define = (name: string) => db.queue(queue(name, { ...settings, lease: "1h", keep: "1h" }));
+  const [a, b] = [define("a"), define("b")];
+  const orders = db.sessions(session("order", { repeats: Math.max(2, settings.maxDeliveries) }));
+  for (const each of [a, b, orders]) await each.create();
+  const processes = new Set<WorkerProcess>();
+  const seen = { started: [] as string[], done: [] as string[], warnings: [] as string[] };
+  const logger = {
+    ...silentLogger,
+    warn: (_: object, text: string) => void seen.warnings.push(text),
+  };
+  const random = new SeededRandom(3);
+  /** Returns a function that kills the process. A supervisor restarts it. */
+  const start = (program: Program): (() => void) => {
+    const process = new WorkerProcess(node, clock, { delivered() {}, write: (_, send) => send() });
+    processes.add(process);
+    const crash = (): void => {
+      process.kill();
+      clock.after(100, () => start(program));
+    };
+    program(new Truba(process.channel, { clock: process.clock, random, logger }), async (text) => {
+      if (process.isDead) return never();
+      seen.started.push(text);
+      const ms = Number(text.split(" ")[1]);
+      if (ms > 0) await delay(process.clock, ms);
+      if (!text.startsWith("bad")) return void seen.done.push(text);
+      crash();
+      return never();
+    });
+    return crash;
+  };
+  return {
+    ...seen,
+    db,
+    clock,
+    a,
+    b,
+    orders,
+    start,
+    /** Starts the program, and kills it once, so that all of its work is suspect. */
+    async startAndKill(program: Program) {
+      const crash = start(program);
+      await clock.advance(10);
+      crash();
+      seen.started.length = 0;
+    },
+    async [Symbol.asyncDispose]() {
+      for (const process of processes) process.kill();
+      await opened[Symbol.asyncDispose]();
+      alive[Symbol.dispose]();
+    },
+  };
+}
+
+function allWorkers(concurrency: number): Program {
+  return (db, work) => {
+    for (const name of "ab") db.queue(name).work({ concurrency }, (task) => work(task.text()));
+    db.sessions("order").handle({ concurrency }, async (order) => {
+      await work(Buffer.from(order.records[0] ?? []).toString());
+      await order.delete();
+    });
+  };
+}
+
+suite("work that keeps losing its worker runs alone", () => {
+  for (const [settings, processes, crashMs] of [
+    [oneLoss, 1, 0],
+    [oneLoss, 3, 20],
+    [{ maxDeliveries: 2 }, 2, 0],
+    [{ maxDeliveries: 5 }, 1, 20],
+  ] as const)
+    test(`Q70: only work that crashes after ${crashMs} ms dies, in ${processes} processes with ${JSON.stringify(settings)}`, async (t) => {
+      await using it = await farm(t, settings);
+      const bad = `bad ${crashMs}`;
+      const texts = ["good 300", bad, "good 0", bad, "good 300", "good 50", bad, "good 50"];
+      await it.a.pushMany(texts);
+      await it.b.pushMany(texts.toReversed());
+      for (const text of texts) await it.orders.start(text);
+      for (let i = 0; i < processes; i++) it.start(allWorkers(3));
+      await it.clock.advance("1m");
+      for (const each of [it.a, it.b]) {
+        const dead = await each.peek({ state: "dead" });
+        assert.deepEqual(
+          dead.map((task) => task.text()),
+          [bad, bad, bad],
+        );
+        assert.deepEqual(await each.count(), { waiting: 0, delayed: 0, leased: 0, dead: 3 });
+      }
+      assert.deepEqual(
+        (await it.orders.list()).map(({ lastError }) => lastError),
+        Array(3).fill("its worker crashed or lost its connection"),
+      );
+      const crashes = it.started.filter((text) => text === bad).length;
+      assert.ok(crashes <= 9 * Math.max(2, settings.maxDeliveries));
+      assert.match(it.warnings.join(), /pause so that task \d+ of queue "a" runs alone/);
+    });
+
+  test("Q71: a suspect survives the crash of a neighbour for which it waits", async (t) => {
+    await using it = await farm(t);
+    await it.b.push("good 50");
+    await it.b.pop({ lease: "1s" });
+    await it.a.push("bad 5000");
+    it.start(allWorkers(1));
+    await it.clock.advance("20s");
+    assert.deepEqual(it.done, ["good 50"]);
+  });
+
+  test("a neighbour that runs for hours holds up only the first suspect", async (t) => {
+    await using it = await farm(t);
+    await it.b.pushMany(["good 1", "good 2", "good 3"]);
+    await it.b.popMany(3, { lease: "1s" });
+    await it.a.push(`good ${hourMs}`);
+    it.start(allWorkers(1));
+    await it.clock.advance("59s");
+    assert.equal(it.done.length, 0);
+    await it.clock.advance("5s");
+    assert.equal(it.done.length, 3);
+  });
+
+  test("64 endless tasks all run again after a kill, and other work goes on", async (t) => {
+    await using it = await farm(t);
+    await it.a.pushMany(Array<string>(64).fill(`good ${hourMs}`));
+    await it.startAndKill(allWorkers(64));
+    await it.clock.advance("1s");
+    await it.b.push("good 1");
+    await it.clock.advance("2m");
+    assert.deepEqual(it.started, [`good ${hourMs}`, "good 1"]);
+    await it.clock.advance("19m");
+    assert.equal(it.started.length, 65);
+    // Task numbers count the operations of the log.
+    assert.ok((await it.a.push("good 1")).task < 1_000);
+  });
+
+  test("a suspect gets the results of a suspect task and of a run in its own process", async (t) => {
+    await using it = await farm(t);
+    await it.a.push("parent");
+    const child = await it.b.push("good 500");
+    await it.startAndKill((db, work) => {
+      const runs = db.workflows("report");
+      runs.work((ctx) => ctx.step("work", () => work("good 1")));
+      db.queue("a").work(async () => {
+        await db.queue("b").result(child.task);
+        await runs.start(0, { id: "r" });
+        await runs.result("r");
+        await work("good 2");
+      });
+      db.queue("b").work((task) => work(task.text()));
+    });
+    await it.clock.advance("3s");
+    assert.deepEqual(it.done, ["good 500", "good 1", "good 2"]);
+  });
+
+  test("a session with endless steps makes way for a suspect between two of them", async (t) => {
+    await using it = await farm(t);
+    await it.orders.start("");
+    await it.b.push("good 1");
+    await it.b.pop({ lease: "1s" });
+    it.start((db, work) => {
+      db.queue("b").work((task) => work(task.text()));
+      db.sessions("order").handle(() => work("good 400").then(() => ({ replace: "" })));
+    });
+    await it.clock.advance("3s");
+    assert.ok(it.done.includes("good 1"));
+    assert.equal(it.done.at(-1), "good 400");
+  });
+
+  for (const how of ["stop", "pause"] as const)
+    test(`a worker's ${how} returns its waiting suspect, and the others resume`, async (t) => {
+      await using it = await farm(t);
+      await it.b.push("good 1");
+      await it.b.pop({ lease: "1s" });
+      await it.a.push(`good ${hourMs}`);
+      it.start((db, work) => {
+        db.queue("a").work({ concurrency: 2 }, (task) => work(task.text()));
+        const worker = db.queue("b").work((task) => work(task.text()));
+        it.clock.after(3_000, () => void worker[how]());
+      });
+      await it.clock.advance("2s");
+      await it.a.push("good 2");
+      await it.clock.advance("2s");
+      assert.deepEqual([it.done, (await it.b.count()).waiting], [["good 2"], 1]);
+    });
+});
