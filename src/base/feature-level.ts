@@ -105,6 +105,8 @@ export const featureLevels = {
   gainedPriorities: 4,
   /** A push or move is refused if the task would expire before it is due. */
   earlyExpiryCheck: 4,
+  /** A request id stores the results of all pushes of a group, however many are duplicates. */
+  pushEach: 4,
   scheduleIntervals: 4,
   /** A schedule knows the work of its last firing, and can skip due times until that has ended. */
   scheduleOverlap: 4,

@@ -76,6 +76,12 @@ export const limits = {
   pushMaxCount: 5_000,
   /** Maximum total payload size of one bulk push. */
   pushMaxBytes: 4_194_304,
+  /** Maximum tasks in one atomic part of a `pushEach`. */
+  pushPartMaxCount: 1_000,
+  /** Maximum total payload size of such a part. With the longest options, it still fits a MULTI. */
+  pushPartMaxBytes: 1_048_576,
+  /** Maximum input of `truba queue pusheach`, which checks all of it in memory. */
+  pushFileMaxBytes: 268_435_456,
   /** Maximum length of a task group name. */
   taskGroupMaxBytes: 128,
   /** Maximum non-empty task groups per queue. Beyond it, a push with a group gets QUEUEFULL. */

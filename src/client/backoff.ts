@@ -1,11 +1,14 @@
 /** Exponential back-off with a cap and jitter. */
+import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { present } from "../base/present.ts";
 import type { Random } from "../base/random.ts";
+import { shown } from "../base/shown-value.ts";
 import { type BackoffRange, backoffDelayMs, backoffRange } from "../base/time/backoff-range.ts";
 import { type Duration, optionalMs } from "./duration.ts";
 import { type NamesOf, optionsOf } from "./options.ts";
 import { RetryLater } from "./retry-later.ts";
+import { backoffCounterparts, counterparts } from "./counterparts.ts";
 
 /** The retry back-off for failed tasks, sessions and workflow steps. */
 export interface BackoffOptions {
@@ -15,7 +18,11 @@ export interface BackoffOptions {
   readonly max?: Duration;
 }
 
-const backoffNames: NamesOf<BackoffOptions> = { first: true, max: true };
+const backoffNames: NamesOf<BackoffOptions> = {
+  first: true,
+  max: true,
+  [counterparts]: backoffCounterparts,
+};
 
 export class Backoff {
   readonly #range: BackoffRange;
@@ -44,6 +51,13 @@ export class Backoff {
 
 /** The given times, without defaults. Throws TrubaError BADVALUE. */
 export function backoffGiven(options: BackoffOptions | undefined): Partial<BackoffRange> {
+  if (typeof options === "number" || typeof options === "string") {
+    const time = shown(options);
+    throw new TrubaError(
+      "BADVALUE",
+      `backoff is ${time}; it must be an object, such as { first: ${time} }`,
+    );
+  }
   const { first, max } = optionsOf(options, backoffNames, "backoff");
   return present({
     firstMs: optionalMs(first, "backoff.first"),

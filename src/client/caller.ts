@@ -247,10 +247,27 @@ export class Caller {
     const asked = givenPair(given);
     await this.#pushLimits.check(asked, settings);
     const id = randomUuid(this.random);
-    await this.channel.insert({ tx, asked, id });
+    await this.channel.insert({ tx, rows: [{ asked, id }] });
     if (asked.verb === "queue.push" && asked.request.key !== undefined)
       this.#keyedInInbox.add(asked.request.queue);
     return { inboxId: id };
+  }
+
+  /** As {@link insert}, for checked pushes. Each gets its own row. */
+  async insertEach(
+    tx: SqlTransaction,
+    requests: readonly RequestOf<"queue.push">[],
+    settings: QueueSettings,
+  ): Promise<InboxReceipt[]> {
+    if (this.channel.insert === undefined) throw noInbox();
+    await this.#pushLimits.checkEach(requests, settings);
+    const rows = requests.map((request) => ({
+      asked: { verb: "queue.push", request } as const,
+      id: randomUuid(this.random),
+    }));
+    await this.channel.insert({ tx, rows });
+    for (const { queue, key } of requests) if (key !== undefined) this.#keyedInInbox.add(queue);
+    return rows.map(({ id }) => ({ inboxId: id }));
   }
 
   /** As {@link call}, for a task that may still be in the inbox. A lookup by key waits for that. */

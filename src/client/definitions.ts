@@ -21,6 +21,7 @@ import {
 } from "./queues/queue-policies.ts";
 import { priorityFields } from "./queues/priority-fields.ts";
 import { rawValues, SchemaValues, type ValueCodec, acceptAll } from "./values.ts";
+import { counterparts, taskCounterparts } from "./counterparts.ts";
 
 /** The input type of a definition without a schema: bytes, text, or a value stored as JSON. */
 export type RawIn = Uint8Array | string | number | boolean | null | object;
@@ -101,6 +102,7 @@ export interface QueueOptions<
 }
 
 const queueNames: NamesOf<QueueOptions> = {
+  [counterparts]: taskCounterparts,
   result: true,
   schema: true,
   ...without(policyOptionNames, "onDead"),

@@ -38,6 +38,7 @@ import {
   type StartOptions,
   startRequest,
 } from "./sessions/sessions.ts";
+import { itemRequests, type PushItem } from "./queues/push-items.ts";
 
 /** The result of an operation in a group, available once `db.atomic` has resolved. */
 export class Later<T> {
@@ -99,6 +100,16 @@ export class GroupQueue<In> {
     const { name, values } = this.#definition;
     const request = withBytes(values.encode(value), (bytes) => pushRequest(name, bytes, given));
     return this.#record({ verb: "queue.push", request, key: this.#key });
+  }
+
+  /**
+   * Adds tasks, like `Queue.pushEach`. Each is one of the group's 1,024 operations.
+   * @example group.queue(emailQueue).pushEach([{ value: { to: "ann" }, key: "ann" }]);
+   */
+  pushEach(items: readonly PushItem<In>[]): Later<Pushed>[] {
+    return itemRequests(this.#definition, items).map((request) =>
+      this.#record({ verb: "queue.push", request, key: this.#key }),
+    );
   }
 
   /**

@@ -6,9 +6,12 @@ import { type ErrorCode, TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { shown } from "../base/shown-value.ts";
 import { suggestion } from "../base/suggestion.ts";
+import { type Counterparts, counterparts } from "./counterparts.ts";
 
 /** The keys of an options interface; the type checker ensures that none is missing. */
-export type NamesOf<Options> = { readonly [Name in keyof Options]-?: true | "nullable" };
+export type NamesOf<Options> = { readonly [Name in keyof Options]-?: true | "nullable" } & {
+  readonly [counterparts]?: Counterparts;
+};
 
 /**
  * The given options, or `{}`. `null` becomes `undefined`, unless the option is nullable. Throws
@@ -34,7 +37,10 @@ export function optionsOf<Options extends object>(
     if (value === undefined) continue;
     if (!Object.hasOwn(names, name)) {
       const known = Object.keys(names);
-      const hint = suggestion(name, known) || `${advice}; valid options: ${known.join(", ")}`;
+      const hint =
+        counterpartOf(name, names[counterparts]) ||
+        suggestion(name, known) ||
+        `${advice}; valid options: ${known.join(", ")}`;
       throw new TrubaError(code, `${shown(name)} is not an option of ${of}${hint}`);
     }
     if (value === null && names[name] !== "nullable") options = { ...options, [name]: undefined };
@@ -42,6 +48,10 @@ export function optionsOf<Options extends object>(
       throw new TrubaError(code, `signal of ${of} is ${shown(value)}; it must be an AbortSignal`);
   }
   return options;
+}
+
+function counterpartOf(name: string, known: Counterparts = {}): string {
+  return Object.hasOwn(known, name) ? `; ${known[name]}` : "";
 }
 
 /** A name, such as a queue's. Throws TrubaError BADVALUE unless it is a string. */

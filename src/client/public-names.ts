@@ -110,6 +110,8 @@ export {
   type WorkflowTypes,
   type WorkflowValue,
 } from "./workflows/definition.ts";
+export { PushEachError } from "./queues/push-each-error.ts";
+export type { PushItem } from "./queues/push-items.ts";
 export { FatalError } from "./fatal-error.ts";
 export { RetryLater } from "./retry-later.ts";
 export type { RunEvent, RunEventsOptions } from "./workflows/event-reader.ts";

@@ -101,6 +101,22 @@ export class TracedCaller extends Caller {
     );
   }
 
+  override insertEach(
+    tx: SqlTransaction,
+    requests: readonly RequestOf<"queue.push">[],
+    settings: QueueSettings,
+  ): Promise<InboxReceipt[]> {
+    const payloads = requests.map(({ payload }) => payload);
+    const facts = factsOf("queue.pushmany", { queue: requests[0]?.queue, payloads });
+    return this.#inSpan("producer", facts, this.#api.context.active(), (trace) =>
+      super.insertEach(
+        tx,
+        requests.map((request) => sentIn(trace, "queue.push", request)),
+        settings,
+      ),
+    );
+  }
+
   override atomic(
     requests: readonly AnyRequest[],
     options?: WriteOptions,

@@ -10,7 +10,8 @@ import { limits } from "../base/limits.ts";
 import { sha256Hex } from "../base/sha256.ts";
 import type { Clock } from "../base/time/clock.ts";
 import { pause } from "../base/time/pause.ts";
-import { checkRequestId, canonicalRequestId } from "../machines/once/request-id.ts";
+import { checkRequestId } from "../machines/once/request-id.ts";
+import { canonicalRequestId } from "../protocol/request-id-spelling.ts";
 import { requestIdMember } from "../protocol/documents.ts";
 import type {
   Accepted,

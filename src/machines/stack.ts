@@ -144,7 +144,7 @@ export class MachineStack {
     const number = moment.number + 1;
     const outcome = this.#applyNew(operation, moment);
     if (isReleased) this.releasedOnce.remember(operation, moment, outcome);
-    else this.once.remember(operation, outcome, number);
+    else this.once.remember(operation, outcome, number, this.level.current);
     return outcome;
   }
 

@@ -77,6 +77,14 @@ export function inboxAddCall(schema: string): string {
   return `SELECT ${quoted(schema)}.inbox_add($1, $2, $3, $4, $5, $6)`;
 }
 
+/** Parameters: cluster id, and the rows as the text of a JSON array, with payloads in base64. */
+export function inboxAddEachCall(schema: string): string {
+  return `SELECT ${quoted(schema)}.inbox_add(id, $1, verb, target, options, decode(payload, 'base64'))
+FROM ROWS FROM (json_to_recordset(CAST(CAST($2 AS text) AS json))
+  AS (id text, verb text, target text, options text, payload text)) WITH ORDINALITY
+ORDER BY ordinality`;
+}
+
 /** Half of each page stays free, so that a claim is a HOT update and touches no index. */
 function table(s: string): string {
   return `CREATE TABLE ${s}.inbox (

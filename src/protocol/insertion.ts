@@ -11,12 +11,11 @@ export interface SqlTransaction {
   query(text: string, values: unknown[]): PromiseLike<unknown>;
 }
 
-/** A push to insert into the inbox table. */
+/** Pushes to insert into the inbox table. */
 export interface Insertion {
   readonly tx: SqlTransaction;
-  readonly asked: AnyRequest;
-  /** The UUID of the new row. */
-  readonly id: string;
+  /** In order, each with the UUID of its new row. */
+  readonly rows: readonly { readonly asked: AnyRequest; readonly id: string }[];
 }
 
 export function noInbox(): TrubaError {

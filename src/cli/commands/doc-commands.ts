@@ -6,8 +6,6 @@ import { readText } from "../../base/files/user-text.ts";
 import type { Json } from "../../base/json.ts";
 import { shown } from "../../base/shown-value.ts";
 import type { DocumentChangeOptions } from "../../client/documents/document.ts";
-import { RespChannel } from "../../client/resp/resp-channel.ts";
-import { Truba } from "../../client/truba.ts";
 import { checkedJson } from "../../documents/document-change.ts";
 import { parseJson } from "../../patch/json-text.ts";
 import { badUsage, CommandFailure } from "../command-failure.ts";
@@ -21,7 +19,7 @@ import {
 } from "./doc-text.ts";
 import { cellText, jsonLine, print } from "../output.ts";
 import { pathArgument } from "../path-argument.ts";
-import { accessErrorHint, clientOptionsOf, connectionFailure } from "../connection-options.ts";
+import { withNode } from "../library-client.ts";
 import type { NodeFlags } from "../connection-flags.ts";
 
 interface ChangeFlags extends NodeFlags {
@@ -162,33 +160,6 @@ async function interruptible<T>(work: (signal: AbortSignal) => Promise<T>): Prom
     process.off("SIGINT", interrupt);
     process.off("SIGTERM", interrupt);
   }
-}
-
-/** Runs `work` with a connected client, and converts a TrubaError into a CommandFailure. */
-async function withNode(flags: NodeFlags, work: (db: Truba) => Promise<unknown>): Promise<void> {
-  const options = clientOptionsOf(flags);
-  const channel = new RespChannel({ ...options, discover: false });
-  const db = new Truba(channel, options);
-  try {
-    await channel.ready().catch((error: unknown) => {
-      throw connectionFailure(error, flags.address);
-    });
-    await work(db);
-  } catch (error) {
-    throw failureOf(error, flags.address);
-  } finally {
-    await db.close();
-  }
-}
-
-/** The errors of a failed attempt to reconnect. */
-const connectionCodes = new Set(["NOCONNECTION", "NOAUTH", "WRONGPASS", "MAXCONNECTIONS"]);
-
-function failureOf(error: unknown, address: string): Error {
-  if (!(error instanceof TrubaError)) return error as Error;
-  if (connectionCodes.has(error.code)) return connectionFailure(error, address);
-  const text = cellText(errorText(error));
-  return new CommandFailure(`${error.code} ${text}${accessErrorHint(error.code)}`);
 }
 
 async function readJsonInput(

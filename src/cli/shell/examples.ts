@@ -32,6 +32,7 @@ const others = [
   "queue push emails --file invoice.pdf",
   "queue push emails -- '-5 degrees'",
   "queue push emails ann --task-key user-7 --delay 1d --if-exists replace",
+  "queue push emails ann --name welcome --max-deliveries 3 --backoff 10s",
   "queue task emails 41",
   "queue task emails --task-key user-7",
   "queue cancel emails 41",

@@ -111,9 +111,26 @@ export async function withData(verb: ShellVerb, values: Values, file?: string): 
 }
 
 async function readData({ type }: VerbField, file: string): Promise<Word | Word[]> {
+  const maxBytes = type === "payloads" ? limits.pushMaxBytes : limits.valueMaxBytes;
+  const { bytes, source } = await readSource(file, maxBytes);
+  if (type === "bytes") return bytes;
+  if (type === "payloads") {
+    const lines = /\.(jsonl|ndjson)$/i.test(file)
+      ? jsonLines(decoded(bytes, source), source)
+      : rawLines(bytes);
+    if (lines.length === 0) throw badUsage(`${source} is empty; it must have one value per line`);
+    return lines;
+  }
+  return decoded(bytes, source);
+}
+
+/** Reads a file, or standard input for `-`. `source` names it in messages. */
+export async function readSource(
+  file: string,
+  maxBytes: number,
+): Promise<{ bytes: Buffer; source: string }> {
   const source = file === "-" ? "standard input" : `--file ${shown(file)}`;
   const stream = file === "-" ? process.stdin : createReadStream(pathArgument("--file", file));
-  const maxBytes = type === "payloads" ? limits.pushMaxBytes : limits.valueMaxBytes;
   const chunks: Buffer[] = [];
   let length = 0;
   try {
@@ -127,16 +144,7 @@ async function readData({ type }: VerbField, file: string): Promise<Word | Word[
   }
   if (length > maxBytes)
     throw badUsage(`${source} is longer than the limit of ${cellText(maxBytes)} bytes`);
-  const bytes = Buffer.concat(chunks);
-  if (type === "bytes") return bytes;
-  if (type === "payloads") {
-    const lines = /\.(jsonl|ndjson)$/i.test(file)
-      ? jsonLines(decoded(bytes, source), source)
-      : rawLines(bytes);
-    if (lines.length === 0) throw badUsage(`${source} is empty; it must have one value per line`);
-    return lines;
-  }
-  return decoded(bytes, source);
+  return { bytes: Buffer.concat(chunks), source };
 }
 
 function rawLines(bytes: Buffer): Buffer[] {
@@ -144,7 +152,7 @@ function rawLines(bytes: Buffer): Buffer[] {
   return lines.filter((line) => line !== "").map((line) => Buffer.from(line, "latin1"));
 }
 
-function decoded(bytes: Buffer, source: string): string {
+export function decoded(bytes: Buffer, source: string): string {
   const reading = readText(bytes);
   if ("text" in reading) return reading.text;
   throw badUsage(`${source} ${reading.problem}`);

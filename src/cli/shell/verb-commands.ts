@@ -38,6 +38,7 @@ export function addVerbs(noun: Command): void {
   for (const verb of new Set([...reads, ...verbs])) {
     const group = verb.kind === "read" ? "Commands that read:" : "Commands that write:";
     defineVerb(noun.command(verb.name.slice(prefix.length)).helpGroup(group), verb);
+    if (verb.name === "queue.pushmany") definePushEach(noun.command("pusheach").helpGroup(group));
   }
   noun.commandsGroup("Help:").helpCommand(true);
 }
@@ -94,6 +95,26 @@ function defineVerb(command: Command, verb: ShellVerb): void {
     );
     const { runVerb } = await import("./run.ts");
     await runVerb(verb, values, complete.opts());
+  });
+}
+
+/** It has no verb, since the library sends atomic groups of pushes. */
+function definePushEach(command: Command): void {
+  const summary = "Add any number of tasks, each with its own options.";
+  const item = '{"value": {"to": "ann"}, "name": "welcome", "key": "ann", "delay": "5m"}';
+  const own = command
+    .summary(summary)
+    .description(`${summary} Each line is an item in JSON, such as\n${item}`)
+    .addHelpText(
+      "after",
+      `${examplesText(["queue pusheach emails --file tasks.jsonl"])}\n${exitCodes}`,
+    )
+    .argument("<QUEUE>", "name of the queue")
+    .requiredOption("-f, --file <FILE>", "the items, one per line; - reads standard input")
+    .option("--json", "print one line of JSON");
+  withClusterFlags(withFolderFlag(own)).action(async (queue, flags) => {
+    const { pushEach } = await import("./push-each.ts");
+    await pushEach(queue, flags);
   });
 }
 

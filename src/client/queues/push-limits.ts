@@ -12,8 +12,9 @@ import type { Clock, Timer } from "../../base/time/clock.ts";
 import { priorityAdvice } from "../../protocol/priority-advice.ts";
 import { checkExpiry } from "../../protocol/push-rules.ts";
 import type { QueueSettings } from "../../protocol/results/queue-results.ts";
-import type { AnyRequest, Int64 } from "../../protocol/verbs/requests.ts";
+import type { AnyRequest, Int64, RequestOf } from "../../protocol/verbs/requests.ts";
 import type { Channel } from "../../protocol/channel.ts";
+import { PushEachError } from "./push-each-error.ts";
 
 type Limits = {
   readonly [Name in "implementation" | "priorityMin" | "priorityMax" | "maxPayloadBytes"]?:
@@ -64,6 +65,14 @@ export class PushLimits {
     this.#wider.set(queue, known);
   }
 
+  /** Like {@link check}, but rejects with PushEachError. */
+  async checkEach(requests: readonly RequestOf<"queue.push">[], defined: Limits): Promise<void> {
+    for (const [index, request] of requests.entries())
+      await this.check({ verb: "queue.push", request }, defined).catch((error: TrubaError) => {
+        throw new PushEachError(error, { index });
+      });
+  }
+
   #read(queue: string): Promise<Limits | undefined> {
     let timer: Timer | undefined;
     return new Promise<Limits | undefined>((resolve, reject) => {
@@ -72,6 +81,14 @@ export class PushLimits {
     })
       .catch(() => undefined)
       .finally(() => timer?.cancel());
+  }
+}
+
+/** Throws PushEachError for the first item that a queue with these limits would refuse. */
+export function checkItems(requests: readonly RequestOf<"queue.push">[], known: Limits): void {
+  for (const [index, { queue, priority, payload }] of requests.entries()) {
+    const refusal = refusalOf({ queue, priority, payloads: [payload] }, known);
+    if (refusal !== undefined) throw new PushEachError(refusal, { index });
   }
 }
 

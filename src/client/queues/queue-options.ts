@@ -10,6 +10,7 @@ import { type CallLimits, limitNames, writeNames, type WriteOptions } from "../c
 import { type Duration, momentMs, optionalDelayMs, optionalMs } from "../duration.ts";
 import { type NamesOf, optionsOf, nameGiven } from "../options.ts";
 import { type InTransaction, transactionNames } from "./transaction.ts";
+import { counterparts, taskCounterparts } from "../counterparts.ts";
 
 /** Options of `push`. */
 export interface PushOptions extends WriteOptions, TaskOptions {}
@@ -58,6 +59,7 @@ export type TaskOptions = {
 };
 
 export const taskNames: NamesOf<TaskOptions> = {
+  [counterparts]: taskCounterparts,
   name: true,
   maxDeliveries: true,
   backoff: true,

@@ -8,6 +8,12 @@ import { verbs } from "../../protocol/verbs/verbs.ts";
 import type { Caller } from "../caller.ts";
 import { type Duration, optionalMs } from "../duration.ts";
 import { type NamesOf, optionsOf } from "../options.ts";
+import {
+  counterparts,
+  keepDeadCounterparts,
+  rateCounterparts,
+  taskCounterparts,
+} from "../counterparts.ts";
 
 /**
  * At most `max` deliveries per period. `per` defaults to 1 s, or in `alter` to the current period.
@@ -51,6 +57,7 @@ export interface QueueChanges {
 export const policyOptionNames: NamesOf<QueueChanges> = {
   priorities: true,
   order: true,
+  [counterparts]: taskCounterparts,
   maxSize: "nullable",
   maxPayload: "nullable",
   lease: true,
@@ -102,7 +109,7 @@ export function restoredDefaults(caller: Caller): QueuePolicies {
 
 function keepDeadOf(keepDead: KeepDead | null, of: string): QueuePolicies {
   if (keepDead === null) return { keepDeadMs: null, keepDeadCount: null };
-  const names: NamesOf<KeepDead> = { for: true, count: true };
+  const names: NamesOf<KeepDead> = { for: true, count: true, [counterparts]: keepDeadCounterparts };
   const given = typeof keepDead === "object" ? optionsOf(keepDead, names, `keepDead ${of}`) : {};
   const keepDeadMs = optionalMs(given.for, `keepDead.for ${of}`) ?? null;
   const keepDeadCount = given.count ?? null;
@@ -115,6 +122,6 @@ function rateOf(rate: Rate | null, name: string): QueuePolicies {
   if (rate === null) return { rate };
   if ((rate.max ?? null) === null)
     throw new TrubaError("BADVALUE", `${name} has no max; write it as { max: 10, per: "1s" }`);
-  const { per } = optionsOf(rate, { max: true, per: true }, name);
+  const { per } = optionsOf(rate, { max: true, per: true, [counterparts]: rateCounterparts }, name);
   return present({ rate: rate.max, ratePeriodMs: optionalMs(per, `per of ${name}`) });
 }

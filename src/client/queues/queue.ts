@@ -58,11 +58,14 @@ import {
   type InboxReceipt,
   type InTransaction,
   type ResultIn,
+  transactionNames,
   transactionOf,
 } from "./transaction.ts";
 import type { AnyTransaction } from "./transaction-libraries.ts";
 import { pooledBytes } from "../values.ts";
 import { type TaskHandler, Worker, workNames, type WorkOptions } from "./worker.ts";
+import { pushInParts } from "./push-each.ts";
+import { itemRequests, type PushItem, whenEncoded } from "./push-items.ts";
 
 export interface QueueParts {
   readonly caller: Caller;
@@ -178,7 +181,7 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
   ): Promise<ResultIn<Tx, Pushed>[]>;
   /**
    * Atomically adds up to 5,000 tasks (4 MiB), with consecutive numbers and the same options. A
-   * dedup id covers all. For different options, use an atomic group.
+   * dedup id covers all. For different options, use `pushEach`.
    * @example await emails.pushMany([{ to: "ann" }, { to: "bob" }]);
    */
   pushMany(values: readonly In[], options?: PushOptions): Promise<Pushed[]>;
@@ -211,6 +214,40 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
     }
     const { task, duplicate } = await this.#caller.call("queue.pushmany", request, given);
     return payloads.map((_, i) => ({ task: task + i, duplicate }));
+  }
+
+  /**
+   * Adds the tasks when `tx` commits, all or none. Each has its own row of the inbox.
+   * @example await emails.pushEach([{ value: { to: "ann" }, key: "ann" }], { tx: client });
+   */
+  pushEach<Tx extends AnyTransaction | undefined>(
+    items: readonly PushItem<In>[],
+    options: WriteOptions & InTransaction<Tx>,
+  ): Promise<ResultIn<Tx, Pushed>[]>;
+  /**
+   * Adds any number of tasks in order, each a `PushItem` with its own options. All are checked
+   * first. Up to 1,000 items with 1 MiB of values are atomic, and more are stored in such parts.
+   * Rejects with a `PushEachError`, which says what was stored.
+   * @example await emails.pushEach([{ value: { to: "ann" } }, { value: { to: "bob" }, delay: "1h" }]);
+   */
+  pushEach(items: readonly PushItem<In>[], options?: WriteOptions): Promise<Pushed[]>;
+  async pushEach(
+    items: readonly PushItem<In>[],
+    options?: WriteOptions & Partial<InTransaction>,
+  ): Promise<(Pushed | InboxReceipt)[]> {
+    const names = { ...writeNames, ...transactionNames };
+    const given = optionsOf(
+      options,
+      names,
+      "pushEach",
+      "BADVALUE",
+      "; give a task's options in its item",
+    );
+    const tx = transactionOf(given);
+    const requests = await whenEncoded(itemRequests(this.#definition, items));
+    if (requests.length === 0) return [];
+    if (tx !== undefined) return this.#caller.insertEach(tx, requests, this.#definition.settings);
+    return pushInParts(this.#caller, { queue: this.name, requests }, given);
   }
 
   /**

@@ -13,6 +13,7 @@ import { atLeastOne, type NamesOf } from "../options.ts";
 import { nackFields, Task, taskOf } from "./task.ts";
 import { TaskFeed } from "./task-feed.ts";
 import { processing } from "../traced-caller.ts";
+import { counterparts, taskCounterparts } from "../counterparts.ts";
 
 /** Options of `work`. */
 export interface WorkOptions<Out = unknown> {
@@ -52,6 +53,7 @@ export interface WorkOptions<Out = unknown> {
 }
 
 export const workNames: NamesOf<WorkOptions> = {
+  [counterparts]: taskCounterparts,
   name: true,
   concurrency: true,
   prefetch: true,

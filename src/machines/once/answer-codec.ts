@@ -9,6 +9,7 @@
  *     else            encoded as in outcome-codec.ts
  */
 import { must } from "../../base/assert.ts";
+import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import { decodeNext, encodeOutcome, type OutcomeCursor } from "../outcome-codec.ts";
 import { type Outcome, recordStatuses } from "../outcome.ts";
@@ -17,15 +18,22 @@ const recordKind = 0x20;
 const pushedKind = 0x30;
 const atomicKind = 0x31;
 const tooLargeKind = 0x3f;
+const pushedMaxBytes = 10;
 
 const recordAnswers = recordStatuses.map((_, status) => Buffer.of(recordKind + status));
 const pushedAnswer = Buffer.of(pushedKind);
 const tooLarge = Buffer.of(tooLargeKind);
 
 /** Encodes the outcome of the operation with the given number. */
-export function encodeStoredOutcome(outcome: Outcome, number: number): Buffer {
+export function encodeStoredOutcome(outcome: Outcome, number: number, level?: number): Buffer {
   const answer = encodeAny(outcome, number);
-  return answer.length <= limits.requestAnswerMaxBytes ? answer : tooLarge;
+  if (answer.length <= limits.requestAnswerMaxBytes) return answer;
+  if (outcome.kind !== "group" || !supports(level, "pushEach")) return tooLarge;
+  // The pushes of a group do not count, because the caller has no other way to learn their results.
+  const pushes = outcome.outcomes.filter(({ kind }) => kind === "pushed").length;
+  return answer.length <= limits.requestAnswerMaxBytes + pushes * pushedMaxBytes
+    ? answer
+    : tooLarge;
 }
 
 /** Returns `undefined` if the operation was applied but its outcome was too large to store. */

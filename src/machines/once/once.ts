@@ -91,13 +91,13 @@ export class Once {
   }
 
   /** Stores the outcome of operation `number`, which {@link recall} has just reported as new. */
-  remember(operation: OperationReader, outcome: Outcome, number: number): void {
+  remember(operation: OperationReader, outcome: Outcome, number: number, level: number): void {
     const isLibrary = this.#id.counter > 0;
     if (!isLibrary && isRetryable(outcome)) return;
     const kept = {
       checksum: operationChecksum(operation),
       number,
-      answer: encodeStoredOutcome(outcome, number),
+      answer: encodeStoredOutcome(outcome, number, level),
     };
     if (isLibrary) this.#clients.keep(this.#id, kept);
     else this.#kept.keep(this.#id, kept);

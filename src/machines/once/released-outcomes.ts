@@ -24,7 +24,7 @@ import { decodeOutcome, encodeOutcome } from "../outcome-codec.ts";
 import { type ErrorOutcome, type Outcome, errorOutcome } from "../outcome.ts";
 import { type TableSlots, inAllPartitions } from "../row-slots.ts";
 import { operationChecksum } from "./operation-checksum.ts";
-import { spellingsOf } from "./request-id.ts";
+import { spellingsOf } from "../../protocol/request-id-spelling.ts";
 
 const tableId = 2;
 const bodyHeaderBytes = 20;

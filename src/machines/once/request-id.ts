@@ -11,6 +11,7 @@ import { createHash } from "node:crypto";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { isUuidV7, parseUuid, uuidBytes, uuidTextBytes, uuidV7Ms } from "../../base/uuid.ts";
+import { canonicalRequestId } from "../../protocol/request-id-spelling.ts";
 
 const quote = 0x22;
 const tilde = 0x7e;
@@ -26,23 +27,6 @@ export function requestIdProblem(id: Uint8Array): string | undefined {
       return `byte ${i} of the request id is ${byte}; it must be printable ASCII (33 to 126)`;
   }
   return undefined;
-}
-
-/** The canonical spelling of an id. */
-export function canonicalRequestId(id: string): string {
-  const bare = /^"(.+)"$/.exec(id)?.[1]?.replaceAll(/\\(["\\])/g, "$1") ?? id;
-  return isUuid(bare) ? bare.toLowerCase() : bare;
-}
-
-/** The usual spellings of an id. Version 0.3.0 treated each as a separate id. */
-export function spellingsOf(id: string): readonly string[] {
-  const plain = canonicalRequestId(id);
-  const bare = isUuid(plain) ? [plain, plain.toUpperCase()] : [plain];
-  return [...bare, ...bare.map((each) => `"${each}"`)];
-}
-
-function isUuid(id: string): boolean {
-  return /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i.test(id);
 }
 
 function isQuoted(id: Uint8Array, start: number, bytes: number): boolean {

@@ -1,7 +1,10 @@
-/** Implements a push with `tx` as one statement in the caller's transaction. It needs no node. */
+/** Implements pushes with `tx` as statements in the caller's transaction. It needs no node. */
+import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { type Insertion, noInbox } from "../../protocol/insertion.ts";
-import { inboxAddCall } from "../../postgres/inbox-schema.ts";
+import { partsOf } from "../../protocol/push-parts.ts";
+import type { InboxPush } from "../../log/database/inbox.ts";
+import { inboxAddCall, inboxAddEachCall } from "../../postgres/inbox-schema.ts";
 import { checkPushLevel, inboxPushOf } from "./inbox-row.ts";
 
 /** The client's information about its cluster. */
@@ -23,20 +26,31 @@ const wrongDatabase = /^(3F000|42883|3D000)$/;
  */
 export async function insertIntoInbox(
   { schema, clusterId, level = 1 }: InboxAddress,
-  { tx, asked, id }: Insertion,
+  { tx, rows }: Insertion,
 ): Promise<void> {
   if (schema === undefined) throw noInbox();
-  const push = inboxPushOf(asked, id);
-  checkPushLevel(push, level);
-  const { verb, target, options, payload = null } = push;
+  const pushes = rows.map(({ asked, id }) => inboxPushOf(asked, id));
+  for (const push of pushes) checkPushLevel(push, level);
   try {
-    await tx.query(inboxAddCall(schema), [id, clusterId, verb, target, options, payload]);
+    for (const part of partsOf(pushes)) await tx.query(...statementOf(part, { schema, clusterId }));
   } catch (cause) {
     const { code = "", message } = databaseErrorOf(cause);
     if (!wrongDatabase.test(code)) throw cause;
     const text = `tx cannot reach the inbox of this log: ${message}; begin the transaction in the log's database, or have the database owner run "truba log init" there`;
     throw new TrubaError("BADCONFIG", text, { cause });
   }
+}
+
+function statementOf(
+  pushes: readonly InboxPush[],
+  { schema, clusterId }: { schema: string; clusterId: string | undefined },
+): [text: string, values: unknown[]] {
+  if (pushes.length > 1) {
+    const rows = pushes.map((push) => ({ ...push, payload: push.payload?.toString("base64") }));
+    return [inboxAddEachCall(schema), [clusterId, JSON.stringify(rows)]];
+  }
+  const { id, verb, target, options, payload = null } = must(pushes[0]);
+  return [inboxAddCall(schema), [id, clusterId, verb, target, options, payload]];
 }
 
 interface DatabaseError {

@@ -14,7 +14,7 @@ import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { type Random, randomHex } from "../../base/random.ts";
 import type { DocumentService } from "../../documents/vocabulary.ts";
-import { canonicalRequestId } from "../../machines/once/request-id.ts";
+import { canonicalRequestId } from "../../protocol/request-id-spelling.ts";
 import type { Operation, AtomicOperations } from "../../machines/operation.ts";
 import type { Outcome } from "../../machines/outcome.ts";
 import type { Owner } from "../../machines/owner.ts";

@@ -9,7 +9,7 @@
  */
 import { createHash } from "node:crypto";
 import { type Clock, nextTurn } from "../../base/time/clock.ts";
-import { canonicalRequestId } from "../../machines/once/request-id.ts";
+import { canonicalRequestId } from "../../protocol/request-id-spelling.ts";
 import type { Operation } from "../../machines/operation.ts";
 import { type Outcome, errorOutcome, outcomeOf } from "../../machines/outcome.ts";
 import {

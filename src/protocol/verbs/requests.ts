@@ -99,7 +99,7 @@ export function targetOf({ task, key }: { task?: number; key?: string }): number
 export function checkBulkPush({ key, ifExists }: { key?: string; ifExists?: string }): void {
   if ((key ?? ifExists) === undefined) return;
   const text =
-    "a key names one task, so pushMany has neither key nor ifExists; use push, which also works in an atomic group";
+    "a key names one task, so pushMany has neither key nor ifExists; use pushEach, or push in an atomic group";
   throw new TrubaError("BADVALUE", text);
 }
 

@@ -62,6 +62,47 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
     assert.equal((await jobs.push("plain", { tx: undefined })).duplicate, false);
   });
 
+  test("pushEach, pushMany and the SQL function store names, overrides and long keys", async () => {
+    await using it = await started();
+    const jobs = it.db.queue("jobs");
+    const key = "é".repeat(512);
+    const options = { name: "mail", maxDeliveries: 3, backoff: { first: "2s" } } as const;
+    const push = `SELECT ${it.log.schema}.push`;
+    await committed(server, async (tx) => {
+      await assert.rejects(jobs.pushEach([{ value: "no" }, { value: "no", priority: 1 }], { tx }), {
+        index: 1,
+      });
+      const items = [
+        { value: "a\0", key, ...options },
+        { value: "", group: "\0", ...options },
+      ];
+      assert.equal((await jobs.pushEach(items, { tx })).length, 2);
+      await jobs.pushMany(["c"], { tx, ...options });
+      await tx.query(`${push}('jobs', 'd', name => 'mail', max_deliveries => 3, backoff => '2s')`);
+      // No call may be ambiguous among the overloads.
+      for (const type of ["", "::text", "::varchar"])
+        for (const payload of ["'1'", "'1'::varchar", "'1'::bytea", "'1'::json", "'1'::jsonb"])
+          for (const rest of [
+            "",
+            ", priority => 0",
+            ", if_exists => 'keep'",
+            ", max_deliveries => 1",
+          ])
+            for (const name of ["'jobs'", "'jobs'::text"])
+              await tx.query(`${push}(${name}, ${payload}, key => $1${type}${rest})`, [key]);
+    });
+    await untilRows(it.log, 0);
+    assert.deepEqual(
+      (await jobs.peek()).map((task) => [
+        task.text(),
+        task.name,
+        task.maxDeliveries,
+        task.backoffMs,
+      ]),
+      ["a\0", "", "c", "d"].map((text) => [text, "mail", 3, 2_000]),
+    );
+  });
+
   test("a push with tx and the SQL function both keep the task's options", async () => {
     await using it = await started();
     const jobs = it.db.queue(queue("ranked", { priorities: "any" }));

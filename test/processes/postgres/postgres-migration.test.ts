@@ -101,10 +101,10 @@ suite("schema migration", { skip: noPostgres, concurrency: true }, () => {
       REVOKE EXECUTE ON ALL ROUTINES IN SCHEMA ${schema} FROM PUBLIC`);
     const migrated = (await objectsOf(schema)).map(withoutTrimCheck);
     const changed = released.filter((each) => !migrated.includes(each));
-    assert.deepEqual(
-      changed.map((text) => /\.(\w+)/.exec(text)?.[1]),
-      ["inbox_add"],
-    );
+    assert.deepEqual(changed.map((text) => /\.(\w+)/.exec(text)?.[1] ?? "").sort(), [
+      "inbox_add",
+      "push",
+    ]);
 
     await committed(log, async (tx) => {
       const refusal = { code: "NOTSUPPORTED", message: /^key needs feature level 3/ };
@@ -118,6 +118,10 @@ suite("schema migration", { skip: noPostgres, concurrency: true }, () => {
     await untilRows(log, 1, "verb = 'queue.pushkey' AND error LIKE 'NOTSUPPORTED key needs%'");
     await untilRows(log, 1);
     assert.equal((await a.db.queue("jobs").count()).waiting, 101);
+    await server.sql(
+      `SELECT ${schema}.push('jobs', 'x', name => 'n'), ${schema}.push('jobs', 'x', dedup => repeat('d', 129))`,
+    );
+    await untilRows(log, 2, "error LIKE 'NOTSUPPORTED %needs feature level 4%'");
     await finishUpgrade(a.node, []);
     await untilRows(log, 0);
     assert.equal((await a.db.queue("jobs").task({ key: "k" }))?.state, "waiting");

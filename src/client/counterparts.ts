@@ -1,0 +1,48 @@
+/** What to use in place of BullMQ's options. A refusal of such an option ends with this advice. */
+
+/** The key under which a list of option names may have its counterparts. */
+export const counterparts = Symbol("counterparts");
+
+export type Counterparts = Readonly<Record<string, string>>;
+
+const ofKey = 'use key of push(), with ifExists: "replace" to debounce, or dedup to throttle';
+
+/** For a push, a queue and a worker alike, since an option often belongs to another of them. */
+export const taskCounterparts: Counterparts = {
+  attempts: "use maxDeliveries of push() or queue()",
+  backoff: "use backoff of push() or work()",
+  jobId: "use key of push()",
+  deduplication: ofKey,
+  debounce: ofKey,
+  removeOnComplete: "done tasks are removed, unless queue() has keep or keepValues",
+  removeOnFail: "use keepDead: { for, count } of queue()",
+  maxStalledCount: "use maxLosses of queue()",
+  stalledInterval: "a stalled task returns when its lease ends; use lease of work() or queue()",
+  lockDuration: "use lease of work() or queue()",
+  lockRenewTime: "a worker renews its leases by itself",
+  limiter: "use rate: { max, per } of queue()",
+  sizeLimit: "use maxPayload of queue()",
+  lifo: "use priority of push(), in a queue with priorities",
+  repeat: "use the queue's schedules.create()",
+  parent: "use a workflow that awaits a ctx.task() for each child",
+  defaultJobOptions: "use maxDeliveries, keep and keepDead of queue(), and backoff of work()",
+  autorun: "a worker starts at once; use its pause() and resume()",
+  connection: "pass the directory to open(), or the address to connect()",
+  prefix: "put the prefix into the queue's name",
+};
+
+export const itemCounterparts: Counterparts = {
+  ...taskCounterparts,
+  data: "use value",
+  opts: "put the options beside value",
+};
+
+export const backoffCounterparts: Counterparts = {
+  type: "use { first } for an exponential back-off, and an equal max for a fixed one",
+  delay: "use first",
+  jitter: "each delay is shortened at random by up to a half",
+};
+
+export const rateCounterparts: Counterparts = { duration: "use per" };
+
+export const keepDeadCounterparts: Counterparts = { age: 'use for, as in { for: "7d" }' };

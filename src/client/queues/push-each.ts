@@ -1,0 +1,78 @@
+/**
+ * Pushes a list of any length as atomic groups. Each is sent after the one before it has succeeded,
+ * so the stored items are always the first ones.
+ */
+import { type ErrorCode, TrubaError, errorText } from "../../base/errors.ts";
+import { sha256Hex } from "../../base/sha256.ts";
+import { partsOf } from "../../protocol/push-parts.ts";
+import { canonicalRequestId } from "../../protocol/request-id-spelling.ts";
+import type { Caller, WriteOptions } from "../caller.ts";
+import { refusalOf } from "../group.ts";
+import { notSupported } from "../older-server.ts";
+import { PushEachError } from "./push-each-error.ts";
+import type { PushRequest } from "./push-items.ts";
+import { checkItems } from "./push-limits.ts";
+import type { Pushed } from "./queue-options.ts";
+
+const unknownCodes: ReadonlySet<ErrorCode> = new Set(["UNKNOWNOUTCOME", "STOPPED", "BADANSWER"]);
+
+/** Rejects with PushEachError, or with the signal's reason if nothing has been sent. */
+export async function pushInParts(
+  caller: Caller,
+  { queue, requests }: { readonly queue: string; readonly requests: readonly PushRequest[] },
+  { requestId, signal }: WriteOptions,
+): Promise<Pushed[]> {
+  const parts = partsOf(requests);
+  // A client that is still connecting knows the feature level only after a response.
+  if (parts.length > 1 || !caller.supports("pushEach")) {
+    const settings = await caller
+      .call("queue.stats", { queue }, { signal })
+      .catch((error: unknown) => {
+        throw error instanceof TrubaError
+          ? new PushEachError(error, { hasRequestId: requestId !== undefined })
+          : error;
+      });
+    if (!caller.supports("pushEach")) throw notSupported("pushEach", "pushEach");
+    checkItems(requests, settings);
+  }
+  signal?.throwIfAborted();
+  const pushed: Pushed[] = [];
+  for (const [index, part] of parts.entries()) {
+    const group = part.map((request) => ({ verb: "queue.push", request }) as const);
+    const options = { requestId: partId(requestId, index), signal };
+    try {
+      pushed.push(...((await caller.atomic(group, options)) as Pushed[]));
+    } catch (error) {
+      throw partError(error, { pushed, count: part.length }, options);
+    }
+  }
+  return pushed;
+}
+
+function partId(requestId: string | undefined, index: number): string | undefined {
+  if (requestId === undefined || index === 0) return requestId;
+  return sha256Hex(`${canonicalRequestId(requestId)} ${index}`);
+}
+
+function partError(
+  error: unknown,
+  { pushed, count }: { readonly pushed: readonly Pushed[]; readonly count: number },
+  { requestId, signal }: WriteOptions,
+): PushEachError {
+  const progress = { pushed, hasRequestId: requestId !== undefined };
+  const refusal = refusalOf(error);
+  if (refusal !== undefined) {
+    const cause = new TrubaError(refusal.code as ErrorCode, refusal.text);
+    return new PushEachError(cause, { ...progress, index: pushed.length + refusal.index });
+  }
+  // The reason of a signal may be a TrubaError too, such as the LEASELOST of a handler's task.
+  const cause =
+    error instanceof TrubaError && error !== signal?.reason
+      ? error
+      : new TrubaError("UNKNOWNOUTCOME", errorText(error), {
+          cause: error,
+          retryable: progress.hasRequestId,
+        });
+  const unknownCount = unknownCodes.has(cause.code) ? count : 0;
+  return new PushEachError(cause, { ...progress, unknownCount });
+}

@@ -1,0 +1,21 @@
+/** Splits a list of pushes into parts that fit into one request or SQL statement. */
+import { limits } from "../base/limits.ts";
+
+/** Equal lists get equal parts, which a repeat under the same request id relies on. */
+export function partsOf<Push extends { readonly payload?: Uint8Array | undefined }>(
+  pushes: readonly Push[],
+): Push[][] {
+  const parts: Push[][] = [];
+  let part: Push[] = [];
+  let bytes = Infinity;
+  for (const push of pushes) {
+    const size = push.payload?.length ?? 0;
+    if (part.length === limits.pushPartMaxCount || bytes + size > limits.pushPartMaxBytes) {
+      parts.push((part = []));
+      bytes = 0;
+    }
+    part.push(push);
+    bytes += size;
+  }
+  return parts;
+}

@@ -1,0 +1,18 @@
+/** A request id may be quoted, and a UUID may have either case. It is still the same id. */
+
+/** The canonical spelling of an id. */
+export function canonicalRequestId(id: string): string {
+  const bare = /^"(.+)"$/.exec(id)?.[1]?.replaceAll(/\\(["\\])/g, "$1") ?? id;
+  return isUuid(bare) ? bare.toLowerCase() : bare;
+}
+
+/** The usual spellings of an id. Version 0.3.0 treated each as a separate id. */
+export function spellingsOf(id: string): readonly string[] {
+  const plain = canonicalRequestId(id);
+  const bare = isUuid(plain) ? [plain, plain.toUpperCase()] : [plain];
+  return [...bare, ...bare.map((each) => `"${each}"`)];
+}
+
+function isUuid(id: string): boolean {
+  return /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i.test(id);
+}
