@@ -195,6 +195,8 @@ const minorFields = new Set([
   "expiresAtMs",
   "endedAtMs",
   "traceparent",
+  "backoffMs",
+  "backoffMaxMs",
   "idempotencyKey",
   "last",
   "alone",

@@ -40,6 +40,11 @@ export class PushEachError extends TrubaError {
 
 recognizeCopies(PushEachError, "PushEachError");
 
+/** Rethrows the error of an item's check, when nothing has been stored yet. */
+export function failAt(index: number, error: unknown): never {
+  throw error instanceof TrubaError ? new PushEachError(error, { index }) : error;
+}
+
 function storedText(count: number, unknownCount: number): string {
   const stored = count === 0 ? "" : `items 0 to ${count - 1} were stored, `;
   if (unknownCount > 0)

@@ -33,7 +33,7 @@ export async function pushInParts(
           : error;
       });
     if (!caller.supports("pushEach")) throw notSupported("pushEach", "pushEach");
-    checkItems(requests, settings);
+    checkItems(requests, settings, caller.clock.wallMs());
   }
   signal?.throwIfAborted();
   const pushed: Pushed[] = [];

@@ -8,7 +8,7 @@ import type { QueueDefinition } from "../definitions.ts";
 import { givenRequest } from "../given-request.ts";
 import { type NamesOf, optionsOf } from "../options.ts";
 import { pooledBytes } from "../values.ts";
-import { PushEachError } from "./push-each-error.ts";
+import { failAt } from "./push-each-error.ts";
 import { pushRequest, taskNames, type TaskOptions } from "./queue-options.ts";
 
 /** One task of `pushEach`: its value, and any options of a task. */
@@ -55,10 +55,6 @@ export async function whenEncoded(
   for (const request of requests)
     encoded.push(request instanceof Promise ? await request : request);
   return encoded;
-}
-
-function failAt(index: number, error: unknown): never {
-  throw error instanceof TrubaError ? new PushEachError(error, { index }) : error;
 }
 
 function requestOf<In>(

@@ -14,7 +14,7 @@ import { checkExpiry } from "../../protocol/push-rules.ts";
 import type { QueueSettings } from "../../protocol/results/queue-results.ts";
 import type { AnyRequest, Int64, RequestOf } from "../../protocol/verbs/requests.ts";
 import type { Channel } from "../../protocol/channel.ts";
-import { PushEachError } from "./push-each-error.ts";
+import { failAt } from "./push-each-error.ts";
 
 type Limits = {
   readonly [Name in "implementation" | "priorityMin" | "priorityMax" | "maxPayloadBytes"]?:
@@ -68,9 +68,9 @@ export class PushLimits {
   /** Like {@link check}, but rejects with PushEachError. */
   async checkEach(requests: readonly RequestOf<"queue.push">[], defined: Limits): Promise<void> {
     for (const [index, request] of requests.entries())
-      await this.check({ verb: "queue.push", request }, defined).catch((error: TrubaError) => {
-        throw new PushEachError(error, { index });
-      });
+      await this.check({ verb: "queue.push", request }, defined).catch((error: unknown) =>
+        failAt(index, error),
+      );
   }
 
   #read(queue: string): Promise<Limits | undefined> {
@@ -85,11 +85,20 @@ export class PushLimits {
 }
 
 /** Throws PushEachError for the first item that a queue with these limits would refuse. */
-export function checkItems(requests: readonly RequestOf<"queue.push">[], known: Limits): void {
-  for (const [index, { queue, priority, payload }] of requests.entries()) {
-    const refusal = refusalOf({ queue, priority, payloads: [payload] }, known);
-    if (refusal !== undefined) throw new PushEachError(refusal, { index });
-  }
+export function checkItems(
+  requests: readonly RequestOf<"queue.push">[],
+  known: Limits,
+  nowMs: number,
+): void {
+  for (const [index, request] of requests.entries())
+    try {
+      checkExpiry(request, nowMs);
+      const { queue, priority, payload } = request;
+      const refusal = refusalOf({ queue, priority, payloads: [payload] }, known);
+      if (refusal !== undefined) throw refusal;
+    } catch (error) {
+      failAt(index, error);
+    }
 }
 
 function refusalOf({ queue, priority = 0, payloads }: Push, known: Limits): TrubaError | undefined {

@@ -48,14 +48,24 @@ function writeMap(value: Readonly<Record<string, unknown>>, reply: RespWriter): 
   }
 }
 
+/** The fields that every delivered task has. */
+const compactFields = new Set([
+  "task",
+  "lease",
+  "priority",
+  "deliveries",
+  "pushedAtMs",
+  "leaseEndsAtMs",
+  "payload",
+  "leaseMs",
+]);
+
 /** Writes each task as an array, without field names; see COMPACT of QUEUE.SUBSCRIBE. */
 export function writeCompactTasks(tasks: readonly DeliveredTask[], reply: RespWriter): void {
   reply.array(tasks.length);
   for (const task of tasks) {
-    const { group, traceparent, key, idempotencyKey, last, alone, provisional } = task;
-    const hasLabels =
-      (group ?? traceparent ?? key ?? idempotencyKey ?? last ?? alone) !== undefined;
-    reply.array(hasLabels ? 9 : 8);
+    const more = otherFields(task);
+    reply.array(compactFields.size + (more === undefined ? 0 : 1));
     reply.integer(task.task);
     reply.integer(task.lease);
     reply.integer(task.priority);
@@ -64,9 +74,16 @@ export function writeCompactTasks(tasks: readonly DeliveredTask[], reply: RespWr
     writeResponse(task.leaseEndsAtMs, reply);
     reply.ownedBulk(asBuffer(task.payload));
     writeResponse(task.leaseMs, reply);
-    if (hasLabels)
-      writeMap({ group, traceparent, key, idempotencyKey, last, alone, provisional }, reply);
+    if (more !== undefined) writeMap(more, reply);
   }
+}
+
+function otherFields(task: Readonly<Record<string, unknown>>): Record<string, unknown> | undefined {
+  const names = Object.keys(task);
+  if (names.length <= compactFields.size) return undefined;
+  const others: Record<string, unknown> = {};
+  for (const name of names) if (!compactFields.has(name)) others[name] = task[name];
+  return others;
 }
 
 /** Writes a document response or event: see protocol/verbs/document-fields.ts. */

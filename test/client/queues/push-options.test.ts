@@ -55,7 +55,7 @@ for (const way of ways)
       const jobs = await here.queue(definition);
       await jobs.pushMany([1], { name: "mail", backoff: { first: "1h" } });
       await using _ = jobs.work({ backoff: { first: 0 }, onError() {} }, (task) => {
-        throw task.deliveries === 1 ? new RetryLater(0) : new Error(task.name);
+        throw task.deliveries === 1 ? new RetryLater("busy", 0) : new Error(task.name);
       });
       await eventually(async () => (await jobs.count()).delayed === 1);
       const seen = must((await jobs.peek({ state: "delayed" }))[0]);
@@ -101,6 +101,7 @@ for (const way of ways)
           [{ value: 1, ifExists: "keep" }, /requires a key/],
           [{ value: 1, backoff: { first: "2s", max: "1s" } }, /begins at 2s, above its max of 1s/],
           [{ value: 1, priority: 1 }, /no priorities/],
+          [{ value: 1, delay: "2h", expiry: "1h" }, /could never run/],
           [{ value: 123_456 }, /allows 5/],
         ] as const) {
           const error = await failureOf(jobs.pushEach([...itemsUpTo(3), item as never]));
@@ -158,7 +159,6 @@ suite("options of a push", () => {
     const jobs = await here.queue(definition);
     const runs = here.db.workflows(workflow("named"));
     const options = { name: "mail", maxDeliveries: 2, backoff: { max: 20 } };
-    await runs.create();
     await using _ = runs.work((ctx) => ctx.task("send", jobs.name, "1", options));
     await runs.start(null);
     await eventually(async () => (await jobs.count()).waiting === 1);

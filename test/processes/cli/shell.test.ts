@@ -130,6 +130,25 @@ describe("the shell", { skip: notBuilt, concurrency: 2 }, () => {
     worker.close();
   });
 
+  test("pusheach gives each line its options, and names the line that is wrong", async () => {
+    using place = new TemporaryDirectory();
+    const file = join(place.path, "items.jsonl");
+    await db.queue("items").create();
+    const line = '{"value":{"a":1},"name":"mail","key":"k"}\n';
+    writeFileSync(file, `${line}\n{"value":"b","attempts":3}`);
+    await fails(
+      `queue pusheach items --file ${file}`,
+      1,
+      /line 3: .*maxDeliveries.*nothing was stored/,
+    );
+    await succeeds("queue pusheach items --file -", line + line);
+    const tasks = await db.queue("items").peek();
+    assert.deepEqual(
+      tasks.map((task) => [task.text(), task.name]),
+      [['{"a":1}', "mail"]],
+    );
+  });
+
   test("a .jsonl file is pushed without its byte order mark, or not at all if a line is broken", async () => {
     using place = new TemporaryDirectory();
     const file = join(place.path, "tasks.jsonl");
