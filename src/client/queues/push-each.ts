@@ -3,7 +3,6 @@
  * so the stored items are always the first ones.
  */
 import { type ErrorCode, TrubaError, errorText } from "../../base/errors.ts";
-import { sha256Hex } from "../../base/sha256.ts";
 import { partsOf } from "../../protocol/push-parts.ts";
 import { canonicalRequestId } from "../../protocol/request-id-spelling.ts";
 import type { Caller, WriteOptions } from "../caller.ts";
@@ -49,9 +48,13 @@ export async function pushInParts(
   return pushed;
 }
 
+/** The id may have no room for a suffix, so it is hashed: FNV-1a of 128 bits also runs in browsers. */
 function partId(requestId: string | undefined, index: number): string | undefined {
   if (requestId === undefined || index === 0) return requestId;
-  return sha256Hex(`${canonicalRequestId(requestId)} ${index}`);
+  let hash = 0x6c62272e07bb014262b821756295c58dn;
+  for (const letter of canonicalRequestId(requestId))
+    hash = BigInt.asUintN(128, (hash ^ BigInt(letter.charCodeAt(0))) * (2n ** 88n + 0x13bn));
+  return `part-${index}-${hash.toString(16)}`;
 }
 
 function partError(
