@@ -22,6 +22,9 @@ export function escaped(text: string): string {
   });
 }
 
+/** Matches the control and invisible characters that `JSON.stringify` leaves as they are. */
+export const unescapedInJson = /[\u007f-\u009f\p{Cf}\p{Zl}\p{Zp}]/gu;
+
 function shortened(text: string): string {
   return text.length > shownMaxLength ? `${text.slice(0, shownMaxLength)}…` : text;
 }

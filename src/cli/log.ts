@@ -1,6 +1,7 @@
 /** The process's logger: pino, writing one JSON object per line to standard error. */
 import { type DestinationStream, pino } from "pino";
 import { type Logger, unfailingLogger } from "../base/logger.ts";
+import { escaped, unescapedInJson } from "../base/shown-value.ts";
 import { LogOutput } from "./log-output.ts";
 import type { LogLevel } from "./config/options.ts";
 
@@ -23,7 +24,8 @@ export function createLogger(
       formatters: { level: (label) => ({ level: label }) },
       serializers: { error: pino.stdSerializers.errWithCause },
     },
-    destination,
+    // People read these lines on terminals too. A JSON parser gets the same values.
+    { write: (line) => destination.write(line.replace(unescapedInJson, escaped)) },
   );
   return unfailingLogger(lines);
 }

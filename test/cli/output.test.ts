@@ -90,6 +90,18 @@ suite("log", () => {
     assert.match(time, /^\d{4}-\d\d-\d\dT[\d:.]+Z$/);
   });
 
+  test("a log line escapes invisible characters, and parses to the same text", () => {
+    let line = "";
+    const text = "é\\\u202e\u009b\u2028\u{e0041}";
+    createLogger("info", { write: (written) => (line = written) }).warn(
+      { error: new Error(text) },
+      text,
+    );
+    assert.doesNotMatch(line, /[\p{Cf}\p{Zl}\u009b]/u);
+    const { message, error } = JSON.parse(line);
+    assert.deepEqual([message, error.message], [text, text]);
+  });
+
   test('the log level "silent" prints nothing', () => {
     const lines: string[] = [];
     createLogger("silent", { write: (line) => void lines.push(line) }).error({}, "no");

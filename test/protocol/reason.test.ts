@@ -27,6 +27,15 @@ suite("failure reasons", () => {
       assert.equal(reasonOf(thrown), reason);
   });
 
+  test("the console logger escapes invisible characters in every field", ({ mock }) => {
+    const warn = mock.method(console, "warn", () => {});
+    const text = "\\\u202egpj.exe\u2028\u{e0041}";
+    consoleLogger.warn({ error: new Error(text), key: text, toldOf: { [text]: [text] } }, text);
+    const line = format(...(warn.mock.calls[0]?.arguments ?? []));
+    assert.doesNotMatch(line, /[\p{Cf}\p{Zl}]/u);
+    assert.equal(line.match(/\\u202egpj/g)?.length, 5);
+  });
+
   test("the console logger escapes control characters, so a reason cannot forge a line", ({
     mock,
   }) => {
