@@ -13,6 +13,14 @@ import { isTraceparent } from "../protocol/traceparent.ts";
 import { verbs } from "../protocol/verbs/verbs.ts";
 import { Caller, type WriteOptions } from "./caller.ts";
 import type { InboxReceipt } from "./queues/transaction.ts";
+import {
+  attributesOf,
+  createdAttributes,
+  errorAttributes,
+  factsOf,
+  factsOfGroup,
+  type SpanFacts,
+} from "./span-attributes.ts";
 import type { SqlTransaction } from "../protocol/insertion.ts";
 
 interface SpanContext {
@@ -24,6 +32,7 @@ interface SpanContext {
 
 interface Span {
   spanContext(): SpanContext;
+  setAttributes?(attributes: object): unknown;
   setStatus(status: { code: number; message?: string }): unknown;
   recordException(exception: Error | string): void;
   end(): void;
@@ -53,15 +62,6 @@ export interface Traced {
   readonly traceparent?: string | undefined;
 }
 
-interface SpanFacts {
-  readonly operation: string;
-  /** The queue, the kind, the workflow or the step. */
-  readonly destination?: string | undefined;
-  /** The task, the session or the run. */
-  readonly id?: string | number | undefined;
-  readonly attempt?: number;
-}
-
 /** Values of the API's `SpanKind` and `SpanStatusCode`. */
 const spanKinds = { internal: 0, client: 2, producer: 3, consumer: 4 } as const;
 const errorStatus = 2;
@@ -85,8 +85,10 @@ export class TracedCaller extends Caller {
     if (!verbs[verb].traits.traced) return super.call(verb, request, options);
     const facts = factsOf(verb, request);
     const spanKind = isProducer(verb) ? "producer" : "client";
-    return this.#inSpan(spanKind, facts, this.#parentIn(options), async (trace) => {
+    return this.#inSpan(spanKind, facts, this.#parentIn(options), async (trace, span) => {
       const response = await super.call(verb, sentIn(trace, verb, request), options);
+      if (isProducer(verb) && facts.count === undefined)
+        span.setAttributes?.(createdAttributes(response));
       return answeredIn(trace, verb, response);
     });
   }
@@ -133,7 +135,7 @@ export class TracedCaller extends Caller {
     const first = requests[0]?.verb;
     if (first === "workflow.turn" || first === "workflow.receipt")
       return send(traceOf(this.#api.trace.getSpanContext(active)));
-    return this.#inSpan("client", { operation: "atomic" }, active, send);
+    return this.#inSpan("client", factsOfGroup(requests), active, send, "atomic");
   }
 
   /** Runs a handler. Ignores the active context, which is that of the `work` call. */
@@ -141,7 +143,12 @@ export class TracedCaller extends Caller {
     const { ROOT_CONTEXT: root, trace } = this.#api;
     const stored = spanContextOf(work);
     const parent = stored === undefined ? root : trace.setSpanContext(root, stored);
-    return this.#inSpan("consumer", { ...work, operation: "process" }, parent, run);
+    return this.#inSpan(
+      "consumer",
+      { ...work, operation: "process", type: "process" },
+      parent,
+      run,
+    );
   }
 
   /** Runs one attempt of a workflow's step, within the span of the run's delivery. */
@@ -161,27 +168,22 @@ export class TracedCaller extends Caller {
 
   async #inSpan<T>(
     kind: keyof typeof spanKinds,
-    { operation, destination, id, attempt }: SpanFacts,
+    facts: SpanFacts,
     parent: unknown,
-    run: (trace: Traced) => Promise<T>,
+    run: (trace: Traced, span: Span) => Promise<T>,
+    name = nameOf(facts),
   ): Promise<T> {
     const { context, trace } = this.#api;
-    const attributes = {
-      "messaging.system": "truba",
-      "messaging.operation.name": operation,
-      "messaging.destination.name": destination,
-      "messaging.message.id": id?.toString(),
-      "truba.attempt": attempt,
-    };
-    const name = destination === undefined ? operation : `${operation} ${destination}`;
+    const attributes = attributesOf(facts);
     const span = this.#tracer.startSpan(name, { kind: spanKinds[kind], attributes }, parent);
     try {
       return await context.with(trace.setSpan(parent, span), () =>
-        run(traceOf(span.spanContext())),
+        run(traceOf(span.spanContext()), span),
       );
     } catch (error) {
       const message = reasonOf(error);
       span.recordException(isError(error) ? error : message);
+      span.setAttributes?.(errorAttributes(error));
       span.setStatus({ code: errorStatus, message });
       throw error;
     } finally {
@@ -213,10 +215,8 @@ export function checkedOpenTelemetry(api: OpenTelemetry): OpenTelemetry {
   );
 }
 
-function factsOf(verb: Verb, request: object): SpanFacts {
-  const { queue, kind, workflow, session, id } = request as Partial<Record<string, string>>;
-  const operation = verb.slice(verb.indexOf(".") + 1);
-  return { operation, destination: queue ?? kind ?? workflow, id: session ?? id };
+function nameOf({ operation, destination }: SpanFacts): string {
+  return destination === undefined ? operation : `${operation} ${destination}`;
 }
 
 /** Whether the verb creates work that stores the context of its span. */

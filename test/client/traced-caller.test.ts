@@ -128,6 +128,56 @@ suite("OpenTelemetry", () => {
     });
   }
 
+  test("spans have the attributes of the messaging conventions", async () => {
+    await using db = await open({ memory: true, partitions: 1, opentelemetry, sessions: [job] });
+    class Bounced extends Error {}
+    const [mails, orders] = [db.queue("default"), db.workflows("order")];
+    const { task } = await mails.push("a", { name: "welcome" });
+    const worker = mails.work({ onError: () => void worker.stop() }, () =>
+      Promise.reject(new Bounced()),
+    );
+    await worker.finished();
+    await mails.pushMany(["b", "c"], { name: "digest" });
+    await db.atomic((group) => ["d", "e"].map((name) => group.queue("default").push("", { name })));
+    await assert.rejects(db.queue("missing").push("f"));
+    const own = await db.sessions(job).new();
+    await own.append("a");
+    await own.delete();
+    const { id } = await orders.start(1, { requestId: "id-from-the-node" });
+    await orders.signal(id, "paid");
+    const runner = orders.work({ onError() {} }, (ctx) =>
+      ctx.step("charge", () => Promise.reject("no"), { attempts: 1 }),
+    );
+    await assert.rejects(orders.result(id));
+    await runner.stop();
+    const keys = [
+      "messaging.operation.type",
+      "messaging.message.id",
+      "messaging.batch.message_count",
+      "truba.task.name",
+      "error.type",
+    ];
+    const rows = exporter
+      .getFinishedSpans()
+      .map(
+        ({ name, attributes }) => `${name}: ${keys.map((key) => attributes[key] ?? "-").join(" ")}`,
+      );
+    assert.deepEqual(rows, [
+      `push default: send ${task} - welcome -`,
+      `process default: process ${task} - welcome Bounced`,
+      "pushmany default: send - 2 digest -",
+      "atomic: send - 2 - -",
+      "push missing: send - - - NOQUEUE",
+      `new job: send ${own.id} - - -`,
+      `append: - ${own.id} - - -`,
+      `delete: settle ${own.id} - - -`,
+      `start order: send ${id} - - -`,
+      `signal order: send ${id} - - -`,
+      `step charge: - ${id} - - _OTHER`,
+      `process order: process ${id} - - -`,
+    ]);
+  });
+
   test("a push with tx stays in the trace of its transaction", { skip: noPostgres }, async () => {
     await using server = await PostgresServer.create();
     await using db = await open({

@@ -179,7 +179,13 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
     held.onFull = (error) => this.inContext(() => this.#reportFailure(error, task));
     try {
       const { traceparent, deliveries } = held;
-      const work = { destination: keeper.queue, id: held.task, attempt: deliveries, traceparent };
+      const work = {
+        destination: keeper.queue,
+        id: held.task,
+        taskName: held.name,
+        attempt: deliveries,
+        traceparent,
+      };
       const returned = await processing(caller, work, () =>
         attempt.run(() => {
           // A value that does not fit the schema fails before the handler runs.
