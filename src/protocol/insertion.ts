@@ -11,9 +11,15 @@ export interface SqlTransaction {
   query(text: string, values: unknown[]): PromiseLike<unknown>;
 }
 
+/** The caller's `tx`, whichever library it is from. */
+export interface AdaptedTransaction extends SqlTransaction {
+  /** True if the library guarantees that a statement sent now runs in a transaction, or fails. */
+  isKnownOpen?(): boolean;
+}
+
 /** Pushes to insert into the inbox table. */
 export interface Insertion {
-  readonly tx: SqlTransaction;
+  readonly tx: AdaptedTransaction;
   /** In order, each with the UUID of its new row. */
   readonly rows: readonly { readonly asked: AnyRequest; readonly id: string }[];
 }

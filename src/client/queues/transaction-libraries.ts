@@ -1,21 +1,26 @@
 /**
  * Recognizes the transactions of SQL libraries by their public members, without importing them. A
- * pool or root object is refused: it would commit the push at once, on another connection.
+ * pool or root object is refused: it would commit the push at once, on another connection. The
+ * database catches those that look like a transaction: see `node/database/inbox-insert.ts`.
  */
 import { TrubaError } from "../../base/errors.ts";
 import { isBytes } from "../../base/realm.ts";
 import { shown } from "../../base/shown-value.ts";
-import type { SqlTransaction } from "../../protocol/insertion.ts";
+import type { AdaptedTransaction, SqlTransaction } from "../../protocol/insertion.ts";
 import { toBase64 } from "../http/base64.ts";
 
 type Query = SqlTransaction["query"];
 type HasMethods<Name extends string> = Readonly<Record<Name, (...values: never[]) => unknown>>;
 
-/** A {@link SqlTransaction}, or a transaction of Drizzle, Knex, Kysely, postgres.js or Prisma. */
+/**
+ * A {@link SqlTransaction}, as those of pg, pg-promise and TypeORM are, or a transaction of Drizzle,
+ * Knex, Kysely, postgres.js, Prisma or Sequelize.
+ */
 export type AnyTransaction =
   | SqlTransaction
   | HasMethods<"execute" | "rollback">
   | HasMethods<"raw" | "commit">
+  | HasMethods<"afterCommit" | "commit">
   | HasMethods<"executeQuery">
   | HasMethods<"unsafe" | "savepoint">
   | HasMethods<"unsafe" | "release">
@@ -27,6 +32,8 @@ interface Library {
   /** The methods that identify its objects. The first runs a statement. */
   readonly methods: readonly [string, ...string[]];
   isRoot(tx: Members): boolean;
+  /** Saves the statement that asks the database: see {@link AdaptedTransaction}. */
+  isKnownOpen?(tx: Members): boolean;
   /** For the error: what the root object is, and what to pass instead. */
   readonly root: string;
   readonly remedy: string;
@@ -41,6 +48,12 @@ const libraries: readonly Library[] = [
   {
     methods: ["query"],
     isRoot: (tx) => "totalCount" in tx && "idleCount" in tx,
+    // A statement in flight could be the ROLLBACK.
+    isKnownOpen: (tx) =>
+      tx["readyForQuery"] === true &&
+      !tx["pipeline"] &&
+      typeof tx["getTransactionStatus"] === "function" &&
+      tx["getTransactionStatus"]() === "T",
     root: "a pg Pool",
     remedy: "the client from pool.connect() that ran BEGIN",
     argumentsOf: (text, values) => [text, values],
@@ -48,6 +61,7 @@ const libraries: readonly Library[] = [
   {
     methods: ["$executeRawUnsafe"],
     isRoot: (tx) => tx["$connect"] !== undefined,
+    isKnownOpen: () => true,
     root: "a PrismaClient",
     remedy: "the tx of prisma.$transaction(async (tx) => …)",
     argumentsOf: (text, values) => [text, ...values],
@@ -62,6 +76,7 @@ const libraries: readonly Library[] = [
   {
     methods: ["raw", "transaction"],
     isRoot: (tx) => tx["isTransaction"] !== true,
+    isKnownOpen: () => true,
     root: "a Knex instance",
     remedy: "the tx of knex.transaction(async (tx) => …)",
     argumentsOf: (text, values) => [text.replaceAll(parameter, "?"), values],
@@ -89,21 +104,40 @@ const libraries: readonly Library[] = [
 ];
 
 /** Throws TrubaError BADVALUE unless `given` is an {@link AnyTransaction}. */
-export function adaptedTransaction(given: unknown): SqlTransaction {
+export function adaptedTransaction(given: unknown): AdaptedTransaction {
   const tx = Object(given) as Members;
+  if ("afterCommit" in tx && "sequelize" in tx) return ofSequelize(tx);
+  if ("getQueryInterface" in tx)
+    throw rootRefused({
+      root: "a Sequelize instance",
+      remedy: "the tx of sequelize.transaction(async (tx) => …)",
+    });
   const library = libraries.find(({ methods }) =>
     methods.every((name) => typeof tx[name] === "function"),
   );
   if (library === undefined) {
-    const text = `tx is ${tx === given ? "an object without query" : shown(given)}; it must be a transaction of pg, Drizzle, Knex, Kysely, postgres.js or Prisma, or have a method query(text, values)`;
+    const text = `tx is ${tx === given ? "an object without query" : shown(given)}; it must be a transaction of pg, pg-promise, Drizzle, Knex, Kysely, postgres.js, Prisma, Sequelize or TypeORM, or have a method query(text, values)`;
     throw new TrubaError("BADVALUE", text);
   }
-  if (library.isRoot(tx)) {
-    const text = `tx is ${library.root}, which would commit outside your transaction; pass ${library.remedy}`;
-    throw new TrubaError("BADVALUE", text);
-  }
+  if (library.isRoot(tx)) throw rootRefused(library);
   const run = tx[library.methods[0]] as (...values: unknown[]) => ReturnType<Query>;
-  return { query: (text, values) => run.apply(tx, library.argumentsOf(text, values)) };
+  return {
+    query: (text, values) => run.apply(tx, library.argumentsOf(text, values)),
+    isKnownOpen: () => library.isKnownOpen?.(tx) === true,
+  };
+}
+
+/** Its transaction runs no statements, but is an option of those of its root object. */
+function ofSequelize(transaction: Members): SqlTransaction {
+  const root = transaction["sequelize"] as {
+    query(text: string, options: object): Promise<unknown>;
+  };
+  return { query: (text, bind) => root.query(text, { bind, transaction }) };
+}
+
+function rootRefused({ root, remedy }: Pick<Library, "root" | "remedy">): TrubaError {
+  const text = `tx is ${root}, which would commit outside your transaction; pass ${remedy}`;
+  return new TrubaError("BADVALUE", text);
 }
 
 /** Text, bytes or NULL as SQL. Base64 needs no escaping, whatever the session's settings are. */

@@ -20,9 +20,21 @@ interface InboxAddress {
 const wrongDatabase = /^(3F000|42883|3D000)$/;
 
 /**
+ * A pool, or a transaction that has ended, would commit the row at once. So one statement sets a
+ * mark that lasts until the end of its transaction, and the insert fails without that mark. A check
+ * before the insert would miss a rollback between the two. The failure is an invalid cast, because
+ * the libraries return rows in different shapes, and an adapter need not return any.
+ */
+const setMark = "SELECT set_config('truba.in_transaction', '0', true)";
+const unmarked = "tx is not an open transaction";
+/** With the mark this is `OFFSET 0`, which can end any SELECT. */
+const ifMarked = ` OFFSET CAST(coalesce(nullif(current_setting('truba.in_transaction', true), ''), '${unmarked}') AS int)`;
+const invalidCast = "22P02";
+
+/**
  * Rejects with TrubaError NOTSUPPORTED or a validation error before `tx` is used, or with BADCONFIG
- * afterwards. Other driver errors are propagated unchanged, so that the caller's retry loop
- * recognizes them.
+ * or BADVALUE afterwards. Other driver errors are propagated unchanged, so that the caller's retry
+ * loop recognizes them.
  */
 export async function insertIntoInbox(
   { schema, clusterId, level = 1 }: InboxAddress,
@@ -32,9 +44,18 @@ export async function insertIntoInbox(
   const pushes = rows.map(({ asked, id }) => inboxPushOf(asked, id));
   for (const push of pushes) checkPushLevel(push, level);
   try {
-    for (const part of partsOf(pushes)) await tx.query(...statementOf(part, { schema, clusterId }));
+    for (const part of partsOf(pushes)) {
+      const [text, values] = statementOf(part, { schema, clusterId });
+      const isOpen = tx.isKnownOpen?.() === true;
+      if (!isOpen) await tx.query(setMark, []);
+      await tx.query(isOpen ? text : text + ifMarked, values);
+    }
   } catch (cause) {
     const { code = "", message } = databaseErrorOf(cause);
+    if (code === invalidCast && message?.includes(unmarked) === true) {
+      const text = `${unmarked}, so the push would commit outside your transaction; pass the argument of the transaction's callback, or a connection that has run BEGIN, and await the push before the transaction ends`;
+      throw new TrubaError("BADVALUE", text, { cause });
+    }
     if (!wrongDatabase.test(code)) throw cause;
     const text = `tx cannot reach the inbox of this log: ${message}; begin the transaction in the log's database, or have the database owner run "truba log init" there`;
     throw new TrubaError("BADCONFIG", text, { cause });
@@ -58,8 +79,9 @@ interface DatabaseError {
   readonly message?: string | undefined;
 }
 
-/** Drizzle keeps the database's error in `cause`, and Prisma in `meta`. */
+/** Drizzle keeps the database's error in `cause`, Prisma in `meta`, and Sequelize in `original`. */
 interface WrappingError extends DatabaseError {
+  readonly original?: DatabaseError;
   readonly cause?: DatabaseError;
   readonly meta?: DatabaseError & {
     readonly driverAdapterError?: { cause?: { originalCode?: string; originalMessage?: string } };
@@ -71,5 +93,8 @@ function databaseErrorOf(thrown: unknown): DatabaseError {
   const adapted = error.meta?.driverAdapterError?.cause;
   if (adapted !== undefined)
     return { code: adapted.originalCode, message: adapted.originalMessage };
-  return [error.meta, error, error.cause].find((each) => each?.code !== undefined) ?? error;
+  return (
+    [error.meta, error, error.cause, error.original].find((each) => each?.code !== undefined) ??
+    error
+  );
 }

@@ -11,6 +11,8 @@ interface Orm {
   readonly begin: string;
   /** Runs the function `work` in a savepoint of `tx`. */
   readonly nest: string;
+  /** Further statements, which may use `root`, `jobs` and `refused(tx)`. */
+  readonly more?: string;
   readonly prepare?: (project: Project) => Promise<unknown>;
 }
 
@@ -93,10 +95,38 @@ export const orms: Readonly<Record<string, Orm>> = {
   "postgres.js4": postgresJs("4.4"),
   prisma: prisma("7.10"),
   "prisma-extended": prisma("7.10", ".$extends({})"),
+  "pg-promise": {
+    packages: "pg-promise@12.7",
+    setup: `import pgPromise from "pg-promise";
+      const connect = pgPromise();`,
+    begin: "tx",
+    nest: "tx.tx((inner) => work(inner))",
+    more: "await root.task(refused);",
+  },
+  sequelize: {
+    packages: "sequelize@6.37",
+    setup: `import { Sequelize } from "sequelize";
+      const connect = (url: string) => new Sequelize(url, { logging: false });`,
+    begin: "transaction",
+    nest: "root.transaction({ transaction: tx }, (inner) => work(inner))",
+  },
+  typeorm: {
+    packages: "typeorm@1.1",
+    setup: `import { DataSource } from "typeorm";
+      const connect = (url: string) => new DataSource({ type: "postgres", url }).initialize();`,
+    begin: "transaction",
+    nest: "tx.transaction((inner) => work(inner))",
+    more: `const runner = root.createQueryRunner();
+      await runner.startTransaction();
+      await jobs.push("lost", { tx: runner });
+      await runner.rollbackTransaction();
+      for (const tx of [root.manager, runner, runner.manager]) await refused(tx);`,
+  },
 };
 
-function programOf({ setup, begin, nest }: Orm, url: string): string {
+function programOf({ setup, begin, nest, more = "" }: Orm, url: string): string {
   return `import assert from "node:assert/strict";
+import { setImmediate } from "node:timers/promises";
 import { type AnyTransaction, type InboxReceipt, open, session } from "truba";
 ${setup}
 
@@ -105,19 +135,40 @@ const jobs = db.queue("o'jobs?$1");
 const carts = db.sessions(session("carts"));
 const orders = db.workflows("order");
 await Promise.all([jobs.create(), carts.create()]);
-const root = connect("${url}");
+const root = await connect("${url}");
 const bytes = Buffer.from(Array.from({ length: 2 ** 20 }, (_, n) => n % 256));
 const group = ${JSON.stringify("é'\\ $2 ? :name $&")};
 
 async function abandon(tx: AnyTransaction): Promise<void> {
   await jobs.push("lost", { tx });
   await jobs.pushMany(["lost"], { tx });
+  await jobs.pushEach([{ value: "lost" }, { value: "lost" }], { tx });
   await carts.start("lost", { tx });
   await orders.start("lost", { tx });
   throw new Error("abandoned");
 }
 
-await assert.rejects(jobs.push("root", { tx: root as never }), { code: "BADVALUE", message: /outside your transaction/ });
+const refused = (tx: AnyTransaction) =>
+  assert.rejects(jobs.push("outside", { tx }), { code: "BADVALUE", message: /outside your transaction/ });
+
+await refused(root as never);
+${more}
+// Some libraries refuse an ended transaction themselves, with their own errors.
+const ended = await root.${begin}(async (tx) => ({ tx }));
+await assert.rejects(jobs.push("ended", ended));
+await assert.rejects(jobs.pushEach([{ value: "ended" }, { value: "ended" }], ended));
+// The rollback may come before, between or after the statements of a push.
+for (let turns = 0; turns < 40; turns++) {
+  let late: Promise<unknown> | undefined;
+  await assert.rejects(root.${begin}(async (tx) => {
+    late = (async () => {
+      for (let turn = 0; turn < turns; turn++) await (turn < 30 ? turn : setImmediate());
+      await jobs.push("overtaken", { tx });
+    })().catch(() => {});
+    throw new Error("abandoned");
+  }), /abandoned/);
+  await late;
+}
 await assert.rejects(root.${begin}((tx) => abandon(tx)), /abandoned/);
 await root.${begin}(async (tx) => {
   const nested = (work: (tx: AnyTransaction) => Promise<unknown>) => ${nest};
@@ -128,18 +179,19 @@ await root.${begin}(async (tx) => {
   await assert.rejects(nested(abandon), /abandoned/);
   await nested((inner) => jobs.push("", { tx: inner }));
   await jobs.pushMany(["a", "b"], { tx });
+  await jobs.pushEach([{ value: group, key: "k" }, { value: "c", name: "n" }], { tx });
   assert.equal(await jobs.pop({ wait: "100ms" }), undefined);
 });
 
 const first = await jobs.pop({ wait: "1m" });
 assert.ok(first !== undefined && bytes.equals(first.value));
 assert.equal(first.group, group);
-for (const text of ["", "a", "b"]) assert.equal((await jobs.pop({ wait: "1m" }))?.text(), text);
+for (const text of ["", "a", "b", group, "c"]) assert.equal((await jobs.pop({ wait: "1m" }))?.text(), text);
 assert.deepEqual([(await carts.list()).length, (await orders.list()).length], [1, 1]);
 orders.work(async (_context, input) => input);
 assert.equal(await orders.result("order-1"), group);
 
-const other = connect("${url}_other");
+const other = await connect("${url}_other");
 const astray = () => other.${begin}((tx) => jobs.push("astray", { tx }));
 await assert.rejects(astray(), { code: "BADCONFIG", message: /schema "truba" does not exist/ });
 await open({ memory: true, log: "${url}_other" });

@@ -103,6 +103,30 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
     );
   });
 
+  test("a tx that is not an open transaction is refused, whatever its shape", async (t) => {
+    await using it = await started();
+    const jobs = it.db.queue("jobs");
+    const refused = { code: "BADVALUE", message: /not an open transaction/ };
+    await using tx = await begun(server);
+    const query = (text: string, values: unknown[]) => tx.query(text, values);
+    const sequelize = { query: (text: string, { bind }: { bind: unknown[] }) => query(text, bind) };
+    const shapes = [tx, { query }, { sequelize, afterCommit() {}, commit() {} }];
+    const statements = t.mock.method(tx, "query").mock;
+    for (const shape of shapes) await jobs.push("kept", { tx: shape });
+    assert.equal(statements.callCount(), 1 + 2 + 2);
+    await tx.query("COMMIT");
+    for (const shape of shapes) {
+      await assert.rejects(jobs.push("ended", { tx: shape }), refused);
+      await tx.query("BEGIN");
+      await Promise.all([
+        assert.rejects(jobs.push("overtaken", { tx: shape }), refused),
+        tx.query("ROLLBACK"),
+      ]);
+    }
+    await untilRows(it.log, 0);
+    assert.deepEqual(await texts(it.db, "jobs"), ["kept", "kept", "kept"]);
+  });
+
   test("a push with tx and the SQL function both keep the task's options", async () => {
     await using it = await started();
     const jobs = it.db.queue(queue("ranked", { priorities: "any" }));
