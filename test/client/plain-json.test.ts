@@ -1,6 +1,7 @@
 /** Values without a schema library, and queue calls that must not have side effects. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { inspect } from "node:util";
 import { must } from "../../src/base/assert.ts";
 import { silentLogger } from "../../src/base/logger.ts";
 import { VirtualClock } from "../../src/base/time/virtual-clock.ts";
@@ -66,5 +67,35 @@ suite("a handler that ignores its timeout", () => {
     await clock.advance(3_000);
     assert.equal(lines.length, 1);
     assert.match(must(lines[0]), /still running after its timeout, so concurrency may be exceeded/);
+  });
+});
+
+suite("a queue without a schema", () => {
+  test("reading a field of its bytes warns once, and correct uses do not", async () => {
+    const warnings: string[] = [];
+    const warn = (_: object, text: string) => text.includes("schema") && warnings.push(text);
+    await using db = await open({ memory: true, logger: { ...silentLogger, warn } });
+    const mail = { to: "ann", type: "Buffer", length: 1, 7000: 1 };
+    await db.queue("default").pushMany(["text", mail]);
+    const task = must((await db.queue("default").popMany(2))[1]);
+    const { value } = task;
+    assert.deepEqual([task.json(), JSON.parse(Buffer.from(value).toString())], [mail, mail]);
+    assert.deepEqual([value, inspect(value)], [value.slice(), inspect(value.slice())]);
+    await db.queue("default").push(value);
+    assert.equal(warnings.length, 0);
+    for (const field of ["to", "type"]) assert.equal(Reflect.get(value, field), undefined);
+    assert.equal(warnings.length, 1);
+    assert.match(must(warnings[0]), /"to" .* db.queue\("default", \{ schema: json\(\) \}\)/);
+    assert.equal(Object.assign(value, { to: "bob" }).to, "bob");
+  });
+
+  test("a missing result names the option that would store it", async () => {
+    await using db = await open({ memory: true });
+    const sums = db.queue("sums", { keep: "1h" });
+    await sums.create();
+    sums.work(() => 5);
+    const result = await sums.result((await sums.push("2 + 3")).task);
+    assert.deepEqual(result, new Uint8Array());
+    assert.match(inspect(result), /result: json\(\)/);
   });
 });

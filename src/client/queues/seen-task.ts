@@ -9,6 +9,7 @@ import type {
 import type { ResponseOf } from "../../protocol/verbs/requests.ts";
 import type { QueueDefinition } from "../definitions.ts";
 import { type ReadableValue, readable, unreadable, withValue } from "../values.ts";
+import { missingResult, resultAdvice } from "./schema-hints.ts";
 
 /** A task as returned by `peek`, without a lease. */
 export interface SeenTask<Out> extends FoundTask<Out, never> {
@@ -84,11 +85,15 @@ export async function resultOf<Result>(
       cause: { state, reason, to, ...present({ stack: end.failures?.at(-1)?.stack }) },
     });
   }
-  if (results === undefined) return (result ?? new Uint8Array()) as Result;
+  if (results === undefined) return (result ?? missingResult()) as Result;
   if (result !== undefined) return results.decode(result);
   try {
     return (await results.check?.(undefined)) as Result;
   } catch (cause) {
-    throw new TrubaError("BADVALUE", `${subject} was acknowledged without a result`, { cause });
+    throw new TrubaError(
+      "BADVALUE",
+      `${subject} was acknowledged without a result; ${resultAdvice}`,
+      { cause },
+    );
   }
 }

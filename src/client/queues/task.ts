@@ -111,7 +111,7 @@ export class Task<Out, ResultInput = unknown> implements AsyncDisposable {
     }
   }
 
-  /** The pushed value. Throws TrubaError BADVALUE if it does not fit the schema. */
+  /** The pushed value; without a schema, its bytes. Throws TrubaError BADVALUE if it is invalid. */
   get value(): Out {
     if (this.#decoded instanceof TrubaError) throw this.#decoded;
     return this.#decoded;
@@ -291,7 +291,9 @@ export function taskOf<Out>(
   { values, results }: TaskCodecs<Out>,
 ): Task<Out> | Promise<Task<Out>> {
   try {
-    const decoded = values.decode(held.payload);
+    const decoded = values.decode(
+      values === rawValues ? keeper.fieldWatch.bytesOf(held.payload) : held.payload,
+    );
     if (!(decoded instanceof Promise)) return new Task(held, keeper, decoded, results);
     return decoded.then(
       (value) => new Task(held, keeper, value, results),

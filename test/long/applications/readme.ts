@@ -34,6 +34,6 @@ export async function runReadme(project: Project, runtime: string): Promise<void
   assert.equal(await project.run(`${runtime} order.mjs`), /\/\/ → (.*\n)/.exec(order)?.[1]);
   const [, list = "false"] = /`(npx truba queue list.*?)`/.exec(readme) ?? [];
   assert.match(await project.run(list), /^emails /m);
-  await project.run("npx truba queue push emails bob --data data");
+  await project.run(`npx truba queue push emails '{"to":"bob"}' --data data`);
   await working.prints(/^sending to bob$/m);
 }
