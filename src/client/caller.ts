@@ -237,6 +237,11 @@ export class Caller {
     return await withUpgradeAdvice(answer, this.channel, requests);
   }
 
+  /** As {@link atomic}, for one part of a `pushEach`, which has a span of its own kind. */
+  pushPart(pushes: readonly AnyRequest[], limited: WriteOptions): Promise<readonly unknown[]> {
+    return this.atomic(pushes, limited);
+  }
+
   /** As {@link Channel.insert}. It is never retried: only the caller can repeat a transaction. */
   async insert(
     tx: SqlTransaction,

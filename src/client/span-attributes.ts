@@ -62,16 +62,16 @@ export function factsOf(verb: Verb, request: object): SpanFacts {
 }
 
 /** A group that sends messages is a batch, with the attributes that all of them share. */
-export function factsOfGroup(requests: readonly AnyRequest[]): SpanFacts {
+export function factsOfGroup(operation: string, requests: readonly AnyRequest[]): SpanFacts {
   const sent = requests
     .map(({ verb, request }) => factsOf(verb, request))
     .filter(({ type }) => type === "send");
   const [first] = sent;
-  if (first === undefined) return { operation: "atomic" };
+  if (first === undefined) return { operation };
   const shared = (fact: "destination" | "taskName"): string | undefined =>
     sent.every((each) => each[fact] === first[fact]) ? first[fact] : undefined;
   return {
-    operation: "atomic",
+    operation,
     type: "send",
     count: sent.reduce((sum, { count = 1 }) => sum + count, 0),
     destination: shared("destination"),

@@ -108,8 +108,8 @@ export class TracedCaller extends Caller {
     requests: readonly RequestOf<"queue.push">[],
     settings: QueueSettings,
   ): Promise<InboxReceipt[]> {
-    const payloads = requests.map(({ payload }) => payload);
-    const facts = factsOf("queue.pushmany", { queue: requests[0]?.queue, payloads });
+    const pushes = requests.map((request) => ({ verb: "queue.push", request }) as const);
+    const facts = factsOfGroup("pusheach", pushes);
     return this.#inSpan("producer", facts, this.#api.context.active(), (trace) =>
       super.insertEach(
         tx,
@@ -119,23 +119,27 @@ export class TracedCaller extends Caller {
     );
   }
 
+  override pushPart(
+    pushes: readonly AnyRequest[],
+    options: WriteOptions,
+  ): Promise<readonly unknown[]> {
+    const facts = factsOfGroup("pusheach", pushes);
+    return this.#inSpan("producer", facts, this.#api.context.active(), (trace) =>
+      this.#groupIn(trace, pushes, options),
+    );
+  }
+
   override atomic(
     requests: readonly AnyRequest[],
     options?: WriteOptions,
   ): Promise<readonly unknown[]> {
     const active = this.#api.context.active();
-    const send = async (trace: Traced): Promise<unknown[]> => {
-      const sent = requests.map(
-        ({ verb, request }) => ({ verb, request: sentIn(trace, verb, request) }) as AnyRequest,
-      );
-      const responses = await super.atomic(sent, options);
-      return requests.map(({ verb }, i) => answeredIn(trace, verb, responses[i]));
-    };
+    const send = (trace: Traced) => this.#groupIn(trace, requests, options);
     // A worker's group uses the span of its delivery or call, and its rejection may be expected.
     const first = requests[0]?.verb;
     if (first === "workflow.turn" || first === "workflow.receipt")
       return send(traceOf(this.#api.trace.getSpanContext(active)));
-    return this.#inSpan("client", factsOfGroup(requests), active, send, "atomic");
+    return this.#inSpan("client", factsOfGroup("atomic", requests), active, send, "atomic");
   }
 
   /** Runs a handler. Ignores the active context, which is that of the `work` call. */
@@ -154,6 +158,18 @@ export class TracedCaller extends Caller {
   /** Runs one attempt of a workflow's step, within the span of the run's delivery. */
   step<T>(facts: SpanFacts, run: () => Promise<T>): Promise<T> {
     return this.#inSpan("internal", facts, this.#api.context.active(), run);
+  }
+
+  async #groupIn(
+    trace: Traced,
+    requests: readonly AnyRequest[],
+    options: WriteOptions | undefined,
+  ): Promise<unknown[]> {
+    const sent = requests.map(
+      ({ verb, request }) => ({ verb, request: sentIn(trace, verb, request) }) as AnyRequest,
+    );
+    const responses = await super.atomic(sent, options);
+    return requests.map(({ verb }, i) => answeredIn(trace, verb, responses[i]));
   }
 
   /** The active context, unless that would leave the trace of the session. */

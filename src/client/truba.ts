@@ -186,7 +186,7 @@ export class Truba implements AsyncDisposable {
   workflows<Types extends WorkflowTypes = WorkflowTypes>(
     definition: WorkflowDefinition<Types> | string,
   ): Workflows<Types>;
-  workflows(...given: unknown[]): Workflows<WorkflowTypes> {
+  workflows(...given: unknown[]): Workflows {
     return new Workflows(workflowOf(given), this.#sessionKeeper, this.#running);
   }
 

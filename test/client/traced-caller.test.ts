@@ -138,6 +138,7 @@ suite("OpenTelemetry", () => {
     );
     await worker.finished();
     await mails.pushMany(["b", "c"], { name: "digest" });
+    await mails.pushEach([1, 2, 3].map((value) => ({ value, name: "note" })));
     await db.atomic((group) => ["d", "e"].map((name) => group.queue("default").push("", { name })));
     await assert.rejects(db.queue("missing").push("f"));
     const own = await db.sessions(job).new();
@@ -166,6 +167,7 @@ suite("OpenTelemetry", () => {
       `push default: send ${task} - welcome -`,
       `process default: process ${task} - welcome Bounced`,
       "pushmany default: send - 2 digest -",
+      "pusheach default: send - 3 note -",
       "atomic: send - 2 - -",
       "push missing: send - - - NOQUEUE",
       `new job: send ${own.id} - - -`,
@@ -190,6 +192,13 @@ suite("OpenTelemetry", () => {
     await within("request", () => committed(server, (tx) => db.queue("default").push("a", { tx })));
     await until(() => paths().length === 3, "the task is done");
     assert.equal(paths().at(-1), "request > push default > process default");
+    for (const hasTx of [true, false]) {
+      exporter.reset();
+      await committed(server, (tx) =>
+        db.queue("default").pushEach([{ value: "b" }], { tx: hasTx ? tx : undefined }),
+      );
+      await until(() => paths().includes("pusheach default > process default"));
+    }
   });
 
   test("P3: a request id deduplicates a write that is repeated from another trace or from none", async () => {

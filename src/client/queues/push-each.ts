@@ -40,7 +40,7 @@ export async function pushInParts(
     const group = part.map((request) => ({ verb: "queue.push", request }) as const);
     const options = { requestId: partId(requestId, index), signal };
     try {
-      pushed.push(...((await caller.atomic(group, options)) as Pushed[]));
+      pushed.push(...((await caller.pushPart(group, options)) as Pushed[]));
     } catch (error) {
       throw partError(error, { pushed, count: part.length }, options);
     }

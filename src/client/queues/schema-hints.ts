@@ -35,8 +35,9 @@ export class FieldWatch {
       Reflect.defineProperty(bytes, name, {
         configurable: true,
         get: () => this.#warn(name),
-        set: (value: unknown) =>
-          Object.defineProperty(bytes, name, { value, writable: true, enumerable: true }),
+        set(value: unknown) {
+          Object.defineProperty(bytes, name, { value, writable: true, enumerable: true });
+        },
       });
     }
     return bytes;

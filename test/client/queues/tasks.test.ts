@@ -97,7 +97,8 @@ for (const way of ways) {
       const result = other.result(task, { onProgress: (progress) => told.push(progress) });
       await until(() => told.length === 1, "the present progress is told");
       await held.progress(50);
-      await assert.rejects(held.ack({ result: "seven" as unknown }), { code: "BADVALUE" });
+      const untyped: unknown = "seven";
+      await assert.rejects(held.ack({ result: untyped }), { code: "BADVALUE" });
       await here.db.atomic((group) => group.ack(held, { result: 7 }));
       assert.deepEqual([await result, await other.result(task), told], [7, 7, [{ step: 1 }, 50]]);
 
