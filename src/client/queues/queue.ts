@@ -363,7 +363,7 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
   work<Given = never>(handler: ResultHandler<Out, ResultInput, Given>): Worker<Out>;
   // P9: an `onError` without types keeps its `unknown` value, which programs cast to any type.
   work<Given = never>(
-    options: WorkOptions,
+    options: WorkOptions<unknown, Out>,
     handler: ResultHandler<Out, ResultInput, Given>,
   ): Worker<Out>;
   work<Given = never>(

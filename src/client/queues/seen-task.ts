@@ -8,6 +8,7 @@ import type {
 } from "../../protocol/results/queue-results.ts";
 import type { ResponseOf } from "../../protocol/verbs/requests.ts";
 import type { QueueDefinition } from "../definitions.ts";
+import type { TaskCodecs } from "./task.ts";
 import { type ReadableValue, readable, unreadable, withValue } from "../values.ts";
 import { missingResult, resultAdvice } from "./schema-hints.ts";
 
@@ -46,7 +47,7 @@ interface Encoded {
 /** Decodes a task or an event. A value or result that fails its schema throws when it is read. */
 export async function decoded<Seen>(
   { payload, result, progress, ...rest }: Encoded & { readonly damaged?: string },
-  { values, results }: QueueDefinition<never, unknown>,
+  { values, results }: TaskCodecs<unknown>,
 ): Promise<Seen> {
   const facts = progress === undefined ? rest : { ...rest, progress: progressOf(progress) };
   if (rest.damaged !== undefined)

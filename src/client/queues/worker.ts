@@ -2,21 +2,30 @@
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
+import { reasonOf } from "../../protocol/reason.ts";
 import type { HandlerContext } from "../attempt.ts";
 import type { BackoffOptions } from "../backoff.ts";
 import { FatalError } from "../fatal-error.ts";
 import type { ConsumerParts } from "./consumer.ts";
+import {
+  DeadHooks,
+  type DeadTaskHandler,
+  type HookEnd,
+  lastErrorOf,
+  type UnreportedTask,
+} from "./dead-hooks.ts";
+import { decoded, type SeenTask } from "./seen-task.ts";
 import type { Duration } from "../duration.ts";
 import { HandlerPool } from "../handler-pool.ts";
 import type { HeldTask } from "./held-task.ts";
-import { atLeastOne, type NamesOf } from "../options.ts";
+import { atLeastOne, functionGiven, type NamesOf } from "../options.ts";
 import { nackFields, Task, taskOf } from "./task.ts";
 import { TaskFeed } from "./task-feed.ts";
 import { processing } from "../traced-caller.ts";
 import { counterparts, taskCounterparts } from "../counterparts.ts";
 
 /** Options of `work`. */
-export interface WorkOptions<Out = unknown> {
+export interface WorkOptions<Out = unknown, DeadOut = Out> {
   /**
    * Stops this process's earlier worker of the same name, as a hot reload needs. The console shows
    * it among the queue's workers.
@@ -50,6 +59,14 @@ export interface WorkOptions<Out = unknown> {
    * fit the schema throws here too.
    */
   readonly onError?: (error: unknown, task: Task<Out> | undefined) => void;
+  /**
+   * Runs at least once for each dead task of the queue, at one worker, also for a task that died in
+   * a crash or before this worker started. Default: none.
+   *
+   * It gets the task and its last recorded error. If it throws, it is tried up to five times. Hooks
+   * run beside the handlers, with the same `concurrency` and `timeout`. It needs feature level 4.
+   */
+  readonly onDead?: DeadTaskHandler<DeadOut>;
 }
 
 export const workNames: NamesOf<WorkOptions> = {
@@ -62,6 +79,7 @@ export const workNames: NamesOf<WorkOptions> = {
   backoff: true,
   signal: true,
   onError: true,
+  onDead: true,
 };
 
 /**
@@ -79,6 +97,7 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
   readonly #parts: ConsumerParts<Out>;
   readonly #handler: TaskHandler<Out>;
   readonly #feed: TaskFeed;
+  readonly #hooks: DeadHooks | undefined;
   #activeCount = 0;
   #settling = 0;
 
@@ -87,7 +106,8 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
     super(parts.caller, parts.running, `queue "${parts.keeper.queue}"`, options as WorkOptions);
     this.#parts = parts;
     this.#handler = handler;
-    const { prefetch } = options;
+    const { prefetch, onDead } = options;
+    if (onDead !== undefined) functionGiven(onDead, "onDead");
     if (prefetch !== undefined) atLeastOne(prefetch, "prefetch");
     const byDefault = (): number =>
       Math.min(this.concurrency * (parts.isLimited ? 1 : 2), limits.creditMaxCount);
@@ -103,6 +123,7 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
       ready: () => this.#fill(),
       ended: (error) => this.fail(error),
     });
+    this.#hooks = onDead && this.#startHooks(onDead);
     this.start();
   }
 
@@ -112,28 +133,32 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
   }
 
   protected isBusy(): boolean {
-    return this.#activeCount > 0 || this.#settling > 0;
+    return this.#activeCount > 0 || this.#settling > 0 || this.#hooks?.isBusy === true;
   }
 
   protected isWorking(): boolean {
-    return this.#activeCount > 0;
+    return this.#activeCount > 0 || this.#hooks?.isWorking === true;
   }
 
   protected takeWork(): void {
     this.#feed.resume();
+    this.#hooks?.fill();
     this.#fill();
   }
 
   protected stopDeliveries(): void {
     this.#feed.suspend();
+    this.#hooks?.fill();
   }
 
   protected stopRenewals(): void {
     this.#feed.renewsLeases = false;
+    this.#hooks?.stopRenewals();
   }
 
   protected unsubscribe(): void {
     this.#feed.close();
+    this.#hooks?.close();
   }
 
   protected override givenBack(): Promise<void> {
@@ -244,6 +269,38 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
         this.isolation.endWork(round);
         this.maybeFinish();
       });
+  }
+
+  #startHooks(onDead: DeadTaskHandler<Out>): DeadHooks {
+    // Until the queue knows of the hook, `keepDead` could remove a task that this worker kills.
+    this.suspend("onDead", true);
+    return new DeadHooks(this.#parts.caller, this.#parts.keeper.queue, {
+      concurrency: () => (this.mayStart ? this.concurrency : 0),
+      run: (task) => this.inContext(() => this.#runHook(onDead, task)),
+      registered: () => this.suspend("onDead", false),
+      missing: (error) => this.reportMissing(error),
+      ended: (error) => this.fail(error),
+      settled: () => this.maybeFinish(),
+    });
+  }
+
+  async #runHook(onDead: DeadTaskHandler<Out>, dead: UnreportedTask): Promise<HookEnd> {
+    const { lease: _, hookLosses: __, ...fields } = dead;
+    const round = this.isolation.beginWork();
+    const attempt = this.attempt([]);
+    try {
+      const task = await decoded<SeenTask<Out>>(fields, this.#parts);
+      await attempt.run(() => onDead(task, lastErrorOf(dead), attempt));
+      return "done";
+    } catch (cause) {
+      const subject = `task ${dead.task} of queue "${this.#parts.keeper.queue}"`;
+      const error = new Error(`onDead failed for ${subject}: ${reasonOf(cause)}`, { cause });
+      this.report(error, undefined, { task: dead.task });
+      return this.isClosed ? "release" : "failed";
+    } finally {
+      attempt.end();
+      this.isolation.endWork(round);
+    }
   }
 
   #reportFailure(error: unknown, task: Task<unknown>): void {

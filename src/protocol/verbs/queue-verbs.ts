@@ -436,6 +436,7 @@ export const queueVerbs = defineVerbs(common, {
       step: choice(
         reportSteps,
         "start or extend the lease; end it as done or failed; or release it, because the hook has not run",
+        { example: "start" },
       ),
       leases,
     },

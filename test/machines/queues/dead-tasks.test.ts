@@ -160,6 +160,19 @@ suite("keepDead", () => {
   });
 });
 
+/** Counts the starts of a hook that always ends in this way, or never ends, up to 20. */
+const startsWith = (end?: "failed" | "release"): number => {
+  const world = new World({ onDead: true, keepDeadCount: 0 });
+  world.kill("a");
+  let starts = 0;
+  for (; world.dead !== "" && starts < 20; starts++) {
+    if (end === undefined) world.report("start", ...world.unreported());
+    else world.runHook(end);
+    world.advance(100_000);
+  }
+  return starts;
+};
+
 suite("the hook of a dead task", () => {
   test("Q52: one worker can start it, and another after its lease", () => {
     const world = new World({ onDead: true });
@@ -187,17 +200,6 @@ suite("the hook of a dead task", () => {
   });
 
   test("it is given up after 5 failures or 10 starts, but not for releases", () => {
-    const startsWith = (end?: "failed" | "release"): number => {
-      const world = new World({ onDead: true, keepDeadCount: 0 });
-      world.kill("a");
-      let starts = 0;
-      for (; world.dead !== "" && starts < 20; starts++) {
-        if (end === undefined) world.report("start", ...world.unreported());
-        else world.runHook(end);
-        world.advance(100_000);
-      }
-      return starts;
-    };
     assert.deepEqual([startsWith("failed"), startsWith(), startsWith("release")], [5, 10, 20]);
   });
 
