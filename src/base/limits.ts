@@ -488,6 +488,8 @@ export const limits = {
   httpBodyMaxBytes: 8_388_608,
   /** The body of a request to a mounted console. It must fit into one RESP command. */
   consoleBodyMaxBytes: 4_194_304,
+  /** A larger `Request` is still read this far, because a browser reads no refusal while it sends. */
+  consoleDiscardMaxBytes: 67_108_864,
   /** Timeout for receiving the headers of a request. */
   httpHeadersArrivalMaxMs: 20_000,
   /** The node stops reading from an HTTP connection that has this many unanswered requests. */

@@ -28,7 +28,7 @@ import {
   channelClosed,
   type GroupRefusal,
 } from "../protocol/channel.ts";
-import type { ConsoleHandler, ConsoleOptions } from "./console-options.ts";
+import type { ConsoleOptions, MountedConsole } from "./console-options.ts";
 import { type Change, changeAttempts } from "./documents/retried-change.ts";
 import { givenPair, givenRequest } from "./given-request.ts";
 import { Isolation } from "./isolation.ts";
@@ -113,7 +113,7 @@ export interface ClientWorld {
   /** Default: the console. */
   readonly logger?: Logger | undefined;
   /** Implements `Truba.console`. Absent in browsers. */
-  readonly mountConsole?: (options?: ConsoleOptions) => ConsoleHandler;
+  readonly mountConsole?: (options?: ConsoleOptions) => MountedConsole;
 }
 
 export class Caller {

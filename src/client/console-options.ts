@@ -12,3 +12,11 @@ export interface ConsoleOptions {
 
 /** Accepts the request and response of `node:http`, Express or Fastify. */
 export type ConsoleHandler = (request: object, response: object) => void;
+
+/** A {@link ConsoleHandler} that is also a middleware of Koa, and a handler of `Request`s. */
+export interface MountedConsole {
+  /** Serves the request and response of `node:http`, Express or Fastify, or Koa's context. */
+  (request: object, response: object): void;
+  /** Answers a `Request`, as in the App Router of Next.js, Hono, Bun or Deno. */
+  (request: Request): Promise<Response>;
+}

@@ -4,7 +4,7 @@ export type { HandlerContext } from "./attempt.ts";
 export type { BackoffOptions } from "./backoff.ts";
 export type { CallLimits, ListOptions, WriteOptions } from "./caller.ts";
 export type { GroupRefusal } from "../protocol/channel.ts";
-export type { ConsoleHandler, ConsoleOptions } from "./console-options.ts";
+export type { ConsoleHandler, ConsoleOptions, MountedConsole } from "./console-options.ts";
 export type { Consumer, ConsumeOptions } from "./queues/consumer.ts";
 export {
   type InOf,

@@ -21,7 +21,7 @@ import {
   type WriteOptions,
 } from "./caller.ts";
 import type { Channel } from "../protocol/channel.ts";
-import type { ConsoleHandler, ConsoleOptions } from "./console-options.ts";
+import type { ConsoleOptions, MountedConsole } from "./console-options.ts";
 import type {
   InOf,
   OutOf,
@@ -283,7 +283,7 @@ export class Truba implements AsyncDisposable {
    * so mount it behind your own. Throws TrubaError BADCONFIG, or NOTSUPPORTED in a browser.
    * @example const jobs = db.console({ role: "write" }); // app.use("/admin/jobs", login, jobs)
    */
-  console(options?: ConsoleOptions): ConsoleHandler {
+  console(options?: ConsoleOptions): MountedConsole {
     if (this.#mountConsole !== undefined) return this.#mountConsole(options);
     throw new TrubaError("NOTSUPPORTED", "the client for browsers cannot serve the console");
   }

@@ -3,16 +3,17 @@ import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import { checkedOrigins } from "../base/network/origin.ts";
 import { shown } from "../base/shown-value.ts";
-import type { ConsoleHandler, ConsoleOptions } from "../client/console-options.ts";
+import type { ConsoleOptions, MountedConsole } from "../client/console-options.ts";
 import { type NamesOf, optionsOf } from "../client/options.ts";
 import type { RespChannel } from "../client/resp/resp-channel.ts";
 import { type ConsoleBackend, consoleRoles } from "../protocol/console.ts";
 import { saysUnknownCommand } from "../protocol/matched-texts.ts";
+import type { MountParts } from "../server/console/mount.ts";
 
 const consoleNames: NamesOf<ConsoleOptions> = { role: true, path: true, origins: true };
 
 /** Returns the `console` method of a database. */
-export function consoleOf(backend: ConsoleBackend): (options?: ConsoleOptions) => ConsoleHandler {
+export function consoleOf(backend: ConsoleBackend): (options?: ConsoleOptions) => MountedConsole {
   return (given) => {
     const {
       role = "read",
@@ -27,9 +28,39 @@ export function consoleOf(backend: ConsoleBackend): (options?: ConsoleOptions) =
       path: path === undefined ? undefined : checkedPath(path),
       origins: checkedOrigins(origins, "origins"),
     };
-    const loading = import("../server/console/mount.ts").then(({ Mount }) => new Mount(parts));
-    return (request, response) => void loading.then((mount) => mount.serve(request, response));
+    return handlerOf(load(parts));
   };
+}
+
+async function load(parts: MountParts) {
+  const { Mount } = await import("../server/console/mount.ts");
+  const { serveKoa, serveNode } = await import("../server/console/node-visit.ts");
+  const { serveFetch } = await import("../server/console/fetch-visit.ts");
+  return { mount: new Mount(parts), serveFetch, serveKoa, serveNode };
+}
+
+/** Recognizes the framework by the arguments. Classes would not do: each bundle may have its own. */
+function handlerOf(loading: ReturnType<typeof load>): MountedConsole {
+  const handler = (first: object, second: object): unknown => {
+    const { headers, req, res } = Object(first) as Record<string, unknown>;
+    const { raw = second } = Object(second) as Record<string, unknown>;
+    // Fastify would send what its handler returns.
+    if (headers && hasMethod(raw, "writeHead"))
+      return void loading.then(({ mount, serveNode }) => serveNode(mount, first, second));
+    if (hasMethod(headers, "get") && hasMethod(first, "arrayBuffer"))
+      return loading.then(({ mount, serveFetch }) => serveFetch(mount, first as Request));
+    if (req && hasMethod(res, "writeHead") && "originalUrl" in first)
+      return loading.then(({ mount, serveKoa }) => serveKoa(mount, first, second));
+    throw new TrubaError(
+      "BADVALUE",
+      "the console does not know these arguments; pass it a Request, the request and response of node:http, Express or Fastify, or the context of Koa",
+    );
+  };
+  return handler as MountedConsole;
+}
+
+function hasMethod(value: unknown, name: string): boolean {
+  return typeof (Object(value) as Record<string, unknown>)[name] === "function";
 }
 
 /** Each request has a connection of its own, so that a slow one delays no other call. */

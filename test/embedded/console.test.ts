@@ -1,6 +1,7 @@
 /**
- * `db.console()` on each kind of handle. test/processes/console/console-mounted.test.ts has a
- * browser.
+ * `db.console()` on each kind of handle, through `node:http` and through `Request`.
+ * test/processes/console/console-mounted.test.ts has a browser, and test/long/applications/ has the
+ * real Koa and Next.js.
  */
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
@@ -8,7 +9,14 @@ import { createServer, type RequestListener } from "node:http";
 import { json } from "node:stream/consumers";
 import { after, before, suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
-import { connect, type ConsoleOptions, open, type Truba } from "../../src/index.ts";
+import { consoleOf } from "../../src/embedded/console.ts";
+import {
+  connect,
+  type ConsoleOptions,
+  type MountedConsole,
+  open,
+  type Truba,
+} from "../../src/index.ts";
 import type { QueueWorkers } from "../../src/protocol/overview.ts";
 import { refusal, until, eventually } from "../support/checks.ts";
 import { listenLocally, TemporaryDirectory } from "../support/resources.ts";
@@ -19,15 +27,31 @@ const push = { queue: "default", text: "hello" };
 async function serve(handler: RequestListener) {
   const server = createServer(handler);
   const origin = `http://127.0.0.1:${await listenLocally(server)}`;
+  return { ...siteAt(origin, fetch), [Symbol.dispose]: () => server.close().closeAllConnections() };
+}
+
+/** Passes requests to the handler without a socket. Like `fetch`, it rejects after an abort. */
+async function serveRequests(handler: MountedConsole) {
+  const send = async (url: string, init: RequestInit) => {
+    const response = await handler(new Request(url, init));
+    init.signal?.throwIfAborted();
+    return response;
+  };
+  // In an application, its server keeps the process alive.
+  const timer = setInterval(() => {}, 60_000);
+  return { ...siteAt("http://127.0.0.1:3000", send), [Symbol.dispose]: () => clearInterval(timer) };
+}
+
+function siteAt(origin: string, send: (url: string, init: RequestInit) => Promise<Response>) {
   const get = (rest: string, init: RequestInit = {}) =>
-    fetch(origin + path + rest, { redirect: "manual", ...init });
+    send(origin + path + rest, { redirect: "manual", ...init });
   const post = (verb: string, body: object, headers = {}) =>
     get(`/v1/${verb}`, {
       method: "POST",
       headers: { "content-type": "application/json", ...headers },
       body: JSON.stringify(body),
     });
-  return { origin, get, post, [Symbol.dispose]: () => server.close().closeAllConnections() };
+  return { origin, get, post };
 }
 
 /** The problem's code, or else the status. */
@@ -37,8 +61,14 @@ async function outcome(asked: Promise<Response>): Promise<string | number> {
   return response.status >= 400 ? JSON.parse(text).code : response.status;
 }
 
-for (const kind of ["embedded", "shared", "connected"] as const)
-  suite(`the mounted console, ${kind}`, () => {
+for (const [kind, host] of [
+  ["embedded", "node:http"],
+  ["shared", "node:http"],
+  ["connected", "node:http"],
+  ["embedded", "Request"],
+  ["shared", "Request"],
+] as const)
+  suite(`the mounted console, ${kind}, through ${host}`, () => {
     let place: TemporaryDirectory;
     let node: Truba;
     let db: Truba;
@@ -55,7 +85,8 @@ for (const kind of ["embedded", "shared", "connected"] as const)
       await node.close();
       place[Symbol.dispose]();
     });
-    const mount = (options?: ConsoleOptions) => serve(db.console({ path, ...options }));
+    const mount = (options?: ConsoleOptions) =>
+      (host === "Request" ? serveRequests : serve)(db.console({ path, ...options }));
 
     test("it reports a queue's workers and activity", async () => {
       using site = await mount();
@@ -76,8 +107,11 @@ for (const kind of ["embedded", "shared", "connected"] as const)
 
     test("it redirects to the slash, and serves the page and the API below its path only", async () => {
       using site = await mount();
-      assert.equal((await site.get("?from=/a")).headers.get("location"), "./jobs/?from=/a");
-      const { headers } = await site.get("/");
+      const page = host === "Request" ? "/index.html?from=/a" : "/?from=/a";
+      assert.equal((await site.get("?from=/a")).headers.get("location"), `./jobs${page}`);
+      assert.equal(await (await site.get(page, { method: "HEAD" })).text(), "");
+      const { headers } = await site.get(page, { headers: { "accept-encoding": "gzip" } });
+      assert.equal(headers.get("content-encoding"), host === "Request" ? null : "gzip");
       assert.match(String(headers.get("content-security-policy")), /frame-ancestors 'none'/);
       assert.equal(
         await outcome(
@@ -130,15 +164,16 @@ for (const kind of ["embedded", "shared", "connected"] as const)
       for (const origin of [site.origin, "https://shop.example"])
         assert.equal(await outcome(site.post("queue.push", push, { origin })), 200);
       assert.equal(await outcome(site.get("/v1/status", { headers: crossSite })), "BADORIGIN");
-      assert.equal(await outcome(site.get("/", { headers: crossSite })), 200);
+      for (const page of ["/", "/index.html"])
+        assert.equal(await outcome(site.get(page, { headers: crossSite })), 200);
     });
 
     test("it accepts the largest value, also after a middleware has parsed it", async () => {
       const handler = db.console({ path, role: "write" });
       const parsing: RequestListener = (request, response) =>
         void json(request).then((body) => handler(Object.assign(request, { body }), response));
-      for (const [at, each] of [handler, parsing].entries()) {
-        using site = await serve(each);
+      for (const at of host === "Request" ? [0] : [0, 1]) {
+        using site = await (at === 0 ? mount({ role: "write" }) : serve(parsing));
         const value = Buffer.alloc(2 ** 20, at);
         assert.equal(
           await outcome(site.post("record.set", { key: "large", value: value.toString("base64") })),
@@ -200,6 +235,90 @@ for (const kind of ["embedded", "shared", "connected"] as const)
       assert.equal(await outcome(site.get("/v1/status")), "CLOSED");
     });
   });
+
+suite("the mounted console and its framework", () => {
+  test("Koa's context is served, with a parsed body too, and other paths are passed on", async () => {
+    await using db = await open({ memory: true });
+    const handler = db.console({ path, role: "write" });
+    using site = await serve((req, res) => {
+      void json(req).then(async (body) => {
+        const context = { req, res, originalUrl: req.url, request: { body }, respond: true };
+        await Promise.resolve(handler(context, () => (res.statusCode = 202)));
+        if (context.respond) res.end();
+      });
+    });
+    assert.equal(await outcome(site.post("queue.push", push)), 200);
+    assert.equal(await outcome(site.post("queue.push", push, { origin: "null" })), "BADORIGIN");
+    assert.equal(await outcome(site.get("-old", { method: "POST", body: "{}" })), 202);
+    assert.throws(() => handler({}, () => {}), { code: "BADVALUE", message: /pass it a Request/ });
+  });
+
+  test("a Request is judged by its Host header, and its body must be unread and finite", async () => {
+    await using db = await open({ memory: true });
+    const handler = db.console({ role: "write" });
+    const host = "shop.example";
+    const pushing = (init: RequestInit = {}) =>
+      new Request("http://localhost/v1/queue.push", {
+        method: "POST",
+        headers: { "content-type": "application/json", host, origin: `https://${host}` },
+        body: JSON.stringify(push),
+        duplex: "half",
+        ...init,
+      });
+    const request = pushing();
+    assert.equal(await outcome(handler(request)), 200);
+    assert.equal(await outcome(handler(request)), "BADCONTENTTYPE");
+
+    let cancels = 0;
+    const cancel = () => void cancels++;
+    const chunk = Buffer.alloc(2 ** 20);
+    const endless = new ReadableStream({ pull: (stream) => stream.enqueue(chunk), cancel });
+    assert.equal(await outcome(handler(pushing({ body: endless }))), "TOOLARGE");
+    const visitor = new AbortController();
+    const stalled = new ReadableStream(
+      { pull: () => visitor.abort(), cancel },
+      { highWaterMark: 0 },
+    );
+    await handler(pushing({ body: stalled, signal: visitor.signal }));
+    await handler(pushing({ signal: visitor.signal }));
+    await until(() => cancels === 2);
+    assert.equal((await db.queue("default").count()).waiting, 1);
+  });
+
+  test("an aborted backup does not look complete", async () => {
+    await using db = await open({ memory: true });
+    using site = await serveRequests(db.console({ path, role: "admin" }));
+    const visitor = new AbortController();
+    const backup = await site.get("/v1/backup", { signal: visitor.signal });
+    visitor.abort();
+    await assert.rejects(backup.arrayBuffer(), { code: "CLOSED" });
+  });
+
+  test("a Response is read on demand, and its source ends at an abort, a cancel or HEAD", async () => {
+    let [openCount, chunksCount] = [0, 0];
+    const handler = consoleOf(async function* () {
+      openCount++;
+      try {
+        for (; ; chunksCount++) yield Buffer.from('{"status":200,"headers":{}}');
+      } finally {
+        openCount--;
+      }
+    })();
+    using site = await serveRequests(handler);
+    const visitor = new AbortController();
+    const [aborted, cancelled] = [
+      await site.get("", { signal: visitor.signal }),
+      await site.get(""),
+    ];
+    await site.get("", { method: "HEAD" });
+    assert.equal(openCount, 2);
+    visitor.abort();
+    await cancelled.body?.cancel();
+    await until(() => openCount === 0);
+    await aborted.text();
+    assert.ok(chunksCount <= 4);
+  });
+});
 
 test("a mounted console has no higher role than the token of its connection", async () => {
   await using node = await open({ memory: true });

@@ -1,4 +1,4 @@
-/** The queue and its worker. Next.js evaluates this file in each bundle, and after each edit. */
+/** The queue, its worker and the console. Next.js evaluates this in each bundle, and after edits. */
 import { json, open, queue } from "truba";
 
 const mailQueue = queue("mails", { schema: json<{ to: string }>(), result: json<string>() });
@@ -9,7 +9,7 @@ async function start() {
   await mails.create({ alter: true });
   // The name stops the worker that runs the previous version of this code.
   mails.work({ name: "mailer" }, ({ value }) => `sent to ${value.to}`);
-  return { db, mails };
+  return { db, mails, jobsConsole: db.console({ role: "write", path: "/admin/jobs" }) };
 }
 
 let started: ReturnType<typeof start> | undefined;

@@ -2,19 +2,21 @@
  * The console inside an application's HTTP server. The application's login has admitted the
  * request. That login is usually a cookie, which a browser also sends for other sites' pages, so
  * the mount checks the origin. It then passes the request to the node.
+ *
+ * Every guard is here. `node-visit.ts` and `fetch-visit.ts` only translate for their frameworks.
  */
-import { once } from "node:events";
-import type { IncomingMessage, ServerResponse } from "node:http";
+import type { IncomingHttpHeaders } from "node:http";
+import type { Readable } from "node:stream";
+import { assert } from "../../base/assert.ts";
 import { TrubaError, errorText } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
-import { isBytes } from "../../base/realm.ts";
 import { shown } from "../../base/shown-value.ts";
 import type { ConsoleBackend, ConsoleHead, ConsoleRequest } from "../../protocol/console.ts";
-import { hasBody, readBody, tooLarge } from "../http/bodies.ts";
+import { readBody } from "../http/bodies.ts";
 import { problemHeaders, problemMediaType, problemOf } from "../http/problem.ts";
 import { securityHeaders } from "../http/security-headers.ts";
 
-interface MountParts {
+export interface MountParts {
   readonly backend: ConsoleBackend;
   readonly role: ConsoleRequest["role"];
   /** Without a trailing slash; `undefined` if the framework removes the prefix. */
@@ -22,9 +24,27 @@ interface MountParts {
   readonly origins: readonly string[];
 }
 
-/** Express adds to Node's objects, and Fastify wraps them. */
-type Request = IncomingMessage & { raw?: IncomingMessage; originalUrl?: string; body?: unknown };
-type Response = ServerResponse & { raw?: ServerResponse; hijack?(): void };
+/** A request, whatever framework has received it. */
+interface Visit {
+  readonly method: string;
+  /** The path and query, without a prefix that the framework has removed. */
+  readonly url: string;
+  readonly wholeUrl: string;
+  readonly headers: IncomingHttpHeaders;
+  /** False if the framework may redirect `/jobs/` to `/jobs`, as Next.js does. */
+  readonly keepsTrailingSlash: boolean;
+  /** Aborts when the visitor has left. */
+  readonly signal: AbortSignal;
+  /** Called only if the request has passed the guards. */
+  body(): Promise<Uint8Array>;
+}
+
+export type Chunks = ReturnType<ConsoleBackend>;
+
+interface Reply extends ConsoleHead {
+  /** The body, if there is one. It may hold a connection until it is read or returned. */
+  readonly chunks?: Chunks;
+}
 
 /** The application's cookies and credentials do not leave its process. */
 const passedHeaders = [
@@ -53,62 +73,60 @@ export class Mount {
     );
   }
 
-  /** Answers every request, with a problem if it fails. */
-  async serve(request: object, reply: object): Promise<void> {
-    const response = takeResponse(reply as Response);
-    try {
-      await this.#answer(request as Request, response);
-    } catch (thrown) {
-      if (response.headersSent || response.destroyed) return void response.destroy();
-      const error =
-        thrown instanceof TrubaError ? thrown : new TrubaError("ERR", errorText(thrown));
-      const problem = problemOf(error);
-      const headers = {
-        ...securityHeaders,
-        ...problemHeaders(error),
-        "content-type": problemMediaType,
-      };
-      response.writeHead(problem.status, headers).end(JSON.stringify(problem));
-    }
+  /** Whether the URL is below the option `path`, or there is no such option. */
+  covers(wholeUrl: string): boolean {
+    const { path } = this.#parts;
+    if (path === undefined) return true;
+    return wholeUrl.startsWith(path) && /^(?:[/?]|$)/.test(wholeUrl.slice(path.length));
   }
 
-  async #answer(request: Request, response: ServerResponse): Promise<void> {
+  /** Answers every request, with a problem if it fails. */
+  async answer(visit: Visit): Promise<Reply> {
+    const { status, headers, chunks } = await this.#answer(visit).catch(problemReply);
+    const head = { status, headers: { ...securityHeaders, ...headers } };
+    if (chunks === undefined) return head;
+    if (visit.method !== "HEAD" && status !== 204 && status !== 304) return { ...head, chunks };
+    await chunks.return();
+    return head;
+  }
+
+  async #answer(visit: Visit): Promise<Reply> {
     const { backend, role } = this.#parts;
-    const { method = "GET", originalUrl: whole = request.url ?? "/" } = request;
-    const url = this.#withoutPrefix(request, whole);
+    const { method, signal } = visit;
+    const rest = this.#withoutPrefix(visit);
+    const url = rest.replace(/^\/index\.html(?=\?|$)/, "/");
     const isPage = (method === "GET" || method === "HEAD") && /^\/?(?:\?|$)/.test(url);
     // The page has no data, so links from other sites, and a login's redirect, may lead to it.
-    if (!isPage) this.#checkOrigin(request);
-    const [, lastSegment, query] = /^[^?]*\/([^/?]*)(.*)$/s.exec(whole) ?? [];
+    if (!isPage) this.#checkOrigin(visit);
+    const [, lastSegment, query] = /^[^?]*\/([^/?]*)(.*)$/s.exec(visit.wholeUrl) ?? [];
     // The page's relative addresses need the slash. A proxy may hide the rest of the path.
-    if (isPage && lastSegment)
-      return void response.writeHead(302, { location: `./${lastSegment}/${query}` }).end();
+    if (isPage && url === rest && lastSegment) {
+      const file = visit.keepsTrailingSlash ? "" : "index.html";
+      return { status: 302, headers: { location: `./${lastSegment}/${file}${query}` } };
+    }
     const headers: Record<string, string> = {};
     for (const name of passedHeaders)
-      if (request.headers[name] !== undefined) headers[name] = String(request.headers[name]);
-    const gone = new AbortController();
-    response.once("close", () => gone.abort(new TrubaError("CLOSED", "the client disconnected")));
-    if (response.destroyed) return;
-    const body = await bodyOf(request);
-    for await (const chunk of backend({ role, method, url, headers, body }, gone.signal)) {
-      if (!response.headersSent) {
-        const head = JSON.parse(Buffer.from(chunk).toString("utf8")) as ConsoleHead;
-        response.writeHead(head.status, { ...securityHeaders, ...head.headers });
-      } else if (!response.write(chunk)) await once(response, "drain", { signal: gone.signal });
-    }
-    response.end();
+      if (visit.headers[name] !== undefined) headers[name] = String(visit.headers[name]);
+    const body = await visit.body();
+    signal.throwIfAborted();
+    const chunks = backend({ role, method, url, headers, body }, signal);
+    const first = await chunks.next();
+    assert(first.done !== true, "the node's response has no head");
+    return { ...(JSON.parse(Buffer.from(first.value).toString("utf8")) as ConsoleHead), chunks };
   }
 
-  #withoutPrefix({ url = "/" }: Request, whole: string): string {
+  #withoutPrefix({ url, wholeUrl }: Visit): string {
     const { path } = this.#parts;
     if (path === undefined) return url;
-    const rest = whole.slice(path.length);
-    if (whole.startsWith(path) && /^(?:[/?]|$)/.test(rest)) return rest;
-    throw new TrubaError("NOROUTE", `${shown(whole)} is outside the console's path ${shown(path)}`);
+    if (this.covers(wholeUrl)) return wholeUrl.slice(path.length);
+    throw new TrubaError(
+      "NOROUTE",
+      `${shown(wholeUrl)} is outside the console's path ${shown(path)}`,
+    );
   }
 
   /** Browsers send `Origin` with writes, and `Sec-Fetch-Site` to secure and local hosts. */
-  #checkOrigin({ headers }: Request): void {
+  #checkOrigin({ headers }: Visit): void {
     const { origin, host = headers[":authority"], "sec-fetch-site": site = "none" } = headers;
     if (origin !== undefined && this.#parts.origins.includes(origin)) return;
     const isOwnHost = origin === undefined || origin.replace(/^https?:\/\//, "") === host;
@@ -120,31 +138,30 @@ export class Mount {
   }
 }
 
-/** Takes a response over from Fastify, with the headers that its hooks have set. */
-function takeResponse(reply: Response): ServerResponse {
-  const { raw } = reply;
-  if (raw === undefined) return reply;
-  reply.hijack?.();
-  for (const [name, value] of Object.entries(reply.getHeaders()))
-    if (value !== undefined && !raw.headersSent) raw.setHeader(name, value);
-  return raw;
+/** Rejects with TrubaError TOOLARGE, and then discards the rest, or with ERR. */
+export function readVisitBody(body: Readable): Promise<Buffer> {
+  const uncounted = { heldBytes: 0, heldMaxBytes: Infinity };
+  return readBody(body, limits.consoleBodyMaxBytes, uncounted, () => {});
 }
 
-/** Reads the body, or writes it again if the application's parser has consumed it. */
-async function bodyOf(request: Request): Promise<Uint8Array> {
-  const { raw = request, body } = request;
-  const maxBytes = limits.consoleBodyMaxBytes;
-  if (!raw.readableEnded)
-    return readBody(raw, maxBytes, { heldBytes: 0, heldMaxBytes: Infinity }, () => {});
-  if (!hasBody(raw)) return Buffer.alloc(0);
-  const isJson = /\bjson\b/i.test(raw.headers["content-type"] ?? "");
-  const whole = isBytes(body) || typeof body === "string" ? body : isJson && JSON.stringify(body);
-  if (!whole)
-    throw new TrubaError(
-      "BADCONTENTTYPE",
-      "the application has consumed the body; send JSON, or mount the console before its parser",
-    );
-  const bytes = Buffer.from(whole);
-  if (bytes.length > maxBytes) throw tooLarge(String(bytes.length), maxBytes);
-  return bytes;
+export function bodyConsumed(): TrubaError {
+  return new TrubaError(
+    "BADCONTENTTYPE",
+    "the application has consumed the body; mount the console before its parser",
+  );
+}
+
+export function visitorLeft(): TrubaError {
+  return new TrubaError("CLOSED", "the client disconnected");
+}
+
+function problemReply(thrown: unknown): Reply {
+  const error = thrown instanceof TrubaError ? thrown : new TrubaError("ERR", errorText(thrown));
+  const problem = problemOf(error);
+  const headers = { ...problemHeaders(error), "content-type": problemMediaType };
+  return { status: problem.status, headers, chunks: chunksOf(JSON.stringify(problem)) };
+}
+
+async function* chunksOf(text: string): Chunks {
+  yield Buffer.from(text);
 }

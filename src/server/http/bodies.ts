@@ -5,6 +5,7 @@
  * accept a body that a foreign page may send without a preflight. The same holds for JSON Patch.
  */
 import type { IncomingMessage } from "node:http";
+import type { Readable } from "node:stream";
 import { TrubaError, errorText } from "../../base/errors.ts";
 import { readText } from "../../base/files/user-text.ts";
 import { limits } from "../../base/limits.ts";
@@ -76,7 +77,7 @@ export function hasBody({ headers }: Pick<IncomingMessage, "headers">): boolean 
  * client disconnected).
  */
 export function readBody(
-  request: IncomingMessage,
+  request: Readable,
   maxBytes: number,
   context: Pick<ServerContext, "heldBytes" | "heldMaxBytes">,
   onHeld: (bytes: number) => void,

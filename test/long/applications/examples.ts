@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { cpSync, existsSync } from "node:fs";
 import { request } from "node:http";
 import { join } from "node:path";
+import type { Browser } from "playwright-core";
 import { recordedOwner } from "../../../src/base/ownership/owner-files.ts";
 import { closePage, launch, openPage, shoot } from "../../support/processes/chromium.ts";
 import { repository } from "../../support/repository.ts";
@@ -96,6 +97,44 @@ async function stopExpress(project: Project, signal: NodeJS.Signals): Promise<vo
   assert.equal(await web.end(signal), 0, web.output);
 }
 
+/** The guards of a console at /admin/jobs, and its page with a write and an event stream. */
+async function checkConsole(project: Project, browser: Browser, url: string): Promise<void> {
+  const authorization = `Basic ${btoa("admin:secret")}`;
+  const statusOf = async (path: string, headers = {}, text?: string): Promise<number> => {
+    const response = await fetch(`${url}/admin/jobs${path}`, {
+      headers: { authorization, "content-type": "application/json", ...headers },
+      ...(text && { method: "POST", body: JSON.stringify({ queue: "default", text }) }),
+    });
+    await response.arrayBuffer();
+    return response.status;
+  };
+  for (const path of ["", "/", "/page.js", "/api", "/v1/status"])
+    assert.deepEqual(
+      [await statusOf(path, { authorization: "" }), await statusOf(path)],
+      [401, 200],
+      path,
+    );
+  assert.equal(await statusOf("/v1/queue.push", { authorization: "" }, "x"), 401);
+  assert.equal(await statusOf("/v1/queue.push", { origin: "https://other.example" }, "x"), 403);
+  assert.equal(await statusOf("/v1/queue.push", {}, "x".repeat(9e6)), 413);
+  assert.equal(await statusOf("/v1/queue.push", { origin: url }, "x"), 200);
+  assert.equal(await statusOf("/v1/backup"), 403);
+
+  const httpCredentials = { username: "admin", password: "secret" };
+  const page = await openPage(browser, `${url}/admin/jobs#/queues/default`, { httpCredentials });
+  await page.getByRole("button", { name: "Pause" }).click();
+  await page.getByRole("button", { name: "Resume" }).click();
+  await page.getByRole("button", { name: "Pause" }).waitFor();
+  await page.getByRole("link", { name: "Documents" }).click();
+  await page.getByRole("link", { name: "default" }).click();
+  await project.run(`npx truba doc put default '{"seen":"at ${url}"}' --data data`);
+  await page.getByText(`at ${url}`).first().waitFor();
+  await page.getByRole("link", { name: "HTTP interface" }).click();
+  await page.getByRole("link", { name: "Truba", exact: true }).click();
+  await page.getByRole("link", { name: "Queues", exact: true }).first().waitFor();
+  await closePage(page);
+}
+
 async function next(tarball: string): Promise<string> {
   using project = await installed("next", tarball);
   const problems = /warning|error|⚠/i;
@@ -109,9 +148,10 @@ async function next(tarball: string): Promise<string> {
     const results = await Promise.all(Array.from({ length: 20 }, () => resultOf(dev.url, "bob")));
     assert.deepEqual(new Set(results), new Set([`${edited} to bob`]));
   }
+  await using browser = await launch();
+  await checkConsole(project, browser, dev.url);
   assert.doesNotMatch(dev.output, problems);
 
-  await using browser = await launch();
   // The first build runs while the directory is in use.
   for (const flags of ["", "--webpack"]) {
     assert.doesNotMatch(await project.run(`npm run build -- ${flags}`), problems);
@@ -123,6 +163,8 @@ async function next(tarball: string): Promise<string> {
     await page.getByRole("button").click();
     await page.getByText("posted to di@example.com").waitFor();
     await closePage(page);
+    await checkConsole(project, browser, built.url);
+    assert.doesNotMatch(built.output, problems);
     // The bundled owner answers the console of another process.
     project.write(
       "mount.mjs",
@@ -133,7 +175,7 @@ async function next(tarball: string): Promise<string> {
     for (const path of ["page.js", "v1/status", "metrics"])
       assert.equal((await fetch(`${mount.url}/${path}`)).status, 200, path);
   }
-  return "development with two hot reloads, and builds by Turbopack and webpack";
+  return "development with two hot reloads, and builds by Turbopack and webpack, each with the console";
 }
 
 async function nest(tarball: string): Promise<string> {
@@ -151,4 +193,44 @@ async function nest(tarball: string): Promise<string> {
   return "its Jest test, a request and each stop signal";
 }
 
-export const examples = { express, next, nest };
+/** The guide's frameworks that have no example of their own. */
+async function mounts(tarball: string): Promise<string> {
+  using project = new Project();
+  await project.install(
+    `${tarball} koa@3 koa-mount@4 @koa/bodyparser@6 hono@4 @hono/node-server@1`,
+  );
+  const koa = `import Koa from "koa"; import mount from "koa-mount";
+    import { bodyParser } from "@koa/bodyparser";
+    const app = new Koa().use((context, next) => {
+      if (context.get("authorization") === "Basic " + btoa("admin:secret")) return next();
+      context.set("www-authenticate", "Basic");
+      context.status = 401;
+    });`;
+  const programs = [
+    `${koa} app.use(jobs).listen(port, hostname);`,
+    `${koa} app.use(bodyParser({ jsonLimit: "10mb" }));
+    app.use(mount("/admin/jobs", db.console({ role: "write" }))).listen(port, hostname);`,
+    `import { Hono } from "hono"; import { basicAuth } from "hono/basic-auth";
+    import { serve } from "@hono/node-server";
+    const login = basicAuth({ username: "admin", password: "secret" });
+    const { fetch } = new Hono().all("/admin/jobs/*", login, (c) => jobs(c.req.raw));
+    serve({ fetch, port, hostname });`,
+  ];
+  await using browser = await launch();
+  for (const program of programs) {
+    project.write(
+      "web.mjs",
+      `import { open } from "truba";
+      const db = await open("data", { shared: true });
+      const jobs = db.console({ role: "write", path: "/admin/jobs" });
+      const [port, hostname] = [Number(process.env.PORT), "127.0.0.1"];
+      ${program}`,
+    );
+    await using web = await serve(project, "exec node web.mjs");
+    await checkConsole(project, browser, web.url);
+    assert.doesNotMatch(web.output, /error/i);
+  }
+  return "the console in Koa, also behind koa-mount and a parser, and in Hono";
+}
+
+export const examples = { express, next, nest, mounts };
