@@ -1,4 +1,5 @@
 /** Loads one page of a queue's tasks. The node limits each response, so that may take many. */
+import { limits } from "../src/base/limits.ts";
 import type { RequestOf } from "../src/protocol/verbs/requests.ts";
 import { wholeNumberOf } from "./address.ts";
 import { hasCode } from "./http.ts";
@@ -25,7 +26,7 @@ export interface TaskPage {
 export async function loadInOrder(query: TaskQuery, signal: AbortSignal): Promise<TaskPage> {
   const { tasks } = await call(
     "queue.peek",
-    { ...query, count: rowsPerPage, previewBytes },
+    { ...query, count: rowsPerPage, previewBytes, holders: true },
     signal,
   );
   const last = tasks.at(-1)?.task;
@@ -46,7 +47,7 @@ export async function loadNewest(
     const slice = { after: page.next, count: rowsPerPage - page.tasks.length };
     const { tasks, next } = await call(
       "queue.peek",
-      { ...query, ...slice, newest: true, previewBytes },
+      { ...query, ...slice, newest: true, previewBytes, holders: true },
       signal,
     );
     page = { tasks: [...page.tasks, ...tasks], next };
@@ -73,6 +74,11 @@ export async function loadProgress(
   return (next = lowest) => (highest - next) / Math.max(1, highest - lowest);
 }
 
+/** A text that is too long for a search may still be a key. */
+export function isSearchable({ match = "" }: TaskQuery): boolean {
+  return new TextEncoder().encode(match).length <= limits.taskMatchMaxBytes;
+}
+
 export interface NamedTask {
   readonly by: "number" | "key";
   readonly task: number;
@@ -90,7 +96,8 @@ export async function loadNamed(
     call("queue.task", { queue, ...target }, signal).then(
       ({ task, state }) => [{ by, task, state }],
       // A text may be too long for a key.
-      (error: unknown) => (hasCode(error, "NOTASK", "BADVALUE") ? [] : Promise.reject(error)),
+      (error: unknown) =>
+        hasCode(error, "NOTASK", "BADVALUE", "NOTSUPPORTED") ? [] : Promise.reject(error),
     );
   return [
     ...(number ? await find("number", { task: number }) : []),

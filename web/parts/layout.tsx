@@ -83,7 +83,8 @@ export function Missing({ children }: { children: ComponentChildren }) {
   );
 }
 
-type Fact = readonly [name: string, value: ComponentChildren];
+/** A long value needs two columns, or the whole row. */
+export type Fact = readonly [name: string, value: ComponentChildren, width?: "double" | "whole"];
 
 /** Names and values. Those whose value is undefined are left out. */
 export function Facts({ facts }: { facts: readonly Fact[] }) {
@@ -91,8 +92,8 @@ export function Facts({ facts }: { facts: readonly Fact[] }) {
     <dl class="facts">
       {facts
         .filter(([, value]) => value !== undefined)
-        .map(([name, value]) => (
-          <div key={name}>
+        .map(([name, value, width]) => (
+          <div key={name} class={width}>
             <dt>{name}</dt>
             <dd>{value}</dd>
           </div>

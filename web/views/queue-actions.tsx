@@ -15,21 +15,24 @@ import { counted } from "../text.ts";
 import { base64Of } from "../values.ts";
 import { type Answer, call } from "../verbs.ts";
 import { ReviveAll } from "./revive-actions.tsx";
+import { profileFields } from "./task-profile.ts";
 
 type Stats = Answer<"queue.stats">;
 
 export function QueueActions({ stats: { queue, paused } }: { stats: Stats }) {
   const hasKeys = useFeature("taskKeys");
+  const hasProfiles = useFeature("taskProfiles");
   const fields = {
     text: textField("Payload", { multiline: true, hint: "Text or JSON, stored as you type it." }),
     priority: priorityField("Priority", { hint: "Only queues with priorities use it." }),
     delayMs: durationField("Delay", { hint: "For example 30s or 2h." }),
     ...(hasKeys && {
-      key: wordField("Key", { hint: "Your name for the task, unique until it ends." }),
+      key: wordField("Key", { hint: "Your id for the task, unique until it ends." }),
       ifExists: choiceField("If the key exists", ["keep", "replace"], {
         hint: "What happens to the task that has it.",
       }),
     }),
+    ...(hasProfiles && profileFields),
   };
   return (
     <>
@@ -54,7 +57,7 @@ export function QueueActions({ stats: { queue, paused } }: { stats: Stats }) {
           await call(paused ? "queue.resume" : "queue.pause", { queue });
           return paused
             ? `Resumed ${queue}.`
-            : `Paused ${queue}. Workers finish the tasks that they hold.`;
+            : `Paused ${queue}. Workers finish the tasks that they have begun.`;
         }}
       >
         {paused ? "Resume" : "Pause"}

@@ -90,8 +90,9 @@ function eventColumns(queue: string): Column<QueueEvent>[] {
     {
       title: "Result or reason",
       class: "fill",
-      cell: ({ result, resultBytes, reason, progress, to, key }) => (
+      cell: ({ result, resultBytes, reason, progress, to, key, name }) => (
         <>
+          {name !== undefined && <span class="line task-name">{name}</span>}
           {result === undefined ? (
             <span class="line">{reason ?? progress ?? (to && `to ${to}`)}</span>
           ) : (

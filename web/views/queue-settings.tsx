@@ -1,11 +1,14 @@
 /** The settings of a queue, and the form that alters its policies. */
+import { supports } from "../../src/base/feature-level.ts";
 import { sizeText } from "../../src/base/size.ts";
-import { useFeature } from "../node-context.ts";
+import { useFeature, useStatus } from "../node-context.ts";
 import { Action } from "../parts/action.tsx";
 import {
   type Fields,
+  choiceField,
   durationField,
   initialDuration,
+  priorityField,
   sizeField,
   switchField,
   wholeNumberField,
@@ -20,7 +23,7 @@ type Stats = Answer<"queue.stats">;
 
 export function QueueSettings({ stats }: { stats: Stats }) {
   const { queue, implementation, order, priorityMin, priorityMax } = stats;
-  const fields = fieldsOf(stats, useFeature("keepValues"));
+  const fields = fieldsOf(stats, useStatus().level);
   const range = priorityMin === null ? undefined : `${priorityMin} to ${priorityMax}`;
   return (
     <div class="stack">
@@ -54,9 +57,41 @@ export function QueueSettings({ stats }: { stats: Stats }) {
         >
           Edit the settings
         </Action>
+        <AddPriorities stats={stats} />
         <DeleteQueue stats={stats} />
       </div>
     </div>
+  );
+}
+
+function AddPriorities({ stats }: { stats: Stats }) {
+  const { queue, implementation, priorityMin, priorityMax } = stats;
+  const isFifo = implementation === "fifo";
+  if (!useFeature("gainedPriorities") || (!isFifo && priorityMin === null)) return null;
+  const fields = {
+    priorityMin: priorityField("Lowest priority", { initial: String(priorityMin ?? "") }),
+    priorityMax: priorityField("Highest priority", { initial: String(priorityMax ?? "") }),
+    ...(isFifo && {
+      order: choiceField("Delivered first", ["lowest", "highest"], {
+        hint: "The present tasks have priority 0.",
+      }),
+    }),
+  };
+  return (
+    <Action
+      ask={{
+        title: `Add priorities to ${queue}`,
+        text: "Leave both limits empty to allow any priority. The queue keeps its tasks. This cannot be undone.",
+        fields,
+        submit: "Add priorities",
+      }}
+      run={async (values) => {
+        await call("queue.alter", { queue, implementation: "priority", ...values });
+        return `Added priorities to ${queue}.`;
+      }}
+    >
+      Add priorities
+    </Action>
   );
 }
 
@@ -66,7 +101,7 @@ const detailsOf = (value: number | string | null | undefined, hint: string, requ
   required,
 });
 
-function fieldsOf(stats: Stats, canKeepValues: boolean): Fields {
+function fieldsOf(stats: Stats, level: number | undefined): Fields {
   const { leaseMs, dedupMs, ratePeriodMs = 1_000, keepMs } = stats;
   return {
     leaseMs: durationField(
@@ -77,12 +112,33 @@ function fieldsOf(stats: Stats, canKeepValues: boolean): Fields {
       "Max deliveries",
       detailsOf(stats.maxDeliveries, "Deliveries before a task is dead; 0 for no limit.", true),
     ),
+    ...(supports(level, "taskLosses") && {
+      maxLosses: wholeNumberField(
+        "Max losses",
+        detailsOf(stats.maxLosses, "Lost workers that cost no delivery. If empty, each costs one."),
+      ),
+    }),
+    ...(supports(level, "taskDeaths") && {
+      keepDeadMs: durationField(
+        "Max age of dead tasks",
+        detailsOf(initialDuration(stats.keepDeadMs), "keepDead.for: older ones are deleted."),
+      ),
+      keepDeadCount: wholeNumberField(
+        "Max dead tasks",
+        detailsOf(stats.keepDeadCount, "keepDead.count: the oldest are deleted."),
+      ),
+      onDead: switchField(
+        "Wait for onDead",
+        stats.onDead === true,
+        "Keeps dead tasks for the hook. A worker that has one turns this on.",
+      ),
+    }),
     deadLetter: wordField("Dead-letter queue", detailsOf(stats.deadLetter, "Dead tasks go there.")),
     keepMs: durationField(
       "Keep history",
       detailsOf(initialDuration(keepMs), "How long to keep results and events, such as 1h."),
     ),
-    ...(canKeepValues && {
+    ...(supports(level, "keepValues") && {
       keepValues: switchField(
         "Keep done tasks",
         stats.keepValues === true,

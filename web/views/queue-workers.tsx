@@ -24,10 +24,8 @@ const columns: readonly Column<QueueWorker>[] = [
   },
   {
     title: "Connection",
-    cell: ({ via, address, name, client, waits }) =>
-      [viaTexts[via], address, name && client, waits > 1 && counted(waits, "worker")]
-        .filter(Boolean)
-        .join(" · "),
+    cell: (row) =>
+      `${connectionText(row)}${row.waits > 1 ? ` · ${counted(row.waits, "worker")}` : ""}`,
   },
   { title: "Node", cell: ({ node }) => node },
   { title: "Since", class: "number minor", cell: ({ sinceMs }) => <Time ms={sinceMs} /> },
@@ -39,9 +37,16 @@ const columns: readonly Column<QueueWorker>[] = [
 ];
 
 export function Workers({ queue }: { queue: string }) {
-  const url = `v1/queue-workers${queryText({ queue, wait: false })}`;
-  const polled = usePolled((signal) => sendForJson<QueueWorkers>(url, { signal }), [url]);
+  const polled = usePolled((signal) => loadWorkers(queue, signal), [queue]);
   return <Loaded polled={polled}>{(list) => <List {...list} />}</Loaded>;
+}
+
+export function loadWorkers(queue: string, signal: AbortSignal): Promise<QueueWorkers> {
+  return sendForJson(`v1/queue-workers${queryText({ queue, wait: false })}`, { signal });
+}
+
+export function connectionText({ via, address, name, client }: QueueWorker): string {
+  return [viaTexts[via], address, name && client].filter(Boolean).join(" · ");
 }
 
 function List({ workers, unlistedCount, otherHeld = 0, unreportedNodes }: QueueWorkers) {

@@ -1,4 +1,5 @@
 /** The list of schedules, and a single schedule with its payload. */
+import { durationText } from "../../src/base/time/duration.ts";
 import type { ScheduleInfo } from "../../src/protocol/results/schedule-results.ts";
 import { type Address, href, oneOf, scheduleHref, targetOf, targetTypes } from "../address.ts";
 import { Action } from "../parts/action.tsx";
@@ -8,6 +9,8 @@ import { BytesBlock, State, Time } from "../parts/value.tsx";
 import { usePolled } from "../polling.ts";
 import { countText, timeText } from "../text.ts";
 import { call } from "../verbs.ts";
+import { EditSchedule } from "./schedule-form.tsx";
+import { profileFacts } from "./task-profile.ts";
 
 export function Schedules({ path: [type, target, schedule], query }: Address) {
   const targetType = oneOf(targetTypes, type);
@@ -66,7 +69,16 @@ const columns: readonly Column<ScheduleInfo>[] = [
     ),
   },
   { title: "Target", class: "minor", cell: (row) => <Target info={row} /> },
-  { title: "When", class: "minor", cell: (row) => <When info={row} /> },
+  {
+    title: "When",
+    class: "minor",
+    cell: (row) => (
+      <>
+        <When info={row} />
+        {row.overlap === "skip" && <small class="line">skips overlaps</small>}
+      </>
+    ),
+  },
   { title: "Last run", class: "number minor", cell: (row) => <Time ms={row.lastAtMs} /> },
   { title: "Next run", class: "number", cell: (row) => <Time ms={row.nextAtMs} /> },
   { title: "Actions", class: "buttons", cell: (row) => <ScheduleActions info={row} /> },
@@ -80,7 +92,14 @@ function Schedule({ name }: { name: { schedule: string } }) {
       <Title
         parents={[["Schedules", href(["schedules"])]]}
         badges={value && <Badges info={value} />}
-        actions={value && <ScheduleActions info={value} />}
+        actions={
+          value && (
+            <>
+              {value.atMs === null && <EditSchedule info={value} />}
+              <ScheduleActions info={value} />
+            </>
+          )
+        }
       >
         {name.schedule}
       </Title>
@@ -102,6 +121,14 @@ function Schedule({ name }: { name: { schedule: string } }) {
                   ["Last run", <Time ms={info.lastAtMs} exact />],
                   ["Scheduled runs so far", countText(info.firings)],
                   ["Catches up", info.catchUp],
+                  ["Overlap", info.overlap],
+                  ["Waits for", info.unfinished && <Unfinished info={info} id={info.unfinished} />],
+                  ["Skipped so far", info.skipped && countText(info.skipped)],
+                  [
+                    "Last skipped",
+                    info.lastSkippedAtMs ? <Time ms={info.lastSkippedAtMs} exact /> : undefined,
+                  ],
+                  ...profileFacts(info),
                 ]}
               />
             </Card>
@@ -115,10 +142,13 @@ function Schedule({ name }: { name: { schedule: string } }) {
   );
 }
 
-function Badges({ info: { state, error } }: { info: ScheduleInfo }) {
+function Badges({ info: { state, error, unfinished } }: { info: ScheduleInfo }) {
   return (
     <>
       {state !== "active" && <State state={state} />}{" "}
+      {state === "active" && unfinished !== undefined && (
+        <Badge tone="active">last run unfinished</Badge>
+      )}{" "}
       {error !== null && <Badge tone="bad">{error}</Badge>}
     </>
   );
@@ -134,7 +164,19 @@ function Target({ info }: { info: ScheduleInfo }) {
   );
 }
 
-function When({ info: { cron, timeZone, atMs } }: { info: ScheduleInfo }) {
+/** The work of the last firing, until whose end the schedule skips its due times. */
+function Unfinished({ info, id }: { info: ScheduleInfo; id: string }) {
+  const [type, name] = targetOf(info);
+  if (type === "kind") return <a href={href(["sessions", id])}>session {id}</a>;
+  return (
+    <a href={href([`${type}s`, name, id])}>
+      {type === "queue" ? "task" : "run"} {id}
+    </a>
+  );
+}
+
+function When({ info: { cron, timeZone, atMs, everyMs } }: { info: ScheduleInfo }) {
+  if (everyMs !== undefined) return <>every {durationText(everyMs)}</>;
   if (cron === null) return <>once, at {timeText(atMs ?? 0).slice(0, -4)}</>;
   return (
     <>

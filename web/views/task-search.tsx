@@ -14,6 +14,7 @@ import {
   type NamedTask,
   type TaskPage,
   type TaskQuery,
+  isSearchable,
   loadNamed,
   loadNewest,
   loadProgress,
@@ -49,7 +50,9 @@ export function TaskSearch({ stats, query }: SearchProps) {
   const summary = {
     running: "Searching…",
     stopped: `Stopped after finding ${found}.`,
-    ended: `Found ${found}${(next ?? after) === undefined ? "" : " for this page"}.`,
+    ended: isSearchable(query)
+      ? `Found ${found}${(next ?? after) === undefined ? "" : " for this page"}.`
+      : `Found ${counted(named.length, "task")}. A text this long is only looked up as a key.`,
   };
   const to = (from?: number) =>
     href(["queues", queue], { state: isDead ? state : undefined, match, after: from });
@@ -87,9 +90,10 @@ export function TaskSearch({ stats, query }: SearchProps) {
           {canReviveMatches && <ReviveMatching queue={queue} match={match} />}
         </TaskTable>
       )}
-      {phase === "ended" && tasks.length + named.length === 0 && (
+      {phase === "ended" && isSearchable(query) && tasks.length + named.length === 0 && (
         <Empty>
-          The search looks in payloads, keys, groups, results and errors, and is case-sensitive.
+          The search looks in names, payloads, keys, groups, results and errors, and is
+          case-sensitive.
           {!isDead && !stats.keepValues && " This queue does not keep its done tasks."}
         </Empty>
       )}
@@ -124,6 +128,7 @@ function useSearch(query: TaskQuery): [search: Search, stop: () => void] {
     change({ phase: "running", progress: 0, error: undefined, ...(!isRepeat && { startedAtMs }) });
     try {
       change({ named: await loadNamed(query, hasKeys, signal) });
+      if (!isSearchable(query)) return change({ startedAtMs, phase: "ended" });
       const progressAt = await loadProgress(query, signal);
       const page = await loadNewest(query, signal, (soFar) =>
         change({ ...(!isRepeat && soFar), progress: progressAt(soFar.next) }),

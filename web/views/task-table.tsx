@@ -3,12 +3,14 @@ import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { href } from "../address.ts";
 import { useRole } from "../node-context.ts";
+import { Badge } from "../parts/layout.tsx";
 import { type Column, Table } from "../parts/table.tsx";
 import { BytesLine, State, Time } from "../parts/value.tsx";
 import type { ListedTask, TaskQuery } from "../task-pages.ts";
 import type { Answer } from "../verbs.ts";
 import { TaskActions } from "./queue-actions.tsx";
 import { ReviveSelected } from "./revive-actions.tsx";
+import { HolderLines, useConnections } from "./task-holder.tsx";
 
 interface TableProps {
   readonly stats: Answer<"queue.stats">;
@@ -24,6 +26,10 @@ export function TaskTable({ stats, state, tasks, children }: TableProps) {
   const [selected, select] = useState<readonly number[]>([]);
   const deselect = (task: number) => select((before) => before.filter((each) => each !== task));
   const mayWrite = useRole("write");
+  const connections = useConnections(
+    queue,
+    tasks.some((row) => row.state === "leased"),
+  );
   const selectable = tasks
     .filter((row) => mayWrite && row.state === "dead")
     .map(({ task }) => task);
@@ -53,6 +59,16 @@ export function TaskTable({ stats, state, tasks, children }: TableProps) {
       </>
     ),
   };
+  const summary: Column<ListedTask> = {
+    title: "Payload",
+    class: "fill",
+    cell: (row) => (
+      <>
+        <Summary queue={queue} task={row} />
+        {row.state === "leased" && <HolderLines task={row} connections={connections} />}
+      </>
+    ),
+  };
   return (
     <>
       {selectable.length > 0 && (
@@ -75,7 +91,7 @@ export function TaskTable({ stats, state, tasks, children }: TableProps) {
         label="Tasks"
         rows={tasks}
         keyOf={({ task }) => task}
-        columns={[first, ...columnsOf(stats, state, mayWrite)]}
+        columns={[first, summary, ...columnsOf(stats, state, mayWrite)]}
       />
     </>
   );
@@ -87,22 +103,30 @@ function columnsOf(
   mayWrite: boolean,
 ): (Column<ListedTask> | false)[] {
   return [
-    { title: "Payload", class: "fill", cell: (row) => <Summary queue={queue} task={row} /> },
     implementation !== "fifo" && {
       title: "Priority",
       class: "number minor",
       cell: (row) => row.priority,
     },
-    { title: "Deliveries", class: "number minor", cell: (row) => row.deliveries },
+    {
+      title: "Deliveries",
+      class: "number minor",
+      cell: ({ deliveries, maxDeliveries, losses }) => (
+        <>
+          {maxDeliveries ? `${deliveries} of ${maxDeliveries}` : deliveries}
+          {losses && <small class="line">{losses === 1 ? "1 loss" : `${losses} losses`}</small>}
+        </>
+      ),
+    },
     { title: "Pushed", class: "number minor", cell: (row) => <Time ms={row.pushedAtMs} /> },
     (state === "delayed" || state === "leased") && {
       title: state === "delayed" ? "Due" : "Lease ends",
       class: "number minor",
       cell: (row) => <Time ms={row.dueAtMs} />,
     },
-    state === "done" && {
-      title: "Ended",
-      class: "number",
+    (state === "done" || state === "dead") && {
+      title: state === "done" ? "Ended" : "Died",
+      class: state === "done" ? "number" : "number minor",
       cell: (row) => <Time ms={row.endedAtMs} />,
     },
     state !== "done" &&
@@ -116,10 +140,11 @@ function columnsOf(
 }
 
 function Summary({ queue, task }: { queue: string; task: ListedTask }) {
-  const { key, failures, progress, result, waitsFor } = task;
+  const { name, key, failures, progress, result, waitsFor } = task;
   const isDone = task.state === "done";
   return (
     <>
+      {name !== undefined && <span class="line task-name">{name}</span>}
       {task.payload === undefined ? (
         <span class="line bad" title={task.damaged}>
           The value is damaged.
@@ -139,6 +164,7 @@ function Summary({ queue, task }: { queue: string; task: ListedTask }) {
         ) : (
           <span class="line bad">{failures.at(-1)?.reason}</span>
         ))}
+      {task.awaitsOnDead && <Badge tone="mild">awaits onDead</Badge>}
       {progress !== undefined && !isDone && <small class="line">Progress: {progress}</small>}
       {result !== undefined && (
         <small class="line">

@@ -6,6 +6,8 @@ import { BytesBlock, State, TextBlock, Time } from "../parts/value.tsx";
 import { usePolled } from "../polling.ts";
 import { type Answer, call } from "../verbs.ts";
 import { TaskActions } from "./queue-actions.tsx";
+import { HolderCard } from "./task-holder.tsx";
+import { profileFacts } from "./task-profile.ts";
 
 export function Task({ queue, task: typed }: { queue: string; task: string }) {
   // Map a non-numeric id to an unused number, so that the node reports a missing task.
@@ -54,25 +56,29 @@ function Details({ queue, task }: { queue: string; task: Answer<"queue.task"> })
       <Card>
         <Facts
           facts={[
-            ["Key", task.key],
+            ["Key", task.key, "whole"],
+            ...profileFacts(task),
             [
               "Waits for",
               waitsFor && <a href={href(["queues", queue, waitsFor])}>task {waitsFor}</a>,
             ],
             ["Deliveries", task.deliveries],
+            ["Losses", task.losses],
             ["Priority", task.priority],
             ["Group", task.group],
             ["Pushed", timeIfSet(task.pushedAtMs)],
             [task.state === "leased" ? "Lease ends" : "Due", timeIfSet(task.dueAtMs)],
             ["Expires", timeIfSet(task.expiresAtMs)],
             ["Started", timeIfSet(task.startedAtMs)],
-            ["Ended", timeIfSet(task.endedAtMs)],
+            [task.state === "dead" ? "Died" : "Ended", timeIfSet(task.endedAtMs)],
+            ["onDead hook", task.awaitsOnDead ? "has not succeeded yet" : undefined],
             ["Reason", task.reason],
             ["Moved to", to && <a href={href(["queues", to, task.task])}>{to}</a>],
             ["Trace", task.traceparent],
           ]}
         />
       </Card>
+      {task.state === "leased" && <HolderCard queue={queue} task={task.task} />}
       {failures.length > 0 && (
         <Card title="Failures" note="newest first">
           <ul class="errors">

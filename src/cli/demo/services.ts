@@ -1,5 +1,14 @@
 /** Fakes the external services that a shop calls: calls take time, and some fail. */
 import { setTimeout as sleep } from "node:timers/promises";
+import type { Truba } from "../../index.ts";
+
+/** What the shop's customers and workers share. */
+export interface Shop {
+  readonly db: Truba;
+  readonly services: Services;
+  /** The option that names a task, if the cluster's feature level has it. */
+  readonly named: (name: string) => { name?: string };
+}
 
 const outagesMaxCount = 1_000;
 

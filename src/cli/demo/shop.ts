@@ -1,6 +1,6 @@
 /** The shop of `truba dev --demo`. It uses the library as any application does. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { connect, type Truba } from "../../index.ts";
+import { connect, type Truba, TrubaError } from "../../index.ts";
 import { changeOffer, visit } from "./customers.ts";
 import { cart, emails, order, reminders, reports, returns } from "./definitions.ts";
 import { Services } from "./services.ts";
@@ -24,7 +24,7 @@ export async function openShop(
   { token, onError }: ShopOptions,
 ): Promise<() => Promise<void>> {
   const db = await connect(addresses, { name: "shop", ...(token !== undefined && { token }) });
-  await setUp(db).catch(async (error: unknown) => {
+  const hasNames = await setUp(db).catch(async (error: unknown) => {
     await db.close();
     throw error;
   });
@@ -37,11 +37,12 @@ export async function openShop(
       await sleep(typeof pause === "number" ? pause : pause(count), undefined, { ref: false });
     }
   };
-  const services = new Services();
+  const named = (name: string) => (hasNames ? { name } : {});
+  const shop = { db, services: new Services(), named };
   // A worker stops when its queue is deleted, so recreate the queues and restart the workers.
-  for (const start of workers(db, services)) void repeat(2_000, () => start().finished());
+  for (const start of workers(shop)) void repeat(2_000, () => start().finished());
   void repeat(10_000, () => createQueues(db));
-  void repeat(betweenVisits, (count) => visit(db, services, count));
+  void repeat(betweenVisits, (count) => visit(shop, count));
   void repeat(betweenOffers, () => changeOffer(db));
   void repeat(30_000, () => dropOldFailures(db));
   return () => {
@@ -50,7 +51,8 @@ export async function openShop(
   };
 }
 
-async function setUp(db: Truba): Promise<void> {
+/** Resolves with false on the data of an older version, whose feature level has no task names. */
+async function setUp(db: Truba): Promise<boolean> {
   await createQueues(db);
   await db.sessions(cart).create({ alter: true });
   const { schedules } = db.queue(reports);
@@ -59,6 +61,17 @@ async function setUp(db: Truba): Promise<void> {
   await schedules.run("sales");
   const standing = { customer: "cafe@example.com", item: "lemon", quantity: 5 };
   await db.workflows(order).schedules.create("standing-order", standing, { cron: "* * * * *" });
+  try {
+    await schedules.create(
+      "stock",
+      { title: "Stock" },
+      { name: "stock-report", every: "90s", overlap: "skip" },
+    );
+    return true;
+  } catch (error) {
+    if (error instanceof TrubaError && error.code === "NOTSUPPORTED") return false;
+    throw error;
+  }
 }
 
 async function createQueues(db: Truba): Promise<void> {

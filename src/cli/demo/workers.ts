@@ -1,23 +1,29 @@
 /** The shop's workers: for a workflow, three queues and a session kind. */
 import type { Truba, Worker } from "../../index.ts";
 import { cart, emails, order, reminders, reports, stock } from "./definitions.ts";
-import type { Services } from "./services.ts";
+import type { Services, Shop } from "./services.ts";
 
 /** The failures are meant to be seen in the console, not in the terminal. */
 const quiet = { concurrency: 16, backoff: { first: 200, max: 5_000 }, onError: () => {} };
 
 /** Returns functions that each start one worker. */
-export function workers(db: Truba, services: Services): (() => Pick<Worker<never>, "finished">)[] {
+export function workers({ db, services, named }: Shop): (() => Pick<Worker<never>, "finished">)[] {
   return [
     () => fulfilOrders(db, services),
     () =>
-      db.queue(emails).work(quiet, ({ value }, task) => services.call(value.subject, 200, task)),
+      db
+        .queue(emails)
+        .work({ ...quiet, name: "mailer" }, ({ value }, task) =>
+          services.call(value.subject, 200, task),
+        ),
     () =>
       db
         .queue(reminders)
-        .work(quiet, ({ value }) => db.queue(emails).push(value, { expiry: "10m" })),
+        .work({ ...quiet, name: "reminder" }, ({ value }) =>
+          db.queue(emails).push(value, { ...named("review-request"), expiry: "10m" }),
+        ),
     () =>
-      db.queue(reports).work({ ...quiet, concurrency: 2 }, async (task) => {
+      db.queue(reports).work({ ...quiet, name: "reporter", concurrency: 2 }, async (task) => {
         for (let percent = 0; percent < 100; percent += 5) {
           await task.progress({ percent });
           await services.call(task.value.title, 1_200, task);

@@ -59,7 +59,8 @@ suite("truba dev", { skip: notBuilt || noTerminal }, () => {
       await orders.retry(id);
 
       await eventually(async () => (await emails.count()).dead > 0);
-      const { task, failures } = must((await emails.peek({ state: "dead" }))[0]);
+      const { task, name, failures } = must((await emails.peek({ state: "dead" }))[0]);
+      assert.equal(name, "receipt");
       assert.match(failures?.[0]?.reason ?? "", /mail/);
       await emails.revive({ task });
       await emails.result(task, patience);

@@ -1,0 +1,62 @@
+/** The form that changes when a repeating schedule fires. */
+import type { ScheduleInfo } from "../../src/protocol/results/schedule-results.ts";
+import { targetOf } from "../address.ts";
+import { useFeature } from "../node-context.ts";
+import { Action } from "../parts/action.tsx";
+import { choiceField, durationField, initialDuration, wordField } from "../parts/fields.ts";
+import { type Answer, call } from "../verbs.ts";
+
+export function EditSchedule({ info }: { info: ScheduleInfo }) {
+  const { schedule } = info;
+  const [type, target] = targetOf(info);
+  const name = { schedule, [type]: target };
+  const hasIntervals = useFeature("scheduleIntervals");
+  const hasOverlap = useFeature("scheduleOverlap");
+  const fields = {
+    cron: wordField("Cron pattern", { initial: info.cron ?? "", hint: "For example 0 3 * * *." }),
+    timeZone: wordField("Time zone", {
+      initial: info.timeZone ?? "",
+      hint: "Of the pattern; UTC if empty.",
+    }),
+    ...(hasIntervals && {
+      everyMs: durationField("Every", {
+        initial: initialDuration(info.everyMs),
+        hint: "Instead of a pattern, such as 90s.",
+      }),
+    }),
+    ...(hasOverlap && {
+      overlap: choiceField("Overlap", ["allow", "skip"], {
+        initial: info.overlap ?? "allow",
+        hint: "Whether it fires while its last run is unfinished.",
+      }),
+    }),
+  };
+  return (
+    <Action
+      ask={{
+        title: `Edit the schedule ${schedule}`,
+        text: "A program that creates this schedule when it starts will undo the change.",
+        fields,
+        submit: "Save",
+      }}
+      run={async (times) => {
+        // Creating replaces the whole schedule, so the rest must be as it is now.
+        const rest = contentOf(await call("schedule.get", name));
+        const timeZone = times.cron && times.timeZone;
+        await call("schedule.create", { ...name, ...rest, ...times, timeZone });
+        return `Saved the schedule ${schedule}.`;
+      }}
+    >
+      Edit
+    </Action>
+  );
+}
+
+/** The settings that the form does not show. */
+function contentOf(stored: Answer<"schedule.get">) {
+  const { catchUp, payload, group, name, maxDeliveries, backoffMs, backoffMaxMs } = stored;
+  const placeholder = stored.placeholder ?? undefined;
+  const priority = stored.queue === null ? undefined : stored.priority;
+  const profile = { name, maxDeliveries, backoffMs, backoffMaxMs };
+  return { catchUp, payload, placeholder, priority, group, ...profile };
+}
