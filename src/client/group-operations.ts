@@ -3,6 +3,7 @@ import { type ErrorCode, TrubaError } from "../base/errors.ts";
 import { present } from "../base/present.ts";
 import { guardMethods } from "../base/surplus-arguments.ts";
 import { placedRecordKey } from "../slots/tags.ts";
+import type { Pushed } from "../protocol/results/queue-results.ts";
 import type { StoredResponse } from "../protocol/results/session-results.ts";
 import type { RequestOf, ResponseOf, SessionHandle, Verb } from "../protocol/verbs/requests.ts";
 import type { QueueDefinition, RecordDefinition, SessionDefinition } from "./definitions.ts";
@@ -10,7 +11,6 @@ import { delayMsOf, type Duration, optionalDelayMs } from "./duration.ts";
 import { isSessionLoss, type SessionKeeper } from "./sessions/session-keeper.ts";
 import { nameGiven, optionsOf } from "./options.ts";
 import {
-  type Pushed,
   pushRequest,
   taskNames,
   type TaskOptions,

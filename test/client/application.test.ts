@@ -111,7 +111,7 @@ for (const way of ways) {
       );
       assert.match(
         message,
-        /^"to" is not an option of push; .*if this object is its data, pass it first/,
+        /^"to" is not an option of push; .*if this object is the task's data, pass it first/,
       );
     });
   });

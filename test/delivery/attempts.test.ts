@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { queue } from "../../src/client/definitions.ts";
-import { until } from "../support/checks.ts";
+import { eventually, until } from "../support/checks.ts";
 import { numerals } from "../support/numbered.ts";
 import { deliveryWorld, type Received } from "./delivery-world.ts";
 
@@ -192,4 +192,16 @@ suite("attempt counting for session responses over HTTP", () => {
     const at = (await here.jobs.get(id)).signals?.[0]?.at.toISOString();
     assert.deepEqual([data.attempt, data["signals"]], [1, [{ record: { text: "cancel" }, at }]]);
   });
+});
+
+test("Q41: an HTTP handler gets a task's name, and its failure uses the task's back-off", async () => {
+  await using it = await workWorld("tasks", 5);
+  const mails = it.here.db.queue("mails");
+  await mails.push("x", { name: "welcome", backoff: { first: "1d" } });
+  await until(() => it.here.inbox.length > 0);
+  assert.equal(it.here.inbox[0]?.data["name"], "welcome");
+  it.serve(() => 500);
+  await eventually(async () => (await mails.count()).delayed === 1);
+  const { dueAtMs, pushedAtMs } = must((await mails.peek({ state: "delayed" }))[0]);
+  assert.ok(dueAtMs - pushedAtMs >= 12 * 3_600_000);
 });

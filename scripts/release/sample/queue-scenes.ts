@@ -242,7 +242,7 @@ export const queueScenes: Readonly<Record<string, Scene>> = {
     log.call("queue.nack", pop(log));
     log.call("queue.revive", { queue, key });
     log.call("queue.cancel", { queue, key });
-    log.call("queue.move", { queue, key });
+    log.once(log.operation("queue.move", { queue, key }));
     const payloads = Array.from({ length: 1_100 }, () => large);
     for (const name of ["a", "b", "c", "d", "e"])
       log.apply(log.operation("queue.pushmany", { queue, payloads, ...profile, name }));

@@ -1,14 +1,14 @@
 /** The `truba doc` commands. Each connects to one node as a client. */
 import { readFile } from "node:fs/promises";
 import { buffer as bytesOfStream } from "node:stream/consumers";
-import { errorText, TrubaError } from "../../base/errors.ts";
+import { errorText } from "../../base/errors.ts";
 import { readText } from "../../base/files/user-text.ts";
 import type { Json } from "../../base/json.ts";
 import { shown } from "../../base/shown-value.ts";
 import type { DocumentChangeOptions } from "../../client/documents/document.ts";
 import { checkedJson } from "../../documents/document-change.ts";
 import { parseJson } from "../../patch/json-text.ts";
-import { badUsage, CommandFailure } from "../command-failure.ts";
+import { badUsage } from "../command-failure.ts";
 import {
   acceptedText,
   conflictsText,

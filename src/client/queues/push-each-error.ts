@@ -1,7 +1,7 @@
 /** The error of a `pushEach`, which says what has been stored. */
 import { TrubaError } from "../../base/errors.ts";
 import { recognizeCopies } from "../../base/realm.ts";
-import type { Pushed } from "./queue-options.ts";
+import type { Pushed } from "../../protocol/results/queue-results.ts";
 
 /** A `pushEach` has failed. Its `code` is that of the cause, such as QUEUEFULL. */
 export class PushEachError extends TrubaError {

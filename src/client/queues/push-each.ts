@@ -11,7 +11,7 @@ import { notSupported } from "../older-server.ts";
 import { PushEachError } from "./push-each-error.ts";
 import type { PushRequest } from "./push-items.ts";
 import { checkItems } from "./push-limits.ts";
-import type { Pushed } from "./queue-options.ts";
+import type { Pushed } from "../../protocol/results/queue-results.ts";
 
 const unknownCodes: ReadonlySet<ErrorCode> = new Set(["UNKNOWNOUTCOME", "STOPPED", "BADANSWER"]);
 

@@ -79,14 +79,6 @@ export const pushNames: NamesOf<PushOptions & InTransaction> = {
   ...transactionNames,
 };
 
-/** The result of `push`. */
-export interface Pushed {
-  /** The task's number. */
-  readonly task: number;
-  /** True if the key or dedup id was in use. `task` is then the earlier task. */
-  readonly duplicate: boolean;
-}
-
 /** Options of `pop`. */
 export interface PopOptions extends CallLimits {
   /** How long to wait for a task. Default: return immediately. */

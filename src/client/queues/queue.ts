@@ -5,7 +5,7 @@ import { present } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
 import { nextTurn } from "../../base/time/clock.ts";
 import { guardMethods } from "../../base/surplus-arguments.ts";
-import type { QueueStats } from "../../protocol/results/queue-results.ts";
+import type { Pushed, QueueStats } from "../../protocol/results/queue-results.ts";
 import {
   type DeliveredTask,
   checkBulkPush,
@@ -34,7 +34,6 @@ import {
   type PeekOptions,
   popNames,
   type PopOptions,
-  type Pushed,
   pushFields,
   pushNames,
   type PushOptions,
@@ -225,9 +224,9 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
     options: WriteOptions & InTransaction<Tx>,
   ): Promise<ResultIn<Tx, Pushed>[]>;
   /**
-   * Adds any number of tasks in order, each a `PushItem` with its own options. All are checked
-   * first. Up to 1,000 items with 1 MiB of values are atomic, and more are stored in such parts.
-   * Rejects with a `PushEachError`, which says what was stored.
+   * Adds any number of tasks in order, each a `PushItem` with its own options; a `PushEachError`
+   * says what was stored. All are checked first. Up to 1,000 items with 1 MiB of values are atomic,
+   * and more are stored in such parts. Needs feature level 4.
    * @example await emails.pushEach([{ value: { to: "ann" } }, { value: { to: "bob" }, delay: "1h" }]);
    */
   pushEach(items: readonly PushItem<In>[], options?: WriteOptions): Promise<Pushed[]>;

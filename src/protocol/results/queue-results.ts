@@ -213,3 +213,11 @@ export interface QueueEventFields extends EndFields, PreviewFields {
   /** When the task's last delivery began, in ms since 1970. Only with `keepValues`. */
   readonly startedAtMs?: number;
 }
+
+/** The result of `push`. */
+export interface Pushed {
+  /** The task's number. */
+  readonly task: number;
+  /** True if the key or dedup id was in use. `task` is then the earlier task. */
+  readonly duplicate: boolean;
+}

@@ -4,8 +4,9 @@ import { randomUUID } from "node:crypto";
 import { suite, test } from "node:test";
 import { withLimits } from "../../../simulator/cluster/small-limits.ts";
 import { must } from "../../../src/base/assert.ts";
-import { PushEachError, RetryLater, json, queue, workflow } from "../../../src/index.ts";
+import { PushEachError, RetryLater, connect, json, queue, workflow } from "../../../src/index.ts";
 import { eventually, pluck } from "../../support/checks.ts";
+import { LossyProxy } from "../lossy-proxy.ts";
 import { TestNode } from "../test-node.ts";
 import { clientOf, noTasks, suiteWorld, ways } from "../ways.ts";
 
@@ -144,6 +145,20 @@ suite("options of a push", () => {
         code: "NOTASK",
       });
   });
+
+  test(
+    "Q43: a part whose response is lost is stored once",
+    inPairs(async () => {
+      await using node = await TestNode.start();
+      await using proxy = await LossyProxy.before(node.address);
+      await using db = await connect(proxy.address, { discover: false });
+      const jobs = db.queue("default");
+      proxy.loseAnswerTo("third");
+      const pushed = await jobs.pushEach(["a", "b", "third", "d", "e"].map((value) => ({ value })));
+      assert.equal(proxy.lost, 1);
+      assert.deepEqual(pluck(pushed, "task"), pluck(await jobs.peek(), "task"));
+    }),
+  );
 
   test("Q44: an abort leaves the part in flight in doubt", async () => {
     const jobs = await here.queue(definition);
