@@ -41,6 +41,9 @@ suite("docs/reference/api.md", () => {
       "stop",
       "finished",
       "close",
+      "pause",
+      "resume",
+      "setConcurrency",
       "inHand",
     ]);
   });

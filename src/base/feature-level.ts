@@ -95,6 +95,10 @@ export const featureLevels = {
   /** The events of a purge or of a mass expiry share rows. */
   eventBundles: 4,
   purgeDone: 4,
+  /** A pop that prefetches only tasks that would survive two losses, within a size limit. */
+  cautiousPrefetch: 4,
+  /** A purge also drops the tasks that return unstarted. A delivered task states its expiry. */
+  recalls: 4,
   /** A lease keeps its start and the name of its worker. */
   leaseOrigins: 4,
   /** A task has a name, and its own limit of deliveries and back-off. */

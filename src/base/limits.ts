@@ -118,6 +118,18 @@ export const limits = {
   takeMaxCount: 1_024,
   /** Maximum total payload size of one pop. The first task is returned regardless of its size. */
   takeMaxBytes: 4_194_304,
+  /** Handlers in a row that must be quick before a worker prefetches by default. */
+  prefetchProofCount: 8,
+  /** How much work such a worker prefetches, at the recent speed of its handlers. */
+  prefetchWorkMs: 50,
+  /** Number of held tasks, running ones included, at which it stops prefetching. */
+  prefetchMaxCount: 256,
+  /** Maximum total payload size of the tasks that it has prefetched. */
+  prefetchMaxBytes: 4_194_304,
+  /** How long one of them may wait for a handler before they all go back. */
+  prefetchWaitMaxMs: 100,
+  /** How long a worker starts one handler after another before it yields to the event loop. */
+  handlerSliceMs: 2,
   /** Maximum time that a pop or take can wait for work. */
   waitMaxMs: 60_000,
   /** Maximum subscriptions per connection. */

@@ -25,7 +25,8 @@ export function giveBackTasks(
   queue: string,
   tasks: readonly DeliveredTask[],
 ): void {
-  if (tasks.length > 0) channel.call("queue.nack", giveBackRequest(queue, tasks)).catch(() => {});
+  if (tasks.length > 0)
+    channel.call("queue.nack", giveBackRequest(queue, tasks, channel.level)).catch(() => {});
 }
 
 export function giveBackSessions(channel: Channel, sessions: readonly DeliveredSession[]): void {

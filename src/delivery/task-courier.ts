@@ -35,14 +35,18 @@ export class TaskCourier implements Courier<DeliveredTask> {
   hold(delivered: DeliveredTask): Delivery {
     const keeper = this.#keeper;
     const held = keeper.hold(delivered, undefined);
-    held.beginHandler();
+    // While the handler fails, the dispatcher sets tasks aside, and a recall must reach those.
+    held.setAside();
     const release = (): void => {
       if (held.fate === "held") keeper.refuse(held);
     };
     const deliver = async (): Promise<void> => {
-      if (keeper.hasEnded(held) || this.#stopped.has(held)) release();
+      if (held.fate !== "held" || keeper.hasExpired(held) || this.#stopped.has(held))
+        return release();
+      held.take();
+      held.beginHandler();
       // If the ack or nack fails, the task is redelivered when its lease expires.
-      else await this.#settle(held, delivered).catch(() => {});
+      await this.#settle(held, delivered).catch(() => {});
     };
     return { key: String(held.task), deliver, release };
   }

@@ -5,7 +5,8 @@
  * (docs/ARCHITECTURE.md#waiters-cost-the-log-nothing).
  *
  * Each source has a first-come, first-served wait queue. No more items are requested than exist:
- * items requested by pops that are not applied yet count as taken.
+ * items requested by pops that are not applied yet count as taken. A waiter prefetches only the
+ * tasks for which no other waiter has a free handler.
  *
  * All waiters are added through {@link Waiters.enter}. Every replica proposes for its own waiters;
  * a waiter that loses the race gets nothing and keeps waiting (fair-share.ts). A node without a
@@ -31,6 +32,8 @@ export interface Waiter {
   readonly taker?: { readonly owner: Owner; readonly name?: string | undefined } | undefined;
   /** How many items the waiter would accept now. With 0, it still stays in the wait queue. */
   wanted(): number;
+  /** How many of them it could start at once. Default: all. */
+  startable?(): number;
   /** Creates the pop or take operation for `count` items. */
   operation(count: number): Operation;
   /** Called when `count` items were requested on the waiter's behalf. */
@@ -41,6 +44,8 @@ export interface Waiter {
   refused(outcome: ErrorOutcome): void;
   /** Called once the source's available work is known and has been offered to this waiter. */
   informed?(): void;
+  /** Called when the host or the state has changed, so that notices may have been lost. */
+  noticesMissed?(): void;
   /** Called when the partition has become unavailable. */
   outageBegan?(): void;
 }
@@ -101,6 +106,7 @@ export class Waiters implements OutcomeSink {
     this.#local = { partition, work: localWork(stack) };
     for (const waitQueue of this.#waitQueues.values()) this.#pending.add(waitQueue);
     this.watchers.attachTo(stack);
+    this.#noticesMissed();
     stack.queues.onReady = (queue) => {
       this.onReady?.(queue);
       if (this.#waitQueues.size === 0) return;
@@ -226,6 +232,7 @@ export class Waiters implements OutcomeSink {
       waitQueue.isInformed = false;
       this.#pending.add(waitQueue);
     }
+    this.#noticesMissed();
     this.#partition.wake();
   }
 
@@ -305,6 +312,11 @@ export class Waiters implements OutcomeSink {
     return (this.#forwarded ?? this.#local).partition;
   }
 
+  #noticesMissed(): void {
+    for (const { waiters } of this.#waitQueues.values())
+      for (const waiter of waiters) waiter.noticesMissed?.();
+  }
+
   #maybeInform(waitQueue: WaitQueue): void {
     if (waitQueue.waiters.size === 0 || !this.work.isKnown(waitQueue.source)) return;
     waitQueue.isInformed = true;
@@ -363,12 +375,19 @@ export class Waiters implements OutcomeSink {
       available = leftCount - claimed;
       this.#pending.add(waitQueue);
     }
+    let spare: number | undefined;
     for (let turns = waitQueue.waiters.size; turns > 0 && available > 0; turns--) {
       // Move the waiter to the end of the wait queue, whether or not it gets work.
       const waiter = must(waitQueue.waiters.values().next().value);
       waitQueue.waiters.delete(waiter);
       waitQueue.waiters.add(waiter);
-      const count = Math.min(waiter.wanted(), available, limits.takeMaxCount);
+      let count = Math.min(waiter.wanted(), available, limits.takeMaxCount);
+      const startable = waiter.startable?.() ?? count;
+      if (count > startable) {
+        spare ??= spareCount(waitQueue.waiters, available);
+        count = Math.min(count, startable + spare);
+        spare -= count - startable;
+      }
       if (count <= 0) continue;
       available -= count;
       waitQueue.claimed += count;
@@ -393,6 +412,16 @@ export class Waiters implements OutcomeSink {
     if (due !== undefined) return Math.max(0, due - waitQueue.claimed);
     return waitQueue.claimed > 0 ? 0 : limits.takeMaxCount;
   }
+}
+
+/** How many of the available items are left once every free handler has one. */
+function spareCount(waiters: Iterable<Waiter>, available: number): number {
+  let spare = available;
+  for (const waiter of waiters) {
+    spare -= waiter.startable?.() ?? waiter.wanted();
+    if (spare <= 0) return 0;
+  }
+  return spare;
 }
 
 /** The outcome of a pop or take that finds no work. */

@@ -33,6 +33,8 @@ export interface TaskDemand {
   readonly credit: number;
   /** The part of the credit for tasks that cannot start immediately. Needs feature level 2. */
   readonly ahead?: number | undefined;
+  /** Prefetches by the rule of a default worker. Not sent below feature level 4. */
+  readonly cautious?: boolean | undefined;
   /** Names the worker to operators. Not sent below feature level 3, where a node may reject it. */
   readonly name?: string | undefined;
 }

@@ -17,6 +17,7 @@ import { TestNode } from "./test-node.ts";
 import { suiteWorld, ways } from "./ways.ts";
 
 const quick = { backoff: { first: 1, max: 1 }, onError() {} };
+const ahead = { prefetch: 2 };
 const refused = () => new TypeError("fetch failed", { cause: new Error("ECONNREFUSED") });
 const forEver = (): Promise<never> => new Promise(() => {});
 const hangs = (text: string, signal: AbortSignal) => text === "bad" && once(signal, "abort");
@@ -81,7 +82,7 @@ for (const way of ways) {
       assert.match(must((await orders.dead(await orders.start())).lastError), /took longer/);
     });
 
-    test("a task is prefetched only for its first delivery, and never for its last", async () => {
+    test("with prefetch, a task is prefetched only for its first delivery, and never for its last", async () => {
       for (const [maxDeliveries, isRetry, leased] of [
         [3, false, 2],
         [3, true, 1],
@@ -94,7 +95,7 @@ for (const way of ways) {
           const gate = new Gate();
           const seen: string[] = [];
           const handle = (task: { text(): string }) => (seen.push(task.text()), gate.opened);
-          await using running = taker === "worker" ? jobs.work(handle) : jobs.consume();
+          await using running = taker === "worker" ? jobs.work(ahead, handle) : jobs.consume(ahead);
           if (Symbol.asyncIterator in running)
             void (async () => {
               for await (const task of running) await handle(task).then(() => task.ack());
@@ -179,7 +180,8 @@ for (const way of ways) {
         const seen: string[] = [];
         const handle = (task: { text(): string; signal: AbortSignal }) =>
           seen.push(task.text()) === 1 && once(task.signal, "abort");
-        await using running = taker === "worker" ? jobs.work(quick, handle) : jobs.consume();
+        await using running =
+          taker === "worker" ? jobs.work({ ...quick, ...ahead }, handle) : jobs.consume();
         if (Symbol.asyncIterator in running)
           void (async () => {
             for await (const task of running) await handle(task);

@@ -128,6 +128,31 @@ suite("Q28, S15: a worker keeps its work when its node goes away", () => {
       full,
     ));
 
+  for (const gap of ["a reconnect", "a change of the host"])
+    test(`Q65: a prefetched task is purged although the notice is lost in ${gap}`, () =>
+      SpreadWorld.run(
+        "a",
+        async (world) => {
+          const { db } = await world.connect("a");
+          const { node } = world.member("a");
+          const jobs = db.queue("default");
+          const [gate, started] = [new Gate(), [] as number[]];
+          await jobs.pushMany(["running", "prefetched"]);
+          jobs.work({ prefetch: 3 }, ({ task }) => (started.push(task), gate.opened));
+          await world.pass(100);
+          for (const { stack } of node.partitions) stack.notices.isWanted = false;
+          await jobs.purge();
+          if (gap === "a reconnect") await world.restart("a", "kill", 100);
+          else for (const { waiters } of node.routes) waiters.forwardTo(undefined);
+          await world.pass(2_000);
+          gate.open();
+          await world.pass(100);
+          const { waiting, leased } = await jobs.count();
+          assert.deepEqual([started.length, waiting, leased], [1, 0, 0]);
+        },
+        full,
+      ));
+
   test("the signals, cancels and removals of the gap arrive with the reclaim", () =>
     SpreadWorld.run(
       "a",

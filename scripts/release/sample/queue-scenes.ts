@@ -137,6 +137,14 @@ export const queueScenes: Readonly<Record<string, Scene>> = {
     push(log);
     log.apply(popOperation({ queue, worker: Buffer.from("mailer") }, log.owner));
   },
+  "a purge drops a prefetched task"(log) {
+    log.needLevel(4);
+    for (let count = 0; count < 3; count++) push(log);
+    const held = pop(log);
+    log.apply(popOperation({ queue, count: 2 }, log.owner, 0, 1_000_000));
+    log.call("queue.purge", { queue });
+    log.call("queue.nack", { ...held, unstarted: true });
+  },
   "pause, move, cancel and purge"(log) {
     const task = push(log);
     for (const verb of ["queue.pause", "queue.resume"] as const) {

@@ -153,11 +153,13 @@ export class HttpChannel implements Channel {
 
   tasks(demand: TaskDemand, sink: SubscriptionSink<DeliveredTask>): HttpStream {
     const { queue, leaseMs, credit, ahead } = demand;
+    const cautious = demand.cautious ? "true" : undefined;
     const name = supports(this.level, "workerLists") ? demand.name : undefined;
     const query = queryText({
       credit,
       leaseMs,
       ahead,
+      cautious,
       name,
       isolates: this.#isolates(demand),
       reclaims: this.#reclaims,

@@ -51,9 +51,11 @@ export class HttpStream implements Subscription {
   /** Callbacks that wait for the id, or for the stream's end. */
   readonly #idWaiters: (() => void)[] = [];
   #endedBy: TrubaError | undefined;
-  /** Credit not sent yet, because the subscription's id is still unknown. */
+  /** Credit not sent yet, because the id is still unknown or other credit is in flight. */
   #credit = 0;
   #ahead: number | undefined;
+  /** Requests may overtake each other, which would leave the node with an outdated `ahead`. */
+  #isSendingCredit = false;
   /** Resolves when the node has confirmed the graceful close, or the stream has ended. */
   readonly #stopped: Promise<void>;
   #onStopped = (): void => {};
@@ -190,15 +192,19 @@ export class HttpStream implements Subscription {
   #flush(): void {
     if (this.#id === undefined) return;
     const path = `subscriptions/${this.#id}`;
-    const credit = { count: this.#credit, ahead: this.#ahead };
     if (this.#state !== "open" && this.#parts.isolates && !this.#isFinishing)
-      void this.#tell({ method: "DELETE", path: `/v1/${path}?working=true` });
-    else if (this.#state !== "open")
-      void this.#tell({ method: "DELETE", path: `/v1/${path}` }).then(this.#onStopped);
-    else if (credit.count > 0 || credit.ahead !== undefined)
-      void this.#tell(post(`${path}/credit`, credit));
+      return void this.#tell({ method: "DELETE", path: `/v1/${path}?working=true` });
+    if (this.#state !== "open")
+      return void this.#tell({ method: "DELETE", path: `/v1/${path}` }).then(this.#onStopped);
+    if (this.#isSendingCredit || (this.#credit === 0 && this.#ahead === undefined)) return;
+    const credit = { count: this.#credit, ahead: this.#ahead };
     this.#credit = 0;
     this.#ahead = undefined;
+    this.#isSendingCredit = true;
+    void this.#tell(post(`${path}/credit`, credit)).then(() => {
+      this.#isSendingCredit = false;
+      if (this.#state === "open") this.#flush();
+    });
   }
 
   /** If a control request is lost, the stream has ended too. */

@@ -12,8 +12,8 @@ import { TaskFeed } from "./task-feed.ts";
 /** Options of `consume`. */
 export interface ConsumeOptions {
   /**
-   * The most tasks that this consumer holds, unsettled ones included. Default 16, or 1 if the
-   * definition has a concurrency or a rate.
+   * The most tasks that this consumer holds, unsettled ones included. Default 16, of which it
+   * prefetches only those that a default worker would.
    */
   readonly prefetch?: number;
   /** The lease duration of each task. Default: the queue's. */
@@ -58,7 +58,12 @@ export class Consumer<Out, ResultInput = unknown>
     this.#prefetch = prefetch;
     // A loop that has settled its task is about to ask for the next.
     const freeHandlers = (started: number): number => Math.max(this.#waiting, 1 - started);
-    const feed = { prefetch: () => prefetch, lease: options.lease, freeHandlers };
+    const feed = {
+      capacity: (started: number) => prefetch - started,
+      cautious: options.prefetch === undefined,
+      lease: options.lease,
+      freeHandlers,
+    };
     const open = (listener: FeedListener) => new TaskFeed(parts, feed, listener);
     this.#reader = new FeedReader(parts.running, options.signal, open);
   }

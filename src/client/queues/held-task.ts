@@ -60,6 +60,7 @@ export class HeldTask implements Placed {
   readonly isSuspect: boolean;
   readonly isProvisional: boolean;
   readonly pushedAtMs: number;
+  readonly expiresAtMs: number | undefined;
   readonly payload: Uint8Array;
   readonly group: string | undefined;
   readonly key: string | undefined;
@@ -73,6 +74,8 @@ export class HeldTask implements Placed {
   readonly leaseMs: number;
   readonly holder: TaskHolder | undefined;
   place = 0;
+  /** When its holder received it, by the monotonic clock. */
+  receivedMs = 0;
   /** The subscription that has delivered it. Its holder may have had several. */
   subscription: { finished(): void } | undefined;
   /** Reports the refusal that began a wait for space. Default: it is logged. */
@@ -100,6 +103,7 @@ export class HeldTask implements Placed {
     this.isSuspect = delivered.alone === true;
     this.isProvisional = delivered.provisional === true;
     this.pushedAtMs = delivered.pushedAtMs;
+    this.expiresAtMs = delivered.expiresAtMs;
     this.payload = delivered.payload;
     this.group = delivered.group;
     this.key = delivered.key;
@@ -165,6 +169,12 @@ export class HeldTask implements Placed {
   get wasStopped(): boolean {
     const signal = this.#controller?.signal;
     return signal?.aborted === true && signal.reason instanceof TaskStopped;
+  }
+
+  /** For a task without a holder that may have to wait. */
+  setAside(): void {
+    assert(this.#use === "taken" && this.holder === undefined, "a task in use is set aside");
+    this.#use = "prefetched";
   }
 
   take(): void {

@@ -10,7 +10,7 @@ import { limits } from "../../base/limits.ts";
 import { PlacedSet } from "../../base/placed-set.ts";
 import type { Notice } from "../../protocol/notice.ts";
 import { reasonOf, unsettledTask, unstoredResult } from "../../protocol/reason.ts";
-import type { DeliveredTask, Lease } from "../../protocol/verbs/requests.ts";
+import { type DeliveredTask, unstartedFields } from "../../protocol/verbs/requests.ts";
 import { type Caller, isDiskFull, isNodeFull, isUnstorable } from "../caller.ts";
 import type { Loss, SendReclaim } from "../../protocol/channel.ts";
 import { Reclaims } from "../reclaims.ts";
@@ -74,9 +74,9 @@ export class LeaseKeeper {
     return held;
   }
 
-  /** See {@link LeaseRenewal.hasEnded}. */
-  hasEnded(held: HeldTask): boolean {
-    return this.#renewal.hasEnded(held);
+  /** Whether the task or its lease has expired by estimated log time, so that it must not start. */
+  hasExpired({ leaseEndsAtMs, expiresAtMs = Infinity }: HeldTask): boolean {
+    return Math.min(leaseEndsAtMs, expiresAtMs) <= this.caller.channel.serverNowMs();
   }
 
   /** See {@link LeaseRenewal.maybePostpone}. */
@@ -171,7 +171,12 @@ export class LeaseKeeper {
     held.holder?.waitsChanged(-1);
   }
 
-  noticed({ type, task, lease }: Extract<Notice, Lease>): void {
+  noticed(notice: Extract<Notice, { readonly queue: string }>): void {
+    if (notice.type === "recalled")
+      return this.#recall(
+        [...this.#held].filter(({ task }) => notice.tasks?.includes(task) ?? true),
+      );
+    const { type, task, lease } = notice;
     for (const held of this.#held) {
       if (held.task !== task || held.lease !== lease) continue;
       if (type === "stopping") return this.#stop([task]);
@@ -215,7 +220,8 @@ export class LeaseKeeper {
 
   /** Returns a task without counting the delivery. */
   refuse(held: HeldTask): void {
-    this.#drop(held, { uncounted: true });
+    const { level } = this.caller.channel;
+    this.#drop(held, held.use === "prefetched" ? unstartedFields(level) : { uncounted: true });
   }
 
   lose(held: HeldTask, error: Error): void {
@@ -252,6 +258,11 @@ export class LeaseKeeper {
     return this.#batches.settled();
   }
 
+  #recall(tasks: readonly HeldTask[]): void {
+    for (const held of tasks)
+      if (held.use === "prefetched" && held.fate === "held") this.refuse(held);
+  }
+
   #stop(tasks: readonly number[] | undefined): void {
     if (tasks === undefined) return;
     for (const held of this.#held)
@@ -270,6 +281,7 @@ export class LeaseKeeper {
 
   /** For a client without a connection. Stopping and closing do not wait for this. */
   #nackLater(tasks: readonly HeldTask[], manner: NackFields): void {
+    if (tasks.length === 0) return;
     const request = { queue: this.queue, leases: tasks.map(leaseOf), ...manner };
     this.caller.call("queue.nack", request).catch(() => {
       // The node requeues the tasks when their reservation ends.
@@ -286,6 +298,8 @@ export class LeaseKeeper {
       const unsettled = (): HeldTask[] => items.filter(({ fate }) => fate === "held");
       const end = (lost: readonly HeldTask[], why: string): void => {
         for (const held of lost) this.lose(held, leaseLost(queue, held, why));
+        // A recall may have been lost with the connection.
+        this.#recall(items);
         for (const holder of new Set(items.map((held) => held.holder))) holder?.mayStart();
       };
       this.#reclaims.start({
@@ -298,8 +312,17 @@ export class LeaseKeeper {
         },
         failed: ({ code, message }) => {
           const gone = unsettled();
-          if (code === "NOCONNECTION" && gone.length > 0)
-            this.#nackLater(gone, { uncounted: true });
+          if (code === "NOCONNECTION") {
+            const unstarted = unstartedFields(this.caller.channel.level);
+            this.#nackLater(
+              gone.filter(({ use }) => use === "prefetched"),
+              unstarted,
+            );
+            this.#nackLater(
+              gone.filter(({ use }) => use !== "prefetched"),
+              { uncounted: true },
+            );
+          }
           end(gone, message);
         },
       });

@@ -76,11 +76,6 @@ export class LeaseRenewal {
       this.#actions.expire(held);
   }
 
-  /** Whether the lease has ended by estimated log time. Such a task must not be handed out. */
-  hasEnded(held: HeldTask): boolean {
-    return held.leaseEndsAtMs <= this.#caller.channel.serverNowMs();
-  }
-
   /**
    * Returns true if the holder must not start another task yet. Synchronous handlers would
    * otherwise follow each other without a turn of the event loop, so that no acknowledgement is
@@ -146,8 +141,10 @@ export class LeaseRenewal {
     await this.#caller.channel.askTime?.();
     this.#isAskingTime = false;
     const hasStalled = this.#hasStalled();
+    const nowMs = this.#caller.channel.serverNowMs();
     for (const held of this.#held)
-      if (this.hasEnded(held) && !(hasStalled && held.isRenewing)) this.#actions.expire(held);
+      if (held.leaseEndsAtMs <= nowMs && !(hasStalled && held.isRenewing))
+        this.#actions.expire(held);
   }
 
   #renew(held: HeldTask): void {

@@ -205,6 +205,7 @@ function sameManner(a: Manner, b: Manner): boolean {
     a.result === b.result &&
     a.delayMs === b.delayMs &&
     a.uncounted === b.uncounted &&
+    a.unstarted === b.unstarted &&
     a.reason === b.reason &&
     a.stack === b.stack &&
     a.traits === b.traits &&

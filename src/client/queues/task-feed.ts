@@ -2,6 +2,7 @@
 import { Fifo } from "../../base/fifo.ts";
 import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
+import type { Timer } from "../../base/time/clock.ts";
 import { saysQueueDeleted } from "../../protocol/matched-texts.ts";
 import type { DeliveredTask } from "../../protocol/verbs/requests.ts";
 import type { TaskDemand } from "../../protocol/channel.ts";
@@ -12,8 +13,12 @@ import { LastingSubscription } from "../lasting-subscription.ts";
 import type { LeaseKeeper } from "./lease-keeper.ts";
 
 export interface TaskFeedOptions {
-  /** The maximum number of tasks that are buffered or handed out. */
-  prefetch(): number;
+  /** How many tasks the feed may buffer, given `started` unsettled ones. */
+  capacity(started: number): number;
+  /** Whether to ask the node for the default rule of prefetching, if it has that. */
+  readonly cautious: boolean;
+  /** If set, tasks that wait too long for a handler go back, and this is called. */
+  readonly onOverdue?: (() => void) | undefined;
   readonly lease: Duration | undefined;
   readonly name?: string | undefined;
   readonly isolates?: boolean;
@@ -37,6 +42,8 @@ export class TaskFeed implements TaskHolder {
   /** The tasks of {@link #waiting} that are still held. */
   #bufferedCount = 0;
   #started = 0;
+  #isCautious = false;
+  #overdueTimer: Timer | undefined;
 
   constructor(
     { keeper }: { readonly keeper: LeaseKeeper },
@@ -54,6 +61,15 @@ export class TaskFeed implements TaskHolder {
     this.resume();
   }
 
+  get bufferedCount(): number {
+    return this.#bufferedCount;
+  }
+
+  /** Whether the node limits the size and the risk of the prefetched tasks. */
+  get isCautious(): boolean {
+    return this.#isCautious;
+  }
+
   /** Subscribes, or updates the credit of the subscription. */
   resume(): void {
     if (this.#subscription !== undefined) return this.handlersChanged();
@@ -62,22 +78,16 @@ export class TaskFeed implements TaskHolder {
     const { caller } = keeper;
     const subscription: LastingSubscription<DeliveredTask> = new LastingSubscription({
       caller,
-      wanted: () => options.prefetch() - this.#started - this.#bufferedCount,
-      subscribe: (credit, sink, ahead) =>
-        caller.channel.tasks({ ...this.#demand, credit, ahead }, sink),
+      wanted: () => options.capacity(this.#started) - this.#bufferedCount,
+      subscribe: (credit, sink, ahead) => {
+        const cautious = (this.#isCautious = this.#wantsCaution);
+        return caller.channel.tasks({ ...this.#demand, credit, ahead, cautious }, sink);
+      },
       ahead: (credit) => {
         if (!caller.supports("prefetch")) return undefined;
         return Math.max(0, credit + this.#bufferedCount - options.freeHandlers(this.#started));
       },
-      items: (tasks) => {
-        for (const task of tasks) {
-          const held = keeper.hold(task, this);
-          held.subscription = subscription;
-          this.#waiting.push(held);
-        }
-        this.#bufferedCount += tasks.length;
-        this.#listener.ready();
-      },
+      items: (tasks) => this.#receive(tasks, subscription),
       settled: () => keeper.settled(),
       lost: (loss) => keeper.disconnected(loss, subscription),
       retries: (error) => {
@@ -91,7 +101,7 @@ export class TaskFeed implements TaskHolder {
     this.#subscription = subscription;
   }
 
-  /** Returns the next buffered task whose lease is still valid, if any. */
+  /** Returns the next buffered task that may still start, if any. */
   take(): HeldTask | undefined {
     for (let held = this.#waiting.first; held !== undefined; held = this.#waiting.first) {
       // Until the task is reclaimed, another worker may be running it.
@@ -99,17 +109,46 @@ export class TaskFeed implements TaskHolder {
       if (this.#keeper.maybePostpone(this)) return undefined;
       this.#waiting.shift();
       if (held.fate !== "held") continue;
+      if (this.#keeper.hasExpired(held)) {
+        this.#keeper.refuse(held);
+        continue;
+      }
       held.take();
       this.#bufferedCount--;
       this.#started++;
-      if (!this.#keeper.hasEnded(held)) return held;
-      // The lease has expired, so another consumer may already have the task.
-      this.#keeper.refuse(held);
+      return held;
     }
     return undefined;
   }
 
+  /**
+   * Returns the buffered tasks if the oldest has waited too long, or else checks again at that
+   * time. A worker also calls it before it takes tasks, since a handler may have blocked the timer.
+   */
+  checkOverdue(): void {
+    const oldest = this.#waiting.first;
+    const options = this.#options;
+    if (oldest === undefined || options.onOverdue === undefined) return;
+    if (this.#bufferedCount <= options.freeHandlers(this.#started)) return;
+    // The end of the reclaim returns them.
+    if (this.#keeper.isReclaiming(oldest)) return;
+    const { clock } = this.#keeper.caller;
+    const leftMs = oldest.receivedMs + limits.prefetchWaitMaxMs - clock.monotonicMs();
+    if (leftMs > 0) {
+      this.#overdueTimer ??= clock.after(Math.ceil(leftMs), () => {
+        this.#overdueTimer = undefined;
+        this.checkOverdue();
+      });
+      return;
+    }
+    options.onOverdue();
+    // Unused credit would bring the tasks back.
+    this.suspend();
+    this.resume();
+  }
+
   gone(held: HeldTask): void {
+    while ((this.#waiting.first?.fate ?? "held") !== "held") this.#waiting.shift();
     if (held.use === "prefetched") this.#bufferedCount--;
     else this.#started--;
     held.subscription?.finished();
@@ -133,8 +172,9 @@ export class TaskFeed implements TaskHolder {
 
   /** Stops deliveries and returns the buffered tasks uncounted. */
   suspend(): void {
-    this.#subscription?.close();
-    this.#subscription = undefined;
+    this.#unsubscribe();
+    this.#overdueTimer?.cancel();
+    this.#overdueTimer = undefined;
     for (let held = this.#waiting.shift(); held !== undefined; held = this.#waiting.shift())
       if (held.fate === "held") this.#keeper.refuse(held);
   }
@@ -142,5 +182,31 @@ export class TaskFeed implements TaskHolder {
   close(): void {
     this.isClosed = true;
     this.suspend();
+  }
+
+  get #wantsCaution(): boolean {
+    return this.#options.cautious && this.#keeper.caller.supports("cautiousPrefetch");
+  }
+
+  #receive(tasks: readonly DeliveredTask[], subscription: HeldTask["subscription"]): void {
+    const nowMs = this.#keeper.caller.clock.monotonicMs();
+    for (const task of tasks) {
+      const held = this.#keeper.hold(task, this);
+      held.subscription = subscription;
+      held.receivedMs = nowMs;
+      this.#waiting.push(held);
+    }
+    this.#bufferedCount += tasks.length;
+    // The feature level has changed since the subscription began.
+    if (this.#isCautious !== this.#wantsCaution) {
+      this.#unsubscribe();
+      this.resume();
+    }
+    this.#listener.ready();
+  }
+
+  #unsubscribe(): void {
+    this.#subscription?.close();
+    this.#subscription = undefined;
   }
 }

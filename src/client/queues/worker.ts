@@ -20,6 +20,7 @@ import { HandlerPool } from "../handler-pool.ts";
 import type { HeldTask } from "./held-task.ts";
 import { atLeastOne, functionGiven, type NamesOf } from "../options.ts";
 import { nackFields, Task, taskOf } from "./task.ts";
+import { PrefetchWindow } from "./prefetch-window.ts";
 import { TaskFeed } from "./task-feed.ts";
 import { processing } from "../traced-caller.ts";
 import { counterparts, taskCounterparts } from "../counterparts.ts";
@@ -35,8 +36,7 @@ export interface WorkOptions<Out = unknown, DeadOut = Out> {
   readonly concurrency?: number;
   /**
    * The maximum number of tasks held, including running ones; at least `concurrency`. Only first
-   * deliveries are prefetched. Default: twice `concurrency`; once if the definition limits
-   * concurrency or rate.
+   * deliveries are prefetched. Default: `concurrency`; up to 256 while the handlers are quick.
    */
   readonly prefetch?: number;
   /** The length of a lease, which is extended while the handler runs. Default: the queue's. */
@@ -98,6 +98,11 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
   readonly #handler: TaskHandler<Out>;
   readonly #feed: TaskFeed;
   readonly #hooks: DeadHooks | undefined;
+  readonly #prefetch: number | undefined;
+  readonly #window = new PrefetchWindow();
+  /** When the worker last got its turn from the event loop, by the monotonic clock. */
+  #sliceBeganMs = 0;
+  #isYielding = false;
   #activeCount = 0;
   #settling = 0;
 
@@ -109,10 +114,11 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
     const { prefetch, onDead } = options;
     if (onDead !== undefined) functionGiven(onDead, "onDead");
     if (prefetch !== undefined) atLeastOne(prefetch, "prefetch");
-    const byDefault = (): number =>
-      Math.min(this.concurrency * (parts.isLimited ? 1 : 2), limits.creditMaxCount);
+    this.#prefetch = prefetch;
     const feed = {
-      prefetch: () => Math.max(prefetch ?? byDefault(), this.concurrency),
+      capacity: (started: number) => this.#capacity(started),
+      cautious: prefetch === undefined,
+      onOverdue: prefetch === undefined ? () => this.#window.reset() : undefined,
       lease: options.lease,
       name: options.name,
       isolates: true,
@@ -169,7 +175,34 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
     return Math.max(0, this.concurrency - this.#activeCount - this.#feed.waitingForSpace);
   }
 
+  #capacity(started: number): number {
+    const { concurrency } = this;
+    if (this.#prefetch !== undefined) return Math.max(this.#prefetch, concurrency) - started;
+    const count = this.#parts.isLimited ? 0 : this.#window.count(concurrency);
+    return this.#freeHandlers + (this.#feed.isCautious ? count : Math.min(count, concurrency));
+  }
+
   #fill(): void {
+    this.#sliceBeganMs = this.#parts.caller.clock.monotonicMs();
+    this.#feed.checkOverdue();
+    this.#startHandlers();
+  }
+
+  /**
+   * Handlers that await no input follow each other within one turn of the event loop. Until that
+   * ends, no acknowledgement is sent, no recall is read, and the application serves no request.
+   */
+  #continueOrYield(nowMs: number): void {
+    if (this.#feed.bufferedCount === 0 || this.#isYielding) return;
+    if (nowMs - this.#sliceBeganMs < limits.handlerSliceMs) return this.#startHandlers();
+    this.#isYielding = true;
+    this.#parts.caller.clock.soon(() => {
+      this.#isYielding = false;
+      this.#fill();
+    });
+  }
+
+  #startHandlers(): void {
     while (this.mayStart && this.#freeHandlers > 0) {
       const held = this.#feed.take();
       if (held === undefined) return;
@@ -197,6 +230,7 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
 
   async #handle(held: HeldTask): Promise<void> {
     const { caller, keeper, results } = this.#parts;
+    const beganMs = caller.clock.monotonicMs();
     const round = held.isSuspect ? undefined : this.isolation.beginWork();
     const attempt = this.attempt([held]);
     const made = taskOf(held, keeper, this.#parts);
@@ -232,15 +266,17 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
     } finally {
       attempt.end();
       if (round !== undefined) this.isolation.endWork(round);
-      this.#endHandler(held);
+      const nowMs = caller.clock.monotonicMs();
+      this.#window.handlerEnded(nowMs - beganMs);
+      this.#endHandler(held, nowMs);
     }
   }
 
-  #endHandler(held: HeldTask): void {
+  #endHandler(held: HeldTask, nowMs = this.#parts.caller.clock.monotonicMs()): void {
     // If the handler's atomic group fails later, nobody settles the task. Its lease must expire.
     held.endHandler();
     this.#activeCount--;
-    this.#fill();
+    this.#continueOrYield(nowMs);
     this.#feed.handlersChanged();
     this.maybeFinish();
   }

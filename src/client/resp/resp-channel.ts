@@ -235,7 +235,17 @@ export class RespChannel implements Channel {
     const tooLate = (tasks: readonly DeliveredTask[]): void => giveBackTasks(this, queue, tasks);
     const words = ["QUEUE.SUBSCRIBE", queue, ...lease];
     const newerWords = ["COMPACT", ...(name ? ["NAME", name] : [])];
-    return this.#subscribe({ words, newerWords, isolates, queue, credit, ahead, sink, tooLate });
+    return this.#subscribe({
+      words,
+      newerWords,
+      isolates,
+      cautious: demand.cautious,
+      queue,
+      credit,
+      ahead,
+      sink,
+      tooLate,
+    });
   }
 
   sessions(demand: SessionDemand, sink: SubscriptionSink<DeliveredSession>): RespSubscription {

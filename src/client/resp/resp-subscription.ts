@@ -25,6 +25,8 @@ export interface RespSubscriptionParts {
   readonly newerWords?: readonly string[];
   /** Left out below feature level 4. */
   readonly isolates?: boolean | undefined;
+  /** Left out below feature level 4. */
+  readonly cautious?: boolean | undefined;
   /** Absent for a document, which needs none. */
   readonly credit?: number;
   readonly ahead?: number | undefined;
@@ -74,6 +76,8 @@ export class RespSubscription implements Subscription, Unsent {
     const options = supports(link.heartbeat?.level, "workerLists") ? [...newerWords] : [];
     if (this.#parts.isolates === true && supports(link.heartbeat?.level, "isolation"))
       options.push("ISOLATES");
+    if (this.#parts.cautious === true && supports(link.heartbeat?.level, "cautiousPrefetch"))
+      options.push("CAUTIOUS");
     this.#link = link;
     link.write(
       credit === undefined ? words : [...words, ...options, "CREDIT", ...this.#takeCredit()],

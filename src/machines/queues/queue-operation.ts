@@ -29,6 +29,7 @@ import {
   nackDead,
   nackReason,
   nackUncounted,
+  nackUnstarted,
   nackStack,
   nackTraits,
 } from "./operations/settle.ts";
@@ -82,7 +83,8 @@ export function queueOperation<V extends QueueVerb>(
 
 /**
  * Builds a pop for a consumer that can start only `startable` tasks immediately. If it requests
- * more tasks than that, the partition must be at feature level 2.
+ * more tasks than that, the partition must be at feature level 2, and at level 4 for
+ * `cautiousBytes`.
  */
 export function popOperation(
   {
@@ -94,6 +96,7 @@ export function popOperation(
   }: RequestOf<"queue.pop"> & { worker?: Buffer | undefined; isolates?: boolean },
   owner: Owner,
   startable = Infinity,
+  cautiousBytes?: number,
 ): Operation {
   return named(queue, operationCodes.queuePop, (writer) => {
     writer.u16(
@@ -105,7 +108,9 @@ export function popOperation(
       writer.u16(worker.length);
       writer.bytesOf(worker);
     }
-    if (startable < count) writer.u16(startable);
+    if (startable >= count) return;
+    writer.u16(startable);
+    if (cautiousBytes !== undefined) writer.u32(cautiousBytes);
   });
 }
 
@@ -317,7 +322,22 @@ function progressOperation(request: RequestOf<"queue.progress">): Operation {
   );
 }
 
+function unstartedOperation(request: RequestOf<"queue.nack">): Operation {
+  for (const name of ["delayMs", "dead", "reason", "stack", "traits"] as const)
+    if (request[name])
+      throw new TrubaError(
+        "BADVALUE",
+        `unstarted cannot be combined with ${name}; use uncounted instead`,
+      );
+  const operation = onLeases(request, operationCodes.queueNack, (writer) => {
+    writer.u8(nackUnstarted);
+    writer.f64(0);
+  });
+  return { ...operation, level: featureLevels.recalls };
+}
+
 function nackOperation(request: RequestOf<"queue.nack">): Operation {
+  if (request.unstarted === true) return unstartedOperation(request);
   const { uncounted, dead, delayMs = 0, traits } = request;
   const reason =
     request.reason === undefined ? undefined : Buffer.from(truncateReason(request.reason));

@@ -110,6 +110,7 @@ export class Requests {
       routes: node.routes,
       submit: (operation, sink, tag) => this.submitOperation(operation, sink, tag),
       holds: (owner, partition) => this.owners.mayHold(owner, partition),
+      notify: (owner, notice) => this.owners.deliverNotice(owner, notice),
       asksForTasks: (owner, queue) => this.owners.asksForTasks(owner, queue),
     });
   }

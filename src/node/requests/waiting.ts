@@ -20,6 +20,7 @@ import { logBlocked } from "../../partition/stall-check.ts";
 import { type Waiter, nothingOf } from "../../partition/waiters.ts";
 import type { WorkSource } from "../../partition/work-view.ts";
 import type { PartitionRoute } from "../routing/route.ts";
+import type { PrefetchBudget } from "./prefetch-budget.ts";
 
 /** Where a waiter waits, and the operations made on its behalf. */
 export interface WaitingParts {
@@ -28,12 +29,17 @@ export interface WaitingParts {
   readonly taker?: Waiter["taker"];
   /**
    * Builds a pop or take of `count` items, of which the consumer can start `startable` immediately.
+   * A cautious subscription passes the bytes that it may prefetch.
    */
-  operation(count: number, startable: number): Operation;
+  operation(count: number, startable: number, cautiousBytes?: number): Operation;
   /**
    * Whether a pop for a consumer without a free handler would return anything. Defaults to true.
    */
   mayPrefetch?(): boolean;
+  /** Set for a cautious subscription. */
+  readonly budget?: PrefetchBudget | undefined;
+  /** Asks the consumer to return what it has prefetched. */
+  recall?(): void;
   /** Releases an outcome's items after the waiter has left. */
   giveBack(source: WorkSource, outcome: Outcome): void;
 }
@@ -213,6 +219,11 @@ export class CreditWaiter implements Waiter {
   /** The part of the credit that is for prefetching. The rest represents free handlers. */
   #ahead: number;
   #pending = 0;
+  /**
+   * Only the log knows which tasks a cautious pop may prefetch. So after one has come back short,
+   * the next waits for new credit.
+   */
+  #wasShort = false;
   #isDone = false;
 
   /**
@@ -248,6 +259,7 @@ export class CreditWaiter implements Waiter {
     if (this.#isDone) return;
     this.#credit += count;
     this.#ahead = ahead;
+    this.#wasShort = false;
     const { source } = this.#parts;
     if ("kinds" in source) for (const { waiters } of oldestFirst(this.#parts)) waiters.ask(source);
     else notifyWaitQueues(this.#parts);
@@ -260,12 +272,28 @@ export class CreditWaiter implements Waiter {
 
   wanted(): number {
     const wanted = this.#isDone ? 0 : this.#credit - this.#pending;
-    const isPrefetch = wanted > 0 && wanted <= this.#ahead;
-    return isPrefetch && this.#parts.mayPrefetch?.() === false ? 0 : wanted;
+    const startable = this.startable();
+    if (wanted === startable) return wanted;
+    if (this.#parts.budget !== undefined) {
+      // The size of a prefetch in flight is not known yet.
+      const isPrefetching = this.#pending > Math.max(0, this.#credit - this.#ahead);
+      if (isPrefetching || this.#wasShort) return startable;
+    }
+    return startable === 0 && this.#parts.mayPrefetch?.() === false ? 0 : wanted;
+  }
+
+  startable(): number {
+    return this.#isDone ? 0 : Math.max(0, this.#credit - this.#pending - this.#ahead);
   }
 
   operation(count: number): Operation {
-    return this.#parts.operation(count, Math.max(0, this.#credit - this.#pending - this.#ahead));
+    // The prefetched tasks, and the running one for which they wait.
+    const heldCount = this.#ahead - this.#credit + 1;
+    return this.#parts.operation(count, this.startable(), this.#parts.budget?.leftBytes(heldCount));
+  }
+
+  noticesMissed(): void {
+    if (this.#ahead > this.#credit) this.#parts.recall?.();
   }
 
   asked(count: number): void {
@@ -284,7 +312,9 @@ export class CreditWaiter implements Waiter {
     }
     this.#credit -= itemsCount(outcome);
     if (itemsCount(outcome) < count) notifyWaitQueues(this.#parts);
+    if (outcome.kind === "tasks") this.#parts.budget?.delivered(outcome.tasks);
     if (itemsCount(outcome) > 0) this.#items(outcome);
+    if (itemsCount(outcome) < count) this.#wasShort = true;
     return !this.#isDone;
   }
 

@@ -11,14 +11,16 @@ import { popOperation } from "../../machines/queues/queue-operation.ts";
 import { giveBackOperation, takeOperation } from "../../machines/sessions/session-operation.ts";
 import type { OutcomeSink } from "../../partition/answer.ts";
 import type { WorkSource } from "../../partition/work-view.ts";
-import type { SessionDemand } from "../../protocol/channel.ts";
-import { partitionOfSlot } from "../../slots/slots.ts";
+import type { SessionDemand, TaskDemand } from "../../protocol/channel.ts";
+import type { Notice } from "../../protocol/notice.ts";
+import { partitionOfSlot, slotOfAscii } from "../../slots/slots.ts";
 import {
   type DeliveredSession,
   type DeliveredTask,
   giveBackRequest,
   type RequestOf,
 } from "../../protocol/verbs/requests.ts";
+import { PrefetchBudget } from "./prefetch-budget.ts";
 import { operationOf } from "./request-operation.ts";
 import { type PartitionRoute, availableOf } from "../routing/route.ts";
 import { CreditWaiter, WaitingTake, type WaitingParts } from "./waiting.ts";
@@ -48,6 +50,7 @@ interface TakesParts {
   /** Records that the owner may hold work in the partition. */
   holds(owner: Owner, partition: number): void;
   asksForTasks(owner: Owner, queue: string): void;
+  notify(owner: Owner, notice: Notice): void;
 }
 
 interface TakenWork {
@@ -137,14 +140,7 @@ export class WorkDispatcher {
    * OVERLOADED.
    */
   tasks(
-    request: {
-      readonly queue: string;
-      readonly name?: string | undefined;
-      readonly isolates?: boolean | undefined;
-      readonly leaseMs?: number | undefined;
-      readonly credit: number;
-      readonly ahead?: number | undefined;
-    },
+    request: Omit<TaskDemand, "leaseMs"> & { readonly leaseMs?: number | undefined },
     owner: Owner,
     sink: ItemsSink<DeliveredTask>,
   ): TakeSubscription {
@@ -156,14 +152,24 @@ export class WorkDispatcher {
       throw new TrubaError("NOQUEUE", `there is no queue ${JSON.stringify(queue)}`);
     this.#parts.holds(owner, route.id);
     this.#parts.asksForTasks(owner, queue);
+    const isCautious = (): boolean =>
+      request.cautious === true && supports(route.level, "cautiousPrefetch");
     const parts: WaitingParts = {
       routes: [route],
       source: { queue },
       taker: { owner, name: request.name },
-      operation: (count, startable) =>
-        operation(count, supports(route.level, "prefetch") ? startable : count),
+      operation: (count, startable, bytes) =>
+        operation(
+          count,
+          supports(route.level, "prefetch") ? startable : count,
+          isCautious() ? bytes : undefined,
+        ),
       mayPrefetch: () =>
-        !supports(route.level, "prefetch") || route.waiters.work.mayPrefetchNext(queue),
+        isCautious() ||
+        !supports(route.level, "prefetch") ||
+        route.waiters.work.mayPrefetchNext(queue),
+      budget: request.cautious === true ? new PrefetchBudget() : undefined,
+      recall: () => this.#parts.notify(owner, { type: "recalled", queue }),
       giveBack: this.giveBack,
     };
     return this.#subscribe(parts, request, {
@@ -210,15 +216,19 @@ export class WorkDispatcher {
     mayIsolate = false,
   ): { route: PartitionRoute; operation: WaitingParts["operation"]; asked: Operation } {
     const asked = operationOf({ verb: "queue.pop", request }, { owner, tag: "" });
-    const { routes } = this.#parts;
-    const route = must(routes[partitionOfSlot(asked.slot, routes.length)]);
+    const route = this.#routeOf(asked.slot);
     const name = workerName ? Buffer.from(workerName) : undefined;
-    const operation = (count: number, startable: number): Operation => {
+    const operation: WaitingParts["operation"] = (count, startable, cautiousBytes) => {
       const worker = supports(route.level, "leaseOrigins") ? name : undefined;
       const isolates = mayIsolate && supports(route.level, "isolation");
-      return popOperation({ ...request, count, worker, isolates }, owner, startable);
+      return popOperation({ ...request, count, worker, isolates }, owner, startable, cautiousBytes);
     };
     return { route, operation, asked };
+  }
+
+  #routeOf(slot: number): PartitionRoute {
+    const { routes } = this.#parts;
+    return must(routes[partitionOfSlot(slot, routes.length)]);
   }
 
   #sessions(request: RequestOf<"session.take">, owner: Owner): WaitingParts {
@@ -298,7 +308,8 @@ export class WorkDispatcher {
     const { tasks = [], sessions = [] }: TakenWork = taken;
     const operations = sessions.map(giveBackOperation);
     if (tasks.length > 0) {
-      const request = giveBackRequest(must(queue), tasks);
+      const { level } = this.#routeOf(slotOfAscii(must(queue)));
+      const request = giveBackRequest(must(queue), tasks, level);
       operations.push(operationOf({ verb: "queue.nack", request }, { owner: detached, tag: "" }));
     }
     for (const operation of operations) this.#parts.submit(operation, ignoreOutcome, 0);

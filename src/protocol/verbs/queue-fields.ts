@@ -312,6 +312,7 @@ export const deliveredTask = object({
   idempotencyKey: text(
     "for the task of a workflow run: the key by which another service recognizes a repeat",
   ).optional(),
+  expiresAtMs: moment("when it expires, if ever; work on it should not begin later").optional(),
   last: flag("true if a failure of this delivery makes the task dead").optional(),
   alone: flag(
     "true if the task keeps losing its worker, so that no other work should run beside it",
@@ -404,3 +405,6 @@ export const stopping = list(
   task,
   "tasks that their workflow runs are stopping: finish or abandon each, and then settle it",
 ).optional();
+
+/** For the option of a subscription to tasks. */
+export const cautiousHelp = `prefetch only tasks that would survive two lost workers, retries included, up to ${limits.prefetchMaxBytes} bytes, and none if the queue has a rate or a concurrency; ignored below feature level 4`;

@@ -218,6 +218,9 @@ export const queueVerbs = defineVerbs(common, {
       traits: text("For workers: class and members of the error as JSON, for the task's run", {
         format: textUpTo(limits.errorTraitsMaxBytes),
       }).featureOption("taskStops", "TRAITS"),
+      unstarted: flag(
+        "no work on the tasks has begun: the delivery does not count, and a purge since then drops them",
+      ).featureOption("recalls", "UNSTARTED"),
     },
     response: settled,
     errors: ["NOQUEUE", "LEASELOST"],

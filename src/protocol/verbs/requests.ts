@@ -4,6 +4,7 @@
  * Durations are in milliseconds, and fields named `…AtMs` are milliseconds since 1970. Ids, leases,
  * epochs and versions are operation numbers in their partition: positive integers below 2^53.
  */
+import { supports } from "../../base/feature-level.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { TypesOf } from "./verb-facts.ts";
@@ -115,8 +116,23 @@ export function holdsWork(verb: Verb, request: object): boolean {
 }
 
 /** The request that returns tasks which reached no consumer, without counting their delivery. */
-export function giveBackRequest(queue: string, tasks: readonly Lease[]): RequestOf<"queue.nack"> {
-  return { queue, leases: tasks.map(({ task, lease }) => ({ task, lease })), uncounted: true };
+export function giveBackRequest(
+  queue: string,
+  tasks: readonly Lease[],
+  level: number | undefined,
+): RequestOf<"queue.nack"> {
+  return {
+    queue,
+    leases: tasks.map(({ task, lease }) => ({ task, lease })),
+    ...unstartedFields(level),
+  };
+}
+
+/** The options of a nack for tasks on which no work has begun. */
+export function unstartedFields(
+  level: number | undefined,
+): { unstarted: true } | { uncounted: true } {
+  return supports(level, "recalls") ? { unstarted: true } : { uncounted: true };
 }
 
 /** Whether a worker with an `onDead` hook has something to do, so that its wait ends. */

@@ -100,7 +100,7 @@ suite("the stop of a running task", () => {
 
   test("a prefetched task does not start, and a failed one gets no further attempt", async () => {
     await using w = await shop();
-    w.tasks.work(quiet, async () => {
+    w.tasks.work({ ...quiet, prefetch: 2 }, async () => {
       w.ran.push("start");
       await w.pause(1_000);
       throw new Error("down");

@@ -25,6 +25,8 @@ export interface GiveBackOptions {
   readonly delayMs: number;
   /** If true, the delivery does not count as an attempt. */
   readonly uncounted: boolean;
+  /** If true, no work on the task has begun, so that a purge during the delivery applies to it. */
+  readonly unstarted?: boolean;
   /** If true, the task becomes dead even if it has deliveries left. */
   readonly dead?: boolean;
   /** If true, a dead task stays out of the dead-letter queue. */

@@ -31,7 +31,8 @@ export const popIsolates = 0x4000;
 
 /**
  * Body: name, u16 count, f64 lease ms (0 = the queue's default), owner, [u16 number of tasks that
- * the consumer can start immediately; default all].
+ * the consumer can start immediately; default all], [u32 payload bytes up to which a cautious
+ * pop prefetches].
  */
 export function popTasks(
   tables: QueueTables,
@@ -46,6 +47,7 @@ export function popTasks(
   const owner = readOwner(operation);
   const worker = (asked & popNamed) === 0 ? undefined : operation.bytes(operation.u16());
   const startable = operation.at < operation.end ? operation.u16() : count;
+  const cautiousBytes = operation.at < operation.end ? operation.u32() : undefined;
   const tasks: DeliveredTask[] = [];
   const effectiveLeaseMs = leaseMs === 0 ? queue.rules.leaseMs : leaseMs;
   const terms = {
@@ -70,12 +72,20 @@ export function popTasks(
       dropped++;
       continue;
     }
-    if (tasks.length >= startable && !mayPrefetch(tables, queue, number)) break;
     bytes += tables.tasks.payloadBytes(task);
     if (tasks.length > 0 && bytes > limits.takeMaxBytes) break;
+    if (tasks.length >= startable) {
+      const isAllowed =
+        cautiousBytes === undefined
+          ? mayPrefetch(tables, queue, number)
+          : bytes <= cautiousBytes && mayPrefetchCautiously(tables, queue, number);
+      if (!isAllowed) break;
+    }
     openBundle(tables, number);
     const flags = deliveryFlags(tables, queue, number);
     const delivered = leaseTask(tables, number, task, terms);
+    if (expiry !== 0 && supports(tables.context.level(), "recalls"))
+      Object.assign(delivered, { expiresAtMs: expiry });
     tasks.push(flags === undefined ? delivered : Object.assign(delivered, flags));
     if (flags?.alone === true && (asked & popIsolates) !== 0) {
       tables.notes.set(number, { provisionalLease: terms.lease });
@@ -116,6 +126,19 @@ export function mayPrefetch(tables: QueueTables, queue: QueueState, number: numb
     deliveries.deliveriesAt(deliveries.find(number)) === 0 &&
     notes.lossesOf(number).losses === 0 &&
     survivedLosses(tables, queue, number) > 0
+  );
+}
+
+/**
+ * A default worker holds many tasks, so one crash must not bring them all to their last attempt.
+ * Nor may they use up a limit that is meant for running tasks.
+ */
+function mayPrefetchCautiously(tables: QueueTables, queue: QueueState, number: number): boolean {
+  return (
+    queue.rules.rate === null &&
+    queue.rules.concurrency === null &&
+    tables.notes.lossesOf(number).losses === 0 &&
+    survivedLosses(tables, queue, number) >= 2
   );
 }
 

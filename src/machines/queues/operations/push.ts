@@ -13,6 +13,7 @@ import { readInt64 } from "../rows/int64.ts";
 import { queuedTask } from "./key-rules.ts";
 import { queueFor, readName } from "./queue-admin.ts";
 import { priorityProblem } from "../rows/queue-rules.ts";
+import { recallTask } from "./recall.ts";
 import type { QueueTables } from "../queue-tables.ts";
 import type { QueueState } from "../queue.ts";
 import { endTask, replaced } from "./task-end.ts";
@@ -96,6 +97,7 @@ export function pushTask(
     const id = { source: buffer, start: idStart, bytes: idBytes };
     tables.dedup.put(queue.number, id, number, timestamp + queue.rules.dedupMs);
   }
+  if (running !== 0) recallTask(tables, queue, running);
   for (let task = number; task < number + count; task++) {
     if (push.atMs > 0) tables.deliveries.putUntil(task, 0, push.atMs);
     else if (push.delayMs > 0) tables.deliveries.putDelayed(task, 0, timestamp + push.delayMs);

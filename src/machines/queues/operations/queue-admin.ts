@@ -16,6 +16,7 @@ import {
   encodeRules,
   keepsDeadLetters,
 } from "../rows/queue-rules.ts";
+import { recallTasks } from "./recall.ts";
 import type { QueueTables } from "../queue-tables.ts";
 
 /** The name of the queue that is created automatically on first use. */
@@ -144,6 +145,7 @@ export function deleteQueue(tables: QueueTables, operation: OperationReader): Qu
   const { source, start, bytes } = readName(operation);
   const queue = tables.find(source, start, bytes);
   if (queue === undefined) return unchanged;
+  recallTasks(tables, queue);
   tables.queues.remove(queue.nameBytes);
   tables.events.removeCounter(queue.number);
   tables.breakers.forget(queue.number);
@@ -164,6 +166,7 @@ export function pauseQueue(
   if ("kind" in queue) return queue;
   if (queue.paused === paused) return unchanged;
   tables.queues.put({ ...queue.row, paused });
+  if (paused) recallTasks(tables, queue);
   return changed;
 }
 

@@ -13,8 +13,9 @@ import { leased } from "../rows/delivery-row.ts";
 import { earnCredit } from "./failure-credit.ts";
 import { giveBack } from "./give-back.ts";
 import { isMissingDefault, nameText, noQueue, readName } from "./queue-admin.ts";
+import { wasPurged } from "./recall.ts";
 import type { QueueTables } from "../queue-tables.ts";
-import { announce, done, endTask } from "./task-end.ts";
+import { announce, done, endTask, purged } from "./task-end.ts";
 import { type Nack, withBackoff } from "./task-backoff.ts";
 
 export const nackUncounted = 1;
@@ -24,6 +25,7 @@ export const nackStack = 8;
 export const nackTraits = 16;
 /** The delay of 0 was given, so the task's own back-off does not apply. */
 export const nackAtOnce = 32;
+export const nackUnstarted = 64;
 
 /**
  * Body: name, then
@@ -74,6 +76,8 @@ export function settleTasks(
     if (delivery !== 0 && begins) tables.notes.maybeEndProvisional(number, lease);
     if (delivery === 0) lost.push(number);
     else if (code === operationCodes.queueAck) endTask(tables, moment, number, done, task);
+    else if (options?.unstarted === true && wasPurged(must(queue), number, lease))
+      endTask(tables, moment, number, purged);
     else if (options !== undefined)
       giveBack(tables, moment, number, withBackoff(tables, moment, number, options));
     else if (code === operationCodes.queueExtend)
@@ -119,7 +123,8 @@ export function readNack(operation: OperationReader): Nack {
   const text = (flag: number): string | undefined =>
     (flags & flag) === 0 ? undefined : operation.bytes(operation.u32()).toString("utf8");
   return {
-    uncounted: (flags & nackUncounted) !== 0,
+    uncounted: (flags & (nackUncounted | nackUnstarted)) !== 0,
+    unstarted: (flags & nackUnstarted) !== 0,
     dead: (flags & nackDead) !== 0,
     isAtOnce: (flags & nackAtOnce) !== 0,
     delayMs: operation.f64(),

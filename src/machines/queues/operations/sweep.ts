@@ -6,6 +6,7 @@ import type { CountOutcome, ErrorOutcome } from "../../outcome.ts";
 import { openBundle } from "./bundling.ts";
 import { dead, delayed } from "../rows/delivery-row.ts";
 import { isMissingDefault, nameText, noQueue, readName } from "./queue-admin.ts";
+import { purgeUnstarted } from "./recall.ts";
 import type { QueueTables } from "../queue-tables.ts";
 import type { QueueState } from "../queue.ts";
 import { cancelled, endTask } from "./task-end.ts";
@@ -35,6 +36,7 @@ export function purgeTasks(
   if (!ofDead) queue.walkWaiting(0, upTo, collect);
   queue.walk(ofDead ? dead : delayed, 0, collect);
   for (const number of numbers) dropTask(tables, moment, number);
+  if (!ofDead) purgeUnstarted(tables, moment, queue, upTo);
   return { kind: "count", count: numbers.length };
 }
 

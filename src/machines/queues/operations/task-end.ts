@@ -19,6 +19,8 @@ export interface TaskEventDetails {
 
 export const done: TaskEventDetails = { type: "done" };
 export const cancelled: TaskEventDetails = { type: "cancelled" };
+/** For a task that returns unstarted after a purge. Its holder needs no notice. */
+export const purged: TaskEventDetails = { type: "cancelled", reply: { hadNoEffect: true } };
 export const replaced: TaskEventDetails = { type: "cancelled", detail: Buffer.from("replaced") };
 export const expired: TaskEventDetails = { type: "expired" };
 const empty: TaskEventDetails = { type: "empty" };

@@ -2,7 +2,8 @@
  * The table of queues.
  *
  *     key    the name
- *     body   f64 number of the queue, f64 log time of its creation in ms, u8 paused,
+ *     body   f64 number of the queue, f64 log time of its creation in ms, u8 flags (1 paused,
+ *            2 purged), [f64 task and f64 lease of the purge],
  *            then its rules as documented in `queue-rules.ts`
  *
  * Tasks refer to their queue by number, so a recreated queue is a different queue. Numbers count
@@ -11,19 +12,25 @@
  *     key    one zero byte, which is not a valid name
  *     body   f64 number
  */
+import type { Lease } from "../../../protocol/verbs/requests.ts";
 import type { State } from "../../../state/state.ts";
 import type { Table } from "../../../state/table.ts";
 import { type QueueRules, decodeRules, encodeRules } from "./queue-rules.ts";
 
 const tableId = 3;
 const counterKey = Buffer.of(0);
-const rulesAt = 17;
+const fixedBytes = 17;
+const purgedBytes = 16;
+const flagPaused = 1;
+const flagPurged = 2;
 
 export interface QueueRow {
   readonly name: Buffer;
   readonly number: number;
   readonly createdAtMs: number;
   readonly paused: boolean;
+  /** The highest task and lease that a purge covers: see `operations/recall.ts`. */
+  readonly purged?: Lease | undefined;
   readonly rules: QueueRules;
 }
 
@@ -63,24 +70,36 @@ export class QueueRows {
     // A pooled buffer would keep its whole pool alive for as long as the queue exists.
     const name = Buffer.alloc(table.keyBytes(address));
     name.set(buffer.subarray(key, key + name.length));
+    const flags = buffer.readUInt8(body + 16);
+    const at = body + fixedBytes;
+    const isPurged = (flags & flagPurged) !== 0;
     return {
       name,
       number: buffer.readDoubleLE(body),
       createdAtMs: buffer.readDoubleLE(body + 8),
-      paused: buffer[body + 16] === 1,
-      rules: decodeRules(buffer, body + rulesAt),
+      paused: (flags & flagPaused) !== 0,
+      purged: isPurged
+        ? { task: buffer.readDoubleLE(at), lease: buffer.readDoubleLE(at + 8) }
+        : undefined,
+      rules: decodeRules(buffer, isPurged ? at + purgedBytes : at),
     };
   }
 
   put(row: QueueRow): void {
     const { table } = this;
+    const { purged } = row;
+    const rulesAt = fixedBytes + (purged === undefined ? 0 : purgedBytes);
     const rules = encodeRules(row.rules);
     const address = table.prepare(row.name, 0, row.name.length, rulesAt + rules.length);
     const buffer = table.slab.buffer(address);
     const body = table.bodyStart(address);
     buffer.writeDoubleLE(row.number, body);
     buffer.writeDoubleLE(row.createdAtMs, body + 8);
-    buffer[body + 16] = row.paused ? 1 : 0;
+    buffer[body + 16] = (row.paused ? flagPaused : 0) | (purged === undefined ? 0 : flagPurged);
+    if (purged !== undefined) {
+      buffer.writeDoubleLE(purged.task, body + fixedBytes);
+      buffer.writeDoubleLE(purged.lease, body + fixedBytes + 8);
+    }
     rules.copy(buffer, body + rulesAt);
     table.put(address);
   }

@@ -3,6 +3,7 @@ import { must } from "../../../base/assert.ts";
 import { limits } from "../../../base/limits.ts";
 import type { Requests } from "../../../node/requests/requests.ts";
 import { type ValuesOf, count, flag, text } from "../../../protocol/verbs/field.ts";
+import { cautiousHelp } from "../../../protocol/verbs/queue-fields.ts";
 import { verbs } from "../../../protocol/verbs/verbs.ts";
 import { requestOf } from "../json-request.ts";
 import { Refusal } from "../problem.ts";
@@ -47,14 +48,15 @@ const working = flag(
 const stream = (what: string): string =>
   [
     `The first event is \`subscription\` {id}. Each \`${what}\` event contains an array. The last event, \`ended\`, contains problem details.`,
-    "The event `notice` says that a held task was cancelled or is being stopped, or a held session removed or signalled.",
+    "The event `notice` says that a held task was cancelled or is being stopped, that prefetched tasks are recalled, or that a held session was removed or signalled.",
     "Add credit with POST /v1/subscriptions/{id}/credit.",
     "Unfinished items are released when the connection closes. After DELETE /v1/subscriptions/{id}, they do not count as delivered.",
   ].join(" ");
 
 const { leaseMs } = verbs["queue.pop"].request;
 const name = text("a name for the list of the queue's workers").optional();
-const taskQuery = { credit, leaseMs, ahead, reclaims, name, isolates };
+const cautious = flag(cautiousHelp).optional();
+const taskQuery = { credit, leaseMs, ahead, cautious, reclaims, name, isolates };
 const sessionQuery = { kinds: verbs["session.take"].request.kinds, credit, reclaims, isolates };
 
 const parameters = {
@@ -107,6 +109,7 @@ export function subscriptionRoutes(
                   leaseMs: query.leaseMs,
                   name: query.name,
                   isolates: query.isolates,
+                  cautious: query.cautious,
                   ...lent,
                 },
                 owner,

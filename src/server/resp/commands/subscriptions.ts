@@ -1,5 +1,6 @@
 /** Subscription commands. Tasks and sessions are pushed over RESP3 while the client has credit. */
 import { TrubaError } from "../../../base/errors.ts";
+import { cautiousHelp } from "../../../protocol/verbs/queue-fields.ts";
 import { limits } from "../../../base/limits.ts";
 import { errorOutcome, outcomeOf } from "../../../machines/outcome.ts";
 import { detached } from "../../../machines/owner.ts";
@@ -171,7 +172,7 @@ const notices: ControlCommand = {
   arity: 1,
   usage: "",
   arguments: [],
-  help: "Enable notifications about the tasks and sessions that this connection holds: `>2 truba.notice notice`, of type cancelled, stopping, removed or signalled. At shutdown the node finally pushes `>1 truba.closing` if it executed none of the unanswered requests. RESP3 only.",
+  help: "Enable notifications about the tasks and sessions that this connection holds: `>2 truba.notice notice`, of type cancelled, stopping, recalled, removed or signalled. At shutdown the node finally pushes `>1 truba.closing` if it executed none of the unanswered requests. RESP3 only.",
   keys: [0, 0, 0],
   control(_call, client) {
     client.getsNotices = true;
@@ -224,6 +225,7 @@ export const subscriptionCommands: readonly Command[] = [
         word: "NAME",
         help: "a name for the list of the queue's workers",
       },
+      { name: "cautious", type: "flag", word: "CAUTIOUS", help: cautiousHelp },
       {
         name: "compact",
         type: "flag",
@@ -240,9 +242,14 @@ export const subscriptionCommands: readonly Command[] = [
       const queue = textIn(parsed, "queue");
       const request = { queue, credit: count, leaseMs: numberIn(parsed, "leaseMs") };
       const ahead = numberIn(parsed, "ahead");
+      const cautious = parsed["cautious"] === true;
       const name = parsed["name"] === undefined ? undefined : textIn(parsed, "name");
       const isolates = parsed["isolates"] === true;
-      return context.node.requests.takes.tasks({ ...request, isolates, ahead, name }, owner, sink);
+      return context.node.requests.takes.tasks(
+        { ...request, isolates, ahead, cautious, name },
+        owner,
+        sink,
+      );
     },
   }),
   subscribe({
