@@ -8,8 +8,7 @@ import type {
 } from "../../protocol/results/queue-results.ts";
 import type { ResponseOf } from "../../protocol/verbs/requests.ts";
 import type { QueueDefinition } from "../definitions.ts";
-import type { TaskCodecs } from "./task.ts";
-import { type ReadableValue, readable, unreadable, withValue } from "../values.ts";
+import { type ReadableValue, readable, unreadable, type ValueCodec, withValue } from "../values.ts";
 import { missingResult, resultAdvice } from "./schema-hints.ts";
 
 /** A task as returned by `peek`, without a lease. */
@@ -44,10 +43,15 @@ interface Encoded {
   readonly progress?: string;
 }
 
+interface Codecs {
+  readonly values: ValueCodec<never, unknown>;
+  readonly results?: ValueCodec<unknown, unknown> | undefined;
+}
+
 /** Decodes a task or an event. A value or result that fails its schema throws when it is read. */
 export async function decoded<Seen>(
   { payload, result, progress, ...rest }: Encoded & { readonly damaged?: string },
-  { values, results }: TaskCodecs<unknown>,
+  { values, results }: Codecs,
 ): Promise<Seen> {
   const facts = progress === undefined ? rest : { ...rest, progress: progressOf(progress) };
   if (rest.damaged !== undefined)
