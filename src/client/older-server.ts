@@ -55,6 +55,8 @@ function featuresOf({ verb, request }: AnyRequest): [Feature, string][] {
   if (verb === "queue.purge" && request.state === "done")
     used.push(["purgeDone", "a purge of done tasks needs"]);
   if (verb === "queue.deaths") used.push(["taskDeaths", "onDead needs"]);
+  if (verb === "queue.alter" && request.implementation !== undefined)
+    used.push(["gainedPriorities", "adding priorities needs"]);
   if (verb === "workflow.delete") used.push(["workflowDeletion", "deleting a workflow needs"]);
   if (verb === "workflow.events") used.push(["runEvents", "the events of a run need"]);
   if ("workflow" in request && "group" in request)

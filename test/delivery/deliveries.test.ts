@@ -312,6 +312,21 @@ suite("handlers over HTTP: tasks", () => {
     assert.deepEqual([task?.deliveries, response.destroyed, here.inbox.length], [1, false, 0]);
   });
 
+  test("a delay above five minutes still doubles with each failure", async () => {
+    await using here = await deliveryWorld({ queue: { delay: "1h" } });
+    const mails = here.db.queue("mails");
+    await mails.create();
+    const { task } = await mails.push("hello");
+    for (const leastMinutes of [30, 60, 120]) {
+      (await here.next()).response.writeHead(500).end();
+      await until(async () => (await mails.count()).delayed === 1);
+      const { dueAtMs = 0, pushedAtMs = 0 } = (await mails.task(task)) ?? {};
+      assert.ok(dueAtMs >= pushedAtMs + leastMinutes * 60_000);
+      await mails.move(task, { delay: 0 });
+    }
+    (await here.next()).response.end();
+  });
+
   test("a full node keeps a task that the handler has done, and does not post it again", async (t) => {
     await using here = await deliveryWorld();
     const mails = here.db.queue(queue("mails", { maxDeliveries: 1 }));

@@ -1,6 +1,7 @@
 /** A task that would expire before it is due. Pushes in SQL transactions are tested with the inbox. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { limits } from "../../../src/base/limits.ts";
 import { TestNode } from "../test-node.ts";
 import { clientOf } from "../ways.ts";
 import { workshop } from "../workflows/workshop.ts";
@@ -17,6 +18,11 @@ suite("a task that could never run", () => {
       () => jobs.push("x", { ...never, key: "k", ifExists: "replace", dedup: "d" }),
       () => jobs.push("x", { at: w.clock.wallMs() + 86_400_000, expiry: "1h" }),
       () => jobs.pushMany(["x", "y"], never),
+      () =>
+        jobs.pushEach([
+          ...Array.from({ length: limits.pushPartMaxCount }, () => ({ value: "x" })),
+          { value: "y", ...never },
+        ]),
       () => w.db.atomic((group) => void group.queue("default").push("x", never)),
     ])
       await assert.rejects(push(), { message }, String(push));
