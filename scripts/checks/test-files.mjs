@@ -53,7 +53,7 @@ export const postgresFiles = filesOf(`
   client/queues/failures client/queues/keys client/queues/queues client/queues/tasks
   client/queues/workers client/records client/refusals client/schedules client/sessions/lifecycle
   client/sessions/session-signals client/sessions/session-turns client/sessions/sessions
-  client/workflows/schedules client/workflows/ways delivery/attempts
+  client/workflows/schedules client/workflows/ways delivery/attempts client/queues/gained-priorities
 `);
 
 /** The quick tier's process suites: one or two cheap ones for each surface and engine. */

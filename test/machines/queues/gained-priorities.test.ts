@@ -22,6 +22,7 @@ const types = {
   },
   any: { implementation: "priority", order: "highest" },
 } as const satisfies Record<string, QueueSettings>;
+const entries = Object.entries<QueueSettings>(types);
 
 function worldOf(settings: QueueSettings, level: number = maxLevel): QueueWorld {
   const world = new QueueWorld();
@@ -48,8 +49,15 @@ function drained(world: QueueWorld): string[] {
   return world.drain(queue);
 }
 
+/** The types whose create accepts a queue with the wider range. */
+function accepted(level: number): string[] {
+  const world = worldOf(types["a wider range"], level);
+  return entries.flatMap(([name, type]) =>
+    world.do("queue.create", { queue, ...type, ifAbsent: true }).kind === "error" ? [] : name,
+  );
+}
+
 suite("a queue that gains priorities", () => {
-  const entries = Object.entries<QueueSettings>(types);
   for (const [at, [from, narrow]] of entries.entries())
     for (const [to, wide] of entries.slice(at + 1))
       test(`Q70: from ${from} to ${to}, it acts as if it had always had them`, () =>
@@ -87,12 +95,6 @@ suite("a queue that gains priorities", () => {
   });
 
   test("Q71: a create with fewer priorities accepts it, but only from level 4 on", () => {
-    const accepted = (level: number) => {
-      const world = worldOf(types["a wider range"], level);
-      return entries.flatMap(([name, type]) =>
-        world.do("queue.create", { queue, ...type, ifAbsent: true }).kind === "error" ? [] : name,
-      );
-    };
     assert.deepEqual(accepted(3), ["a wider range"]);
     assert.deepEqual(accepted(4), ["fifo", "range", "a wider range"]);
   });
