@@ -103,7 +103,7 @@ suite("work that keeps losing its worker runs alone", () => {
       await it.b.pushMany(texts.toReversed());
       for (const text of texts) await it.orders.start(text);
       for (let i = 0; i < processes; i++) it.start(allWorkers(3));
-      await it.clock.advance("1m");
+      await it.clock.advance("20s");
       for (const each of [it.a, it.b]) {
         const dead = await each.peek({ state: "dead" });
         assert.deepEqual(
@@ -129,6 +129,20 @@ suite("work that keeps losing its worker runs alone", () => {
     it.start(allWorkers(1));
     await it.clock.advance("20s");
     assert.deepEqual(it.done, ["good 50"]);
+  });
+
+  test("a session runs alone after three losses in a row, until it sleeps", async (t) => {
+    await using it = await farm(t, { maxDeliveries: 20 });
+    await it.orders.start("");
+    const pauses: number[] = [];
+    it.start((db, work) =>
+      db.sessions("order").handle(async (order) => {
+        if (pauses.push(it.warnings.length) <= 3) await work("bad 0");
+        await (pauses.length === 4 ? order.sleep("1s") : order.delete());
+      }),
+    );
+    await it.clock.advance("5s");
+    assert.deepEqual(pauses, [0, 0, 0, 1, 1]);
   });
 
   test("a neighbour that runs for hours holds up only the first suspect", async (t) => {

@@ -94,6 +94,24 @@ for (const [name, strike] of Object.entries(faults))
       assert.equal(await it.ends(stopped.then(() => it.db.close())), true);
     });
 
+    scene("stop gives up on handlers that await their own settlement", async (it) => {
+      const gate = new Gate();
+      const [jobs, errands] = [it.db.queue("default"), it.db.sessions("errands")];
+      await errands.create();
+      await Promise.all([jobs.push("a"), errands.start("a")]);
+      const workers = [
+        jobs.work({ onError() {} }, (task) => gate.opened.then(() => task.ack())),
+        errands.handle({ onError() {} }, (errand) => gate.opened.then(() => errand.delete())),
+      ];
+      await it.world.until(() => workers.every(({ inHand }) => inHand === 1));
+      strike(it.world);
+      gate.open();
+      assert.deepEqual(await Promise.all(workers.map((each) => it.ends(each.stop()))), [
+        true,
+        true,
+      ]);
+    });
+
     scene("a consumer gives up returning its prefetched tasks", async ({ db, world, ends }) => {
       for (const value of "ab") await db.queue("default").push(value);
       const consumer = db.queue("default").consume();

@@ -154,7 +154,7 @@ export const partitionScenes: Readonly<Record<string, Scene>> = {
     const { task, lease, epoch } = take();
     log.call("queue.extend", { queue, leases: [{ task, lease }], begin: true });
     log.call("session.touch", { ...session, epoch, begin: true });
-    take();
+    log.apply(disconnected(owner));
   },
   "a declaration of death that expires"(log) {
     log.needLevel(3);

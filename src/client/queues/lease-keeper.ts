@@ -62,6 +62,11 @@ export class LeaseKeeper {
     return this.#held.size === 0 && this.#batches.isIdle;
   }
 
+  /** Whether a settlement has no response yet. */
+  get isSettling(): boolean {
+    return !this.#batches.isIdle;
+  }
+
   /** Starts tracking a task that was delivered to this client. */
   hold(delivered: DeliveredTask, holder: TaskHolder | undefined): HeldTask {
     const { channel } = this.caller;

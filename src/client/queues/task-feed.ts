@@ -147,6 +147,11 @@ export class TaskFeed implements TaskHolder {
     this.resume();
   }
 
+  /** Whether a task that was handed out is neither settled nor lost. */
+  get hasUnsettled(): boolean {
+    return this.#started > 0;
+  }
+
   gone(held: HeldTask): void {
     while ((this.#waiting.first?.fate ?? "held") !== "held") this.#waiting.shift();
     if (held.use === "prefetched") this.#bufferedCount--;

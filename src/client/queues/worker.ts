@@ -143,7 +143,9 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
   }
 
   protected isWorking(): boolean {
-    return this.#activeCount > 0 || this.#hooks?.isWorking === true;
+    // A handler that awaits its own acknowledgement only waits for the node.
+    const awaitsNode = !this.#feed.hasUnsettled && this.#parts.keeper.isSettling;
+    return (this.#activeCount > 0 && !awaitsNode) || this.#hooks?.isWorking === true;
   }
 
   protected takeWork(): void {

@@ -68,7 +68,8 @@ export class Handling<In, Out = In> extends SessionPool<Session<never, unknown>>
   readonly #handler: SessionHandler<In, Out>;
   readonly #stopped = new AbortController();
   #wasKindMissing = false;
-  #runningCount = 0;
+  /** The sessions whose handler is running. */
+  readonly #running = new Set<HeldSession>();
 
   constructor(
     parts: HandlingParts<In, Out>,
@@ -89,7 +90,8 @@ export class Handling<In, Out = In> extends SessionPool<Session<never, unknown>>
   }
 
   protected isWorking(): boolean {
-    return this.#runningCount > 0;
+    // A lost session is given back in the background, while its handler may still clean up.
+    return [...this.#running].some((held) => held.writesCount === 0 || held.fate === "lost");
   }
 
   /** A partition may get a new kind only after the pool has subscribed. */
@@ -163,11 +165,11 @@ export class Handling<In, Out = In> extends SessionPool<Session<never, unknown>>
   /** Calls the handler once and applies the operation that it returns. */
   async #step(session: Session<In, Out>, held: HeldSession): Promise<void> {
     const attempt = this.attempt([held]);
-    this.#runningCount++;
+    this.#running.add(held);
     try {
       const next = await attempt
         .run(() => this.#handler(session, attempt))
-        .finally(() => this.#runningCount--);
+        .finally(() => this.#running.delete(held));
       if (held.lostBy !== undefined) throw held.lostBy;
       if (session.settled) return;
       if (typeof next !== "object" || next === null) {

@@ -36,6 +36,8 @@ export class HeldSession implements SessionHandle {
    * refusal, and may throw to give up.
    */
   onFull: ((error: unknown, tries: number) => void) | undefined;
+  /** The writes of its handler that have no response yet. */
+  writesCount = 0;
   #fate: SessionFate = "held";
   #lastHeartbeatMs: number;
   #lostBy: Error | undefined;

@@ -343,14 +343,20 @@ export class SessionKeeper {
   ): Promise<ResponseOf<V>> {
     const { session, epoch } = held;
     const request = { session, epoch, ...fields } as RequestOf<V>;
-    return this.#send(held, () => this.caller.call(verb, request, options));
+    return this.#send(
+      held,
+      () => this.caller.call(verb, request, options),
+      verb === "session.touch",
+    );
   }
 
   async #send<Response extends object>(
     held: HeldSession,
     send: () => Promise<Response>,
+    isHeartbeat = false,
   ): Promise<Response> {
     const { fate } = held;
+    if (!isHeartbeat) held.writesCount++;
     try {
       const response = await send();
       held.noteHeartbeat(this.caller.channel.serverNowMs());
@@ -364,6 +370,8 @@ export class SessionKeeper {
         this.#track(held);
       }
       throw error;
+    } finally {
+      if (!isHeartbeat) held.writesCount--;
     }
   }
 
