@@ -204,6 +204,20 @@ suite("work that keeps losing its worker runs alone", () => {
     assert.equal(it.done.at(-1), "good 400");
   });
 
+  for (const how of ["pause", "purge", "expiry"] as const)
+    test(`a waiting suspect does not start after the ${how} in its queue`, async (t) => {
+      await using it = await farm(t);
+      await it.b.push("good 1", { expiry: how === "expiry" ? "3s" : "1h" });
+      await it.b.pop({ lease: "1s" });
+      await it.a.push("good 4000");
+      it.start(allWorkers(1));
+      await it.clock.advance("2s");
+      if (how !== "expiry") await it.b[how]();
+      await it.clock.advance("4s");
+      assert.deepEqual(it.started, ["good 4000"]);
+      assert.equal((await it.b.count()).waiting, how === "pause" ? 1 : 0);
+    });
+
   for (const how of ["stop", "pause"] as const)
     test(`a worker's ${how} returns its waiting suspect, and the others resume`, async (t) => {
       await using it = await farm(t);

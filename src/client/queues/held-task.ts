@@ -74,6 +74,8 @@ export class HeldTask implements Placed {
   readonly leaseMs: number;
   readonly holder: TaskHolder | undefined;
   place = 0;
+  /** True while a suspect occupies a handler, and waits to run alone. */
+  awaitsTurn = false;
   /** When its holder received it, by the monotonic clock. */
   receivedMs = 0;
   /** The subscription that has delivered it. Its holder may have had several. */
@@ -125,6 +127,11 @@ export class HeldTask implements Placed {
 
   get use(): TaskUse {
     return this.#use;
+  }
+
+  /** Whether the application has yet to see it. */
+  get isUnstarted(): boolean {
+    return this.#use === "prefetched" || this.awaitsTurn;
   }
 
   get leaseEndsAtMs(): number {

@@ -27,7 +27,7 @@ export class LeaseKeeper {
   readonly caller: Caller;
   /** Called when a workflow run stops a held task, perhaps more than once. */
   onStop = (held: HeldTask): unknown =>
-    held.use === "prefetched" ? this.refuse(held) : held.stop(this.queue);
+    held.isUnstarted ? this.refuse(held) : held.stop(this.queue);
   readonly #held = new PlacedSet<HeldTask>();
   readonly #batches: SettlementBatches;
   readonly #renewal: LeaseRenewal;
@@ -226,7 +226,7 @@ export class LeaseKeeper {
   /** Returns a task without counting the delivery. */
   refuse(held: HeldTask): void {
     const { level } = this.caller.channel;
-    this.#drop(held, held.use === "prefetched" ? unstartedFields(level) : { uncounted: true });
+    this.#drop(held, held.isUnstarted ? unstartedFields(level) : { uncounted: true });
   }
 
   lose(held: HeldTask, error: Error): void {
@@ -264,8 +264,7 @@ export class LeaseKeeper {
   }
 
   #recall(tasks: readonly HeldTask[]): void {
-    for (const held of tasks)
-      if (held.use === "prefetched" && held.fate === "held") this.refuse(held);
+    for (const held of tasks) if (held.isUnstarted && held.fate === "held") this.refuse(held);
   }
 
   #stop(tasks: readonly number[] | undefined): void {
@@ -320,11 +319,11 @@ export class LeaseKeeper {
           if (code === "NOCONNECTION") {
             const unstarted = unstartedFields(this.caller.channel.level);
             this.#nackLater(
-              gone.filter(({ use }) => use === "prefetched"),
+              gone.filter((held) => held.isUnstarted),
               unstarted,
             );
             this.#nackLater(
-              gone.filter(({ use }) => use !== "prefetched"),
+              gone.filter((held) => !held.isUnstarted),
               { uncounted: true },
             );
           }

@@ -217,12 +217,16 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
   /** While the task waits for its turn, it occupies a handler, and its lease is renewed. */
   #handleAlone(held: HeldTask): Promise<void> {
     const { keeper } = this.#parts;
+    held.awaitsTurn = true;
     return this.runAlone({
       name: `task ${held.task}`,
       isProvisional: held.isProvisional,
-      mayStart: () => held.fate === "held" && !held.wasStopped,
+      mayStart: () => held.fate === "held" && !keeper.hasExpired(held),
       begin: (signal) => keeper.begin(held, signal),
-      run: () => this.#handle(held),
+      run: () => {
+        held.awaitsTurn = false;
+        return this.#handle(held);
+      },
       giveBack: () => {
         if (held.fate === "held") keeper.refuse(held);
         this.#endHandler(held);
