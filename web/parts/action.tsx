@@ -183,18 +183,20 @@ export function Dialog(props: DialogProps) {
       >
         <h2 id="dialog-title">{props.title}</h2>
         {props.children}
-        {problem !== undefined && <Notice>{problem}</Notice>}
-        <div class="actions">
-          <button type="button" onClick={() => dialog.current?.close()}>
-            Close
-          </button>
-          <button
-            type="submit"
-            class={destructive ? "destructive" : undefined}
-            aria-disabled={isRunning || disabled}
-          >
-            {props.submit}
-          </button>
+        <div class="dialog-end">
+          {problem !== undefined && <Notice>{problem}</Notice>}
+          <div class="actions">
+            <button type="button" onClick={() => dialog.current?.close()}>
+              Close
+            </button>
+            <button
+              type="submit"
+              class={destructive ? "destructive" : undefined}
+              aria-disabled={isRunning || disabled}
+            >
+              {props.submit}
+            </button>
+          </div>
         </div>
       </form>
     </dialog>

@@ -92,14 +92,7 @@ function Schedule({ name }: { name: { schedule: string } }) {
       <Title
         parents={[["Schedules", href(["schedules"])]]}
         badges={value && <Badges info={value} />}
-        actions={
-          value && (
-            <>
-              {value.atMs === null && <EditSchedule info={value} />}
-              <ScheduleActions info={value} />
-            </>
-          )
-        }
+        actions={value && <ScheduleActions info={value} isEditable={value.atMs === null} />}
       >
         {name.schedule}
       </Title>
@@ -185,7 +178,7 @@ function When({ info: { cron, timeZone, atMs, everyMs } }: { info: ScheduleInfo 
   );
 }
 
-function ScheduleActions({ info }: { info: ScheduleInfo }) {
+function ScheduleActions({ info, isEditable }: { info: ScheduleInfo; isEditable?: boolean }) {
   const { schedule, state } = info;
   const [type, target] = targetOf(info);
   const name = { schedule, [type]: target };
@@ -202,6 +195,7 @@ function ScheduleActions({ info }: { info: ScheduleInfo }) {
       >
         Run now
       </Action>
+      {isEditable && <EditSchedule info={info} />}
       {state !== "done" && (
         <Action
           label={`${toggle}: ${schedule}`}

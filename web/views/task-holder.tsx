@@ -68,13 +68,13 @@ export function HolderCard({ queue, task }: { queue: string; task: number }) {
 
 function useHolder(task: Partial<ListedTask>, connections: readonly QueueWorker[]) {
   const nowMs = useNowMs();
-  const { holder = "", worker, heldSinceMs, startedAtMs } = task;
+  const { holder = "", worker, leasedAtMs, startedAtMs } = task;
   const unconnected = withoutConnection[holder];
   const connection = unconnected ? undefined : connections.find((each) => each.holder === holder);
-  const sinceMs = heldSinceMs ?? startedAtMs;
+  const sinceMs = leasedAtMs ?? startedAtMs;
   // Below feature level 4 a lease has no name, so any worker of its connection may hold it.
-  const name = heldSinceMs === undefined ? connection?.name : worker;
-  const place = connection && `${connectionText(connection)} · node ${connection.node}`;
+  const name = leasedAtMs === undefined ? connection?.name : worker;
+  const place = connection && `${connectionText(connection)} · at ${connection.node}`;
   return {
     name: name ?? connection?.client,
     place: unconnected ?? place ?? "its node has not reported the connection",

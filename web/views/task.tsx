@@ -56,7 +56,6 @@ function Details({ queue, task }: { queue: string; task: Answer<"queue.task"> })
       <Card>
         <Facts
           facts={[
-            ["Key", task.key, "whole"],
             ...profileFacts(task),
             [
               "Waits for",
@@ -75,6 +74,7 @@ function Details({ queue, task }: { queue: string; task: Answer<"queue.task"> })
             ["Reason", task.reason],
             ["Moved to", to && <a href={href(["queues", to, task.task])}>{to}</a>],
             ["Trace", task.traceparent],
+            ["Key", task.key, "whole"],
           ]}
         />
       </Card>

@@ -96,12 +96,12 @@ export function deathView(
 export function holderView(
   { deliveries }: QueueTables,
   number: number,
-): Pick<PeekedTask, "holder" | "worker" | "heldSinceMs"> {
+): Pick<PeekedTask, "holder" | "worker" | "leasedAtMs"> {
   const delivery = deliveries.find(number);
   const origin = deliveries.leaseOriginAt(delivery);
   return {
     holder: holderText(deliveries.isHeld(delivery) ? deliveries.ownerAt(delivery) : detached),
-    ...present({ worker: origin?.worker?.toString(), heldSinceMs: origin?.sinceMs }),
+    ...present({ worker: origin?.worker?.toString(), leasedAtMs: origin?.sinceMs }),
   };
 }
 

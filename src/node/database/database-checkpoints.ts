@@ -79,7 +79,7 @@ export class DatabaseCheckpoints {
   #job: Promise<void> | undefined;
   #notBeforeMs = 0;
   /** When this node started delaying an upload for a node that is catching up. */
-  #heldSinceMs: number | undefined;
+  #leasedAtMs: number | undefined;
   /** The position of the stored checkpoint when this node last saw it. */
   #storedPosition: number | undefined;
   #hasSeenAdvance = false;
@@ -189,7 +189,7 @@ export class DatabaseCheckpoints {
     if (isStored) this.#sawStored(position);
     if (isStored || needsCheckpoint) await this.#compactor.offer();
     if (isNew) this.#offered = [position, ...this.#offered].slice(0, takeoverLagCount);
-    this.#heldSinceMs = undefined;
+    this.#leasedAtMs = undefined;
     this.#isOverdue = isBehind && !isOldest;
     if (this.#isOverdue) this.#backOff();
   }
@@ -217,8 +217,8 @@ export class DatabaseCheckpoints {
   #holdsBack(storedPosition: number): boolean {
     const { view, log, clock } = this.#parts;
     if (this.#isFinishing || !view.isAnyBelow(log.id, Math.max(storedPosition, 1))) return false;
-    this.#heldSinceMs ??= clock.monotonicMs();
-    return clock.monotonicMs() - this.#heldSinceMs < limits.databaseHoldBackMaxMs;
+    this.#leasedAtMs ??= clock.monotonicMs();
+    return clock.monotonicMs() - this.#leasedAtMs < limits.databaseHoldBackMaxMs;
   }
 
   async #restore(): Promise<void> {

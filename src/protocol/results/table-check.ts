@@ -32,7 +32,7 @@ import type {
 export type TableCheck = [
   None<Differences<QueueStats, ResponseOf<"queue.stats">>>,
   None<Differences<QueueSettings, RequestOf<"queue.create">, "queue" | "ifAbsent">>,
-  None<Differences<FoundTaskFields, PeekedTask, TaskValues | "holder" | "worker" | "heldSinceMs">>,
+  None<Differences<FoundTaskFields, PeekedTask, TaskValues | "holder" | "worker" | "leasedAtMs">>,
   None<Differences<TaskStatusFields, ResponseOf<"queue.task">, TaskValues>>,
   None<Differences<QueueEventFields, QueueEvent, TaskValues>>,
   None<Differences<SessionInfo, ResponseOf<"session.get">, "records" | "signals" | "lastStack">>,

@@ -345,7 +345,7 @@ export const peekedTask = object({
     "with HOLDERS: the id of the connection that holds the task, or detached, or reserved",
   ).optional(),
   worker: text("with HOLDERS: the name of the subscription that took the task").optional(),
-  heldSinceMs: moment("with HOLDERS: when the lease began").optional(),
+  leasedAtMs: moment("with HOLDERS: when the lease began").optional(),
 });
 
 export const unreportedTask = object({

@@ -31,7 +31,7 @@ suite("the options of tasks in the console", { skip: notBuilt || noChromium }, (
     await ui.visit("queues/held?state=leased");
     await ui.sees(/^Held for \d.* by <img/);
     await ui.sees(/^Held for \d.* by w{100}$/);
-    await ui.sees(/^RESP · 127.0.0.1:\d+ · node /);
+    await ui.sees(/^RESP · 127.0.0.1:\d+ · at /);
     await checkPage(ui.page, "task-holders");
     await ui.link(String(task)).click();
     await ui.sees(/^Worker<img.*Held for\d.*ConnectionRESP/);
@@ -54,6 +54,7 @@ suite("the options of tasks in the console", { skip: notBuilt || noChromium }, (
       .getByRole("alert")
       .getByText(/keepDead/)
       .waitFor();
+    await checkPage(ui.page, "task-settings-refused");
     await ui.submit("Save", { "Dead-letter queue": "" });
     await ui.sees("Max losses2Max age of dead tasks1hMax dead tasks0Wait for onDeadyes");
 

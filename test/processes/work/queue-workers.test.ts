@@ -90,9 +90,9 @@ async function checkWorkers(a: ServerProcess, flags: readonly string[]): Promise
   http.queue("default").work({ name: "slow" }, () => new Promise(() => {}));
   const listed = await untilListed(a, "default", ["b|http|127.0.0.1|slow|1|1"]);
   const peeked = await fetch(`${a.url}/v1/queues/default/peek?state=leased&holders=true`);
-  const [{ holder, worker, heldSinceMs }] = JSON.parse(await peeked.text()).tasks;
+  const [{ holder, worker, leasedAtMs }] = JSON.parse(await peeked.text()).tasks;
   assert.deepEqual([holder, worker], [listed.workers[0]?.holder, "slow"]);
-  assert.ok(heldSinceMs > 0);
+  assert.ok(leasedAtMs > 0);
 }
 
 suite("the workers of a queue", { skip: notBuilt, concurrency: 2 }, () => {

@@ -32,10 +32,10 @@ test("a leased task keeps its worker and its start through extensions and a recl
       assert.deepEqual(pluck(tasks, "worker"), names);
       assert.deepEqual(pluck(tasks, "holder"), [connection.holder, connection.holder]);
       assert.match(String(connection.name), /^mailer, é/);
-      return { connection, first: must(tasks[0]), starts: pluck(tasks, "heldSinceMs") };
+      return { connection, first: must(tasks[0]), starts: pluck(tasks, "leasedAtMs") };
     };
     const before = await seenAt("d");
-    assert.equal(before.first.heldSinceMs, before.first.dueAtMs - 20_000);
+    assert.equal(before.first.leasedAtMs, before.first.dueAtMs - 20_000);
     await world.restart(before.connection.node, "kill", 1_000);
     await world.pass(12_000);
     for (const host of world.hosts) {
@@ -56,7 +56,7 @@ test("a lease that began below feature level 4 has a holder, and no start", () =
   }
   const { tasks } = world.queues.read("queue.peek", leased);
   assert.deepEqual(
-    tasks.map(({ holder, heldSinceMs }) => `${holder} ${typeof heldSinceMs}`),
+    tasks.map(({ holder, leasedAtMs }) => `${holder} ${typeof leasedAtMs}`),
     ["detached undefined", "detached number"],
   );
 });
