@@ -6,9 +6,8 @@ import { shown } from "../base/shown-value.ts";
 import type { ConsoleOptions, MountedConsole } from "../client/console-options.ts";
 import { type NamesOf, optionsOf } from "../client/options.ts";
 import type { RespChannel } from "../client/resp/resp-channel.ts";
-import { type ConsoleBackend, consoleRoles } from "../protocol/console.ts";
+import { type ConsoleBackend, type MountParts, consoleRoles } from "../protocol/console.ts";
 import { saysUnknownCommand } from "../protocol/matched-texts.ts";
-import type { MountParts } from "../server/console/mount.ts";
 
 const consoleNames: NamesOf<ConsoleOptions> = { role: true, path: true, origins: true };
 

@@ -26,6 +26,15 @@ export type ConsoleBackend = (
   signal: AbortSignal,
 ) => AsyncGenerator<Uint8Array, void, void>;
 
+/** A mount's node, and its checked options. */
+export interface MountParts {
+  readonly backend: ConsoleBackend;
+  readonly role: ConsoleRequest["role"];
+  /** Without a trailing slash; `undefined` if the framework removes the prefix. */
+  readonly path: string | undefined;
+  readonly origins: readonly string[];
+}
+
 /** A node's side of its mounted consoles. */
 export interface ConsoleService {
   readonly answer: ConsoleBackend;

@@ -11,18 +11,10 @@ import { assert } from "../../base/assert.ts";
 import { TrubaError, errorText } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { shown } from "../../base/shown-value.ts";
-import type { ConsoleBackend, ConsoleHead, ConsoleRequest } from "../../protocol/console.ts";
+import type { ConsoleBackend, ConsoleHead, MountParts } from "../../protocol/console.ts";
 import { readBody } from "../http/bodies.ts";
 import { problemHeaders, problemMediaType, problemOf } from "../http/problem.ts";
 import { securityHeaders } from "../http/security-headers.ts";
-
-export interface MountParts {
-  readonly backend: ConsoleBackend;
-  readonly role: ConsoleRequest["role"];
-  /** Without a trailing slash; `undefined` if the framework removes the prefix. */
-  readonly path: string | undefined;
-  readonly origins: readonly string[];
-}
 
 /** A request, whatever framework has received it. */
 interface Visit {

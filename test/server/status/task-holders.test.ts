@@ -21,7 +21,8 @@ test("a leased task keeps its worker and its start through extensions and a recl
     await jobs.pushMany(["1", "2"]);
     const names = ["mailer", "é".repeat(100)];
     for (const name of names) {
-      jobs.work({ name, concurrency: 1 }, () => new Promise(() => {}));
+      // Without spare credit, it does not subscribe again after the reclaim.
+      jobs.work({ name, concurrency: 1, prefetch: 1 }, () => new Promise(() => {}));
       await world.pass(1_000);
     }
     const seenAt = async (host: string) => {
