@@ -37,13 +37,15 @@ suite("docs/reference/api.md", () => {
   test("the tables have signatures, defaults and inherited methods, but no internals", () => {
     assert.ok(generated("Queue").includes("| `popMany(count, PopOptions?)` | `Promise<Task[]>` |"));
     assert.match(generated("QueueOptions"), /^\| `lease: Duration` \| .* \| 30 s \|$/m);
-    assert.deepEqual(generated("Handling").match(/(?<=\| `)[a-z]\w+(?=\(|` \|$)/gm), [
+    assert.deepEqual(generated("Handling").match(/(?<=[|,] `)[a-z]\w+(?=\(|`(, `\w+`)* \|$)/gm), [
       "stop",
       "finished",
       "close",
       "pause",
       "resume",
       "setConcurrency",
+      "concurrency",
+      "isPaused",
       "inHand",
     ]);
   });

@@ -431,7 +431,8 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
 
   /**
    * Drops waiting and delayed tasks, dead tasks, or done tasks with all results and events; returns
-   * how many tasks. Leased tasks stay. The state `done` needs feature level 4.
+   * how many tasks. Running tasks stay. At feature level 4, which the state `done` needs, prefetched
+   * tasks are dropped too, but not counted.
    * @example await emails.purge({ state: "dead" });
    */
   async purge(
@@ -443,7 +444,8 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
   }
 
   /**
-   * Pauses deliveries to all consumers; other calls still work. False if already paused.
+   * Pauses deliveries to all consumers, and recalls their prefetched tasks. Other calls still
+   * work. False if already paused.
    * @example await emails.pause();
    */
   async pause(options?: WriteOptions): Promise<boolean> {

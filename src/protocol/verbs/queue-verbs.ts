@@ -380,7 +380,7 @@ export const queueVerbs = defineVerbs(common, {
   "queue.purge": {
     kind: "admin",
     traits: { partition: "queue", effect: "drains", waits: false, traced: false, level: 1 },
-    help: "Delete all waiting and delayed tasks, all dead tasks, or all done tasks. Leased tasks are kept.",
+    help: "Delete all waiting and delayed tasks, all dead tasks, or all done tasks. Leased tasks are kept, unless their holder returns them as unstarted.",
     request: {
       queue,
       state: choice(

@@ -151,6 +151,7 @@ suite("a worker with prefetch", () => {
   });
 });
 
+const replace = (jobs: Jobs) => jobs.push("new", { key: "1", ifExists: "replace" });
 const places = [
   ...ways.map((way) => ({ way, title: way as string, options: {} })),
   { way: "over RESP", title: "through a gateway", options: { gateway: true } } as const,
@@ -195,7 +196,6 @@ for (const { way, title, options } of places)
     });
 
     test("Q64: a push replaces one of them", async () => {
-      const replace = (jobs: Jobs) => jobs.push("new", { key: "1", ifExists: "replace" });
       assert.deepEqual(await runBeside(replace, { leased: 3 }), ["0", "2", "new"]);
     });
 

@@ -109,6 +109,7 @@ const malformed: Partial<Record<QueueVerb, readonly Refusal[]>> = {
   ],
   "queue.nack": [
     [{ leases: Array.from({ length: 1_025 }, () => lease) }, /leases is a list of 1025/],
+    [{ unstarted: true, dead: true }, /unstarted cannot be combined with dead/],
     [{ delayMs: NaN }, /delayMs/],
   ],
   "queue.extend": [[{ leaseMs: 5 }, /leaseMs/]],
