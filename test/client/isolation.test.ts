@@ -95,7 +95,7 @@ suite("work that keeps losing its worker runs alone", () => {
     [{ maxDeliveries: 2 }, 2, 0],
     [{ maxDeliveries: 5 }, 1, 20],
   ] as const)
-    test(`Q70: only work that crashes after ${crashMs} ms dies, in ${processes} processes with ${JSON.stringify(settings)}`, async (t) => {
+    test(`Q68: only work that crashes after ${crashMs} ms dies, in ${processes} processes with ${JSON.stringify(settings)}`, async (t) => {
       await using it = await farm(t, settings);
       const bad = `bad ${crashMs}`;
       const texts = ["good 300", bad, "good 0", bad, "good 300", "good 50", bad, "good 50"];
@@ -121,7 +121,7 @@ suite("work that keeps losing its worker runs alone", () => {
       assert.match(it.warnings.join(), /pause so that task \d+ of queue "a" runs alone/);
     });
 
-  test("Q71: a suspect survives the crash of a neighbour for which it waits", async (t) => {
+  test("Q69: a suspect survives the crash of a neighbour for which it waits", async (t) => {
     await using it = await farm(t);
     await it.b.push("good 50");
     await it.b.pop({ lease: "1s" });

@@ -61,7 +61,7 @@ async function assertOnlyCrashersDie(how: string, place: string, workers: number
   await Promise.all(Array.from({ length: workers }, supervise));
 }
 
-suite("Q70: no good work dies beside work that kills its process", { skip: notBuilt }, () => {
+suite("Q68: no good work dies beside work that kills its process", { skip: notBuilt }, () => {
   test("with the node in that process", async () => {
     using folder = new TemporaryDirectory();
     await assertOnlyCrashersDie("open", folder.path, 1);
