@@ -79,7 +79,7 @@ export class RespChannel implements Channel {
   readonly #failover: Failover;
   readonly #leaders: LeaderLinks;
   readonly #router: Router;
-  readonly #subscriptions = new RespSubscriptions();
+  readonly #subscriptions = new RespSubscriptions(() => this.#level);
   readonly #unsent: Unsent[] = [];
   readonly #lossListeners: { listener: (loss: Loss) => void; leases: QueueLeases | undefined }[] =
     [];

@@ -5,6 +5,7 @@ import type { Clock } from "../../base/time/clock.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { RespError, type RespReply } from "../../protocol/resp/resp-reply.ts";
 import type { Subscription, SubscriptionSink } from "../../protocol/channel.ts";
+import { levelAfter } from "../older-server.ts";
 import type { Unsent } from "./resp-call.ts";
 import type { RespLink } from "./resp-link.ts";
 import {
@@ -37,6 +38,8 @@ export interface RespSubscriptionParts {
 
 /** Keeps subscriptions by the id that their pushes name. */
 interface SubscriptionRegistry {
+  /** The feature level that the channel knows. */
+  level(): number;
   opened(link: RespLink, id: number): void;
   over(id: number | undefined): void;
 }
@@ -73,10 +76,10 @@ export class RespSubscription implements Subscription, Unsent {
   send(link: RespLink): void {
     if (this.#state !== "open") return;
     const { words, credit, newerWords = [] } = this.#parts;
-    const options = supports(link.heartbeat?.level, "workerLists") ? [...newerWords] : [];
-    if (this.#parts.isolates === true && supports(link.heartbeat?.level, "isolation"))
-      options.push("ISOLATES");
-    if (this.#parts.cautious === true && supports(link.heartbeat?.level, "cautiousPrefetch"))
+    const level = levelAfter(this.#registry.level(), link.heartbeat ?? {});
+    const options = supports(level, "workerLists") ? [...newerWords] : [];
+    if (this.#parts.isolates === true && supports(level, "isolation")) options.push("ISOLATES");
+    if (this.#parts.cautious === true && supports(level, "cautiousPrefetch"))
       options.push("CAUTIOUS");
     this.#link = link;
     link.write(
@@ -172,10 +175,16 @@ export class RespSubscription implements Subscription, Unsent {
 export class RespSubscriptions {
   readonly #all = new Set<RespSubscription>();
   readonly #byId = new WeakMap<RespLink, Map<number, RespSubscription>>();
+  readonly #level: () => number;
+
+  constructor(level: () => number) {
+    this.#level = level;
+  }
 
   add(parts: RespSubscriptionParts): RespSubscription {
     let ofLink: Map<number, RespSubscription> | undefined;
     const subscription = new RespSubscription(parts, {
+      level: this.#level,
       opened: (link, id) => {
         ofLink = this.#byId.get(link) ?? new Map();
         this.#byId.set(link, ofLink.set(id, subscription));
