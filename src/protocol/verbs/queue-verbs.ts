@@ -219,7 +219,7 @@ export const queueVerbs = defineVerbs(common, {
         format: textUpTo(limits.errorTraitsMaxBytes),
       }).featureOption("taskStops", "TRAITS"),
       unstarted: flag(
-        "no work on the tasks has begun: the delivery does not count, and a purge since then drops them",
+        "For workers: no work on the tasks has begun, so the delivery does not count, and a purge since then drops them",
       ).featureOption("recalls", "UNSTARTED"),
     },
     response: settled,

@@ -46,7 +46,10 @@ suite("completion", () => {
     ["queue push ", ": emails errors"],
     ["QUEUE.PUSH er", "er: errors"],
     ["queue push emails ", ": "],
-    ["queue push emails hello ", ": PRIORITY DELAY EXPIRE DEDUP AT GROUP TRACEPARENT KEY IFEXISTS"],
+    [
+      "queue push emails hello ",
+      ": PRIORITY DELAY EXPIRE DEDUP AT GROUP TRACEPARENT NAME MAXDELIVERIES BACKOFF BACKOFFMAX KEY IFEXISTS",
+    ],
     ["queue push emails hello d", "d: DELAY DEDUP"],
     ["queue push emails hello DELAY 5 d", "d: DEDUP"],
     ["queue push emails hello DELAY ", ": "],
