@@ -186,7 +186,10 @@ export class Task<Out, ResultInput = unknown> implements AsyncDisposable {
 
   /** Whether a failure of this delivery makes the task dead. It needs feature level 4. */
   get isLast(): boolean {
-    if (this.#held.isLast || this.#keeper.caller.supports("taskLosses")) return this.#held.isLast;
+    const { caller } = this.#keeper;
+    // A node that was still catching up has reported too low a level, which must not fail the task.
+    const mayKnow = caller.supports("taskLosses") || caller.channel.isNodeReady === false;
+    if (this.#held.isLast || mayKnow) return this.#held.isLast;
     throw notSupported("taskLosses", "task.isLast");
   }
 

@@ -9,6 +9,7 @@ import { Caller } from "../../../src/client/caller.ts";
 import type { Channel, SendReclaim } from "../../../src/protocol/channel.ts";
 import { LeaseKeeper } from "../../../src/client/queues/lease-keeper.ts";
 import type { NackFields } from "../../../src/client/queues/settlement-batches.ts";
+import { Task } from "../../../src/client/queues/task.ts";
 import type { DeliveredTask, Lease } from "../../../src/protocol/verbs/requests.ts";
 import { pluck } from "../../support/checks.ts";
 
@@ -86,4 +87,13 @@ suite("the batching of settlements", () => {
         { verb: "queue.nack", tasks: [2], ...other },
       ]);
     });
+});
+
+test("isLast fails for a low feature level only once the node has caught up", () => {
+  const { keeper, hold } = scripted();
+  const task = new Task(hold(1), keeper, "value");
+  Object.assign(keeper.caller.channel, { isNodeReady: false });
+  assert.equal(task.isLast, false);
+  Object.assign(keeper.caller.channel, { isNodeReady: true });
+  assert.throws(() => task.isLast, { code: "NOTSUPPORTED" });
 });
