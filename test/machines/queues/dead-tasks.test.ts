@@ -94,6 +94,17 @@ suite("losses", () => {
       assert.deepEqual(world.counts(queue), [0, 0, 0, 1]);
     });
 
+  test("Q50: neither a recall nor a tolerated loss kills a task whose maxDeliveries was lowered", () => {
+    const world = new World({ maxLosses: 3 });
+    world.push({ queue });
+    fail(world);
+    world.do("queue.alter", { queue, maxDeliveries: 1 });
+    world.do("queue.nack", { queue, leases: [world.popOne(queue)], unstarted: true });
+    assert.equal(world.crash(), "2 last");
+    fail(world);
+    assert.deepEqual(world.counts(queue), [0, 0, 0, 1]);
+  });
+
   test("a task runs alone after three losses in a row, or if the next one would kill it", () => {
     const world = new World({ maxDeliveries: 7 });
     world.push({ queue });
@@ -197,6 +208,17 @@ suite("the hook of a dead task", () => {
     );
     world.advance(2 * dayMs);
     assert.deepEqual([world.dead, world.unreported()], ["a", []]);
+  });
+
+  test("a failure ends its lease, so a late or repeated report leaves the back-off alone", () => {
+    const world = new World({ onDead: true });
+    world.kill("a");
+    const task = must(world.unreported()[0]);
+    world.runHook("failed", task);
+    for (const step of ["extend", "failed", "release"] as const)
+      assert.deepEqual(world.report(step, task), settled(0, [task.task]));
+    world.advance(1_000);
+    world.runHook("done");
   });
 
   test("it is given up after 5 failures or 10 starts, but not for releases", () => {

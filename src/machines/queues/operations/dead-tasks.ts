@@ -111,10 +111,11 @@ function allows(death: Death, step: ReportStep, lease: number): boolean {
   if (death.isReported || death.diedAtMs === 0) return false;
   if (step === "start") return lease === next && death.hookUntilMs === 0;
   const wasGranted = lease < next && lease >= next - death.hookStarts;
-  return wasGranted && (step === "done" || lease === next - 1);
+  return wasGranted && (step === "done" || (lease === next - 1 && death.isHookOpen));
 }
 
-function afterStep(death: Death, step: ReportStep, nowMs: number, { rules }: QueueState): Death {
+function afterStep(before: Death, step: ReportStep, nowMs: number, { rules }: QueueState): Death {
+  const death = { ...before, isHookOpen: step === "start" || step === "extend" };
   const { hookStarts, hookFailures } = death;
   if (step === "release") return { ...death, hookStarts: hookStarts - 1, hookUntilMs: 0 };
   if (step === "failed") {

@@ -92,7 +92,10 @@ export function giveBack(
   const deliveries = options.uncounted ? Math.max(0, counted - 1) : counted;
   const expiry = tables.tasks.expiresAtMs(task);
   const notes = tables.notes.of(number);
-  const dies = options.dead === true || (maxDeliveries > 0 && deliveries >= maxDeliveries);
+  // After `maxDeliveries` was lowered, a task may be over the limit before this delivery.
+  const isSpared = options.uncounted && supports(tables.context.level(), "taskLosses");
+  const dies =
+    options.dead === true || (!isSpared && maxDeliveries > 0 && deliveries >= maxDeliveries);
   const recordsCause =
     notes !== undefined ||
     queue.rules.keepMs !== null ||

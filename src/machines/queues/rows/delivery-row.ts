@@ -14,7 +14,8 @@
  *
  *             0  plus 16 if it is reported
  *             5  f64  log time of its death, ms
- *            13  [u8 starts and u8 failures of its hook, f64 that hook's deadline, f64 copy of]
+ *            13  [u8 starts and u8 failures of its hook, f64 that hook's deadline, f64 copy of,
+ *                 u8 1 if the hook is open]
  *
  * A lease that begins from feature level 4 on always has an owner, which may be `detached`, and:
  *
@@ -37,7 +38,7 @@ const stateMask = 3;
 const delayedByWall = 5;
 const flagBlocked = 8;
 const flagReported = 16;
-const hookBytes = 31;
+const hookBytes = 32;
 
 export const waiting = 0;
 export const delayed = 1;
@@ -59,13 +60,15 @@ export interface Death {
   readonly isReported: boolean;
   readonly hookStarts: number;
   readonly hookFailures: number;
+  /** Whether its latest start has neither failed nor been released. */
+  readonly isHookOpen: boolean;
   /** When the hook's lease or back-off ends, or 0. */
   readonly hookUntilMs: number;
   /** For a copy, the number of its dead letter. Otherwise 0. */
   readonly copyOf: number;
 }
 
-const noHook = { hookStarts: 0, hookFailures: 0, hookUntilMs: 0, copyOf: 0 };
+const noHook = { hookStarts: 0, hookFailures: 0, isHookOpen: false, hookUntilMs: 0, copyOf: 0 };
 
 /** A virtual clock may begin at 0, which here means that the time is unknown. */
 export function newDeath(deliveries: number, atMs: number | undefined): Death {
@@ -209,6 +212,7 @@ export class DeliveryRows {
     death.hookFailures = view.getUint8(body + 14);
     death.hookUntilMs = view.getFloat64(body + 15, true);
     death.copyOf = view.getFloat64(body + 23, true);
+    death.isHookOpen = view.getUint8(body + 31) === 1;
     return death;
   }
 
@@ -223,6 +227,7 @@ export class DeliveryRows {
     view.setUint8(body + 14, death.hookFailures);
     view.setFloat64(body + 15, death.hookUntilMs, true);
     view.setFloat64(body + 23, copyOf, true);
+    view.setUint8(body + 31, Number(death.isHookOpen));
     this.table.put(address);
   }
 
