@@ -2,6 +2,7 @@
 import type { ErrorCode } from "../../../src/base/errors.ts";
 import type { Outcome } from "../../../src/machines/outcome.ts";
 import type { Owner } from "../../../src/machines/owner.ts";
+import type { Notice } from "../../../src/protocol/notice.ts";
 import type { QueueSettings, TaskState } from "../../../src/protocol/results/queue-results.ts";
 import type { Int64 } from "../../../src/protocol/verbs/requests.ts";
 
@@ -24,12 +25,39 @@ export interface ModelTask {
   /** The leased task that this one replaces. */
   waitsFor?: number | undefined;
   state: TaskState;
+  readonly name: string | undefined;
+  readonly maxDeliveries: number | undefined;
   deliveries: number;
+  losses: number;
+  lossesInRow: number;
+  /** Whether the queue was purged during the current delivery. */
+  wasPurged?: boolean;
+  /** Whether the current delivery waits to run alone, and has not begun. */
+  isProvisional?: boolean;
   due: number;
   lease: number;
   owner: Owner | undefined;
   /** For a dead letter, a copy of the task at the time it died. */
   origin?: ModelTask | undefined;
+}
+
+/** The death of a task in a queue, and the state of its hook. */
+export interface ModelDeath {
+  readonly queue: number;
+  readonly task: number;
+  readonly payload: string;
+  readonly deliveries: number;
+  /** The task has become a dead letter, so only the hook still needs this. */
+  readonly isCopy: boolean;
+  /** Not recorded below feature level 4. */
+  atMs: number | undefined;
+  starts: number;
+  failures: number;
+  /** The lease of the latest start, until its worker ends it. */
+  lease?: number | undefined;
+  /** The end of the hook's lease or back-off. */
+  busyUntilMs?: number | undefined;
+  isReported: boolean;
 }
 
 export interface Dedup {
@@ -43,6 +71,9 @@ export interface Content {
   queues: ModelQueue[];
   tasks: ModelTask[];
   dedup: Dedup[];
+  deaths: ModelDeath[];
+  /** The notices of the current batch that ask for unstarted tasks. */
+  recalls: { readonly owner: Owner; readonly notice: Notice }[];
   lastQueue: number;
 }
 
@@ -55,6 +86,22 @@ export function takes(settings: QueueSettings, priority: bigint): boolean {
   if (settings.implementation === "fifo") return priority === 0n;
   const { priorityMin = -(2n ** 63n), priorityMax = 2n ** 63n } = settings;
   return priority >= priorityMin && priority <= priorityMax;
+}
+
+/** Whether `wide` accepts all priorities of `narrow`, in the same order. */
+export function widens(wide: QueueSettings, narrow: QueueSettings): boolean {
+  if (narrow.implementation === "fifo") return takes(wide, 0n);
+  const { order = "lowest", priorityMin = -(2n ** 63n), priorityMax = 2n ** 63n } = narrow;
+  const ends = [priorityMin, priorityMax].map(BigInt);
+  return order === (wide.order ?? "lowest") && ends.every((end) => takes(wide, end));
+}
+
+export function limitsDeadLetters({
+  deadLetter,
+  keepDeadMs,
+  keepDeadCount,
+}: QueueSettings): boolean {
+  return typeof deadLetter === "string" && typeof (keepDeadMs ?? keepDeadCount) === "number";
 }
 
 /** Converts to a number if that is exact. */

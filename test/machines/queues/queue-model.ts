@@ -1,23 +1,45 @@
 /**
  * A simple model of a partition's queues, built from lists. It shares only the request types with
- * the real machine. All priorities are bigints.
+ * the real machine. All priorities are bigints. It begins at feature level 1, and may be upgraded
+ * to the newest.
  */
+import { isDeepStrictEqual } from "node:util";
 import { must } from "../../../src/base/assert.ts";
 import { present } from "../../../src/base/present.ts";
 import type { Outcome } from "../../../src/machines/outcome.ts";
-import type { Owner } from "../../../src/machines/owner.ts";
 import type { QueueSettings, TaskState } from "../../../src/protocol/results/queue-results.ts";
-import type { Lease, RequestOf } from "../../../src/protocol/verbs/requests.ts";
+import {
+  type Lease,
+  type RequestOf,
+  policyDefaults,
+} from "../../../src/protocol/verbs/requests.ts";
+import {
+  type DeliveryEnd,
+  countEnd,
+  mayPrefetch,
+  noLosses,
+  ownLimitOf,
+  warningsOf,
+} from "./queue-model-attempts.ts";
 import {
   type Content,
+  type ModelDeath,
   type ModelQueue,
   type ModelTask,
   changed,
   error,
   isFree,
+  limitsDeadLetters,
   short,
   takes,
+  widens,
 } from "./queue-model-content.ts";
+import {
+  dropReportedCopies,
+  handleDueDeaths,
+  maybeReport,
+  nextDeathDue,
+} from "./queue-model-deaths.ts";
 import type { AnyQueueRequest, Step } from "./queue-world.ts";
 
 const sweepRows = 1_024;
@@ -25,10 +47,12 @@ const sweepRows = 1_024;
 export class QueueModel {
   number = 0;
   timestamp = 0;
-  content: Content = { queues: [], tasks: [], dedup: [], lastQueue: 0 };
+  isUpgraded = false;
+  content: Content = { queues: [], tasks: [], dedup: [], deaths: [], recalls: [], lastQueue: 0 };
 
   apply(timestamp: number, steps: readonly Step[]): Outcome[] {
     this.timestamp = Math.max(this.timestamp, timestamp);
+    this.content.recalls = [];
     return steps.map((step) => this.#step(step));
   }
 
@@ -48,6 +72,11 @@ export class QueueModel {
     return this.content.tasks.filter(({ origin }) => origin?.queue === number);
   }
 
+  deathsOf(name: string): ModelDeath[] {
+    const number = this.#named(name)?.number;
+    return this.content.deaths.filter(({ queue }) => queue === number);
+  }
+
   /** The task that a number or a key names in this queue. */
   find({ queue, task: number, key }: RequestOf<"queue.cancel">): ModelTask | undefined {
     const pending = (["waiting", "delayed", "leased"] as const).flatMap((state) =>
@@ -60,15 +89,24 @@ export class QueueModel {
 
   get nextDue(): number {
     const { tasks, dedup } = this.content;
-    if (tasks.some((task) => this.#isGone(task))) return this.timestamp;
+    const rows = this.isUpgraded ? [...tasks, ...dedup] : tasks;
+    if (rows.some((row) => this.#isGone(row))) return this.timestamp;
     const dues = tasks.flatMap((task) => [
       ...(task.due > 0 && task.waitsFor === undefined ? [task.due] : []),
       ...(task.expiresAtMs > 0 && isFree(task) ? [task.expiresAtMs] : []),
     ]);
-    return Math.min(Infinity, ...dues, ...dedup.map(({ end }) => end));
+    return Math.min(
+      nextDeathDue(this.content, this.timestamp),
+      ...dues,
+      ...dedup.map(({ end }) => end),
+    );
   }
 
   #step(step: Step): Outcome {
+    if (step.verb === "upgrade") {
+      this.isUpgraded = true;
+      return { kind: "done" };
+    }
     this.number++;
     if (step.verb === "group") return this.#group(step.requests);
     if (step.verb === "due") {
@@ -115,6 +153,7 @@ export class QueueModel {
         return this.#alter(asked.request);
       case "queue.delete": {
         const queue = this.#named(asked.request.queue);
+        this.#recall(asked.request.queue);
         this.content.queues = this.content.queues.filter((each) => each !== queue);
         return changed(queue !== undefined);
       }
@@ -124,7 +163,7 @@ export class QueueModel {
       case "queue.push":
         return this.#push(asked.request);
       case "queue.pop":
-        return this.#pop(asked.request, asked.owner);
+        return this.#pop(asked);
       case "queue.ack":
       case "queue.nack":
       case "queue.extend":
@@ -138,10 +177,12 @@ export class QueueModel {
         return this.#cancel(asked.request);
       case "queue.move":
         return this.#move(asked.request);
-      case "queue.peek":
       case "queue.ondead":
-      case "queue.deaths":
+        return this.#alter({ ...asked.request, onDead: true });
       case "queue.report":
+        return this.#report(asked.request);
+      case "queue.peek":
+      case "queue.deaths":
       case "queue.count":
       case "queue.stats":
       case "queue.list":
@@ -158,6 +199,7 @@ export class QueueModel {
 
   #create(request: RequestOf<"queue.create">): Outcome {
     const { queue: name, ifAbsent, ...settings } = request;
+    if (limitsDeadLetters(settings)) return error("BADVALUE");
     const known = this.#named(name);
     if (known === undefined) {
       this.#make(name, { implementation: "fifo", ...settings });
@@ -169,14 +211,20 @@ export class QueueModel {
       (settings.order ?? "lowest") === (old.order ?? "lowest") &&
       String(settings.priorityMin) === String(old.priorityMin) &&
       String(settings.priorityMax) === String(old.priorityMax);
-    return ifAbsent === true && same ? changed(false) : error("QUEUEEXISTS");
+    const fits = this.isUpgraded ? widens(old, { implementation: "fifo", ...settings }) : same;
+    return ifAbsent === true && fits ? changed(false) : error("QUEUEEXISTS");
   }
 
   #alter({ queue: name, ...policies }: RequestOf<"queue.alter">): Outcome {
     const queue = this.#orDefault(name);
     if (queue === undefined) return error("NOQUEUE");
-    queue.settings = { ...queue.settings, ...policies };
-    return changed(true);
+    const old: QueueSettings = { ...policyDefaults, order: "lowest", ...queue.settings };
+    const { priorityMin: _, priorityMax: __, ...unbounded } = old;
+    const settings = { ...(policies.implementation === undefined ? old : unbounded), ...policies };
+    if (!widens(settings, old)) return error("BADPRIORITYRANGE");
+    if (limitsDeadLetters(settings)) return error("BADVALUE");
+    queue.settings = settings;
+    return changed(!this.isUpgraded || !isDeepStrictEqual(settings, old));
   }
 
   #pause(name: string, paused: boolean): Outcome {
@@ -185,10 +233,23 @@ export class QueueModel {
     if (queue === undefined) return error("NOQUEUE");
     const was = queue.paused;
     queue.paused = paused;
+    if (paused && !was) this.#recall(name);
     return changed(was !== paused);
   }
 
+  /** Q64: notifies each holder of the queue's tasks once, or the holder of one task. */
+  #recall(queue: string, one?: ModelTask): void {
+    const tasks = one === undefined ? this.tasksOf(queue, "leased") : [one];
+    const notice = { type: "recalled", queue, ...(one && { tasks: [one.number] }) } as const;
+    for (const owner of new Map(
+      tasks.map((task) => [JSON.stringify(task.owner), task.owner]),
+    ).values())
+      if (owner !== undefined) this.content.recalls.push({ owner, notice });
+  }
+
   #push(request: RequestOf<"queue.push">): Outcome {
+    if (this.isUpgraded && (request.expiryMs ?? Infinity) <= (request.delayMs ?? 0))
+      return error("BADVALUE");
     const queue = this.#orDefault(request.queue);
     if (queue === undefined) return error("NOQUEUE");
     const { settings } = queue;
@@ -216,6 +277,7 @@ export class QueueModel {
       const end = this.timestamp + dedupMs;
       this.content.dedup.push({ queue: queue.number, id: request.dedup, task: this.number, end });
     }
+    if (running !== undefined) this.#recall(request.queue, running);
     const delayMs = request.delayMs ?? 0;
     this.content.tasks.push({
       number: this.number,
@@ -227,7 +289,10 @@ export class QueueModel {
       key: request.key,
       waitsFor: running?.number,
       state: delayMs > 0 || running !== undefined ? "delayed" : "waiting",
+      name: request.name,
+      maxDeliveries: request.maxDeliveries,
       deliveries: 0,
+      ...noLosses,
       due: delayMs > 0 ? this.timestamp + delayMs : 0,
       lease: 0,
       owner: undefined,
@@ -235,27 +300,32 @@ export class QueueModel {
     return { kind: "pushed", task: this.number, duplicate: false };
   }
 
-  #pop(request: RequestOf<"queue.pop">, owner: Owner | undefined): Outcome {
+  #pop({ request, owner, worker }: Extract<AnyQueueRequest, { verb: "queue.pop" }>): Outcome {
     const queue = this.#orDefault(request.queue);
     if (queue === undefined) return error("NOQUEUE");
     if (queue.paused) return { kind: "tasks", tasks: [] };
     const leaseMs = request.leaseMs ?? queue.settings.leaseMs ?? 30_000;
     const due = this.timestamp + leaseMs;
+    const { startable = Infinity, cautiousBytes, isolates = false } = worker ?? {};
     const taken: ModelTask[] = [];
     for (const task of this.tasksOf(request.queue, "waiting")) {
       if (taken.length === (request.count ?? 1)) break;
+      const bytes = [...taken, task].reduce((sum, { payload }) => sum + payload.length, 0);
+      const mayWait =
+        bytes <= (cautiousBytes ?? Infinity) &&
+        mayPrefetch(task, queue.settings, cautiousBytes !== undefined);
       if (task.expiresAtMs > 0 && task.expiresAtMs <= this.timestamp) this.#drop(task);
-      else taken.push(task);
+      else if (taken.length < startable || mayWait) taken.push(task);
+      else break;
     }
     const held = owner !== undefined && owner.connection !== 0;
-    for (const task of taken) {
-      Object.assign(task, { state: "leased", due, lease: this.number });
+    const tasks = taken.map((task) => {
+      const warnings = warningsOf(task, queue.settings);
+      Object.assign(task, { state: "leased", due, lease: this.number, wasPurged: false });
+      task.isProvisional = isolates && warnings.alone === true;
       task.deliveries++;
       task.owner = held ? owner : undefined;
-    }
-    return {
-      kind: "tasks",
-      tasks: taken.map((task) => ({
+      return {
         task: task.number,
         lease: task.lease,
         priority: short(task.priority),
@@ -264,9 +334,13 @@ export class QueueModel {
         leaseEndsAtMs: due,
         payload: Buffer.from(task.payload, "latin1"),
         leaseMs,
-        ...present({ key: task.key }),
-      })),
-    };
+        ...present({ key: task.key, name: task.name, maxDeliveries: ownLimitOf(task) }),
+        ...(this.isUpgraded && task.expiresAtMs > 0 && { expiresAtMs: task.expiresAtMs }),
+        ...(this.isUpgraded && warnings),
+        ...(task.isProvisional && { provisional: true }),
+      };
+    });
+    return { kind: "tasks", tasks };
   }
 
   #settle(
@@ -286,9 +360,11 @@ export class QueueModel {
       const task = this.#held(queue, lease);
       if (task === undefined) lost.push(lease.task);
       else if (asked.verb === "queue.ack") this.#drop(task);
-      else if (asked.verb === "queue.extend") task.due = end;
-      else if (asked.verb === "queue.nack")
-        this.#giveBack(task, asked.request.delayMs ?? 0, asked.request.uncounted === true);
+      else if (asked.verb === "queue.nack") this.#nack(task, asked.request);
+      else if (asked.verb === "queue.extend") {
+        task.due = end;
+        if (asked.request.begin === true) task.isProvisional = false;
+      }
     }
     if (leases.length === 1 && lost.length === 1) return error("LEASELOST");
     const leaseEndsAtMs = asked.verb === "queue.extend" && queue !== undefined ? end : 0;
@@ -305,26 +381,66 @@ export class QueueModel {
     );
   }
 
-  #giveBack(task: ModelTask, delayMs: number, uncounted: boolean): void {
+  #nack(task: ModelTask, { delayMs, uncounted, unstarted, dead }: RequestOf<"queue.nack">): void {
+    if (unstarted && task.wasPurged) this.#drop(task);
+    else if (unstarted || uncounted) this.#giveBack(task, "uncounted", delayMs);
+    else this.#giveBack(task, dead ? "fatal" : "failed", delayMs);
+  }
+
+  #lose(task: ModelTask): void {
+    if (task.isProvisional) this.#giveBack(task, "uncounted");
+    else this.#giveBack(task, this.isUpgraded ? "lost" : "failed");
+  }
+
+  #giveBack(task: ModelTask, end: DeliveryEnd, delayMs = 0): void {
     const queue = this.content.queues.find(({ number }) => number === task.queue);
     Object.assign(task, { due: 0, lease: 0, owner: undefined });
     if (queue === undefined) {
       this.#drop(task);
       return;
     }
-    if (uncounted) task.deliveries--;
-    const most = queue.settings.maxDeliveries ?? 20;
-    if (most > 0 && task.deliveries >= most) {
-      this.#unblock(task);
-      task.state = "dead";
-      task.expiresAtMs = 0;
-      const { deadLetter } = queue.settings;
-      if (typeof deadLetter === "string") this.#bury(task, deadLetter);
-    } else if (task.expiresAtMs > 0 && task.expiresAtMs <= this.timestamp) this.#drop(task);
+    const dies = countEnd(task, queue.settings, end);
+    // Below level 4, a lowered limit also kills a task that returns uncounted.
+    if (dies || (!this.isUpgraded && countEnd(task, queue.settings, "failed")))
+      this.#kill(task, queue.settings);
+    else if (task.expiresAtMs > 0 && task.expiresAtMs <= this.timestamp) this.#drop(task);
     else if (task.origin === undefined && this.#holders(task.queue, task.key).queued)
       this.#drop(task);
     else if (delayMs > 0) Object.assign(task, { state: "delayed", due: this.timestamp + delayMs });
     else task.state = "waiting";
+  }
+
+  #kill(task: ModelTask, { deadLetter, onDead }: QueueSettings): void {
+    this.#unblock(task);
+    Object.assign(task, { state: "dead", expiresAtMs: 0, ...noLosses });
+    const { queue, number, payload, deliveries } = task;
+    const isCopy = typeof deadLetter === "string";
+    if (isCopy) this.#bury(task, deadLetter);
+    if (isCopy && onDead !== true) return;
+    // A copy uses up an operation number.
+    if (isCopy) this.number++;
+    const atMs = this.isUpgraded ? this.timestamp : undefined;
+    const hook = { starts: 0, failures: 0, isReported: false };
+    this.content.deaths.push({ queue, task: number, payload, deliveries, isCopy, atMs, ...hook });
+  }
+
+  #report({ queue: name, step, leases }: RequestOf<"queue.report">): Outcome {
+    const queue = this.#orDefault(name);
+    if (queue === undefined) return error("NOQUEUE");
+    const terms = { step, nowMs: this.timestamp, leaseMs: queue.settings.leaseMs ?? 30_000 };
+    const lost = leases.flatMap(({ task, lease }) => {
+      const death = this.deathsOf(name).find((each) => each.task === task);
+      return death !== undefined && maybeReport(death, { ...terms, lease }) ? [] : task;
+    });
+    dropReportedCopies(this.content);
+    return { kind: "settled", settled: leases.length - lost.length, lost, leaseEndsAtMs: 0 };
+  }
+
+  /** The task is no longer dead where it is, nor in the queue `also`. */
+  #withdrawHooks({ number, queue: own }: ModelTask, also = own): void {
+    this.content.deaths = this.content.deaths.filter(
+      ({ task, queue }) => task !== number || (queue !== own && queue !== also),
+    );
   }
 
   #bury(task: ModelTask, name: string): void {
@@ -348,6 +464,10 @@ export class QueueModel {
         : [...this.tasksOf(name, "waiting"), ...this.tasksOf(name, "delayed")];
     const gone = all.slice(0, sweepRows);
     for (const task of gone) this.#drop(task);
+    if (state !== "dead" && this.isUpgraded) {
+      for (const task of this.tasksOf(name, "leased")) task.wasPurged = true;
+      this.#recall(name);
+    }
     return { kind: "count", count: gone.length };
   }
 
@@ -368,6 +488,7 @@ export class QueueModel {
         if (named === undefined) continue;
         return error("EXISTS");
       }
+      this.#withdrawHooks(task, queue);
       if (task.queue !== queue) Object.assign(task, task.origin);
       task.state = "waiting";
       task.deliveries = 0;
@@ -377,12 +498,15 @@ export class QueueModel {
   }
 
   #cancel(request: RequestOf<"queue.cancel">): Outcome {
-    if (this.#orDefault(request.queue) === undefined) return error("NOQUEUE");
+    const queue = this.#orDefault(request.queue);
+    if (queue === undefined) return error("NOQUEUE");
     const task = this.find(request);
     const replaced = this.content.tasks.find(({ number }) => number === task?.waitsFor);
     if (replaced !== undefined && request.key !== undefined) this.#drop(replaced);
-    if (task !== undefined) this.#drop(task);
-    return changed(task !== undefined);
+    if (task === undefined) return changed(false);
+    this.#withdrawHooks(task, queue.number);
+    this.#drop(task);
+    return changed(true);
   }
 
   /** Requires a priority and a delay. */
@@ -398,12 +522,16 @@ export class QueueModel {
       return error("PAYLOADTOOLARGE");
     if (!takes(to.settings, priority)) return error("PRIORITYOUTOFRANGE");
     if (!stays && this.#isFull(to)) return error("QUEUEFULL");
+    const due = request.delayMs === 0 ? 0 : this.timestamp + must(request.delayMs);
+    if (this.isUpgraded && due >= (task.expiresAtMs || Infinity)) return error("BADVALUE");
     const takesKey = !stays || (task.state === "dead" && task.origin === undefined);
     if (takesKey && this.#isTaken(to.number, task.key)) return error("EXISTS");
+    this.#withdrawHooks(task, to.number);
     if (!stays || task.state === "dead") task.deliveries = 0;
-    if (!stays) Object.assign(task, { queue: to.number, origin: undefined, waitsFor: undefined });
+    if (!stays)
+      Object.assign(task, { queue: to.number, origin: undefined, waitsFor: undefined }, noLosses);
     task.priority = priority;
-    task.due = request.delayMs === 0 ? 0 : this.timestamp + must(request.delayMs);
+    task.due = due;
     task.state = task.due > 0 || task.waitsFor !== undefined ? "delayed" : "waiting";
     return changed(true);
   }
@@ -411,28 +539,31 @@ export class QueueModel {
   #release(of: (task: ModelTask) => boolean): Outcome {
     const held = this.content.tasks.filter((task) => task.state === "leased" && of(task));
     held.sort((a, b) => a.number - b.number);
-    for (const task of held.slice(0, sweepRows)) this.#giveBack(task, 0, false);
+    for (const task of held.slice(0, sweepRows)) this.#lose(task);
     return { kind: "count", count: Math.min(held.length, sweepRows) };
   }
 
   #due(): void {
     const now = this.timestamp;
+    handleDueDeaths(this.content, now);
     const inState = (state: TaskState): ModelTask[] =>
       this.content.tasks
         .filter((task) => task.state === state && task.due <= now && task.waitsFor === undefined)
         .sort((a, b) => a.due - b.due || a.number - b.number);
-    for (const task of inState("leased")) this.#giveBack(task, 0, false);
+    for (const task of inState("leased")) this.#lose(task);
     for (const task of inState("delayed")) Object.assign(task, { state: "waiting", due: 0 });
     for (const task of this.content.tasks.filter(
       (each) => isFree(each) && each.expiresAtMs > 0 && each.expiresAtMs <= now,
     ))
       this.#drop(task);
-    this.content.dedup = this.content.dedup.filter(({ end }) => end > now);
+    this.content.dedup = this.content.dedup.filter(
+      (id) => id.end > now && !(this.isUpgraded && this.#isGone(id)),
+    );
     for (const task of this.content.tasks.filter((each) => this.#isGone(each))) this.#drop(task);
   }
 
-  #isGone(task: ModelTask): boolean {
-    return !this.content.queues.some(({ number }) => number === task.queue);
+  #isGone({ queue }: { readonly queue: number }): boolean {
+    return !this.content.queues.some(({ number }) => number === queue);
   }
 
   #isFull({ number, settings }: ModelQueue): boolean {
@@ -487,6 +618,7 @@ export class QueueModel {
 
   #drop(task: ModelTask): void {
     this.#unblock(task);
+    this.#withdrawHooks(task);
     this.content.tasks = this.content.tasks.filter((each) => each !== task);
   }
 

@@ -1,10 +1,16 @@
 /** A test harness for the queue machine, with client requests, a clock and restarts. */
 import assert from "node:assert/strict";
 import { must } from "../../../src/base/assert.ts";
+import { maxLevel } from "../../../src/base/feature-level.ts";
+import { levelOperation } from "../../../src/machines/members/level.ts";
 import { type Operation } from "../../../src/machines/operation.ts";
 import type { Outcome } from "../../../src/machines/outcome.ts";
 import { type Owner, detached } from "../../../src/machines/owner.ts";
-import { type QueueVerb, queueOperation } from "../../../src/machines/queues/queue-operation.ts";
+import {
+  type QueueVerb,
+  popOperation,
+  queueOperation,
+} from "../../../src/machines/queues/queue-operation.ts";
 import type { MachineStack } from "../../../src/machines/stack.ts";
 import type {
   DeliveredTask,
@@ -47,6 +53,7 @@ export type Step =
   | AnyQueueRequest
   | { readonly verb: "group"; readonly requests: readonly AnyQueueRequest[] }
   | { readonly verb: "due" }
+  | { readonly verb: "upgrade" }
   | { readonly verb: "disconnected"; readonly owner: Owner }
   | { readonly verb: "restarted"; readonly node: number; readonly run: number };
 
@@ -55,8 +62,18 @@ export type AnyQueueRequest = {
     readonly verb: V;
     readonly request: RequestOf<V>;
     readonly owner?: Owner;
+    /** For the pop of a subscription. */
+    readonly worker?: WorkerDemand;
   };
 }[QueueVerb];
+
+interface WorkerDemand {
+  /** Any further tasks are prefetched. */
+  readonly startable: number;
+  /** Set for a default worker, which prefetches up to this size. */
+  readonly cautiousBytes: number | undefined;
+  readonly isolates: boolean;
+}
 
 export function ask<V extends QueueVerb>(verb: V, request: RequestOf<V>): AnyQueueRequest {
   return { verb, request } as unknown as AnyQueueRequest;
@@ -96,13 +113,16 @@ export class QueueReplica extends BaseReplica {
 
 function operationOf(step: Step): Operation | Group {
   if (step.verb === "due") return due;
+  if (step.verb === "upgrade") return levelOperation(maxLevel);
   if (step.verb === "disconnected") return disconnected(step.owner);
   if (step.verb === "restarted") return restarted(step.node, step.run);
   return step.verb === "group" ? { group: step.requests.map(encoded) } : encoded(step);
 }
 
-function encoded({ verb, request, owner = detached }: AnyQueueRequest): Operation {
-  return queueOperation(verb, request, owner);
+function encoded({ verb, request, owner = detached, worker }: AnyQueueRequest): Operation {
+  if (verb !== "queue.pop" || worker === undefined) return queueOperation(verb, request, owner);
+  const { startable, cautiousBytes, isolates } = worker;
+  return popOperation({ ...request, isolates }, owner, startable, cautiousBytes);
 }
 
 /** A replica with its own clock, for step-by-step scenarios. */

@@ -5,235 +5,22 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
+import { without } from "../../../src/base/present.ts";
 import type { Outcome } from "../../../src/machines/outcome.ts";
-import type { Owner } from "../../../src/machines/owner.ts";
-import type { QueueSettings, TaskState } from "../../../src/protocol/results/queue-results.ts";
-import type { Int64, Lease, QueuePolicies } from "../../../src/protocol/verbs/requests.ts";
+import type { TaskState } from "../../../src/protocol/results/queue-results.ts";
 import { pluck } from "../../support/checks.ts";
 import { type Draws, forSeedsAsync } from "../../state/draws.ts";
 import type { SortedFileRow } from "../../state/table-world.ts";
+import { Callers, keys } from "./queue-callers.ts";
 import { QueueModel } from "./queue-model.ts";
+import { ownLimitOf } from "./queue-model-attempts.ts";
 import { short } from "./queue-model-content.ts";
-import {
-  ask,
-  type AnyQueueRequest,
-  QueueReplica,
-  type Step,
-  pictureOf,
-  start,
-  textOf,
-} from "./queue-world.ts";
+import { dayMs, hookLease, mayStartHook } from "./queue-model-deaths.ts";
+import { WorkerCallers } from "./worker-callers.ts";
+import { QueueReplica, type Step, pictureOf, start, textOf } from "./queue-world.ts";
 import { byRound } from "../../support/round.ts";
 
-const names = ["default", "jobs", "{jobs}.dead", "mail", "{mail}.dead"] as const;
-/** Queue names, weighted so that a few queues get most of the traffic. */
-const busyNames = ["default", "jobs", "jobs", "jobs", "mail", "mail", ...names] as const;
-const edges: readonly Int64[] = [
-  -(2n ** 63n),
-  -(2n ** 63n) + 1n,
-  -(2n ** 53n),
-  -(2 ** 53 - 1),
-  -1,
-  0,
-  0,
-  0,
-  1,
-  5,
-  2 ** 32,
-  2 ** 53 - 1,
-  2n ** 53n,
-  2n ** 63n - 2n,
-  2n ** 63n - 1n,
-];
-const keys = ["a", "b", "é"] as const;
 const states: readonly TaskState[] = ["waiting", "delayed", "leased", "dead"];
-
-/** Generates random requests from clients, leaders and operators. */
-class Callers {
-  readonly draws: Draws;
-  /** All leases so far, including those that have ended. */
-  readonly #leases: (Lease & { readonly queue: string })[] = [];
-  readonly #usesKeys: boolean;
-  #pushed = 0;
-
-  constructor(draws: Draws, usesKeys: boolean) {
-    this.#usesKeys = usesKeys;
-    this.draws = draws;
-  }
-
-  next(): Step {
-    const { draws } = this;
-    if (draws.oneIn(9)) return { verb: "due" };
-    if (draws.oneIn(40)) return { verb: "disconnected", owner: must(this.#owner()) };
-    if (draws.oneIn(80)) return { verb: "restarted", node: 1, run: 1 + draws.below(2) };
-    if (draws.oneIn(6)) {
-      const requests = Array.from({ length: 1 + draws.below(5) }, () => this.#request(true));
-      return { verb: "group", requests };
-    }
-    return this.#request(draws.oneIn(2));
-  }
-
-  /** Records the leases that a pop returned. */
-  learn(step: Step, outcome: Outcome): void {
-    if (step.verb === "group" && outcome.kind === "group")
-      step.requests.forEach((request, at) => this.learn(request, must(outcome.outcomes[at])));
-    if (step.verb !== "queue.pop" || outcome.kind !== "tasks") return;
-    const { queue } = step.request;
-    for (const { task, lease } of outcome.tasks) this.#leases.push({ queue, task, lease });
-  }
-
-  #request(plain: boolean): AnyQueueRequest {
-    const { draws } = this;
-    if (!plain && draws.oneIn(5)) return this.#admin();
-    const queue = draws.pick(busyNames);
-    if (this.#usesKeys && draws.oneIn(6)) return this.#change(queue);
-    if (draws.oneIn(3)) return this.#settle();
-    if (draws.oneIn(2)) {
-      const request = {
-        queue,
-        count: 1 + draws.below(4),
-        ...(draws.oneIn(3) ? { leaseMs: draws.pick([100, 1_000, 60_000]) } : {}),
-      };
-      return { verb: "queue.pop", request, ...this.#ownerOption() };
-    }
-    return ask("queue.push", {
-      queue,
-      payload: Buffer.from(`${++this.#pushed}${"x".repeat(draws.oneIn(8) ? draws.below(60) : 0)}`),
-      ...(draws.oneIn(3) ? { priority: this.#priority() } : {}),
-      ...(draws.oneIn(5) ? { delayMs: draws.pick([0, 1, 500, 20_000]) } : {}),
-      ...(draws.oneIn(6) ? { expiryMs: draws.pick([1, 400, 30_000]) } : {}),
-      ...(draws.oneIn(5) ? { dedup: draws.pick(["a", "b", "é"]) } : {}),
-      ...(this.#usesKeys && !draws.oneIn(5)
-        ? { key: draws.pick(keys), ifExists: draws.oneIn(3) ? "keep" : "replace" }
-        : {}),
-    });
-  }
-
-  /** Cancels, revives or moves one task. */
-  #change(queue: string): AnyQueueRequest {
-    const { draws } = this;
-    const recent = this.#leases.at(-1 - draws.below(8));
-    const named =
-      recent !== undefined && draws.oneIn(2)
-        ? { queue: recent.queue, task: recent.task }
-        : { queue, key: draws.pick(keys) };
-    if (draws.oneIn(2)) return ask(draws.pick(["queue.cancel", "queue.revive"] as const), named);
-    const to = named.queue === "jobs" && draws.oneIn(2) ? "{jobs}.dead" : named.queue;
-    return ask("queue.move", { ...named, to, priority: 0, delayMs: draws.pick([0, 500]) });
-  }
-
-  #settle(): AnyQueueRequest {
-    const { draws } = this;
-    const from = Math.max(0, this.#leases.length - 12);
-    const leases: Lease[] = [];
-    let queue: string = draws.pick(names);
-    for (let i = 1 + draws.below(3); i > 0; i--) {
-      const known = this.#leases[from + draws.below(this.#leases.length - from + 1)];
-      const { task, lease } = known ?? { task: 1 + draws.below(40), lease: 1 + draws.below(40) };
-      if (known !== undefined) queue = known.queue;
-      leases.push({ task, lease });
-    }
-    if (draws.oneIn(20)) queue = draws.pick(names);
-    const delay = draws.oneIn(3) ? { delayMs: draws.pick([0, 10, 5_000]) } : {};
-    switch (draws.below(5)) {
-      case 0:
-      case 1:
-        return ask("queue.ack", { queue, leases });
-      case 2:
-        return ask("queue.nack", { queue, leases, uncounted: draws.oneIn(3), ...delay });
-      case 3:
-        return ask("queue.extend", {
-          queue,
-          leases,
-          ...(draws.oneIn(2) ? { leaseMs: 45_000 } : {}),
-        });
-      default:
-        return draws.oneIn(3)
-          ? { verb: "queue.check", request: { queue, leases } }
-          : { verb: "queue.nack", request: { queue, leases } };
-    }
-  }
-
-  #admin(): AnyQueueRequest {
-    const { draws } = this;
-    const queue = draws.pick(names);
-    switch (draws.below(8)) {
-      case 0:
-      case 1:
-        return this.create(queue);
-      case 2:
-        return ask("queue.alter", { queue, ...this.#policies(queue) });
-      case 3:
-        return draws.oneIn(4)
-          ? { verb: "queue.delete", request: { queue } }
-          : ask("queue.purge", { queue, state: draws.pick(["waiting", "dead"] as const) });
-      case 4:
-        return ask("queue.pause", { queue });
-      case 5:
-      case 6:
-        return ask("queue.resume", { queue });
-      default:
-        return ask("queue.revive", {
-          queue,
-          ...(draws.oneIn(2) ? { task: 1 + draws.below(60) } : {}),
-        });
-    }
-  }
-
-  create(queue: string): AnyQueueRequest {
-    const request = { queue, ifAbsent: this.draws.oneIn(2), ...this.#settings(queue) };
-    return { verb: "queue.create", request };
-  }
-
-  #settings(queue: string): QueueSettings {
-    const { draws } = this;
-    const implementation = draws.pick(["fifo", "priority", "range"] as const);
-    const min = draws.pick(edges);
-    const most = 2n ** 63n - 1n;
-    const max = BigInt(min) + BigInt(draws.pick([0, 3, 400]));
-    const range = { priorityMin: min, priorityMax: short(max > most ? most : max) };
-    return {
-      implementation,
-      order: draws.pick(["lowest", "highest"]),
-      ...(implementation === "range" || (implementation === "priority" && draws.oneIn(4))
-        ? range
-        : {}),
-      ...this.#policies(queue),
-    };
-  }
-
-  #policies(queue: string): QueuePolicies {
-    const { draws } = this;
-    return {
-      ...(draws.oneIn(4) ? { maxSize: draws.oneIn(4) ? null : draws.pick([0, 3, 10]) } : {}),
-      ...(draws.oneIn(5) ? { maxPayloadBytes: draws.oneIn(3) ? null : draws.pick([2, 30]) } : {}),
-      ...(draws.oneIn(3) ? { leaseMs: draws.pick([100, 5_000]) } : {}),
-      ...(draws.oneIn(2) ? { maxDeliveries: draws.pick([0, 1, 2]) } : {}),
-      ...(draws.oneIn(2) && (queue === "jobs" || queue === "mail")
-        ? { deadLetter: draws.oneIn(4) ? null : `{${queue}}.dead` }
-        : {}),
-      ...(draws.oneIn(4) ? { dedupMs: draws.pick([0, 800, 60_000]) } : {}),
-    };
-  }
-
-  #priority(): Int64 {
-    return this.draws.oneIn(4) ? this.draws.pick(edges) : this.draws.below(2);
-  }
-
-  #ownerOption(): { readonly owner?: Owner } {
-    const owner = this.draws.oneIn(2) ? this.#owner() : undefined;
-    return owner === undefined ? {} : { owner };
-  }
-
-  #owner(): Owner {
-    const { draws } = this;
-    return {
-      node: 1 + draws.below(2),
-      incarnation: 1 + draws.below(2),
-      connection: 1 + draws.below(2),
-    };
-  }
-}
 
 function withoutErrorTexts(outcomes: readonly Outcome[]): string {
   return textOf(outcomes).replaceAll(/"text":"(?:[^"\\]|\\.)*"/g, '"text":""');
@@ -247,15 +34,29 @@ function compareReads(replica: QueueReplica, model: QueueModel): void {
   const totals = { waiting: 0, delayed: 0, leased: 0, dead: 0, queues: listed.length };
   for (const stats of listed) {
     const { queue } = stats;
+    const deathFields = (number: number) => {
+      const death = model.deathsOf(queue).find(({ task }) => task === number);
+      if (death === undefined) return {};
+      if (death.isCopy) return { awaitsOnDead: true };
+      return {
+        endedAtMs: death.atMs,
+        ...(stats.onDead && !death.isReported && { awaitsOnDead: true }),
+      };
+    };
     let bytes = 0;
     for (const state of states) {
       const expected = model.tasksOf(queue, state);
       const letters = state === "dead" ? model.lettersOf(queue) : [];
-      const shown = [...expected, ...letters.flatMap(({ origin }) => origin ?? [])];
+      // Like its failures, the losses of a dead letter are shown in both queues.
+      const shown = [
+        ...expected,
+        ...letters.map(({ origin, losses }) => ({ ...must(origin), losses })),
+      ];
       if (state === "dead") shown.sort((a, b) => a.number - b.number);
       const { tasks } = queues.read("queue.peek", { queue, state, count: 1_000 });
       assert.equal(
-        textOf(tasks),
+        // The model has no reasons of failures.
+        textOf(tasks.map((task) => without(task, "failures"))),
         textOf(
           shown.map((task) => ({
             task: task.number,
@@ -267,6 +68,10 @@ function compareReads(replica: QueueReplica, model: QueueModel): void {
             expiresAtMs: task.expiresAtMs,
             payload: Buffer.from(task.payload, "latin1"),
             key: task.key,
+            name: task.name,
+            maxDeliveries: ownLimitOf(task),
+            losses: task.losses || undefined,
+            ...deathFields(task.number),
             waitsFor: task.waitsFor,
           })),
         ),
@@ -281,6 +86,27 @@ function compareReads(replica: QueueReplica, model: QueueModel): void {
     assert.equal(queues.readyCount(queue), stats.paused ? 0 : stats.waiting);
   }
   assert.deepEqual(queues.totals, totals);
+}
+
+/** The same hooks can start. */
+function compareHooks({ queues }: QueueReplica, model: QueueModel): void {
+  for (const { name: queue } of model.content.queues) {
+    const { tasks } = queues.read("queue.deaths", { queue, count: 1_000 });
+    const deaths = model.deathsOf(queue).filter(mayStartHook);
+    assert.deepEqual(
+      tasks
+        .map(({ task, payload, deliveries, lease }) =>
+          [task, String(payload), deliveries, lease].join(),
+        )
+        .sort(),
+      deaths
+        .map((death) =>
+          [death.task, death.payload, death.deliveries, hookLease(death, death.starts + 1)].join(),
+        )
+        .sort(),
+      `hooks of ${queue}`,
+    );
+  }
 }
 
 /** Each key has at most one waiting and one leased task, and names the model's task. */
@@ -303,11 +129,18 @@ function checkKeys({ queues }: QueueReplica, model: QueueModel): void {
   }
 }
 
-async function checkRandomHistory(draws: Draws, usesKeys = false): Promise<void> {
+/** `upgradeAfter` is a number of batches. */
+async function checkRandomHistory(
+  draws: Draws,
+  { usesKeys = false, upgradeAfter = Infinity, roundsCount = 120 } = {},
+): Promise<void> {
   const callers = new Callers(draws, usesKeys);
   const steady = new QueueReplica(draws.seed);
   let other = new QueueReplica(draws.seed + 1);
   const model = new QueueModel();
+  const { notices } = steady.stack;
+  notices.isWanted = true;
+  let workers: WorkerCallers | undefined;
   const runs: SortedFileRow[][] = [];
   let restarts = 0;
   let behind: {
@@ -319,12 +152,17 @@ async function checkRandomHistory(draws: Draws, usesKeys = false): Promise<void>
   let timestamp = start;
 
   const first: readonly Step[] = [callers.create("jobs"), callers.create("mail")];
+  const nextSteps = (): readonly Step[] => {
+    if (steady.moment.position === 0) return first;
+    if (steady.moment.position !== upgradeAfter)
+      return Array.from({ length: 1 + draws.below(4) }, () => (workers ?? callers).next());
+    workers = new WorkerCallers(callers, model);
+    return [{ verb: "upgrade" }, ...workers.settings()];
+  };
   const step = (): void => {
     timestamp += draws.pick([0, 0, 1, 100, 400, 1_000, 31_000]);
-    const steps =
-      steady.moment.position === 0
-        ? first
-        : Array.from({ length: 1 + draws.below(4) }, () => callers.next());
+    if (model.isUpgraded && draws.oneIn(40)) timestamp += dayMs / 2;
+    const steps = nextSteps();
     const outcomes = steady.apply(timestamp, steps);
     const text = textOf(outcomes);
     assert.equal(
@@ -336,6 +174,9 @@ async function checkRandomHistory(draws: Draws, usesKeys = false): Promise<void>
     behind.push({ timestamp, steps, text });
     steps.forEach((each, at) => callers.learn(each, must(outcomes[at])));
     assert.equal(steady.stack.nextDue(), model.nextDue, "first deadline");
+    const recalls = notices.pending.splice(0).filter(({ notice }) => notice.type === "recalled");
+    assert.deepEqual(recalls, model.content.recalls, "recalls");
+    if (model.isUpgraded) compareHooks(other, model);
     if (usesKeys) checkKeys(other, model);
   };
 
@@ -347,7 +188,7 @@ async function checkRandomHistory(draws: Draws, usesKeys = false): Promise<void>
       assert.equal(textOf(other.apply(at, steps)), text, "outcomes applied again");
   };
 
-  for (let i = 0; i < 120; i++) {
+  for (let i = 0; i < roundsCount; i++) {
     if (draws.oneIn(15)) {
       const moment = { ...other.moment };
       const { length } = behind;
@@ -374,7 +215,17 @@ suite("random queue operations (P3, P4, P5)", () => {
 
   test("Q32: they also agree on tasks with keys, of which at most one waits and one is leased", async () => {
     await forSeedsAsync(1, byRound({ short: 10, long: 400 }), (draws) =>
-      checkRandomHistory(draws, true),
+      checkRandomHistory(draws, { usesKeys: true }),
+    );
+  });
+
+  test("Q64, Q65, Q50 to Q53: after an upgrade, they agree on recalls, losses, keepDead and onDead", async () => {
+    await forSeedsAsync(1, byRound({ short: 4, long: 200 }), (draws) =>
+      checkRandomHistory(draws, {
+        usesKeys: draws.oneIn(2),
+        upgradeAfter: draws.pick([1, 1, 100]),
+        roundsCount: 300,
+      }),
     );
   });
 });

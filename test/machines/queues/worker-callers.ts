@@ -1,0 +1,149 @@
+/**
+ * Adds the requests of feature level 4 to those of {@link Callers}. They aim at the model's current
+ * tasks, because a third loss or a hook's tenth start would hardly ever happen by chance.
+ */
+import { reportSteps } from "../../../src/protocol/verbs/queue-fields.ts";
+import type { Draws } from "../../state/draws.ts";
+import type { Callers } from "./queue-callers.ts";
+import type { QueueModel } from "./queue-model.ts";
+import { dayMs, hookLease, mayStartHook } from "./queue-model-deaths.ts";
+import { type AnyQueueRequest, type Step, ask } from "./queue-world.ts";
+
+type HookStep = (typeof reportSteps)[number];
+
+const deadLetter = "{jobs}.dead";
+const owner = { node: 1, incarnation: 1, connection: 1 };
+
+export class WorkerCallers {
+  readonly #others: Callers;
+  readonly #model: QueueModel;
+  readonly #draws: Draws;
+  /** What follows the start of a hook. In some histories, all hooks fail or hang. */
+  readonly #hookSteps: readonly HookStep[];
+  #pushed = 0;
+
+  constructor(others: Callers, model: QueueModel) {
+    this.#others = others;
+    this.#model = model;
+    this.#draws = others.draws;
+    this.#hookSteps = others.draws.pick<readonly HookStep[]>([
+      reportSteps,
+      reportSteps,
+      ["done"],
+      ["failed"],
+      ["start"],
+    ]);
+  }
+
+  /** Makes the busiest queue accept all tasks, and draws its policies. */
+  settings(): Step[] {
+    const queue = "jobs";
+    const letters = { deadLetter: this.#draws.oneIn(3) ? deadLetter : null };
+    return [
+      ask("queue.alter", {
+        queue,
+        implementation: "priority",
+        maxSize: null,
+        maxPayloadBytes: null,
+        ...letters,
+      }),
+      ...Array.from({ length: 6 }, () => this.#alter(queue)),
+    ];
+  }
+
+  next(): Step {
+    const draws = this.#draws;
+    if (draws.oneIn(4)) return this.#others.next();
+    if (draws.oneIn(8)) return { verb: "due" };
+    if (draws.oneIn(12)) return { verb: "disconnected", owner };
+    if (!draws.oneIn(6)) return this.#request();
+    const requests = Array.from({ length: 1 + draws.below(4) }, () => this.#request());
+    if (draws.oneIn(2)) requests.push(ask("queue.pause", { queue: "missing" }));
+    return { verb: "group", requests };
+  }
+
+  #request(): AnyQueueRequest {
+    const draws = this.#draws;
+    const queue = draws.oneIn(5) ? draws.pick([deadLetter, "mail"]) : "jobs";
+    if (draws.oneIn(20)) return this.#alter(queue);
+    if (draws.oneIn(12)) return this.#admin(queue);
+    const aimed = draws.oneIn(2) ? this.#settle(queue) : this.#report(queue);
+    if (aimed !== undefined && !draws.oneIn(3)) return aimed;
+    return draws.oneIn(2) ? this.#pop(queue) : this.#push(queue);
+  }
+
+  #push(queue: string): AnyQueueRequest {
+    const draws = this.#draws;
+    return ask("queue.push", {
+      queue,
+      payload: Buffer.from(`w${++this.#pushed}`),
+      ...(draws.oneIn(4) && { name: "resize" }),
+      ...(draws.oneIn(4) && { maxDeliveries: draws.pick([0, 1, 3]) }),
+    });
+  }
+
+  #pop(queue: string): AnyQueueRequest {
+    const draws = this.#draws;
+    const worker = {
+      startable: draws.below(3),
+      cautiousBytes: draws.oneIn(4) ? undefined : draws.pick([7, 1_000]),
+      isolates: draws.oneIn(2),
+    };
+    return { verb: "queue.pop", request: { queue, count: 1 + draws.below(4) }, owner, worker };
+  }
+
+  #settle(queue: string): AnyQueueRequest | undefined {
+    const leased = this.#model.tasksOf(queue, "leased");
+    if (leased.length === 0) return undefined;
+    const { number: task, lease } = this.#draws.pick(leased);
+    const request = { queue, leases: [{ task, lease }] };
+    return this.#draws.pick([
+      ask("queue.nack", request),
+      ask("queue.nack", { ...request, dead: true }),
+      ask("queue.nack", { ...request, unstarted: true }),
+      ask("queue.extend", { ...request, begin: true }),
+    ]);
+  }
+
+  #report(queue: string): AnyQueueRequest | undefined {
+    const draws = this.#draws;
+    const deaths = this.#model
+      .deathsOf(queue)
+      .filter(({ isReported }) => !isReported || draws.oneIn(10));
+    if (deaths.length === 0) return undefined;
+    const death = draws.pick(deaths.slice(0, draws.pick([1, Infinity])));
+    const step = mayStartHook(death) && !draws.oneIn(8) ? "start" : draws.pick(this.#hookSteps);
+    const offset = draws.oneIn(5) ? draws.pick([-1, 0, 1]) : Number(step === "start");
+    const leases = [{ task: death.task, lease: hookLease(death, death.starts + offset) }];
+    return ask("queue.report", { queue, step, leases });
+  }
+
+  #admin(queue: string): AnyQueueRequest {
+    const draws = this.#draws;
+    const task = draws.pick([1, ...this.#model.deathsOf(queue).map((death) => death.task)]);
+    const to = queue === "jobs" ? draws.pick([queue, deadLetter]) : queue;
+    return draws.pick([
+      ask("queue.ondead", { queue }),
+      ask("queue.purge", { queue }),
+      ask(draws.oneIn(4) ? "queue.pause" : "queue.resume", { queue }),
+      ask(draws.pick(["queue.cancel", "queue.revive"] as const), { queue, task }),
+      ask("queue.move", { queue, task, to, priority: 0, delayMs: 0 }),
+    ]);
+  }
+
+  #alter(queue: string): AnyQueueRequest {
+    const draws = this.#draws;
+    const change = draws.pick([
+      { maxLosses: draws.oneIn(4) ? null : draws.pick([0, 1, 2, 5]) },
+      { maxDeliveries: draws.pick([1, 2, 3, 6]) },
+      { keepDeadCount: draws.oneIn(4) ? null : draws.pick([0, 1, 3]) },
+      { keepDeadMs: draws.oneIn(4) ? null : draws.pick([1_500, 60_000, 2 * dayMs]) },
+      { onDead: !draws.oneIn(3), leaseMs: draws.pick([1_000, 60_000]) },
+      draws.pick([
+        { implementation: "priority", order: "highest" },
+        { implementation: "range", priorityMin: -1, priorityMax: 5 },
+      ] as const),
+    ]);
+    return ask("queue.alter", { queue, ...change });
+  }
+}
