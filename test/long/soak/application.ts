@@ -13,7 +13,7 @@ import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import type * as library from "../../../src/index.ts";
 import { loadLibrary, programIn } from "../../support/build.ts";
-import { type Lane, loads, operationBytes } from "./loads.ts";
+import { type Lane, type LoadContext, loads, operationBytes } from "./loads.ts";
 import type { LoadName, Scenario } from "./scenarios.ts";
 
 export interface Assignment {
@@ -29,6 +29,8 @@ export interface Report {
   readonly metrics: string;
   readonly operations: number;
 }
+
+type LanePlan = { readonly name: LoadName } & Pick<LoadContext, "tag" | "lane">;
 
 const stallMs = 30_000;
 /** Work that takes this long shows that the machine is too busy to judge a stall. */
@@ -72,19 +74,21 @@ function logLine(fields: object, message: string): void {
 
 async function startLoads(): Promise<void> {
   const tags = await tagsOfPartitions();
-  const lanesOf = (names: readonly LoadName[]): { name: LoadName; tag: string }[] =>
-    names.flatMap((name) => tags.map((tag) => ({ name, tag })));
+  const lanesOf = (names: readonly LoadName[]): LanePlan[] =>
+    names.flatMap((name) => tags.map((tag, lane) => ({ name, tag, lane })));
   await Promise.all(
-    lanesOf(scenario.once).map(async ({ name, tag }) => useOnce(name, await createLane(name, tag))),
+    lanesOf(scenario.once).map(async (plan) => useOnce(plan.name, await createLane(plan))),
   );
   const steady = lanesOf(scenario.steady);
   const everyMs = (1_000 * operationBytes * steady.length) / bytesPerSecond;
-  for (const { name, tag } of steady)
-    steadyLanes.push(pace(name, await createLane(name, tag), everyMs));
+  for (const plan of steady) steadyLanes.push(pace(plan.name, await createLane(plan), everyMs));
 }
 
-function createLane(name: LoadName, tag: string): Promise<Lane> {
-  return checked(name, loads[name]({ truba, db, tag, onError: (error) => fail(name, error) }));
+function createLane({ name, tag, lane }: LanePlan): Promise<Lane> {
+  return checked(
+    name,
+    loads[name]({ truba, db, tag, lane, onError: (error) => fail(name, error) }),
+  );
 }
 
 async function tagsOfPartitions(): Promise<string[]> {

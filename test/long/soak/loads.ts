@@ -1,7 +1,7 @@
 /**
  * The loads of the soak, written as an application would use the library. Each operation leaves
- * nothing behind for longer than `keep`, except for the history of documents. It resolves only when
- * its work has been done and checked.
+ * nothing behind for longer than `keep`, except for the history of documents and the last dead
+ * tasks. It resolves only when its work has been done and checked.
  */
 import assert from "node:assert/strict";
 import { randomBytes, randomInt, randomUUID } from "node:crypto";
@@ -23,6 +23,8 @@ export interface LoadContext {
   readonly db: library.Truba;
   /** A `{tag}` that selects the lane's partition. */
   readonly tag: string;
+  /** The lane's number within its load, from 0. */
+  readonly lane: number;
   readonly onError: (error: unknown) => void;
 }
 
@@ -45,20 +47,45 @@ export const loads: Record<LoadName, (context: LoadContext) => Promise<Lane>> = 
   documents,
 };
 
-async function tasks({ truba, db, tag, onError }: LoadContext): Promise<Lane> {
+/** Every tenth task dies. Half of the lanes limit their dead tasks by count, and half by age. */
+async function tasks({ truba, db, tag, lane, onError }: LoadContext): Promise<Lane> {
   const text = truba.json<string>();
+  const keepDead = lane % 2 === 0 ? { count: 2 } : ({ for: keep } as const);
   const queue = db.queue(
-    truba.queue(`${tag}tasks`, { schema: text, result: text, keep, keepValues: true }),
+    truba.queue(`${tag}tasks`, {
+      schema: text,
+      result: text,
+      keep,
+      keepValues: true,
+      maxLosses: 3,
+      keepDead,
+    }),
   );
   await queue.create();
-  const worker = queue.work({ onError }, ({ value }) => value);
-  return {
-    async operate() {
-      const value = payload(1 / 2);
-      const key = randomUUID();
-      await queue.push(value, { key });
-      assert.ok((await queue.result({ key })) === value, "a task has a wrong result");
+  const reported = new EventEmitter();
+  const invalid = new Error("the task is invalid");
+  const worker = queue.work(
+    {
+      onError: (error) => error === invalid || onError(error),
+      onDead: ({ key = "", value }) => reported.emit(key, value),
     },
+    ({ name, value }) => (name === "invalid" ? Promise.reject(invalid) : value),
+  );
+  const succeed = async (key: string, value: string): Promise<void> => {
+    await queue.push(value, { key, name: "echo" });
+    assert.ok((await queue.result({ key })) === value, "a task has a wrong result");
+  };
+  const die = async (key: string, value: string): Promise<void> => {
+    const item = { value, key, name: "invalid", maxDeliveries: 2, backoff: { first: 1 } };
+    const [[received]] = await Promise.all([once(reported, key), queue.pushEach([item])]);
+    assert.ok(received === value, "onDead has got a wrong payload");
+    await assert.rejects(queue.result({ key }), { code: "TASKFAILED", message: /is invalid/ });
+  };
+  // In the scenario `once`, the lanes 0 and 1 have a death, and the others a result.
+  let count = Math.floor(lane / 2);
+  return {
+    operate: () =>
+      count++ % 10 === 0 ? die(randomUUID(), payload(1)) : succeed(randomUUID(), payload(1 / 2)),
     stop: () => worker.stop(),
   };
 }
