@@ -54,6 +54,7 @@ const modes: Readonly<Record<string, readonly string[]>> = {
   restore: ["--lifecycle", "--documents"],
   cluster: ["--network", "streams"],
   damage: ["--damage"],
+  deaths: ["--deaths"],
   document: ["--documents"],
   handler: ["--handlers"],
   members: ["--members"],
@@ -68,6 +69,7 @@ const modes: Readonly<Record<string, readonly string[]>> = {
 /** Bugs that no seed reaches must fail a test file. The first matching prefix applies. */
 const testFiles = [
   ["ledger-", "test/client/workflows/random/ledger.test.ts"],
+  ["model-", "test/machines/queues/queues-random.test.ts"],
   ["postgres-failover-", "test/processes/postgres/postgres-failover.test.ts"],
   ["postgres-", "test/processes/postgres/postgres.test.ts"],
   ["reader-", "test/node/database/inbox-reader.test.ts"],

@@ -10,6 +10,7 @@
  *     npm run simulate -- --handlers --seeds 50     the nodes deliver to a handler that misbehaves
  *     npm run simulate -- --attempts --seeds 50     poison, throttling, outages, orderly restarts
  *     npm run simulate -- --workflows --seeds 50    runs pay into a ledger, and are retried or cancelled
+ *     npm run simulate -- --deaths --seeds 50       tasks crash workers, reach onDead, are recalled
  *     npm run simulate -- --members --seeds 50      bootstraps, wipes, removals and recoveries
  *     npm run simulate -- --placement --seeds 50    spread clusters grow, lose nodes and shrink
  *     npm run simulate -- --transfers --seeds 50    values are sent, repaired and backed up
@@ -27,6 +28,7 @@ import { SystemClock } from "../src/base/time/system-clock.ts";
 import { runSeed } from "./cluster/run.ts";
 import type { SeedReport } from "./cluster/run.ts";
 import type { Topic, TraceLine } from "./cluster/trace.ts";
+import type { DeathCounts } from "./cluster/workloads/death-workload.ts";
 import { type DamageReport, runDamageSeed } from "./damage/damage-run.ts";
 import { type MemberReport, runMemberSeed } from "./members/member-run.ts";
 import { type OutageReport, runOutageSeed } from "./outage/outage-run.ts";
@@ -57,6 +59,7 @@ const { values } = parseArgs({
     handlers: { type: "boolean", default: false },
     attempts: { type: "boolean", default: false },
     workflows: { type: "boolean", default: false },
+    deaths: { type: "boolean", default: false },
     lifecycle: { type: "boolean", default: false },
     members: { type: "boolean", default: false },
     placement: { type: "boolean", default: false },
@@ -71,13 +74,13 @@ const { values } = parseArgs({
 });
 const first = Number(values.seed ?? 1);
 const count = values.seeds === undefined ? Infinity : Number(values.seeds);
-const { documents, handlers, attempts, workflows, lifecycle } = values;
+const { documents, handlers, attempts, workflows, deaths, lifecycle } = values;
 const { members, placement, transfers, damage, outage } = values;
 const database = values.database || values.store;
 const network = (["streams", "datagrams"] as const).find((one) => one === values.network);
 if (network !== values.network)
   throw new Error(`--network is streams or datagrams, not ${values.network}`);
-const options = { documents, handlers, attempts, workflows, lifecycle, network };
+const options = { documents, handlers, attempts, workflows, deaths, lifecycle, network };
 const runs = [
   [database, runDatabaseSeed],
   [transfers, runTransferSeed],
@@ -92,6 +95,7 @@ const modes = {
   handlers,
   attempts,
   workflows,
+  deaths,
   lifecycle,
   members,
   placement,
@@ -152,12 +156,18 @@ const numbers = [
   "jobs",
   "failures",
   "deadJobs",
+  "crashes",
+  "survivors",
+  "hooksRepeated",
+  "deadRemoved",
+  "recalled",
   "undecided",
 ] as const satisfies readonly (keyof (SeedReport &
   DatabaseReport &
   MemberReport &
   PlacementReport &
   DamageReport &
+  DeathCounts &
   OutageReport &
   TransferReport))[];
 const totals = new Map<string, number>();
@@ -185,7 +195,10 @@ for (let seed = first; seed <= last; seed++) {
   const onLine = values.trace ? ({ text }: TraceLine) => console.log(text) : undefined;
   const report = await run(seed, { ...options, onLine });
   played++;
-  const counts: Partial<Record<(typeof numbers)[number], number>> = report;
+  const counts: Partial<Record<(typeof numbers)[number], number>> = {
+    ...report,
+    ...("tasks" in report && report.tasks),
+  };
   for (const name of numbers)
     if (counts[name] !== undefined) totals.set(name, (totals.get(name) ?? 0) + counts[name]);
   if (report.violation !== undefined) {

@@ -35,6 +35,7 @@ export const rounds = {
   raft: { command: "test/raft-scenarios/main.ts" },
   upgrade: { command: "test/long/upgrade/main.ts" },
   outage: { command: "test/long/outage/main.ts" },
+  deaths: { command: "test/long/deaths/main.ts --kills # --seed @", size: [30, 100] },
   scale: { command: "test/long/scale/main.ts --rounds #", size: [1, 5] },
   examples: { command: "test/long/applications/main.ts --only example" },
   runtimes: { command: "test/long/applications/main.ts --only runtime" },
@@ -178,5 +179,6 @@ export const simulations = {
   "simulate-handlers": { flags: "--handlers", share: 1, fullSeeds: 300 },
   "simulate-outage": { flags: "--outage", share: 2, fullSeeds: 200 },
   "simulate-workflows": { flags: "--workflows", share: 2, fullSeeds: 200 },
+  "simulate-deaths": { flags: "--deaths", share: 2, fullSeeds: 300 },
   power: { flags: "", share: 1, fullSeeds: 3_000, isOfOneNode: true },
 };

@@ -7,6 +7,8 @@ import { cacheAllValues, drawValueLimits, requireValues } from "../values/value-
 import { Violation } from "./violation.ts";
 import { Backups } from "./backups.ts";
 import { ClientClock } from "./workloads/client-clock.ts";
+import { clientSwarm } from "./workloads/client-processes.ts";
+import { type DeathCounts, DeathWorkload } from "./workloads/death-workload.ts";
 import { Cluster } from "./cluster.ts";
 import { drawDocuments } from "./workloads/document-shape.ts";
 import { Drills } from "./drills.ts";
@@ -47,6 +49,8 @@ export interface SeedReport {
   readonly upgrades: number;
   /** Keys whose history was too long to decide whether it is linearizable. */
   readonly undecided: number;
+  /** With the option `deaths`. */
+  readonly tasks?: DeathCounts | undefined;
   readonly faults: ReadonlyMap<FaultName, number>;
   /** The violation, and its partition (-1: none). */
   readonly violation: { readonly text: string; readonly partition: number } | undefined;
@@ -63,6 +67,8 @@ export interface RunOptions {
   readonly attempts?: boolean | undefined;
   /** Replaces all other load with random workflows that pay into a ledger. */
   readonly workflows?: boolean | undefined;
+  /** Replaces all other load with tasks that fail, crash their workers or are recalled. */
+  readonly deaths?: boolean | undefined;
   /** Overrides the network type drawn from the seed. */
   readonly network?: Swarm["network"] | undefined;
   /** Forces backups and a rolling upgrade into the run. Default: every fourth seed. */
@@ -82,7 +88,8 @@ export async function runSeed(seed: number, options: RunOptions = {}): Promise<S
 }
 
 /** The workload that replaces all others, if the options select one. */
-function ownLoadOf({ handlers, attempts, workflows }: RunOptions) {
+function ownLoadOf({ handlers, attempts, workflows, deaths }: RunOptions) {
+  if (deaths === true) return { swarmOf: clientSwarm, Load: DeathWorkload };
   if (workflows === true) return { swarmOf: workflowSwarm, Load: WorkflowWorkload };
   if (attempts === true) return { swarmOf: attemptsSwarm, Load: AttemptsWorkload };
   return handlers === true ? { swarmOf: handlerSwarm, Load: HandlerWorkload } : undefined;
@@ -152,6 +159,7 @@ async function runSwarm(
     backups: backups?.count ?? 0,
     upgrades: Number(cluster.upgrades?.isFinished ?? false),
     undecided,
+    tasks: handled instanceof DeathWorkload ? handled.counts : undefined,
     faults: cluster.nemesis.counts,
     violation,
   };

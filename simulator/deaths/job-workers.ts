@@ -1,0 +1,81 @@
+/** The workers of one process. Their handlers and hooks note all that they do in a journal. */
+import type { Truba } from "../../src/client/truba.ts";
+
+export interface QueuePlan {
+  readonly name: string;
+  readonly settings: {
+    readonly lease: number;
+    readonly maxDeliveries: number;
+    readonly maxLosses?: number;
+    readonly keepDead?: { readonly for?: number; readonly count?: number };
+    readonly deadLetter?: string;
+  };
+  readonly work: { readonly concurrency: number; readonly prefetch?: number };
+}
+
+/** The payload of a task. */
+export interface Job {
+  readonly id: string;
+  /** The handler of a failing job always throws, and that of a poison job crashes its process. */
+  readonly kind: "good" | "failing" | "poison";
+  readonly handlerMs: number;
+  readonly hookMs: number;
+}
+
+export type Note = { readonly job: string } & (
+  | { readonly event: "started"; readonly deliveries: number; readonly isLast: boolean }
+  | { readonly event: "hook started"; readonly reason: string }
+  | { readonly event: "finished" | "failed" | "crashed" | "hook finished" | "hook failed" }
+);
+
+/** `process` is new for each start of a process. */
+export type JournalLine = Note & { readonly process: number };
+
+export interface WorkerProcess {
+  note(note: Note): void;
+  sleep(ms: number): Promise<void>;
+  chance(probability: number): boolean;
+  crash(): void;
+}
+
+export function failureOf({ id }: Job): string {
+  return `job ${id} is invalid`;
+}
+
+export function workOnJobs(db: Truba, queues: readonly QueuePlan[], own: WorkerProcess) {
+  const workers = queues.map(({ name, work }) =>
+    db.queue(name).work(
+      {
+        ...work,
+        backoff: { first: 50, max: 200 },
+        onError() {},
+        async onDead({ value }, { message: reason }) {
+          const { id: job, hookMs } = JSON.parse(Buffer.from(value).toString()) as Job;
+          own.note({ event: "hook started", job, reason });
+          if (hookMs > 0) await own.sleep(hookMs);
+          const fails = own.chance(0.05);
+          own.note({ event: fails ? "hook failed" : "hook finished", job });
+          if (fails) throw new Error("the mail server is down");
+        },
+      },
+      async (task) => {
+        const job = task.json() as Job;
+        own.note({
+          event: "started",
+          job: job.id,
+          deliveries: task.deliveries,
+          isLast: task.isLast,
+        });
+        if (job.handlerMs > 0) await own.sleep(job.handlerMs);
+        own.note({ event: ends[job.kind], job: job.id });
+        if (job.kind === "poison") own.crash();
+        if (job.kind !== "good") throw new Error(failureOf(job));
+      },
+    ),
+  );
+  // A dead letter is usually acknowledged before its hook has run.
+  const letters = queues.flatMap(({ settings }) => settings.deadLetter ?? []);
+  return [...workers, ...letters.map((name) => db.queue(name).work({ onError() {} }, () => {}))];
+}
+
+const ends = { good: "finished", failing: "failed", poison: "crashed" } as const;
