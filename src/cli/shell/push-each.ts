@@ -49,6 +49,10 @@ async function readLines(file: string): Promise<Line[]> {
   const texts = decoded(bytes, source).split(/\r\n?|\n/);
   const lines = texts.flatMap((text, at) => {
     if (text.trim() === "") return [];
+    if (/^\s*(\[|\{\s*$)/.test(text))
+      throw badUsage(
+        `line ${at + 1} of ${source}: each item must be a JSON object on one line, without an array around the items; nothing was sent`,
+      );
     try {
       // The library checks the item. A number that JSON.parse would round is refused here.
       return { number: at + 1, item: checkedJson(text, "the item") as unknown as Line["item"] };

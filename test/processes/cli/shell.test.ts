@@ -141,6 +141,8 @@ describe("the shell", { skip: notBuilt, concurrency: 2 }, () => {
       1,
       /line 3: .*maxDeliveries.*nothing was stored/,
     );
+    writeFileSync(file, `[\n${line}]`);
+    await fails(`queue pusheach items --file ${file}`, 2, /line 1 .* without an array/);
     await succeeds("queue pusheach items --file -", line + line);
     const tasks = await db.queue("items").peek();
     assert.deepEqual(
