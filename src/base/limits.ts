@@ -46,6 +46,8 @@ export const limits = {
   onDeadFailuresMaxCount: 5,
   /** It is also given up after this many starts, in case it crashes its worker. */
   onDeadStartsMaxCount: 10,
+  /** An `onDead` hook runs alone after it has lost this many workers. */
+  onDeadLossesBeforeIsolationCount: 2,
   /** The delay after the first failure of an `onDead` hook. Each further one is four times as long. */
   onDeadBackoffMs: 1_000,
   /** How long `keepDead` spares a dead task whose `onDead` hook has not ended: one day. */

@@ -204,6 +204,39 @@ suite("work that keeps losing its worker runs alone", () => {
     assert.equal(it.done.at(-1), "good 400");
   });
 
+  test("an onDead hook that has lost two workers kills no further task", async (t) => {
+    await using it = await farm(t, { maxDeliveries: 1 });
+    await it.b.push("bad 5");
+    await (await it.b.pop())?.nack();
+    await it.a.pushMany(Array<string>(30).fill("good 13000"));
+    it.start((db, work) => {
+      db.queue("a").work((task) => work(task.text()));
+      db.queue("b").work({ onDead: (task) => work(task.text()) }, () => {});
+    });
+    await it.clock.advance("10m");
+    assert.equal(it.started.filter((text) => text === "bad 5").length, 10);
+    assert.deepEqual([(await it.a.count()).dead, it.done.length], [2, 28]);
+  });
+
+  for (const how of ["stop", "purge"] as const)
+    test(`an onDead hook that waits to run alone does not start after a ${how}`, async (t) => {
+      await using it = await farm(t, { maxDeliveries: 1 });
+      await it.b.push("bad 5");
+      await (await it.b.pop())?.nack();
+      await it.a.push("good 20000", { delay: "50s" });
+      let stop = (): unknown => assert.fail();
+      it.start((db, work) => {
+        db.queue("a").work((task) => work(task.text()));
+        const worker = db.queue("b").work({ onDead: (task) => work(task.text()) }, () => {});
+        stop = () => worker.stop();
+      });
+      await it.clock.advance("65s");
+      await (how === "stop" ? stop() : it.b.purge({ state: "dead" }));
+      await it.a.push("good 1");
+      await it.clock.advance("10s");
+      assert.deepEqual(it.started, ["bad 5", "bad 5", "good 20000", "good 1"]);
+    });
+
   for (const how of ["pause", "purge", "expiry"] as const)
     test(`a waiting suspect does not start after the ${how} in its queue`, async (t) => {
       await using it = await farm(t);

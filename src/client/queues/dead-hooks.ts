@@ -3,6 +3,7 @@
  * their leases. So a death is reported in the same way whoever has caused it, and whenever.
  */
 import { must } from "../../base/assert.ts";
+import type { InContext } from "../../base/async-context.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { Timer } from "../../base/time/clock.ts";
@@ -10,6 +11,7 @@ import { noReason } from "../../protocol/reason.ts";
 import type { RequestOf, ResponseOf } from "../../protocol/verbs/requests.ts";
 import type { HandlerContext } from "../attempt.ts";
 import { type Caller, isNodeFull, isTriedAgain } from "../caller.ts";
+import type { Suspect } from "../isolation.ts";
 import { waitMs } from "./queue-events.ts";
 import type { SeenTask } from "./seen-task.ts";
 
@@ -25,10 +27,12 @@ type Step = RequestOf<"queue.report">["step"];
 export type HookEnd = Exclude<Step, "start" | "extend">;
 
 interface HookWorker {
+  readonly inContext: InContext;
   /** How many hooks may run now. */
   concurrency(): number;
   /** Runs the hook, and reports its failure. It never rejects. */
   run(task: UnreportedTask): Promise<HookEnd>;
+  runAlone(suspect: Suspect): Promise<void>;
   /** The queue keeps its dead tasks for the hook, so tasks may start. */
   registered(): void;
   missing(error: Error): void;
@@ -81,7 +85,7 @@ export class DeadHooks {
     const isLate = this.#caller.clock.monotonicMs() >= this.#startByMs;
     if (isLate || this.#concurrency === 0) this.#release();
     while (this.#waiting.length > 0 && this.#running.size < this.#concurrency)
-      void this.#run(must(this.#waiting.shift()));
+      void this.#worker.inContext(() => this.#run(must(this.#waiting.shift())));
     if (this.#waiting.length === 0) this.#startTimer?.cancel();
     this.#wake?.();
   }
@@ -180,11 +184,28 @@ export class DeadHooks {
     const { clock } = this.#caller;
     const beganMs = clock.monotonicMs();
     if (this.#running.add(task).size === 1) this.#scheduleRenewal();
-    this.#end(await this.#worker.run(task), task);
+    if (isSuspect(task)) await this.#runAlone(task);
+    else this.#end(await this.#worker.run(task), task);
     this.#isQuick = clock.monotonicMs() - beganMs < quickMs;
     this.#running.delete(task);
     if (this.#running.size === 0) this.#renewal?.cancel();
     this.fill();
+  }
+
+  /** The hook keeps its lease while it waits, so that only this process pauses for it. */
+  #runAlone(task: UnreportedTask): Promise<void> {
+    let isWithdrawn = false;
+    return this.#worker.runAlone({
+      name: `onDead for task ${task.task}`,
+      // A loss in the line does cost it a start, but it has enough of them.
+      isProvisional: true,
+      mayStart: () => !isWithdrawn,
+      begin: async (signal) => {
+        isWithdrawn = (await this.#report("extend", [task], signal)).lost.length > 0;
+      },
+      run: async () => this.#end(await this.#worker.run(task), task),
+      giveBack: () => this.#end("release", task),
+    });
   }
 
   #scheduleRenewal(): void {
@@ -212,9 +233,13 @@ export class DeadHooks {
     });
   }
 
-  #report(step: Step, tasks: readonly UnreportedTask[]): Promise<ResponseOf<"queue.report">> {
+  #report(
+    step: Step,
+    tasks: readonly UnreportedTask[],
+    signal?: AbortSignal,
+  ): Promise<ResponseOf<"queue.report">> {
     const leases = tasks.map(({ task, lease }) => ({ task, lease }));
-    return this.#caller.call("queue.report", { queue: this.#queue, step, leases });
+    return this.#caller.call("queue.report", { queue: this.#queue, step, leases }, { signal });
   }
 }
 
@@ -224,6 +249,11 @@ export function lastErrorOf({ failures }: UnreportedTask): Error {
   const error = new Error(reason);
   const name = /^[\w$]+/.exec(stack ?? "")?.[0] ?? error.name;
   return Object.assign(error, { name, stack: stack ?? `${name}: ${reason}` });
+}
+
+/** One loss proves too little, because a crash takes all the hooks that were leased ahead. */
+export function isSuspect({ hookLosses }: UnreportedTask): boolean {
+  return hookLosses >= limits.onDeadLossesBeforeIsolationCount;
 }
 
 function wasLost({ hookLosses }: UnreportedTask): boolean {

@@ -11,6 +11,7 @@ import {
   DeadHooks,
   type DeadTaskHandler,
   type HookEnd,
+  isSuspect,
   lastErrorOf,
   type UnreportedTask,
 } from "./dead-hooks.ts";
@@ -318,7 +319,9 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
     this.suspend("onDead", true);
     return new DeadHooks(this.#parts.caller, this.#parts.keeper.queue, {
       concurrency: () => (this.mayStart ? this.concurrency : 0),
-      run: (task) => this.inContext(() => this.#runHook(onDead, task)),
+      inContext: this.inContext,
+      run: (task) => this.#runHook(onDead, task),
+      runAlone: (suspect) => this.runAlone(suspect),
       registered: () => this.suspend("onDead", false),
       missing: (error) => this.reportMissing(error),
       ended: (error) => this.fail(error),
@@ -328,7 +331,7 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
 
   async #runHook(onDead: DeadTaskHandler<Out>, dead: UnreportedTask): Promise<HookEnd> {
     const { lease: _, hookLosses: __, ...fields } = dead;
-    const round = this.isolation.beginWork();
+    const round = isSuspect(dead) ? undefined : this.isolation.beginWork();
     const attempt = this.attempt([]);
     try {
       const task = await decoded<SeenTask<Out>>(fields, this.#parts);
@@ -341,7 +344,7 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
       return this.isClosed ? "release" : "failed";
     } finally {
       attempt.end();
-      this.isolation.endWork(round);
+      if (round !== undefined) this.isolation.endWork(round);
     }
   }
 
