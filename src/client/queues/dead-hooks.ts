@@ -6,7 +6,7 @@ import { must } from "../../base/assert.ts";
 import type { InContext } from "../../base/async-context.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
-import type { Timer } from "../../base/time/clock.ts";
+import { nextTurn, type Timer } from "../../base/time/clock.ts";
 import { noReason } from "../../protocol/reason.ts";
 import type { RequestOf, ResponseOf } from "../../protocol/verbs/requests.ts";
 import type { HandlerContext } from "../attempt.ts";
@@ -117,7 +117,7 @@ export class DeadHooks {
         const tasks = await this.#read(isIdle);
         isIdle = tasks.length === 0;
         const chosen = this.#choose(tasks);
-        if (chosen.length > 0) await this.#start(chosen);
+        if (chosen.length > 0) await caller.trackResult(this.#start(chosen));
         else if (!isIdle && !signal.aborted) await this.#changed();
         while (this.#freeCount === 0 && !signal.aborted) await this.#changed();
         failures = 0;
@@ -223,14 +223,16 @@ export class DeadHooks {
     const tasks = [task];
     this.#ends.set(step, tasks);
     this.#writeCount++;
-    this.#caller.clock.soon(() => {
-      this.#ends.delete(step);
-      // A hook whose end is not stored runs again after its lease.
-      void Promise.allSettled(partsOf(tasks).map((part) => this.#report(step, part))).then(() => {
-        this.#writeCount--;
-        this.#worker.settled();
-      });
-    });
+    void this.#caller.trackResult(this.#writeEnds(step, tasks));
+  }
+
+  async #writeEnds(step: Step, tasks: UnreportedTask[]): Promise<void> {
+    await nextTurn(this.#caller.clock);
+    this.#ends.delete(step);
+    // A hook whose end is not stored runs again after its lease.
+    await Promise.allSettled(partsOf(tasks).map((part) => this.#report(step, part)));
+    this.#writeCount--;
+    this.#worker.settled();
   }
 
   #report(

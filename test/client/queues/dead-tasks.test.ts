@@ -1,6 +1,8 @@
 /** `onDead`, `keepDead` and `isLast` in the library, and the node's log of deaths. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { Caller } from "../../../src/client/caller.ts";
 import {
   FatalError,
   type QueueOptions,
@@ -52,6 +54,37 @@ for (const way of ways)
         await assert.rejects(jobs.result({ key: "k" }), /is dead: last: true/);
         await jobs.create({ alter: true });
         assert.equal((await jobs.stats()).onDead, true);
+      });
+
+    for (const step of way === "in process" ? [] : ["start", "done"])
+      test(`closing the database during a hook's write "${step}" leaves no lease`, async (t) => {
+        const jobs = await here.queue(queue("closing"));
+        await jobs.push("a");
+        await (await jobs.pop())?.nack({ dead: true });
+        const other = await here.other();
+        let closed: Promise<void> | undefined;
+        const call = Reflect.get(Caller.prototype, "call");
+        async function slowly(this: Caller, ...given: Parameters<typeof call>) {
+          if (closed !== undefined || Reflect.get(given[1], "step") !== step)
+            return call.apply(this, given);
+          // A start has a slow response, and an end a slow request.
+          const response = step === "start" && (await call.apply(this, given));
+          closed = other.close();
+          await sleep(20);
+          return response || call.apply(this, given);
+        }
+        t.mock.method(Caller.prototype, "call", slowly);
+        const seen: string[] = [];
+        const onDead = (task: { text(): string }) => seen.push(task.text());
+        other.queue(jobs.name).work({ onDead }, fatal);
+        await until(() => closed !== undefined, "the write has begun");
+        await closed;
+        await jobs.push("b");
+        await using worker = jobs.work({ onDead, onError }, fatal);
+        await until(() => seen.includes("b"), "a later hook has run");
+        await worker.stop();
+        assert.deepEqual(seen, ["a", "b"]);
+        assert.equal((await jobs.peek({ state: "dead" }))[0]?.awaitsOnDead, undefined);
       });
 
     test("workers that start later share the hooks of earlier deaths", async () => {
