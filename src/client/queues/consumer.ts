@@ -7,13 +7,14 @@ import type { HeldTask } from "./held-task.ts";
 import type { LeaseKeeper } from "./lease-keeper.ts";
 import { atLeastOne, type NamesOf } from "../options.ts";
 import { type Task, type TaskCodecs, taskOf } from "./task.ts";
+import { PrefetchWindow } from "./prefetch-window.ts";
 import { TaskFeed } from "./task-feed.ts";
 
 /** Options of `consume`. */
 export interface ConsumeOptions {
   /**
    * The most tasks that this consumer holds, unsettled ones included. Default 16, of which it
-   * prefetches only those that a default worker would.
+   * prefetches only those that a default worker would, and none once the loop has proved slow.
    */
   readonly prefetch?: number;
   /** The lease duration of each task. Default: the queue's. */
@@ -51,6 +52,9 @@ export class Consumer<Out, ResultInput = unknown>
   /** The number of pending `next` calls. */
   #waiting = 0;
   #last: HeldTask | undefined;
+  /** Set once prefetched tasks have waited too long. The loop must then prove quick, like a worker. */
+  #window: PrefetchWindow | undefined;
+  #yieldedAtMs = -Infinity;
 
   constructor(parts: ConsumerParts<Out>, options: ConsumeOptions) {
     this.#parts = parts;
@@ -59,12 +63,24 @@ export class Consumer<Out, ResultInput = unknown>
     // A loop that has settled its task is about to ask for the next.
     const freeHandlers = (started: number): number => Math.max(this.#waiting, 1 - started);
     const feed = {
-      capacity: (started: number) => prefetch - started,
+      capacity: (started: number) =>
+        Math.min(prefetch - started, freeHandlers(started) + (this.#window?.count(1) ?? prefetch)),
+      onOverdue:
+        options.prefetch === undefined
+          ? () => void (this.#window = new PrefetchWindow())
+          : undefined,
       cautious: options.prefetch === undefined,
       lease: options.lease,
       freeHandlers,
     };
-    const open = (listener: FeedListener) => new TaskFeed(parts, feed, listener);
+    const open = (listener: FeedListener) =>
+      new TaskFeed(parts, feed, {
+        ready: () => {
+          listener.ready();
+          this.#reader.feed.checkOverdue();
+        },
+        ended: (error) => listener.ended(error),
+      });
     this.#reader = new FeedReader(parts.running, options.signal, open);
   }
 
@@ -77,12 +93,15 @@ export class Consumer<Out, ResultInput = unknown>
    * @example const { value: task } = await consumer.next();
    */
   async next(): Promise<IteratorResult<Task<Out, ResultInput>, undefined>> {
+    const { clock } = this.#parts.caller;
+    this.#window?.handlerEnded(clock.monotonicMs() - this.#yieldedAtMs);
     do {
       // A loop that does not await its acknowledgements must pause too while the node is full.
       const mayTake = this.#reader.isOpen && this.#reader.feed.waitingForSpace < this.#prefetch;
       const held = mayTake ? this.#reader.feed.take() : undefined;
       if (held === undefined) continue;
       this.#last = held;
+      if (this.#window !== undefined) this.#yieldedAtMs = clock.monotonicMs();
       return { done: false, value: await taskOf(held, this.#parts.keeper, this.#parts) };
     } while (await this.#wait());
     return { done: true, value: undefined };

@@ -213,3 +213,20 @@ for (const { way, title, options } of places)
       await until(async () => (await jobs.count()).waiting === 1, "it waits");
     });
   });
+
+test("Q62: a default consumer gives the rest back while its loop is slow", async () => {
+  await using here = await scene(small(100));
+  const consumer = here.jobs.consume();
+  const leased: number[] = [];
+  for (const quickCount of [0, 0, 20]) {
+    for (let done = 0; done < quickCount; done++)
+      void (await here.clock.drive(consumer.next())).value?.ack();
+    const { value: slow } = await here.clock.drive(consumer.next());
+    for (const waitMs of [30, 500]) {
+      await here.clock.advanceSettled(waitMs);
+      leased.push((await here.count()).leased);
+    }
+    void slow?.ack();
+  }
+  assert.deepEqual(leased, [16, 1, 1, 1, 16, 1]);
+});
