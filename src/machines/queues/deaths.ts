@@ -52,7 +52,7 @@ export class Deaths {
     this.removals = new SortedRows(2, state.heap);
     this.hookDeadlines = new SortedRows(2, state.heap);
     this.#copyNumbers = new SortedRows(2, state.heap);
-    this.#byQueue = new CountedMap(state.heap, 3 * sortedRowsBytes + numberSetBytes);
+    this.#byQueue = new CountedMap(state.heap, 4 * sortedRowsBytes + numberSetBytes);
     this.copies = new TaskRows(state, deadCopyReferences.id);
     this.copies.table.onChange = (before, after) => {
       if (before !== 0) this.indexRow(this.copies, before, "delete");
@@ -66,7 +66,7 @@ export class Deaths {
 
   /** The numbers of the first tasks and copies whose hook can start. */
   ready(queue: number, maxCount: number): number[] {
-    return this.#byQueue.get(queue)?.ready.lowest(maxCount) ?? [];
+    return this.#byQueue.get(queue)?.ready(maxCount) ?? [];
   }
 
   /** Returns the number of the queue's copy of a dead letter, or 0. */
@@ -88,14 +88,11 @@ export class Deaths {
     let deaths = this.#byQueue.get(queue);
     if (deaths === undefined)
       this.#byQueue.set(queue, (deaths = new QueueDeaths(this.#byQueue.heap)));
-    deaths.setOf(death)[change](death.diedAtMs, number);
+    deaths.index(number, death, change);
     if (death.copyOf !== 0) this.#copyNumbers[change](death.copyOf, number);
     if (death.hookUntilMs !== 0) this.hookDeadlines[change](death.hookUntilMs, number);
-    else if (!death.isReported && death.diedAtMs !== 0) {
-      deaths.ready[change](number);
-      const found = this.#parts.queueOf(queue);
-      if (change === "add" && found !== undefined) this.#parts.onReady(found.name);
-    }
+    const name = change === "add" && isReady(death) && this.#parts.queueOf(queue)?.name;
+    if (name) this.#parts.onReady(name);
     this.planRemoval(queue);
     if (deaths.isEmpty) this.#byQueue.delete(queue);
   }
@@ -110,28 +107,39 @@ export class Deaths {
   }
 }
 
-/** One queue's deaths, as rows of (time of death, number). */
+/** One queue's deaths. Each is in one set of (time of death, number), and most need no more memory. */
 class QueueDeaths {
-  readonly ready: NumberSet;
   planned = never;
+  readonly #untried: SortedRows;
+  /** Their hook has started, but they are not reported yet. */
+  readonly #tried: SortedRows;
   readonly #reported: SortedRows;
-  readonly #unreported: SortedRows;
   readonly #copies: SortedRows;
+  /** The tried deaths and the copies whose hook can start. */
+  readonly #otherReady: NumberSet;
 
   constructor(heap: HeapMeter) {
-    this.ready = new NumberSet(heap);
+    this.#untried = new SortedRows(2, heap);
+    this.#tried = new SortedRows(2, heap);
     this.#reported = new SortedRows(2, heap);
-    this.#unreported = new SortedRows(2, heap);
     this.#copies = new SortedRows(2, heap);
+    this.#otherReady = new NumberSet(heap);
   }
 
   get isEmpty(): boolean {
-    return this.#reported.size + this.#unreported.size + this.#copies.size === 0;
+    return this.#deadCount + this.#copies.size === 0;
   }
 
-  setOf({ copyOf, isReported }: Death): SortedRows {
-    if (copyOf !== 0) return this.#copies;
-    return isReported ? this.#reported : this.#unreported;
+  index(number: number, death: Death, change: "add" | "delete"): void {
+    const rows = this.#setOf(death);
+    rows[change](death.diedAtMs, number);
+    if (rows !== this.#untried && isReady(death)) this.#otherReady[change](number);
+  }
+
+  ready(maxCount: number): number[] {
+    const numbers = this.#otherReady.lowest(maxCount);
+    this.#untried.each(0, (_, number) => numbers.length < maxCount && numbers.push(number) > 0);
+    return numbers.sort((a, b) => a - b);
   }
 
   /** A spared task never pushes one of the newest `keepDeadCount` out. */
@@ -139,21 +147,38 @@ class QueueDeaths {
     const sparedMs = rules?.onDead === true ? limits.onDeadWaitMaxMs : 0;
     const keptMs = rules?.keepDeadMs ?? Infinity;
     const keptCount = rules?.keepDeadCount ?? Infinity;
-    const [reported, unreported] = [this.#reported, this.#unreported];
+    const [reported, unreported] = [this.#reported, older(this.#untried, this.#tried)];
     // A task that died below feature level 4 is due for getting its time.
     const needsTimes = sparedMs > 0 || Math.min(keptMs, keptCount) < Infinity;
     if (needsTimes && unreported.first() === 0) return firstAfter(unreported, 0);
-    const isReportedOlder =
-      reported.size > 0 && unreported.size > 0 && reported.isAheadOf(unreported);
-    const oldest = isReportedOlder ? reported : unreported;
+    const oldest = older(reported, unreported);
     const keptMsIn = (rows: SortedRows): number =>
-      (rows === oldest ? reported.size + unreported.size : rows.size) > keptCount ? 0 : keptMs;
+      (rows === oldest ? this.#deadCount : rows.size) > keptCount ? 0 : keptMs;
     return [
       firstAfter(reported, keptMsIn(reported)),
       firstAfter(unreported, Math.max(sparedMs, keptMsIn(unreported))),
       firstAfter(this.#copies, sparedMs),
     ].reduce((earliest, each) => (each[0] < earliest[0] ? each : earliest));
   }
+
+  get #deadCount(): number {
+    return this.#untried.size + this.#tried.size + this.#reported.size;
+  }
+
+  #setOf({ copyOf, isReported, hookStarts }: Death): SortedRows {
+    if (copyOf !== 0) return this.#copies;
+    if (isReported) return this.#reported;
+    return hookStarts === 0 ? this.#untried : this.#tried;
+  }
+}
+
+function isReady({ isReported, diedAtMs, hookUntilMs }: Death): boolean {
+  return !isReported && diedAtMs !== 0 && hookUntilMs === 0;
+}
+
+/** The set with the earlier first death. */
+function older(a: SortedRows, b: SortedRows): SortedRows {
+  return b.size === 0 || (a.size > 0 && a.isAheadOf(b)) ? a : b;
 }
 
 /** Rounds up, so that one `due` operation removes the deaths of a whole second. */
