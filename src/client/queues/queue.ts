@@ -359,13 +359,13 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
    * The lease is extended while the handler runs.
    * @example await using worker = emails.work({ concurrency: 32 }, (task) => send(task.value));
    */
-  work<Given = never>(handler: ResultHandler<Out, ResultInput, Given>): Worker<Out>;
+  work<const Given = never>(handler: ResultHandler<Out, ResultInput, Given>): Worker<Out>;
   // P9: an `onError` without types keeps its `unknown` value, which programs cast to any type.
-  work<Given = never>(
+  work<const Given = never>(
     options: WorkOptions<unknown, Out>,
     handler: ResultHandler<Out, ResultInput, Given>,
   ): Worker<Out>;
-  work<Given = never>(
+  work<const Given = never>(
     options: WorkOptions<Out>,
     handler: ResultHandler<Out, ResultInput, Given>,
   ): Worker<Out>;

@@ -49,7 +49,20 @@ export const ackNames: NamesOf<AckOptions> = { result: "nullable" };
 export type ResultHandler<Out, Wanted, Given = never> = (
   task: Task<Out, Wanted>,
   context: HandlerContext,
-) => Wanted | void | PromiseLike<Wanted | void> | IfFitting<Awaited<Given>, Wanted | void, Given>;
+) =>
+  | Wanted
+  | void
+  | PromiseLike<Wanted | void>
+  | IfFitting<Awaited<Given>, Wanted | void | Extract<Widened<Wanted>, Awaited<Given>>, Given>;
+
+/** TypeScript 5 takes `async () => "sent"` to return any string, so that type must pass too. */
+type Widened<T> = T extends string
+  ? string
+  : T extends number
+    ? number
+    : T extends boolean
+      ? boolean
+      : never;
 
 /** How the tasks of a queue are decoded and their results encoded. */
 export interface TaskCodecs<Out> {

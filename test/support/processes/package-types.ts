@@ -18,6 +18,7 @@ const handler = () => {};
 interface Receipt { state: "sent" | "held"; at?: string; hops?: string[]; size?: [number, number] }
 const result = truba.json<Receipt>();
 const letters = db.queue(truba.queue("letters", { schema: truba.json<Email>(), result }));
+const states = db.queue(truba.queue("states", { result: truba.json<Receipt["state"]>() }));
 const letter = (await letters.pop())!;
 // This schema reads text and returns a number.
 declare const length: { "~standard": Omit<ReturnType<typeof truba.json<number>>["~standard"], "types"> & { types?: { input: string; output: number } } };
@@ -85,6 +86,10 @@ letters.work(() => anything);
 letters.work(async () => anything);
 letters.work(work, shared);
 letters.work(handler);
+states.work(async () => "sent");
+const widened = async () => "sent";
+states.work(widened);
+states.work({ concurrency: 2 }, async (task) => { await task.progress(1); return "sent"; });
 lengths.work(({ value }) => value.to);
 emails.work(() => Symbol());
 db.queue(truba.queue("trees", { result: truba.json<truba.Json>() })).work(() => [{ at: new Date() }]);
@@ -130,6 +135,7 @@ const wrongResults = [
   `letters.work((task: truba.Task<Email>) => task.value)`,
   `letters.work((task) => task.ack({ result: 5 }))`,
   `lengths.work(() => 5)`,
+  `states.work(async () => "lost")`,
   `db.queue("q", { result }).work(() => 5)`,
   `await letter.ack({ result: { state: "sent", hops: [1] } })`,
   `for await (const task of letters.consume()) await task.ack({ result: 5 })`,
