@@ -245,6 +245,22 @@ suite("the hook of a dead task", () => {
       world.runHook("done");
     });
 
+  test("a hook cannot end the hook of a second death in the same millisecond", () => {
+    for (const policies of [{}, { deadLetter }]) {
+      const world = new World({ onDead: true, maxDeliveries: 1, ...policies });
+      world.push({ queue });
+      fail(world);
+      const first = must(world.unreported()[0]);
+      world.report("start", first);
+      world.do("queue.revive", { queue });
+      fail(world);
+      const second = must(world.unreported()[0]);
+      assert.equal(second.endedAtMs, first.endedAtMs);
+      world.report("start", second);
+      assert.deepEqual(world.report("done", first), settled(0, [first.task]));
+    }
+  });
+
   test("each queue of a chain reports a dead letter, even after its acknowledgement", () => {
     const world = new World({ onDead: true, deadLetter });
     world.create({ queue: deadLetter, onDead: true, deadLetter: "{jobs}.last" });

@@ -45,6 +45,8 @@ export interface ModelTask {
 export interface ModelDeath {
   readonly queue: number;
   readonly task: number;
+  /** Of its last delivery; 0 before the upgrade. */
+  readonly lastLease: number;
   readonly payload: string;
   readonly deliveries: number;
   /** The task has become a dead letter, so only the hook still needs this. */

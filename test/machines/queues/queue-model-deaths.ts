@@ -7,8 +7,8 @@ const backoffsMs = [1_000, 4_000, 16_000, 64_000];
 const startsMaxCount = 10;
 
 /** The lease of a hook's start, counted from 1. */
-export function hookLease({ atMs = 0 }: ModelDeath, start: number): number {
-  return 16 * atMs + start;
+export function hookLease({ lastLease }: ModelDeath, start: number): number {
+  return lastLease + start;
 }
 
 export function mayStartHook({ atMs, isReported, busyUntilMs }: ModelDeath): boolean {

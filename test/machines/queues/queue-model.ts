@@ -394,6 +394,7 @@ export class QueueModel {
 
   #giveBack(task: ModelTask, end: DeliveryEnd, delayMs = 0): void {
     const queue = this.content.queues.find(({ number }) => number === task.queue);
+    const lastLease = this.isUpgraded ? task.lease : 0;
     Object.assign(task, { due: 0, lease: 0, owner: undefined });
     if (queue === undefined) {
       this.#drop(task);
@@ -402,7 +403,7 @@ export class QueueModel {
     const dies = countEnd(task, queue.settings, end);
     // Below level 4, a lowered limit also kills a task that returns uncounted.
     if (dies || (!this.isUpgraded && countEnd(task, queue.settings, "failed")))
-      this.#kill(task, queue.settings);
+      this.#kill(task, queue.settings, lastLease);
     else if (task.expiresAtMs > 0 && task.expiresAtMs <= this.timestamp) this.#drop(task);
     else if (task.origin === undefined && this.#holders(task.queue, task.key).queued)
       this.#drop(task);
@@ -410,7 +411,7 @@ export class QueueModel {
     else task.state = "waiting";
   }
 
-  #kill(task: ModelTask, { deadLetter, onDead }: QueueSettings): void {
+  #kill(task: ModelTask, { deadLetter, onDead }: QueueSettings, lastLease: number): void {
     this.#unblock(task);
     Object.assign(task, { state: "dead", expiresAtMs: 0, ...noLosses });
     const { queue, number, payload, deliveries } = task;
@@ -420,7 +421,7 @@ export class QueueModel {
     // A copy uses up an operation number.
     if (isCopy) this.number++;
     const atMs = this.isUpgraded ? this.timestamp : undefined;
-    const hook = { starts: 0, failures: 0, isReported: false };
+    const hook = { lastLease, starts: 0, failures: 0, isReported: false };
     this.content.deaths.push({ queue, task: number, payload, deliveries, isCopy, atMs, ...hook });
   }
 

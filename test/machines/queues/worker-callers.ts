@@ -114,7 +114,9 @@ export class WorkerCallers {
     const death = draws.pick(deaths.slice(0, draws.pick([1, Infinity])));
     const step = mayStartHook(death) && !draws.oneIn(8) ? "start" : draws.pick(this.#hookSteps);
     const offset = draws.oneIn(5) ? draws.pick([-1, 0, 1]) : Number(step === "start");
-    const leases = [{ task: death.task, lease: hookLease(death, death.starts + offset) }];
+    const leases = [
+      { task: death.task, lease: Math.max(1, hookLease(death, death.starts + offset)) },
+    ];
     return ask("queue.report", { queue, step, leases });
   }
 

@@ -12,12 +12,12 @@ import { queueFor, readName } from "./queue-admin.ts";
 
 type ReportStep = (typeof reportSteps)[number];
 
-/** More than a hook has starts, so that the leases of a task's deaths differ. */
-const leasesPerDeath = 16;
-
-/** The lease that the next start of the hook gets. */
-export function nextHookLease({ diedAtMs, hookStarts }: Death): number {
-  return diedAtMs * leasesPerDeath + hookStarts + 1;
+/**
+ * The lease that the next start of the hook gets. Leases of deliveries are operation numbers, and
+ * each start is an operation. So a revived task's next death has higher leases than this one.
+ */
+export function nextHookLease({ lastLease, hookStarts }: Death): number {
+  return lastLease + hookStarts + 1;
 }
 
 /** No connection holds this lease, so the hook of a crashed worker waits for its end. */
@@ -62,13 +62,13 @@ export function reportDeaths(
 }
 
 /** Keeps what the hook needs of a task that is about to move to the dead-letter queue. */
-export function keepCopy(tables: QueueTables, moment: Moment, task: number, count: number): void {
+export function keepCopy(tables: QueueTables, moment: Moment, task: number, death: Death): void {
   const { tasks, deliveries, notes, deaths } = tables;
   const row = tasks.read(task);
   const number = ++moment.number;
   const failure = notes.of(row.number)?.failures?.at(-1);
   if (failure !== undefined) notes.setFailures(number, [failure]);
-  deliveries.putDead(number, { ...newDeath(count, moment.timestamp), copyOf: row.number });
+  deliveries.putDead(number, { ...death, copyOf: row.number });
   deaths.copies.put({ ...row, number }, tasks.payload(task));
 }
 

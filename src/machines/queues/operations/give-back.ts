@@ -191,16 +191,19 @@ function deadLetterTask(
       ? undefined
       : (tables.named(name) ?? insertQueue(tables, moment, name, defaultRules));
   dropCopy(tables, queue, number);
+  const lastLease = tables.deliveries.leaseAt(tables.deliveries.find(number));
+  const death = supports(tables.context.level(), "taskDeaths")
+    ? { ...newDeath(deliveries, moment.timestamp), lastLease }
+    : newDeath(deliveries, undefined);
   const row = tables.tasks.read(task);
   const { priority } = row;
   if (target === undefined) {
     if (row.expiresAtMs !== 0)
       tables.tasks.put({ ...row, expiresAtMs: 0 }, tables.tasks.payload(task));
-    const hasTime = supports(tables.context.level(), "taskDeaths");
-    tables.deliveries.putDead(number, newDeath(deliveries, hasTime ? moment.timestamp : undefined));
+    tables.deliveries.putDead(number, death);
     return;
   }
-  if (queue.rules.onDead) keepCopy(tables, moment, task, deliveries);
+  if (queue.rules.onDead) keepCopy(tables, moment, task, death);
   // Without an origin, its key would have to be free there, and its overrides would apply.
   const isMarked = queue.rules.marksDead || row.key !== undefined || row.profile !== undefined;
   const payload = ownedValue(tables.tasks.payload(task));

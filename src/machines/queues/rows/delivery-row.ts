@@ -14,7 +14,8 @@
  *
  *             0  plus 16 if it is reported
  *             5  f64  log time of its death, ms
- *            13  [u8 starts and u8 failures of its hook, f64 that hook's deadline, f64 copy of,
+ *            13  [f64 its last lease, until it is reported]
+ *            21  [u8 starts and u8 failures of its hook, f64 that hook's deadline, f64 copy of,
  *                 u8 1 if the hook is open]
  *
  * A lease that begins from feature level 4 on always has an owner, which may be `detached`, and:
@@ -38,7 +39,7 @@ const stateMask = 3;
 const delayedByWall = 5;
 const flagBlocked = 8;
 const flagReported = 16;
-const hookBytes = 32;
+const hookBytes = 40;
 
 export const waiting = 0;
 export const delayed = 1;
@@ -57,6 +58,8 @@ export interface Death {
   readonly deliveries: number;
   /** 0 if it died below feature level 4. */
   readonly diedAtMs: number;
+  /** The lease of the delivery in which it died, or 0 as for `diedAtMs`, or once it is reported. */
+  readonly lastLease: number;
   readonly isReported: boolean;
   readonly hookStarts: number;
   readonly hookFailures: number;
@@ -73,7 +76,7 @@ const noHook = { hookStarts: 0, hookFailures: 0, isHookOpen: false, hookUntilMs:
 /** A virtual clock may begin at 0, which here means that the time is unknown. */
 export function newDeath(deliveries: number, atMs: number | undefined): Death {
   const diedAtMs = atMs === undefined ? 0 : Math.max(1, atMs);
-  return { deliveries, diedAtMs, isReported: false, ...noHook };
+  return { deliveries, diedAtMs, lastLease: 0, isReported: false, ...noHook };
 }
 
 /** What a lease keeps through extensions and reclaims, for operators to see. */
@@ -201,33 +204,40 @@ export class DeliveryRows {
   deathAt(address: number): Death {
     const view = this.table.slab.view(address);
     const body = this.table.bodyStart(address);
+    const bytes = this.table.bodyEnd(address) - body;
     const death = {
       deliveries: this.deliveriesAt(address),
       diedAtMs: this.dueAt(address),
+      lastLease: bytes === plainBytes ? 0 : this.leaseAt(address),
       isReported: (this.#stateByte(address) & flagReported) !== 0,
       ...noHook,
     };
-    if (this.table.bodyEnd(address) - body === plainBytes) return death;
-    death.hookStarts = view.getUint8(body + 13);
-    death.hookFailures = view.getUint8(body + 14);
-    death.hookUntilMs = view.getFloat64(body + 15, true);
-    death.copyOf = view.getFloat64(body + 23, true);
-    death.isHookOpen = view.getUint8(body + 31) === 1;
+    if (bytes < hookBytes) return death;
+    death.hookStarts = view.getUint8(body + 21);
+    death.hookFailures = view.getUint8(body + 22);
+    death.hookUntilMs = view.getFloat64(body + 23, true);
+    death.copyOf = view.getFloat64(body + 31, true);
+    death.isHookOpen = view.getUint8(body + 39) === 1;
     return death;
   }
 
   putDead(number: number, death: Death): void {
-    const { deliveries, diedAtMs, hookStarts, copyOf } = death;
+    const { deliveries, diedAtMs, lastLease, hookStarts, copyOf } = death;
     const state = death.isReported ? dead | flagReported : dead;
-    if (hookStarts === 0 && copyOf === 0) return this.#put(number, state, deliveries, diedAtMs);
-    const address = this.#prepare(number, state, deliveries, diedAtMs, hookBytes);
+    const hasHook = hookStarts !== 0 || copyOf !== 0;
+    if (!hasHook && lastLease === 0) return this.#put(number, state, deliveries, diedAtMs);
+    const bytes = hasHook ? hookBytes : leasedBytes;
+    const address = this.#prepare(number, state, deliveries, diedAtMs, bytes);
     const view = this.table.slab.view(address);
     const body = this.table.bodyStart(address);
-    view.setUint8(body + 13, hookStarts);
-    view.setUint8(body + 14, death.hookFailures);
-    view.setFloat64(body + 15, death.hookUntilMs, true);
-    view.setFloat64(body + 23, copyOf, true);
-    view.setUint8(body + 31, Number(death.isHookOpen));
+    view.setFloat64(body + 13, lastLease, true);
+    if (hasHook) {
+      view.setUint8(body + 21, hookStarts);
+      view.setUint8(body + 22, death.hookFailures);
+      view.setFloat64(body + 23, death.hookUntilMs, true);
+      view.setFloat64(body + 31, copyOf, true);
+      view.setUint8(body + 39, Number(death.isHookOpen));
+    }
     this.table.put(address);
   }
 
