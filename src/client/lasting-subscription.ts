@@ -74,8 +74,9 @@ export class LastingSubscription<Item> {
     const current = this.#current;
     if (this.#heldCount > 0 || current === undefined) return;
     this.#current = undefined;
-    // The node must receive the last settlements before the subscription ends.
-    void this.#options.settled().then(() => current.release?.());
+    // The node must receive the last settlements before the subscription ends. The caller of
+    // `finished` has yet to begin its own.
+    queueMicrotask(() => void this.#options.settled().then(() => current.release?.()));
   }
 
   #flush(): void {

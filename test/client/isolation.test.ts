@@ -224,14 +224,14 @@ suite("work that keeps losing its worker runs alone", () => {
       await it.b.push("bad 5");
       await (await it.b.pop())?.nack();
       await it.a.push("good 20000", { delay: "50s" });
-      let stop = (): unknown => assert.fail();
+      let stop: (() => unknown) | undefined;
       it.start((db, work) => {
         db.queue("a").work((task) => work(task.text()));
         const worker = db.queue("b").work({ onDead: (task) => work(task.text()) }, () => {});
         stop = () => worker.stop();
       });
       await it.clock.advance("65s");
-      await (how === "stop" ? stop() : it.b.purge({ state: "dead" }));
+      await (how === "stop" ? stop?.() : it.b.purge({ state: "dead" }));
       await it.a.push("good 1");
       await it.clock.advance("10s");
       assert.deepEqual(it.started, ["bad 5", "bad 5", "good 20000", "good 1"]);

@@ -282,7 +282,7 @@ export class HttpChannel implements Channel {
   ): HttpStream {
     if (this.#state !== "open") throw channelClosed();
     const stream = new HttpStream({
-      isolates: path.includes("&isolates=true"),
+      countsLaterCrash: tooLate !== undefined && supports(this.level, "isolation"),
       clock: this.#options.clock,
       open: async (signal) => {
         const chosen = this.#nodeChosen();

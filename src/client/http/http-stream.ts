@@ -34,7 +34,7 @@ export interface HttpStreamParts {
   /** True if the node was asked to reserve them for a reclaim. */
   readonly reclaims: boolean;
   /** True if the node can stop deliveries, and still count a later crash. */
-  readonly isolates: boolean;
+  readonly countsLaterCrash: boolean;
   readonly sink: SubscriptionSink<unknown>;
   /** The stream has ended. */
   over(): void;
@@ -124,7 +124,8 @@ export class HttpStream implements Subscription {
   /** Closes gracefully, so that items in flight are returned uncounted. Waits at most a second. */
   async finish(): Promise<void> {
     if (this.#parts.tooLate !== undefined) {
-      const mustRepeat = this.#state === "closing" && this.#parts.isolates && !this.#isFinishing;
+      const mustRepeat =
+        this.#state === "closing" && this.#parts.countsLaterCrash && !this.#isFinishing;
       this.#isFinishing = true;
       if (mustRepeat) this.#flush();
       else this.close();
@@ -192,7 +193,7 @@ export class HttpStream implements Subscription {
   #flush(): void {
     if (this.#id === undefined) return;
     const path = `subscriptions/${this.#id}`;
-    if (this.#state !== "open" && this.#parts.isolates && !this.#isFinishing)
+    if (this.#state !== "open" && this.#parts.countsLaterCrash && !this.#isFinishing)
       return void this.#tell({ method: "DELETE", path: `/v1/${path}?working=true` });
     if (this.#state !== "open")
       return void this.#tell({ method: "DELETE", path: `/v1/${path}` }).then(this.#onStopped);

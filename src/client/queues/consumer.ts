@@ -77,7 +77,8 @@ export class Consumer<Out, ResultInput = unknown>
       new TaskFeed(parts, feed, {
         ready: () => {
           listener.ready();
-          this.#reader.feed.checkOverdue();
+          // Over HTTP, an older node would excuse every crash after the return of the tasks.
+          if (this.#reader.feed.isCautious) this.#reader.feed.checkOverdue();
         },
         ended: (error) => listener.ended(error),
       });

@@ -1,9 +1,11 @@
 /** What a worker holds beyond its running tasks, and when it gives that back. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import { limits } from "../../../src/base/limits.ts";
 import { delay } from "../../../src/base/time/clock.ts";
+import { Caller } from "../../../src/client/caller.ts";
 import { queue } from "../../../src/client/definitions.ts";
 import { open, VirtualClock } from "../../../src/index.ts";
 import { Gate, until } from "../../support/checks.ts";
@@ -197,6 +199,21 @@ for (const { way, title, options } of places)
 
     test("Q64: a push replaces one of them", async () => {
       assert.deepEqual(await runBeside(replace, { leased: 3 }), ["0", "2", "new"]);
+    });
+
+    test("Q62: a consumer that has given the rest back can acknowledge its task", async (t) => {
+      const jobs = await here.queue(queue("jobs", { lease: "1h" }));
+      await jobs.pushMany(small(3));
+      await using consumer = jobs.consume();
+      const { value: first } = await consumer.next();
+      await until(async () => (await jobs.count()).waiting === 2, "the others are back");
+      const call = Reflect.get(Caller.prototype, "call");
+      async function slowly(this: Caller, ...given: Parameters<typeof call>) {
+        await sleep(50);
+        return call.apply(this, given);
+      }
+      t.mock.method(Caller.prototype, "call", slowly, { times: 1 });
+      await first?.ack();
     });
 
     test("Q65: a purge spares the task that a consumer has yielded, even if that goes back uncounted", async () => {

@@ -1,7 +1,9 @@
 /** Tasks and sessions that kill their real worker processes, among good ones. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { connect } from "../../../src/index.ts";
 import { builtLibrary } from "../../support/build.ts";
+import { eventually } from "../../support/checks.ts";
 import { anyPort, notBuilt, runTool, ServerProcess } from "../../support/processes/program.ts";
 import { TemporaryDirectory } from "../../support/resources.ts";
 
@@ -77,4 +79,30 @@ suite("Q68: no good work dies beside work that kills its process", { skip: notBu
       await using server = await ServerProcess.start({ http: anyPort });
       await assertOnlyCrashersDie("connect", server[way], 2);
     });
+});
+
+test("the crash of a slow consumer over HTTP counts", { skip: notBuilt }, async () => {
+  await using server = await ServerProcess.start({ http: anyPort });
+  const consumer = `
+    const [library, url] = process.argv.slice(1);
+    const { connect } = await import(new URL("browser.js", new URL(library, "file:")));
+    const jobs = (await connect(url)).queue("default");
+    await jobs.pushMany(["a", "b"]);
+    await jobs.consume().next();
+    while ((await jobs.count()).waiting === 0);
+    process.kill(process.pid, "SIGKILL");`;
+  await runTool(process.execPath, [
+    "--input-type=module",
+    "-e",
+    consumer,
+    builtLibrary,
+    server.url,
+  ]);
+  await using db = await connect(server.address);
+  const jobs = db.queue("default");
+  await eventually(async () => (await jobs.count()).leased === 0);
+  assert.deepEqual(
+    (await jobs.peek()).map(({ deliveries }) => deliveries),
+    [1, 0],
+  );
 });
