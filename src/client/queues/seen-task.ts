@@ -86,8 +86,9 @@ export async function resultOf<Result>(
   if (state !== "done") {
     const where = to === undefined ? "" : ` to queue "${to}"`;
     const why = reason === undefined ? "" : `: ${reason}`;
+    const stack = end.failures?.findLast((failure) => failure.reason === reason)?.stack;
     throw new TrubaError("TASKFAILED", `${subject} is ${state}${where}${why}`, {
-      cause: { state, reason, to, ...present({ stack: end.failures?.at(-1)?.stack }) },
+      cause: { state, reason, to, ...present({ stack }) },
     });
   }
   if (results === undefined) return (result ?? missingResult()) as Result;

@@ -54,8 +54,14 @@ export function statusView(
   number: number,
 ): ResponseOf<"queue.task"> | undefined {
   const listed = taskView(tables, queue, number);
-  if (listed !== undefined) return listed;
+  if (listed !== undefined && (listed.state !== "dead" || listed.endedAtMs !== undefined))
+    return listed;
   const end = tables.events.endOf(queue.number, number);
+  if (listed !== undefined) {
+    // The last failures of a dead letter may be those of the dead-letter queue.
+    const hasFailedSince = end?.type === "dead" && end.reason !== listed.failures?.at(-1)?.reason;
+    return hasFailedSince ? { ...listed, ...present({ reason: end.reason }) } : listed;
+  }
   if (end === undefined) return undefined;
   const { event: _, task: __, result: ___, type: state, atMs, ...details } = end;
   assert(

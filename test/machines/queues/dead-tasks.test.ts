@@ -285,3 +285,12 @@ suite("the hook of a dead task", () => {
     assert.equal(filled.length, 1, "only queues remain");
   });
 });
+
+test("a dead letter keeps its reason of death when it fails in the dead-letter queue", () => {
+  const world = new World({ deadLetter, keepMs: dayMs });
+  world.kill("a");
+  const { task } = world.popOne(deadLetter);
+  world.advance(leaseMs);
+  const { reason, failures } = world.queues.read("queue.task", { queue, task });
+  assert.deepEqual([reason, failures?.at(-1)?.reason], ["no", "the lease ended"]);
+});
