@@ -394,7 +394,7 @@ export class QueueModel {
 
   #giveBack(task: ModelTask, end: DeliveryEnd, delayMs = 0): void {
     const queue = this.content.queues.find(({ number }) => number === task.queue);
-    const lastLease = this.isUpgraded ? task.lease : 0;
+    const lastLease = queue?.settings.onDead === true ? task.lease : 0;
     Object.assign(task, { due: 0, lease: 0, owner: undefined });
     if (queue === undefined) {
       this.#drop(task);

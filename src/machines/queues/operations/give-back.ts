@@ -191,7 +191,10 @@ function deadLetterTask(
       ? undefined
       : (tables.named(name) ?? insertQueue(tables, moment, name, defaultRules));
   dropCopy(tables, queue, number);
-  const lastLease = tables.deliveries.leaseAt(tables.deliveries.find(number));
+  // Without a hook, no lease of an earlier death can be open, so the row stays short.
+  const lastLease = queue.rules.onDead
+    ? tables.deliveries.leaseAt(tables.deliveries.find(number))
+    : 0;
   const death = supports(tables.context.level(), "taskDeaths")
     ? { ...newDeath(deliveries, moment.timestamp), lastLease }
     : newDeath(deliveries, undefined);

@@ -58,7 +58,7 @@ export interface Death {
   readonly deliveries: number;
   /** 0 if it died below feature level 4. */
   readonly diedAtMs: number;
-  /** The lease of the delivery in which it died, or 0 as for `diedAtMs`, or once it is reported. */
+  /** The lease of the delivery in which it died. 0 if its queue had no hook, or once it is reported. */
   readonly lastLease: number;
   readonly isReported: boolean;
   readonly hookStarts: number;
