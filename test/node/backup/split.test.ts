@@ -87,6 +87,7 @@ class Sample {
     const [deadLetter, other] = [`{${queue}}.dead`, `{${queue}}.other`];
     const policies = {
       deadLetter,
+      onDead: true,
       keepMs: 60_000,
       keepValues: true,
       rate: 100,

@@ -249,7 +249,9 @@ suite("the package", { skip: notBuilt }, () => {
           await db.close();
         });`;
       const { output } = runNode(folder, "--input-type=commonjs", "--eval", text);
-      assert.equal(output, "FatalError: attempt 1\n[ true, true ]\n");
+      const warning =
+        'truba: the worker of queue "default" is stopped, because the worker of workflow "order" has taken its name "one"; give each worker of a process its own name';
+      assert.equal(output, `FatalError: attempt 1\n[ true, true ]\n${warning}\n`);
     });
 
     installed("installs the `truba` command", () => {
