@@ -57,7 +57,7 @@ export abstract class HandlerPool<Subject> implements AsyncDisposable, Running {
   #onStop: (() => void) | undefined;
   #onIdle: (() => void) | undefined;
   readonly #onOverdue = (): void => this.#reporter.overdue();
-  /** The reasons for which the pool takes no work for now. */
+  /** The pool takes no work while any of these reasons holds. */
   readonly #suspensions = new Set<string>();
   #concurrency: number;
   #isTaking = true;

@@ -60,3 +60,6 @@ export const unsettledTask = "its consumer was closed without settling it";
 
 /** Stands in for the reason of a dead task that has none. */
 export const noReason = "its last delivery was given back without a reason";
+
+/** Stored for a lost task or session from feature level 4 on. Older levels keep their own texts. */
+export const workerLost = "its worker crashed or lost its connection";

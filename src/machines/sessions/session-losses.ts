@@ -4,6 +4,7 @@
  */
 import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
+import { workerLost } from "../../protocol/reason.ts";
 import type { SessionTables } from "./session-read.ts";
 import type { SessionRow } from "./session-row.ts";
 
@@ -15,7 +16,7 @@ const causes = {
   },
   disconnection: {
     released: "its owner's connection ended",
-    plain: "its worker crashed or lost its connection",
+    plain: workerLost,
   },
 } as const;
 

@@ -3,7 +3,7 @@ import { assert } from "../../../base/assert.ts";
 import { supports } from "../../../base/feature-level.ts";
 import { limits } from "../../../base/limits.ts";
 import { present, without } from "../../../base/present.ts";
-import { noReason, unsettledTask, unstoredResult } from "../../../protocol/reason.ts";
+import { noReason, unsettledTask, unstoredResult, workerLost } from "../../../protocol/reason.ts";
 import type { TaskFailure } from "../../../protocol/results/queue-results.ts";
 import { haveSameFrames } from "../../../protocol/stack.ts";
 import type { TaskReply } from "../../../protocol/workflow-history.ts";
@@ -50,8 +50,6 @@ export const holderDisconnected: GiveBackOptions = {
   ...leaseEnded,
   cause: "the holder's connection ended",
 };
-/** Replaces the cause of {@link holderDisconnected}, which older feature levels must still store. */
-const workerLost = "its worker crashed or lost its connection";
 
 /** Ends the delivery of a leased task. */
 export function giveBack(
