@@ -130,6 +130,7 @@ const settings = {
     paths: {
       truba: [join(repository, "src", "index.ts")],
       "truba/browser": [join(repository, "src", "browser.ts")],
+      "truba/bullmq": [join(repository, "src", "bullmq.ts")],
     },
   },
   include: ["example-*.ts"],
