@@ -103,6 +103,8 @@ export const featureLevels = {
   leaseOrigins: 4,
   /** A task has a name, and its own limit of deliveries and back-off. */
   taskProfiles: 4,
+  /** `state` in a cancel or move, `keepDelayed`, `keepDeliveries`, and a count by priority. */
+  taskSelection: 4,
   /** Keys and dedup ids of more than 128 bytes. */
   longKeys: 4,
   /** A queue can gain priorities, and a create accepts an existing queue that has more. */

@@ -15,6 +15,7 @@ import {
   taskNames,
   type TaskOptions,
   pushOptionsOf,
+  type CancelTaskOptions,
   changeNames,
   moveRequest,
   type TaskChanges,
@@ -116,8 +117,9 @@ export class GroupQueue<In> {
    * Removes a task, like `Queue.cancel`. The result is true if it existed.
    * @example group.queue(emailQueue).cancel({ key: "order-7" });
    */
-  cancel(task: TaskName): Later<boolean> {
-    const request = taskRequest(this.#definition.name, task);
+  cancel(task: TaskName, options?: Pick<CancelTaskOptions, "state">): Later<boolean> {
+    const { state } = optionsOf(options, { state: true }, "cancel in a group");
+    const request = { ...taskRequest(this.#definition.name, task), ...present({ state }) };
     return this.#record({
       verb: "queue.cancel",
       request,

@@ -51,6 +51,7 @@ export type {
   PopOptions,
   PushOptions,
   ReviveOptions,
+  CancelTaskOptions,
   SearchOptions,
   TaskChanges,
   TaskName,

@@ -58,6 +58,11 @@ const refusals = {
     text: (queue: string, key: string) =>
       `queue "${queue}" has no task with the key ${JSON.stringify(key)}`,
   },
+  otherState: {
+    code: "NOTASK",
+    text: (queue: string, state: string, task: string | number) =>
+      `queue "${queue}" has no ${state} task ${typeof task === "number" ? task : `with the key ${JSON.stringify(task)}`}; look the task up to see its state`,
+  },
   keptDeadLetters: {
     code: "BADVALUE",
     text: (queue: string, deadLetter: string) =>

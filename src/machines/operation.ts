@@ -125,6 +125,8 @@ export const operationCodes = {
   queueOnDead: define(166, "queue.ondead"),
   queueReport: define(167, "queue.report"),
   queuePurgeDone: define(168, { effect: "drains", level: 4 }),
+  queueReviveCounted: define(171, { effect: "drains", level: 4 }),
+  queueReviveFoundCounted: define(172, { effect: "drains", level: 4 }),
   queueAlterPriorities: define(176, { effect: "configures", level: 4 }),
 } as const;
 

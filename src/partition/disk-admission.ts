@@ -26,6 +26,8 @@ const refusedAtEnd: ReadonlySet<number> = new Set([
   operationCodes.queueReport,
   operationCodes.queueRevive,
   operationCodes.queueReviveFound,
+  operationCodes.queueReviveCounted,
+  operationCodes.queueReviveFoundCounted,
   operationCodes.sessionTake,
   operationCodes.sessionTouch,
   operationCodes.sessionRevive,

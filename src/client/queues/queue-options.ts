@@ -102,11 +102,19 @@ export interface CreateOptions extends WriteOptions {
 
 export const createNames: NamesOf<CreateOptions> = { ifAbsent: true, alter: true, ...writeNames };
 
+/** Options of `cancel`. */
+export interface CancelTaskOptions extends WriteOptions {
+  /** Only if the task is in this state now. Of a key's tasks, only the one in this state. */
+  readonly state?: TaskState | "done";
+}
+
 /** Options of `move`. Omitted settings stay unchanged; `delay: 0` ends the task's delay. */
 export interface MoveOptions extends WriteOptions, TaskChanges {}
 
 /** Options of a move in an atomic group. */
 export type TaskChanges = {
+  /** Only if the task is in this state now; otherwise NOTASK. */
+  readonly state?: "waiting" | "delayed" | "dead";
   /** Another queue with the same `{tag}`, by its name or definition. */
   readonly to?: string | { readonly name: string };
   /** The task's new priority. */
@@ -118,6 +126,7 @@ export type TaskChanges = {
 };
 
 export const changeNames: NamesOf<TaskChanges> = {
+  state: true,
   to: true,
   priority: true,
   delay: true,
@@ -125,7 +134,7 @@ export const changeNames: NamesOf<TaskChanges> = {
 };
 export const moveNames: NamesOf<MoveOptions> = { ...changeNames, ...writeNames };
 
-/** Options of `revive`. At most one of them selects tasks; the default is all. */
+/** Options of `revive`. At most one of `task`, `key` and `match` selects tasks; the default is all. */
 export interface ReviveOptions extends WriteOptions {
   /** Only the task with this number. */
   readonly task?: number;
@@ -133,9 +142,12 @@ export interface ReviveOptions extends WriteOptions {
   readonly key?: string;
   /** Only the tasks that `peek` finds with this text. */
   readonly match?: string;
+  /** Keeps the count of deliveries, so that a task at its limit gets one more attempt. */
+  readonly keepDeliveries?: boolean;
 }
 
 export const reviveNames: NamesOf<ReviveOptions> = {
+  keepDeliveries: true,
   task: true,
   key: true,
   match: true,
@@ -179,7 +191,10 @@ export const peekNames: NamesOf<SearchOptions> = {
 export type TaskName = number | { readonly key: string };
 
 /** Throws TrubaError BADVALUE. */
-export function taskRequest(queue: string, task: TaskName): RequestOf<"queue.cancel"> {
+export function taskRequest(
+  queue: string,
+  task: TaskName,
+): Omit<RequestOf<"queue.cancel">, "state"> {
   if (typeof task === "number" && Number.isSafeInteger(task) && task > 0) return { queue, task };
   if (typeof task === "object" && (task?.key ?? null) !== null)
     return { queue, ...optionsOf(task, { key: true }, "a task's name") };
@@ -194,9 +209,9 @@ export function moveRequest(
   task: TaskName,
   changes: TaskChanges,
 ): RequestOf<"queue.move"> {
-  const { to = queue } = changes;
+  const { to = queue, state } = changes;
   const name = nameGiven(typeof to === "object" && to !== null ? to.name : to, "to");
-  return pushFields({ ...taskRequest(queue, task), to: name }, changes);
+  return pushFields({ ...taskRequest(queue, task), to: name, ...present({ state }) }, changes);
 }
 
 export function pushRequest(

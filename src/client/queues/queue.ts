@@ -9,6 +9,7 @@ import type { Pushed, QueueStats } from "../../protocol/results/queue-results.ts
 import {
   type DeliveredTask,
   checkBulkPush,
+  type Int64,
   type PeekedTask,
 } from "../../protocol/verbs/requests.ts";
 import {
@@ -26,6 +27,7 @@ import type { LeaseKeeper } from "./lease-keeper.ts";
 import { handlerGiven, optionsOf } from "../options.ts";
 import { eventsOf, type EventsOptions, type SeenEvent } from "./queue-events.ts";
 import {
+  type CancelTaskOptions,
   createNames,
   type CreateOptions,
   moveNames,
@@ -254,10 +256,10 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
    * both a leased task and its replacement.
    * @example await emails.cancel({ key: "order-7" });
    */
-  async cancel(task: TaskName, options?: WriteOptions): Promise<boolean> {
-    const limited = optionsOf(options, writeNames, "cancel");
-    return (await this.#caller.callOnTask("queue.cancel", taskRequest(this.name, task), limited))
-      .cancelled;
+  async cancel(task: TaskName, options?: CancelTaskOptions): Promise<boolean> {
+    const given = optionsOf(options, { state: true, ...writeNames }, "cancel");
+    const request = { ...taskRequest(this.name, task), ...present({ state: given.state }) };
+    return (await this.#caller.callOnTask("queue.cancel", request, given)).cancelled;
   }
 
   /**
@@ -407,17 +409,18 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
   }
 
   /**
-   * Counts the tasks in each state.
+   * Counts the tasks in each state. With `priority`, `waiting` counts only the tasks that have it.
    * @example const { waiting, dead } = await emails.count();
    */
-  async count(options?: CallLimits): Promise<{
+  async count(options?: { readonly priority?: Int64 } & CallLimits): Promise<{
     readonly waiting: number;
     readonly delayed: number;
     readonly leased: number;
     readonly dead: number;
   }> {
-    const limited = optionsOf(options, limitNames, "count");
-    return this.#caller.call("queue.count", { queue: this.name }, limited);
+    const given = optionsOf(options, { priority: true, ...limitNames }, "count");
+    const request = { queue: this.name, ...present({ priority: given.priority }) };
+    return this.#caller.call("queue.count", request, given);
   }
 
   /**
@@ -432,14 +435,18 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
   /**
    * Drops waiting and delayed tasks, dead tasks, or done tasks with all results and events; returns
    * how many tasks. Running tasks stay. At feature level 4, which the state `done` needs, prefetched
-   * tasks are dropped too, but not counted.
+   * tasks are dropped too, but not counted. `keepDelayed` spares the delayed tasks.
    * @example await emails.purge({ state: "dead" });
    */
   async purge(
-    options?: { readonly state?: "waiting" | "dead" | "done" } & WriteOptions,
+    options?: {
+      readonly state?: "waiting" | "dead" | "done";
+      readonly keepDelayed?: boolean;
+    } & WriteOptions,
   ): Promise<number> {
-    const given = optionsOf(options, { state: true, ...writeNames }, "purge");
-    const request = { queue: this.name, ...present({ state: given.state }) };
+    const given = optionsOf(options, { state: true, keepDelayed: true, ...writeNames }, "purge");
+    const { state, keepDelayed } = given;
+    const request = { queue: this.name, ...present({ state, keepDelayed }) };
     return (await this.#caller.call("queue.purge", request, given)).count;
   }
 
@@ -469,8 +476,8 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
    */
   async revive(options?: ReviveOptions): Promise<number> {
     const given = optionsOf(options, reviveNames, "revive");
-    const { task, key, match } = given;
-    const request = { queue: this.name, ...present({ task, key, match }) };
+    const { task, key, match, keepDeliveries } = given;
+    const request = { queue: this.name, ...present({ task, key, match, keepDeliveries }) };
     return (await this.#caller.call("queue.revive", request, given)).count;
   }
 }

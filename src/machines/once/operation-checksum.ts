@@ -33,7 +33,8 @@ export function operationChecksum({ buffer, code, bodyStart, end }: OperationRea
   const sender = senders.get(code);
   let start = sender === undefined ? bodyStart : skipSender(sender, buffer, bodyStart);
   // A retry's search finds other tasks, because the first attempt has revived some.
-  if (code === operationCodes.queueReviveFound) start += 10 + 8 * buffer.readUInt16LE(start + 8);
+  if (code === operationCodes.queueReviveFound || code === operationCodes.queueReviveFoundCounted)
+    start += 10 + 8 * buffer.readUInt16LE(start + 8);
   const body =
     code === operationCodes.group
       ? atomicChecksum(buffer, start, end)

@@ -13,11 +13,12 @@ import {
   type VerbOf,
   targetOf,
 } from "../../protocol/verbs/requests.ts";
-import { reportSteps } from "../../protocol/verbs/queue-fields.ts";
+import { listedStates, reportSteps } from "../../protocol/verbs/queue-fields.ts";
 import { checkedStack } from "../../protocol/stack.ts";
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
 import { type Owner, writeOwner } from "../owner.ts";
 import { popIsolates, popNamed } from "./operations/pop.ts";
+import { purgeDead, purgeWaitingOnly } from "./operations/sweep.ts";
 import { writeInt64 } from "./rows/int64.ts";
 import { writeLabel } from "./rows/short-text.ts";
 import { pushOperation } from "./push-operation.ts";
@@ -124,15 +125,22 @@ export function purgeOperation(
   upTo: number,
   lastEvent = 0,
 ): Operation {
-  if (request.state === "done")
+  const { state = "waiting", keepDelayed = false } = request;
+  if (keepDelayed && state !== "waiting")
+    throw new TrubaError(
+      "BADVALUE",
+      `keepDelayed does not apply to a purge of ${state} tasks; leave it out`,
+    );
+  if (state === "done")
     return named(request.queue, operationCodes.queuePurgeDone, (writer) => {
       writer.f64(upTo);
       writer.f64(lastEvent);
     });
-  return named(request.queue, operationCodes.queuePurge, (writer) => {
-    writer.u8(request.state === "dead" ? 1 : 0);
+  const operation = named(request.queue, operationCodes.queuePurge, (writer) => {
+    writer.u8((state === "dead" ? purgeDead : 0) | (keepDelayed ? purgeWaitingOnly : 0));
     writer.f64(upTo);
   });
+  return needingIf(keepDelayed, "taskSelection", operation);
 }
 
 /**
@@ -150,20 +158,23 @@ export function reviveOperation(
       "BADVALUE",
       oneOfText("revive", "takes at most", ["task", "key", "match"]),
     );
-  if (match !== undefined) return reviveFoundOperation({ queue, match }, [], 0);
+  if (match !== undefined) return reviveFoundOperation(request, [], 0);
   const hasTail = after > 0 || key !== undefined;
-  const operation = named(queue, operationCodes.queueRevive, (writer) => {
+  const keeps = request.keepDeliveries === true;
+  const code = keeps ? operationCodes.queueReviveCounted : operationCodes.queueRevive;
+  const operation = named(queue, code, (writer) => {
     writer.f64(task ?? 0);
     writer.f64(upTo);
     if (hasTail) writer.f64(after);
     writeLabel(writer, key);
   });
+  if (keeps) return operation;
   return needingIf(hasTail, isLongKey(key) ? "longKeys" : "reviveCursor", operation);
 }
 
 /** `next` is the cursor of the search that found the tasks, unless it has ended. */
 export function reviveFoundOperation(
-  { queue, match }: { readonly queue: string; readonly match: string },
+  { queue, match, keepDeliveries = false }: RequestOf<"queue.revive">,
   tasks: readonly number[],
   next: number | undefined,
 ): Operation {
@@ -174,7 +185,9 @@ export function reviveFoundOperation(
     writer.shortAscii(queue);
     writeLabel(writer, match);
   };
-  return { code: operationCodes.queueReviveFound, slot: slotOfAscii(queue), encode };
+  const { queueReviveFound, queueReviveFoundCounted } = operationCodes;
+  const code = keepDeliveries ? queueReviveFoundCounted : queueReviveFound;
+  return { code, slot: slotOfAscii(queue), encode };
 }
 
 function needingIf(hasNewField: boolean, feature: Feature, operation: Operation): Operation {
@@ -264,9 +277,9 @@ function needingPolicies(policies: QueuePolicies, operation: Operation): Operati
 function cancelOperation(request: RequestOf<"queue.cancel">): Operation {
   const target = targetOf(request);
   const operation = named(request.queue, operationCodes.queueCancel, (writer) =>
-    writeTarget(writer, target),
+    writeTarget(writer, target, request.state),
   );
-  return needingKey(target, operation);
+  return needingIf(request.state !== undefined, "taskSelection", needingKey(target, operation));
 }
 
 function needingKey(target: number | string, operation: Operation): Operation {
@@ -274,7 +287,12 @@ function needingKey(target: number | string, operation: Operation): Operation {
   return { ...operation, level: featureLevels[featureOfKey(target)] };
 }
 
-function writeTarget(writer: OperationWriter, target: number | string): void {
+function writeTarget(
+  writer: OperationWriter,
+  target: number | string,
+  state: RequestOf<"queue.cancel">["state"],
+): void {
+  if (state !== undefined) writer.f64(-1 - listedStates.indexOf(state));
   writer.f64(typeof target === "number" ? target : 0);
   if (typeof target === "string") writeLabel(writer, target);
 }
@@ -296,12 +314,12 @@ function moveOperation(request: RequestOf<"queue.move">): Operation {
     (atMs === 0 ? 0 : pushAt);
   const operation = named(queue, operationCodes.queueMove, (writer) => {
     writer.shortAscii(to);
-    writeTarget(writer, target);
+    writeTarget(writer, target, request.state);
     writer.u8(flags);
     writeInt64(writer, priority);
     writer.f64(timeMs);
   });
-  return needingKey(target, operation);
+  return needingIf(request.state !== undefined, "taskSelection", needingKey(target, operation));
 }
 
 function ackOperation(request: RequestOf<"queue.ack">): Operation {

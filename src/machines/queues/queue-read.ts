@@ -5,6 +5,7 @@ import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
 import { checkedCount } from "../../protocol/checked-count.ts";
+import { canonicalInt64 } from "../../protocol/int64.ts";
 import type { QueueStats, TaskState } from "../../protocol/results/queue-results.ts";
 import {
   type PeekedTask,
@@ -36,7 +37,7 @@ export class QueueReader {
   readonly #tables: QueueTables;
   readonly #readers: Readers = {
     "queue.peek": (request) => this.#peek(request),
-    "queue.count": (request) => countsOf(this.#queue(request.queue)),
+    "queue.count": (request) => this.#count(request),
     "queue.stats": (request) => this.#stats(request.queue, this.#queue(request.queue)),
     "queue.list": (request) => this.#list(request),
     "queue.task": (request) => this.#task(request),
@@ -58,6 +59,12 @@ export class QueueReader {
     if (queue === undefined && name !== defaultName)
       throw new TrubaError("NOQUEUE", `there is no queue "${name}"`);
     return queue;
+  }
+
+  #count({ queue: name, priority }: RequestOf<"queue.count">): ResponseOf<"queue.count"> {
+    const queue = this.#queue(name);
+    if (queue === undefined || priority === undefined) return countsOf(queue);
+    return { ...countsOf(queue), waiting: queue.waitingWith(canonicalInt64(priority)) };
   }
 
   #peek(request: RequestOf<"queue.peek">): ResponseOf<"queue.peek"> {

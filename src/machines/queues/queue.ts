@@ -9,7 +9,7 @@ import type { Order, OrderedTasks, TaskList } from "./order.ts";
 import { PriorityOrder } from "./priority-order.ts";
 import { isSameType } from "./queue-priorities.ts";
 import type { QueueRow } from "./rows/queue-row.ts";
-import type { QueueRules } from "./rows/queue-rules.ts";
+import { type QueueRules, priorityProblem } from "./rows/queue-rules.ts";
 import { RangeOrder } from "./range-order.ts";
 import { SingleOrder } from "./single-order.ts";
 import type { TaskGroups } from "./task-groups.ts";
@@ -103,6 +103,15 @@ export class QueueState {
 
   count(state: number): number {
     return this.counts[state] as number;
+  }
+
+  waitingWith(priority: Int64): number {
+    if (priorityProblem(this.rules, priority) !== undefined) return 0;
+    return (
+      (this.order.listOf(priority)?.size ?? 0) +
+      (this.bundles.get(priority)?.size ?? 0) +
+      (this.groups?.waitingWith(priority) ?? 0)
+    );
   }
 
   /** The tasks that count towards `maxSize`. */

@@ -230,8 +230,10 @@ export class QueueMachine implements TimedMachine, Holder {
       case operationCodes.queueReport:
         return reportDeaths(tables, operation, moment);
       case operationCodes.queueRevive:
+      case operationCodes.queueReviveCounted:
         return reviveTasks(tables, operation, moment);
       case operationCodes.queueReviveFound:
+      case operationCodes.queueReviveFoundCounted:
         return reviveFoundTasks(tables, operation, moment);
       default:
         return code satisfies never;

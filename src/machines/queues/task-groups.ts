@@ -9,7 +9,7 @@
  */
 import { must } from "../../base/assert.ts";
 import type { Int64 } from "../../protocol/verbs/requests.ts";
-import { type HeapMeter, mapEntryBytes, stringBytes } from "../../state/heap-meter.ts";
+import { CountedMap, type HeapMeter, mapEntryBytes, stringBytes } from "../../state/heap-meter.ts";
 import { NumberSet, numberSetBytes } from "../number-set.ts";
 import { type DeliveryRows, dead, leased, waiting } from "./rows/delivery-row.ts";
 import type { Order } from "./order.ts";
@@ -50,6 +50,9 @@ export class TaskGroups {
   readonly #byPlace = new Map<number, TaskGroup>();
   /** Groups by their leased task, so that settling a task needs no lookup by name. */
   readonly #byLeased = new Map<number, TaskGroup>();
+  /** How many waiting tasks have each priority other than 0, and their sum. */
+  readonly #prioritized: CountedMap<Int64, number>;
+  #prioritizedCount = 0;
   /** The group most recently seen at the front of the line. Its task is usually leased next. */
   #front: TaskGroup | undefined;
 
@@ -59,6 +62,7 @@ export class TaskGroups {
     heap: HeapMeter,
   ) {
     this.waiting = new NumberSet(heap);
+    this.#prioritized = new CountedMap(heap, 0);
     this.#heap = heap;
     this.#tasks = rows.tasks;
     this.#deliveries = rows.deliveries;
@@ -67,7 +71,7 @@ export class TaskGroups {
 
   /** The memory of the index without groups. */
   get emptyBytes(): number {
-    return 700 + this.#line.emptyBytes;
+    return 900 + this.#line.emptyBytes;
   }
 
   get count(): number {
@@ -77,6 +81,11 @@ export class TaskGroups {
   /** The number of waiting tasks that are blocked by another task in their group. */
   get blockedCount(): number {
     return this.waiting.size - this.#byPlace.size;
+  }
+
+  waitingWith(priority: Int64): number {
+    if (priority === 0) return this.waiting.size - this.#prioritizedCount;
+    return this.#prioritized.get(priority) ?? 0;
   }
 
   /** For a queue whose priorities have changed. Each group keeps its place. */
@@ -113,6 +122,7 @@ export class TaskGroups {
     if (to === absent) group.delete(number);
     if (from === waiting) this.waiting.delete(number);
     if (to === waiting) this.waiting.add(number);
+    if (from === waiting || to === waiting) this.#countPriority(task, to === waiting ? 1 : -1);
     if (isBehind) return false;
     if (from === leased) {
       group.leased = 0;
@@ -126,6 +136,15 @@ export class TaskGroups {
     this.#byName.delete(group.name);
     this.#heap.bytes -= group.bytes;
     return false;
+  }
+
+  #countPriority(task: number, sign: 1 | -1): void {
+    const priority = this.#tasks.priorityOf(task);
+    if (priority === 0) return;
+    this.#prioritizedCount += sign;
+    const count = this.waitingWith(priority) + sign;
+    if (count === 0) this.#prioritized.delete(priority);
+    else this.#prioritized.set(priority, count);
   }
 
   #groupOf(number: number, task: number): TaskGroup {

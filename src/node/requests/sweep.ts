@@ -19,7 +19,7 @@ import {
 } from "../../machines/queues/queue-operation.ts";
 import type { OutcomeSink } from "../../partition/answer.ts";
 import { limits } from "../../base/limits.ts";
-import type { AnyRequest } from "../../protocol/verbs/requests.ts";
+import type { AnyRequest, RequestOf } from "../../protocol/verbs/requests.ts";
 import type { AnswerOf } from "../routing/queries.ts";
 import type { PartitionRoute } from "../routing/route.ts";
 
@@ -68,19 +68,20 @@ export class Sweep implements OutcomeSink {
     if (this.#upTo === 0) this.#upTo = outcome.number ?? route.number;
     if (asked.verb === "queue.purge")
       return this.#submit(purgeOperation(asked.request, this.#upTo, this.#next), this.#nextId());
-    const { queue, match } = asked.request;
+    const { match } = asked.request;
     if (match === undefined)
       return this.#submit(reviveOperation(asked.request, this.#upTo, this.#next), this.#nextId());
-    this.#reviveMatching({ queue, match }).catch((error: unknown) =>
+    this.#reviveMatching({ ...asked.request, match }).catch((error: unknown) =>
       this.settle(0, outcomeOf(error)),
     );
   }
 
   /** Searches one slice per turn, until it finds tasks or reaches the end. */
-  async #reviveMatching(search: { queue: string; match: string }): Promise<void> {
+  async #reviveMatching(revive: RequestOf<"queue.revive"> & { match: string }): Promise<void> {
     const { route, clock } = this.#parts;
     const request = {
-      ...search,
+      queue: revive.queue,
+      match: revive.match,
       state: "dead",
       count: limits.listMaxCount,
       previewBytes: 0,
@@ -96,7 +97,7 @@ export class Sweep implements OutcomeSink {
       tasks = page.tasks.map(({ task }) => task).filter((task) => task <= this.#upTo);
       after = (page.next ?? Infinity) < this.#upTo ? page.next : undefined;
     }
-    this.#submit(reviveFoundOperation(search, tasks, after), this.#nextId());
+    this.#submit(reviveFoundOperation(revive, tasks, after), this.#nextId());
   }
 
   /** Reports UNKNOWNOUTCOME, because an ordinary error would imply that nothing was applied. */

@@ -272,7 +272,14 @@ export const queueVerbs = defineVerbs(common, {
     traits: { partition: "queue", effect: "drains", waits: false, traced: false, level: 1 },
     since,
     help: "Cancel and remove a task in any state. If it is leased, its consumer loses the lease.",
-    request: { queue, ...target },
+    request: {
+      queue,
+      ...target,
+      state: choice(listedStates, "cancel the task only if it is in this state").featureOption(
+        "taskSelection",
+        "STATE",
+      ),
+    },
     response: { cancelled: flag("false if the queue has no such task") },
     errors: ["NOQUEUE"],
   },
@@ -288,6 +295,10 @@ export const queueVerbs = defineVerbs(common, {
       priority: priority.option("PRIORITY"),
       delayMs: delayMs.option("DELAY", "new delay, counted from now; 0 removes the delay"),
       atMs: pushOptions.atMs,
+      state: choice(
+        ["waiting", "delayed", "dead"],
+        "move the task only if it is in this state",
+      ).featureOption("taskSelection", "STATE"),
     },
     response: { moved: flag("always true") },
     errors: [...pushErrors, "NOTASK", "TASKLEASED", "CROSSSLOT", "EXISTS"],
@@ -358,7 +369,14 @@ export const queueVerbs = defineVerbs(common, {
     kind: "read",
     traits: { partition: "queue", effect: "none", waits: false, traced: false, level: 1 },
     help: "Count the tasks of a queue by state.",
-    request: { queue },
+    request: {
+      queue,
+      priority: priority.featureOption(
+        "taskSelection",
+        "PRIORITY",
+        "of the waiting tasks, count only those with this priority",
+      ),
+    },
     response: counts,
     errors: ["NOQUEUE"],
   },
@@ -387,6 +405,10 @@ export const queueVerbs = defineVerbs(common, {
         ["waiting", "dead", "done"],
         "tasks to delete: waiting (default; includes delayed tasks), dead, or done (includes all results and events; feature level 4)",
       ).option("STATE"),
+      keepDelayed: flag("delete the waiting tasks, but not the delayed ones").featureOption(
+        "taskSelection",
+        "KEEPDELAYED",
+      ),
     },
     response: { count: count("number of tasks deleted") },
     errors: ["NOQUEUE"],
@@ -455,6 +477,9 @@ export const queueVerbs = defineVerbs(common, {
       task: task.option("TASK", "revive only this task"),
       key: key.featureOption("taskKeys", "KEY", "revive only the newest dead task with this key"),
       match,
+      keepDeliveries: flag(
+        "keep the count of deliveries, so that a task at its limit gets one more attempt",
+      ).featureOption("taskSelection", "KEEPDELIVERIES"),
     },
     response: { count: count("number of tasks revived") },
     errors: ["NOQUEUE", "EXISTS"],

@@ -1,11 +1,13 @@
 /** Operations that cancel one task, or move it to another time, priority or queue. */
+import { must } from "../../../base/assert.ts";
+import { listedStates } from "../../../protocol/verbs/queue-fields.ts";
 import { ownedValue } from "../../../values/reference.ts";
 import { storedRefusal } from "../../error-wording.ts";
 import type { Moment } from "../../machine.ts";
 import type { OperationReader } from "../../operation.ts";
 import { type ErrorOutcome, type QueueOutcome, errorOutcome } from "../../outcome.ts";
 import { takeOut } from "./bundling.ts";
-import { dead, delayed, leased } from "../rows/delivery-row.ts";
+import { dead, delayed, leased, taskStates } from "../rows/delivery-row.ts";
 import { noLosses } from "../rows/note-rows.ts";
 import { readInt64 } from "../rows/int64.ts";
 import { dropCopy } from "./dead-tasks.ts";
@@ -18,7 +20,12 @@ import type { QueueState } from "../queue.ts";
 import { announce, announceEnd, cancelled, endTask } from "./task-end.ts";
 import { readLabel } from "../rows/short-text.ts";
 
-/** Body: name, task as in {@link readTarget}. A key names its leased task and the replacement. */
+type ListedState = (typeof listedStates)[number];
+
+/**
+ * Body: name, task as in {@link readTarget}. Without a state, a key names its leased task and the
+ * replacement.
+ */
 export function cancelTask(
   tables: QueueTables,
   operation: OperationReader,
@@ -26,8 +33,9 @@ export function cancelTask(
 ): QueueOutcome | ErrorOutcome {
   const queue = queueFor(tables, moment, readName(operation));
   if ("kind" in queue) return queue;
-  const { number, key } = readTarget(tables, queue, operation);
-  const running = key === undefined ? 0 : tables.keys.leased(queue.number, key);
+  const { number, key, state } = readTarget(tables, queue, operation);
+  const running =
+    key === undefined || state !== undefined ? 0 : tables.keys.leased(queue.number, key);
   if (running !== 0 && running !== number) endTask(tables, moment, running, cancelled);
   takeOut(tables, queue, number);
   const task = tables.taskOf(queue, number);
@@ -52,7 +60,9 @@ export function moveTask(
   if ("kind" in queue) return queue;
   const to = queueFor(tables, moment, readName(operation));
   if ("kind" in to) return to;
-  const { number, key } = readTarget(tables, queue, operation);
+  const { number, given, key, state: required } = readTarget(tables, queue, operation);
+  if (number === 0 && required !== undefined)
+    return storedRefusal("otherState", queue.name, required, key ? keyInRefusal(key) : given);
   const flags = operation.u8();
   const newPriority = readInt64(operation);
   const timeMs = operation.f64();
@@ -103,15 +113,40 @@ export function moveTask(
 }
 
 /**
- * Reads f64 task. If that is 0, a key follows, and `number` is 0 for an unknown key.
+ * Reads [f64 -1 minus the index of a required state], f64 task, and a key if that is 0. `number` is
+ * 0 for an unknown key, or if the task is in another state.
  */
 function readTarget(
   tables: QueueTables,
   queue: QueueState,
   operation: OperationReader,
-): { number: number; key?: Buffer } {
-  const number = operation.f64();
-  if (number !== 0) return { number };
-  const key = readLabel(operation);
-  return { number: taskOfKey(tables, queue, key), key };
+): { number: number; given: number; key: Buffer | undefined; state?: ListedState } {
+  const first = operation.f64();
+  const given = first < 0 ? operation.f64() : first;
+  const key = given === 0 ? readLabel(operation) : undefined;
+  if (first >= 0) return { number: key ? taskOfKey(tables, queue, key) : given, given, key };
+  const state = must(listedStates[-1 - first]);
+  const number = key ? taskOfKeyIn(tables, queue, key, state) : given;
+  return { number: stateOf(tables, queue, number) === state ? number : 0, given, key, state };
+}
+
+/** A key can have tasks in several states. Returns the one that may be in this state, or 0. */
+function taskOfKeyIn(
+  { keys, events }: QueueTables,
+  { number }: QueueState,
+  key: Buffer,
+  state: ListedState,
+): number {
+  if (state === "done") return events.lastEndedWith(number, key);
+  return state === "leased" || state === "dead"
+    ? keys[state](number, key)
+    : keys.queued(number, key);
+}
+
+function stateOf(tables: QueueTables, queue: QueueState, number: number): ListedState | undefined {
+  const { deliveries } = tables;
+  const task = tables.taskOf(queue, number);
+  if (task === 0) return queue.bundledTask(number) && "waiting";
+  if (tables.queueOf(task) !== queue) return "dead";
+  return taskStates[deliveries.stateAt(deliveries.find(number))];
 }

@@ -8,7 +8,7 @@ import { supports } from "../../../base/feature-level.ts";
 import { limits } from "../../../base/limits.ts";
 import { ownedValue } from "../../../values/reference.ts";
 import type { Moment } from "../../machine.ts";
-import type { OperationReader } from "../../operation.ts";
+import { type OperationReader, operationCodes } from "../../operation.ts";
 import type { CountOutcome, ErrorOutcome } from "../../outcome.ts";
 import { dead, leased } from "../rows/delivery-row.ts";
 import { noLosses } from "../rows/note-rows.ts";
@@ -19,6 +19,11 @@ import type { QueueState } from "../queue.ts";
 import { sweptQueue } from "./sweep.ts";
 import { announceEnd } from "./task-end.ts";
 import { readLabel } from "../rows/short-text.ts";
+
+interface Revival {
+  readonly queue: QueueState;
+  readonly keepsDeliveries: boolean;
+}
 
 /**
  * Body: name, f64 task (0 = all), f64 highest task number as in a purge, and from feature level 3
@@ -31,16 +36,17 @@ export function reviveTasks(
 ): CountOutcome | ErrorOutcome {
   const queue = sweptQueue(tables, operation);
   if ("kind" in queue) return queue;
+  const revival = { queue, keepsDeliveries: operation.code === operationCodes.queueReviveCounted };
   const one = operation.f64();
-  if (one !== 0) return reviveOne(tables, moment, queue, one);
+  if (one !== 0) return reviveOne(tables, moment, revival, one);
   const upTo = operation.f64() || moment.number;
   const after = operation.at < operation.end ? operation.f64() : 0;
   if (operation.at < operation.end) {
     const key = readLabel(operation);
-    return reviveOne(tables, moment, queue, tables.keys.dead(queue.number, key));
+    return reviveOne(tables, moment, revival, tables.keys.dead(queue.number, key));
   }
   const numbers = nextDeadTasks(tables, queue, { after, upTo });
-  const count = reviveEach(tables, moment, queue, numbers);
+  const count = reviveEach(tables, moment, revival, numbers);
   // The next operation must not examine the skipped tasks again.
   const needsCursor = count < numbers.length && numbers.length === limits.sweepMaxRows;
   return { kind: "count", count, ...(needsCursor && { next: must(numbers.at(-1)) }) };
@@ -61,7 +67,8 @@ export function reviveFoundTasks(
   const numbers = Array.from({ length: operation.u16() }, () => operation.f64());
   const queue = sweptQueue(tables, operation);
   if ("kind" in queue) return queue;
-  const count = reviveEach(tables, moment, queue, numbers);
+  const keepsDeliveries = operation.code === operationCodes.queueReviveFoundCounted;
+  const count = reviveEach(tables, moment, { queue, keepsDeliveries }, numbers);
   return { kind: "count", count, ...(next < Infinity && { next }) };
 }
 
@@ -86,16 +93,17 @@ function nextDeadTasks(
 function reviveOne(
   tables: QueueTables,
   moment: Moment,
-  queue: QueueState,
+  revival: Revival,
   number: number,
 ): CountOutcome | ErrorOutcome {
+  const { queue } = revival;
   if (!isRevivable(tables, queue, number)) return { kind: "count", count: 0 };
   const { tasks } = tables;
   const task = tasks.find(number);
   const key = tasks.queueOf(task) === queue.number ? tasks.uniqueKeyOf(task) : tasks.keyOf(task);
   const refused = takenKeyError(tables, moment, queue, key);
   if (refused !== undefined) return refused;
-  revive(tables, moment, queue, number);
+  revive(tables, moment, revival, number);
   return { kind: "count", count: 1 };
 }
 
@@ -103,15 +111,15 @@ function reviveOne(
 function reviveEach(
   tables: QueueTables,
   moment: Moment,
-  queue: QueueState,
+  revival: Revival,
   numbers: readonly number[],
 ): number {
   let count = 0;
   for (const number of numbers) {
     const task = tables.tasks.find(number);
     const key = task === 0 ? undefined : tables.tasks.keyOf(task);
-    if (key !== undefined && tables.keys.dead(queue.number, key) > number) continue;
-    const outcome = reviveOne(tables, moment, queue, number);
+    if (key !== undefined && tables.keys.dead(revival.queue.number, key) > number) continue;
+    const outcome = reviveOne(tables, moment, revival, number);
     if (outcome.kind === "count") count += outcome.count;
   }
   return count;
@@ -126,19 +134,22 @@ function isRevivable(tables: QueueTables, queue: QueueState, number: number): bo
   return tasks.queueOf(task) === queue.number ? state === dead : state !== leased;
 }
 
-function revive(tables: QueueTables, moment: Moment, queue: QueueState, number: number): void {
-  const { tasks } = tables;
+function revive(tables: QueueTables, moment: Moment, revival: Revival, number: number): void {
+  const { queue, keepsDeliveries } = revival;
+  const { tasks, deliveries } = tables;
   const task = tasks.find(number);
   if (tasks.queueOf(task) === queue.number) {
-    tables.deliveries.putWaiting(number, 0);
+    const count = deliveries.deliveriesAt(deliveries.find(number));
+    deliveries.putWaiting(number, keepsDeliveries ? count : 0);
     return;
   }
   const row = tasks.read(task);
-  const { priority } = must(row.origin);
+  const { priority, deliveries: count } = must(row.origin);
   const payload = ownedValue(tasks.payload(task));
   announceEnd(tables, moment, number, task, { type: "moved", detail: queue.nameBytes });
   dropCopy(tables, queue, number);
   tables.notes.setLosses(number, noLosses);
   tables.removeTask(number, task);
+  if (keepsDeliveries) deliveries.putWaiting(number, count);
   tasks.put({ ...row, queue: queue.number, priority, origin: undefined }, payload);
 }

@@ -11,10 +11,13 @@ import type { QueueTables } from "../queue-tables.ts";
 import type { QueueState } from "../queue.ts";
 import { cancelled, endTask } from "./task-end.ts";
 
+export const purgeDead = 1;
+export const purgeWaitingOnly = 2;
+
 const none: CountOutcome = { kind: "count", count: 0 };
 
 /**
- * Body: name, u8 1 for dead tasks, f64 highest task number (0 = this operation's). Drops at most
+ * Body: name, u8 flags as above, f64 highest task number (0 = this operation's). Drops at most
  * `limits.sweepMaxRows`: waiting tasks in delivery order, then delayed tasks by number; or dead
  * tasks by number.
  */
@@ -25,7 +28,8 @@ export function purgeTasks(
 ): CountOutcome | ErrorOutcome {
   const queue = sweptQueue(tables, operation);
   if ("kind" in queue) return queue;
-  const ofDead = operation.u8() === 1;
+  const flags = operation.u8();
+  const ofDead = flags === purgeDead;
   const upTo = operation.f64() || moment.number;
   const numbers: number[] = [];
   const collect = (number: number): boolean => {
@@ -34,7 +38,7 @@ export function purgeTasks(
     return true;
   };
   if (!ofDead) queue.walkWaiting(0, upTo, collect);
-  queue.walk(ofDead ? dead : delayed, 0, collect);
+  if (flags !== purgeWaitingOnly) queue.walk(ofDead ? dead : delayed, 0, collect);
   for (const number of numbers) dropTask(tables, moment, number);
   if (!ofDead) purgeUnstarted(tables, moment, queue, upTo);
   return { kind: "count", count: numbers.length };
