@@ -1,0 +1,79 @@
+/** Scenarios of counts, lists and states. */
+import { pluck } from "../../support/checks.ts";
+import { type Scenarios, states } from "../stage.ts";
+import { fill } from "./removing.ts";
+
+const kinds = ["Waiting", "Prioritized", "Delayed", "Active", "Completed", "Failed"] as const;
+
+export const reading: Scenarios = {
+  async "a new queue is empty"(s) {
+    const queue = s.queue();
+    await s.seeQueue("empty", queue);
+    for (const id of ["a", "99999999", "", "-1", "9".repeat(30)])
+      await s.seeJob("unknown", queue, { id });
+    s.see("without an id", await queue.getJob(undefined as never));
+  },
+
+  async "the counts agree with the states, also while paused"(s) {
+    const { queue } = await fill(s, 2);
+    await queue.add("more", 1);
+    for (const change of ["resume", "pause"] as const) {
+      await queue[change]();
+      await s.seeQueue(change, queue);
+      s.see("count", await queue.count());
+      for (const kind of kinds) s.see(kind, await queue[`get${kind}Count`]());
+      for (const types of [
+        [],
+        ["wait"],
+        ["waiting", "failed", "failed"],
+        ["wait", "waiting"],
+        ["paused" as "wait"],
+        ["waiting-children"],
+      ] as const)
+        s.see(`of ${types.join()}`, [
+          await queue.getJobCounts(...types),
+          await queue.getJobCountByTypes(...types),
+        ]);
+      s.see("by priority", await queue.getCountsPerPriority([0, 1, 1, 7]));
+      s.see("children", [await queue.getWaitingChildrenCount(), await queue.getWaitingChildren()]);
+    }
+  },
+
+  async "lists have an order and a range"(s) {
+    const { queue } = await fill(s, 3);
+    for (const kind of kinds) {
+      s.see(kind, await queue[`get${kind}`]());
+      s.see(`${kind} 1 to 5`, pluck(await queue[`get${kind}`](1, 5), "name"));
+    }
+    for (const types of [
+      ...states,
+      "wait" as const,
+      ["failed" as const, "waiting" as const],
+      [],
+      undefined,
+    ])
+      for (const range of [[], [0, 0], [1, -1], [-2, -1], [2, 1], [0, 1, true], [1, -1, true]] as [
+        number?,
+        number?,
+        boolean?,
+      ][])
+        s.see(JSON.stringify([types, range]), pluck(await queue.getJobs(types, ...range), "name"));
+  },
+
+  async "a job reports its state"(s) {
+    const { queue, jobs } = await fill(s, 1);
+    for (const job of jobs) {
+      const answers = [
+        job.getState(),
+        job.isWaiting(),
+        job.isDelayed(),
+        job.isActive(),
+        job.isCompleted(),
+        job.isFailed(),
+        job.isWaitingChildren(),
+      ];
+      s.see(job.name, await Promise.all(answers));
+      s.see("as JSON", (await s.classes.Job.fromId(queue, job.id ?? ""))?.toJSON());
+    }
+  },
+};
