@@ -101,6 +101,8 @@ export const featureLevels = {
   recalls: 4,
   /** A lease keeps its start and the name of its worker. */
   leaseOrigins: 4,
+  /** A lease that outlasts its owner. */
+  detachedWorkers: 4,
   /** A task has a name, and its own limit of deliveries and back-off. */
   taskProfiles: 4,
   /** `state` in a cancel or move, `keepDelayed`, `keepDeliveries`, and a count by priority. */

@@ -65,6 +65,13 @@ export interface WriteOptions extends CallLimits {
   readonly requestId?: string | undefined;
 }
 
+/** Options of the library's own calls. */
+interface OwnCallOptions extends WriteOptions {
+  readonly hasRandomId?: boolean;
+  /** How long the call is retried beyond the client's `timeout`. */
+  readonly extraMs?: number;
+}
+
 /** Options of `queues`, `schedules` and `documents`. */
 export interface ListOptions extends CallLimits {
   /** List only names after this one. */
@@ -172,7 +179,7 @@ export class Caller {
   call<V extends Verb>(
     verb: V,
     given: RequestOf<V>,
-    limited: WriteOptions & { readonly hasRandomId?: boolean } = noLimits,
+    limited: OwnCallOptions = noLimits,
   ): Promise<ResponseOf<V>> {
     let request: RequestOf<V>;
     try {
@@ -182,7 +189,7 @@ export class Caller {
     }
     const row = verbs[verb];
     let sent = request;
-    const waitMs = "waitMs" in request ? request.waitMs : 0;
+    const waitMs = "waitMs" in request ? request.waitMs : limited.extraMs;
     const attempt = (options: CallOptions) => {
       const answer = this.channel.call(verb, sent, options);
       return withUpgradeAdvice(answer, this.channel, [{ verb, request } as AnyRequest]);

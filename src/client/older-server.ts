@@ -32,12 +32,15 @@ export function withUpgradeAdvice<T>(
   const lacking = () => requests.map((asked) => lackOf(asked, channel.level)).find(Boolean);
   if (channel.level === maxLevel || lacking() === undefined) return answer;
   return answer.catch((cause: unknown) => {
-    const isMalformed = cause instanceof TrubaError && /^(ERR|NOROUTE|BADVALUE)$/.test(cause.code);
     // A client that was still connecting knows the level only now.
     const lack = lacking();
-    if (!isMalformed || lack === undefined) throw cause;
+    if (!isMalformed(cause) || lack === undefined) throw cause;
     throw new TrubaError("NOTSUPPORTED", `${lack}; ${advice}`, { cause });
   });
+}
+
+export function isMalformed(error: unknown): boolean {
+  return error instanceof TrubaError && /^(ERR|NOROUTE|BADVALUE)$/.test(error.code);
 }
 
 function lackOf(asked: AnyRequest, level: number | undefined): string | undefined {

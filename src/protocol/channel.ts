@@ -35,6 +35,8 @@ export interface TaskDemand {
   readonly ahead?: number | undefined;
   /** Prefetches by the rule of a default worker. Not sent below feature level 4. */
   readonly cautious?: boolean | undefined;
+  /** The leases outlast the connection. Needs feature level 4. */
+  readonly detached?: boolean | undefined;
   /** Names the worker to operators. Not sent below feature level 3, where a node may reject it. */
   readonly name?: string | undefined;
 }
@@ -85,6 +87,8 @@ export interface Loss {
   readonly reclaim?: SendReclaim | undefined;
   /** Whether the queue or session of this name is unaffected, being in another partition. */
   readonly spares?: (name: string) => boolean;
+  /** The node has returned with other data, so even the tasks of detached workers are lost. */
+  readonly hasOtherData?: boolean;
   /** Set if the node will not return. The work is lost with this error. */
   readonly failure?: TrubaError;
 }

@@ -156,6 +156,14 @@ export const partitionScenes: Readonly<Record<string, Scene>> = {
     log.call("session.touch", { ...session, epoch, begin: true });
     log.apply(disconnected(owner));
   },
+  "a lease that outlasts its owner"(log) {
+    log.needLevel(4);
+    const { owner } = hold(log, 2);
+    log.apply(closed(owner));
+    log.apply(popOperation({ queue, outlastsOwner: true }, owner));
+    log.apply(disconnected(owner));
+    assert.equal(log.stack.queues.leasedCount(queue), 1);
+  },
   "a declaration of death that expires"(log) {
     log.needLevel(3);
     const gateway = { node: 2, number: 0, sequence: 0 };

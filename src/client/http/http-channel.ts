@@ -160,6 +160,7 @@ export class HttpChannel implements Channel {
       leaseMs,
       ahead,
       cautious,
+      detached: demand.detached ? "true" : undefined,
       name,
       isolates: this.#isolates(demand),
       reclaims: this.#reclaims,

@@ -39,6 +39,8 @@ export interface TaskHolder {
   readonly isClosed: boolean;
   /** False once its handlers were aborted, so that a hung one does not keep its task for ever. */
   readonly renewsLeases: boolean;
+  /** Its leases outlast the connection. */
+  readonly isDetached?: boolean;
   /** Called once per task, when it is settled or lost. */
   gone(held: HeldTask): void;
   /** Called with 1 when one of its tasks begins to wait for a full node, and with -1 afterwards. */
@@ -55,6 +57,7 @@ export class HeldTask implements Placed {
   readonly lease: number;
   readonly priority: Int64;
   readonly deliveries: number;
+  readonly losses: number;
   readonly isLast: boolean;
   /** See `isolation.ts`. */
   readonly isSuspect: boolean;
@@ -101,6 +104,7 @@ export class HeldTask implements Placed {
     this.lease = delivered.lease;
     this.priority = delivered.priority;
     this.deliveries = delivered.deliveries;
+    this.losses = delivered.losses ?? 0;
     this.isLast = delivered.last === true;
     this.isSuspect = delivered.alone === true;
     this.isProvisional = delivered.provisional === true;
@@ -132,6 +136,16 @@ export class HeldTask implements Placed {
   /** Whether the application has yet to see it. */
   get isUnstarted(): boolean {
     return this.#use === "prefetched" || this.awaitsTurn;
+  }
+
+  /** Whether a detached worker has begun it. The library then never gives it back by itself. */
+  get keepsLease(): boolean {
+    return this.holder?.isDetached === true && !this.isUnstarted;
+  }
+
+  /** How long a request about it is retried beyond the client's `timeout`. */
+  get extraRetryMs(): number {
+    return this.holder?.isDetached === true ? this.#grantedMs : 0;
   }
 
   get leaseEndsAtMs(): number {

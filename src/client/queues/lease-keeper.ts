@@ -4,6 +4,7 @@
  *
  * If a full node refuses an acknowledgement, the task is kept until the node accepts it.
  * After a lost connection it reclaims the tasks. Settlements need no reclaim: they name a lease.
+ * A detached worker needs none to keep its tasks either, only to get their notices again.
  */
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
@@ -212,7 +213,8 @@ export class LeaseKeeper {
     const { task, lease } = held;
     try {
       const request = { queue: this.queue, task, lease, progress };
-      this.#stop((await this.caller.call("queue.progress", request)).stopping);
+      const options = { extraMs: held.extraRetryMs };
+      this.#stop((await this.caller.call("queue.progress", request, options)).stopping);
     } catch (error) {
       // A progress report that was not awaited may arrive after the settlement.
       if (held.fate === "acknowledged" || held.fate === "given back") return;
@@ -223,8 +225,12 @@ export class LeaseKeeper {
     }
   }
 
-  /** Returns a task without counting the delivery. */
+  /** Returns a task without counting the delivery, or leaves it to a lease that it keeps. */
   refuse(held: HeldTask): void {
+    if (held.keepsLease) {
+      held.drop();
+      return this.#untrack(held);
+    }
     const { level } = this.caller.channel;
     this.#drop(held, held.isUnstarted ? unstartedFields(level) : { uncounted: true });
   }
@@ -245,7 +251,11 @@ export class LeaseKeeper {
     );
     if (loss.reclaim !== undefined) return this.#reclaim(tasks, loss.reclaim);
     const why = "the connection was lost, so the node has taken the task back";
-    for (const held of tasks) this.lose(held, leaseLost(this.queue, held, why));
+    for (const held of tasks) {
+      if (held.holder?.isDetached !== true || loss.hasOtherData === true)
+        this.lose(held, leaseLost(this.queue, held, why));
+      else if (held.isUnstarted) this.refuse(held);
+    }
   }
 
   isReclaiming(held: HeldTask): boolean {
@@ -287,7 +297,8 @@ export class LeaseKeeper {
   #nackLater(tasks: readonly HeldTask[], manner: NackFields): void {
     if (tasks.length === 0) return;
     const request = { queue: this.queue, leases: tasks.map(leaseOf), ...manner };
-    this.caller.call("queue.nack", request).catch(() => {
+    const extraMs = Math.max(...tasks.map((held) => held.extraRetryMs));
+    this.caller.call("queue.nack", request, { extraMs }).catch(() => {
       // The node requeues the tasks when their reservation ends.
     });
   }
@@ -315,8 +326,13 @@ export class LeaseKeeper {
           end(gone, "it was taken back or cancelled while the connection was lost");
         },
         failed: ({ code, message }) => {
-          const gone = unsettled();
+          const isLeaseGone = code === "LEASELOST" || code === "NOQUEUE";
+          const gone = unsettled().filter((held) => isLeaseGone || !held.keepsLease);
           if (code === "NOCONNECTION") {
+            this.#reclaim(
+              unsettled().filter((held) => held.keepsLease),
+              send,
+            );
             const unstarted = unstartedFields(this.caller.channel.level);
             this.#nackLater(
               gone.filter((held) => held.isUnstarted),

@@ -138,7 +138,9 @@ export class SettlementBatches {
     this.#inFlight++;
     try {
       const request = manner === acknowledge ? plain : { ...plain, ...fieldsOf(manner) };
-      const response = await this.#caller.call(verb, request);
+      let extraMs = 0;
+      for (const { held } of batch) extraMs = Math.max(extraMs, held.extraRetryMs);
+      const response = await this.#caller.call(verb, request, { extraMs });
       const endsAtMs = "leaseEndsAtMs" in response ? response.leaseEndsAtMs : 0;
       this.#answer(manner, batch, response.lost, endsAtMs);
       if ("leaseEndsAtMs" in response) this.#listener.stopping(response.stopping);

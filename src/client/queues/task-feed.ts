@@ -10,6 +10,7 @@ import { type Duration, optionalMs } from "../duration.ts";
 import type { FeedListener } from "../feed-reader.ts";
 import type { HeldTask, TaskHolder } from "./held-task.ts";
 import { LastingSubscription } from "../lasting-subscription.ts";
+import { isMalformed, notSupported } from "../older-server.ts";
 import type { LeaseKeeper } from "./lease-keeper.ts";
 
 export interface TaskFeedOptions {
@@ -22,6 +23,7 @@ export interface TaskFeedOptions {
   readonly lease: Duration | undefined;
   readonly name?: string | undefined;
   readonly isolates?: boolean;
+  readonly detached?: boolean | undefined;
   /** How many more tasks could start now, given `started` unsettled ones. */
   freeHandlers(started: number): number;
   /** If set, the feed waits for a missing queue, and calls this after each attempt. */
@@ -29,6 +31,7 @@ export interface TaskFeedOptions {
 }
 
 export class TaskFeed implements TaskHolder {
+  readonly isDetached: boolean;
   isClosed = false;
   renewsLeases = true;
   /** The number of finished tasks that wait for a full node. Each occupies a handler. */
@@ -51,11 +54,13 @@ export class TaskFeed implements TaskHolder {
     listener: FeedListener,
   ) {
     this.#options = options;
+    this.isDetached = options.detached === true;
     this.#keeper = keeper;
     this.#listener = listener;
     const name = options.name?.slice(0, limits.workerNameMaxLength);
     this.#demand = {
       queue: keeper.queue,
+      ...(this.isDetached && { detached: true }),
       ...present({ leaseMs: optionalMs(options.lease, "lease"), name, isolates: options.isolates }),
     };
     this.resume();
@@ -96,7 +101,11 @@ export class TaskFeed implements TaskHolder {
         options.onMissing?.(error);
         return options.onMissing !== undefined;
       },
-      ended: (error) => this.#listener.ended(error),
+      ended: (error) => {
+        const isTooOld =
+          this.isDetached && isMalformed(error) && !caller.supports("detachedWorkers");
+        this.#listener.ended(isTooOld ? notSupported("detachedWorkers", "detached") : error);
+      },
     });
     this.#subscription = subscription;
   }

@@ -197,6 +197,11 @@ export class Task<Out, ResultInput = unknown> implements AsyncDisposable {
     return this.#held.deliveries;
   }
 
+  /** How many earlier deliveries have lost their worker or lease. Always 0 below feature level 4. */
+  get losses(): number {
+    return this.#held.losses;
+  }
+
   /** Whether a failure of this delivery makes the task dead. It needs feature level 4. */
   get isLast(): boolean {
     const { caller } = this.#keeper;

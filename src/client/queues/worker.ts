@@ -2,6 +2,7 @@
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
+import { shown } from "../../base/shown-value.ts";
 import { reasonOf } from "../../protocol/reason.ts";
 import type { HandlerContext } from "../attempt.ts";
 import type { BackoffOptions } from "../backoff.ts";
@@ -43,6 +44,11 @@ export interface WorkOptions<Out = unknown, DeadOut = Out> {
   /** The length of a lease, which is extended while the handler runs. Default: the queue's. */
   readonly lease?: Duration;
   /**
+   * A running task stays with this worker until its lease ends, even if the connection is lost. So
+   * after a crash or `close`, it returns only then. Default false. It needs feature level 4.
+   */
+  readonly detached?: boolean;
+  /**
    * After this time the handler's signal aborts and the task backs off. A handler that ignores its
    * signal keeps running beside the next one, and a warning is logged. Default: no limit.
    */
@@ -76,6 +82,7 @@ export const workNames: NamesOf<WorkOptions> = {
   concurrency: true,
   prefetch: true,
   lease: true,
+  detached: true,
   timeout: true,
   backoff: true,
   signal: true,
@@ -112,7 +119,9 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
     super(parts.caller, parts.running, `queue "${parts.keeper.queue}"`, options as WorkOptions);
     this.#parts = parts;
     this.#handler = handler;
-    const { prefetch, onDead } = options;
+    const { prefetch, onDead, detached = false } = options;
+    if (typeof detached !== "boolean")
+      throw new TrubaError("BADVALUE", `detached is ${shown(detached)}; it must be true or false`);
     if (onDead !== undefined) functionGiven(onDead, "onDead");
     if (prefetch !== undefined) atLeastOne(prefetch, "prefetch");
     this.#prefetch = prefetch;
@@ -123,6 +132,7 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
       lease: options.lease,
       name: options.name,
       isolates: true,
+      detached,
       freeHandlers: () => this.#freeHandlers,
       onMissing: (error: Error) => this.reportMissing(error),
     };
@@ -290,6 +300,10 @@ export class Worker<Out> extends HandlerPool<Task<unknown>> {
 
   #retryLater(held: HeldTask, reason: unknown): Promise<void> {
     const isDone = held.unstored !== undefined && held.unstored.error === reason;
+    if (this.isClosed && held.keepsLease && held.unstored === undefined) {
+      this.#parts.keeper.refuse(held);
+      return Promise.resolve();
+    }
     // A handler that was interrupted by shutdown does not count as failed.
     if (isDone || this.isClosed) return this.#parts.keeper.giveBack(held);
     const delay = this.backoff.delayMs(held.deliveries, reason, held.backoff);

@@ -233,7 +233,7 @@ export class RespChannel implements Channel {
     const { queue, leaseMs, credit, ahead, name, isolates } = demand;
     const lease = leaseMs === undefined ? [] : ["LEASE", secondsText(leaseMs)];
     const tooLate = (tasks: readonly DeliveredTask[]): void => giveBackTasks(this, queue, tasks);
-    const words = ["QUEUE.SUBSCRIBE", queue, ...lease];
+    const words = ["QUEUE.SUBSCRIBE", queue, ...lease, ...(demand.detached ? ["DETACHED"] : [])];
     const newerWords = ["COMPACT", ...(name ? ["NAME", name] : [])];
     return this.#subscribe({
       words,
@@ -362,7 +362,9 @@ export class RespChannel implements Channel {
     if (verb === "queue.pop") {
       const taken = await this.call(verb, now as typeof request, { signal, untilMs });
       if (taken.tasks.length > 0) return taken;
-      return { tasks: await firstItems((sink) => this.tasks({ ...request, credit }, sink), wait) };
+      const detached = request.detached && supports(this.level, "detachedWorkers");
+      const demand = { ...request, credit, detached };
+      return { tasks: await firstItems((sink) => this.tasks(demand, sink), wait) };
     }
     if (verb === "session.take") {
       const taken = await this.call(verb, now as typeof request, { signal, untilMs });
@@ -480,7 +482,7 @@ export class RespChannel implements Channel {
 
   /** A single node has returned with other data, in which the same leases may be another's. */
   #forgetWork(): void {
-    for (const { listener } of this.#lossListeners) listener({});
+    for (const { listener } of this.#lossListeners) listener({ hasOtherData: true });
     this.#refuseUnsent(
       () => new TrubaError("LEASELOST", "the node now belongs to another cluster"),
       ({ keepsWaiting }) => keepsWaiting === true,

@@ -17,7 +17,7 @@ import { listedStates, reportSteps } from "../../protocol/verbs/queue-fields.ts"
 import { checkedStack } from "../../protocol/stack.ts";
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
 import { type Owner, writeOwner } from "../owner.ts";
-import { popIsolates, popNamed } from "./operations/pop.ts";
+import { popIsolates, popNamed, popOutlasts } from "./operations/pop.ts";
 import { purgeDead, purgeWaitingOnly } from "./operations/sweep.ts";
 import { writeInt64 } from "./rows/int64.ts";
 import { writeLabel } from "./rows/short-text.ts";
@@ -94,14 +94,22 @@ export function popOperation(
     leaseMs = 0,
     worker,
     isolates,
-  }: RequestOf<"queue.pop"> & { worker?: Buffer | undefined; isolates?: boolean },
+    outlastsOwner,
+  }: RequestOf<"queue.pop"> & {
+    worker?: Buffer | undefined;
+    isolates?: boolean;
+    outlastsOwner?: boolean;
+  },
   owner: Owner,
   startable = Infinity,
   cautiousBytes?: number,
 ): Operation {
   return named(queue, operationCodes.queuePop, (writer) => {
     writer.u16(
-      count | (worker === undefined ? 0 : popNamed) | (isolates === true ? popIsolates : 0),
+      count |
+        (worker === undefined ? 0 : popNamed) |
+        (isolates === true ? popIsolates : 0) |
+        (outlastsOwner === true ? popOutlasts : 0),
     );
     writer.f64(leaseMs);
     writeOwner(writer, owner);

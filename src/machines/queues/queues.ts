@@ -14,7 +14,7 @@ import { isReference } from "../../values/reference.ts";
 import type { Moment, TimedMachine } from "../machine.ts";
 import type { MachineContext } from "../notices.ts";
 import { type OperationReader, operationCodes, type CodeOf, codesOf } from "../operation.ts";
-import { type Holder, type Owner, type Release, reservationFor } from "../owner.ts";
+import { type Holder, type Owner, type Release, detached, reservationFor } from "../owner.ts";
 import type { Outcome } from "../outcome.ts";
 import type { TableSlots } from "../row-slots.ts";
 import type { ActivityRing } from "./activity-ring.ts";
@@ -352,9 +352,11 @@ export class QueueMachine implements TimedMachine, Holder {
     const options = release.isOrderly ? notHandled : holderDisconnected;
     for (const number of numbers) {
       const delivery = deliveries.find(number);
-      const reservation = reservationFor(deliveries.ownerAt(delivery), release);
-      if (reservation === undefined) giveBack(this.#tables, release.moment, number, options);
-      else deliveries.putOwner(delivery, reservation);
+      const heir = deliveries.outlastsOwner(delivery)
+        ? detached
+        : reservationFor(deliveries.ownerAt(delivery), release);
+      if (heir === undefined) giveBack(this.#tables, release.moment, number, options);
+      else deliveries.putOwner(delivery, heir);
     }
     return numbers.length;
   }

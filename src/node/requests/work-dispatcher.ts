@@ -1,5 +1,5 @@
 /** Pops tasks and takes sessions from a node's partitions, as single requests or subscriptions. */
-import { supports } from "../../base/feature-level.ts";
+import { featureLevels, supports } from "../../base/feature-level.ts";
 import type { Clock } from "../../base/time/clock.ts";
 import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
@@ -147,7 +147,8 @@ export class WorkDispatcher {
     const { queue, leaseMs } = request;
     checkName(request.name);
     const pop = leaseMs === undefined ? { queue } : { queue, leaseMs };
-    const { route, operation } = this.#queue(pop, owner, request.name, request.isolates);
+    const { route, operation } = this.#queue(pop, owner, request);
+    if (request.detached === true) mustSupportDetached(route);
     if (isMissing(route, queue))
       throw new TrubaError("NOQUEUE", `there is no queue ${JSON.stringify(queue)}`);
     this.#parts.holds(owner, route.id);
@@ -212,16 +213,17 @@ export class WorkDispatcher {
   #queue(
     request: RequestOf<"queue.pop">,
     owner: Owner,
-    workerName?: string,
-    mayIsolate = false,
+    demand: Pick<TaskDemand, "name" | "isolates" | "detached"> = {},
   ): { route: PartitionRoute; operation: WaitingParts["operation"]; asked: Operation } {
     const asked = operationOf({ verb: "queue.pop", request }, { owner, tag: "" });
     const route = this.#routeOf(asked.slot);
-    const name = workerName ? Buffer.from(workerName) : undefined;
+    const name = demand.name ? Buffer.from(demand.name) : undefined;
+    const outlastsOwner = demand.detached === true;
     const operation: WaitingParts["operation"] = (count, startable, cautiousBytes) => {
       const worker = supports(route.level, "leaseOrigins") ? name : undefined;
-      const isolates = mayIsolate && supports(route.level, "isolation");
-      return popOperation({ ...request, count, worker, isolates }, owner, startable, cautiousBytes);
+      const isolates = demand.isolates === true && supports(route.level, "isolation");
+      const pop = { ...request, count, worker, isolates, outlastsOwner };
+      return popOperation(pop, owner, startable, cautiousBytes);
     };
     return { route, operation, asked };
   }
@@ -319,6 +321,14 @@ export class WorkDispatcher {
 /** Whether the local replica lacks the queue. For a forwarded partition, a hint reports that. */
 function isMissing({ local }: PartitionRoute, queue: string): boolean {
   return queue !== "default" && local?.stack.queues.has(queue) === false;
+}
+
+function mustSupportDetached(route: PartitionRoute): void {
+  // A replica that is still loading may not know the level yet.
+  route.mustAcceptWaiters();
+  if (supports(route.level, "detachedWorkers")) return;
+  const text = `detached needs feature level ${featureLevels.detachedWorkers}; upgrade all nodes, then run "truba upgrade finish"`;
+  throw new TrubaError("NOTSUPPORTED", text);
 }
 
 function checkName(name = ""): void {

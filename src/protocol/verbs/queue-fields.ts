@@ -298,6 +298,9 @@ const notes = {
 const dueAtMs = moment("when the task's delay or lease ends, or 0 if it has neither");
 const expiresAtMs = moment("when the task expires, or 0 if it never does");
 
+export const detachedHelp =
+  "if the connection ends, its tasks stay leased until they are settled or their leases end";
+
 export const deliveredTask = object({
   task,
   lease,
@@ -317,6 +320,7 @@ export const deliveredTask = object({
   alone: flag(
     "true if the task keeps losing its worker, so that no other work should run beside it",
   ).optional(),
+  losses: count("how many earlier deliveries have lost their holder or lease, if any").optional(),
   provisional: flag(
     "true if losing this delivery does not count until an extend with begin",
   ).optional(),

@@ -31,7 +31,11 @@ export function ownLimitOf({ origin, maxDeliveries }: ModelTask): number | undef
 /** The warnings with which a waiting task is delivered. */
 export function warningsOf(task: ModelTask, settings: QueueSettings) {
   const alone = task.lossesInRow >= 3 || (task.losses > 0 && !survives(task, settings, ["lost"]));
-  return { ...(!survives(task, settings, ["failed"]) && { last: true }), ...(alone && { alone }) };
+  return {
+    ...(!survives(task, settings, ["failed"]) && { last: true }),
+    ...(alone && { alone }),
+    ...(task.losses > 0 && { losses: task.losses }),
+  };
 }
 
 /** Q61. A cautious pop is that of a default worker. */

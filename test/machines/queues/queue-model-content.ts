@@ -34,6 +34,8 @@ export interface ModelTask {
   wasPurged?: boolean;
   /** Whether the current delivery waits to run alone, and has not begun. */
   isProvisional?: boolean;
+  /** Q90. */
+  outlastsOwner?: boolean;
   due: number;
   lease: number;
   owner: Owner | undefined;

@@ -323,6 +323,7 @@ export class QueueModel {
       const warnings = warningsOf(task, queue.settings);
       Object.assign(task, { state: "leased", due, lease: this.number, wasPurged: false });
       task.isProvisional = isolates && warnings.alone === true;
+      task.outlastsOwner = worker?.outlastsOwner === true;
       task.deliveries++;
       task.owner = held ? owner : undefined;
       return {
@@ -540,7 +541,10 @@ export class QueueModel {
   #release(of: (task: ModelTask) => boolean): Outcome {
     const held = this.content.tasks.filter((task) => task.state === "leased" && of(task));
     held.sort((a, b) => a.number - b.number);
-    for (const task of held.slice(0, sweepRows)) this.#lose(task);
+    for (const task of held.slice(0, sweepRows)) {
+      if (task.outlastsOwner) task.owner = undefined;
+      else this.#lose(task);
+    }
     return { kind: "count", count: Math.min(held.length, sweepRows) };
   }
 

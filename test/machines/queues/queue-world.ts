@@ -73,6 +73,7 @@ interface WorkerDemand {
   /** Set for a default worker, which prefetches up to this size. */
   readonly cautiousBytes: number | undefined;
   readonly isolates: boolean;
+  readonly outlastsOwner: boolean;
 }
 
 export function ask<V extends QueueVerb>(verb: V, request: RequestOf<V>): AnyQueueRequest {
@@ -121,8 +122,8 @@ function operationOf(step: Step): Operation | Group {
 
 function encoded({ verb, request, owner = detached, worker }: AnyQueueRequest): Operation {
   if (verb !== "queue.pop" || worker === undefined) return queueOperation(verb, request, owner);
-  const { startable, cautiousBytes, isolates } = worker;
-  return popOperation({ ...request, isolates }, owner, startable, cautiousBytes);
+  const { startable, cautiousBytes, isolates, outlastsOwner } = worker;
+  return popOperation({ ...request, isolates, outlastsOwner }, owner, startable, cautiousBytes);
 }
 
 /** A replica with its own clock, for step-by-step scenarios. */

@@ -88,6 +88,7 @@ export class WorkerCallers {
       startable: draws.below(3),
       cautiousBytes: draws.oneIn(4) ? undefined : draws.pick([7, 1_000]),
       isolates: draws.oneIn(2),
+      outlastsOwner: draws.oneIn(4),
     };
     return { verb: "queue.pop", request: { queue, count: 1 + draws.below(4) }, owner, worker };
   }

@@ -25,14 +25,14 @@ export function deliveryFlags(
   tables: QueueTables,
   queue: QueueState,
   number: number,
-): { last?: true; alone?: true } | undefined {
+): { last?: true; alone?: true; losses?: number } | undefined {
   const last = survivedFailures(tables, queue, number) === 0;
   const { losses, lossesInRow } = tables.notes.lossesOf(number);
   const alone =
     lossesInRow >= limits.taskLossesBeforeIsolationCount ||
     (losses > 0 && survivedLosses(tables, queue, number) === 0);
-  if (!(last || alone) || !supports(tables.context.level(), "taskLosses")) return undefined;
-  return { ...(last && { last }), ...(alone && { alone }) };
+  if (!(last || losses > 0) || !supports(tables.context.level(), "taskLosses")) return undefined;
+  return { ...(last && { last }), ...(alone && { alone }), ...(losses > 0 && { losses }) };
 }
 
 function survivedFailures(tables: QueueTables, queue: QueueState, number: number): number {

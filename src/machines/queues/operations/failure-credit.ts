@@ -17,16 +17,19 @@ export function spendCredit(
   if (uncounted && delayMs === 0 && !dead) return undefined;
   const { keepMs } = queue.rules;
   const maxDeliveries = maxDeliveriesOf(tables, queue, number);
-  const counted = tables.deliveries.deliveriesAt(tables.deliveries.find(number));
+  const delivery = tables.deliveries.find(number);
+  const counted = tables.deliveries.deliveriesAt(delivery);
   const isLast = dead || (!uncounted && maxDeliveries > 0 && counted >= maxDeliveries);
   const hasFailed = tables.notes.hasFailures(number);
   // A bare nack records nothing but the count, unless the task dies.
   const isBareRetry = counted > 1 && asked.reason === undefined && !isLast;
+  // A detached worker never runs a task more often than its limits say.
+  const mustCount = !uncounted && tables.deliveries.outlastsOwner(delivery);
   const leastDelayMs = tables.breakers.failed(queue.number, moment.timestamp, {
     cost: failureCostIn(queue),
     // A kept event needs memory at every failure.
     isRepeated: keepMs === null && (hasFailed || isBareRetry),
-    isFinal: dead || (isLast && counted === 1),
+    isFinal: dead || mustCount || (isLast && counted === 1),
   });
   return leastDelayMs && Math.max(delayMs, leastDelayMs);
 }

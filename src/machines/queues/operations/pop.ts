@@ -28,6 +28,8 @@ interface LeaseTerms {
 export const popNamed = 0x8000;
 /** Added to the count if tasks that must run alone are delivered provisionally. */
 export const popIsolates = 0x4000;
+/** Added to the count if the leases outlast their owner. */
+export const popOutlasts = 0x2000;
 
 /**
  * Body: name, u16 count, f64 lease ms (0 = the queue's default), owner, [u16 number of tasks that
@@ -42,7 +44,7 @@ export function popTasks(
   const queue = queueFor(tables, moment, readName(operation));
   if ("kind" in queue) return queue;
   const asked = operation.u16();
-  const count = Math.min(asked & ~(popNamed | popIsolates), tables.allowance(queue));
+  const count = Math.min(asked & ~(popNamed | popIsolates | popOutlasts), tables.allowance(queue));
   const leaseMs = operation.f64();
   const owner = readOwner(operation);
   const worker = (asked & popNamed) === 0 ? undefined : operation.bytes(operation.u16());
@@ -56,7 +58,7 @@ export function popTasks(
     leaseEndsAtMs: moment.timestamp + effectiveLeaseMs,
     owner,
     origin: supports(tables.context.level(), "leaseOrigins")
-      ? { sinceMs: moment.timestamp, worker }
+      ? { sinceMs: moment.timestamp, worker, outlastsOwner: (asked & popOutlasts) !== 0 }
       : undefined,
   };
   let bytes = 0;

@@ -20,6 +20,7 @@
  *
  * A lease that begins from feature level 4 on always has an owner, which may be `detached`, and:
  *
+ *             0  plus 32 if it outlasts its owner
  *            45  f64  log time at which the lease began, ms
  *            53       the name of its worker, in UTF-8; may be empty
  */
@@ -39,6 +40,7 @@ const stateMask = 3;
 const delayedByWall = 5;
 const flagBlocked = 8;
 const flagReported = 16;
+const flagOutlasts = 32;
 const hookBytes = 40;
 
 export const waiting = 0;
@@ -79,10 +81,11 @@ export function newDeath(deliveries: number, atMs: number | undefined): Death {
   return { deliveries, diedAtMs, lastLease: 0, isReported: false, ...noHook };
 }
 
-/** What a lease keeps through extensions and reclaims, for operators to see. */
+/** What a lease keeps through extensions and reclaims. */
 export interface LeaseOrigin {
   readonly sinceMs: number;
   readonly worker: Buffer | undefined;
+  readonly outlastsOwner: boolean;
 }
 
 export class DeliveryRows {
@@ -144,6 +147,11 @@ export class DeliveryRows {
     return bytes >= heldBytes && this.table.f64(address, leasedBytes + 16) !== detached.connection;
   }
 
+  /** Whether the lease becomes detached when its owner goes away, instead of ending. */
+  outlastsOwner(address: number): boolean {
+    return (this.#stateByte(address) & flagOutlasts) !== 0;
+  }
+
   /** Returns a copy, or `undefined` for a lease that began below feature level 4. */
   leaseOriginAt(address: number): LeaseOrigin | undefined {
     const { table } = this;
@@ -152,7 +160,11 @@ export class DeliveryRows {
     if (end < start) return undefined;
     const worker =
       end > start ? Buffer.from(table.slab.buffer(address).subarray(start, end)) : undefined;
-    return { sinceMs: table.f64(address, heldBytes), worker };
+    return {
+      sinceMs: table.f64(address, heldBytes),
+      worker,
+      outlastsOwner: this.outlastsOwner(address),
+    };
   }
 
   /** Returns the task's owner. Requires that {@link isHeld} is true. */
@@ -251,7 +263,8 @@ export class DeliveryRows {
   ): void {
     let bytes = isDetached(owner) ? leasedBytes : heldBytes;
     if (origin !== undefined) bytes = describedBytes + (origin.worker?.length ?? 0);
-    const address = this.#prepare(number, leased, deliveries, dueAtMs, bytes);
+    const state = origin?.outlastsOwner === true ? leased | flagOutlasts : leased;
+    const address = this.#prepare(number, state, deliveries, dueAtMs, bytes);
     const view = this.table.slab.view(address);
     const body = this.table.bodyStart(address);
     view.setFloat64(body + 13, lease, true);

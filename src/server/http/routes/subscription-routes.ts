@@ -3,7 +3,7 @@ import { must } from "../../../base/assert.ts";
 import { limits } from "../../../base/limits.ts";
 import type { Requests } from "../../../node/requests/requests.ts";
 import { type ValuesOf, count, flag, text } from "../../../protocol/verbs/field.ts";
-import { cautiousHelp } from "../../../protocol/verbs/queue-fields.ts";
+import { cautiousHelp, detachedHelp } from "../../../protocol/verbs/queue-fields.ts";
 import { verbs } from "../../../protocol/verbs/verbs.ts";
 import { requestOf } from "../json-request.ts";
 import { Refusal } from "../problem.ts";
@@ -56,7 +56,8 @@ const stream = (what: string): string =>
 const { leaseMs } = verbs["queue.pop"].request;
 const name = text("a name for the list of the queue's workers").optional();
 const cautious = flag(cautiousHelp).optional();
-const taskQuery = { credit, leaseMs, ahead, cautious, reclaims, name, isolates };
+const detached = flag(detachedHelp).optional();
+const taskQuery = { credit, leaseMs, ahead, cautious, reclaims, name, isolates, detached };
 const sessionQuery = { kinds: verbs["session.take"].request.kinds, credit, reclaims, isolates };
 
 const parameters = {
@@ -110,6 +111,7 @@ export function subscriptionRoutes(
                   name: query.name,
                   isolates: query.isolates,
                   cautious: query.cautious,
+                  detached: query.detached,
                   ...lent,
                 },
                 owner,

@@ -1,6 +1,6 @@
 /** Subscription commands. Tasks and sessions are pushed over RESP3 while the client has credit. */
 import { TrubaError } from "../../../base/errors.ts";
-import { cautiousHelp } from "../../../protocol/verbs/queue-fields.ts";
+import { cautiousHelp, detachedHelp } from "../../../protocol/verbs/queue-fields.ts";
 import { limits } from "../../../base/limits.ts";
 import { errorOutcome, outcomeOf } from "../../../machines/outcome.ts";
 import { detached } from "../../../machines/owner.ts";
@@ -233,6 +233,7 @@ export const subscriptionCommands: readonly Command[] = [
         help: "push each task as an array: task, lease, priority, deliveries, pushedAtMs, leaseEndsAtMs, payload, leaseMs, and a map of further fields if it has any",
       },
       isolatesField,
+      { name: "detached", type: "flag", word: "DETACHED", help: detachedHelp },
     ],
     help: "Subscribe to a queue. Leased tasks are pushed as `>3 truba.tasks id tasks`; the last push is `>4 truba.ended id code text`. RESP3 only.",
     keys: [1, 1, 1],
@@ -246,7 +247,7 @@ export const subscriptionCommands: readonly Command[] = [
       const name = parsed["name"] === undefined ? undefined : textIn(parsed, "name");
       const isolates = parsed["isolates"] === true;
       return context.node.requests.takes.tasks(
-        { ...request, isolates, ahead, cautious, name },
+        { ...request, isolates, ahead, cautious, name, detached: parsed["detached"] === true },
         owner,
         sink,
       );
