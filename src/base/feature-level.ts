@@ -103,7 +103,7 @@ export const featureLevels = {
   leaseOrigins: 4,
   /** A lease that outlasts its owner. */
   detachedWorkers: 4,
-  /** A task has a name, and its own limit of deliveries and back-off. */
+  /** A task has a name and metadata, and its own limit of deliveries, back-off and keep rules. */
   taskProfiles: 4,
   /** `state` in a cancel or move, `keepDelayed`, `keepDeliveries`, and a count by priority. */
   taskSelection: 4,

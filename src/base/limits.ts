@@ -66,6 +66,8 @@ export const limits = {
   shortKeyMaxBytes: 128,
   /** Maximum length of a task's name. */
   taskNameMaxBytes: 128,
+  /** Maximum length of a task's metadata. */
+  taskMetadataMaxBytes: 2_048,
   /** Maximum length of the text that a search of tasks looks for. */
   taskMatchMaxBytes: 200,
   /** Default number of tasks that a peek returns. */
@@ -80,7 +82,7 @@ export const limits = {
   pushMaxBytes: 4_194_304,
   /** Maximum tasks in one atomic part of a `pushEach`. */
   pushPartMaxCount: 1_000,
-  /** Maximum total payload size of such a part. With the longest options, it still fits a MULTI. */
+  /** Maximum size of the payloads and metadata of such a part, so that it always fits a MULTI. */
   pushPartMaxBytes: 1_048_576,
   /** Maximum input of `truba queue pusheach`, which checks all of it in memory. */
   pushFileMaxBytes: 268_435_456,
@@ -624,6 +626,8 @@ export const limits = {
   bundleAfterTasks: 4_096,
   /** Tasks in one bundle, including its head. */
   bundleMaxTasks: 128,
+  /** A task whose name, metadata and own settings take more than this is not bundled. */
+  bundleProfileMaxBytes: 500,
   /** Events of purged or expired tasks that share one row. */
   bundleEventsCount: 64,
   /** Such an event is kept at most this much longer, until the last one of its row expires. */

@@ -46,6 +46,7 @@ export type { HandleOptions, Handling, SessionHandler } from "./sessions/handlin
 export type { NextOperation } from "./sessions/next-operation.ts";
 export type {
   CreateOptions,
+  KeepRule,
   MoveOptions,
   PeekOptions,
   PopOptions,

@@ -15,7 +15,7 @@ import {
 } from "./caller.ts";
 import { type Duration, momentMs, optionalMs } from "./duration.ts";
 import { nameGiven, type NamesOf, optionsOf } from "./options.ts";
-import { profileFields } from "./queues/queue-options.ts";
+import { type KeepRule, profileFields } from "./queues/queue-options.ts";
 import { type ValueCodec, withValue } from "./values.ts";
 import { defineWhereAvailable } from "./workflows/define.ts";
 
@@ -42,6 +42,12 @@ export interface ScheduleOptions extends WriteOptions {
   readonly priority?: Int64;
   /** The name of the pushed tasks. */
   readonly name?: string;
+  /** Their metadata. */
+  readonly metadata?: string;
+  /** Whether they are kept once they are done, as in `push`. */
+  readonly keepDone?: KeepRule;
+  /** Whether they are kept once they are dead, as in `push`. */
+  readonly keepDead?: KeepRule;
   /** Overrides the queue's `maxDeliveries` for these tasks. */
   readonly maxDeliveries?: number;
   /** Overrides the worker's `backoff` for these tasks. */
@@ -63,6 +69,9 @@ const createNames: NamesOf<ScheduleOptions> = {
   placeholder: true,
   priority: true,
   name: true,
+  metadata: true,
+  keepDone: true,
+  keepDead: true,
   maxDeliveries: true,
   backoff: true,
   group: true,
@@ -108,7 +117,16 @@ export class Schedules<In, Out = In> {
    */
   async create(name: string, value: In, options: ScheduleOptions): Promise<boolean> {
     const given = optionsOf(options, createNames, "create");
-    const { at, every, signal, requestId: _, backoff: __, ...settings } = given;
+    const {
+      at,
+      every,
+      signal,
+      requestId: _,
+      backoff: __,
+      keepDone: _done,
+      keepDead: _dead,
+      ...settings
+    } = given;
     const request = {
       ...settings,
       ...profileFields(given),

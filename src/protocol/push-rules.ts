@@ -9,8 +9,22 @@ import type { RequestOf } from "./verbs/requests.ts";
 
 export type PushFields = Omit<RequestOf<"queue.push">, "queue" | "payload">;
 
-/** A task's name, and the settings in which it overrides its queue and its worker. */
-export type Profile = Pick<PushFields, "name" | "maxDeliveries" | "backoffMs" | "backoffMaxMs">;
+export const profileNames = [
+  "name",
+  "maxDeliveries",
+  "backoffMs",
+  "backoffMaxMs",
+  "metadata",
+  "keepDone",
+  "keepDoneForMs",
+  "keepDoneCount",
+  "keepDead",
+  "keepDeadForMs",
+  "keepDeadCount",
+] as const;
+
+/** A task's name and metadata, and the settings in which it overrides its queue and its worker. */
+export type Profile = Pick<PushFields, (typeof profileNames)[number]>;
 
 /** Throws TrubaError BADVALUE if the options contradict each other. */
 export function checkPush(push: PushFields): void {
@@ -23,6 +37,14 @@ export function checkPush(push: PushFields): void {
       "BADVALUE",
       `backoff begins at ${durationText(backoffMs)}, above its max of ${durationText(backoffMaxMs)}; raise the max, or leave it out`,
     );
+  if (push.keepDone === false) checkNoLimit("keepDone", push.keepDoneForMs ?? push.keepDoneCount);
+  if (push.keepDead === false) checkNoLimit("keepDead", push.keepDeadForMs ?? push.keepDeadCount);
+}
+
+function checkNoLimit(rule: string, limit: number | undefined): void {
+  if (limit === undefined) return;
+  const text = `${rule} is off, but ${rule}ForMs or ${rule}Count keeps the task; give only one of them`;
+  throw new TrubaError("BADVALUE", text);
 }
 
 /** Returns the absolute due time of a push or move, or 0 if it has none. Throws BADVALUE. */
@@ -51,8 +73,18 @@ export function earlyExpiryText(expiryMs: number, waitMs: number): string {
   return `expiry is ${durationText(expiryMs)} and counts from the push, but the task is due in ${durationText(waitMs)}, so it could never run; add that delay to expiry`;
 }
 
-export function hasProfile({ name, maxDeliveries, backoffMs, backoffMaxMs }: Profile): boolean {
-  return (name ?? maxDeliveries ?? backoffMs ?? backoffMaxMs) !== undefined;
+/** Spells out the names, because every push calls it. */
+export function hasProfile(push: Profile): boolean {
+  const retries = push.maxDeliveries ?? push.backoffMs ?? push.backoffMaxMs;
+  const done = push.keepDone ?? push.keepDoneForMs ?? push.keepDoneCount;
+  const dead = push.keepDead ?? push.keepDeadForMs ?? push.keepDeadCount;
+  return (push.name ?? push.metadata ?? retries ?? done ?? dead) !== undefined;
+}
+
+/** Picks the profile from a request or a schedule. */
+export function profileIn(fields: Profile): Profile {
+  const given = profileNames.filter((name) => fields[name] !== undefined);
+  return Object.fromEntries(given.map((name) => [name, fields[name]]));
 }
 
 /** The task's own back-off with its defaults, or `undefined` if it has none. */

@@ -1,4 +1,5 @@
 /** The form that changes when a repeating schedule fires. */
+import { profileIn } from "../../src/protocol/push-rules.ts";
 import type { ScheduleInfo } from "../../src/protocol/results/schedule-results.ts";
 import { targetOf } from "../address.ts";
 import { useFeature } from "../node-context.ts";
@@ -54,9 +55,8 @@ export function EditSchedule({ info }: { info: ScheduleInfo }) {
 
 /** The settings that the form does not show. */
 function contentOf(stored: Answer<"schedule.get">) {
-  const { catchUp, payload, group, name, maxDeliveries, backoffMs, backoffMaxMs } = stored;
+  const { catchUp, payload, group } = stored;
   const placeholder = stored.placeholder ?? undefined;
   const priority = stored.queue === null ? undefined : stored.priority;
-  const profile = { name, maxDeliveries, backoffMs, backoffMaxMs };
-  return { catchUp, payload, placeholder, priority, group, ...profile };
+  return { catchUp, payload, placeholder, priority, group, ...profileIn(stored) };
 }

@@ -68,6 +68,7 @@ export class HeldTask implements Placed {
   readonly group: string | undefined;
   readonly key: string | undefined;
   readonly name: string | undefined;
+  readonly metadata: string | undefined;
   readonly maxDeliveries: number | undefined;
   readonly backoff: BackoffRange | undefined;
   /** Set if a workflow run waits for the task. */
@@ -114,6 +115,7 @@ export class HeldTask implements Placed {
     this.group = delivered.group;
     this.key = delivered.key;
     this.name = delivered.name;
+    this.metadata = delivered.metadata;
     this.maxDeliveries = delivered.maxDeliveries;
     this.backoff = backoffOfPush(delivered);
     this.idempotencyKey = delivered.idempotencyKey;

@@ -9,16 +9,30 @@ import { type BackoffOptions, backoffGiven } from "../backoff.ts";
 import { type CallLimits, limitNames, writeNames, type WriteOptions } from "../caller.ts";
 import { type Duration, momentMs, optionalDelayMs, optionalMs } from "../duration.ts";
 import { type NamesOf, optionsOf, nameGiven } from "../options.ts";
+import { keepNames } from "./queue-policies.ts";
 import { type InTransaction, transactionNames } from "./transaction.ts";
 import { counterparts, taskCounterparts } from "../counterparts.ts";
 
 /** Options of `push`. */
 export interface PushOptions extends WriteOptions, TaskOptions {}
 
+/**
+ * Whether a task is kept after its end. A kept task keeps its key, until something removes it. With
+ * limits, it is kept, and its end removes the queue's tasks that ended in the same way at least `for`
+ * ago, or before the newest `count`.
+ */
+export type KeepRule = boolean | { readonly for?: Duration; readonly count?: number };
+
 /** Options of a push in an atomic group. */
 export type TaskOptions = {
   /** What kind of task this is, up to 128 bytes. Unlike a key, many tasks may share it. */
   readonly name?: string;
+  /** Any text of up to 2 KiB, which consumers and lists receive with the task. */
+  readonly metadata?: string;
+  /** Whether it is kept once it is done. Default: by the queue's `keepValues`, without its key. */
+  readonly keepDone?: KeepRule;
+  /** Whether it is kept once it is dead. Default: it is kept, without its key. */
+  readonly keepDead?: KeepRule;
   /** Overrides the queue's `maxDeliveries` for this task; 0 = unlimited. */
   readonly maxDeliveries?: number;
   /** Overrides the worker's `backoff`, and also delays a `nack` that has no `delay`. */
@@ -61,6 +75,9 @@ export type TaskOptions = {
 export const taskNames: NamesOf<TaskOptions> = {
   [counterparts]: taskCounterparts,
   name: true,
+  metadata: true,
+  keepDone: true,
+  keepDead: true,
   maxDeliveries: true,
   backoff: true,
   priority: true,
@@ -240,14 +257,41 @@ export function pushFields<Request extends object>(
   if (traceparent !== undefined) fields.traceparent = traceparent;
   if (key !== undefined) fields.key = key;
   if (ifExists !== undefined) fields.ifExists = ifExists;
-  if ((options.name ?? options.maxDeliveries ?? options.backoff) === undefined) return fields;
+  const { name, metadata, maxDeliveries, backoff, keepDone, keepDead } = options;
+  if ((name ?? metadata ?? maxDeliveries ?? backoff ?? keepDone ?? keepDead) === undefined)
+    return fields;
   return Object.assign(fields, profileFields(options));
 }
 
 /** A task's name and overrides as fields of a request. Throws TrubaError BADVALUE. */
-export function profileFields({ name, maxDeliveries, backoff }: TaskOptions): Profile {
-  const { firstMs, maxMs } = backoffGiven(backoff);
-  return present({ name, maxDeliveries, backoffMs: firstMs, backoffMaxMs: maxMs });
+export function profileFields(options: TaskOptions): Profile {
+  const { name, metadata, maxDeliveries } = options;
+  const { firstMs, maxMs } = backoffGiven(options.backoff);
+  const done = keepRuleGiven(options.keepDone, "keepDone");
+  const dead = keepRuleGiven(options.keepDead, "keepDead");
+  return present({
+    name,
+    maxDeliveries,
+    backoffMs: firstMs,
+    backoffMaxMs: maxMs,
+    metadata,
+    keepDone: done.keeps,
+    keepDoneForMs: done.forMs,
+    keepDoneCount: done.count,
+    keepDead: dead.keeps,
+    keepDeadForMs: dead.forMs,
+    keepDeadCount: dead.count,
+  });
+}
+
+function keepRuleGiven(rule: KeepRule | undefined, name: string) {
+  if (rule === undefined || typeof rule === "boolean") return { keeps: rule };
+  if (typeof rule !== "object") {
+    const text = `${name} is ${shown(rule)}; it must be true, false, or limits such as { for: "7d", count: 1000 }`;
+    throw new TrubaError("BADVALUE", text);
+  }
+  const given = optionsOf(rule, keepNames, name);
+  return { keeps: true, forMs: optionalMs(given.for, `${name}.for`), count: given.count };
 }
 
 /** Like `optionsOf`, with a hint for BullMQ's `add(name, data)`, whose data arrives as options. */

@@ -31,6 +31,12 @@ export interface KeepDead {
   readonly count?: number;
 }
 
+export const keepNames: NamesOf<KeepDead> = {
+  for: true,
+  count: true,
+  [counterparts]: keepDeadCounterparts,
+};
+
 /** The settings that `alter` may change; `undefined` keeps a setting, `null` removes it. */
 export interface QueueChanges {
   /** They must include those that the queue has, which for a FIFO queue is 0. */
@@ -109,8 +115,8 @@ export function restoredDefaults(caller: Caller): QueuePolicies {
 
 function keepDeadOf(keepDead: KeepDead | null, of: string): QueuePolicies {
   if (keepDead === null) return { keepDeadMs: null, keepDeadCount: null };
-  const names: NamesOf<KeepDead> = { for: true, count: true, [counterparts]: keepDeadCounterparts };
-  const given = typeof keepDead === "object" ? optionsOf(keepDead, names, `keepDead ${of}`) : {};
+  const given =
+    typeof keepDead === "object" ? optionsOf(keepDead, keepNames, `keepDead ${of}`) : {};
   const keepDeadMs = optionalMs(given.for, `keepDead.for ${of}`) ?? null;
   const keepDeadCount = given.count ?? null;
   if ((keepDeadMs ?? keepDeadCount) !== null) return { keepDeadMs, keepDeadCount };

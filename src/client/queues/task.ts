@@ -169,6 +169,11 @@ export class Task<Out, ResultInput = unknown> implements AsyncDisposable {
     return this.#held.name;
   }
 
+  /** The metadata that it was pushed with. */
+  get metadata(): string | undefined {
+    return this.#held.metadata;
+  }
+
   /** The limit of deliveries that it was pushed with. Without one, the queue's applies. */
   get maxDeliveries(): number | undefined {
     return this.#held.maxDeliveries;

@@ -77,6 +77,8 @@ export interface ChildOptions<Result> {
 export interface TaskCallOptions<Result> {
   /** The task's `name`, for its consumers and for lists. Default: none. */
   readonly name?: string;
+  /** The task's `metadata`: any text of up to 2 KiB. */
+  readonly metadata?: string;
   /** Overrides the queue's `maxDeliveries` for this task; 0 = unlimited. */
   readonly maxDeliveries?: number;
   /** Overrides the `backoff` of the queue's workers. */

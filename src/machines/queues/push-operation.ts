@@ -34,7 +34,7 @@ export function pushOperation(
     writeLabel(writer, traceparent);
     if (profile !== undefined) {
       writer.u8(0);
-      writer.short(profile);
+      writeLabel(writer, profile);
     }
     writer.shortAscii(queue);
     writer.u8(

@@ -11,7 +11,7 @@ import type { StoredEvent } from "./rows/event-rows.ts";
 import type { TaskNotes } from "./rows/note-rows.ts";
 import type { QueueTables } from "./queue-tables.ts";
 import type { QueueState } from "./queue.ts";
-import { profileOf } from "./rows/task-profile.ts";
+import { keepFieldsOf, profileOf } from "./rows/task-profile.ts";
 
 /** Returns `undefined` unless the task is in the queue, is its dead letter, or is done and kept. */
 export function taskView(
@@ -39,6 +39,7 @@ export function taskView(
     expiresAtMs: tasks.expiresAtMs(task),
     ...payloadFields(tables, number, tasks.payload(task), previewBytes),
     ...tasks.labelsOf(task, origin && tasks.profileOf(task)),
+    ...keepFieldsOf(origin ? tasks.profileOf(task) : tasks.overridesOf(task)),
     ...noteFields(tables.notes.of(number), previewBytes),
     ...(state === dead && deathFields(tables, queue, number, origin ? 0 : delivery)),
     ...(deliveries.isBlocked(delivery) && {
@@ -91,6 +92,7 @@ export function deathView(
     expiresAtMs: 0,
     ...payloadFields(tables, task, rows.payload(row), undefined),
     ...rows.labelsOf(row),
+    ...keepFieldsOf(rows.overridesOf(row)),
     ...noteFields(notes.of(number), undefined),
     endedAtMs: death.diedAtMs,
     lease: nextHookLease(death),
@@ -142,6 +144,7 @@ function bundledView(
     ...payloadFields(tables, number, payload, previewBytes),
     ...present({ traceparent }),
     ...(profile && profileOf(profile)),
+    ...keepFieldsOf(profile),
   };
 }
 
@@ -166,6 +169,7 @@ function doneView(
     expiresAtMs: 0,
     ...payloadFields(tables, number, rows.payload(task), previewBytes),
     ...rows.labelsOf(task),
+    ...keepFieldsOf(rows.overridesOf(task)),
     ...noteFields(notes.of(number), previewBytes),
     endedAtMs: end.atMs,
     ...resultFields(tables, end, previewBytes),

@@ -18,7 +18,7 @@ import { present } from "../../base/present.ts";
 import { shown } from "../../base/shown-value.ts";
 import { parseJson } from "../../patch/json-text.ts";
 import { oneOfText } from "../../protocol/matched-texts.ts";
-import { checkPush, hasProfile } from "../../protocol/push-rules.ts";
+import { checkPush, hasProfile, profileIn } from "../../protocol/push-rules.ts";
 import { slotOf } from "../../slots/slots.ts";
 import { tagOfKey } from "../../slots/tags.ts";
 import type { AnyRequest, RequestOf, ResponseOf, VerbOf } from "../../protocol/verbs/requests.ts";
@@ -32,7 +32,6 @@ import {
   encodeSchedule,
   keyOf,
   payloadAt,
-  profileIn,
 } from "./schedule-row.ts";
 import { checkTimeZone, checkedPattern } from "./timing-check.ts";
 

@@ -3,6 +3,7 @@ import { must } from "../../base/assert.ts";
 import { prefixLength } from "../../base/bisect.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { present } from "../../base/present.ts";
+import { profileIn } from "../../protocol/push-rules.ts";
 import { parseInt64 } from "../../protocol/int64.ts";
 import { oneOfText } from "../../protocol/matched-texts.ts";
 import type { AnyRequest, RequestOf, ResponseOf, VerbOf } from "../../protocol/verbs/requests.ts";
@@ -10,7 +11,7 @@ import type { ScheduleInfo } from "../../protocol/results/schedule-results.ts";
 import { errorOf } from "../outcome.ts";
 import { nextStep } from "./due-times.ts";
 import { checkedName, targetsCount } from "./schedule-operation.ts";
-import { type Schedule, finished, keyOf, profileIn, unplanned } from "./schedule-row.ts";
+import { type Schedule, finished, keyOf, unplanned } from "./schedule-row.ts";
 import { type ScheduleMachine, noSchedule } from "./schedules.ts";
 
 type ReadVerb = VerbOf<"schedule", "read">;

@@ -7,8 +7,7 @@
  * In the log, a definition is encoded like the body, but without the members that track progress.
  */
 import type { ErrorCode } from "../../base/errors.ts";
-import { present } from "../../base/present.ts";
-import type { Profile } from "../../protocol/push-rules.ts";
+import { type Profile, profileNames } from "../../protocol/push-rules.ts";
 import type { ScheduleInfo } from "../../protocol/results/schedule-results.ts";
 
 /** `workflow` needs feature level 2. Other schedules omit it, so their JSON matches level 1. */
@@ -79,16 +78,8 @@ const members: (keyof Schedule)[] = [
   "lastWork",
   "skipped",
   "lastSkippedAtMs",
-  "name",
-  "maxDeliveries",
-  "backoffMs",
-  "backoffMaxMs",
+  ...profileNames,
 ];
-
-/** The name and the overrides that a schedule gives to its tasks. */
-export function profileIn({ name, maxDeliveries, backoffMs, backoffMaxMs }: Profile): Profile {
-  return present({ name, maxDeliveries, backoffMs, backoffMaxMs });
-}
 
 /** What a schedule keeps when its definition is replaced. */
 export function progressOf(schedule: Schedule): Omit<Progress, "version" | "error" | "retryAtMs"> {

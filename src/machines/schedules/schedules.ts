@@ -8,6 +8,7 @@ import { supports } from "../../base/feature-level.ts";
 import { limits } from "../../base/limits.ts";
 import { present } from "../../base/present.ts";
 import { tagOfKey } from "../../slots/tags.ts";
+import { profileIn } from "../../protocol/push-rules.ts";
 import { parseInt64 } from "../../protocol/int64.ts";
 import { noWorkflowText } from "../../protocol/matched-texts.ts";
 import type { State } from "../../state/state.ts";
@@ -38,7 +39,6 @@ import {
   keyOf,
   keyText,
   payloadAt,
-  profileIn,
   progressOf,
   unplanned,
 } from "./schedule-row.ts";

@@ -209,8 +209,8 @@ function startingSignalOperation(request: RequestOf<"workflow.signal">, input: s
 /** The layout is in `queues/operations/run-tasks.ts`. */
 function pushTaskOperation(request: RequestOf<"workflow.pushtask">): Operation {
   const { queue, payload, priority, delayMs, atMs, expiryMs, group, traceparent = "" } = request;
-  const { name, maxDeliveries, backoffMs, backoffMaxMs } = request;
-  const profile = present({ name, maxDeliveries, backoffMs, backoffMaxMs });
+  const { name, maxDeliveries, backoffMs, backoffMaxMs, metadata } = request;
+  const profile = present({ name, maxDeliveries, backoffMs, backoffMaxMs, metadata });
   const address = addressIn(request);
   const push = pushOperation(
     { queue, ...present({ priority, delayMs, atMs, expiryMs, group }), ...profile },

@@ -33,7 +33,7 @@ const keyedVerb = "queue.pushkey";
 const timedVerb = "workflow.timed";
 const level4Verbs = { "queue.push": "queue.push4", "queue.pushmany": "queue.pushmany4" } as const;
 const level4Options = {
-  name: `a task's name, maxDeliveries or backoff, or a key or dedup id of more than ${limits.shortKeyMaxBytes} bytes,`,
+  name: `a task's name, metadata, maxDeliveries, backoff or keep rules, or a key or dedup id of more than ${limits.shortKeyMaxBytes} bytes,`,
   level: featureLevels.taskProfiles,
 };
 /** The options that need a newer verb. */

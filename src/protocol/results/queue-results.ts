@@ -111,8 +111,24 @@ export type TaskFailure = {
   readonly stack?: string;
 };
 
+/** A task's own `keepDone` and `keepDead`. */
+export interface KeepRuleFields {
+  /** Whether the task is kept once it is done. Absent if the queue decides. */
+  readonly keepDone?: boolean;
+  /** The `for` of its `keepDone`, in ms. */
+  readonly keepDoneForMs?: number;
+  /** The `count` of its `keepDone`. */
+  readonly keepDoneCount?: number;
+  /** Whether the task is kept once it is dead. Absent if the queue decides. */
+  readonly keepDead?: boolean;
+  /** The `for` of its `keepDead`, in ms. */
+  readonly keepDeadForMs?: number;
+  /** The `count` of its `keepDead`. */
+  readonly keepDeadCount?: number;
+}
+
 /** What `peek` and `task` both report. */
-interface TaskFields {
+interface TaskFields extends KeepRuleFields {
   /** The task's number. */
   readonly task: number;
   /** The number of deliveries so far, including a current one. */
@@ -125,6 +141,8 @@ interface TaskFields {
   readonly key?: string;
   /** The name that it was pushed with. */
   readonly name?: string;
+  /** The metadata that it was pushed with. */
+  readonly metadata?: string;
   /** Its own limit of deliveries, which overrides the queue's; 0 = unlimited. */
   readonly maxDeliveries?: number;
   /** The first delay of its own back-off, in ms. */
@@ -168,7 +186,7 @@ export interface FoundTaskFields extends TaskFields, PreviewFields {
   readonly dueAtMs: number;
   /** When it expires, in ms since 1970; 0 if it never does. */
   readonly expiresAtMs: number;
-  /** The task's state. Done tasks are kept only with `keepValues`. */
+  /** The task's state. Done tasks are kept only with `keepValues` or `keepDone`. */
   readonly state: TaskState | "done";
   /** Why the task's values cannot be read from disk, if that is so. */
   readonly damaged?: string;

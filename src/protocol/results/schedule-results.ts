@@ -1,5 +1,6 @@
 /** The public types of schedules. `table-check.ts` keeps them equal to the verb table. */
 import type { Int64 } from "../verbs/field.ts";
+import type { KeepRuleFields } from "./queue-results.ts";
 
 /** A schedule without its value. */
 export type ScheduleInfo = {
@@ -41,7 +42,7 @@ export type ScheduleInfo = {
   readonly unfinished?: string;
 };
 
-export interface ScheduleFields extends ScheduleInfo {
+export interface ScheduleFields extends ScheduleInfo, KeepRuleFields {
   /** The priority of its tasks. */
   readonly priority: Int64;
   /** The group of its tasks or runs. */
@@ -50,6 +51,8 @@ export interface ScheduleFields extends ScheduleInfo {
   readonly placeholder: string | null;
   /** The name of its tasks. */
   readonly name?: string;
+  /** Their metadata. */
+  readonly metadata?: string;
   /** Their own limit of deliveries. */
   readonly maxDeliveries?: number;
   /** The first delay of their own back-off, in ms. */

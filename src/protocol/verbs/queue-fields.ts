@@ -250,6 +250,9 @@ export const profile = {
   ).optional(),
   backoffMs: backoffMs.optional(),
   backoffMaxMs: backoffMs.with({ help: "longest delay after a failure" }).optional(),
+  metadata: text("any text that accompanies the task", {
+    format: unicodeUpTo(limits.taskMetadataMaxBytes),
+  }).optional(),
 };
 
 /** The options that give a task its name and its overrides. */
@@ -261,6 +264,39 @@ export const taskProfile = {
     "taskProfiles",
     "BACKOFFMAX",
     "longest delay after a failure (default: 5m, or 16 times a longer BACKOFF)",
+  ),
+  metadata: profile.metadata.featureOption("taskProfiles", "METADATA"),
+};
+
+const keptCount = count("", { max: limits.queueSizeMaxCount });
+
+/** A task's own rules for what is kept after its end. */
+export const keepRules = {
+  keepDone: onOff(
+    "whether the task is kept, with its key, once it is done (default: the queue decides, and the key is free)",
+  ).featureOption("taskProfiles", "KEEPDONE"),
+  keepDoneForMs: keepDeadMs.featureOption(
+    "taskProfiles",
+    "KEEPDONEFOR",
+    "keep the task once it is done, and then remove the queue's done tasks of at least this age",
+  ),
+  keepDoneCount: keptCount.featureOption(
+    "taskProfiles",
+    "KEEPDONECOUNT",
+    "keep the task once it is done, and then remove the queue's oldest done tasks beyond this number",
+  ),
+  keepDead: onOff(
+    "whether the task is kept, with its key, once it is dead (default: the queue decides, and the key is free)",
+  ).featureOption("taskProfiles", "KEEPDEAD"),
+  keepDeadForMs: keepDeadMs.featureOption(
+    "taskProfiles",
+    "KEEPDEADFOR",
+    "keep the task once it is dead, and then remove the queue's dead tasks of at least this age",
+  ),
+  keepDeadCount: keptCount.featureOption(
+    "taskProfiles",
+    "KEEPDEADCOUNT",
+    "keep the task once it is dead, and then remove the queue's oldest dead tasks beyond this number",
   ),
 };
 
@@ -336,6 +372,7 @@ const listed = {
   expiresAtMs,
   payload: payload.optional(),
   ...labels,
+  ...keepRules,
   ...notes,
   waitsFor,
   endedAtMs,
@@ -378,6 +415,7 @@ export const taskStatus = {
   expiresAtMs: expiresAtMs.optional(),
   payload: payload.optional(),
   ...labels,
+  ...keepRules,
   ...notes,
   waitsFor,
   endedAtMs,

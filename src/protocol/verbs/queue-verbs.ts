@@ -39,6 +39,7 @@ import {
   taskProfile,
   taskStatus,
   traceparent,
+  keepRules,
   key,
   listedStates,
   stackOption,
@@ -143,6 +144,7 @@ export const queueVerbs = defineVerbs(common, {
       queue,
       payload,
       ...pushOptions,
+      ...keepRules,
       key: key.featureOption(
         "taskKeys",
         "KEY",
@@ -161,7 +163,7 @@ export const queueVerbs = defineVerbs(common, {
     traits: { partition: "queue", effect: "adds", waits: false, traced: true, level: 1 },
     since,
     help: "Add several tasks with the same options, atomically.",
-    request: { queue, payloads, ...pushOptions },
+    request: { queue, payloads, ...pushOptions, ...keepRules },
     response: {
       task: task.with({ help: "number of the first task; the others are numbered consecutively" }),
       duplicate,

@@ -14,7 +14,7 @@ import {
   page,
   text,
 } from "./field.ts";
-import { profile, queue, task, taskGroup, taskProfile } from "./queue-fields.ts";
+import { keepRules, profile, queue, task, taskGroup, taskProfile } from "./queue-fields.ts";
 import { checkKindName, checkScheduleName } from "../text-formats.ts";
 import { defineVerbs } from "./verb-facts.ts";
 
@@ -120,6 +120,7 @@ export const scheduleVerbs = defineVerbs(common, {
       everyMs: everyMs.featureOption("scheduleIntervals", "EVERY"),
       overlap: overlap.featureOption("scheduleOverlap", "OVERLAP"),
       ...taskProfile,
+      ...keepRules,
     },
     response: { created: flag("false if an existing schedule was replaced") },
     errors: [...targetErrors, "TOOLARGE", "TOOMANY"],
@@ -136,6 +137,7 @@ export const scheduleVerbs = defineVerbs(common, {
       placeholder: placeholder.orNull(),
       payload,
       ...profile,
+      ...keepRules,
     },
     errors: ["NOSCHEDULE"],
   },

@@ -156,6 +156,7 @@ export function atomicAsk(name: string, record: AtomicAsk["record"], random: Ran
 
 const taskNames: NamesOf<UnfinishedTaskOptions<unknown>> = {
   name: true,
+  metadata: true,
   maxDeliveries: true,
   backoff: true,
   priority: true,

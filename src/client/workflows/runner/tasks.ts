@@ -39,7 +39,10 @@ type TaskOutcome =
 /** The error for a call that the feature level does not allow. */
 export function unsupportedTask(caller: Caller, call: Call<TaskAsk>): TrubaError | undefined {
   if (hasProfile(call.push) && !caller.supports("taskProfiles"))
-    return notSupported("taskProfiles", `name, maxDeliveries or backoff of ${callText(call)}`);
+    return notSupported(
+      "taskProfiles",
+      `name, metadata, maxDeliveries or backoff of ${callText(call)}`,
+    );
   if (caller.supports("taskStops")) return undefined;
   if (call.undoesUnfinished)
     return notSupported("taskStops", `undoUnfinished of ${callText(call)}`);

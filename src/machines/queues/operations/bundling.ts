@@ -117,6 +117,8 @@ function eligibleTask(tables: QueueTables, number: number): BundledTask | undefi
   const traceparent = tasks.traceparentOf(task);
   if (traceparent !== undefined && !isTraceparent(traceparent)) return undefined;
   const profile = tasks.profileOf(task);
+  // A bundle locates its profiles by 16-bit offsets.
+  if ((profile?.length ?? 0) > limits.bundleProfileMaxBytes) return undefined;
   return {
     number,
     priority: tasks.priorityOf(task),

@@ -34,10 +34,10 @@ export function textAt(buffer: Buffer, at: number): Buffer {
 }
 
 /** Writes nothing if there is no label. */
-export function writeLabel(writer: OperationWriter, label: string | undefined): void {
+export function writeLabel(writer: OperationWriter, label: string | Buffer | undefined): void {
   if (label === undefined) return;
-  if (3 * label.length < isLong) return writer.shortText(label);
-  const bytes = Buffer.from(label);
+  if (typeof label === "string" && 3 * label.length < isLong) return writer.shortText(label);
+  const bytes = typeof label === "string" ? Buffer.from(label) : label;
   writer.u8(Math.min(bytes.length, isLong));
   if (bytes.length >= isLong) writer.u16(bytes.length);
   writer.bytesOf(bytes);

@@ -28,7 +28,7 @@ import {
 } from "../../../values/reference.ts";
 import { int64At, setInt64At } from "./int64.ts";
 import { textAt, textBytes, textEnd, textStart, writeText } from "./short-text.ts";
-import { nameIn, profileOf } from "./task-profile.ts";
+import { descriptionOf, nameIn, profileOf } from "./task-profile.ts";
 
 const tableId = 4;
 const keyBytes = 8;
@@ -264,7 +264,7 @@ export class TaskRows {
     return nameIn(this.profileOf(address));
   }
 
-  /** Returns the task's group, traceparent, key, name and overrides as response fields. */
+  /** Returns the task's group, traceparent, key, name, metadata and overrides as response fields. */
   labelsOf(address: number, overrides = this.overridesOf(address)): Labels {
     const labels: Labels = {};
     const group = this.groupOf(address);
@@ -274,9 +274,8 @@ export class TaskRows {
     if (traceparent !== undefined) labels.traceparent = traceparent;
     if (key !== undefined) labels.key = key;
     if (overrides !== undefined) return Object.assign(labels, profileOf(overrides));
-    const name = this.nameOf(address);
-    if (name !== undefined) labels.name = name.toString();
-    return labels;
+    const profile = this.profileOf(address);
+    return profile === undefined ? labels : Object.assign(labels, descriptionOf(profile));
   }
 
   payloadBytes(address: number): number {

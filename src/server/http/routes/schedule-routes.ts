@@ -1,11 +1,11 @@
 /** Schedules, below the queue, kind or workflow that they belong to. */
 import { TrubaError } from "../../../base/errors.ts";
 import type { Requests } from "../../../node/requests/requests.ts";
-import { taskProfile } from "../../../protocol/verbs/queue-fields.ts";
+import { profileNames } from "../../../protocol/push-rules.ts";
 import type { Route } from "../route.ts";
 import { routeMaker } from "../verb-routes.ts";
 
-const ofTasks = ["priority", ...Object.keys(taskProfile)];
+const ofTasks = ["priority", ...profileNames];
 
 const targets = [
   { base: "/v1/queues/{queue}/schedules", without: ["kind", "workflow"] },
