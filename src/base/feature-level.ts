@@ -107,6 +107,8 @@ export const featureLevels = {
   taskProfiles: 4,
   /** `state` in a cancel or move, `keepDelayed`, `keepDeliveries`, and a count by priority. */
   taskSelection: 4,
+  /** A dedup id has its own time, or lasts until its task ends. */
+  dedupRules: 4,
   /** Keys and dedup ids of more than 128 bytes. */
   longKeys: 4,
   /** A queue can gain priorities, and a create accepts an existing queue that has more. */

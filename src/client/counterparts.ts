@@ -5,15 +5,15 @@ export const counterparts = Symbol("counterparts");
 
 export type Counterparts = Readonly<Record<string, string>>;
 
-const ofKey = 'use key of push(), with ifExists: "replace" to debounce, or dedup to throttle';
+const ofDedup = "use dedup: { id, for, extend, replace } of push()";
 
 /** For a push, a queue and a worker alike, since an option often belongs to another of them. */
 export const taskCounterparts: Counterparts = {
   attempts: "use maxDeliveries of push() or queue()",
   backoff: "use backoff of push() or work()",
   jobId: "use key of push()",
-  deduplication: ofKey,
-  debounce: ofKey,
+  deduplication: ofDedup,
+  debounce: ofDedup,
   removeOnComplete: "done tasks are removed, unless queue() has keep or keepValues",
   removeOnFail: "use keepDead: { for, count } of queue()",
   maxStalledCount: "use maxLosses of queue()",
@@ -41,6 +41,12 @@ export const backoffCounterparts: Counterparts = {
   type: "use { first } for an exponential back-off, and an equal max for a fixed one",
   delay: "use first",
   jitter: "each delay is shortened at random by up to a half",
+};
+
+export const dedupCounterparts: Counterparts = {
+  ttl: "use for",
+  keepLastIfActive: 'use key of push(), with ifExists: "replace"',
+  reschedule: "use replace, or the queue's move()",
 };
 
 export const rateCounterparts: Counterparts = { duration: "use per" };

@@ -2,7 +2,7 @@
 import { TrubaError } from "../base/errors.ts";
 import { type Feature, featureLevels, maxLevel, supports } from "../base/feature-level.ts";
 import { limits } from "../base/limits.ts";
-import { isLongKey } from "../protocol/push-rules.ts";
+import { hasDedupRule, isLongKey } from "../protocol/push-rules.ts";
 import { type AnyRequest, isSearch } from "../protocol/verbs/requests.ts";
 import { verbs } from "../protocol/verbs/verbs.ts";
 import type { Channel } from "../protocol/channel.ts";
@@ -66,6 +66,8 @@ function featuresOf({ verb, request }: AnyRequest): [Feature, string][] {
     used.push(["runGroups", "a group of runs needs"]);
   if ("queue" in request && "key" in request && isLongKey(request.key))
     used.push(["longKeys", `a key of more than ${limits.shortKeyMaxBytes} bytes needs`]);
+  if (verb === "queue.push" && hasDedupRule(request))
+    used.push(["dedupRules", "dedup: { id } needs"]);
   if ("dedup" in request && isLongKey(request.dedup))
     used.push(["longKeys", `a dedup id of more than ${limits.shortKeyMaxBytes} bytes needs`]);
   for (const { name, feature } of verbs[verb].fields)

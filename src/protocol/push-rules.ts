@@ -30,6 +30,8 @@ export type Profile = Pick<PushFields, (typeof profileNames)[number]>;
 export function checkPush(push: PushFields): void {
   const { key, ifExists, backoffMs = 0, backoffMaxMs = Infinity } = push;
   checkedAt(push);
+  const problem = dedupProblem(push);
+  if (problem !== undefined) throw new TrubaError("BADVALUE", problem);
   if (ifExists !== undefined && key === undefined)
     throw new TrubaError("BADVALUE", `ifExists is "${ifExists}", which requires a key`);
   if (backoffMs > backoffMaxMs)
@@ -45,6 +47,22 @@ function checkNoLimit(rule: string, limit: number | undefined): void {
   if (limit === undefined) return;
   const text = `${rule} is off, but ${rule}ForMs or ${rule}Count keeps the task; give only one of them`;
   throw new TrubaError("BADVALUE", text);
+}
+
+/** Whether the dedup id follows a rule of its own, instead of the queue's window. */
+export function hasDedupRule({ dedupForMs, dedupUntilEnd }: PushFields): boolean {
+  return dedupForMs !== undefined || dedupUntilEnd === true;
+}
+
+function dedupProblem(push: PushFields): string | undefined {
+  const isTimed = push.dedupForMs !== undefined;
+  if (push.dedupExtend && !isTimed) return "dedupExtend restarts a time, so it requires dedupForMs";
+  if (!hasDedupRule(push))
+    return push.dedupReplace ? "dedupReplace requires dedupForMs or dedupUntilEnd" : undefined;
+  if (isTimed && push.dedupUntilEnd) return "specify either dedupForMs or dedupUntilEnd, not both";
+  if (push.dedup === undefined)
+    return `${isTimed ? "dedupForMs" : "dedupUntilEnd"} requires a dedup id`;
+  return undefined;
 }
 
 /** Returns the absolute due time of a push or move, or 0 if it has none. Throws BADVALUE. */

@@ -10,6 +10,7 @@ import { type CallLimits, limitNames, writeNames, type WriteOptions } from "../c
 import { type Duration, momentMs, optionalDelayMs, optionalMs } from "../duration.ts";
 import { type NamesOf, optionsOf, nameGiven } from "../options.ts";
 import { keepNames } from "./queue-policies.ts";
+import { type DedupOptions, dedupFields } from "./dedup-options.ts";
 import { type InTransaction, transactionNames } from "./transaction.ts";
 import { counterparts, taskCounterparts } from "../counterparts.ts";
 
@@ -51,8 +52,11 @@ export type TaskOptions = {
    * longer than the wait for `delay` or `at`.
    */
   readonly expiry?: Duration;
-  /** A second push with this id in the queue's window adds nothing and returns the first task. */
-  readonly dedup?: string;
+  /**
+   * A second push with this id adds nothing and returns the first task. Text lasts for the queue's
+   * window, and `DedupOptions` have their own rule.
+   */
+  readonly dedup?: string | DedupOptions;
   /**
    * Your identifier for the task, up to 1 KiB. It is unique in the queue until the task ends or
    * dies. Not for `pushMany`.
@@ -252,7 +256,8 @@ export function pushFields<Request extends object>(
   if (delayMs !== undefined) fields.delayMs = delayMs;
   if (at !== undefined) fields.atMs = momentMs(at, "at");
   if (expiryMs !== undefined) fields.expiryMs = expiryMs;
-  if (dedup !== undefined) fields.dedup = dedup;
+  if (typeof dedup === "object") Object.assign(fields, dedupFields(dedup));
+  else if (dedup !== undefined) fields.dedup = dedup;
   if (group !== undefined) fields.group = group;
   if (traceparent !== undefined) fields.traceparent = traceparent;
   if (key !== undefined) fields.key = key;

@@ -3,9 +3,16 @@ import { createHash } from "node:crypto";
 import { levelOfFeatures } from "../../base/feature-level.ts";
 import { slotOfAscii } from "../../slots/slots.ts";
 import { canonicalInt64 } from "../../protocol/int64.ts";
-import { checkPush, featureOfKey, isLongKey } from "../../protocol/push-rules.ts";
+import {
+  type PushFields,
+  checkPush,
+  featureOfKey,
+  hasDedupRule,
+  isLongKey,
+} from "../../protocol/push-rules.ts";
 import { type RequestOf, checkBulkPush } from "../../protocol/verbs/requests.ts";
 import { type Operation, type OperationWriter, operationCodes } from "../operation.ts";
+import { dedupExtend, dedupReplace, dedupRuleMark } from "./operations/dedup-rules.ts";
 import { writeInt64 } from "./rows/int64.ts";
 import {
   pushAt,
@@ -30,6 +37,7 @@ export function pushOperation(
   if (Array.isArray(payload)) checkBulkPush(request);
   checkPush(request);
   const profile = encodeProfile(request);
+  const hasRule = hasDedupRule(request);
   const encode = (writer: OperationWriter): void => {
     writeLabel(writer, traceparent);
     if (profile !== undefined) {
@@ -52,6 +60,7 @@ export function pushOperation(
     if (expiryMs !== 0) writer.f64(expiryMs);
     if (atMs !== 0) writer.f64(atMs);
     writeLabel(writer, group);
+    if (hasRule) writeDedupRule(writer, request);
     if (dedup !== undefined) writeDedup(writer, dedup);
     if (key !== undefined) writer.u8(ifExists === "replace" ? 1 : 0);
     writeLabel(writer, key);
@@ -67,9 +76,16 @@ export function pushOperation(
     level: levelOfFeatures(
       key !== undefined && featureOfKey(key),
       isLongKey(dedup) && "longKeys",
+      hasRule && "dedupRules",
       profile !== undefined && "taskProfiles",
     ),
   };
+}
+
+function writeDedupRule(writer: OperationWriter, push: PushFields): void {
+  writer.u8(dedupRuleMark);
+  writer.u8((push.dedupExtend ? dedupExtend : 0) | (push.dedupReplace ? dedupReplace : 0));
+  writer.f64(push.dedupForMs ?? Infinity);
 }
 
 /** The id becomes a row's key, which is short. No text equals a digest, since UTF-8 has no 0xff. */

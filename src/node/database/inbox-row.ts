@@ -24,7 +24,7 @@ import type { InboxPush } from "../../log/database/inbox.ts";
 import type { Operation } from "../../machines/operation.ts";
 import { detached } from "../../machines/owner.ts";
 import { isTimed } from "../../machines/workflows/workflow-bodies.ts";
-import { type PushFields, hasProfile, isLongKey } from "../../protocol/push-rules.ts";
+import { type PushFields, hasDedupRule, hasProfile, isLongKey } from "../../protocol/push-rules.ts";
 import { checked } from "../../protocol/verbs/request-check.ts";
 import type { AnyRequest } from "../../protocol/verbs/requests.ts";
 import { operationOf } from "../requests/request-operation.ts";
@@ -33,7 +33,7 @@ const keyedVerb = "queue.pushkey";
 const timedVerb = "workflow.timed";
 const level4Verbs = { "queue.push": "queue.push4", "queue.pushmany": "queue.pushmany4" } as const;
 const level4Options = {
-  name: `a task's name, metadata, maxDeliveries, backoff or keep rules, or a key or dedup id of more than ${limits.shortKeyMaxBytes} bytes,`,
+  name: `a task's name, metadata, maxDeliveries, backoff or keep rules, a dedup rule, or a key or dedup id of more than ${limits.shortKeyMaxBytes} bytes,`,
   level: featureLevels.taskProfiles,
 };
 /** The options that need a newer verb. */
@@ -146,7 +146,12 @@ function requestOf({ verb, target, options, payload }: InboxPush): AnyRequest {
 }
 
 function needsLevel4(options: PushFields): boolean {
-  return hasProfile(options) || isLongKey(options.key) || isLongKey(options.dedup);
+  return (
+    hasProfile(options) ||
+    hasDedupRule(options) ||
+    isLongKey(options.key) ||
+    isLongKey(options.dedup)
+  );
 }
 
 function joined(payloads: readonly Uint8Array[]): Buffer {

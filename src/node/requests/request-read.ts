@@ -24,7 +24,7 @@ import type { RunInfo } from "../../protocol/results/workflow-results.ts";
 import { type AnswerOf, type InputOf, runQuery } from "../routing/queries.ts";
 import { type QueryOptions, type PartitionRoute, availableOf } from "../routing/route.ts";
 
-type Name = "request" | "sessions" | "tasks.search";
+type Name = "request" | "sessions" | "tasks.search" | "tasks.count";
 
 /** One query, and the partitions to run it on. */
 interface Step {
@@ -104,10 +104,16 @@ function* planOf(given: AnyRequest, routes: readonly PartitionRoute[]): Plan<obj
   const slot = slotIn(asked.request, verbs[asked.verb].traits.partition);
   // A request without a key reads rows that every partition has, so any of them can serve it.
   const route = slot === undefined ? must(availableOf(routes)[0]) : routeOfSlot(routes, slot);
-  const [response] = yield asked.verb === "queue.peek" && isSearch(asked.request)
-    ? { routes: [route], name: "tasks.search", input: asked.request }
-    : { ...step, routes: [route] };
+  const [response] = yield stepOf(asked, [route]);
   return response as object;
+}
+
+function stepOf(asked: AnyRequest, routes: Step["routes"]): Step {
+  if (asked.verb === "queue.peek" && isSearch(asked.request))
+    return { routes, name: "tasks.search", input: asked.request };
+  if (asked.verb === "queue.count" && asked.request.priority !== undefined)
+    return { routes, name: "tasks.count", input: asked.request };
+  return { routes, name: "request", input: asked };
 }
 
 /** Lists sessions one partition at a time. `after` is the last session of the previous page. */

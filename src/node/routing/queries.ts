@@ -84,6 +84,10 @@ export const queries = {
   "tasks.search": ({ stack }: Partition, request: RequestOf<"queue.peek">) =>
     stack.queues.read("queue.peek", request),
 
+  /** Likewise for a count by priority. */
+  "tasks.count": ({ stack }: Partition, request: RequestOf<"queue.count">) =>
+    stack.queues.read("queue.count", request),
+
   /** Waits until a task has finished. A key follows a task that is replaced before it ends. */
   task(
     _: Partition,

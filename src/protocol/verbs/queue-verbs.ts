@@ -154,6 +154,21 @@ export const queueVerbs = defineVerbs(common, {
         ["keep", "replace"],
         "if a task has this key: keep it and add nothing (default), or replace it; a leased task ends first",
       ).featureOption("taskKeys", "IFEXISTS"),
+      dedupForMs: duration(
+        "keep the deduplication id for this time instead of the queue's window, or until the task is cancelled or purged",
+        { min: 1, max: limits.delayMaxMs },
+      ).featureOption("dedupRules", "DEDUPFOR"),
+      dedupUntilEnd: flag("keep the deduplication id until the task ends or dies").featureOption(
+        "dedupRules",
+        "DEDUPUNTILEND",
+      ),
+      dedupExtend: flag("with DEDUPFOR: if the id is taken, restart its time").featureOption(
+        "dedupRules",
+        "DEDUPEXTEND",
+      ),
+      dedupReplace: flag(
+        "with DEDUPFOR or DEDUPUNTILEND: if a delayed task has the id, replace that task",
+      ).featureOption("dedupRules", "DEDUPREPLACE"),
     },
     response: { task, duplicate },
     errors: pushErrors,

@@ -97,7 +97,17 @@ export function targetOf({ task, key }: { task?: number; key?: string }): number
 }
 
 /** Throws TrubaError BADVALUE if a push of several tasks has the options of a key. */
-export function checkBulkPush({ key, ifExists }: { key?: string; ifExists?: string }): void {
+export function checkBulkPush({
+  key,
+  ifExists,
+  dedup,
+}: {
+  key?: string;
+  ifExists?: string;
+  dedup?: unknown;
+}): void {
+  if (typeof dedup === "object")
+    throw new TrubaError("BADVALUE", "dedup of pushMany must be text; use pushEach for { id }");
   if ((key ?? ifExists) === undefined) return;
   const text =
     "a key names one task, so pushMany has neither key nor ifExists; use pushEach, or push in an atomic group";

@@ -52,6 +52,31 @@ for (const way of ways)
       assert.equal((await jobs.push(3, { dedup: key.replace("last", "lost") })).duplicate, false);
     });
 
+    test("a dedup id follows its own rule, and a wrong rule is refused by name", async () => {
+      const jobs = await here.queue(definition);
+      const dedup = { id: key, for: "90d", extend: true, replace: true } as const;
+      await jobs.push(1, { dedup, delay: "1h" });
+      const pushed = await jobs.pushEach([2, 3].map((value) => ({ value, dedup })));
+      assert.deepEqual(pluck(pushed, "duplicate"), [false, true]);
+      assert.equal(await jobs.purge(), 1);
+      for (const value of [4, 5]) {
+        await jobs.push(value, { dedup: { id: key } });
+        await must(await jobs.pop()).ack();
+      }
+      for (const [wrong, message] of [
+        [{}, /dedup.id is undefined/],
+        [{ id: "a", ttl: 5 }, /use for/],
+        [{ id: "a", for: 0 }, /dedup.for is 0/],
+        [{ id: "a", extend: true }, /requires dedup.for/],
+      ] as const)
+        await assert.rejects(jobs.push(6, { dedup: wrong as never }), {
+          code: "BADVALUE",
+          message,
+        });
+      await assert.rejects(jobs.pushMany([6], { dedup }), /use pushEach/);
+      assert.deepEqual(await jobs.count(), noTasks);
+    });
+
     test("a worker uses the task's back-off, unless its handler throws RetryLater", async () => {
       const jobs = await here.queue(definition);
       await jobs.pushMany([1], { name: "mail", backoff: { first: "1h" } });

@@ -9,6 +9,7 @@ import type { Moment } from "../../machine.ts";
 import { type OperationReader, operationCodes } from "../../operation.ts";
 import { type ErrorOutcome, type PushedOutcome, errorOutcome } from "../../outcome.ts";
 import { bundleNewest } from "./bundling.ts";
+import { extendId, holderOf, readDedup, takeId } from "./dedup-rules.ts";
 import { readInt64 } from "../rows/int64.ts";
 import { queuedTask } from "./key-rules.ts";
 import { queueFor, readName } from "./queue-admin.ts";
@@ -40,7 +41,7 @@ interface Push {
 /**
  * Body: [u8 0, profile], name, u8 flags as above, [i64 priority], [f64 delay ms], [f64 expiry ms],
  * [f64 moment ms], [group], [dedup id], [u8 1 to replace, key], payload. `short-text.ts` has the
- * layout of the texts.
+ * layout of the texts, and {@link readDedup} that of the id.
  *
  * Instead of the payload, a bulk push has u16 count, u32 bytes of the largest payload, and each
  * payload after its u32 length. Its tasks get consecutive operation numbers.
@@ -67,36 +68,36 @@ export function pushTask(
     if (expiresFirst(tables, push.expiryMs, waitMs))
       return storedRefusal("earlyExpiry", push.expiryMs, waitMs);
   }
-  const idBytes = (flags & pushDedup) === 0 ? 0 : operation.u8();
-  const idStart = operation.skip(idBytes);
+  const id = (flags & pushDedup) === 0 ? undefined : readDedup(operation);
   const hasKey = (flags & pushKey) !== 0;
   const replaces = hasKey && operation.u8() === 1;
   const key = hasKey ? readLabel(operation) : undefined;
-  const { buffer, at, end } = operation;
+  const { at, end } = operation;
   const queue = queueFor(tables, moment, name);
   if ("kind" in queue) return queue;
   const { number, timestamp } = moment;
-  if (idBytes > 0) {
-    const task = tables.dedup.find(queue.number, buffer, idStart, idBytes, timestamp);
-    if (task !== 0) return { kind: "pushed", task, duplicate: true };
-  }
+  // A plain id is checked before the key, and one with a rule after it.
+  const earlier = id && id.rule === undefined ? holderOf(tables, moment, queue, id) : undefined;
+  if (earlier !== undefined) return { kind: "pushed", task: earlier.task, duplicate: true };
   const queued = key === undefined ? 0 : queuedTask(tables, moment, queue, key);
   const running = key === undefined ? 0 : tables.keys.leased(queue.number, key);
   if (!replaces && (queued !== 0 || running !== 0))
     return { kind: "pushed", task: queued || running, duplicate: true };
+  const holder = id?.rule && holderOf(tables, moment, queue, id);
+  if (id !== undefined && holder?.isReplaced === false) {
+    extendId(tables, moment, queue, id, holder);
+    return { kind: "pushed", task: holder.task, duplicate: true };
+  }
   const isBulk = (flags & pushMany) !== 0;
   const count = isBulk ? operation.u16() : 1;
   const refused = pushError(
     queue,
     push,
     isBulk ? operation.u32() : end - at,
-    queued === 0 ? count : 0,
+    queued === 0 && holder === undefined ? count : 0,
   );
   if (refused !== undefined) return refused;
-  if (idBytes > 0 && queue.rules.dedupMs > 0) {
-    const id = { source: buffer, start: idStart, bytes: idBytes };
-    tables.dedup.put(queue.number, id, number, timestamp + queue.rules.dedupMs);
-  }
+  if (id !== undefined) takeId(tables, { number, timestamp }, queue, id, holder);
   if (running !== 0) recallTask(tables, queue, running);
   for (let task = number; task < number + count; task++) {
     if (push.atMs > 0) tables.deliveries.putUntil(task, 0, push.atMs);
@@ -125,6 +126,8 @@ export function pushTask(
   moment.number += count - 1;
   // Only now, so that the queue does not report that it is empty.
   if (queued !== 0) endTask(tables, moment, queued, replaced);
+  if (holder !== undefined && holder.task !== queued)
+    endTask(tables, moment, holder.task, replaced);
   tables.context.work.tasks.added += count;
   tables.activity.count(queue, "added", count);
   return { kind: "pushed", task: number, duplicate: false };

@@ -72,6 +72,7 @@ export function announceEnd(
   const queue = tables.queueOf(task);
   if (tables.replies.has(number)) replyToRun(tables, queue, number, end);
   if (queue.wasDeleted) return;
+  tables.dedup.release(number, end === cancelled || end === purged ? "removed" : "ended");
   const { deliveries } = tables;
   announce(tables, moment, queue, number, end);
   const isLast = queue.rules.keepMs !== null && queue.size === 1;
