@@ -57,6 +57,8 @@ export const keyedPush: Form = {
   fields: ", 'key', key, 'ifExists', if_exists",
 };
 
+const hasDedupRule = "(dedup_for IS NOT NULL OR dedup_until_end IS TRUE)";
+
 /** In the same way, these lose against the keyed ones unless a call has one of their own options. */
 export const namedPush: Form = {
   ...keyedPush,
@@ -66,11 +68,21 @@ export const namedPush: Form = {
     ["max_deliveries", "bigint"],
     ["backoff", "interval"],
     ["backoff_max", "interval"],
+    ["dedup_for", "interval"],
+    ["dedup_until_end", "boolean"],
+    ["dedup_extend", "boolean"],
+    ["dedup_replace", "boolean"],
   ],
   domainOptions: ["key", "if_exists"],
   verbs: `WHEN num_nonnulls(name, max_deliveries, backoff, backoff_max) > 0 THEN 'queue.push4'
+    WHEN ${hasDedupRule} THEN 'queue.push4'
     ${keyedPush.verbs}`,
   checks: `${keyedPush.checks}
+    ${checkInterval("dedup_for", 1)}
+    WHEN dedup_until_end AND dedup_for IS NOT NULL THEN 'dedup_for and dedup_until_end are given; use one of them'
+    WHEN dedup_extend AND dedup_for IS NULL THEN 'dedup_extend requires dedup_for'
+    WHEN dedup_replace AND NOT ${hasDedupRule} THEN 'dedup_replace requires dedup_for or dedup_until_end'
+    WHEN dedup IS NULL AND ${hasDedupRule} THEN 'dedup_for and dedup_until_end require dedup'
     ${checkLabel("name", limits.taskNameMaxBytes)}
     WHEN max_deliveries NOT BETWEEN 0 AND ${limits.deliveriesMaxCount}
       THEN format('max_deliveries is %s; it must be from 0 to ${limits.deliveriesMaxCount}', max_deliveries)
@@ -79,6 +91,8 @@ export const namedPush: Form = {
     WHEN ${ms("backoff")} > ${ms("backoff_max")}
       THEN format('backoff is %s, above backoff_max; raise backoff_max, or leave it out', backoff)`,
   fields: `${keyedPush.fields}, 'name', name, 'maxDeliveries', max_deliveries,
+    'dedupForMs', ${ms("dedup_for")}, 'dedupUntilEnd', nullif(dedup_until_end, false),
+    'dedupExtend', nullif(dedup_extend, false), 'dedupReplace', nullif(dedup_replace, false),
     'backoffMs', ${ms("backoff")}, 'backoffMaxMs', ${ms("backoff_max")}`,
 };
 

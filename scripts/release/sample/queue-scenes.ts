@@ -183,6 +183,29 @@ export const queueScenes: Readonly<Record<string, Scene>> = {
     log.call("queue.cancel", { queue, key: "k" });
     log.once(log.operation("queue.revive", { queue, key: "k" }));
   },
+  "dedup rules"(log) {
+    log.needLevel(4);
+    for (const rule of [{ dedupUntilEnd: true }, { dedupForMs: hourMs, dedupExtend: true }]) {
+      for (const delayMs of [900, 0, 0])
+        push(log, { dedup: "d", ...rule, dedupReplace: true, delayMs });
+      log.pass(1);
+      push(log, { dedup: "d", ...rule });
+      log.call("queue.ack", pop(log));
+      log.call("queue.cancel", { queue, task: push(log, { dedup: "e", ...rule }) });
+    }
+  },
+  "changes that depend on a state"(log) {
+    log.needLevel(4);
+    const keeping = { queue, keepDeliveries: true };
+    log.call("queue.revive", { ...keeping, task: pushDead(log) });
+    log.once(reviveFoundOperation({ ...keeping, match: "broken" }, [pushDead(log)], undefined));
+    const task = push(log, { key: "k" });
+    log.refuse("NOTASK", "queue.move", { queue, task, state: "dead" });
+    log.call("queue.move", { queue, task, state: "waiting", delayMs: hourMs });
+    log.call("queue.purge", { queue, keepDelayed: true });
+    for (const state of ["waiting", "delayed"] as const)
+      log.call("queue.cancel", { queue, key: "k", state });
+  },
   "failures near a limit"(log) {
     log.needLevel(4);
     log.apply(pressureOperation(fullPressure));

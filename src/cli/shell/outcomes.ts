@@ -96,7 +96,8 @@ const outcomes: Outcomes = {
   "queue.nack": settled("Released"),
   "queue.extend": settled("Extended the lease of"),
   "queue.progress": settled("Set the progress of"),
-  "queue.cancel": ({ cancelled }, given) => found(cancelled, "Cancelled", task(given)),
+  "queue.cancel": ({ cancelled }, given) =>
+    found(cancelled, "Cancelled", [given["state"], task(given)].join(" ").trim()),
   "queue.move": (_, given) => `Moved ${task(given)}.`,
   "queue.purge": ({ count }, given) =>
     `Dropped ${tasks(count)}${given["state"] === "done" ? " and all results and events" : ""} from ${queue(given)}.`,

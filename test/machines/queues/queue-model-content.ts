@@ -68,7 +68,10 @@ export interface Dedup {
   readonly queue: number;
   readonly id: string;
   readonly task: number;
+  /** Infinity: until its task ends. */
   readonly end: number;
+  /** Whether removing the task frees it. */
+  readonly isTied: boolean;
 }
 
 export interface Content {

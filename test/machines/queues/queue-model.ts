@@ -40,6 +40,7 @@ import {
   maybeReport,
   nextDeathDue,
 } from "./queue-model-deaths.ts";
+import { freeId, hasRule, recordId, takenId } from "./queue-model-dedup.ts";
 import type { AnyQueueRequest, Step } from "./queue-world.ts";
 
 const sweepRows = 1_024;
@@ -78,11 +79,17 @@ export class QueueModel {
   }
 
   /** The task that a number or a key names in this queue. */
-  find({ queue, task: number, key }: RequestOf<"queue.cancel">): ModelTask | undefined {
-    const pending = (["waiting", "delayed", "leased"] as const).flatMap((state) =>
-      this.tasksOf(queue, state),
-    );
-    const all = [...pending, ...this.#deadOf(queue).toReversed()];
+  find({
+    queue,
+    task: number,
+    key,
+    state: only,
+  }: RequestOf<"queue.cancel">): ModelTask | undefined {
+    const all = (["waiting", "delayed", "leased", "dead"] as const)
+      .filter((state) => state === (only ?? state))
+      .flatMap((state) =>
+        state === "dead" ? this.#deadOf(queue).toReversed() : this.tasksOf(queue, state),
+      );
     if (key === undefined) return all.find((task) => task.number === number);
     return all.find((task) => this.#hasKey(task, queue, key));
   }
@@ -253,30 +260,30 @@ export class QueueModel {
     const queue = this.#orDefault(request.queue);
     if (queue === undefined) return error("NOQUEUE");
     const { settings } = queue;
-    const known = this.content.dedup.find(
-      ({ queue: of, id, end }) =>
-        of === queue.number && id === request.dedup && end > this.timestamp,
-    );
-    if (known !== undefined) return { kind: "pushed", task: known.task, duplicate: true };
+    const push = { queue, request, nowMs: this.timestamp };
+    const known = takenId(this.content, push);
+    if (known !== undefined && !hasRule(push))
+      return { kind: "pushed", task: known.task, duplicate: true };
     const { queued, running } = this.#holders(queue.number, request.key);
     const holder = queued ?? running;
     if (holder !== undefined && request.ifExists !== "replace")
       return { kind: "pushed", task: holder.number, duplicate: true };
+    const replaced = this.tasksOf(request.queue, "delayed").find(
+      ({ number }) => request.dedupReplace && number === known?.task,
+    );
+    if (known !== undefined && replaced === undefined) {
+      if (request.dedupExtend && !request.dedupReplace)
+        recordId(this.content, push, known.task, known);
+      return { kind: "pushed", task: known.task, duplicate: true };
+    }
     if (request.payload.length > (settings.maxPayloadBytes ?? 1_048_576))
       return error("PAYLOADTOOLARGE");
     const priority = BigInt(request.priority ?? 0);
     if (!takes(settings, priority)) return error("PRIORITYOUTOFRANGE");
     if (queued !== undefined) this.#drop(queued);
-    else if (this.#isFull(queue)) return error("QUEUEFULL");
-    const dedupMs = settings.dedupMs ?? 300_000;
-    if (request.dedup !== undefined && dedupMs > 0) {
-      const old = this.content.dedup.find(
-        ({ queue: of, id }) => of === queue.number && id === request.dedup,
-      );
-      this.content.dedup = this.content.dedup.filter((each) => each !== old);
-      const end = this.timestamp + dedupMs;
-      this.content.dedup.push({ queue: queue.number, id: request.dedup, task: this.number, end });
-    }
+    else if (replaced === undefined && this.#isFull(queue)) return error("QUEUEFULL");
+    if (replaced !== undefined) this.#drop(replaced);
+    recordId(this.content, push, this.number, known);
     if (running !== undefined) this.#recall(request.queue, running);
     const delayMs = request.delayMs ?? 0;
     this.content.tasks.push({
@@ -383,7 +390,7 @@ export class QueueModel {
   }
 
   #nack(task: ModelTask, { delayMs, uncounted, unstarted, dead }: RequestOf<"queue.nack">): void {
-    if (unstarted && task.wasPurged) this.#drop(task);
+    if (unstarted && task.wasPurged) this.#drop(task, "removed");
     else if (unstarted || uncounted) this.#giveBack(task, "uncounted", delayMs);
     else this.#giveBack(task, dead ? "fatal" : "failed", delayMs);
   }
@@ -414,6 +421,7 @@ export class QueueModel {
 
   #kill(task: ModelTask, { deadLetter, onDead }: QueueSettings, lastLease: number): void {
     this.#unblock(task);
+    freeId(this.content, task.number, "ended");
     Object.assign(task, { state: "dead", expiresAtMs: 0, ...noLosses });
     const { queue, number, payload, deliveries } = task;
     const isCopy = typeof deadLetter === "string";
@@ -457,15 +465,15 @@ export class QueueModel {
     task.priority = min > 0n ? min : max < 0n ? max : 0n;
   }
 
-  #purge({ queue: name, state }: RequestOf<"queue.purge">): Outcome {
+  #purge({ queue: name, state, keepDelayed }: RequestOf<"queue.purge">): Outcome {
     if (this.#named(name) === undefined)
       return name === "default" ? { kind: "count", count: 0 } : error("NOQUEUE");
     const all =
       state === "dead"
         ? this.tasksOf(name, "dead")
-        : [...this.tasksOf(name, "waiting"), ...this.tasksOf(name, "delayed")];
+        : [...this.tasksOf(name, "waiting"), ...(keepDelayed ? [] : this.tasksOf(name, "delayed"))];
     const gone = all.slice(0, sweepRows);
-    for (const task of gone) this.#drop(task);
+    for (const task of gone) this.#drop(task, "removed");
     if (state !== "dead" && this.isUpgraded) {
       for (const task of this.tasksOf(name, "leased")) task.wasPurged = true;
       this.#recall(name);
@@ -473,7 +481,7 @@ export class QueueModel {
     return { kind: "count", count: gone.length };
   }
 
-  #revive({ queue: name, task: one, key }: RequestOf<"queue.revive">): Outcome {
+  #revive({ queue: name, task: one, key, keepDeliveries }: RequestOf<"queue.revive">): Outcome {
     if (this.#named(name) === undefined)
       return name === "default" ? { kind: "count", count: 0 } : error("NOQUEUE");
     const { number: queue } = must(this.#named(name));
@@ -493,7 +501,7 @@ export class QueueModel {
       this.#withdrawHooks(task, queue);
       if (task.queue !== queue) Object.assign(task, task.origin);
       task.state = "waiting";
-      task.deliveries = 0;
+      if (!keepDeliveries) task.deliveries = 0;
       count++;
     }
     return { kind: "count", count };
@@ -504,10 +512,11 @@ export class QueueModel {
     if (queue === undefined) return error("NOQUEUE");
     const task = this.find(request);
     const replaced = this.content.tasks.find(({ number }) => number === task?.waitsFor);
-    if (replaced !== undefined && request.key !== undefined) this.#drop(replaced);
+    if (replaced !== undefined && request.key !== undefined && request.state === undefined)
+      this.#drop(replaced, "removed");
     if (task === undefined) return changed(false);
     this.#withdrawHooks(task, queue.number);
-    this.#drop(task);
+    this.#drop(task, "removed");
     return changed(true);
   }
 
@@ -529,6 +538,7 @@ export class QueueModel {
     const takesKey = !stays || (task.state === "dead" && task.origin === undefined);
     if (takesKey && this.#isTaken(to.number, task.key)) return error("EXISTS");
     this.#withdrawHooks(task, to.number);
+    if (!stays) freeId(this.content, task.number, "ended");
     if (!stays || task.state === "dead") task.deliveries = 0;
     if (!stays)
       Object.assign(task, { queue: to.number, origin: undefined, waitsFor: undefined }, noLosses);
@@ -621,7 +631,8 @@ export class QueueModel {
     if (next.due <= this.timestamp) Object.assign(next, { state: "waiting", due: 0 });
   }
 
-  #drop(task: ModelTask): void {
+  #drop(task: ModelTask, cause: "ended" | "removed" = "ended"): void {
+    if (!this.#isGone(task)) freeId(this.content, task.number, cause);
     this.#unblock(task);
     this.#withdrawHooks(task);
     this.content.tasks = this.content.tasks.filter((each) => each !== task);

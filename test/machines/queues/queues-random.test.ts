@@ -81,6 +81,11 @@ function compareReads(replica: QueueReplica, model: QueueModel): void {
       bytes += expected.reduce((sum, task) => sum + task.payload.length, 0);
       totals[state] += expected.length;
     }
+    for (const priority of [0n, 1n, 2n ** 53n])
+      assert.equal(
+        queues.read("queue.count", { queue, priority }).waiting,
+        model.tasksOf(queue, "waiting").filter((task) => task.priority === priority).length,
+      );
     assert.equal(stats.payloadBytes, bytes, `bytes in ${queue}`);
     assert.equal(stats.nextPushedAtMs, model.tasksOf(queue, "waiting")[0]?.pushedAtMs ?? 0);
     assert.equal(queues.readyCount(queue), stats.paused ? 0 : stats.waiting);

@@ -4,7 +4,7 @@
  */
 import { reportSteps } from "../../../src/protocol/verbs/queue-fields.ts";
 import type { Draws } from "../../state/draws.ts";
-import type { Callers } from "./queue-callers.ts";
+import { type Callers, keys } from "./queue-callers.ts";
 import type { QueueModel } from "./queue-model.ts";
 import { dayMs, hookLease, mayStartHook } from "./queue-model-deaths.ts";
 import { type AnyQueueRequest, type Step, ask } from "./queue-world.ts";
@@ -20,12 +20,15 @@ export class WorkerCallers {
   readonly #draws: Draws;
   /** What follows the start of a hook. In some histories, all hooks fail or hang. */
   readonly #hookSteps: readonly HookStep[];
+  /** Whether this history has dedup rules, and changes that depend on a state. */
+  readonly #selects: boolean;
   #pushed = 0;
 
   constructor(others: Callers, model: QueueModel) {
     this.#others = others;
     this.#model = model;
     this.#draws = others.draws;
+    this.#selects = others.draws.seed % 2 === 0;
     this.#hookSteps = others.draws.pick<readonly HookStep[]>([
       reportSteps,
       reportSteps,
@@ -67,6 +70,8 @@ export class WorkerCallers {
     const queue = draws.oneIn(5) ? draws.pick([deadLetter, "mail"]) : "jobs";
     if (draws.oneIn(20)) return this.#alter(queue);
     if (draws.oneIn(12)) return this.#admin(queue);
+    if (this.#selects && draws.oneIn(2))
+      return draws.oneIn(3) ? this.#selection(queue) : this.#dedupPush(queue);
     const aimed = draws.oneIn(2) ? this.#settle(queue) : this.#report(queue);
     if (aimed !== undefined && !draws.oneIn(3)) return aimed;
     return draws.oneIn(2) ? this.#pop(queue) : this.#push(queue);
@@ -80,6 +85,40 @@ export class WorkerCallers {
       ...(draws.oneIn(4) && { name: "resize" }),
       ...(draws.oneIn(4) && { maxDeliveries: draws.pick([0, 1, 3]) }),
     });
+  }
+
+  #dedupPush(queue: string): AnyQueueRequest {
+    const draws = this.#draws;
+    const timed = {
+      dedupForMs: draws.pick([500, 60_000, 90 * dayMs]),
+      dedupExtend: draws.oneIn(2),
+    };
+    return ask("queue.push", {
+      queue,
+      payload: Buffer.from(`w${++this.#pushed}`),
+      dedup: draws.pick([...keys, `id${this.#pushed >> 3}`]),
+      ...(draws.oneIn(2) ? timed : { dedupUntilEnd: true }),
+      dedupReplace: draws.oneIn(2),
+      ...draws.pick([{}, { delayMs: 500 }, { delayMs: 60_000 }, { expiryMs: 400 }]),
+      ...(draws.oneIn(4) && {
+        key: draws.pick(keys),
+        ifExists: draws.oneIn(2) ? "keep" : "replace",
+      }),
+    });
+  }
+
+  #selection(queue: string): AnyQueueRequest {
+    const draws = this.#draws;
+    const task = draws.pick([1, ...this.#model.content.tasks.map(({ number }) => number)]);
+    const named = draws.oneIn(3) ? { queue, key: draws.pick(keys) } : { queue, task };
+    const state = draws.pick(["waiting", "delayed", "dead"] as const);
+    const to = queue === "jobs" ? draws.pick([queue, deadLetter]) : queue;
+    return draws.pick([
+      ask("queue.cancel", { ...named, state: draws.oneIn(4) ? "leased" : state }),
+      ask("queue.move", { ...named, state, to, priority: 0, delayMs: draws.pick([0, 500]) }),
+      ask("queue.revive", { ...(draws.oneIn(2) ? named : { queue }), keepDeliveries: true }),
+      ask("queue.purge", { queue, keepDelayed: true }),
+    ]);
   }
 
   #pop(queue: string): AnyQueueRequest {

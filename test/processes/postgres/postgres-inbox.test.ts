@@ -78,7 +78,10 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
       ];
       assert.equal((await jobs.pushEach(items, { tx })).length, 2);
       await jobs.pushMany(["c"], { tx, ...options });
-      await tx.query(`${push}('jobs', 'd', name => 'mail', max_deliveries => 3, backoff => '2s')`);
+      await jobs.push("replaced", { tx, delay: "1h", dedup: { id: "d" } });
+      await tx.query(`${push}('jobs', 'd', name => 'mail', max_deliveries => 3, backoff => '2s',
+        dedup => 'd', dedup_for => '90d', dedup_extend => true, dedup_replace => true)`);
+      await tx.query(`${push}('jobs', 'ignored', dedup => 'd', dedup_until_end => true)`);
       // No call may be ambiguous among the overloads.
       for (const type of ["", "::text", "::varchar"])
         for (const payload of ["'1'", "'1'::varchar", "'1'::bytea", "'1'::json", "'1'::jsonb"])
@@ -353,6 +356,9 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
       ["'q', 'x', backoff => '2 s', backoff_max => '1 s'", /above backoff_max/],
       ["'q', 'x', key => 'k', if_exists => 'skip'", /if_exists is 'skip'; it must be keep or/],
       ["'q', 'x', if_exists => 'keep'", /if_exists is given, but key is NULL/],
+      ["'q', 'x', dedup_for => '1s'", /require dedup/],
+      ["'q', 'x', dedup => 'd', dedup_extend => true", /dedup_extend requires dedup_for/],
+      ["'q', 'x', dedup => 'd', dedup_replace => true", /dedup_replace requires/],
       ["'q', 'x', dedup => ''", /dedup is ''; it must be 1 to 1024 bytes/],
       ["'q', 'x', task_group => repeat('é', 65)", /task_group is 'é+'; it must be 1 to 128/],
     ] as const) {
