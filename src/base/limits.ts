@@ -110,13 +110,15 @@ export const limits = {
   failureDelayMaxMs: 300_000,
   /** Number of kept events from which a queue waits for their expiry while results are refused. */
   keptEventsWhenFullCount: 256,
+  /** How often such a queue checks whether the `keepDone` of its next task would make room. */
+  keptRoomCheckMs: 10_000,
   /** Highest rate limit that can be set on a queue, in deliveries per period. */
   rateMaxCount: 1_000_000,
   /** Default retention time of task results. */
   keepDefaultMs: 3_600_000,
   /** Maximum retention time of events and results, and maximum rate limit period: 30 days. */
   keepMaxMs: 2_592_000_000,
-  /** Maximum events kept per queue. Beyond it, the oldest are dropped. */
+  /** Maximum events kept per queue. Older ones are dropped, unless `keepDone` keeps their task. */
   keptEventsMaxCount: 1_000_000,
   /** Maximum tasks or sessions in one pop, take or acknowledgement. */
   takeMaxCount: 1_024,

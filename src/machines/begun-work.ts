@@ -101,8 +101,10 @@ function ofResult({ queues, pressure }: MachineStack, operation: OperationReader
   const task = operation.f64();
   const ofRun = queues.isAwaitedByRun(task) ? "advances" : undefined;
   if (!pressure.has("refusesResults") || pressure.has("diskRefusesResults")) return ofRun;
-  const { freedBytes, keptCount } = queues.effectOfAck(task);
+  const { freedBytes, keptCount, trims } = queues.effectOfAck(task);
   if (resultBytes < freedBytes) return "ends";
+  // The result takes the place of one that the task's `keepDone` removes.
+  if (trims === true && keptCount < limits.keptEventsWhenFullCount) return "ends";
   // Other data may have taken the reserve, and then no expiry would ever make room.
   const isSmall =
     resultBytes <= limits.smallTurnMaxBytes && keptCount < limits.keptEventsWhenFullCount;

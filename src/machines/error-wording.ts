@@ -53,6 +53,11 @@ const refusals = {
     text: (queue: string, key: string, task: number) =>
       `task ${task} of queue "${queue}" already has the key ${JSON.stringify(key)}; cancel it, or wait until it ends`,
   },
+  keyKept: {
+    code: "EXISTS",
+    text: (queue: string, key: string, task: number, state: string) =>
+      `task ${task} of queue "${queue}" is ${state}, and keeps the key ${JSON.stringify(key)}; cancel it with the state ${state}`,
+  },
   noKey: {
     code: "NOTASK",
     text: (queue: string, key: string) =>

@@ -32,6 +32,7 @@ export class WorkWatch {
     if (stacks.length === 0) this.#logged.clear();
     const probing = new Set(stacks.flatMap(probingIn));
     const keeping = new Set(stacks.flatMap(keepingIn));
+    const pinning = new Set(stacks.flatMap(pinningIn));
     const held = new Set(stacks.flatMap(({ sessions }) => sessions.heldKinds.map(kindText)));
     const warnings = new Map<string, string>();
     if (probing.size > 0)
@@ -43,6 +44,11 @@ export class WorkWatch {
       warnings.set(
         "keeping",
         `memory has no room for more results; work waits until the kept results and events of ${listed(keeping)} expire. To go on now, raise max-memory, or drop them with "truba queue purge NAME --state done"`,
+      );
+    if (pinning.size > 0)
+      warnings.set(
+        "pinning",
+        `memory or disk is full, and the done tasks that keepDone keeps in ${listed(pinning)} do not expire; tasks that would add to them may wait. Add capacity, or drop them and free their keys with "truba queue purge NAME --state done"`,
       );
     if (held.size > 0)
       warnings.set(
@@ -70,6 +76,10 @@ function kindText(kind: string): string {
 
 function keepingIn({ queues }: MachineStack): string[] {
   return queues.dashboard.keeping.map((name) => `queue "${name}"`);
+}
+
+function pinningIn({ queues }: MachineStack): string[] {
+  return queues.dashboard.pinning.map((name) => `queue "${name}"`);
 }
 
 function listed(names: ReadonlySet<string>): string {

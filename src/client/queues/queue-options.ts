@@ -59,7 +59,7 @@ export type TaskOptions = {
   readonly dedup?: string | DedupOptions;
   /**
    * Your identifier for the task, up to 1 KiB. It is unique in the queue until the task ends or
-   * dies. Not for `pushMany`.
+   * dies, and while its `keepDone` or `keepDead` keeps it. Not for `pushMany`.
    */
   readonly key?: string;
   /**
@@ -180,7 +180,7 @@ export interface PeekOptions<State = TaskState> extends CallLimits {
   /** The maximum number of tasks, 1 to 1,000. Default 10. */
   readonly count?: number;
   /**
-   * Only tasks in this state, which may also be `"done"` (with `keepValues`) or `"any"`. Default:
+   * Only tasks in this state, which may also be `"done"` (if those are kept) or `"any"`. Default:
    * the tasks that would be delivered next; with `match`, any.
    */
   readonly state?: State;

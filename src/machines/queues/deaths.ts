@@ -3,12 +3,14 @@
  * a hook has succeeded for it, or was given up.
  *
  * A dead letter may be acknowledged before the hook of its former queue has run. So that queue keeps
- * a *copy* under a number of its own, with a delivery row and notes like any dead task.
+ * a *copy* under a number of its own, with a delivery row and notes like any dead task. A task
+ * that a keep rule removes before its hook has ended becomes a copy under its old number.
  */
+import { must } from "../../base/assert.ts";
 import { limits } from "../../base/limits.ts";
 import { CountedMap, type HeapMeter } from "../../state/heap-meter.ts";
 import type { State } from "../../state/state.ts";
-import { NumberSet, numberSetBytes } from "../number-set.ts";
+import { NumberSet, changeSet, numberSetBytes } from "../number-set.ts";
 import { SortedRows, sortedRowsBytes } from "../sorted-rows.ts";
 import type { QueueState } from "./queue.ts";
 import type { Death, DeliveryRows } from "./rows/delivery-row.ts";
@@ -18,7 +20,7 @@ import { TaskRows, taskReferences } from "./rows/task-row.ts";
 export const deadCopyReferences = {
   ...taskReferences,
   id: 61,
-  itemOf: () => "copy of a dead letter for onDead",
+  itemOf: () => "copy of a dead task for onDead",
 };
 
 /** Watchers of this task number wake when a death can be reported. */
@@ -42,6 +44,8 @@ export class Deaths {
   readonly removals: SortedRows;
   /** Rows of (end of a hook's lease or back-off, number). */
   readonly hookDeadlines: SortedRows;
+  /** The copies of removed tasks, by the number of their queue. */
+  readonly removed: CountedMap<number, NumberSet>;
   /** Rows of (number of a dead letter, number of its copy). */
   readonly #copyNumbers: SortedRows;
   readonly #byQueue: CountedMap<number, QueueDeaths>;
@@ -51,6 +55,7 @@ export class Deaths {
     this.#parts = parts;
     this.removals = new SortedRows(2, state.heap);
     this.hookDeadlines = new SortedRows(2, state.heap);
+    this.removed = new CountedMap(state.heap, numberSetBytes);
     this.#copyNumbers = new SortedRows(2, state.heap);
     this.#byQueue = new CountedMap(state.heap, 4 * sortedRowsBytes + numberSetBytes);
     this.copies = new TaskRows(state, deadCopyReferences.id);
@@ -67,6 +72,12 @@ export class Deaths {
   /** The numbers of the first tasks and copies whose hook can start. */
   ready(queue: number, maxCount: number): number[] {
     return this.#byQueue.get(queue)?.ready(maxCount) ?? [];
+  }
+
+  /** The task that died first. The queue must have a dead task. */
+  oldest(queue: number): { diedAtMs: number; number: number } {
+    const rows = must(this.#byQueue.get(queue)).oldest;
+    return { diedAtMs: rows.first(), number: rows.first(1) };
   }
 
   /** Returns the number of the queue's copy of a dead letter, or 0. */
@@ -90,6 +101,7 @@ export class Deaths {
       this.#byQueue.set(queue, (deaths = new QueueDeaths(this.#byQueue.heap)));
     deaths.index(number, death, change);
     if (death.copyOf !== 0) this.#copyNumbers[change](death.copyOf, number);
+    if (death.copyOf === number) changeSet(this.removed, queue, change, number);
     if (death.hookUntilMs !== 0) this.hookDeadlines[change](death.hookUntilMs, number);
     const name = change === "add" && isReady(death) && this.#parts.queueOf(queue)?.name;
     if (name) this.#parts.onReady(name);
@@ -130,6 +142,10 @@ class QueueDeaths {
     return this.#deadCount + this.#copies.size === 0;
   }
 
+  get oldest(): SortedRows {
+    return older(this.#reported, older(this.#untried, this.#tried));
+  }
+
   index(number: number, death: Death, change: "add" | "delete"): void {
     const rows = this.#setOf(death);
     rows[change](death.diedAtMs, number);
@@ -151,7 +167,7 @@ class QueueDeaths {
     // A task that died below feature level 4 is due for getting its time.
     const needsTimes = sparedMs > 0 || Math.min(keptMs, keptCount) < Infinity;
     if (needsTimes && unreported.first() === 0) return firstAfter(unreported, 0);
-    const oldest = older(reported, unreported);
+    const { oldest } = this;
     const keptMsIn = (rows: SortedRows): number =>
       (rows === oldest ? this.#deadCount : rows.size) > keptCount ? 0 : keptMs;
     return [

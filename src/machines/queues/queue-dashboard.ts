@@ -43,11 +43,18 @@ export class QueueDashboard {
     return this.#namesOf((queue) => open.has(queue.number) && queue.size > 0);
   }
 
-  /** While results are refused: the queues that keep some, or other events. */
+  /** While results are refused: the queues that keep some, or other events, for a limited time. */
   get keeping(): string[] {
     const { context, events } = this.#tables;
     if (!context.pressure.has("refusesResults")) return [];
-    return this.#namesOf((queue) => events.countOf(queue.number) > 0);
+    return this.#namesOf(({ number }) => events.countOf(number) > events.pinnedCountOf(number));
+  }
+
+  /** While new data is refused: the queues with done tasks that never expire. */
+  get pinning(): string[] {
+    const { context, events } = this.#tables;
+    if (!context.pressure.has("refusesData")) return [];
+    return this.#namesOf(({ number }) => events.pinnedCountOf(number) > 0);
   }
 
   activity(asked: { queue: string; sinceMs: number; nowMs: number }): QueueActivity | undefined {

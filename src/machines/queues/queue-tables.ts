@@ -33,6 +33,8 @@ import { RateRows } from "./rows/rate-rows.ts";
 import { ReplyRows } from "./rows/reply-rows.ts";
 import { TaskGroups, absent } from "./task-groups.ts";
 import { TaskKeys } from "./task-keys.ts";
+import { TrimBudget } from "./trim-budget.ts";
+import { keepRuleIn } from "./rows/task-profile.ts";
 import { TaskRows } from "./rows/task-row.ts";
 
 const breakersTableId = 55;
@@ -61,6 +63,7 @@ export class QueueTables {
   readonly done: DoneTasks;
   readonly deaths: Deaths;
   readonly keys: TaskKeys;
+  readonly trims = new TrimBudget();
   readonly leftovers: Leftovers;
   /** Rows of (lease deadline, task number). */
   readonly leases: SortedRows;
@@ -91,6 +94,7 @@ export class QueueTables {
   readonly #totals = [0, 0, 0, 0];
   #latest: QueueState | undefined;
   #loading = false;
+  #roomCheckedMs = 0;
   /** The number of task rows with a profile. Without any, a delivery saves the lookup. */
   #profilesCount = 0;
 
@@ -120,10 +124,10 @@ export class QueueTables {
     });
     this.rates = new RateRows(state, (queue) => this.#limitLifted(this.#byNumber.get(queue)));
     this.replies = new ReplyRows(state, context.messages);
-    this.done = new DoneTasks(state);
     this.events = new EventRows(state, (task) => {
       if (this.done.maybeRemove(task)) this.notes.remove(task);
     });
+    this.done = new DoneTasks(state, this.events);
     this.deaths = new Deaths(state, {
       deliveries: this.deliveries,
       queueOf: (number) => this.existing(number),
@@ -235,18 +239,44 @@ export class QueueTables {
    * Whether the queue delivers nothing until kept events go. An ack is never refused, yet a kept
    * task needs more memory than a waiting one, and so does the event of a bundled one.
    */
-  waitsForRoom({ number, rules, bundles }: QueueState): boolean {
-    return (
-      this.context.pressure.has("refusesResults") &&
-      (rules.keepValues || (rules.keepMs !== null && bundles.size > 0)) &&
-      this.events.countOf(number) >= limits.keptEventsWhenFullCount
-    );
+  waitsForRoom(queue: QueueState): boolean {
+    if (!this.context.pressure.has("refusesResults")) return false;
+    const { rules, bundles } = queue;
+    const { isKept, keptCount } = this.keepingOf(queue, queue.next());
+    const grows = isKept || rules.keepValues || (rules.keepMs !== null && bundles.size > 0);
+    return grows && keptCount >= limits.keptEventsWhenFullCount;
+  }
+
+  /**
+   * What the ack of a task would keep, and how many kept events count against it on a full node.
+   * Pinned ones never expire, so they count only against a task that adds to them (Q78).
+   */
+  keepingOf({ number, rules }: QueueState, task: number) {
+    const rule = keepRuleIn(this.overridesOf(task), "done");
+    const trims =
+      typeof rule === "object" && this.done.firstBeyond(number, rule, this.#moment.timestamp) !== 0;
+    const shrinks = trims && must(this.done.byQueue.get(number)).size > rule.count;
+    const sparedCount = rule && !trims ? 0 : this.events.pinnedCountOf(number);
+    const keptCount = shrinks ? 0 : this.events.countOf(number) - sparedCount;
+    return { isKept: Boolean(rule ?? rules.keepValues), trims, keptCount };
   }
 
   /** Wakes the queues that may have waited for room. */
   roomChanged(): void {
+    this.#roomCheckedMs = this.#moment.timestamp;
+    const mayHaveRules = this.#profilesCount + this.done.byQueue.size > 0;
     for (const queue of this.all)
-      if (queue.rules.keepValues || queue.rules.keepMs !== null) this.#notifyReady(queue);
+      if (mayHaveRules || queue.rules.keepValues || queue.rules.keepMs !== null)
+        this.#notifyReady(queue);
+  }
+
+  /** Time alone can let a waiting task's `keepDone` make room, and no deadline marks that. */
+  nextRoomCheck(): number {
+    if (!this.context.pressure.has("refusesResults")) return Infinity;
+    for (const queue of this.done.byQueue.keys())
+      if (this.events.pinnedCountOf(queue) > 0 && this.existing(queue)?.count(waiting))
+        return Math.max(this.#moment.timestamp, this.#roomCheckedMs + limits.keptRoomCheckMs);
+    return Infinity;
   }
 
   /** The names of all queues, in byte order. */

@@ -110,16 +110,16 @@ export class QueueMachine implements TimedMachine, Holder {
   }
 
   /** How much of the task's data would leave the memory, and how many events its queue keeps. */
-  effectOfAck(number: number): { freedBytes: number; keptCount: number } {
-    const { tasks, events } = this.#tables;
+  effectOfAck(number: number): { freedBytes: number; keptCount: number; trims?: boolean } {
+    const { tasks } = this.#tables;
     const task = tasks.find(number);
     if (task === 0) return { freedBytes: 0, keptCount: 0 };
     const queue = this.#tables.queueOf(task);
     const payload = tasks.payload(task);
     const bytes =
       (isReference(payload) ? 0 : payload.length) + (tasks.profileOf(task)?.length ?? 0);
-    const freedBytes = queue.rules.keepValues ? 0 : bytes;
-    return { freedBytes, keptCount: events.countOf(queue.number) };
+    const { isKept, trims, keptCount } = this.#tables.keepingOf(queue, number);
+    return { freedBytes: isKept ? 0 : bytes, keptCount, trims };
   }
 
   pressureChanged(): void {
@@ -268,6 +268,7 @@ export class QueueMachine implements TimedMachine, Holder {
       rates.deadlines.nextDue(),
       this.#tables.breakers.nextDue(this.#moment.timestamp),
       events.nextDue(),
+      this.#tables.nextRoomCheck(),
       this.#tables.deaths.hookDeadlines.first(),
       Math.max(this.#tables.deaths.removals.first(), this.#moment.timestamp),
     );

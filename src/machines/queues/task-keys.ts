@@ -10,11 +10,13 @@ import type { HeapMeter } from "../../state/heap-meter.ts";
 import { RowIndex } from "../../state/row-index.ts";
 import { keyHash } from "../../state/row.ts";
 import { dead, leased } from "./rows/delivery-row.ts";
+import { KeptKeys } from "./rows/kept-keys.ts";
 import { KeyIndex } from "./rows/key-index.ts";
 import { textAt, textEnd, textStart } from "./rows/short-text.ts";
 import type { TaskRows } from "./rows/task-row.ts";
 
 export class TaskKeys {
+  readonly keptDead: KeptKeys;
   readonly #tasks: TaskRows;
   readonly #words: Uint32Array;
   readonly #leased = new RowIndex();
@@ -27,6 +29,7 @@ export class TaskKeys {
     this.#tasks = tasks;
     this.#words = tasks.table.order.words;
     this.#dead = new KeyIndex(tasks.table, heap);
+    this.keptDead = new KeptKeys(tasks, "dead", heap);
     tasks.table.onMove = (address, before) => this.#rowMoved(address, before);
   }
 
@@ -40,9 +43,12 @@ export class TaskKeys {
     return this.#find(this.#leased, queue, key);
   }
 
-  /** Returns the key's newest dead task, or 0. */
+  /** Returns the dead task that keeps the key, else its newest dead task, or 0. */
   dead(queue: number, key: Buffer): number {
-    return this.#dead.find(queue, key, (number) => this.#hasKey(this.#tasks.find(number), key));
+    return (
+      this.keptDead.find(queue, key) ||
+      this.#dead.find(queue, key, (number) => this.#hasKey(this.#tasks.find(number), key))
+    );
   }
 
   /** Records that the task at this address has entered or left a state. */
@@ -52,6 +58,7 @@ export class TaskKeys {
     if (at === 0) return;
     const origin = tasks.originOf(task)?.queue;
     if (origin !== undefined || state === dead) {
+      this.keptDead.index(task, change);
       const key = textAt(tasks.table.slab.buffer(task), at);
       return this.#dead[change](origin ?? tasks.queueOf(task), key, tasks.numberOf(task));
     }

@@ -148,7 +148,7 @@ export const queueVerbs = defineVerbs(common, {
       key: key.featureOption(
         "taskKeys",
         "KEY",
-        "your identifier for the task; unique in the queue until the task ends or dies",
+        "your identifier for the task; unique in the queue until the task ends or dies, and while KEEPDONE or KEEPDEAD keeps it",
       ),
       ifExists: choice(
         ["keep", "replace"],

@@ -2,6 +2,7 @@
 import { must } from "../../../base/assert.ts";
 import { limits } from "../../../base/limits.ts";
 import { reportSteps } from "../../../protocol/verbs/queue-fields.ts";
+import { ownedValue } from "../../../values/reference.ts";
 import type { Moment } from "../../machine.ts";
 import type { OperationReader } from "../../operation.ts";
 import type { ErrorOutcome, QueueOutcome, SettledOutcome } from "../../outcome.ts";
@@ -72,7 +73,20 @@ export function keepCopy(tables: QueueTables, moment: Moment, task: number, deat
   deaths.copies.put({ ...row, number }, tasks.payload(task));
 }
 
-/** Call when a dead letter of this queue is revived or cancelled, or dies in it again. */
+/** Removes a dead task for a keep rule. If its hook has yet to end, it becomes its own copy. */
+export function removeDeadTask(tables: QueueTables, queue: QueueState, number: number): void {
+  const { tasks, deliveries, deaths } = tables;
+  const death = must(deathOf(tables, number));
+  if (!queue.rules.onDead || death.isReported) return remove(tables, number);
+  const task = tasks.find(number);
+  const row = tasks.read(task);
+  const payload = ownedValue(tasks.payload(task));
+  tasks.removeAt(task);
+  deliveries.putDead(number, { ...death, copyOf: number });
+  deaths.copies.put(row, payload);
+}
+
+/** Withdraws the hook of a copy, as when its dead letter is revived, cancelled or dies again. */
 export function dropCopy(tables: QueueTables, queue: QueueState, task: number): void {
   const copy = tables.deaths.copyOf(queue.number, task);
   if (copy !== 0) remove(tables, copy);
@@ -94,15 +108,21 @@ export function handleDeadTasks(
     const number = removals.first(1);
     const death = must(deathOf(tables, number));
     if (death.diedAtMs === 0) {
-      const failure = tables.notes.of(number)?.failures?.at(-1);
-      const diedAtMs = failure?.delivery === death.deliveries ? failure.atMs : timestamp;
-      tables.deliveries.putDead(number, newDeath(death.deliveries, diedAtMs));
+      dateDeath(tables, number, timestamp);
       continue;
     }
     if (!death.isReported) warn(tables, number, "no worker has completed it within a day");
     remove(tables, number);
   }
   return rows;
+}
+
+/** Gives a time to a task that died below feature level 4. */
+export function dateDeath(tables: QueueTables, number: number, nowMs: number): void {
+  const { deliveries } = must(deathOf(tables, number));
+  const failure = tables.notes.of(number)?.failures?.at(-1);
+  const diedAtMs = failure?.delivery === deliveries ? failure.atMs : nowMs;
+  tables.deliveries.putDead(number, newDeath(deliveries, diedAtMs));
 }
 
 /** A success counts even after its lease, because the hook has then done its work. */

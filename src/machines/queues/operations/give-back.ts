@@ -10,10 +10,11 @@ import type { TaskReply } from "../../../protocol/workflow-history.ts";
 import { ownedValue } from "../../../values/reference.ts";
 import type { Moment } from "../../machine.ts";
 import { maxDeliveriesOf } from "./attempts.ts";
-import { dropCopy, keepCopy } from "./dead-tasks.ts";
+import { dropCopy, keepCopy, removeDeadTask } from "./dead-tasks.ts";
 import { newDeath } from "../rows/delivery-row.ts";
 import { noLosses } from "../rows/note-rows.ts";
 import { spendCredit } from "./failure-credit.ts";
+import { applyKeepRule } from "./kept-tasks.ts";
 import { queuedTask } from "./key-rules.ts";
 import { insertQueue } from "./queue-admin.ts";
 import { defaultRules, fittedPriority } from "../rows/queue-rules.ts";
@@ -29,7 +30,7 @@ export interface GiveBackOptions {
   readonly unstarted?: boolean;
   /** If true, the task becomes dead even if it has deliveries left. */
   readonly dead?: boolean;
-  /** If true, a dead task stays out of the dead-letter queue. */
+  /** If true, a dead task stays in its queue, whatever `deadLetter` and its own `keepDead` say. */
   readonly stays?: boolean;
   /** The failure reason reported by the holder. */
   readonly reason?: string | undefined;
@@ -115,8 +116,13 @@ export function giveBack(
     if (why !== undefined)
       tables.context.notices.warn({ queue: queue.name, task: number, what: "is dead", why });
     announceEnd(tables, moment, number, task, { type: "dead", detail, reply });
-    const name = options.stays === true ? null : queue.rules.deadLetter;
-    deadLetterTask(tables, moment, { number, task, queue, deliveries, name });
+    deadLetterTask(tables, moment, {
+      number,
+      task,
+      queue,
+      deliveries,
+      stays: options.stays === true,
+    });
   } else if (expiry !== 0 && expiry <= moment.timestamp) endTask(tables, moment, number, expired);
   else if (key !== undefined && queuedTask(tables, moment, queue, key) !== 0)
     endTask(tables, moment, number, replaced);
@@ -169,7 +175,7 @@ function withFailure(earlier: readonly TaskFailure[], failure: TaskFailure): Tas
  * Moves a dead task to the dead-letter queue, ignoring that queue's size limit. The task keeps its
  * number, so it can be recognized, but its delivery count restarts. If no dead-letter queue is set
  * or can be created, the task stays in its queue as dead. Either way its expiry is removed, so a
- * dead task is never lost.
+ * dead task is never lost, except by its own `keepDead`.
  */
 function deadLetterTask(
   tables: QueueTables,
@@ -179,11 +185,11 @@ function deadLetterTask(
     readonly task: number;
     readonly queue: QueueState;
     readonly deliveries: number;
-    /** The dead-letter queue. */
-    readonly name: string | null;
+    readonly stays: boolean;
   },
 ): void {
-  const { number, task, queue, deliveries, name } = dead;
+  const { number, task, queue, deliveries, stays } = dead;
+  const name = stays ? null : queue.rules.deadLetter;
   const target =
     name === null
       ? undefined
@@ -199,9 +205,11 @@ function deadLetterTask(
   const row = tables.tasks.read(task);
   const { priority } = row;
   if (target === undefined) {
+    const isKept = stays || applyKeepRule(tables, moment, task, "dead");
     if (row.expiresAtMs !== 0)
       tables.tasks.put({ ...row, expiresAtMs: 0 }, tables.tasks.payload(task));
     tables.deliveries.putDead(number, death);
+    if (isKept === false) removeDeadTask(tables, queue, number);
     return;
   }
   if (queue.rules.onDead) keepCopy(tables, moment, task, death);

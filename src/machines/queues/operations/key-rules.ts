@@ -1,4 +1,4 @@
-/** The rules of task keys that several operations share (Q30 to Q33). */
+/** The rules of task keys that several operations share (Q30 to Q33, Q75). */
 import { limits } from "../../../base/limits.ts";
 import { storedRefusal } from "../../error-wording.ts";
 import type { Moment } from "../../machine.ts";
@@ -24,27 +24,36 @@ export function queuedTask(
   return 0;
 }
 
-/** Returns EXISTS if a task with this key cannot be revived in the queue, or moved into it. */
+/** Returns the done or dead task that keeps the key, or 0. */
+export function keptTask({ keys, done }: QueueTables, { number }: QueueState, key: Buffer): number {
+  return done.keys.find(number, key) || keys.keptDead.find(number, key);
+}
+
+/** Returns EXISTS if its key prevents the task from being revived in the queue, or moved into it. */
 export function takenKeyError(
   tables: QueueTables,
   moment: Moment,
   queue: QueueState,
-  key: Buffer | undefined,
+  { number, key }: { readonly number: number; readonly key: Buffer | undefined },
 ): ErrorOutcome | undefined {
   if (key === undefined) return undefined;
+  const kept = keptTask(tables, queue, key);
+  if (kept !== 0 && kept !== number) {
+    const state = tables.done.has(queue.number, kept) ? "done" : "dead";
+    return storedRefusal("keyKept", queue.name, keyInRefusal(key), kept, state);
+  }
   const task = queuedTask(tables, moment, queue, key) || tables.keys.leased(queue.number, key);
   return task === 0 ? undefined : storedRefusal("keyTaken", queue.name, keyInRefusal(key), task);
 }
 
-/** Returns the task that a key names: its newest pending one, or else the last that ended, or 0. */
-export function taskOfKey(
-  { keys, events }: QueueTables,
-  { number }: QueueState,
-  key: Buffer,
-): number {
+/** Returns the task that a key names: the newest that has taken it, else the last that ended, or 0. */
+export function taskOfKey(tables: QueueTables, queue: QueueState, key: Buffer): number {
+  const { keys, events } = tables;
+  const { number } = queue;
   return (
     keys.queued(number, key) ||
     keys.leased(number, key) ||
+    keptTask(tables, queue, key) ||
     Math.max(keys.dead(number, key), events.lastEndedWith(number, key))
   );
 }

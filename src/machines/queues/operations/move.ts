@@ -11,6 +11,7 @@ import { dead, delayed, leased, taskStates } from "../rows/delivery-row.ts";
 import { noLosses } from "../rows/note-rows.ts";
 import { readInt64 } from "../rows/int64.ts";
 import { dropCopy } from "./dead-tasks.ts";
+import { removeKeptTask } from "./kept-tasks.ts";
 import { keyInRefusal, takenKeyError, taskOfKey } from "./key-rules.ts";
 import { expiresFirst, pushAt, pushDelay, pushPriority, pushError, priorityError } from "./push.ts";
 import { queueFor, readName } from "./queue-admin.ts";
@@ -34,6 +35,11 @@ export function cancelTask(
   const queue = queueFor(tables, moment, readName(operation));
   if ("kind" in queue) return queue;
   const { number, key, state } = readTarget(tables, queue, operation);
+  if (state === "done" && number !== 0) {
+    tables.dedup.release(number, "removed");
+    removeKeptTask(tables, moment, queue, number);
+    return { kind: "queue", changed: true };
+  }
   const running =
     key === undefined || state !== undefined ? 0 : tables.keys.leased(queue.number, key);
   if (running !== 0 && running !== number) endTask(tables, moment, running, cancelled);
@@ -89,7 +95,7 @@ export function moveTask(
     return storedRefusal("movedPastExpiry", number, leftMs, waitMs);
   const origin = stays ? row.origin : undefined;
   const takesKey = origin === undefined && (!stays || state === dead);
-  const taken = takesKey ? takenKeyError(tables, moment, to, row.key) : undefined;
+  const taken = takesKey ? takenKeyError(tables, moment, to, row) : undefined;
   if (taken !== undefined) return taken;
 
   const count = stays && state !== dead ? deliveries.deliveriesAt(delivery) : 0;
@@ -132,12 +138,12 @@ function readTarget(
 
 /** A key can have tasks in several states. Returns the one that may be in this state, or 0. */
 function taskOfKeyIn(
-  { keys, events }: QueueTables,
+  { keys, events, done }: QueueTables,
   { number }: QueueState,
   key: Buffer,
   state: ListedState,
 ): number {
-  if (state === "done") return events.lastEndedWith(number, key);
+  if (state === "done") return done.keys.find(number, key) || events.lastEndedWith(number, key);
   return state === "leased" || state === "dead"
     ? keys[state](number, key)
     : keys.queued(number, key);
@@ -146,6 +152,7 @@ function taskOfKeyIn(
 function stateOf(tables: QueueTables, queue: QueueState, number: number): ListedState | undefined {
   const { deliveries } = tables;
   const task = tables.taskOf(queue, number);
+  if (tables.done.has(queue.number, number)) return "done";
   if (task === 0) return queue.bundledTask(number) && "waiting";
   if (tables.queueOf(task) !== queue) return "dead";
   return taskStates[deliveries.stateAt(deliveries.find(number))];

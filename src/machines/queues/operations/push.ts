@@ -11,7 +11,8 @@ import { type ErrorOutcome, type PushedOutcome, errorOutcome } from "../../outco
 import { bundleNewest } from "./bundling.ts";
 import { extendId, holderOf, readDedup, takeId } from "./dedup-rules.ts";
 import { readInt64 } from "../rows/int64.ts";
-import { queuedTask } from "./key-rules.ts";
+import { removeKeptTask } from "./kept-tasks.ts";
+import { keptTask, queuedTask } from "./key-rules.ts";
 import { queueFor, readName } from "./queue-admin.ts";
 import { priorityProblem } from "../rows/queue-rules.ts";
 import { recallTask } from "./recall.ts";
@@ -81,8 +82,9 @@ export function pushTask(
   if (earlier !== undefined) return { kind: "pushed", task: earlier.task, duplicate: true };
   const queued = key === undefined ? 0 : queuedTask(tables, moment, queue, key);
   const running = key === undefined ? 0 : tables.keys.leased(queue.number, key);
-  if (!replaces && (queued !== 0 || running !== 0))
-    return { kind: "pushed", task: queued || running, duplicate: true };
+  const kept = key === undefined ? 0 : keptTask(tables, queue, key);
+  if (!replaces && (queued || running || kept) !== 0)
+    return { kind: "pushed", task: queued || running || kept, duplicate: true };
   const holder = id?.rule && holderOf(tables, moment, queue, id);
   if (id !== undefined && holder?.isReplaced === false) {
     extendId(tables, moment, queue, id, holder);
@@ -98,6 +100,7 @@ export function pushTask(
   );
   if (refused !== undefined) return refused;
   if (id !== undefined) takeId(tables, { number, timestamp }, queue, id, holder);
+  if (kept !== 0) removeKeptTask(tables, moment, queue, kept);
   if (running !== 0) recallTask(tables, queue, running);
   for (let task = number; task < number + count; task++) {
     if (push.atMs > 0) tables.deliveries.putUntil(task, 0, push.atMs);

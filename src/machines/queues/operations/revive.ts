@@ -101,7 +101,7 @@ function reviveOne(
   const { tasks } = tables;
   const task = tasks.find(number);
   const key = tasks.queueOf(task) === queue.number ? tasks.uniqueKeyOf(task) : tasks.keyOf(task);
-  const refused = takenKeyError(tables, moment, queue, key);
+  const refused = takenKeyError(tables, moment, queue, { number, key });
   if (refused !== undefined) return refused;
   revive(tables, moment, revival, number);
   return { kind: "count", count: 1 };

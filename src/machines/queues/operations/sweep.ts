@@ -4,6 +4,7 @@ import type { Moment } from "../../machine.ts";
 import type { OperationReader } from "../../operation.ts";
 import type { CountOutcome, ErrorOutcome } from "../../outcome.ts";
 import { openBundle } from "./bundling.ts";
+import { dropCopy } from "./dead-tasks.ts";
 import { dead, delayed } from "../rows/delivery-row.ts";
 import { isMissingDefault, nameText, noQueue, readName } from "./queue-admin.ts";
 import { purgeUnstarted } from "./recall.ts";
@@ -19,7 +20,7 @@ const none: CountOutcome = { kind: "count", count: 0 };
 /**
  * Body: name, u8 flags as above, f64 highest task number (0 = this operation's). Drops at most
  * `limits.sweepMaxRows`: waiting tasks in delivery order, then delayed tasks by number; or dead
- * tasks by number.
+ * tasks by number, and as many removed ones that still await their hook.
  */
 export function purgeTasks(
   tables: QueueTables,
@@ -41,7 +42,10 @@ export function purgeTasks(
   if (flags !== purgeWaitingOnly) queue.walk(ofDead ? dead : delayed, 0, collect);
   for (const number of numbers) dropTask(tables, moment, number);
   if (!ofDead) purgeUnstarted(tables, moment, queue, upTo);
-  return { kind: "count", count: numbers.length };
+  const count = numbers.splice(0).length;
+  if (ofDead) tables.deaths.removed.get(queue.number)?.each(0, collect);
+  for (const number of numbers) dropCopy(tables, queue, number);
+  return { kind: "count", count, ...(numbers.length === limits.sweepMaxRows && { next: upTo }) };
 }
 
 /**
@@ -66,6 +70,7 @@ export function purgeDone(
     if (first === undefined || first.event > lastEvent || first.task > upTo)
       return { kind: "count", count };
     if (first.type === "done") count++;
+    if (tables.done.has(queue.number, first.task)) tables.dedup.release(first.task, "removed");
   }
   return { kind: "count", count, next: lastEvent };
 }

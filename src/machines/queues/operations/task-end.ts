@@ -1,11 +1,12 @@
 /** Removes a task from its queue, records the event, and advances the task's group and key. */
 import { supports } from "../../../base/feature-level.ts";
-import { limits } from "../../../base/limits.ts";
 import { present } from "../../../base/present.ts";
 import type { QueueEvent } from "../../../protocol/verbs/requests.ts";
 import type { TaskReply } from "../../../protocol/workflow-history.ts";
 import type { Moment } from "../../machine.ts";
 import { dead, leased, waiting } from "../rows/delivery-row.ts";
+import { eventDeadline } from "../rows/event-rows.ts";
+import { applyKeepRule } from "./kept-tasks.ts";
 import type { QueueTables } from "../queue-tables.ts";
 import type { QueueState } from "../queue.ts";
 
@@ -13,6 +14,8 @@ import type { QueueState } from "../queue.ts";
 export interface TaskEventDetails {
   readonly type: QueueEvent["type"];
   readonly detail?: Buffer | undefined;
+  /** The event lasts until its task is removed. */
+  readonly isPinned?: boolean;
   /** For the task's run. `hadNoEffect` refers only to the delivery that ends now. */
   readonly reply?: Partial<TaskReply> | undefined;
 }
@@ -38,9 +41,9 @@ export function endTask(
     tables.context.work.tasks.done++;
     tables.activity.count(tables.queueOf(task), "done");
   }
-  announceEnd(tables, moment, number, task, end);
-  if (end.type === "done" && tables.queueOf(task).rules.keepValues)
-    tables.done.add(tables.tasks, task);
+  const isKept = end.type === "done" && applyKeepRule(tables, moment, task, "done");
+  announceEnd(tables, moment, number, task, isKept ? { ...end, isPinned: true } : end);
+  if (isKept ?? tables.queueOf(task).rules.keepValues) tables.done.add(tables.tasks, task);
   else tables.notes.remove(number);
   tables.removeTask(number, task);
 }
@@ -132,13 +135,12 @@ export function announce(
   { timestamp: atMs }: Moment,
   queue: QueueState,
   task: number,
-  { type, detail }: TaskEventDetails,
+  { type, detail, isPinned }: TaskEventDetails,
 ): void {
   tables.onEvent?.(queue.name, task);
   const { keepMs, keepValues } = queue.rules;
-  if (keepMs === null && (type !== "done" || (detail === undefined && !keepValues))) return;
-  // Round up to whole seconds, so that one `due` operation removes a full second of events.
-  const untilMs = Math.ceil((atMs + (keepMs ?? limits.keepDefaultMs)) / 1_000) * 1_000;
+  if (keepMs === null && !(type === "done" && (detail || keepValues || isPinned))) return;
+  const untilMs = isPinned ? Infinity : eventDeadline(atMs, keepMs);
   const deliveries = tables.deliveries.deliveriesAt(tables.deliveries.find(task));
   const row = tables.tasks.find(task);
   const key = row === 0 ? undefined : tables.tasks.keyOf(row);

@@ -1,22 +1,32 @@
 /**
- * The acknowledged tasks of queues with `keepValues`, in the layout of `task-row.ts`. Each stays,
- * with its notes, for as long as its `done` event.
+ * The acknowledged tasks that `keepValues` or `keepDone` keeps, in the layout of `task-row.ts`. Each
+ * has its notes, and a `done` event. Add the event first, and remove it last.
  */
 import { CountedMap } from "../../../state/heap-meter.ts";
 import type { State } from "../../../state/state.ts";
 import { type NumberSet, changeSet, numberSetBytes } from "../../number-set.ts";
+import type { EventRows } from "./event-rows.ts";
+import { KeptKeys } from "./kept-keys.ts";
+import type { KeepLimits } from "./task-profile.ts";
 import { TaskRows, taskReferences } from "./task-row.ts";
 
 export const doneTaskReferences = { ...taskReferences, id: 38 };
 
 export class DoneTasks {
   readonly rows: TaskRows;
+  readonly keys: KeptKeys;
   /** The task numbers, by the number of their queue. */
   readonly byQueue: CountedMap<number, NumberSet>;
+  /** Likewise the numbers of their events, which give the order of their ends. */
+  readonly #ends: CountedMap<number, NumberSet>;
+  readonly #events: EventRows;
 
-  constructor(state: State) {
+  constructor(state: State, events: EventRows) {
+    this.#events = events;
     this.byQueue = new CountedMap(state.heap, numberSetBytes);
+    this.#ends = new CountedMap(state.heap, numberSetBytes);
     this.rows = new TaskRows(state, doneTaskReferences.id);
+    this.keys = new KeptKeys(this.rows, "done", state.heap);
     this.rows.table.onChange = (before, after) => {
       if (before !== 0) this.#index(before, "delete");
       if (after !== 0) this.#index(after, "add");
@@ -25,6 +35,19 @@ export class DoneTasks {
 
   loaded(): void {
     this.rows.table.each((address) => this.#index(address, "add"));
+  }
+
+  has(queue: number, number: number): boolean {
+    const task = this.rows.find(number);
+    return task !== 0 && this.rows.queueOf(task) === queue;
+  }
+
+  /** Returns the task that ended first, if a further end with these limits removes it, or else 0. */
+  firstBeyond(queue: number, { forMs, count }: KeepLimits, nowMs: number): number {
+    const ends = this.#ends.get(queue);
+    if (ends === undefined) return 0;
+    const { task, atMs } = this.#events.factsOf(queue, ends.first);
+    return ends.size >= count || atMs + forMs <= nowMs ? task : 0;
   }
 
   /** Copies a row of the table of tasks. */
@@ -40,6 +63,10 @@ export class DoneTasks {
   }
 
   #index(task: number, change: "add" | "delete"): void {
-    changeSet(this.byQueue, this.rows.queueOf(task), change, this.rows.numberOf(task));
+    const queue = this.rows.queueOf(task);
+    const number = this.rows.numberOf(task);
+    changeSet(this.byQueue, queue, change, number);
+    changeSet(this.#ends, queue, change, this.#events.lastEndRow(queue, number));
+    this.keys.index(task, change);
   }
 }

@@ -10,7 +10,7 @@
  *             2  u32  deliveries of the task
  *             6  f64  task, 0 = none
  *            14  f64  log time, ms
- *            22  f64  log time until which it is kept, ms
+ *            22  f64  log time until which it is kept, ms; Infinity = *pinned* by `keepDone`
  *            30       [key] and [name] as in `short-text.ts`,
  *                     detail: the result, the reason, the progress or the name of the new queue
  *
@@ -42,6 +42,9 @@ import { textAt, textBytes, writeText } from "./short-text.ts";
 const tableId = 15;
 const keyBytes = 16;
 const fixedBytes = 30;
+/** The fields of the key, which precedes the body. */
+const queueAt = -16;
+const eventAt = -8;
 const counter = 0;
 const flagDetail = 1;
 const flagKey = 2;
@@ -85,8 +88,14 @@ export interface StoredEvent extends Omit<QueueEvent, "result"> {
   readonly result?: Value;
 }
 
+/** Rounds up to whole seconds, so that one `due` operation removes a full second of events. */
+export function eventDeadline(atMs: number, keepMs: number | null): number {
+  return Math.ceil((atMs + (keepMs ?? limits.keepDefaultMs)) / 1_000) * 1_000;
+}
+
 interface QueueEvents {
   count: number;
+  pinnedCount: number;
   /** The event numbers of the rows. */
   readonly numbers: NumberSet;
   /** Rows of (task number, event number) for the events that ended a task. */
@@ -111,6 +120,8 @@ export class EventRows implements RowsOfQueues {
     this.#table = state.addMovableTable(tableId);
     this.#onDoneRemoved = onDoneRemoved;
     this.#table.onChange = (before, after) => {
+      // Only `unpin` rewrites an event, and it changes nothing but the deadline.
+      if (before !== 0 && after !== 0) return this.#deadlineChanged(before, after);
       if (before !== 0) this.#index(before, "delete");
       if (after !== 0) this.#index(after, "add");
     };
@@ -136,6 +147,11 @@ export class EventRows implements RowsOfQueues {
     return this.#byQueue.get(queue)?.count ?? 0;
   }
 
+  /** How many of them never expire. */
+  pinnedCountOf(queue: number): number {
+    return this.#byQueue.get(queue)?.pinnedCount ?? 0;
+  }
+
   add(queue: number, event: NewEvent): void {
     const table = this.#table;
     const number = this.lastOf(queue) + 1;
@@ -143,7 +159,29 @@ export class EventRows implements RowsOfQueues {
     table.slab.buffer(counted).writeDoubleLE(number, table.bodyStart(counted));
     table.put(counted);
     this.#put(queue, number, event);
-    if (number > limits.keptEventsMaxCount) this.#remove(queue, number - limits.keptEventsMaxCount);
+    const surplus = number - limits.keptEventsMaxCount;
+    if (surplus > 0 && !this.#isPinned(this.#find(queue, surplus))) this.#remove(queue, surplus);
+  }
+
+  /** Treats the `done` event of a task that was just removed as if it had never been pinned. */
+  unpin(
+    queue: number,
+    task: number,
+    nowMs: number,
+    deadlineOf: (atMs: number, hasResult: boolean) => number,
+  ): void {
+    const table = this.#table;
+    const number = this.lastEndRow(queue, task);
+    const pinned = this.#find(queue, number);
+    if (!this.#isPinned(pinned)) return;
+    const untilMs = deadlineOf(table.f64(pinned, 14), this.#hasFlag(pinned, flagDetail));
+    if (untilMs <= nowMs || number <= this.lastOf(queue) - limits.keptEventsMaxCount)
+      return table.removeAt(pinned);
+    const body = table.slab.buffer(pinned).subarray(table.bodyStart(pinned), table.bodyEnd(pinned));
+    const address = table.prepare(this.#keyOf(queue, number), 0, keyBytes, body.length);
+    table.slab.buffer(address).set(body, table.bodyStart(address));
+    table.slab.buffer(address).writeDoubleLE(untilMs, table.bodyStart(address) + 22);
+    table.put(address);
   }
 
   /**
@@ -189,14 +227,26 @@ export class EventRows implements RowsOfQueues {
     return event === undefined ? undefined : this.#read(this.#find(queue, event), event);
   }
 
-  /** Returns the last retained event that ended the task in this queue. */
-  endOf(queue: number, task: number): StoredEvent | undefined {
+  /** The event must have a row of its own. */
+  factsOf(queue: number, event: number): { task: number; atMs: number } {
+    const address = this.#find(queue, event);
+    return { task: this.#table.f64(address, 6), atMs: this.#table.f64(address, 14) };
+  }
+
+  /** Returns the number of the task's last end outside bundles, or 0. No `done` event is bundled. */
+  lastEndRow(queue: number, task: number): number {
     let last = 0;
-    const kept = this.#byQueue.get(queue);
-    kept?.ends.each(task - 1, (each, number) => {
+    this.#byQueue.get(queue)?.ends.each(task - 1, (each, number) => {
       if (each === task) last = number;
       return each === task;
     });
+    return last;
+  }
+
+  /** Returns the last retained event that ended the task in this queue. */
+  endOf(queue: number, task: number): StoredEvent | undefined {
+    let last = this.lastEndRow(queue, task);
+    const kept = this.#byQueue.get(queue);
     const range = rangeOf(task);
     kept?.bundles?.each(range - 1, (each, number) => {
       if (each !== range) return false;
@@ -300,10 +350,11 @@ export class EventRows implements RowsOfQueues {
     const { heap } = this.#byQueue;
     const kept: QueueEvents = this.#byQueue.get(queue) ?? {
       count: 0,
+      pinnedCount: 0,
       numbers: new NumberSet(heap),
       ends: new SortedRows(2, heap),
     };
-    this.#deadlines[change](buffer.readDoubleLE(body + 22), queue, number);
+    this.#indexDeadline(kept, address, change);
     kept.numbers[change](number);
     const bundle = this.#bundleAt(address);
     kept.count += (change === "add" ? 1 : -1) * (bundle?.count ?? 1);
@@ -323,6 +374,20 @@ export class EventRows implements RowsOfQueues {
     }
     if (kept.numbers.size > 0) this.#byQueue.set(queue, kept);
     else this.#byQueue.delete(queue);
+  }
+
+  #deadlineChanged(before: number, after: number): void {
+    if (this.#table.f64(after, eventAt) === counter) return;
+    const kept = must(this.#byQueue.get(this.#table.f64(after, queueAt)));
+    this.#indexDeadline(kept, before, "delete");
+    this.#indexDeadline(kept, after, "add");
+  }
+
+  #indexDeadline(kept: QueueEvents, address: number, change: "add" | "delete"): void {
+    const table = this.#table;
+    const untilMs = table.f64(address, 22);
+    if (untilMs === Infinity) kept.pinnedCount += change === "add" ? 1 : -1;
+    else this.#deadlines[change](untilMs, table.f64(address, queueAt), table.f64(address, eventAt));
   }
 
   #keysOf(kept: QueueEvents): KeyIndex {
@@ -390,6 +455,10 @@ export class EventRows implements RowsOfQueues {
 
   #typeAt(address: number): QueueEvent["type"] {
     return must(types[this.#table.slab.buffer(address).readUInt8(this.#table.bodyStart(address))]);
+  }
+
+  #isPinned(address: number): boolean {
+    return address !== 0 && this.#table.f64(address, 22) === Infinity;
   }
 
   #hasFlag(address: number, flags: number): boolean {

@@ -1,5 +1,5 @@
 /**
- * Finds dead tasks or events by their queue and key. It holds only a hash of each key, because the
+ * Finds ended tasks or events by their queue and key. It holds only a hash of each key, because the
  * key itself is in the row. So the caller must check each candidate, and then the result does not
  * depend on the hash function, which differs between replicas.
  */
@@ -28,6 +28,7 @@ export class KeyIndex {
 
   /** Returns the highest number that passes `check`, or 0. */
   find(queue: number, key: Buffer, check: (number: number) => boolean): number {
+    if (this.#rows.size === 0) return 0;
     const hash = this.#hashOf(queue, key);
     let found = 0;
     this.#rows.each(hash - 1, (each, negated) => {

@@ -125,6 +125,7 @@ export function nameIn(profile: Buffer | undefined): Buffer | undefined {
 }
 
 function encodeRule(keeps?: boolean, forMs?: number, count?: number): Buffer | undefined {
+  if (count === 0) return encodeRule(false);
   if ((forMs ?? count) === undefined)
     return keeps === undefined ? undefined : Buffer.alloc(Number(keeps));
   const bytes = Buffer.allocUnsafe(2 * numberBytes);
