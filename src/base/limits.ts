@@ -860,6 +860,8 @@ export const limits = {
    * status first, instead of sending a write on a closed connection.
    */
   stopLingerMs: 600,
+  /** How long a closing client waits to return tasks that are on their way to a detached worker. */
+  lateTasksWaitMs: 1_000,
   /** Maximum delay between attempts to reconnect to a peer. */
   peerRedialMaxMs: 5_000,
   /** Longest pause between attempts to reclaim. A back-off would use up the grace period. */

@@ -68,7 +68,7 @@ export interface WriteOptions extends CallLimits {
 /** Options of the library's own calls. */
 interface OwnCallOptions extends WriteOptions {
   readonly hasRandomId?: boolean;
-  /** How long the call is retried beyond the client's `timeout`. */
+  /** How long a write is retried beyond the client's `timeout`. */
   readonly extraMs?: number;
 }
 
@@ -189,7 +189,7 @@ export class Caller {
     }
     const row = verbs[verb];
     let sent = request;
-    const waitMs = "waitMs" in request ? request.waitMs : limited.extraMs;
+    const waitMs = "waitMs" in request ? request.waitMs : 0;
     const attempt = (options: CallOptions) => {
       const answer = this.channel.call(verb, sent, options);
       return withUpgradeAdvice(answer, this.channel, [{ verb, request } as AnyRequest]);
@@ -319,7 +319,7 @@ export class Caller {
    */
   async #once<T>(
     attempt: (options: CallOptions) => Promise<T>,
-    { requestId, signal }: WriteOptions,
+    { requestId, signal, extraMs = 0 }: OwnCallOptions,
     waitMs = 0,
     relocate?: () => void,
   ): Promise<T> {
@@ -330,7 +330,7 @@ export class Caller {
     const hasId = requestId !== undefined || this.channel.isLossless !== true;
     const options = { requestId: hasId ? (requestId ?? this.#ids.next()) : undefined, signal };
     let number = hasId && requestId === undefined ? this.#ids.last : 0;
-    const endMs = this.#endMs(waitMs);
+    const endMs = this.#endMs(waitMs) + extraMs;
     const sentMs = hasId ? this.clock.wallMs() : 0;
     const sentLogMs = hasId ? this.channel.serverNowMs() : 0;
     try {
@@ -359,7 +359,7 @@ export class Caller {
           number = this.#ids.last;
           relocate();
         }
-        return attempt({ ...options, untilMs: endMs });
+        return attempt({ ...options, untilMs: Math.min(endMs, this.#endMs(waitMs)) });
       };
       try {
         return this.#answered(await this.#again(again, error, { signal, endMs, mayTry }));

@@ -15,18 +15,19 @@ import type { Channel } from "../protocol/channel.ts";
 /** Gives back the items in a response to `queue.pop` or `session.take`. */
 export function giveBack(channel: Channel, asked: AnyRequest, response: object): void {
   if (asked.verb === "queue.pop")
-    giveBackTasks(channel, asked.request.queue, (response as ResponseOf<"queue.pop">).tasks);
+    void giveBackTasks(channel, asked.request.queue, (response as ResponseOf<"queue.pop">).tasks);
   if (asked.verb === "session.take")
     giveBackSessions(channel, (response as ResponseOf<"session.take">).sessions);
 }
 
-export function giveBackTasks(
+/** Never rejects. */
+export async function giveBackTasks(
   channel: Channel,
   queue: string,
   tasks: readonly DeliveredTask[],
-): void {
+): Promise<void> {
   if (tasks.length > 0)
-    channel.call("queue.nack", giveBackRequest(queue, tasks, channel.level)).catch(() => {});
+    await channel.call("queue.nack", giveBackRequest(queue, tasks, channel.level)).catch(() => {});
 }
 
 export function giveBackSessions(channel: Channel, sessions: readonly DeliveredSession[]): void {

@@ -77,6 +77,7 @@ export class Shutdown {
     for (const partition of replicas.partitions) partition.waiters.refuseAll(outcome);
     const isReading = (): boolean => replicas.partitions.some((partition) => partition.isReading);
     const isIdle = (): boolean => {
+      requests.takes.repeatRefusedReturns();
       requests.owners.giveBackAll();
       const { routes, hosting } = routing;
       if (isReading()) return false;

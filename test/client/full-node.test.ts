@@ -96,6 +96,17 @@ suite("finished work on a full disk", () => {
     assert.deepEqual([started.length, ...codes], [3, "DISKFULL", "DISKFULL", "DISKFULL"]);
   });
 
+  test("Q92: a detached worker that stops leaves a finished task to its lease", async (t) => {
+    await using world = await start(t);
+    const { jobs, codes, onError } = world;
+    await jobs.push("a");
+    await world.fill();
+    const worker = jobs.work({ detached: true, lease: "1h", onError }, () => "sent");
+    await until(() => codes.length > 0);
+    await worker.stop();
+    assert.equal((await jobs.count()).leased, 1);
+  });
+
   test("a worker starts no task in place of one that waits", async (t) => {
     await using world = await start(t);
     const { jobs, codes, onError } = world;

@@ -37,8 +37,13 @@ export class LossyProxy implements AsyncDisposable {
     this.#isMeant = (request) => request.length >= minBytes;
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
+  /** Breaks all connections. */
+  cut(): void {
     for (const socket of this.#sockets) socket.destroy();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.cut();
     await new Promise((resolve) => void this.#server.close(resolve));
   }
 

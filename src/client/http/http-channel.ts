@@ -95,6 +95,8 @@ export class HttpChannel implements Channel {
   #checking: Promise<void> | undefined;
   /** Set while the node is asked whether it is ready. */
   #isAskingNode = false;
+  /** The requests that return late tasks of detached workers, which a close would not release. */
+  #returningCount = 0;
 
   constructor(options: HttpChannelOptions) {
     this.#options = options;
@@ -166,7 +168,12 @@ export class HttpChannel implements Channel {
       reclaims: this.#reclaims,
     });
     const path = `/v1/queues/${encodeURIComponent(queue)}/tasks${query}`;
-    return this.#stream(path, sink, (late) => giveBackTasks(this, queue, late));
+    return this.#stream(path, sink, (late) => {
+      const returned = giveBackTasks(this, queue, late);
+      if (demand.detached !== true) return;
+      this.#returningCount++;
+      void returned.then(() => this.#returningCount--);
+    });
   }
 
   sessions(demand: SessionDemand, sink: SubscriptionSink<DeliveredSession>): HttpStream {
@@ -243,6 +250,7 @@ export class HttpChannel implements Channel {
     if (this.#state === "closed") return;
     this.#state = "closing";
     await Promise.all([...this.#streams].map((stream) => stream.finish()));
+    await delayInTicks(this.#options.clock, limits.lateTasksWaitMs, () => this.#returningCount > 0);
     this.#state = "closed";
     for (const controller of this.#inFlight) controller.abort(channelClosed());
   }

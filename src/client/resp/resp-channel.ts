@@ -7,7 +7,7 @@
 import { offAbort, onAbort } from "../../base/abort.ts";
 import { supports } from "../../base/feature-level.ts";
 import { isBytes } from "../../base/realm.ts";
-import { afterSilence, type Timer } from "../../base/time/clock.ts";
+import { afterSilence, delayInTicks, type Timer } from "../../base/time/clock.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import { slotOfName } from "../../slots/slots.ts";
@@ -232,14 +232,16 @@ export class RespChannel implements Channel {
   tasks(demand: TaskDemand, sink: SubscriptionSink<DeliveredTask>): RespSubscription {
     const { queue, leaseMs, credit, ahead, name, isolates } = demand;
     const lease = leaseMs === undefined ? [] : ["LEASE", secondsText(leaseMs)];
-    const tooLate = (tasks: readonly DeliveredTask[]): void => giveBackTasks(this, queue, tasks);
-    const words = ["QUEUE.SUBSCRIBE", queue, ...lease, ...(demand.detached ? ["DETACHED"] : [])];
+    const tooLate = (tasks: readonly DeliveredTask[]): void =>
+      void giveBackTasks(this, queue, tasks);
+    const words = ["QUEUE.SUBSCRIBE", queue, ...lease];
     const newerWords = ["COMPACT", ...(name ? ["NAME", name] : [])];
     return this.#subscribe({
       words,
       newerWords,
       isolates,
       cautious: demand.cautious,
+      detached: demand.detached,
       queue,
       credit,
       ahead,
@@ -302,6 +304,8 @@ export class RespChannel implements Channel {
   }
 
   async close(): Promise<void> {
+    const mustWait = (): boolean => this.#subscriptions.awaitsLateTasks;
+    if (mustWait()) await delayInTicks(this.#options.clock, limits.lateTasksWaitMs, mustWait);
     if (this.#closed) return;
     this.#closed = true;
     this.#timer?.cancel();

@@ -28,6 +28,7 @@ export interface RespSubscriptionParts {
   readonly isolates?: boolean | undefined;
   /** Left out below feature level 4. */
   readonly cautious?: boolean | undefined;
+  readonly detached?: boolean | undefined;
   /** Absent for a document, which needs none. */
   readonly credit?: number;
   readonly ahead?: number | undefined;
@@ -72,6 +73,11 @@ export class RespSubscription implements Subscription, Unsent {
     return this.#parts.queue;
   }
 
+  /** Whether tasks may still arrive that the end of the connection would not release. */
+  get awaitsLateTasks(): boolean {
+    return this.#state === "closing" && this.#parts.detached === true;
+  }
+
   /** Subscribes over a connection. The channel reports the loss of that connection. */
   send(link: RespLink): void {
     if (this.#state !== "open") return;
@@ -81,6 +87,7 @@ export class RespSubscription implements Subscription, Unsent {
     if (this.#parts.isolates === true && supports(level, "isolation")) options.push("ISOLATES");
     if (this.#parts.cautious === true && supports(level, "cautiousPrefetch"))
       options.push("CAUTIOUS");
+    if (this.#parts.detached === true) options.push("DETACHED");
     this.#link = link;
     link.write(
       credit === undefined ? words : [...words, ...options, "CREDIT", ...this.#takeCredit()],
@@ -200,6 +207,10 @@ export class RespSubscriptions {
 
   find(link: RespLink, id: number): RespSubscription | undefined {
     return this.#byId.get(link)?.get(id);
+  }
+
+  get awaitsLateTasks(): boolean {
+    return [...this.#all].some((one) => one.awaitsLateTasks);
   }
 
   /** The queues of the subscriptions that have been sent. */

@@ -63,6 +63,8 @@ const ignoreOutcome: OutcomeSink = { settle: () => {} };
 export class WorkDispatcher {
   readonly #parts: TakesParts;
   #isPaused = false;
+  /** The returns of undelivered tasks that this node has refused, because it is stopping. */
+  readonly #refusedReturns: Operation[] = [];
 
   constructor(parts: TakesParts) {
     this.#parts = parts;
@@ -209,6 +211,16 @@ export class WorkDispatcher {
     });
   }
 
+  /** Called while draining. The release of the node's owners would leave detached leases. */
+  repeatRefusedReturns(): void {
+    for (const operation of this.#refusedReturns.splice(0)) {
+      const route = this.#routeOf(operation.slot);
+      if (route.local?.serves === false) continue;
+      route.open().write(operation, undefined);
+      route.enqueue(ignoreOutcome, 0);
+    }
+  }
+
   /** Validates a pop request, and returns the queue's route and the pop operation. */
   #queue(
     request: RequestOf<"queue.pop">,
@@ -308,13 +320,17 @@ export class WorkDispatcher {
   readonly giveBack = (source: object, taken: object): void => {
     const { queue }: { queue?: string } = source;
     const { tasks = [], sessions = [] }: TakenWork = taken;
-    const operations = sessions.map(giveBackOperation);
-    if (tasks.length > 0) {
-      const { level } = this.#routeOf(slotOfAscii(must(queue)));
-      const request = giveBackRequest(must(queue), tasks, level);
-      operations.push(operationOf({ verb: "queue.nack", request }, { owner: detached, tag: "" }));
-    }
-    for (const operation of operations) this.#parts.submit(operation, ignoreOutcome, 0);
+    for (const session of sessions)
+      this.#parts.submit(giveBackOperation(session), ignoreOutcome, 0);
+    if (tasks.length === 0) return;
+    const { level } = this.#routeOf(slotOfAscii(must(queue)));
+    const request = giveBackRequest(must(queue), tasks, level);
+    const nack = operationOf({ verb: "queue.nack", request }, { owner: detached, tag: "" });
+    const settle = (_: number, outcome: Outcome): void => {
+      if (outcome.kind === "error" && outcome.code === "SHUTTINGDOWN")
+        this.#refusedReturns.push(nack);
+    };
+    this.#parts.submit(nack, { settle }, 0);
   };
 }
 

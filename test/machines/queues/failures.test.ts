@@ -328,3 +328,19 @@ suite("failures in a nearly full partition", () => {
     assert.equal(world.work(1, succeeds).length, 200);
   });
 });
+
+test("Q92: a full partition counts every failure of a detached worker", () => {
+  const world = fullWorld(2 * limits.failureCredit, { maxDeliveries: 2 });
+  const worker = { startable: 50, cautiousBytes: undefined, isolates: false, outlastsOwner: true };
+  const owner = { node: 1, incarnation: 1, connection: 1 };
+  for (let pauses = 0; pauses < 3;) {
+    const popped = world.step({ verb: "queue.pop", request: { queue, count: 50 }, owner, worker });
+    assert.ok(popped.kind === "tasks");
+    if (popped.tasks.length === 0) world.advance(++pauses * limits.failureProbeMs);
+    for (const task of popped.tasks) {
+      world.fail(task, { ...outageOf(task), delayMs: 3_600_000 });
+      assert.equal(world.queues.read("queue.task", { queue, task: task.task }).deliveries, 1);
+    }
+  }
+  assert.ok(world.queues.read("queue.count", { queue }).waiting > 0, "the breaker has opened");
+});
