@@ -59,7 +59,7 @@ export type {
   TaskOptions,
 } from "./queues/queue-options.ts";
 export type { DedupOptions } from "./queues/dedup-options.ts";
-export type { EventsOptions, SeenEvent } from "./queues/queue-events.ts";
+export type { EventsOptions, SeenEvent, SeenEvents } from "./queues/queue-events.ts";
 export type { DeadTaskHandler } from "./queues/dead-hooks.ts";
 export type { KeepDead, QueueChanges, Rate } from "./queues/queue-policies.ts";
 export type { Queue } from "./queues/queue.ts";

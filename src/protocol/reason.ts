@@ -63,3 +63,19 @@ export const noReason = "its last delivery was given back without a reason";
 
 /** Stored for a lost task or session from feature level 4 on. Older levels keep their own texts. */
 export const workerLost = "its worker crashed or lost its connection";
+
+export const leaseExpired = "the lease ended";
+
+/** The reason of a task that dies by `maxLosses`. Rows depend on it. */
+export function tooManyLossesText(cause: string, losses: number, maxLosses: number): string {
+  return `${cause} (loss ${losses}; maxLosses is ${maxLosses})`;
+}
+
+/** Whether the node has recorded this failure for a lost worker or lease. */
+export function saysLoss(reason: string): boolean {
+  return reason === workerLost || reason === leaseExpired || saysTooManyLosses(reason);
+}
+
+export function saysTooManyLosses(reason: string): boolean {
+  return [workerLost, leaseExpired].some((cause) => reason.startsWith(`${cause} (loss `));
+}

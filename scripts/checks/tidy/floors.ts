@@ -14,6 +14,7 @@ const floors: Readonly<Record<string, number>> = {
   wal: 2,
   state: 2,
   client: 2,
+  bullmq: 3,
   values: 3,
   log: 4,
   machines: 4,
@@ -31,10 +32,11 @@ const floors: Readonly<Record<string, number>> = {
 /** Folders that may import less than their floor allows. The client runs in browsers. */
 const narrow: Readonly<Record<string, readonly string[]>> = {
   client: ["base", "protocol", "slots", "patch"],
+  bullmq: ["base", "protocol", "client"],
 };
 
 /** The only folders that import the library. `delivery` is a worker that is built on it. */
-const libraryUsers = ["delivery", "embedded", "cli"];
+const libraryUsers = ["bullmq", "delivery", "embedded", "cli"];
 
 /**
  * Directories that may load another one only lazily, by `import()`, so that the library's entry
@@ -43,11 +45,11 @@ const libraryUsers = ["delivery", "embedded", "cli"];
 const onDemand: Readonly<Record<string, string>> = { embedded: "server" };
 
 /**
- * The entry points src/index.ts and src/browser.ts, and simulator/, rank above the node. An entry
- * point may also import the embedded database.
+ * The entry points and simulator/ rank above the node. An entry point
+ * may also import the embedded database.
  */
 const nodeFloor = 7;
-const doors = ["src/index.ts", "src/browser.ts"];
+const doors = ["src/index.ts", "src/browser.ts", "src/bullmq.ts"];
 const behindDoors = "embedded";
 
 /** The demo is an application, so it imports the library only through its entry point. */
@@ -98,6 +100,7 @@ function refusal(from: string, to: string, isOnDemand: boolean): string | undefi
     return `${from} may import floors 0 to ${nodeFloor}; src/${toFolder} is on floor ${toFloor}`;
   }
   if (fromFolder === toFolder) return undefined;
+  if (toFolder === "bullmq") return "only src/bullmq.ts imports src/bullmq";
   if (toFolder === "client" && !libraryUsers.includes(fromFolder))
     return `src/${fromFolder} must not import the library; move what both need to base or protocol`;
   const only = narrow[fromFolder];

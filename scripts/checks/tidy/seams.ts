@@ -45,6 +45,8 @@ const allowed: Readonly<Record<string, readonly Reach[]>> = {
   "src/base/network/node-tls-network.ts": ["network"],
   "src/server/": ["time", "timers", "random", "files", "network"],
   "src/server/status/process-facts.ts": ["process"],
+  // It uses the library as an application does.
+  "src/bullmq/": ["time", "timers", "random", "console"],
   "src/cli/": all,
   // The simulator drives the real event loop and may read files, but decides only by its seed.
   "simulator/": ["timers", "files", "process", "console"],

@@ -28,6 +28,14 @@ export interface SeenEvent<Result, Out = unknown> extends QueueEventFields {
   readonly progress?: unknown;
 }
 
+/** The events of a queue, in order. */
+export interface SeenEvents<Result, Out = unknown> extends AsyncIterableIterator<
+  SeenEvent<Result, Out>
+> {
+  /** Resolves once the start is fixed, so that no later event is missed. */
+  readonly ready: Promise<void>;
+}
+
 /** Retries a read through outages of any length, as a worker does. */
 export async function readWithRetry<
   V extends "queue.events" | "queue.task" | "workflow.result" | "workflow.events",
@@ -60,14 +68,15 @@ export function eventsOf<Result, Out>(
   caller: Caller,
   definition: QueueDefinition<never, Out, Result>,
   { after, signal }: EventsOptions,
-): AsyncIterableIterator<SeenEvent<Result, Out>> {
+): SeenEvents<Result, Out> {
   const queue = definition.name;
   // Fetch the cursor now, since a generator starts only at its first `next`, which reports errors.
   const start =
     after === undefined
       ? readWithRetry(caller, "queue.events", { queue }, { signal })
       : Promise.resolve({ last: after });
-  start.catch(() => {});
+  const ready = start.then(() => {});
+  ready.catch(() => {});
   async function* iterate(): AsyncGenerator<SeenEvent<Result, Out>> {
     try {
       const from = { queue, after: (await start).last };
@@ -82,5 +91,5 @@ export function eventsOf<Result, Out>(
       if (signal?.aborted !== true && !isClosed) throw error;
     }
   }
-  return iterate();
+  return Object.assign(iterate(), { ready });
 }

@@ -25,7 +25,7 @@ import { optionalMs } from "../duration.ts";
 import type { Running } from "../feed-reader.ts";
 import type { LeaseKeeper } from "./lease-keeper.ts";
 import { handlerGiven, optionsOf } from "../options.ts";
-import { eventsOf, type EventsOptions, type SeenEvent } from "./queue-events.ts";
+import { eventsOf, type EventsOptions, type SeenEvents } from "./queue-events.ts";
 import {
   type CancelTaskOptions,
   createNames,
@@ -307,7 +307,7 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
    * Yields the queue's events in order, starting now or after `after`. Requires `keep`.
    * @example for await (const { type, task } of emails.events()) console.log(type, task);
    */
-  events(options?: EventsOptions): AsyncIterableIterator<SeenEvent<Result, Out>> {
+  events(options?: EventsOptions): SeenEvents<Result, Out> {
     const given = optionsOf(options, { after: true, ...limitNames }, "events");
     return eventsOf(this.#caller, this.#definition, given);
   }

@@ -3,7 +3,14 @@ import { assert } from "../../../base/assert.ts";
 import { supports } from "../../../base/feature-level.ts";
 import { limits } from "../../../base/limits.ts";
 import { present, without } from "../../../base/present.ts";
-import { noReason, unsettledTask, unstoredResult, workerLost } from "../../../protocol/reason.ts";
+import {
+  leaseExpired,
+  noReason,
+  tooManyLossesText,
+  unsettledTask,
+  unstoredResult,
+  workerLost,
+} from "../../../protocol/reason.ts";
 import type { TaskFailure } from "../../../protocol/results/queue-results.ts";
 import { haveSameFrames } from "../../../protocol/stack.ts";
 import type { TaskReply } from "../../../protocol/workflow-history.ts";
@@ -44,7 +51,7 @@ export interface GiveBackOptions {
 export const leaseEnded: GiveBackOptions = {
   delayMs: 0,
   uncounted: false,
-  cause: "the lease ended",
+  cause: leaseExpired,
 };
 export const notHandled: GiveBackOptions = { delayMs: 0, uncounted: true };
 export const holderDisconnected: GiveBackOptions = {
@@ -148,7 +155,7 @@ function countLoss(
   const cause = end === holderDisconnected ? workerLost : end.cause;
   if (maxLosses === null) return { ...end, cause };
   if (losses < maxLosses) return { ...end, cause, uncounted: true };
-  return { ...end, cause: `${cause} (loss ${losses + 1}; maxLosses is ${maxLosses})`, dead: true };
+  return { ...end, cause: tooManyLossesText(cause, losses + 1, maxLosses), dead: true };
 }
 
 /** Why a task has died, unless its handler has failed or asked for that, and so knows of it. */

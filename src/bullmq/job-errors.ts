@@ -1,0 +1,51 @@
+/** Errors that applications recognize by name or text. The texts must therefore be BullMQ's. */
+import { saysTooManyLosses } from "../protocol/reason.ts";
+
+/** Fails a job without further attempts, as does any error of this name. */
+export class UnrecoverableError extends Error {
+  constructor(message?: string) {
+    super(message);
+    this.name = new.target.name;
+  }
+}
+
+/** Also recognizes the subclasses of BullMQ's own class, which is not imported. */
+export function isUnrecoverable(thrown: unknown): boolean {
+  if (thrown instanceof UnrecoverableError) return true;
+  for (let each: Partial<Error> | null = Object(thrown); each; each = Object.getPrototypeOf(each))
+    if ([each.name, each.constructor?.name].includes("UnrecoverableError")) return true;
+  return false;
+}
+
+export const stalledReason = "job stalled more than allowable limit";
+
+export function failedReasonOf(reason = ""): string {
+  return saysTooManyLosses(reason) ? stalledReason : reason;
+}
+
+export function missingJob(id: string | undefined, action: string): Error {
+  return Object.assign(new Error(`Missing key for job ${id}. ${action}`), { code: -1 });
+}
+
+export function wrongState(id: string | undefined, state: string, action: string): Error {
+  const text = `Job ${id} is not in the ${state} state. ${action}`;
+  return Object.assign(new Error(text), { code: -3 });
+}
+
+export function lockedJob(id: string | undefined): Error {
+  return new Error(`Job ${id} could not be removed because it is locked by another worker`);
+}
+
+export function waitTimedOut(id: string | undefined, name: string, ttl: number): Error {
+  return new Error(
+    `Job wait ${name} timed out before finishing, no finish notification arrived after ${ttl}ms (id=${id})`,
+  );
+}
+
+export function activeJobs(): Error {
+  return new Error("Cannot obliterate queue with active jobs");
+}
+
+export function alreadyRunning(what: "Worker" | "Queue Events"): Error {
+  return new Error(`${what} is already running.`);
+}

@@ -1,0 +1,104 @@
+/** Counts and lists a queue's tasks by the states of jobs. */
+import { limits } from "../base/limits.ts";
+import type { FoundTask } from "../client/queues/seen-task.ts";
+import type { StoredTask, Tasks } from "./job-store.ts";
+import type { JobState, JobType } from "./types.ts";
+
+type Listed = FoundTask<unknown, unknown>;
+
+const taskStates: Partial<Record<JobType, StoredTask["state"]>> = {
+  active: "leased",
+  completed: "done",
+  delayed: "delayed",
+  failed: "dead",
+  prioritized: "waiting",
+  wait: "waiting",
+  waiting: "waiting",
+};
+const jobStates = {
+  leased: "active",
+  done: "completed",
+  delayed: "delayed",
+  dead: "failed",
+} as const;
+const allTypes: readonly JobType[] = [
+  ...Object.values(jobStates),
+  "prioritized",
+  "waiting",
+  "waiting-children",
+];
+const callsInFlight = 256;
+
+/** No type means all of them. */
+export function typesOf(given: JobType | readonly JobType[] | undefined): readonly JobType[] {
+  const types = [given ?? []].flat();
+  return types.length === 0 ? allTypes : [...new Set(types)];
+}
+
+export function stateOf({ state, priority }: Pick<StoredTask, "state" | "priority">): JobState {
+  if (state !== "waiting") return jobStates[state];
+  return priority === 0 ? "waiting" : "prioritized";
+}
+
+export async function countJobs(tasks: Tasks): Promise<Partial<Record<JobType, number>>> {
+  const [stats, plain] = await Promise.all([tasks.stats(), tasks.count({ priority: 0 })]);
+  // Jobs may move between the two reads. The sum is still that of one moment.
+  const waiting = Math.min(plain.waiting, stats.waiting);
+  return {
+    active: stats.leased,
+    completed: stats.done ?? 0,
+    delayed: stats.delayed,
+    failed: stats.dead,
+    prioritized: stats.waiting - waiting,
+    wait: waiting,
+    waiting,
+  };
+}
+
+/**
+ * The first `count` tasks that `accepts` takes, without their values. The node lists by number, so
+ * they get BullMQ's order only if all are wanted, or if one page holds them all.
+ */
+export async function listJobs(
+  tasks: Tasks,
+  type: JobType,
+  { count, asc, accepts }: { count: number; asc: boolean; accepts?: (task: Listed) => boolean },
+): Promise<Listed[]> {
+  const state = taskStates[type];
+  if (state === undefined) return [];
+  const wanted = type === "wait" ? "waiting" : type;
+  const found = new Map<number, Listed>();
+  const search = { state, count: limits.listMaxCount, previewBytes: 0, newest: !asc };
+  for (let after = 0; found.size <= Math.max(count, search.count);) {
+    const page = await tasks.peek({ ...search, after });
+    for (const task of page)
+      if (stateOf(task) === wanted && accepts?.(task) !== false) found.set(task.task, task);
+    after = page.at(-1)?.task ?? 0;
+    if (after === 0) break;
+  }
+  const listed = [...found.values()];
+  if (count === Infinity || listed.length <= search.count)
+    listed.sort((a, b) => (rankOf(a) - rankOf(b) || a.task - b.task) * (asc ? 1 : -1));
+  return listed.slice(0, count);
+}
+
+/** Like `Promise.all` over `map`, with a bounded number of calls at a time. */
+export async function forEach<T>(
+  listed: Listed[],
+  call: (task: Listed) => Promise<T>,
+): Promise<T[]> {
+  const results: T[] = [];
+  for (let at = 0; at < listed.length; at += callsInFlight)
+    results.push(...(await Promise.all(listed.slice(at, at + callsInFlight).map(call))));
+  return results;
+}
+
+/** When the job has ended, or else last started, or else was added. */
+export function lastChangeMs({ endedAtMs, startedAtMs, pushedAtMs }: Listed): number {
+  return endedAtMs ?? startedAtMs ?? pushedAtMs;
+}
+
+function rankOf(task: Listed): number {
+  if (task.state === "waiting") return Number(task.priority);
+  return task.state === "delayed" ? task.dueAtMs : lastChangeMs(task);
+}

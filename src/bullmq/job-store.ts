@@ -1,0 +1,154 @@
+/** The Truba queue behind a BullMQ queue, which exists as soon as anything uses it. */
+import { type ErrorCode, TrubaError } from "../base/errors.ts";
+import { limits } from "../base/limits.ts";
+import type { TaskName } from "../client/queues/queue-options.ts";
+import type { QueueChanges } from "../client/queues/queue-policies.ts";
+import type { Queue } from "../client/queues/queue.ts";
+import type { TaskStatus } from "../client/queues/seen-task.ts";
+import type { Truba } from "../client/truba.ts";
+import type { ValueCodec } from "../client/values.ts";
+import type { QueueStats } from "../protocol/results/queue-results.ts";
+import { badValue, isInteger } from "./job-options.ts";
+import { notSupported } from "./refusals.ts";
+
+/** Values and results go in as JSON text, because BullMQ accepts all that `JSON.stringify` does. */
+export type Tasks = Queue<string, unknown, unknown, string>;
+
+/** A task that is still in its queue, as opposed to one of which only the event is left. */
+export type StoredTask = TaskStatus<unknown, unknown> & {
+  readonly state: "waiting" | "delayed" | "leased" | "dead" | "done";
+};
+
+const settings = {
+  implementation: "priority",
+  maxDeliveries: 1,
+  maxLosses: 1,
+  keepValues: true,
+  keepMs: limits.keepDefaultMs,
+} as const;
+const decoder = new TextDecoder();
+const values: ValueCodec<string, unknown> = {
+  encode: (json) => Buffer.from(json),
+  decode(bytes) {
+    const text = decoder.decode(bytes);
+    try {
+      return text && JSON.parse(text);
+    } catch {
+      // A native producer may push plain text.
+      return text;
+    }
+  },
+};
+
+export class JobStore {
+  readonly name: string;
+  readonly prefix: string;
+  readonly qualifiedName: string;
+  readonly #db: Promise<Truba>;
+  #ready: Promise<Tasks> | undefined;
+  #callCount = 0;
+  readonly #onIdle: (() => void)[] = [];
+
+  constructor(db: Promise<Truba>, name: string, prefix: string) {
+    if (typeof name !== "string" || !/^[^:]+$/.test(name))
+      throw badValue("the name of a queue", name, "text without a colon, and not empty");
+    this.#db = db;
+    this.name = name;
+    this.prefix = prefix;
+    this.qualifiedName = `${prefix}:${name}`;
+  }
+
+  /** Calls start in order. One that finds the queue obliterated creates it, and is repeated. */
+  async use<T>(call: (tasks: Tasks) => T | Promise<T>): Promise<T> {
+    this.#callCount++;
+    try {
+      for (;;) {
+        const ready = (this.#ready ??= this.#prepare());
+        try {
+          return await call(await ready);
+        } catch (error) {
+          if (!hasCode(error, "NOQUEUE")) throw error;
+          if (this.#ready === ready) this.#ready = undefined;
+        }
+      }
+    } finally {
+      if (--this.#callCount === 0) for (const resolve of this.#onIdle.splice(0)) resolve();
+    }
+  }
+
+  /** Resolves when no call is under way. */
+  async idle(): Promise<void> {
+    if (this.#callCount > 0) await new Promise<void>((resolve) => this.#onIdle.push(resolve));
+  }
+
+  async find(id: string | number | undefined): Promise<StoredTask | undefined> {
+    const name = taskNameOf(id);
+    const task = name && (await this.use((tasks) => tasks.task(name)));
+    return task && task.pushedAtMs !== undefined ? (task as StoredTask) : undefined;
+  }
+
+  /** Returns false if the job is running, and true once it is gone. */
+  remove(id: string | undefined): Promise<boolean> {
+    return this.use(async (tasks) => {
+      for (let found = await this.find(id); found !== undefined; found = await this.find(id)) {
+        if (found.state === "leased") return false;
+        if (await tasks.cancel(found.task, { state: found.state })) break;
+      }
+      return true;
+    });
+  }
+
+  /** It writes only what is missing, so a queue that is set up needs no admin's token. */
+  async #prepare(): Promise<Tasks> {
+    try {
+      const db = await this.#db;
+      const name = printable(this.prefix === "bull" ? this.name : this.qualifiedName);
+      const tasks = db.queue({ name, settings, values, results: values });
+      const stats = await tasks.stats().catch(async (error: unknown) => {
+        if (!hasCode(error, "NOQUEUE")) throw error;
+        await tasks.create();
+      });
+      if (stats !== undefined) await adopt(tasks, stats);
+      return tasks;
+    } catch (error) {
+      this.#ready = undefined;
+      throw error;
+    }
+  }
+}
+
+export function hasCode(error: unknown, code: ErrorCode): error is TrubaError {
+  return error instanceof TrubaError && error.code === code;
+}
+
+export function idOf({ task, key }: { task: number; key?: string | undefined }): string {
+  return key === undefined || isInteger(key) ? String(task) : key;
+}
+
+/** Returns `undefined` for an id that no job can have. */
+export function taskNameOf(id: string | number | undefined): TaskName | undefined {
+  const key = String(id ?? "");
+  if (isInteger(key)) return Number.isSafeInteger(+key) && +key > 0 ? +key : undefined;
+  return key === "" || Buffer.byteLength(key) > limits.taskKeyMaxBytes ? undefined : { key };
+}
+
+/** Truba's names are printable ASCII without spaces. */
+function printable(name: string): string {
+  return name.replace(/[^!-$&-~]+/g, encodeURIComponent);
+}
+
+/** Adds what jobs need to a queue that native code has created or altered. */
+async function adopt(tasks: Tasks, stats: QueueStats): Promise<void> {
+  if (stats.deadLetter !== null || stats.order !== "lowest")
+    throw notSupported(
+      `queue "${tasks.name}", which has a dead-letter queue or the order "highest"`,
+      "use another name, or use it by db.queue(name)",
+    );
+  const changes: QueueChanges = {
+    ...((stats.implementation === "fifo" || stats.priorityMin !== null) && { priorities: "any" }),
+    ...(stats.maxLosses === undefined && { maxLosses: settings.maxLosses }),
+    ...(stats.keepMs === undefined && { keep: settings.keepMs }),
+    ...(stats.keepValues !== true && { keepValues: true }),
+  };
+  if (Object.keys(changes).length > 0) await tasks.alter(changes);
+}

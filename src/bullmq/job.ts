@@ -1,0 +1,199 @@
+/** A job as it was when it was added, read or delivered. */
+import { saysLoss, saysTooManyLosses } from "../protocol/reason.ts";
+import { failedReasonOf, lockedJob, missingJob, waitTimedOut, wrongState } from "./job-errors.ts";
+import { stateOf } from "./job-lists.ts";
+import { clamped, storedOptions } from "./job-options.ts";
+import { hasCode, idOf, JobStore, type StoredTask, taskNameOf } from "./job-store.ts";
+import { checkOptions, defineRefusals, notSupported, refusedMembers, ways } from "./refusals.ts";
+import type { JobProgress, JobsOptions, JobState, Untyped } from "./types.ts";
+
+/** The Queue or Worker that has made a job. */
+export interface JobOwner {
+  readonly store: JobStore;
+  readonly onRemoved?: (job: Job) => void;
+  /** Only a worker can store progress, because that needs the task's lease. */
+  readonly onProgress?: (job: Job, progress: JobProgress) => Promise<void>;
+}
+
+const timerMaxMs = 2 ** 31 - 1;
+
+/** Get one from a Queue or a Worker. Its methods act on the job that has this `id` now. */
+export class Job<Data = Untyped, Result = Untyped, Name extends string = string> {
+  static {
+    defineRefusals(this.prototype, refusedMembers.job);
+    defineRefusals(this, refusedMembers.jobClass);
+  }
+
+  name: Name;
+  data: Data;
+  opts: JobsOptions;
+  /** The `jobId`, or else the task's number. */
+  id?: string;
+  progress: JobProgress = 0;
+  returnvalue = null as Result;
+  stacktrace: string[] = [];
+  delay = 0;
+  priority: number;
+  timestamp = Date.now();
+  attemptsStarted = 0;
+  attemptsMade = 0;
+  stalledCounter = 0;
+  readonly queueQualifiedName: string;
+  declare failedReason: string;
+  declare processedOn?: number;
+  declare finishedOn?: number;
+  declare deduplicationId?: string;
+  declare token?: string;
+  readonly #owner: JobOwner;
+
+  constructor(owner: JobOwner, name: Name, data: Data, opts: JobsOptions) {
+    if (!(owner.store instanceof JobStore)) throw notSupported("new Job()", "use queue.add()");
+    this.#owner = owner;
+    this.name = name;
+    this.data = data;
+    this.opts = opts;
+    this.priority = opts.priority ?? 0;
+    this.queueQualifiedName = owner.store.qualifiedName;
+    if (opts.deduplication) this.deduplicationId = opts.deduplication.id;
+  }
+
+  get queueName(): string {
+    return this.#owner.store.name;
+  }
+
+  get prefix(): string {
+    return this.#owner.store.prefix;
+  }
+
+  toJSON(): Untyped {
+    return Object.fromEntries(Object.entries(this));
+  }
+
+  async getState(): Promise<JobState | "unknown"> {
+    const found = await this.#owner.store.find(this.id);
+    return found === undefined ? "unknown" : stateOf(found);
+  }
+
+  async isActive(): Promise<boolean> {
+    return (await this.getState()) === "active";
+  }
+
+  async isCompleted(): Promise<boolean> {
+    return (await this.getState()) === "completed";
+  }
+
+  async isDelayed(): Promise<boolean> {
+    return (await this.getState()) === "delayed";
+  }
+
+  async isFailed(): Promise<boolean> {
+    return (await this.getState()) === "failed";
+  }
+
+  async isWaiting(): Promise<boolean> {
+    return (await this.getState()) === "waiting";
+  }
+
+  async isWaitingChildren(): Promise<boolean> {
+    return false;
+  }
+
+  /** Only for the job that a processor has received. */
+  async updateProgress(progress: JobProgress): Promise<void> {
+    const { onProgress } = this.#owner;
+    if (onProgress === undefined) throw notSupported("updateProgress here", ways.progress);
+    this.progress = progress;
+    await onProgress(this, progress);
+  }
+
+  /** Rejects if the job is running. */
+  async remove(_options?: { removeChildren?: boolean }): Promise<void> {
+    if (!(await this.#owner.store.remove(this.id))) throw lockedJob(this.id);
+    this.#owner.onRemoved?.(this);
+  }
+
+  /** Ends the delay of a delayed job. */
+  async promote(): Promise<void> {
+    const task = taskNameOf(this.id) ?? 0;
+    try {
+      await this.#owner.store.use((tasks) => tasks.move(task, { state: "delayed", delay: 0 }));
+    } catch (error) {
+      throw hasCode(error, "NOTASK") ? wrongState(this.id, "delayed", "promote") : error;
+    }
+    this.delay = 0;
+  }
+
+  /** Runs a failed job again. If it has used up its attempts, it gets one more. */
+  async retry(
+    state: "failed" = "failed",
+    options: { resetAttemptsMade?: boolean } = {},
+  ): Promise<void> {
+    if (state !== "failed") throw notSupported("a retry of a completed job", ways.addAgain);
+    checkOptions(options, ["resetAttemptsMade"], "retry");
+    const { store } = this.#owner;
+    const found = await store.find(this.id);
+    if (found === undefined) throw missingJob(this.id, "reprocessJob");
+    const revive = { task: found.task, keepDeliveries: !options.resetAttemptsMade };
+    if ((await store.use((tasks) => tasks.revive(revive))) === 0)
+      throw wrongState(this.id, state, "reprocessJob");
+    Object.assign(this, { failedReason: null, finishedOn: null, processedOn: null });
+    if (options.resetAttemptsMade) this.attemptsMade = 0;
+  }
+
+  /** Resolves with the job's return value, or rejects with its `failedReason`. */
+  async waitUntilFinished(_queueEvents: object, ttl?: number): Promise<Result> {
+    const signal = ttl ? AbortSignal.timeout(clamped(ttl, "ttl", 1, timerMaxMs)) : undefined;
+    // `Queue.close` waits for what runs inside `use`.
+    const tasks = await this.#owner.store.use((ready) => ready);
+    try {
+      return ((await tasks.result(taskNameOf(this.id) ?? 0, { signal })) ?? null) as Result;
+    } catch (error) {
+      throw ttl && signal?.aborted ? waitTimedOut(this.id, this.name, ttl) : waitError(this, error);
+    }
+  }
+}
+
+/** The fields that a listed task and a delivered one share. */
+export function jobOf(
+  owner: JobOwner,
+  task: { readonly task: number } & {
+    readonly [Field in "key" | "name" | "value" | "metadata" | "maxDeliveries" | "priority"]?:
+      | StoredTask[Field]
+      | undefined;
+  },
+): Job {
+  const opts = storedOptions(task.metadata, task.maxDeliveries);
+  const job = new Job(owner, task.name ?? "", task.value, opts);
+  job.id = idOf(task);
+  if (job.id === task.key) opts.jobId = job.id;
+  job.priority = Number(task.priority);
+  return job;
+}
+
+export function storedJobOf(owner: JobOwner, task: StoredTask): Job {
+  const job = jobOf(owner, task);
+  const { state, deliveries, failures = [], pushedAtMs = 0, dueAtMs = 0 } = task;
+  const thrown = failures.filter(({ reason }) => !saysLoss(reason) || saysTooManyLosses(reason));
+  const last = thrown.at(-1);
+  job.timestamp = pushedAtMs;
+  job.attemptsMade = deliveries - Number(state === "leased");
+  job.stalledCounter = task.losses ?? failures.filter(({ reason }) => saysLoss(reason)).length;
+  job.attemptsStarted = deliveries + job.stalledCounter;
+  job.progress = (task.progress ?? 0) as JobProgress;
+  job.returnvalue = task.result ?? null;
+  // The node keeps only the last copy of a stack that repeats.
+  job.stacktrace = thrown.map(({ reason, stack }) => stack ?? `Error: ${failedReasonOf(reason)}`);
+  if (last !== undefined) job.failedReason = failedReasonOf(last.reason);
+  if (state === "delayed") job.delay = dueAtMs - (last?.atMs ?? pushedAtMs);
+  if (task.startedAtMs !== undefined) job.processedOn = task.startedAtMs;
+  if (task.endedAtMs !== undefined) job.finishedOn = task.endedAtMs;
+  return job;
+}
+
+function waitError({ queueQualifiedName, id }: Job, error: unknown): unknown {
+  if (hasCode(error, "TASKFAILED")) {
+    const { state, reason } = error.cause as { state: string; reason?: string };
+    if (state === "dead") return new Error(failedReasonOf(reason));
+  } else if (!hasCode(error, "NOTASK") && !hasCode(error, "NOQUEUE")) return error;
+  return missingJob(`${queueQualifiedName}:${id}`, "isFinished");
+}

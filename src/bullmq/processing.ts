@@ -1,0 +1,136 @@
+/** One delivery of a job: runs the processor, stores the outcome, and then emits its event. */
+import { TrubaError } from "../base/errors.ts";
+import { limits } from "../base/limits.ts";
+import type { HandlerContext } from "../client/attempt.ts";
+import type { Task } from "../client/queues/task.ts";
+import { saysLoss } from "../protocol/reason.ts";
+import { isUnrecoverable } from "./job-errors.ts";
+import { retryDelayMs } from "./job-options.ts";
+import { hasCode, type JobStore } from "./job-store.ts";
+import { type Job, type JobOwner, jobOf, storedJobOf } from "./job.ts";
+import type { JobProgress, Untyped } from "./types.ts";
+
+/** The signal aborts when the job is cancelled, or its lock is lost. */
+export type Processor<Data = Untyped, Result = Untyped, Name extends string = string> = (
+  job: Job<Data, Result, Name>,
+  token?: string,
+  signal?: AbortSignal,
+) => Promise<Result>;
+
+export interface WorkerListener<Data = Untyped, Result = Untyped, Name extends string = string> {
+  active: (job: Job<Data, Result, Name>, prev: string) => void;
+  closed: () => void;
+  closing: (message: string) => void;
+  completed: (job: Job<Data, Result, Name>, result: Result, prev: string) => void;
+  drained: () => void;
+  error: (error: Error) => void;
+  /** After each failed attempt, and for a job that has stalled too often. */
+  failed: (job: Job<Data, Result, Name> | undefined, error: Error, prev: string) => void;
+  paused: () => void;
+  progress: (job: Job<Data, Result, Name>, progress: JobProgress) => void;
+  ready: () => void;
+  resumed: () => void;
+  /** Before a job runs again, or fails, because its lock has expired. */
+  stalled: (jobId: string, prev: string) => void;
+}
+
+export interface Processing {
+  readonly store: JobStore;
+  readonly processor: Processor<Untyped, Untyped, Untyped>;
+  readonly emit: (event: keyof WorkerListener, ...values: unknown[]) => void;
+}
+
+type Delivered = Task<unknown, string>;
+
+/** Rejects if the outcome was not stored. */
+export async function processJob(
+  worker: Processing,
+  task: Delivered,
+  context: HandlerContext,
+): Promise<void> {
+  const { store, processor, emit } = worker;
+  const owner: JobOwner = {
+    store,
+    async onProgress(job, progress) {
+      await storeProgress(task, progress);
+      emit("progress", job, progress);
+    },
+  };
+  const isFirst = task.deliveries === 1 && task.losses === 0;
+  const job = isFirst ? firstRun(owner, task) : await laterRun(worker, owner, task);
+  job.token = `${task.task}:${task.lease}`;
+  emit("active", job, "waiting");
+  let result: string | undefined;
+  try {
+    // Creating a signal costs more than the rest of a quick job.
+    const signal = processor.length > 2 ? task.signal : undefined;
+    job.returnvalue = await processor(job, job.token, signal);
+    result = JSON.stringify(job.returnvalue ?? undefined);
+  } catch (error) {
+    // A job that fails because its process shuts down must keep its attempt.
+    if (context.signal.aborted) throw error;
+    await storeFailure(job, task, error);
+    return emit("failed", job, error, "active");
+  }
+  await task.ack({ result: result && storable(worker, job, result) });
+  job.attemptsMade++;
+  job.finishedOn = Date.now();
+  emit("completed", job, job.returnvalue, "active");
+}
+
+function firstRun(owner: JobOwner, task: Delivered): Job {
+  const job = jobOf(owner, task);
+  job.timestamp = task.pushedAt.getTime();
+  job.processedOn = Date.now();
+  job.attemptsStarted = 1;
+  return job;
+}
+
+/** A processor may continue from the progress of an earlier run, which a delivery lacks. */
+async function laterRun({ emit }: Processing, owner: JobOwner, task: Delivered): Promise<Job> {
+  try {
+    const stored = await owner.store.find(task.task);
+    if (stored?.state !== "leased" || task.settled)
+      throw new TrubaError("LEASELOST", `task ${task.task} was lost before it started`);
+    const job = storedJobOf(owner, stored);
+    if (saysLoss(stored.failures?.at(-1)?.reason ?? "") && task.losses > 0)
+      emit("stalled", job.id, "active");
+    return job;
+  } catch (error) {
+    if (!task.settled) await task.nack({ uncounted: true });
+    throw error;
+  }
+}
+
+/** Programs seldom await a report, so one that comes too late must not reject. */
+async function storeProgress(task: Delivered, progress: JobProgress): Promise<void> {
+  try {
+    await task.progress(JSON.parse(JSON.stringify(progress) ?? "null"));
+  } catch (error) {
+    if (hasCode(error, "BADVALUE") || hasCode(error, "TOOLARGE") || error instanceof TypeError)
+      throw error;
+  }
+}
+
+async function storeFailure(job: Job, task: Delivered, error: unknown): Promise<void> {
+  // The library would add an error's causes to its message.
+  const { name, message, stack } = Object(error) as Error;
+  const reason = typeof message === "string" ? { name, message, stack } : (error ?? "no reason");
+  const dead = task.isLast || isUnrecoverable(error);
+  const delay = dead ? undefined : retryDelayMs(job.opts, task.deliveries);
+  await task.nack({ reason, dead, ...(delay !== undefined && { delay }) });
+  job.attemptsMade++;
+  job.failedReason = message;
+  job.delay = delay ?? 0;
+  if (stack !== undefined) job.stacktrace.push(stack);
+  if (dead) job.finishedOn = Date.now();
+}
+
+/** The work is done, so the job completes without a return value that is too large. */
+function storable({ emit }: Processing, { id }: Job, result: string): string | undefined {
+  const bytes = Buffer.byteLength(result);
+  if (bytes <= limits.valueMaxBytes) return result;
+  const text = `job ${id} completes without its return value, which is ${bytes} bytes; the limit is ${limits.valueMaxBytes}`;
+  emit("error", new TrubaError("TOOLARGE", text));
+  return undefined;
+}

@@ -1,0 +1,128 @@
+/** The methods of Queue that read jobs. */
+import { countJobs, forEach, listJobs, stateOf, typesOf } from "./job-lists.ts";
+import { type Job, type JobOwner, storedJobOf } from "./job.ts";
+import { QueueBase } from "./queue-base.ts";
+import { notSupported, ways } from "./refusals.ts";
+import type { JobState, JobType, QueueOptions } from "./types.ts";
+
+/** A Queue reports only the calls that were made on it. */
+export interface QueueListener<J extends Job = Job> {
+  cleaned: (ids: string[], type: string) => void;
+  error: (error: Error) => void;
+  paused: () => void;
+  removed: (jobId: string) => void;
+  resumed: () => void;
+  waiting: (job: J) => void;
+}
+
+export abstract class QueueGetters<J extends Job> extends QueueBase<
+  QueueOptions,
+  QueueListener<J>
+> {
+  protected readonly jobOwner: JobOwner = {
+    store: this.jobStore,
+    onRemoved: (job) => this.emit("removed", job),
+  };
+
+  async getJob(jobId: string): Promise<J | undefined> {
+    const found = await this.jobStore.find(jobId);
+    return found && (storedJobOf(this.jobOwner, found) as J);
+  }
+
+  async getJobState(jobId: string): Promise<JobState | "unknown"> {
+    const found = await this.jobStore.find(jobId);
+    return found === undefined ? "unknown" : stateOf(found);
+  }
+
+  /** The range applies to each type, and includes `end`. A negative index counts from the end. */
+  async getJobs(types?: JobType[] | JobType, start = 0, end = -1, asc = false): Promise<J[]> {
+    const jobs = new Map<number, J>();
+    const stop = +end + 1 || Infinity;
+    const count = start < 0 || end < 0 ? Infinity : stop;
+    for (const type of typesOf(types)) {
+      if (type === "repeat") throw notSupported("the list of the type repeat", ways.schedulers);
+      const listed = await this.jobStore.use((tasks) => listJobs(tasks, type, { count, asc }));
+      const read = await forEach(listed.slice(start, stop), ({ task }) => this.jobStore.find(task));
+      for (const found of read)
+        if (found !== undefined) jobs.set(found.task, storedJobOf(this.jobOwner, found) as J);
+    }
+    return [...jobs.values()];
+  }
+
+  getActive(start?: number, end?: number): Promise<J[]> {
+    return this.getJobs("active", start, end, true);
+  }
+
+  getCompleted(start?: number, end?: number): Promise<J[]> {
+    return this.getJobs("completed", start, end);
+  }
+
+  getDelayed(start?: number, end?: number): Promise<J[]> {
+    return this.getJobs("delayed", start, end, true);
+  }
+
+  getFailed(start?: number, end?: number): Promise<J[]> {
+    return this.getJobs("failed", start, end);
+  }
+
+  getPrioritized(start?: number, end?: number): Promise<J[]> {
+    return this.getJobs("prioritized", start, end, true);
+  }
+
+  getWaiting(start?: number, end?: number): Promise<J[]> {
+    return this.getJobs("waiting", start, end, true);
+  }
+
+  async getJobCounts(...types: JobType[]): Promise<{ [type: string]: number }> {
+    if (types.includes("repeat"))
+      throw notSupported("the count of the type repeat", ways.schedulers);
+    const counts = await this.jobStore.use(countJobs);
+    return Object.fromEntries(typesOf(types).map((type) => [type, counts[type] ?? 0]));
+  }
+
+  async getJobCountByTypes(...types: JobType[]): Promise<number> {
+    return Object.values(await this.getJobCounts(...types)).reduce((sum, count) => sum + count, 0);
+  }
+
+  async getCountsPerPriority(priorities: number[]): Promise<{ [priority: string]: number }> {
+    const counts: Record<string, number> = {};
+    for (const priority of priorities)
+      counts[priority] = (await this.jobStore.use((tasks) => tasks.count({ priority }))).waiting;
+    return counts;
+  }
+
+  /** Counts the jobs that have yet to start. */
+  count(): Promise<number> {
+    return this.getJobCountByTypes("waiting", "prioritized", "delayed");
+  }
+
+  async getDelayedCount(timestamp?: never): Promise<number> {
+    if (timestamp !== undefined)
+      throw notSupported("a timestamp of getDelayedCount", "filter queue.getDelayed()");
+    return this.getJobCountByTypes("delayed");
+  }
+
+  getActiveCount(): Promise<number> {
+    return this.getJobCountByTypes("active");
+  }
+
+  getCompletedCount(): Promise<number> {
+    return this.getJobCountByTypes("completed");
+  }
+
+  getFailedCount(): Promise<number> {
+    return this.getJobCountByTypes("failed");
+  }
+
+  getPrioritizedCount(): Promise<number> {
+    return this.getJobCountByTypes("prioritized");
+  }
+
+  getWaitingCount(): Promise<number> {
+    return this.getJobCountByTypes("waiting");
+  }
+
+  getWaitingChildrenCount(): Promise<number> {
+    return this.getJobCountByTypes("waiting-children");
+  }
+}

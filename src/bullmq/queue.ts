@@ -1,0 +1,152 @@
+/** Adds and manages the jobs of a queue. */
+import type { Pushed } from "../protocol/results/queue-results.ts";
+import { activeJobs } from "./job-errors.ts";
+import { forEach, lastChangeMs, listJobs } from "./job-lists.ts";
+import { clamped, mergedOptions, taskOptionsOf } from "./job-options.ts";
+import { idOf } from "./job-store.ts";
+import { Job } from "./job.ts";
+import { QueueGetters } from "./queue-getters.ts";
+import { checkOptions, defineRefusals, notSupported, refusedMembers, ways } from "./refusals.ts";
+import type { JobsOptions, JobType, QueueOptions, Untyped } from "./types.ts";
+
+export class Queue<
+  Data = Untyped,
+  Result = Untyped,
+  Name extends string = string,
+> extends QueueGetters<Job<Data, Result, Name>> {
+  static {
+    defineRefusals(this.prototype, refusedMembers.queue);
+  }
+
+  jobsOpts: JobsOptions;
+
+  constructor(name: string, opts?: QueueOptions) {
+    super(name, { ...opts }, ["progress"]);
+    this.jobsOpts = opts?.defaultJobOptions ?? {};
+    // A refusal should come at the program's start, not with its first job.
+    taskOptionsOf(undefined, mergedOptions(this.jobsOpts));
+    this.waitUntilReady().catch(this.reportError);
+  }
+
+  get defaultJobOptions(): JobsOptions {
+    return { ...this.jobsOpts };
+  }
+
+  /** Resolves when the job is durable. For a duplicate, the result has the earlier job's id. */
+  async add(name: Name, data: Data, opts?: JobsOptions): Promise<Job<Data, Result, Name>> {
+    const job = this.#newJob(name, data, opts);
+    const options = taskOptionsOf(name, job.opts);
+    const value = dataText(data);
+    job.id = await this.#idOf(job, await this.jobStore.use((tasks) => tasks.push(value, options)));
+    this.emit("waiting", job);
+    return job;
+  }
+
+  /** Up to 1,000 jobs with 1 MiB of data are added atomically, and more in such parts. */
+  async addBulk(
+    items: { name: Name; data: Data; opts?: JobsOptions }[],
+  ): Promise<Job<Data, Result, Name>[]> {
+    const jobs = items.map(({ name, data, opts }) => this.#newJob(name, data, opts));
+    const each = jobs.map((job) => ({
+      value: dataText(job.data),
+      ...taskOptionsOf(job.name, job.opts),
+    }));
+    const pushed = await this.jobStore.use((tasks) => tasks.pushEach(each));
+    for (const [index, job] of jobs.entries())
+      job.id = await this.#idOf(job, pushed[index] as Pushed);
+    return jobs;
+  }
+
+  /** Resolves with 0 if the job is running, and otherwise with 1. */
+  async remove(jobId: string, _options?: { removeChildren?: boolean }): Promise<number> {
+    const isGone = await this.jobStore.remove(jobId);
+    if (isGone) this.emit("removed", jobId);
+    return Number(isGone);
+  }
+
+  async pause(): Promise<void> {
+    await this.jobStore.use((tasks) => tasks.pause());
+    this.emit("paused");
+  }
+
+  async resume(): Promise<void> {
+    await this.jobStore.use((tasks) => tasks.resume());
+    this.emit("resumed");
+  }
+
+  async isPaused(): Promise<boolean> {
+    return (await this.jobStore.use((tasks) => tasks.stats())).paused;
+  }
+
+  /** Removes the waiting jobs, and with `delayed` those too. */
+  async drain(delayed = false): Promise<void> {
+    await this.jobStore.use((tasks) => tasks.purge({ keepDelayed: !delayed }));
+  }
+
+  /** Removes up to `limit` jobs (0 = all) that are older than `grace`. Running jobs stay. */
+  async clean(grace: number, limit: number, type: JobType = "completed"): Promise<string[]> {
+    const graceMs = clamped(grace, "grace", 0, Infinity);
+    // The node's clock may be ahead.
+    const beforeMs = graceMs === 0 ? Infinity : Date.now() - graceMs;
+    const removed = await this.jobStore.use(async (tasks) => {
+      const listed = await listJobs(tasks, type, {
+        count: limit > 0 ? limit : Infinity,
+        asc: true,
+        accepts: (task) => task.state !== "leased" && lastChangeMs(task) <= beforeMs,
+      });
+      const wasRemoved = await forEach(listed, ({ task, state }) => tasks.cancel(task, { state }));
+      return listed.filter((_, index) => wasRemoved[index]).map(idOf);
+    });
+    this.emit("cleaned", removed, type === "waiting" ? "wait" : type);
+    return removed;
+  }
+
+  /** Like `retry` of each job that has failed, or had by `timestamp`. */
+  async retryJobs(
+    options: { count?: number; state?: "failed"; timestamp?: number } = {},
+  ): Promise<void> {
+    checkOptions(options, ["count", "state", "timestamp"], "retryJobs");
+    const { state = "failed", timestamp = Infinity } = options;
+    if (state !== "failed") throw notSupported("a retry of completed jobs", ways.addAgain);
+    await this.jobStore.use(async (tasks) => {
+      // The list is complete first, so that a job that fails again meanwhile is not retried twice.
+      const listed = await listJobs(tasks, state, {
+        count: Infinity,
+        asc: true,
+        accepts: (task) => lastChangeMs(task) <= timestamp,
+      });
+      await forEach(listed, ({ task }) => tasks.revive({ task, keepDeliveries: true }));
+    });
+  }
+
+  /** Deletes the queue with all its jobs. Without `force`, a running job leaves it paused instead. */
+  async obliterate(options: { force?: boolean; count?: number } = {}): Promise<void> {
+    checkOptions(options, ["force", "count"], "obliterate");
+    await this.pause();
+    await this.jobStore.use(async (tasks) => {
+      if (!options.force && (await tasks.count()).leased > 0) throw activeJobs();
+      await tasks.delete();
+    });
+  }
+
+  /** Waits for the calls that are under way. The database stays open. */
+  close(): Promise<void> {
+    return (this.closing ??= this.jobStore.idle());
+  }
+
+  #newJob(name: Name, data: Data, opts: JobsOptions | undefined): Job<Data, Result, Name> {
+    const merged = mergedOptions(this.jobsOpts, opts);
+    const job = new Job<Data, Result, Name>(this.jobOwner, name, data, merged);
+    job.delay = merged.delay ?? 0;
+    return job;
+  }
+
+  #idOf({ opts }: Job, pushed: Pushed): string | Promise<string> {
+    if (!pushed.duplicate || !opts.deduplication) return opts.jobId || idOf(pushed);
+    return this.jobStore.use(async (tasks) => idOf((await tasks.task(pushed.task)) ?? pushed));
+  }
+}
+
+function dataText(data: unknown): string {
+  return JSON.stringify(data) ?? "{}";
+}

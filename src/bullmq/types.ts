@@ -1,0 +1,118 @@
+/** The supported part of BullMQ's options, under its names. Times are in ms unless stated. */
+
+/** Programs that are written for BullMQ use the data of an untyped job without a cast. */
+// oxlint-disable-next-line typescript/no-explicit-any
+export type Untyped = any;
+
+/** No job is ever in the state `waiting-children`. */
+export type JobState =
+  | "active"
+  | "completed"
+  | "delayed"
+  | "failed"
+  | "prioritized"
+  | "waiting"
+  | "waiting-children";
+
+/** What lists and counts select by. The jobs of a paused queue stay `waiting`. */
+export type JobType = JobState | "wait" | "paused" | "repeat";
+
+/** Any JSON value of up to 1 KiB. */
+export type JobProgress = string | boolean | number | object;
+
+/** When the job ends, the queue's jobs in that state are trimmed to these limits. */
+export interface KeepJobs {
+  /** In seconds. */
+  age?: number;
+  count?: number;
+  /** Ignored: it bounds the work of one Redis script. */
+  limit?: number;
+}
+
+export interface BackoffOptions {
+  type: "fixed" | "exponential" | (string & {});
+  delay?: number;
+  /** Shortens each delay by a random share of up to this much, from 0 to 1. */
+  jitter?: number;
+}
+
+export interface DeduplicationOptions {
+  id: string;
+  /** How long the id is taken. Default: until its job ends. */
+  ttl?: number;
+  /** A duplicate starts the `ttl` again. */
+  extend?: boolean;
+  /** A duplicate takes the place of a delayed job. */
+  replace?: boolean;
+}
+
+export interface DefaultJobOptions {
+  /** Jobs without a priority go first, then those with the lowest. */
+  priority?: number;
+  delay?: number;
+  /** Default 1. */
+  attempts?: number;
+  /** A number is a fixed delay. Default: none. */
+  backoff?: number | BackoffOptions;
+  /** A number is a `count`. Default: the job stays for an hour, or for ever if it has a `jobId`. */
+  removeOnComplete?: boolean | number | KeepJobs;
+  /** A number is a `count`. Default false. */
+  removeOnFail?: boolean | number | KeepJobs;
+}
+
+export interface JobsOptions extends DefaultJobOptions {
+  /** No second job with this id is added while the first is kept. */
+  jobId?: string;
+  deduplication?: DeduplicationOptions;
+}
+
+export type BulkJobOptions = JobsOptions;
+
+/** Accepted and ignored, because they only tune how BullMQ talks to Redis. */
+export const redisOptions = [
+  "blockingConnection",
+  "blockingTimeout",
+  "connection",
+  "drainDelay",
+  "lockRenewTime",
+  "maximumRateLimitDelay",
+  "runRetryDelay",
+  "sharedConnection",
+  "skipMetasUpdate",
+  "skipVersionCheck",
+  "skipWaitingForReady",
+  "stalledInterval",
+  "streams",
+] as const;
+
+export interface QueueBaseOptions extends Partial<Record<(typeof redisOptions)[number], Untyped>> {
+  /** Unless it is `"bull"`, Truba's queue is named `prefix:name`. */
+  prefix?: string;
+}
+
+export interface QueueOptions extends QueueBaseOptions {
+  defaultJobOptions?: DefaultJobOptions;
+}
+
+export interface QueueEventsOptions extends QueueBaseOptions {
+  /** If false, nothing starts before `run`. */
+  autorun?: boolean;
+}
+
+/** At most `max` jobs start within any `duration`. */
+export interface RateLimiterOptions {
+  max: number;
+  duration: number;
+}
+
+export interface WorkerOptions extends QueueEventsOptions {
+  name?: string;
+  /** Default 1. */
+  concurrency?: number;
+  /** It becomes the queue's `rate`. */
+  limiter?: RateLimiterOptions;
+  /** The lease of a job. Default 30 s. */
+  lockDuration?: number;
+  /** It becomes the queue's `maxLosses`. Default 1. */
+  maxStalledCount?: number;
+}

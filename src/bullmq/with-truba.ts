@@ -1,0 +1,49 @@
+/** Binds BullMQ's classes to a database. */
+import type { Truba } from "../client/truba.ts";
+import { UnrecoverableError } from "./job-errors.ts";
+import { badValue } from "./job-options.ts";
+import { Job } from "./job.ts";
+import { database } from "./queue-base.ts";
+import { QueueEvents } from "./queue-events.ts";
+import { Queue } from "./queue.ts";
+import { notSupported, ways } from "./refusals.ts";
+import { Worker } from "./worker.ts";
+
+/** What a program would import from `bullmq`. */
+export interface BullMq {
+  readonly Queue: typeof Queue;
+  readonly Worker: typeof Worker;
+  readonly QueueEvents: typeof QueueEvents;
+  readonly Job: typeof Job;
+  readonly UnrecoverableError: typeof UnrecoverableError;
+  /** Its constructor throws TrubaError NOTSUPPORTED. */
+  readonly FlowProducer: new (options?: object) => never;
+}
+
+/**
+ * Returns BullMQ's classes for a database from `open` or `connect`. It also takes their promise,
+ * for programs without top-level `await`.
+ * @example export const { Queue, Worker, QueueEvents } = withTruba(open("./data", { shared: true }));
+ */
+export function withTruba(db: Truba | PromiseLike<Truba>): BullMq {
+  if (!("queue" in Object(db) || "then" in Object(db)))
+    throw badValue("the database of withTruba", db, "the result of open() or connect()");
+  const opened = Promise.resolve(db);
+  return {
+    Queue: bound(Queue, "Queue", opened),
+    Worker: bound(Worker, "Worker", opened),
+    QueueEvents: bound(QueueEvents, "QueueEvents", opened),
+    Job,
+    UnrecoverableError,
+    FlowProducer: FlowProducer as unknown as BullMq["FlowProducer"],
+  };
+}
+
+function bound<Class>(Base: Class, name: string, db: Promise<Truba>): Class {
+  const members = { name: { value: name }, [database]: { value: db } };
+  return Object.defineProperties(class extends (Base as new () => object) {}, members) as Class;
+}
+
+function FlowProducer(): never {
+  throw notSupported("FlowProducer", ways.flows);
+}

@@ -1,0 +1,192 @@
+/** Runs a processor for the jobs of a queue, on a native worker. */
+import { randomUUID } from "node:crypto";
+import { limits } from "../base/limits.ts";
+import { present } from "../base/present.ts";
+import type { SeenTask } from "../client/queues/seen-task.ts";
+import type { Worker as NativeWorker } from "../client/queues/worker.ts";
+import { saysTooManyLosses } from "../protocol/reason.ts";
+import { alreadyRunning, stalledReason, UnrecoverableError } from "./job-errors.ts";
+import { hasCode } from "./job-store.ts";
+import { storedJobOf } from "./job.ts";
+import { keepRunning } from "./keep-running.ts";
+import { type Processing, processJob, type Processor, type WorkerListener } from "./processing.ts";
+import { QueueBase } from "./queue-base.ts";
+import { defineRefusals, notSupported, refusedMembers, ways } from "./refusals.ts";
+import type { Untyped, WorkerOptions } from "./types.ts";
+import {
+  applySettings,
+  checkedConcurrency,
+  settingsOf,
+  workerDefaults,
+  type WorkerSettings,
+} from "./worker-options.ts";
+
+export class Worker<
+  Data = Untyped,
+  Result = Untyped,
+  Name extends string = string,
+> extends QueueBase<WorkerOptions, WorkerListener<Data, Result, Name>> {
+  static {
+    defineRefusals(this.prototype, refusedMembers.worker);
+    defineRefusals(this, refusedMembers.workerClass);
+  }
+
+  readonly id: string = randomUUID();
+  readonly #processing: Processing;
+  readonly #settings: WorkerSettings;
+  readonly #closed = new AbortController();
+  /** The running jobs. After `obliterate`, some may belong to an earlier native worker. */
+  readonly #jobs = new Map<Promise<void>, NativeWorker<unknown>>();
+  #native: NativeWorker<unknown> | undefined;
+  #concurrency: number;
+  #isRunning = false;
+  #isPaused = false;
+  #isDrained = false;
+  /** How often `drained` was asked for since the current check began. */
+  #drainChecks = 0;
+
+  constructor(name: string, processor: Processor<Data, Result, Name>, opts?: WorkerOptions) {
+    super(name, { ...workerDefaults, ...present(opts ?? {}) }, [
+      "lockRenewalFailed",
+      "locksRenewed",
+    ]);
+    if (!processor) throw notSupported("a Worker without a processor", ways.manual);
+    if (typeof processor !== "function") throw notSupported("sandboxed processors", ways.sandboxes);
+    this.#settings = settingsOf(this.opts);
+    this.#concurrency = checkedConcurrency(this.opts.concurrency);
+    this.#processing = { store: this.jobStore, processor, emit: (...event) => this.emit(...event) };
+    this.waitUntilReady().then(
+      () => this.emit("ready"),
+      () => {},
+    );
+    if (this.opts.autorun) this.run().catch(this.reportError);
+  }
+
+  get concurrency(): number {
+    return this.#concurrency;
+  }
+
+  set concurrency(concurrency: number) {
+    this.#concurrency = checkedConcurrency(concurrency);
+    this.#applyCapacity();
+  }
+
+  isRunning(): boolean {
+    return this.#isRunning && !this.#isPaused;
+  }
+
+  isPaused(): boolean {
+    return this.#isPaused;
+  }
+
+  /** Resolves when the worker or its database is closed. */
+  async run(): Promise<void> {
+    if (this.#isRunning) throw alreadyRunning("Worker");
+    this.#isRunning = true;
+    try {
+      await keepRunning(() => this.#work(), this.#closed.signal, this.reportError);
+    } finally {
+      this.#isRunning = false;
+    }
+  }
+
+  /** Starts no more jobs in this worker, and waits for the running ones. */
+  async pause(doNotWaitActive?: boolean): Promise<void> {
+    if (this.#isPaused) return;
+    this.#isPaused = true;
+    this.#applyCapacity();
+    if (!doNotWaitActive) await Promise.allSettled(this.#jobs.keys());
+    this.emit("paused");
+  }
+
+  async resume(): Promise<void> {
+    if (this.isRunning()) return;
+    this.#isPaused = false;
+    this.#applyCapacity();
+    if (!this.#isRunning) this.run().catch(this.reportError);
+    this.emit("resumed");
+  }
+
+  /** Waits for the running jobs. With `force`, their locks are left to expire instead. */
+  close(force?: boolean): Promise<void> {
+    return (this.closing ??= this.#close(force));
+  }
+
+  async #close(force = false): Promise<void> {
+    this.#closed.abort();
+    this.emit("closing", "closing queue");
+    if (force) this.#native?.close();
+    else await Promise.allSettled([this.#native?.stop(), ...this.#jobs.keys()]);
+    this.#isRunning = false;
+    this.emit("closed");
+  }
+
+  /** Rejects with NOQUEUE as soon as the queue is deleted, since a running job may never end. */
+  async #work(): Promise<void> {
+    const tasks = await this.jobStore.use((ready) => applySettings(ready, this.#settings));
+    await new Promise<void>((resolve, reject) => {
+      const options = {
+        lease: this.#settings.lease,
+        // As in BullMQ, a worker holds only the jobs that it runs, whatever its connection does.
+        prefetch: 1,
+        detached: true,
+        signal: this.#closed.signal,
+        onDead: (task: SeenTask<unknown>, { message }: Error) => this.#onDead(task, message),
+        onError: (error: unknown, task: unknown) => {
+          if (task !== undefined || !hasCode(error, "NOQUEUE")) return this.reportError(error);
+          native.close();
+          reject(error);
+        },
+      };
+      const native: NativeWorker<unknown> = tasks.work(options, (task, context) =>
+        this.#track(native, processJob(this.#processing, task, context)),
+      );
+      native.finished().then(resolve, reject);
+      this.#native = native;
+      this.#applyCapacity();
+      void this.#checkDrained();
+    });
+  }
+
+  async #track(native: NativeWorker<unknown>, job: Promise<void>): Promise<void> {
+    this.#jobs.set(job, native);
+    this.#isDrained = false;
+    try {
+      await job;
+    } finally {
+      this.#jobs.delete(job);
+      if (native !== this.#native) this.#applyCapacity();
+      void this.#checkDrained();
+    }
+  }
+
+  #applyCapacity(): void {
+    const earlier = [...this.#jobs.values()].filter((native) => native !== this.#native);
+    const free = Math.min(Math.ceil(this.#concurrency), limits.creditMaxCount) - earlier.length;
+    if (this.#isPaused || free < 1) return this.#native?.pause();
+    this.#native?.setConcurrency(free);
+    this.#native?.resume();
+  }
+
+  /** The worker of any other dead job has emitted its failure. */
+  #onDead(task: SeenTask<unknown>, reason: string): void {
+    if (!saysTooManyLosses(reason)) return;
+    const job = storedJobOf(this.#processing, task);
+    this.emit("stalled", job.id, "active");
+    this.emit("failed", job, new UnrecoverableError(stalledReason), "active");
+  }
+
+  /** The node does not tell a worker that nothing waits, so it asks if somebody listens. */
+  async #checkDrained(): Promise<void> {
+    if (this.listenerCount("drained") === 0 || this.#drainChecks++ > 0) return;
+    for (let asked = 0; asked < this.#drainChecks && !this.closing && !this.#isPaused;) {
+      asked = this.#drainChecks;
+      const counts = await this.jobStore.use((tasks) => tasks.count()).catch(this.reportError);
+      if (counts?.waiting !== 0 || this.#isDrained || this.#jobs.size >= this.#concurrency)
+        continue;
+      this.#isDrained = true;
+      this.emit("drained");
+    }
+    this.#drainChecks = 0;
+  }
+}
