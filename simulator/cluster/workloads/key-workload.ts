@@ -1,8 +1,9 @@
 /** Load on queues whose tasks have keys. Few keys are used, so most pushes meet an earlier task. */
-import { supports } from "../../../src/base/feature-level.ts";
+import { type Feature, supports } from "../../../src/base/feature-level.ts";
 import { limits } from "../../../src/base/limits.ts";
 import { type Random, chance, randomBelow } from "../../../src/base/random.ts";
 import type { Node } from "../../../src/node/node.ts";
+import type { PushFields } from "../../../src/protocol/push-rules.ts";
 import type { AnyRequest, Lease } from "../../../src/protocol/verbs/requests.ts";
 import { pick } from "../../draws.ts";
 import { checkKeys } from "../checkers/key-checks.ts";
@@ -45,9 +46,9 @@ export class KeyWorkload implements MachineWorkload {
   }
 
   next(client: number, random: Random): readonly Request[] {
-    if (!acceptKeys(this.#nodes())) return [];
+    if (!accept(this.#nodes(), "taskKeys")) return [];
     const played = pick(random, this.#queues);
-    const step = stepOf(played, random);
+    const step = stepOf(played, random, accept(this.#nodes(), "dedupRules"));
     // No such lease exists, so the group undoes its first step.
     const check = {
       verb: "queue.check",
@@ -110,17 +111,21 @@ export class KeyWorkload implements MachineWorkload {
   }
 }
 
-/** Keys need feature level 3. A node that has not heard of the upgrade answers NOTSUPPORTED. */
-function acceptKeys(nodes: readonly Node[]): boolean {
+/** A node that has not heard of the upgrade answers NOTSUPPORTED. */
+function accept(nodes: readonly Node[], feature: Feature): boolean {
   const isAnyUnaware = nodes.some(
     ({ cluster, partitions }) =>
-      !supports(cluster.level, "taskKeys") &&
-      partitions.some(({ serves, level }) => serves && !supports(level, "taskKeys")),
+      !supports(cluster.level, feature) &&
+      partitions.some(({ serves, level }) => serves && !supports(level, feature)),
   );
-  return !isAnyUnaware && nodes.some(({ requests }) => supports(requests.level, "taskKeys"));
+  return !isAnyUnaware && nodes.some(({ requests }) => supports(requests.level, feature));
 }
 
-function stepOf({ queue, held, isCreated }: KeyedQueue, random: Random): AnyRequest {
+function stepOf(
+  { queue, held, isCreated }: KeyedQueue,
+  random: Random,
+  hasRules: boolean,
+): AnyRequest {
   if (!isCreated) {
     const kept = { keepMs: limits.keepMaxMs, keepValues: true };
     return {
@@ -142,8 +147,17 @@ function stepOf({ queue, held, isCreated }: KeyedQueue, random: Random): AnyRequ
   const key = pick(random, ["a", "a", "b", "c"]);
   const ifExists = chance(random, 0.7) ? "replace" : "keep";
   const group = chance(random, 0.2) ? { group: pick(random, ["g", "h"]) } : {};
+  const rules = hasRules && key !== "a" ? rulesOf(key, ifExists) : {};
   return {
     verb: "queue.push",
-    request: { queue, payload: Buffer.of(1), key, ifExists, delayMs, ...group },
+    request: { queue, payload: Buffer.of(1), key, ifExists, delayMs, ...group, ...rules },
   };
+}
+
+/** The dedup id equals the key, and a replacement has none, so that the checks of keys still hold. */
+function rulesOf(key: string, ifExists: PushFields["ifExists"]): PushFields {
+  const kept =
+    key === "b" ? { keepDoneCount: 2, keepDead: false } : { keepDone: false, keepDeadCount: 1 };
+  const dedup = key === "b" ? { dedupUntilEnd: true } : { dedupForMs: leaseMs, dedupExtend: true };
+  return { metadata: key, ...kept, ...(ifExists === "keep" && { dedup: key, ...dedup }) };
 }
