@@ -120,6 +120,9 @@ export const featureLevels = {
   scheduleIntervals: 4,
   /** A schedule knows the work of its last firing, and can skip due times until that has ended. */
   scheduleOverlap: 4,
+  /** The options `immediately` and `restart`. */
+  scheduleStarts: 4,
+  scheduleFixedTimes: 4,
   /** Sessions count their losses, and work that waits to run alone is delivered provisionally. */
   isolation: 4,
   /** Deleting a queue also removes its events, kept tasks, dedup ids and rate windows. */

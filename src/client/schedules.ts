@@ -25,6 +25,11 @@ export interface ScheduleOptions extends WriteOptions {
   readonly cron?: string;
   /** IANA time zone of `cron`. Default UTC. */
   readonly timeZone?: string;
+  /**
+   * Fires once for local times that daylight saving skips or repeats, unless `cron` matches every
+   * hour. By default, only a pattern with a single time of day does so.
+   */
+  readonly fixedTimes?: boolean;
   /** An interval of at least 1 s. The first due time is one interval after the creation. */
   readonly every?: Duration;
   /** A single due time: a date, RFC 3339, or milliseconds since 1970. */
@@ -32,10 +37,14 @@ export interface ScheduleOptions extends WriteOptions {
   /** Which missed due times fire: none, the latest one (default), or all. */
   readonly catchUp?: ScheduleInfo["catchUp"];
   /**
-   * `"skip"` does not fire while the last firing's task, session or run is unfinished. Default
-   * `"allow"`.
+   * `"skip"` does not fire while the last firing's task, session or run is unfinished, and
+   * `"coalesce"` while its task has not begun. Default `"allow"`.
    */
-  readonly overlap?: "allow" | "skip";
+  readonly overlap?: "allow" | "skip" | "coalesce";
+  /** Also fires now, if the schedule is new or its timing changes. */
+  readonly immediately?: boolean;
+  /** Counts the due times from now and drops missed ones, as if the timing had changed. */
+  readonly restart?: boolean;
   /** A placeholder in the value. Its first occurrence is replaced by the due time, in RFC 3339. */
   readonly placeholder?: string;
   /** The priority of the pushed tasks. Default 0. */
@@ -65,6 +74,9 @@ const createNames: NamesOf<ScheduleOptions> = {
   every: true,
   at: true,
   overlap: true,
+  fixedTimes: true,
+  immediately: true,
+  restart: true,
   catchUp: true,
   placeholder: true,
   priority: true,

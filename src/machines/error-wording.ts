@@ -94,6 +94,11 @@ const refusals = {
     text: (schedule: string, work: string, id: string) =>
       `schedule "${schedule}" has overlap "skip", and its ${work} ${id} is unfinished; wait until that ends, or ${work === "session" ? "remove" : "cancel"} it`,
   },
+  firingWaits: {
+    code: "EXISTS",
+    text: (schedule: string, task: string) =>
+      `schedule "${schedule}" has overlap "coalesce", and its task ${task} has not begun; wait until it begins, or cancel it`,
+  },
   workflowInUse: {
     code: "RUNSTATE",
     text: (workflow: string, count: number) =>

@@ -8,6 +8,7 @@ const queue = "q";
 const other = "{q}.other";
 const named = { schedule: "s", queue };
 const skipping = { everyMs: 1_000, overlap: "skip" } as const;
+const coalescing = { ...named, everyMs: 1_000, overlap: "coalesce", immediately: true } as const;
 
 suite("schedules that skip overlaps", () => {
   let world: RequestsWorld;
@@ -84,6 +85,58 @@ suite("schedules that skip overlaps", () => {
     }
   });
 
+  const waitingNames = async () =>
+    (await world.call("queue.peek", { queue })).tasks.map(({ name }) => name).join();
+
+  test("coalesce skips only until the last task has begun", async () => {
+    await world.call("queue.alter", { queue, maxLosses: 1 });
+    await world.call("schedule.create", coalescing);
+    await assert.rejects(world.call("schedule.run", named), /has not begun/);
+    for (const [act, firings] of [
+      [async () => world.call("queue.nack", { ...(await pop()), uncounted: true }), 1],
+      [pop, 2],
+      [async () => world.call("queue.nack", { ...(await pop()), delayMs: 60_000 }), 3],
+      [async () => world.call("queue.nack", await pop()), 4],
+      [() => world.call("queue.pop", { queue, count: 2, leaseMs: 100 }), 5],
+    ] as const) {
+      await act();
+      assert.equal((await later()).firings, firings, String(act));
+    }
+  });
+
+  test("with coalesce, a create keeps, replaces or cancels the task that has not begun", async () => {
+    const create = async (change: object) => {
+      await world.call("schedule.create", { ...coalescing, name: "a", ...change });
+      const { initialTask, firings } = await world.call("schedule.get", named);
+      return [initialTask, firings, await waitingNames()];
+    };
+    assert.deepEqual(await create({}), await create({}));
+    assert.deepEqual((await create({ name: "b" })).slice(1), [1, "b"]);
+    assert.deepEqual((await create({ everyMs: 2_000 })).slice(1), [1, "a"]);
+    assert.deepEqual(await create({ immediately: false }), [undefined, 0, ""]);
+  });
+
+  test("immediately fires only when the timing starts, unless paused or overlapping", async () => {
+    const create = (name: string, change?: object) =>
+      world.call("schedule.create", { ...coalescing, overlap: "allow", name, ...change });
+    await Promise.all([create("new"), create("again")]);
+    await create("restarted", { restart: true });
+    await create("changed", { everyMs: 2_000 });
+    await create("overlapping", { overlap: "skip" });
+    await world.call("schedule.pause", named);
+    await create("paused", { restart: true });
+    assert.equal(await waitingNames(), "new,restarted,changed");
+  });
+
+  test("an immediate firing waits for capacity in a full queue", async () => {
+    await world.call("queue.alter", { queue, maxSize: 1 });
+    await world.call("queue.push", { queue, payload: Buffer.from("x") });
+    await world.call("schedule.create", { ...coalescing, everyMs: 60_000 });
+    assert.equal((await later()).error, "QUEUEFULL");
+    await world.call("queue.ack", await pop());
+    assert.equal((await later()).firings, 1);
+  });
+
   test("contradictory options are refused by name, and nothing is stored", async () => {
     for (const [options, message] of [
       [{ ...skipping, catchUp: "all" }, /overlap "skip" .* catchUp "all"/],
@@ -91,11 +144,18 @@ suite("schedules that skip overlaps", () => {
       [{ ...skipping, cron: "@daily" }, /one of cron, every and at/],
       [{ ...skipping, timeZone: "UTC" }, /timeZone applies only to cron/],
       [{ ...skipping, backoffMs: 2, backoffMaxMs: 1 }, /above its max/],
+      [{ ...skipping, fixedTimes: true }, /fixedTimes applies only to cron/],
+      [{ atMs: Date.UTC(2999, 0), immediately: true }, /immediately applies only/],
+      [{ atMs: Date.UTC(2999, 0), restart: true }, /restart applies only/],
       [{ everyMs: 90 }, /every/],
     ] as const)
       await assert.rejects(world.call("schedule.create", { ...named, ...options }), { message });
     const ofKind = { schedule: "s", kind: "job", ...skipping, name: "n" };
     await assert.rejects(world.call("schedule.create", ofKind), /name applies only to/);
+    await assert.rejects(
+      world.call("schedule.create", { ...ofKind, overlap: "coalesce" }),
+      /"coalesce" applies only to/,
+    );
     assert.deepEqual(await world.call("schedule.list", {}), { schedules: [] });
   });
 });

@@ -108,6 +108,27 @@ suite("schedules", () => {
         assert.equal(await fired(5), times);
       });
 
+  for (const [day, cron, times] of [
+    ["2030-03-31", "0 */2 * * *", "01:00 02:00"],
+    ["2030-03-31", "30 1-3 * * *", "00:30 01:30"],
+    ["2030-10-27", "30 2,3 * * *", "00:30 02:30"],
+    ["2030-10-27", "30 0-23 * * *", "00:30 01:30 02:30"],
+  ] as const)
+    test(`with fixedTimes, "${cron}" in Berlin fires at ${times} UTC on ${day}`, async () => {
+      await sleep(Date.parse(day) - world.clock.wallMs());
+      await create({ cron, timeZone: "Europe/Berlin", fixedTimes: true, catchUp: "all" });
+      await sleep(3 * hour);
+      assert.equal(await fired(), times);
+    });
+
+  test("an immediate firing does not postpone the next while log time is a day ahead", async () => {
+    await sleep(24 * hour);
+    await sleep(-24 * hour);
+    await create({ cron: "@hourly", immediately: true });
+    await sleep(1.5 * hour);
+    assert.equal((await call("schedule.get", named)).firings, 2);
+  });
+
   test("setting the clock back repeats no due time, even after pause and resume", async () => {
     await create({ cron: "@hourly" });
     await sleep(1.5 * hour);

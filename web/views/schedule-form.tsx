@@ -13,6 +13,7 @@ export function EditSchedule({ info }: { info: ScheduleInfo }) {
   const name = { schedule, [type]: target };
   const hasIntervals = useFeature("scheduleIntervals");
   const hasOverlap = useFeature("scheduleOverlap");
+  const ofQueue = info.queue === null ? [] : (["coalesce"] as const);
   const fields = {
     cron: wordField("Cron pattern", { initial: info.cron ?? "", hint: "For example 0 3 * * *." }),
     timeZone: wordField("Time zone", {
@@ -26,9 +27,9 @@ export function EditSchedule({ info }: { info: ScheduleInfo }) {
       }),
     }),
     ...(hasOverlap && {
-      overlap: choiceField("Overlap", ["allow", "skip"], {
+      overlap: choiceField("Overlap", ["allow", "skip", ...ofQueue], {
         initial: info.overlap ?? "allow",
-        hint: "Whether it fires while its last run is unfinished.",
+        hint: "Whether it fires while its last run is unfinished, or with coalesce has not begun.",
       }),
     }),
   };
@@ -42,7 +43,9 @@ export function EditSchedule({ info }: { info: ScheduleInfo }) {
       }}
       run={async (times) => {
         // Creating replaces the whole schedule, so the rest must be as it is now.
-        const rest = contentOf(await call("schedule.get", name));
+        const stored = await call("schedule.get", name);
+        const fixedTimes = times.cron === undefined ? undefined : stored.fixedTimes;
+        const rest = { ...contentOf(stored), fixedTimes };
         const timeZone = times.cron && times.timeZone;
         await call("schedule.create", { ...name, ...rest, ...times, timeZone });
         return `Saved the schedule ${schedule}.`;

@@ -75,7 +75,7 @@ const columns: readonly Column<ScheduleInfo>[] = [
     cell: (row) => (
       <>
         <When info={row} />
-        {row.overlap === "skip" && <small class="line">skips overlaps</small>}
+        {row.overlap !== undefined && <small class="line">skips overlaps</small>}
       </>
     ),
   },

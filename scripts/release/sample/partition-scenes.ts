@@ -223,6 +223,14 @@ export const partitionScenes: Readonly<Record<string, Scene>> = {
     const profile = { name: "digest", maxDeliveries: 2, backoffMs: 500, backoffMaxMs: 900 };
     fire(log, { schedule: "s", queue, cron: "@hourly", ...profile });
   },
+  "immediate firings"(log) {
+    log.needLevel(4);
+    const name = { schedule: "s", queue };
+    const timing = { cron: "0 2,14 * * *", fixedTimes: true, immediately: true };
+    for (const change of [{}, {}, { name: "other" }, { restart: true }])
+      log.call("schedule.create", { ...name, ...timing, overlap: "coalesce", ...change });
+    log.refuse("EXISTS", "schedule.run", name);
+  },
   overlaps(log) {
     log.needLevel(4);
     log.call("workflow.define", { workflow: "w" });

@@ -18,7 +18,7 @@ import { type Holder, type Owner, type Release, detached, reservationFor } from 
 import type { Outcome } from "../outcome.ts";
 import type { TableSlots } from "../row-slots.ts";
 import type { ActivityRing } from "./activity-ring.ts";
-import { dead, leased } from "./rows/delivery-row.ts";
+import { dead, leased, waiting } from "./rows/delivery-row.ts";
 import { handleDeadTasks, registerHook, reportDeaths } from "./operations/dead-tasks.ts";
 import { nextTask } from "./operations/failure-credit.ts";
 import { giveBack, holderDisconnected, leaseEnded, notHandled } from "./operations/give-back.ts";
@@ -164,6 +164,18 @@ export class QueueMachine implements TimedMachine, Holder {
     if (task === 0) return found?.bundledTask(number) !== undefined;
     return (
       tasks.queueOf(task) === found?.number && deliveries.stateAt(deliveries.find(number)) !== dead
+    );
+  }
+
+  /** Whether the task waits in this queue, and has had no counted delivery, failure or loss. */
+  isUntried(queue: string, number: number): boolean {
+    const { deliveries, notes } = this.#tables;
+    const delivery = deliveries.find(number);
+    return (
+      this.isPending(queue, number) &&
+      deliveries.stateAt(delivery) === waiting &&
+      deliveries.deliveriesAt(delivery) === 0 &&
+      notes.failures.of(number) === undefined
     );
   }
 

@@ -2,7 +2,7 @@
  * Computes due times from intervals and cron patterns. Nodes may have different time-zone data, so
  * this code never runs while the log is applied. The leader computes each step and logs it.
  */
-import { Cron } from "croner";
+import { Cron, CronPattern } from "croner";
 import { limits } from "../../base/limits.ts";
 import { type Definition, type Schedule, finished, unplanned } from "./schedule-row.ts";
 
@@ -35,7 +35,9 @@ export function hasDueTimes(cron: string): boolean {
 }
 
 function firstDueTime(schedule: Schedule, wallMs: number): number {
-  const { atMs, everyMs, lastAtMs, sinceMs } = schedule;
+  const { atMs, everyMs, sinceMs } = schedule;
+  // An immediate firing has a log time, which is no due time that could repeat.
+  const lastAtMs = schedule.immediately && schedule.lastAtMs === sinceMs ? 0 : schedule.lastAtMs;
   if (atMs !== null) return atMs === lastAtMs ? finished : atMs;
   // If the wall clock was set back, both log time and the last firing may be ahead of it.
   const fromMs = Math.max(lastAtMs, Math.min(sinceMs, wallMs));
@@ -62,13 +64,29 @@ function firing(schedule: Schedule, wallMs: number): Omit<ScheduleStep, "retryAt
 }
 
 /** Parses the pattern. Croner starts no timer, because it is given no callback. */
-function patternOf({ cron, timeZone }: Pick<Definition, "cron" | "timeZone">): Cron {
+function patternOf(timing: Pick<Definition, "cron" | "timeZone" | "fixedTimes">): Cron {
+  const { cron, timeZone, fixedTimes } = timing;
   const zone = timeZone === null || timeZone === "UTC" ? { utcOffset: 0 } : { timezone: timeZone };
-  return new Cron(cron ?? "", zone);
+  if (fixedTimes === undefined || cron === null || cron.includes("@"))
+    return new Cron(cron ?? "", zone);
+  return new Cron(withListedTimes(cron), { ...zone, fixedTimeRule: "no-wildcard" });
+}
+
+/** Croner treats lists as fixed times, and wildcards as intervals, which only "every hour" stays. */
+function withListedTimes(cron: string): string {
+  const { second, minute, hour } = new CronPattern(cron);
+  const listed = (marks: number[]) => [...marks.keys()].filter((value) => marks[value]).join();
+  const days = cron.trim().split(/\s+/).slice(-3);
+  return [listed(second), listed(minute), hour.includes(0) ? listed(hour) : "*", ...days].join(" ");
 }
 
 function after(pattern: Cron, timeMs: number): number {
-  return pattern.nextRun(new Date(timeMs))?.getTime() ?? finished;
+  const next = pattern.nextRun(new Date(timeMs));
+  if (next === null) return finished;
+  if (pattern.options.fixedTimeRule !== "no-wildcard" || pattern.match(next)) return next.getTime();
+  // Croner moves a skipped 02:30 to 03:00. At 03:30 it merges with a due time of that hour.
+  const [second, minute] = (pattern.getPattern() ?? "").split(" ");
+  return after(new Cron(`${second} ${minute} * * * *`, pattern.options), next.getTime() - 1);
 }
 
 function lastUpTo(pattern: Cron, timeMs: number): number | undefined {

@@ -62,12 +62,14 @@ export function scheduleOperation(asked: Extract<AnyRequest, { verb: ScheduleVer
 }
 
 function levelOf(definition: Partial<Definition>): number | undefined {
-  const { workflow, group, everyMs, overlap } = definition;
+  const { workflow, group, everyMs, overlap, fixedTimes, immediately, restart } = definition;
   return levelOfFeatures(
     workflow !== undefined && "workflows",
     group !== undefined && (workflow === undefined ? "scheduleGroups" : "runGroups"),
     everyMs !== undefined && "scheduleIntervals",
     overlap !== undefined && "scheduleOverlap",
+    fixedTimes !== undefined && "scheduleFixedTimes",
+    (immediately ?? restart) !== undefined && "scheduleStarts",
     hasProfile(definition) && "taskProfiles",
   );
 }
@@ -135,6 +137,7 @@ function definitionOf(name: ScheduleName, request: RequestOf<"schedule.create">)
   return {
     ...name,
     ...timing,
+    ...flagsOf(request),
     ...profile,
     priority: String(priority),
     group,
@@ -154,16 +157,36 @@ function timingOf(
     throwBadValue(
       `timeZone applies only to cron; ${atMs === undefined ? "every is the same interval in all zones" : "the time in at includes its own UTC offset"}`,
     );
-  const overlap = request.overlap === "skip" ? request.overlap : undefined;
+  const overlap = request.overlap === "allow" ? undefined : request.overlap;
+  if (overlap === "coalesce" && request.queue === undefined)
+    throwBadValue('overlap "coalesce" applies only to a schedule that targets a queue; use "skip"');
   if (overlap !== undefined && atMs !== undefined)
-    throwBadValue('overlap "skip" applies only to cron and every; a schedule with at fires once');
+    throwBadValue(
+      `overlap "${overlap}" applies only to cron and every; a schedule with at fires once`,
+    );
   if (overlap !== undefined && catchUp === "all")
     throwBadValue(
-      'overlap "skip" would skip the due times that catchUp "all" makes up for; choose one, or use group to run all firings one at a time',
+      `overlap "${overlap}" would skip the due times that catchUp "all" makes up for; choose one, or use group to run all firings one at a time`,
     );
   const pattern =
     cron === undefined ? { cron: null, timeZone: null } : { cron: checkedPattern(cron), timeZone };
   return { ...pattern, everyMs, atMs: atMs ?? null, catchUp, overlap };
+}
+
+function flagsOf(
+  request: RequestOf<"schedule.create">,
+): Pick<Definition, "fixedTimes" | "immediately" | "restart"> {
+  const { fixedTimes = false, immediately = false, restart = false } = request;
+  if (fixedTimes && request.cron === undefined) throwBadValue("fixedTimes applies only to cron");
+  if ((immediately || restart) && request.atMs !== undefined)
+    throwBadValue(
+      `${immediately ? "immediately" : "restart"} applies only to cron and every; a schedule with at fires once`,
+    );
+  return {
+    ...(fixedTimes && { fixedTimes }),
+    ...(immediately && { immediately }),
+    ...(restart && { restart }),
+  };
 }
 
 /** The payload must be JSON before substitution too, because the library's `get` parses it. */

@@ -30,6 +30,7 @@ export function readSchedules(asked: ScheduleRead, machine: ScheduleMachine): Re
     placeholder: found.placeholder,
     payload: Buffer.from(found.payload),
     ...profileIn(found),
+    ...present({ fixedTimes: found.fixedTimes, initialTask: found.initialTask }),
   };
 }
 

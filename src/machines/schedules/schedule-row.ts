@@ -21,7 +21,10 @@ export interface Definition
   readonly group?: string | undefined;
   /** These need feature level 4, and are omitted in the same way. */
   readonly everyMs?: number | undefined;
-  readonly overlap?: "skip" | undefined;
+  readonly overlap?: "skip" | "coalesce" | undefined;
+  readonly fixedTimes?: true | undefined;
+  readonly immediately?: true | undefined;
+  readonly restart?: true | undefined;
   readonly placeholder: string | null;
   readonly payload: Buffer;
 }
@@ -48,6 +51,8 @@ interface Progress {
   readonly retryAtMs: number;
   /** From feature level 4 on: the number of the last firing's task, session or run. */
   readonly lastWork?: number | undefined;
+  /** The task that the last create has pushed, or has left waiting. */
+  readonly initialTask?: number | undefined;
   readonly skipped?: number | undefined;
   readonly lastSkippedAtMs?: number | undefined;
 }
@@ -75,6 +80,10 @@ const members: (keyof Schedule)[] = [
   "retryAtMs",
   "everyMs",
   "overlap",
+  "fixedTimes",
+  "immediately",
+  "restart",
+  "initialTask",
   "lastWork",
   "skipped",
   "lastSkippedAtMs",

@@ -16,6 +16,7 @@ import { reworded, storedRefusal } from "../error-wording.ts";
 import type { Machine, Moment } from "../machine.ts";
 import type { MachineContext } from "../notices.ts";
 import {
+  type Operation,
   OperationReader,
   OperationWriter,
   operationCodes,
@@ -49,6 +50,8 @@ interface Targets {
   readonly sessions: SessionMachine;
   readonly workflows: WorkflowMachine;
 }
+
+type Draft = Omit<Schedule, "version">;
 
 const neverFired = { paused: false, lastAtMs: 0, firings: 0 } as const;
 const noError = { error: null, retryAtMs: 0 } as const;
@@ -99,9 +102,11 @@ export class ScheduleMachine implements Machine {
    * schedule's slot, so it is in this partition. It is looked up each time, so none of the ways in
    * which work can end has to notify the schedule.
    */
-  unfinishedOf({ schedule, queue, overlap, lastWork }: Schedule): string | undefined {
+  unfinishedOf({ schedule, queue, overlap, lastWork }: Draft): string | undefined {
     if (overlap === undefined || lastWork === undefined) return undefined;
     const { queues, sessions } = this.#targets;
+    if (overlap === "coalesce")
+      return queues.isUntried(must(queue), lastWork) ? String(lastWork) : undefined;
     if (queue !== null) return queues.isPending(queue, lastWork) ? String(lastWork) : undefined;
     // The session of a run is dead if the run has failed, and gone if it has finished.
     const session = sessions.rowOf(lastWork);
@@ -122,20 +127,47 @@ export class ScheduleMachine implements Machine {
     const trial = this.#fire(definition, moment.timestamp, moment);
     this.#state.undo.rollback();
     if (trial.kind === "error" && trial.code !== "QUEUEFULL") return trial;
-    // Programs re-create their schedules at each start, and that must not drop a missed due time.
-    const kept = known === undefined ? neverFired : progressOf(known);
-    const progress =
-      known !== undefined && hasSameTiming(known, definition)
-        ? progressOf(known)
-        : { ...kept, ...fromNow(moment) };
-    this.#put({ ...progress, ...definition, ...noError }, moment);
+    this.#put(this.#defined(definition, known, moment), moment);
     return changed(known === undefined);
+  }
+
+  /** Returns the row of a created or replaced schedule, after any firing that belongs to that. */
+  #defined(definition: Definition, known: Schedule | undefined, moment: Moment): Draft {
+    // Programs re-create their schedules at each start, and that must not drop a missed due time.
+    const continues =
+      known !== undefined && definition.restart === undefined && hasSameTiming(known, definition);
+    const kept = known === undefined ? neverFired : progressOf(known);
+    const progress = continues ? progressOf(known) : { ...kept, ...fromNow(moment) };
+    let row: Draft = { ...progress, ...definition, ...noError };
+    if (row.overlap === "coalesce" && this.unfinishedOf(row) !== undefined) {
+      // A task that has not begun is treated like a missed due time: it follows the new definition.
+      const task = must(row.lastWork);
+      if (continues && hasSameTask(known, definition)) return { ...row, initialTask: task };
+      const cancel = queueOperation("queue.cancel", { queue: must(row.queue), task }, detached);
+      this.#applyToQueue(cancel, moment);
+      row = { ...row, firings: Math.max(0, row.firings - 1) };
+      // A task of `run` has no due time.
+      if (continues) return this.#firedAtOnce(row, row.lastAtMs || moment.timestamp, moment);
+    }
+    if (continues || row.immediately === undefined) return row;
+    const mayFire = !row.paused && this.unfinishedOf(row) === undefined;
+    return mayFire ? this.#firedAtOnce(row, moment.timestamp, moment) : row;
+  }
+
+  #firedAtOnce(row: Draft, dueAtMs: number, moment: Moment): Draft {
+    const lastWork = moment.number;
+    // If the queue is full, the firing stays due, and steps retry it.
+    if (this.#fire(row, dueAtMs, moment).kind === "error") return { ...row, nextAtMs: dueAtMs };
+    const initialTask = row.queue === null ? undefined : lastWork;
+    return { ...row, lastAtMs: dueAtMs, firings: row.firings + 1, lastWork, initialTask };
   }
 
   #run(schedule: Schedule, moment: Moment): Outcome {
     const { queue, kind } = schedule;
     const unfinished = this.unfinishedOf(schedule);
     if (unfinished !== undefined) {
+      if (schedule.overlap === "coalesce")
+        return storedRefusal("firingWaits", schedule.schedule, unfinished);
       const work = queue !== null ? "task" : kind !== null ? "session" : "run";
       return storedRefusal("firingUnfinished", schedule.schedule, work, unfinished);
     }
@@ -185,7 +217,7 @@ export class ScheduleMachine implements Machine {
 
   #fire(definition: Definition, dueAtMs: number, moment: Moment): Outcome {
     const { schedule, queue, kind, workflow, group } = definition;
-    const { queues, sessions } = this.#targets;
+    const { sessions } = this.#targets;
     const payload = payloadAt(definition, dueAtMs);
     if (queue === null) {
       const tag = must(tagOfKey(schedule));
@@ -195,11 +227,15 @@ export class ScheduleMachine implements Machine {
     }
     const priority = must(parseInt64(definition.priority));
     const request = { queue, payload, priority, ...present({ group }), ...profileIn(definition) };
+    return this.#applyToQueue(queueOperation("queue.push", request, detached), moment);
+  }
+
+  #applyToQueue(operation: Operation, moment: Moment): Outcome {
     this.#writer ??= new OperationWriter();
-    this.#writer.write(queueOperation("queue.push", request, detached), undefined);
-    const push = new OperationReader();
-    push.open(this.#writer.take(), 0);
-    return queues.apply(push, moment);
+    this.#writer.write(operation, undefined);
+    const reader = new OperationReader();
+    reader.open(this.#writer.take(), 0);
+    return this.#targets.queues.apply(reader, moment);
   }
 
   #startRun(
@@ -224,7 +260,7 @@ export class ScheduleMachine implements Machine {
     return errorOutcome("NOWORKFLOW", text);
   }
 
-  #put(schedule: Omit<Schedule, "version">, moment: Moment): void {
+  #put(schedule: Draft, moment: Moment): void {
     this.table.put({ ...schedule, version: moment.number });
   }
 }
@@ -247,6 +283,16 @@ function fromNow(moment: Moment): Pick<Schedule, "sinceMs" | "nextAtMs"> {
 
 function hasSameTiming(a: Definition, b: Definition): boolean {
   return (
-    a.cron === b.cron && a.timeZone === b.timeZone && a.atMs === b.atMs && a.everyMs === b.everyMs
+    a.cron === b.cron &&
+    a.timeZone === b.timeZone &&
+    a.atMs === b.atMs &&
+    a.everyMs === b.everyMs &&
+    a.fixedTimes === b.fixedTimes
   );
+}
+
+function hasSameTask(a: Definition, b: Definition): boolean {
+  const options = (of: Definition) =>
+    JSON.stringify([of.priority, of.group, of.placeholder, profileIn(of)]);
+  return a.payload.equals(b.payload) && options(a) === options(b);
 }

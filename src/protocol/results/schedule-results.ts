@@ -33,12 +33,12 @@ export type ScheduleInfo = {
   /** The interval between due times, in ms. */
   readonly everyMs?: number;
   /** Absent if firings may overlap. */
-  readonly overlap?: "allow" | "skip";
-  /** With `overlap: "skip"`, the number of due times skipped so far. */
+  readonly overlap?: "allow" | "skip" | "coalesce";
+  /** The number of due times that `overlap` has skipped so far. */
   readonly skipped?: number;
   /** The last skipped due time, in ms since 1970. */
   readonly lastSkippedAtMs?: number;
-  /** The number of the task, or the id of the session or run, until whose end it skips. */
+  /** The number of the task, or the id of the session or run, because of which it skips. */
   readonly unfinished?: string;
 };
 
@@ -49,6 +49,10 @@ export interface ScheduleFields extends ScheduleInfo, KeepRuleFields {
   readonly group?: string;
   /** The text in the value that each firing replaces with its due time. */
   readonly placeholder: string | null;
+  /** Whether its local times fire once when daylight saving skips or repeats them. */
+  readonly fixedTimes?: boolean;
+  /** The task that the last `create` pushed, or with `overlap: "coalesce"` left waiting. */
+  readonly initialTask?: number;
   /** The name of its tasks. */
   readonly name?: string;
   /** Their metadata. */

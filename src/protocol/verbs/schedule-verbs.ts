@@ -37,8 +37,11 @@ const everyMs = duration("interval between due times, instead of a cron pattern"
   max: limits.delayMaxMs,
 });
 const overlap = choice(
-  ["allow", "skip"],
-  "whether to fire while the last firing's task, session or run is unfinished: allow (default) or skip",
+  ["allow", "skip", "coalesce"],
+  "whether to fire while the last firing's task, session or run is unfinished: allow (default), skip, or coalesce, which skips only until its task begins",
+);
+const fixedTimes = flag(
+  "fire once for local times that daylight saving skips or repeats, unless the pattern matches every hour",
 );
 const catchUp = choice(
   ["none", "one", "all"],
@@ -82,7 +85,7 @@ const info = {
   skipped: count("number of due times skipped to avoid an overlap").optional(),
   lastSkippedAtMs: moment("the last of those due times").optional(),
   unfinished: text(
-    "number of the task, or id of the session or run, until whose end due times are skipped",
+    "number of the task, or id of the session or run, because of which due times are skipped",
   ).optional(),
 };
 
@@ -119,6 +122,14 @@ export const scheduleVerbs = defineVerbs(common, {
       ),
       everyMs: everyMs.featureOption("scheduleIntervals", "EVERY"),
       overlap: overlap.featureOption("scheduleOverlap", "OVERLAP"),
+      fixedTimes: fixedTimes.featureOption("scheduleFixedTimes", "FIXEDTIMES"),
+      immediately: flag(
+        "also fire now, if the schedule is new or its timing changes",
+      ).featureOption("scheduleStarts", "IMMEDIATELY"),
+      restart: flag("count the due times from now, as if the timing had changed").featureOption(
+        "scheduleStarts",
+        "RESTART",
+      ),
       ...taskProfile,
       ...keepRules,
     },
@@ -138,6 +149,8 @@ export const scheduleVerbs = defineVerbs(common, {
       payload,
       ...profile,
       ...keepRules,
+      fixedTimes: fixedTimes.optional(),
+      initialTask: count("task that the last create pushed, or left waiting").optional(),
     },
     errors: ["NOSCHEDULE"],
   },
