@@ -13,6 +13,7 @@ export type { Worker } from "./bullmq/worker.ts";
 export type {
   BackoffOptions,
   BulkJobOptions,
+  ConnectionOptions,
   DeduplicationOptions,
   DefaultJobOptions,
   JobProgress,

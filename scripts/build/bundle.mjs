@@ -140,6 +140,9 @@ function builds(installed) {
       entryPoints: { fastify: "scripts/build/fastify.mjs" },
       plugins: [withoutUnusedFeatures],
     },
+    // It gets the library from its caller. In the split build it would add chunks to every start.
+    { ...node, entryPoints: { bullmq: "src/bullmq.ts" }, external },
+    { ...node, ...commonJs, entryPoints: { bullmq: "src/bullmq.ts" }, external },
     { ...browser, entryPoints: { browser: "src/browser.ts" } },
     { ...browser, entryPoints: { "truba.browser": "src/browser.ts" }, minify: true },
   ];

@@ -5,7 +5,7 @@
 import fs from "node:fs";
 import path from "node:path";
 
-const entryPoints = ["index.d.ts", "browser.d.ts"];
+const entryPoints = ["index.d.ts", "browser.d.ts", "bullmq.d.ts"];
 const specifier = /((?:from |import\()")(\.{1,2}\/[^"\n]*)\.ts(?=")/g;
 
 /** The default `lib` setting of most projects lacks the types for `await using`. */

@@ -68,6 +68,9 @@ export interface JobsOptions extends DefaultJobOptions {
 
 export type BulkJobOptions = JobsOptions;
 
+/** Ignored: `withTruba` gives the classes their database. */
+export type ConnectionOptions = object;
+
 /** Accepted and ignored, because they only tune how BullMQ talks to Redis. */
 export const redisOptions = [
   "blockingConnection",

@@ -25,6 +25,15 @@ export interface BullMq {
  * for programs without top-level `await`.
  * @example export const { Queue, Worker, QueueEvents } = withTruba(open("./data", { shared: true }));
  */
+export function withTruba(db: Truba | PromiseLike<Truba>): BullMq;
+/**
+ * Gives the classes BullMQ's own types, for programs that still import `Job` from `bullmq`. The
+ * compiler then also accepts the methods that throw NOTSUPPORTED.
+ * @example export const { Queue, Worker } = withTruba<typeof import("bullmq")>(db);
+ */
+export function withTruba<Module extends Record<keyof BullMq, unknown>>(
+  db: Truba | PromiseLike<Truba>,
+): Pick<Module, keyof BullMq>;
 export function withTruba(db: Truba | PromiseLike<Truba>): BullMq {
   if (!("queue" in Object(db) || "then" in Object(db)))
     throw badValue("the database of withTruba", db, "the result of open() or connect()");

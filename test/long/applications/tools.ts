@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { transformSync } from "esbuild";
 import { Client, textOf } from "../../support/processes/client.ts";
+import { oneJob } from "../../support/processes/package-bullmq.ts";
 import { repository } from "../../support/repository.ts";
 import { guideBlock } from "./guide.ts";
 import { Project } from "./project.ts";
@@ -14,11 +15,14 @@ import { runReadme } from "./readme.ts";
 const tour = readFileSync(join(import.meta.dirname, "tour.mjs"), "utf8");
 export const tourProgram = `${tour}\ntour({ listens: !process.argv[2] }).then(console.log);`;
 const asTest = `${tour}\ntest("tour", async () => console.log(await tour()), 200_000);`;
+const jobTest = `const { open, TrubaError } = require("truba"), { withTruba } = require("truba/bullmq");
+  test("truba/bullmq", () => { ${oneJob} return ended; }, 200_000);`;
 
 function writeTour(project: Project): void {
   project.write("main.mjs", tourProgram);
   project.write("main.ts", tourProgram);
   project.write("tour.test.js", transformSync(asTest, { format: "cjs" }).code);
+  project.write("job.test.js", jobTest);
   project.write("tour.spec.mjs", asTest);
 }
 
@@ -28,7 +32,7 @@ const alone = "&& rm -r node_modules && node";
 /** The packages to install, and the command. The newest versions that run on Node.js 20. */
 export const tools = {
   tsx: ["tsx", "npx tsx main.ts"],
-  jest: ["jest@30", "npx jest tour.test.js"],
+  jest: ["jest@30", "npx jest tour.test.js && npx jest job.test.js | grep 'sum 3 true'"],
   vitest: ["vitest@4 jsdom@27", "npx vitest run --globals --environment jsdom tour.spec.mjs"],
   esbuild: [
     "esbuild",

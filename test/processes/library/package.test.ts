@@ -13,6 +13,7 @@ import { connect, type Truba, workflow } from "../../../src/index.ts";
 import { typedUsage } from "../../client/workflows/typed-usage.ts";
 import { closePage, launch, noChromium, openPage } from "../../support/processes/chromium.ts";
 import { graphOf } from "../../support/processes/module-graph.ts";
+import { oneJob, typedBullMqFiles } from "../../support/processes/package-bullmq.ts";
 import { publicTypesUsage } from "../../support/processes/package-types.ts";
 import {
   browserUsage,
@@ -136,8 +137,8 @@ suite("the package", { skip: notBuilt }, () => {
     const manifest = fileURLToPath(import.meta.resolve("@arethetypeswrong/cli/package.json"));
     const attw = join(dirname(manifest), "dist", "index.js");
     for (const flags of [
-      ["--profile", "esm-only"],
-      ["--entrypoints", "."],
+      ["--profile", "esm-only", "--exclude-entrypoints", ".", "./bullmq"],
+      ["--entrypoints", ".", "./bullmq"],
     ]) {
       const { code, output } = runNode(packageRoot, attw, packed.tarball, ...flags);
       assert.equal(code, 0, output);
@@ -254,6 +255,30 @@ suite("the package", { skip: notBuilt }, () => {
       assert.equal(output, `FatalError: attempt 1\n[ true, true ]\n${warning}\n`);
     });
 
+    installed("truba/bullmq runs a job and throws TrubaError, with `import` and `require`", () => {
+      for (const [type, imports] of Object.entries({
+        module: `import { open, TrubaError } from "truba"; import { withTruba } from "truba/bullmq";`,
+        commonjs: `const { open, TrubaError } = require("truba"), { withTruba } = require("truba/bullmq");`,
+      })) {
+        const flags = ["--no-experimental-require-module", `--input-type=${type}`];
+        const { output } = runNode(folder, ...flags, "--eval", imports + oneJob);
+        assert.equal(output, "sum 3 true NOTSUPPORTED\n");
+      }
+    });
+
+    installed("a typed BullMQ program compiles with Truba's types and with BullMQ's", () => {
+      const files = Object.entries(typedBullMqFiles);
+      for (const [name, text] of files) writeFileSync(join(folder, name), text);
+      const checked = typeCheck(folder, files.map(([name]) => `import "./${name}";`).join(""), {
+        module: "nodenext",
+        declaration: true,
+        skipLibCheck: true,
+        allowImportingTsExtensions: true,
+        paths: { bullmq: [ofRepository("bullmq", "dist", "esm", "index.d.ts")] },
+      });
+      assert.equal(checked.code, 0, checked.output);
+    });
+
     installed("installs the `truba` command", () => {
       const version = (
         JSON.parse(readFileSync(join(packageRoot, "package.json"), "utf8")) as { version: string }
@@ -317,6 +342,20 @@ suite("the package", { skip: notBuilt }, () => {
       "croner",
       "sorted-btree",
     ]);
+  });
+
+  test("only truba/bullmq holds BullMQ's classes, and it holds no library and loads no package", () => {
+    const holders = packed.files
+      .map(({ path }) => path)
+      .filter((path) => /\.c?js$/.test(path) && readBuilt(path).includes("\n// src/bullmq/"));
+    assert.deepEqual(holders, ["dist/bullmq.cjs", "dist/bullmq.js"]);
+    for (const text of holders.map(readBuilt)) {
+      assert.deepEqual(text.match(/^\/\/ (src\/(?!bullmq|base|protocol)|node_modules).*/gm), null);
+      assert.deepEqual(
+        text.match(/(^import .* from |^} from |require\(|import\()"(?!node:).*/gm),
+        null,
+      );
+    }
   });
 
   test("truba serve loads Fastify only on demand", () => {
