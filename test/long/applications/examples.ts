@@ -1,27 +1,17 @@
 /** Installs, builds and drives the applications of examples/. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { cpSync, existsSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { request } from "node:http";
 import { join } from "node:path";
 import type { Browser } from "playwright-core";
 import { recordedOwner } from "../../../src/base/ownership/owner-files.ts";
 import { closePage, launch, openPage, shoot } from "../../support/processes/chromium.ts";
-import { repository } from "../../support/repository.ts";
 import { freePort } from "../../support/resources.ts";
-import { Project, responds } from "./project.ts";
+import { nestBullMq } from "./nest-bullmq.ts";
+import { installedExample, Project, responds } from "./project.ts";
 
 const stopSignals = ["SIGTERM", "SIGINT", "SIGUSR2"] as const;
-
-async function installed(name: string, tarball: string): Promise<Project> {
-  const project = new Project();
-  const source = join(repository, "examples", name);
-  const filter = (path: string) =>
-    !/^\/(node_modules|data|dist|\.next)$/.test(path.slice(source.length));
-  cpSync(source, project.path, { recursive: true, filter });
-  await project.install(tarball);
-  return project;
-}
 
 async function serve(project: Project, text: string) {
   const PORT = String(await freePort());
@@ -49,7 +39,7 @@ async function resultOf(url: string, email: string): Promise<string> {
 }
 
 async function express(tarball: string): Promise<string> {
-  using project = await installed("express", tarball);
+  using project = await installedExample("express", tarball);
   await using worker = project.start("exec node worker.js");
   await worker.reaches(() => existsSync(join(project.path, "data", "truba.sock")));
   await using web = await serve(project, "exec node web.js");
@@ -136,7 +126,7 @@ async function checkConsole(project: Project, browser: Browser, url: string): Pr
 }
 
 async function next(tarball: string): Promise<string> {
-  using project = await installed("next", tarball);
+  using project = await installedExample("next", tarball);
   const problems = /warning|error|⚠/i;
   await using dev = await serve(project, "npm run dev");
   let verb = "sent";
@@ -179,7 +169,7 @@ async function next(tarball: string): Promise<string> {
 }
 
 async function nest(tarball: string): Promise<string> {
-  using project = await installed("nest", tarball);
+  using project = await installedExample("nest", tarball);
   assert.match(await project.run("npm test"), /1 passed/);
   await project.run("npm run build");
   const owner = () => recordedOwner(join(project.path, "data"));
@@ -233,4 +223,4 @@ async function mounts(tarball: string): Promise<string> {
   return "the console in Koa, also behind koa-mount and a parser, and in Hono";
 }
 
-export const examples = { express, next, nest, mounts };
+export const examples = { express, next, nest, "nest-bullmq": nestBullMq, mounts };

@@ -2,10 +2,11 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync, writeFileSync } from "node:fs";
+import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { until } from "../../support/checks.ts";
 import { Deadline } from "../../support/durations.ts";
+import { repository } from "../../support/repository.ts";
 import { TemporaryDirectory } from "../../support/resources.ts";
 
 // @inputs dist
@@ -100,6 +101,17 @@ export class Project extends TemporaryDirectory {
   install(packages: string): Promise<string> {
     return this.run(`npm install --prefer-offline --no-audit --no-fund ${packages}`);
   }
+}
+
+/** A copy of an application of examples/, with the tarball installed. */
+export async function installedExample(name: string, tarball: string): Promise<Project> {
+  const project = new Project();
+  const source = join(repository, "examples", name);
+  const filter = (path: string) =>
+    !/^\/(node_modules|data|dist|\.next)$/.test(path.slice(source.length));
+  cpSync(source, project.path, { recursive: true, filter });
+  await project.install(tarball);
+  return project;
 }
 
 /** Whether a server responds at the URL. */
