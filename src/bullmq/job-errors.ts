@@ -3,7 +3,7 @@ import { saysTooManyLosses } from "../protocol/reason.ts";
 
 /** Fails a job without further attempts, as does any error of this name. */
 export class UnrecoverableError extends Error {
-  constructor(message?: string) {
+  constructor(message = "bullmq:unrecoverable") {
     super(message);
     this.name = new.target.name;
   }

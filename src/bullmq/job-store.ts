@@ -8,6 +8,7 @@ import type { TaskStatus } from "../client/queues/seen-task.ts";
 import type { Truba } from "../client/truba.ts";
 import type { ValueCodec } from "../client/values.ts";
 import type { QueueStats } from "../protocol/results/queue-results.ts";
+import { CallOrder } from "./call-order.ts";
 import { badValue, isInteger } from "./job-options.ts";
 import { notSupported } from "./refusals.ts";
 
@@ -44,6 +45,8 @@ export class JobStore {
   readonly name: string;
   readonly prefix: string;
   readonly qualifiedName: string;
+  /** Call it inside {@link use}, so that a call that waits counts as under way. */
+  readonly order = new CallOrder();
   readonly #db: Promise<Truba>;
   #ready: Promise<Tasks> | undefined;
   #callCount = 0;
@@ -84,18 +87,22 @@ export class JobStore {
   async find(id: string | number | undefined): Promise<StoredTask | undefined> {
     const name = taskNameOf(id);
     const task = name && (await this.use((tasks) => tasks.task(name)));
-    return task && task.pushedAtMs !== undefined ? (task as StoredTask) : undefined;
+    if (!task || task.pushedAtMs === undefined) return undefined;
+    // The task number of a job with a `jobId` is not a second id.
+    return typeof id === "string" && idOf(task) !== id ? undefined : (task as StoredTask);
   }
 
   /** Returns false if the job is running, and true once it is gone. */
   remove(id: string | undefined): Promise<boolean> {
-    return this.use(async (tasks) => {
-      for (let found = await this.find(id); found !== undefined; found = await this.find(id)) {
-        if (found.state === "leased") return false;
-        if (await tasks.cancel(found.task, { state: found.state })) break;
-      }
-      return true;
-    });
+    return this.use((tasks) =>
+      this.order.remove(id, async () => {
+        for (let found = await this.find(id); found !== undefined; found = await this.find(id)) {
+          if (found.state === "leased") return false;
+          if (await tasks.cancel(found.task, { state: found.state })) break;
+        }
+        return true;
+      }),
+    );
   }
 
   /** It writes only what is missing, so a queue that is set up needs no admin's token. */

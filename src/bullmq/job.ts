@@ -1,6 +1,14 @@
 /** A job as it was when it was added, read or delivered. */
 import { saysLoss, saysTooManyLosses } from "../protocol/reason.ts";
-import { failedReasonOf, lockedJob, missingJob, waitTimedOut, wrongState } from "./job-errors.ts";
+import type { TaskFailure } from "../protocol/results/queue-results.ts";
+import {
+  failedReasonOf,
+  lockedJob,
+  missingJob,
+  stalledReason,
+  waitTimedOut,
+  wrongState,
+} from "./job-errors.ts";
 import { stateOf } from "./job-lists.ts";
 import { clamped, storedOptions } from "./job-options.ts";
 import { hasCode, idOf, JobStore, type StoredTask, taskNameOf } from "./job-store.ts";
@@ -44,6 +52,8 @@ export class Job<Data = Untyped, Result = Untyped, Name extends string = string>
   declare finishedOn?: number;
   declare deduplicationId?: string;
   declare token?: string;
+  /** The `name` of the Worker. Only its processor and its events have it. */
+  declare processedBy?: string;
   readonly #owner: JobOwner;
 
   constructor(owner: JobOwner, name: Name, data: Data, opts: JobsOptions) {
@@ -126,10 +136,11 @@ export class Job<Data = Untyped, Result = Untyped, Name extends string = string>
   /** Runs a failed job again. If it has used up its attempts, it gets one more. */
   async retry(
     state: "failed" = "failed",
-    options: { resetAttemptsMade?: boolean } = {},
+    options: { resetAttemptsMade?: boolean; resetAttemptsStarted?: boolean } = {},
   ): Promise<void> {
     if (state !== "failed") throw notSupported("a retry of a completed job", ways.addAgain);
-    checkOptions(options, ["resetAttemptsMade"], "retry");
+    const resets = options.resetAttemptsMade ? ["resetAttemptsStarted"] : [];
+    checkOptions(options, ["resetAttemptsMade", ...resets], "retry");
     const { store } = this.#owner;
     const found = await store.find(this.id);
     if (found === undefined) throw missingJob(this.id, "reprocessJob");
@@ -137,7 +148,7 @@ export class Job<Data = Untyped, Result = Untyped, Name extends string = string>
     if ((await store.use((tasks) => tasks.revive(revive))) === 0)
       throw wrongState(this.id, state, "reprocessJob");
     Object.assign(this, { failedReason: null, finishedOn: null, processedOn: null });
-    if (options.resetAttemptsMade) this.attemptsMade = 0;
+    if (options.resetAttemptsMade) this.attemptsMade = this.attemptsStarted = 0;
   }
 
   /** Resolves with the job's return value, or rejects with its `failedReason`. */
@@ -177,17 +188,29 @@ export function storedJobOf(owner: JobOwner, task: StoredTask): Job {
   const last = thrown.at(-1);
   job.timestamp = pushedAtMs;
   job.attemptsMade = deliveries - Number(state === "leased");
-  job.stalledCounter = task.losses ?? failures.filter(({ reason }) => saysLoss(reason)).length;
+  // Death resets `losses`, and only the last failures are kept.
+  job.stalledCounter = Math.max(
+    task.losses ?? 0,
+    failures.filter(({ reason }) => saysLoss(reason)).length,
+  );
   job.attemptsStarted = deliveries + job.stalledCounter;
   job.progress = (task.progress ?? 0) as JobProgress;
   job.returnvalue = task.result ?? null;
   // The node keeps only the last copy of a stack that repeats.
   job.stacktrace = thrown.map(({ reason, stack }) => stack ?? `Error: ${failedReasonOf(reason)}`);
-  if (last !== undefined) job.failedReason = failedReasonOf(last.reason);
+  const wasRetried = last !== undefined && state !== "dead" && wasFinal(last, job);
+  if (last !== undefined && !wasRetried) job.failedReason = failedReasonOf(last.reason);
   if (state === "delayed") job.delay = dueAtMs - (last?.atMs ?? pushedAtMs);
-  if (task.startedAtMs !== undefined) job.processedOn = task.startedAtMs;
+  if (task.startedAtMs !== undefined && !(wasRetried && state === "waiting"))
+    job.processedOn = task.startedAtMs;
   if (task.endedAtMs !== undefined) job.finishedOn = task.endedAtMs;
   return job;
+}
+
+function wasFinal({ delivery, reason, stack }: TaskFailure, { opts }: Job): boolean {
+  const wasFatal =
+    failedReasonOf(reason) === stalledReason || stack?.startsWith("UnrecoverableError");
+  return wasFatal || delivery >= (opts.attempts ?? 1);
 }
 
 function waitError({ queueQualifiedName, id }: Job, error: unknown): unknown {

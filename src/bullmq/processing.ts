@@ -2,13 +2,14 @@
 import { TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import type { HandlerContext } from "../client/attempt.ts";
+import type { SeenTask } from "../client/queues/seen-task.ts";
 import type { Task } from "../client/queues/task.ts";
-import { saysLoss } from "../protocol/reason.ts";
-import { isUnrecoverable } from "./job-errors.ts";
+import { leaseExpired, saysLoss } from "../protocol/reason.ts";
+import { isUnrecoverable, stalledReason, UnrecoverableError } from "./job-errors.ts";
 import { retryDelayMs } from "./job-options.ts";
 import { hasCode, type JobStore } from "./job-store.ts";
 import { type Job, type JobOwner, jobOf, storedJobOf } from "./job.ts";
-import type { JobProgress, Untyped } from "./types.ts";
+import type { JobProgress, Untyped, WorkerOptions } from "./types.ts";
 
 /** The signal aborts when the job is cancelled, or its lock is lost. */
 export type Processor<Data = Untyped, Result = Untyped, Name extends string = string> = (
@@ -36,6 +37,7 @@ export interface WorkerListener<Data = Untyped, Result = Untyped, Name extends s
 
 export interface Processing {
   readonly store: JobStore;
+  readonly opts: WorkerOptions;
   readonly processor: Processor<Untyped, Untyped, Untyped>;
   readonly emit: (event: keyof WorkerListener, ...values: unknown[]) => void;
 }
@@ -48,20 +50,24 @@ export async function processJob(
   task: Delivered,
   context: HandlerContext,
 ): Promise<void> {
-  const { store, processor, emit } = worker;
+  const { store, opts, processor, emit } = worker;
   const owner: JobOwner = {
     store,
     async onProgress(job, progress) {
-      await storeProgress(task, progress);
+      await storeProgress(worker, task, progress);
       emit("progress", job, progress);
     },
   };
   const isFirst = task.deliveries === 1 && task.losses === 0;
   const job = isFirst ? firstRun(owner, task) : await laterRun(worker, owner, task);
+  if (opts.name) job.processedBy = opts.name;
   job.token = `${task.task}:${task.lease}`;
   emit("active", job, "waiting");
   let result: string | undefined;
   try {
+    // A retry resets the node's count of stalls, but not BullMQ's.
+    if (task.losses > 0 && job.stalledCounter > Math.max(task.losses, opts.maxStalledCount ?? 1))
+      throw new UnrecoverableError(stalledReason);
     // Creating a signal costs more than the rest of a quick job.
     const signal = processor.length > 2 ? task.signal : undefined;
     job.returnvalue = await processor(job, job.token, signal);
@@ -76,6 +82,20 @@ export async function processJob(
   job.attemptsMade++;
   job.finishedOn = Date.now();
   emit("completed", job, job.returnvalue, "active");
+}
+
+/** Emits the events of a job that has stalled too often. As in BullMQ, `active` precedes `failed`. */
+export function reportStalled({ store, emit }: Processing, task: SeenTask<unknown>): void {
+  const failures = task.failures?.map((each, at, all) =>
+    at < all.length - 1 ? each : { ...each, reason: leaseExpired },
+  );
+  const job = storedJobOf({ store }, { ...task, state: "leased", failures: failures ?? [] });
+  delete job.finishedOn;
+  job.token = String(task.task);
+  emit("stalled", job.id, "active");
+  emit("active", job, "waiting");
+  Object.assign(job, storedJobOf({ store }, task));
+  emit("failed", job, new UnrecoverableError(stalledReason), "active");
 }
 
 function firstRun(owner: JobOwner, task: Delivered): Job {
@@ -102,14 +122,15 @@ async function laterRun({ emit }: Processing, owner: JobOwner, task: Delivered):
   }
 }
 
-/** Programs seldom await a report, so one that comes too late must not reject. */
-async function storeProgress(task: Delivered, progress: JobProgress): Promise<void> {
-  try {
-    await task.progress(JSON.parse(JSON.stringify(progress) ?? "null"));
-  } catch (error) {
-    if (hasCode(error, "BADVALUE") || hasCode(error, "TOOLARGE") || error instanceof TypeError)
-      throw error;
-  }
+/** A report that comes too late, or is too large, must not fail the job or end the process. */
+async function storeProgress(
+  { emit }: Processing,
+  task: Delivered,
+  progress: JobProgress,
+): Promise<void> {
+  await task.progress(JSON.parse(JSON.stringify(progress) ?? "null")).catch((error: unknown) => {
+    if (hasCode(error, "BADVALUE") || hasCode(error, "TOOLARGE")) emit("error", error);
+  });
 }
 
 async function storeFailure(job: Job, task: Delivered, error: unknown): Promise<void> {

@@ -75,6 +75,7 @@ export abstract class QueueBase<
     try {
       return super.emit(event, ...values);
     } catch (error) {
+      if (event === "newListener") throw error;
       if (event !== "error") return this.emit("error", error);
       console.error(error);
       return false;

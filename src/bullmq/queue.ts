@@ -3,7 +3,7 @@ import type { Pushed } from "../protocol/results/queue-results.ts";
 import { activeJobs } from "./job-errors.ts";
 import { forEach, lastChangeMs, listJobs } from "./job-lists.ts";
 import { clamped, mergedOptions, taskOptionsOf } from "./job-options.ts";
-import { idOf } from "./job-store.ts";
+import { idOf, type Tasks } from "./job-store.ts";
 import { Job } from "./job.ts";
 import { QueueGetters } from "./queue-getters.ts";
 import { checkOptions, defineRefusals, notSupported, refusedMembers, ways } from "./refusals.ts";
@@ -37,7 +37,7 @@ export class Queue<
     const job = this.#newJob(name, data, opts);
     const options = taskOptionsOf(name, job.opts);
     const value = dataText(data);
-    job.id = await this.#idOf(job, await this.jobStore.use((tasks) => tasks.push(value, options)));
+    job.id = await this.#idOf(job, await this.#push([job], (tasks) => tasks.push(value, options)));
     this.emit("waiting", job);
     return job;
   }
@@ -51,7 +51,7 @@ export class Queue<
       value: dataText(job.data),
       ...taskOptionsOf(job.name, job.opts),
     }));
-    const pushed = await this.jobStore.use((tasks) => tasks.pushEach(each));
+    const pushed = await this.#push(jobs, (tasks) => tasks.pushEach(each));
     for (const [index, job] of jobs.entries())
       job.id = await this.#idOf(job, pushed[index] as Pushed);
     return jobs;
@@ -88,7 +88,7 @@ export class Queue<
     const graceMs = clamped(grace, "grace", 0, Infinity);
     // The node's clock may be ahead.
     const beforeMs = graceMs === 0 ? Infinity : Date.now() - graceMs;
-    const removed = await this.jobStore.use(async (tasks) => {
+    const clean = async (tasks: Tasks): Promise<string[]> => {
       const listed = await listJobs(tasks, type, {
         count: limit > 0 ? limit : Infinity,
         asc: true,
@@ -96,7 +96,9 @@ export class Queue<
       });
       const wasRemoved = await forEach(listed, ({ task, state }) => tasks.cancel(task, { state }));
       return listed.filter((_, index) => wasRemoved[index]).map(idOf);
-    });
+    };
+    const { jobStore } = this;
+    const removed = await jobStore.use((tasks) => jobStore.order.clean(type, () => clean(tasks)));
     this.emit("cleaned", removed, type === "waiting" ? "wait" : type);
     return removed;
   }
@@ -139,6 +141,11 @@ export class Queue<
     const job = new Job<Data, Result, Name>(this.jobOwner, name, data, merged);
     job.delay = merged.delay ?? 0;
     return job;
+  }
+
+  #push<T>(jobs: readonly Job[], push: (tasks: Tasks) => Promise<T>): Promise<T> {
+    const jobIds = jobs.map(({ opts }) => opts.jobId).filter((id) => id !== undefined);
+    return this.jobStore.use((tasks) => this.jobStore.order.add(jobIds, () => push(tasks)));
   }
 
   #idOf({ opts }: Job, pushed: Pushed): string | Promise<string> {

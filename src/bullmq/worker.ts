@@ -5,11 +5,16 @@ import { present } from "../base/present.ts";
 import type { SeenTask } from "../client/queues/seen-task.ts";
 import type { Worker as NativeWorker } from "../client/queues/worker.ts";
 import { saysTooManyLosses } from "../protocol/reason.ts";
-import { alreadyRunning, stalledReason, UnrecoverableError } from "./job-errors.ts";
+import { alreadyRunning } from "./job-errors.ts";
 import { hasCode } from "./job-store.ts";
-import { storedJobOf } from "./job.ts";
 import { keepRunning } from "./keep-running.ts";
-import { type Processing, processJob, type Processor, type WorkerListener } from "./processing.ts";
+import {
+  type Processing,
+  processJob,
+  type Processor,
+  reportStalled,
+  type WorkerListener,
+} from "./processing.ts";
 import { QueueBase } from "./queue-base.ts";
 import { defineRefusals, notSupported, refusedMembers, ways } from "./refusals.ts";
 import type { Untyped, WorkerOptions } from "./types.ts";
@@ -54,7 +59,12 @@ export class Worker<
     if (typeof processor !== "function") throw notSupported("sandboxed processors", ways.sandboxes);
     this.#settings = settingsOf(this.opts);
     this.#concurrency = checkedConcurrency(this.opts.concurrency);
-    this.#processing = { store: this.jobStore, processor, emit: (...event) => this.emit(...event) };
+    this.#processing = {
+      store: this.jobStore,
+      opts: this.opts,
+      processor,
+      emit: (...event) => this.emit(...event),
+    };
     this.waitUntilReady().then(
       () => this.emit("ready"),
       () => {},
@@ -170,10 +180,7 @@ export class Worker<
 
   /** The worker of any other dead job has emitted its failure. */
   #onDead(task: SeenTask<unknown>, reason: string): void {
-    if (!saysTooManyLosses(reason)) return;
-    const job = storedJobOf(this.#processing, task);
-    this.emit("stalled", job.id, "active");
-    this.emit("failed", job, new UnrecoverableError(stalledReason), "active");
+    if (saysTooManyLosses(reason)) reportStalled(this.#processing, task);
   }
 
   /** The node does not tell a worker that nothing waits, so it asks if somebody listens. */

@@ -1,0 +1,44 @@
+/**
+ * Redis applies a Queue's calls in order, awaited or not. Here a removal reads before it writes, so
+ * an `add` could overtake it, count as a duplicate, and be lost. Only calls that conflict wait.
+ */
+export class CallOrder {
+  /** The calls that are under way, by their marks. */
+  readonly #pending = new Map<string, Set<Promise<unknown>>>();
+
+  add<T>(jobIds: readonly string[], call: () => Promise<T>): Promise<T> {
+    const after = jobIds.map((id) => `remove ${id}`);
+    after.push(jobIds.length > 0 ? "clean" : "clean unfinished");
+    return this.#run(call, { after, marks: jobIds.map((id) => `add ${id}`) });
+  }
+
+  remove<T>(id: string | undefined, call: () => Promise<T>): Promise<T> {
+    return this.#run(call, { after: [`add ${id}`], marks: [`remove ${id}`] });
+  }
+
+  clean<T>(type: string, call: () => Promise<T>): Promise<T> {
+    const isFinished = type === "completed" || type === "failed";
+    return this.#run(call, {
+      after: [],
+      marks: isFinished ? ["clean"] : ["clean", "clean unfinished"],
+    });
+  }
+
+  #run<T>(
+    call: () => Promise<T>,
+    { after, marks }: Record<"after" | "marks", string[]>,
+  ): Promise<T> {
+    const pending = this.#pending;
+    const earlier =
+      pending.size === 0 ? [] : after.flatMap((mark) => [...(pending.get(mark) ?? [])]);
+    const result = earlier.length === 0 ? call() : Promise.allSettled(earlier).then(call);
+    if (marks.length === 0) return result;
+    for (const mark of marks) pending.set(mark, (pending.get(mark) ?? new Set()).add(result));
+    return result.finally(() => {
+      for (const mark of marks) {
+        const calls = pending.get(mark);
+        if (calls?.delete(result) && calls.size === 0) pending.delete(mark);
+      }
+    });
+  }
+}
