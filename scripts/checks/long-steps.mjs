@@ -134,6 +134,11 @@ export const suites = {
     variables: "SEED=@ SEEDS=#",
     size: [10, 500],
   },
+  "random-bullmq": {
+    files: testFiles(["processes/bullmq/random."]),
+    variables: "SEED=@ SEEDS=#",
+    size: [60, 1_000],
+  },
   gateway: {
     files: testFiles(["test/server/", "test/client/", "test/cli/repl/", "test/delivery/"]),
     variables: "TRUBA_TEST_GATEWAY=1",

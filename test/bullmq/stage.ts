@@ -3,8 +3,9 @@
  * it records what it observes, and the records of BullMQ and Truba are compared.
  */
 import { randomUUID } from "node:crypto";
-import type { EventEmitter } from "node:events";
+import { type EventEmitter, once } from "node:events";
 import type * as bullmq from "bullmq";
+import { must } from "../../src/base/assert.ts";
 import { Gate, until } from "../support/checks.ts";
 import { Deadline } from "../support/durations.ts";
 import { type Observation, snapshot } from "./observation.ts";
@@ -41,7 +42,7 @@ export const states = [
 
 /** The events that every scenario records. Those of one job and class keep their order. */
 const recorded = {
-  Queue: ["waiting", "removed", "progress", "cleaned", "paused", "resumed", "error"],
+  Queue: ["waiting", "removed", "cleaned", "paused", "resumed", "error"],
   Worker: ["active", "progress", "completed", "failed", "stalled", "error"],
   QueueEvents: ["progress", "completed", "failed", "error"],
 } as const;
@@ -55,6 +56,16 @@ export async function byName(job: bullmq.Job): Promise<unknown> {
   return job.data;
 }
 
+/** A processor for a worker that is closed by force. Only Truba aborts its signal then. */
+export async function endless(
+  _job: bullmq.Job,
+  _token?: string,
+  signal?: AbortSignal,
+): Promise<never> {
+  await once(must(signal), "abort");
+  throw signal?.reason;
+}
+
 export class Stage {
   /** The name of the scenario's own queue. */
   readonly name = `queue-${randomUUID()}`;
@@ -66,6 +77,7 @@ export class Stage {
   readonly #opened: { close(): Promise<void> }[] = [];
   readonly #gates: Gate[] = [];
   #nextEvent = new Gate();
+  #areErrorsMuted = false;
 
   private constructor({ classes, connection, untilListening }: System) {
     this.#untilListening = untilListening;
@@ -110,6 +122,11 @@ export class Stage {
     await events.waitUntilReady();
     await this.#untilListening?.(this.name);
     return events;
+  }
+
+  /** Stops recording the event `error`. */
+  muteErrors(): void {
+    this.#areErrorsMuted = true;
   }
 
   /** A gate that opens at the end of the scenario at the latest. */
@@ -178,6 +195,7 @@ export class Stage {
     this.#opened.push(made);
     for (const event of recorded[emitter])
       (made as unknown as EventEmitter).on(event, (...values: unknown[]) => {
+        if (event === "error" && this.#areErrorsMuted) return;
         const first = values[0] as string | { id?: string; jobId?: string } | undefined;
         const id = typeof first === "string" ? first : (first?.id ?? first?.jobId);
         const subject = id === undefined ? emitter : `${emitter} for job ${id}`;

@@ -64,7 +64,6 @@ export const deduplication: Scenarios = {
       remove: (id: string) => queue.remove(id),
       drain: () => queue.drain(),
       clean: () => queue.clean(0, 0, "wait"),
-      obliterate: () => queue.obliterate(),
     };
     for (const [how, remove] of Object.entries(removals))
       for (const more of [{}, { ttl: hourMs }]) {
@@ -112,6 +111,16 @@ export const deduplication: Scenarios = {
     await queue.add("second", 2, { ...options, delay: hourMs });
     await s.work(2);
     await queue.add("third", 3, options);
+    await s.seeQueue("at the end", queue);
+  },
+
+  async "obliterate frees all ids"(s) {
+    const queue = s.queue();
+    const options = { jobId: "a", deduplication: { id: "d", ttl: hourMs } };
+    await queue.add("first", 1, options);
+    await s.work(1);
+    await queue.obliterate();
+    await queue.add("second", 2, options);
     await s.seeQueue("at the end", queue);
   },
 };

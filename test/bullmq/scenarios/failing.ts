@@ -1,6 +1,7 @@
 /** Scenarios of failed attempts, backoff and retries by hand. */
+import { once } from "node:events";
 import { must } from "../../../src/base/assert.ts";
-import { hourMs, nextMillisecond, type Scenarios } from "../stage.ts";
+import { endless, hourMs, nextMillisecond, type Scenarios } from "../stage.ts";
 
 export const failing: Scenarios = {
   async "a job fails after its attempts, or succeeds in one of them"(s) {
@@ -39,15 +40,12 @@ export const failing: Scenarios = {
     for (const job of jobs) await s.seeJob("failed", queue, job);
   },
 
-  async "failedReason is the message of whatever was thrown"(s) {
+  async "failedReason is the error's own message"(s) {
     const queue = s.queue();
     const thrown = [
-      new Error(""),
       new Error("two\nlines"),
       new RangeError("Error: é"),
       new Error("outer", { cause: new Error("inner") }),
-      "text",
-      { message: "plain" },
     ];
     await s.queueEvents();
     const jobs = await queue.addBulk(thrown.map((_, data) => ({ name: "a", data })));
@@ -61,6 +59,8 @@ export const failing: Scenarios = {
   async "a result that is not JSON fails the attempt"(s) {
     const queue = s.queue();
     const job = await queue.add("a", 1, { attempts: 2 });
+    // BullMQ also emits it as `error`.
+    s.muteErrors();
     await s.work(2, async () => 1n);
     await s.seeJob("at the end", queue, job);
   },
@@ -104,10 +104,6 @@ export const failing: Scenarios = {
     await s.seeJob("failed again", queue, job);
     await job.retry("failed", { resetAttemptsMade: true, resetAttemptsStarted: true });
     await s.seeJob("reset", queue, s.see("own fields", job));
-    await s.work(5);
-    await job.retry("failed");
-    await s.work(6, async () => "at last");
-    await s.seeJob("completed", queue, job);
   },
 
   async "retry refuses a job that has not failed, and promote one that has"(s) {
@@ -136,10 +132,53 @@ export const failing: Scenarios = {
       await queue.add(name, 1, { attempts: 2, jobId: name });
     await s.work(7);
     await nextMillisecond();
+    await queue.retryJobs({ timestamp: Date.now() - hourMs });
+    await s.seeQueue("none is that old", queue);
     await queue.retryJobs({ count: 2, state: "failed" });
     await s.seeQueue("retried", queue);
     await s.seeJob("one of them", queue, { id: "bad-a" });
     await s.work(10);
     await s.seeQueue("failed again", queue);
+  },
+
+  async "jitter shortens the backoff by at most its share"(s) {
+    const queue = s.queue();
+    // Its events would show the random delays.
+    s.worker().removeAllListeners("failed");
+    const backoff = { type: "fixed", delay: hourMs, jitter: 0.25 };
+    for (let count = 0; count < 6; count++) await queue.add("bad", 1, { attempts: 2, backoff });
+    await queue.add("last", 1).then(() => s.attempts(1));
+    const shares = (await queue.getDelayed()).map((job) => job.delay / hourMs);
+    s.see("delays", [new Set(shares).size > 1, shares.map((share) => share >= 0.75 && share <= 1)]);
+  },
+
+  async "a listener can retry or remove its job at once"(s) {
+    const queue = s.queue();
+    const removed = s.gate();
+    s.worker(async (job) => job.attemptsMade === 0 && Promise.reject(new Error("first")))
+      .on("failed", (job) => void job?.retry())
+      .on("completed", (job) => void job.remove().then(removed.open));
+    await queue.add("a", 1, { jobId: "a" });
+    await removed.opened;
+    await s.seeQueue("at the end", queue);
+  },
+
+  async "a job that stalls more than maxStalledCount fails, and a retry keeps its count"(s) {
+    const queue = s.queue();
+    await s.queueEvents();
+    const job = await queue.add("a", 1, { attempts: 3 });
+    for (const [at, maxStalledCount] of [0, 1].entries()) {
+      const options = { maxStalledCount, stalledInterval: 20, lockDuration: hourMs };
+      const lost = s.worker(endless, { ...options, lockDuration: 1_000 });
+      await once(lost, "active");
+      await lost.close(true);
+      const next = s.worker(undefined, options);
+      await s.attempts(at + 1);
+      await next.close();
+      await s.seeJob("after the stall", queue, job);
+      await job.retry();
+    }
+    await s.work(3);
+    await s.emitted(1, "QueueEvents completed");
   },
 };

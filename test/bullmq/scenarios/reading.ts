@@ -1,6 +1,6 @@
 /** Scenarios of counts, lists and states. */
 import { pluck } from "../../support/checks.ts";
-import { type Scenarios, states } from "../stage.ts";
+import { nextMillisecond, type Scenarios, states } from "../stage.ts";
 import { fill } from "./removing.ts";
 
 const kinds = ["Waiting", "Prioritized", "Delayed", "Active", "Completed", "Failed"] as const;
@@ -35,7 +35,7 @@ export const reading: Scenarios = {
           await queue.getJobCountByTypes(...types),
         ]);
       s.see("by priority", await queue.getCountsPerPriority([0, 1, 1, 7]));
-      s.see("children", [await queue.getWaitingChildrenCount(), await queue.getWaitingChildren()]);
+      s.see("children", await queue.getWaitingChildrenCount());
     }
   },
 
@@ -73,7 +73,25 @@ export const reading: Scenarios = {
         job.isWaitingChildren(),
       ];
       s.see(job.name, await Promise.all(answers));
-      s.see("as JSON", (await s.classes.Job.fromId(queue, job.id ?? ""))?.toJSON());
+      s.see("as JSON", JSON.parse(JSON.stringify((await queue.getJob(job.id ?? ""))?.toJSON())));
     }
+  },
+
+  async "calls cover more jobs than one page has"(s) {
+    const queue = s.queue();
+    await queue.addBulk(Array.from({ length: 1_100 }, (_, data) => ({ name: "a", data })));
+    s.see("across pages", pluck(await queue.getWaiting(998, 1_002), "data"));
+    s.see("newest", pluck(await queue.getJobs("waiting", 0, 1), "data"));
+    await nextMillisecond();
+    s.see("cleaned", [(await queue.clean(0, 0, "wait")).length, await queue.count()]);
+  },
+
+  async "a job with a jobId has no numeric id as well"(s) {
+    const queue = s.queue();
+    const [{ id = "" } = {}] = await queue.addBulk(
+      [{}, { jobId: "a" }].map((opts) => ({ name: "a", data: 1, opts })),
+    );
+    await queue.remove(String(Number(id) + 1));
+    await s.seeQueue("at the end", queue);
   },
 };

@@ -1,5 +1,7 @@
 /** Scenarios of retention, and of the calls that remove jobs. */
+import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Job, JobsOptions, Queue } from "bullmq";
+import { pluck } from "../../support/checks.ts";
 import {
   byName,
   clockPasses,
@@ -68,7 +70,9 @@ export const removing: Scenarios = {
     });
     const old = [await queue.add("good", 1, { jobId: "a" }), await queue.add("bad", 1)];
     await s.work(2);
-    await clockPasses(Date.now() + 1_000);
+    await clockPasses(Date.now() + 1_020);
+    await queue.add("duplicate", 1, { jobId: "a" });
+    await s.seeQueue("until then", queue);
     for (const name of ["good", "bad"]) await queue.add(name, 2);
     await s.work(4);
     for (const job of old) await s.seeJob("old", queue, job);
@@ -121,6 +125,7 @@ export const removing: Scenarios = {
 
   async "clean removes the jobs of one state by age, up to a limit"(s) {
     const { queue } = await fill(s, 3);
+    s.see("ids", pluck(await queue.getJobs(), "id"));
     for (const type of [
       undefined,
       "failed",
@@ -133,7 +138,7 @@ export const removing: Scenarios = {
     ] as const) {
       s.see(`${type}, an hour old`, await queue.clean(hourMs, 0, type));
       s.see(`${type}, one`, await queue.clean(0, 1, type));
-      s.see(`${type}, all`, await queue.clean(0, 0, type));
+      s.see(`clean all ${type}`, await queue.clean(0, 0, type));
       await s.seeQueue(`after ${type}`, queue);
     }
   },
@@ -158,12 +163,32 @@ export const removing: Scenarios = {
     s.worker(() => gate.opened);
     await queue.add("old", 1, { jobId: "old" });
     await s.emitted(1, "Worker active");
+    // Only BullMQ emits `error` when the lost job ends.
+    s.muteErrors();
     await queue.obliterate({ force: true });
     await s.seeQueue("empty", queue);
     gate.open();
-    await s.emitted(1, "Worker error");
+
     await queue.add("new", 1, { jobId: "new" });
     await s.emitted(1, "QueueEvents completed");
     await s.seeQueue("used again", queue);
+  },
+
+  async "calls that nobody awaits take effect in order"(s) {
+    const queue = s.queue();
+    const add = (name: string) => queue.add(name, 1, { jobId: "a" });
+    await add("old");
+    // Their events may come in either order.
+    queue.removeAllListeners("removed");
+    await Promise.all([queue.remove("a"), add("new")]);
+    await s.seeQueue("remove, add", queue);
+    await Promise.all([queue.drain(true), add("after drain")]);
+    await s.seeQueue("drain, add", queue);
+    await nextMillisecond();
+    await Promise.all([queue.clean(0, 0, "wait"), add("after clean"), queue.add("other", 1)]);
+    await s.seeQueue("clean, add", queue);
+    await queue.drain();
+    await Promise.all([add("removed"), nextTurn().then(() => queue.remove("a"))]);
+    await s.seeQueue("add, remove", queue);
   },
 };

@@ -1,7 +1,7 @@
 /** Scenarios of a worker's life, its options, and progress. */
-import { once } from "node:events";
+import { type EventEmitter, once } from "node:events";
 import type { Queue, Worker } from "bullmq";
-import { byName, hourMs, type Scenarios, type Stage } from "../stage.ts";
+import { byName, endless, hourMs, type Scenarios, type Stage } from "../stage.ts";
 
 function addMany(queue: Queue, count: number): Promise<unknown> {
   return queue.addBulk(Array.from({ length: count }, (_, data) => ({ name: `at-${data}`, data })));
@@ -26,7 +26,7 @@ export const working: Scenarios = {
     await s.emitted(4, "Worker active");
     await s.attempts(1);
     await s.seeQueue("three", queue);
-    await s.outcome("zero", () => (worker.concurrency = 0));
+    await s.outcome("check of 0", () => (worker.concurrency = 0));
     s.see("fields", [
       worker.concurrency,
       worker.opts.concurrency,
@@ -52,9 +52,12 @@ export const working: Scenarios = {
   async "constructors refuse wrong names and options"(s) {
     const { classes, connection } = s;
     for (const name of ["", "a:b"])
-      await s.outcome(`queue "${name}"`, () => new classes.Queue(name, { connection }).close());
+      await s.outcome(`check of "${name}"`, () => new classes.Queue(name, { connection }).close());
     for (const options of [{ concurrency: 0 }, { concurrency: Infinity }, { maxStalledCount: -1 }])
-      await s.outcome(Object.entries(options).join(), () => void s.worker(byName, options));
+      await s.outcome(
+        `check of ${Object.entries(options).join()}`,
+        () => void s.worker(byName, options),
+      );
   },
 
   async "without autorun, a worker runs from run until close"(s) {
@@ -116,7 +119,7 @@ export const working: Scenarios = {
   async "a forced close does not wait, and leaves the job active"(s) {
     const queue = s.queue();
     await addMany(queue, 1);
-    const worker = s.worker(() => new Promise(() => {}), { lockDuration: hourMs });
+    const worker = s.worker(endless, { lockDuration: hourMs });
     await s.emitted(1, "Worker active");
     await worker.close(true);
     await s.seeQueue("closed", queue);
@@ -211,7 +214,8 @@ export const working: Scenarios = {
     await s.work(7);
     s.see("before", await waits);
     await s.emitted(6, "QueueEvents completed", "QueueEvents failed");
-    for (const job of jobs) await s.outcome("after", () => job.waitUntilFinished(events));
+    for (const job of jobs.filter(({ opts }) => !opts.removeOnFail))
+      await s.outcome("after", () => job.waitUntilFinished(events));
   },
 
   async "QueueEvents reports only what happens while it is open"(s) {
@@ -231,5 +235,57 @@ export const working: Scenarios = {
     ]);
     await queue.add("after", 3);
     await s.attempts(3);
+  },
+
+  async "progress that nobody awaits is stored before the job ends"(s) {
+    const queue = s.queue();
+    await s.queueEvents();
+    const jobs = [await queue.add("good", 1), await queue.add("bad", 1)];
+    // The worker's own event would show the job at a moment of chance.
+    s.worker((job) => {
+      for (const progress of [1, 2, 3]) void job.updateProgress(progress);
+      return byName(job);
+    }).removeAllListeners("progress");
+    await s.emitted(2, "QueueEvents completed", "QueueEvents failed");
+    for (const job of jobs) await s.seeJob(job.name, queue, job);
+  },
+
+  async "a job that fails while its worker closes uses an attempt"(s) {
+    const queue = s.queue();
+    const job = await queue.add("bad", 1, { attempts: 2 });
+    for (const count of [1, 2]) {
+      const worker: Worker = s.worker(async (running) => {
+        void worker.close();
+        await queue.count();
+        return byName(running);
+      });
+      await s.attempts(count);
+      await s.seeJob("after the close", queue, job);
+    }
+  },
+
+  async "a worker that is paused or closed at once starts no job"(s) {
+    const queue = s.queue();
+    const [paused, closed] = [s.worker(), s.worker()];
+    await Promise.all([paused.pause(), closed.close()]);
+    await addMany(queue, 1);
+    await s.seeQueue("before resume", queue);
+    await paused.resume();
+    await s.attempts(1);
+  },
+
+  async "all three classes are emitters, and can disconnect"(s) {
+    for (const made of [s.queue(), s.worker(), await s.queueEvents()]) {
+      const emitter = made as EventEmitter;
+      const listener = (error: Error) => s.see("heard", error);
+      emitter.on("error", listener);
+      emitter.off("error", listener);
+      emitter.once("error", listener);
+      for (const text of ["first", "second"]) emitter.emit("error", new Error(text));
+      s.see("options", typeof made.opts.connection);
+      await made.waitUntilReady();
+      await made.close();
+      s.see("disconnect", await made.disconnect());
+    }
   },
 };

@@ -1,0 +1,109 @@
+/** Scenarios in which Truba differs from BullMQ, with the result on each. */
+import type { Job, Processor } from "bullmq";
+import { must } from "../../src/base/assert.ts";
+import { pluck } from "../support/checks.ts";
+import { byName, clockPasses, hourMs, type Stage } from "./stage.ts";
+
+interface Difference {
+  readonly play: (stage: Stage) => Promise<unknown>;
+  readonly bullmq: unknown;
+  readonly truba: unknown;
+}
+
+/** Runs one job to its end, and reads it. */
+async function ended(s: Stage, processor: Processor, attempts = 1): Promise<Job> {
+  const queue = s.queue();
+  await queue.add("bad", 1, { jobId: "a", attempts });
+  s.worker(processor, { name: "mailer" });
+  await s.attempts(attempts);
+  return must(await queue.getJob("a"));
+}
+
+async function statusOf(calls: Promise<unknown>[]): Promise<string[]> {
+  return pluck(await Promise.allSettled(calls), "status");
+}
+
+export const knownDifferences: Readonly<Record<string, Difference>> = {
+  "a retried or promoted job keeps its place": {
+    async play(s) {
+      const queue = s.queue();
+      const promoted = await queue.add("promoted", 1, { delay: hourMs });
+      await queue.add("bad", 1, { attempts: 2 });
+      await queue.add("last", 1);
+      await promoted.promote();
+      const names: string[] = [];
+      await s.work(4, (job) => (names.push(job.name), byName(job)));
+      return names.join();
+    },
+    bullmq: "bad,last,promoted,bad",
+    truba: "promoted,bad,bad,last",
+  },
+  "a delay ends without a worker": {
+    async play(s) {
+      const queue = s.queue();
+      const job = await queue.add("a", 1, { delay: 1 });
+      await clockPasses(Date.now() + 20);
+      await queue.add("b", 1);
+      return job.getState();
+    },
+    bullmq: "delayed",
+    truba: "waiting",
+  },
+  "a jobId may have a colon, and a priority may not be negative": {
+    play: (s) =>
+      statusOf([{ jobId: "a:b" }, { priority: -1 }].map((opts) => s.queue().add("a", 1, opts))),
+    bullmq: ["rejected", "fulfilled"],
+    truba: ["fulfilled", "rejected"],
+  },
+  "waitUntilFinished knows the end of a job that was removed at once": {
+    async play(s) {
+      const job = await s.queue().add("a", 1, { removeOnComplete: true });
+      await s.work(1);
+      return statusOf([job.waitUntilFinished(await s.queueEvents())]);
+    },
+    bullmq: ["rejected"],
+    truba: ["fulfilled"],
+  },
+  "after resetAttemptsMade, the first attempt sees no earlier progress or error": {
+    async play(s) {
+      const seen: string[] = [];
+      const report: Processor = (job) => {
+        seen.push(JSON.stringify([job.progress, job.stacktrace?.length]));
+        return job.updateProgress(50).then(() => byName(job));
+      };
+      await (await ended(s, report, 2)).retry("failed", { resetAttemptsMade: true });
+      await s.attempts(4);
+      return seen.join(" ");
+    },
+    bullmq: "[0,0] [50,1] [50,2] [50,3]",
+    truba: "[0,0] [50,1] [0,0] [50,3]",
+  },
+  "a thrown text is the failedReason": {
+    play: async (s) => (await ended(s, () => Promise.reject("text"))).failedReason,
+    bullmq: "null",
+    truba: "text",
+  },
+  "an error without a message is stored by its name": {
+    play: async (s) => (await ended(s, () => Promise.reject(new TypeError()))).failedReason,
+    bullmq: undefined,
+    truba: "TypeError",
+  },
+  "a stored job has ten errors of 1 KiB, and no processedBy": {
+    async play(s) {
+      const job = await ended(s, () => Promise.reject(new Error("x".repeat(2_000))), 11);
+      return [job.stacktrace?.length, job.failedReason.length, job.processedBy];
+    },
+    bullmq: [11, 2_000, "mailer"],
+    truba: [10, 1_024, undefined],
+  },
+  "a job completes without a progress or result that is too large": {
+    async play(s) {
+      const job = await ended(s, (running) =>
+        running.updateProgress("x".repeat(2_000)).then(() => "x".repeat(2 ** 20)),
+      );
+      return [await job.getState(), job.progress !== 0, job.returnvalue !== null];
+    },
+    bullmq: ["completed", true, true],
+    truba: ["completed", false, false],
+  },
+};
