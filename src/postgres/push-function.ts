@@ -59,6 +59,12 @@ export const keyedPush: Form = {
 
 const hasDedupRule = "(dedup_for IS NOT NULL OR dedup_until_end IS TRUE)";
 
+const keepOptions = ["keep_done", "keep_dead"].flatMap((rule): Form["options"] => [
+  [rule, "boolean"],
+  [`${rule}_for`, "interval"],
+  [`${rule}_count`, "bigint"],
+]);
+
 /** In the same way, these lose against the keyed ones unless a call has one of their own options. */
 export const namedPush: Form = {
   ...keyedPush,
@@ -72,9 +78,12 @@ export const namedPush: Form = {
     ["dedup_until_end", "boolean"],
     ["dedup_extend", "boolean"],
     ["dedup_replace", "boolean"],
+    ["metadata", "text"],
+    ...keepOptions,
   ],
   domainOptions: ["key", "if_exists"],
   verbs: `WHEN num_nonnulls(name, max_deliveries, backoff, backoff_max) > 0 THEN 'queue.push4'
+    WHEN num_nonnulls(metadata, ${keepOptions.map(([name]) => name).join()}) > 0 THEN 'queue.push4'
     WHEN ${hasDedupRule} THEN 'queue.push4'
     ${keyedPush.verbs}`,
   checks: `${keyedPush.checks}
@@ -84,6 +93,9 @@ export const namedPush: Form = {
     WHEN dedup_replace AND NOT ${hasDedupRule} THEN 'dedup_replace requires dedup_for or dedup_until_end'
     WHEN dedup IS NULL AND ${hasDedupRule} THEN 'dedup_for and dedup_until_end require dedup'
     ${checkLabel("name", limits.taskNameMaxBytes)}
+    ${checkLabel("metadata", limits.taskMetadataMaxBytes)}
+    ${checkKeepRule("keep_done")}
+    ${checkKeepRule("keep_dead")}
     WHEN max_deliveries NOT BETWEEN 0 AND ${limits.deliveriesMaxCount}
       THEN format('max_deliveries is %s; it must be from 0 to ${limits.deliveriesMaxCount}', max_deliveries)
     ${checkInterval("backoff", 0)}
@@ -93,7 +105,9 @@ export const namedPush: Form = {
   fields: `${keyedPush.fields}, 'name', name, 'maxDeliveries', max_deliveries,
     'dedupForMs', ${ms("dedup_for")}, 'dedupUntilEnd', nullif(dedup_until_end, false),
     'dedupExtend', nullif(dedup_extend, false), 'dedupReplace', nullif(dedup_replace, false),
-    'backoffMs', ${ms("backoff")}, 'backoffMaxMs', ${ms("backoff_max")}`,
+    'keepDone', keep_done, 'keepDoneForMs', ${ms("keep_done_for")}, 'keepDoneCount', keep_done_count,
+    'keepDead', keep_dead, 'keepDeadForMs', ${ms("keep_dead_for")}, 'keepDeadCount', keep_dead_count,
+    'metadata', metadata, 'backoffMs', ${ms("backoff")}, 'backoffMaxMs', ${ms("backoff_max")}`,
 };
 
 export function optionType(s: string): string {
@@ -171,6 +185,14 @@ function ms(name: string): string {
 function checkInterval(name: string, minMs: number): string {
   return `WHEN ${ms(name)} NOT BETWEEN ${minMs} AND ${limits.delayMaxMs}
       THEN format('${name} is %s; it must be from ${minMs} ms to 10 years', ${name})`;
+}
+
+function checkKeepRule(rule: string): string {
+  return `${checkInterval(`${rule}_for`, 0)}
+    WHEN ${rule}_count NOT BETWEEN 0 AND ${limits.queueSizeMaxCount}
+      THEN format('${rule}_count is %s; it must be from 0 to ${limits.queueSizeMaxCount}', ${rule}_count)
+    WHEN NOT ${rule} AND num_nonnulls(${rule}_for, ${rule}_count) > 0
+      THEN '${rule} is false, but ${rule}_for or ${rule}_count keeps the task; give only one of them'`;
 }
 
 function checkLabel(name: string, maxBytes: number): string {

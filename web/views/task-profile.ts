@@ -1,8 +1,8 @@
-/** A task's name and its own retries, as facts and as the fields of a form. */
+/** A task's name and its own settings, as facts and as the fields of a form. */
 import { durationText } from "../../src/base/time/duration.ts";
+import type { Profile } from "../../src/protocol/push-rules.ts";
 import { durationField, wholeNumberField, wordField } from "../parts/fields.ts";
 import type { Fact } from "../parts/layout.tsx";
-import type { ListedTask } from "../task-pages.ts";
 
 export const profileFields = {
   name: wordField("Name", { hint: "What kind of task it is, such as send-receipt." }),
@@ -15,12 +15,21 @@ export const profileFields = {
   backoffMaxMs: durationField("Longest back-off", { hint: "For example 1h." }),
 };
 
-export function profileFacts(profile: Pick<ListedTask, keyof typeof profileFields>): Fact[] {
+export function profileFacts(profile: Profile): Fact[] {
   const { name, maxDeliveries, backoffMs, backoffMaxMs } = profile;
   return [
     ["Task name", name],
     ["Max deliveries", maxDeliveries === 0 ? "no limit" : maxDeliveries],
     ["First back-off", backoffMs && durationText(backoffMs)],
     ["Longest back-off", backoffMaxMs && durationText(backoffMaxMs)],
+    ["Once done", keepText(profile.keepDone, profile.keepDoneForMs, profile.keepDoneCount)],
+    ["Once dead", keepText(profile.keepDead, profile.keepDeadForMs, profile.keepDeadCount)],
   ];
+}
+
+function keepText(keeps?: boolean, forMs?: number, count?: number): string | undefined {
+  if (keeps === false || count === 0) return "removed";
+  if ((forMs ?? count) === undefined) return keeps && "kept";
+  const age = forMs === undefined ? "" : ` within ${durationText(forMs)}`;
+  return `keeps ${count === undefined ? "those" : `the last ${count}`}${age}`;
 }

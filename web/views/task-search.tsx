@@ -94,7 +94,10 @@ export function TaskSearch({ stats, query }: SearchProps) {
         <Empty>
           The search looks in names, payloads, keys, groups, results and errors, and is
           case-sensitive.
-          {!isDead && !stats.keepValues && " This queue does not keep its done tasks."}
+          {!isDead &&
+            !stats.keepValues &&
+            !stats.done &&
+            " This queue does not keep its done tasks."}
         </Empty>
       )}
       <Pager

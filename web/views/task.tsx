@@ -94,6 +94,11 @@ function Details({ queue, task }: { queue: string; task: Answer<"queue.task"> })
           </ul>
         </Card>
       )}
+      {task.metadata !== undefined && (
+        <Card title="Metadata">
+          <TextBlock label="Metadata" text={task.metadata} />
+        </Card>
+      )}
       {progress !== undefined && (
         <Card title="Progress">
           <TextBlock label="Progress" text={progress} />

@@ -45,6 +45,16 @@ function revive(log: SceneLog): void {
   log.call("queue.revive", { queue, key: "k" });
 }
 
+export const keeping = {
+  metadata: "m".repeat(300),
+  keepDone: true,
+  keepDoneForMs: hourMs,
+  keepDoneCount: 2,
+  keepDead: true,
+  keepDeadForMs: hourMs,
+  keepDeadCount: 2,
+};
+
 export const queueScenes: Readonly<Record<string, Scene>> = {
   "orders and options of pushes"(log) {
     const range = { implementation: "range", priorityMin: -5, priorityMax: 5 } as const;
@@ -278,6 +288,32 @@ export const queueScenes: Readonly<Record<string, Scene>> = {
     for (const name of ["a", "b", "c", "d", "e"])
       log.apply(log.operation("queue.pushmany", { queue, payloads, ...profile, name }));
     log.call("queue.purge", { queue });
+  },
+  "metadata and keep rules"(log) {
+    log.needLevel(4);
+    log.call("queue.alter", { queue, keepMs: hourMs, maxDeliveries: 1, onDead: true });
+    for (const state of ["done", "dead"] as const) {
+      const end = () =>
+        state === "done"
+          ? log.call("queue.ack", { ...pop(log), result: large })
+          : log.call("queue.nack", pop(log));
+      log.call("queue.pushmany", { queue, payloads: [large], ...keeping });
+      end();
+      for (const [index, rules] of [
+        keeping,
+        keeping,
+        { keepDone: false, keepDead: false },
+      ].entries()) {
+        push(log, { ...rules, key: `k${index}` });
+        end();
+      }
+      push(log, { key: "k0" });
+      push(log, { key: "k0", ifExists: "replace", keepDone: true, keepDead: true });
+      end();
+      log.pass(2 * hourMs);
+      log.call("queue.cancel", { queue, key: "k1", state });
+      log.call("queue.purge", { queue, state });
+    }
   },
   bundles(log) {
     log.needLevel(3);

@@ -248,7 +248,13 @@ export const runScenes: Readonly<Record<string, Scene>> = {
     });
     log.call("queue.extend", stopped("given up"));
     log.call("workflow.checktask", { ...address("given up"), cancel: true });
-    const profile = { name: "mail", maxDeliveries: 3, backoffMs: 500, backoffMaxMs: 900 };
+    const profile = {
+      name: "mail",
+      maxDeliveries: 3,
+      backoffMs: 500,
+      backoffMaxMs: 900,
+      metadata: "m",
+    };
     log.call("workflow.pushtask", { ...address("waiting"), payload: large, ...profile });
     for (const call of ["given up", "waiting", "lost"])
       log.call("workflow.checktask", { ...address(call), stop: true, graceMs: 500 });

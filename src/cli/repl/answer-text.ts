@@ -182,7 +182,15 @@ const listColumns: Readonly<Partial<Record<string, readonly string[]>>> = {
 };
 
 /** The fields that may be truncated. Names and ids never are, since other commands need them. */
-const longFields = new Set(["payload", "result", "progress", "failures", "reason", "lastError"]);
+const longFields = new Set([
+  "payload",
+  "metadata",
+  "result",
+  "progress",
+  "failures",
+  "reason",
+  "lastError",
+]);
 
 /** The columns that a narrow terminal can do without. */
 const minorFields = new Set([
@@ -197,6 +205,13 @@ const minorFields = new Set([
   "traceparent",
   "backoffMs",
   "backoffMaxMs",
+  "metadata",
+  "keepDone",
+  "keepDoneForMs",
+  "keepDoneCount",
+  "keepDead",
+  "keepDeadForMs",
+  "keepDeadCount",
   "idempotencyKey",
   "last",
   "alone",

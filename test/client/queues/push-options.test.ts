@@ -52,6 +52,35 @@ for (const way of ways)
       assert.equal((await jobs.push(3, { dedup: key.replace("last", "lost") })).duplicate, false);
     });
 
+    test("pushes and schedules carry metadata and keep rules, and refuse wrong ones", async () => {
+      const jobs = await here.queue(definition);
+      const options = {
+        metadata: key + key,
+        keepDone: { for: "1d", count: 1 },
+        keepDead: false,
+      } as const;
+      const { task } = await jobs.push(1, { key, ...options });
+      await jobs.schedules.create("daily", 2, { every: "1d", ...options });
+      await jobs.schedules.run("daily");
+      for (const duplicate of [true, false]) {
+        const held = must(await jobs.pop());
+        assert.equal(held.metadata, options.metadata);
+        await held.ack();
+        assert.equal((await jobs.push(3, { key })).duplicate, duplicate);
+      }
+      const [kept] = await jobs.peek({ state: "done" });
+      assert.deepEqual([kept?.value, kept?.keepDoneCount, kept?.keepDead], [2, 1, false]);
+      assert.equal((await jobs.task(task))?.state, "done");
+      await jobs.schedules.delete("daily");
+      for (const [wrong, message] of [
+        [{ metadata: `${key}${key}x` }, /metadata.*2048/],
+        [{ keepDone: 5 }, /keepDone is 5; it must be true, false, or limits/],
+        [{ keepDead: { age: 5 } }, /use for/],
+        [{ keepDead: { count: -1 } }, /keepDeadCount is -1/],
+      ] as const)
+        await assert.rejects(jobs.push(1, wrong as object), { message });
+    });
+
     test("a dedup id follows its own rule, and a wrong rule is refused by name", async () => {
       const jobs = await here.queue(definition);
       const dedup = { id: key, for: "90d", extend: true, replace: true } as const;

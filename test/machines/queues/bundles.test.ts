@@ -100,6 +100,19 @@ suite("bundles of waiting tasks", () => {
         }));
   }
 
+  test("a full bundle holds the longest distinct metadata that it accepts, and no longer one", () =>
+    withLimits({ bundleAfterTasks: 0 }, async () => {
+      for (const length of [limits.bundleProfileMaxBytes - 4, limits.taskMetadataMaxBytes]) {
+        const world = worldOf();
+        const texts = Array.from({ length: limits.bundleMaxTasks }, (_, at) =>
+          `${at}`.padEnd(length),
+        );
+        for (const metadata of texts) pushWith({ metadata })(world);
+        assert.equal(rowsOf(world).bundles, Number(length < limits.bundleProfileMaxBytes));
+        assert.deepEqual(pluck(world.peek(queue, { count: 1_000 }), "metadata"), texts);
+      }
+    }));
+
   test("bundled tasks and heads expire on time, and leave the others bundled", () =>
     withLimits(ofFour, async () => {
       const world = worldOf();

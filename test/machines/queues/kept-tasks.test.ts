@@ -1,6 +1,7 @@
 /** A task's own `keepDone` and `keepDead`. The queue model has their mix with other operations. */
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { withLimits } from "../../../simulator/cluster/small-limits.ts";
 import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
 import { fullPressure, pressureFlags, pressureOperation } from "../../../src/machines/pressure.ts";
@@ -157,17 +158,15 @@ suite("kept tasks", () => {
     for (const key of ["a", "b"]) assert.throws(() => world.status(key), { code: "NOTASK" });
   });
 
-  test("Q73: the cap on events spares a kept task", (t) => {
-    const { keptEventsMaxCount } = limits;
-    t.after(() => Object.assign(limits, { keptEventsMaxCount }));
-    Object.assign(limits, { keptEventsMaxCount: 2 });
-    const world = new World();
-    world.run("done", "a", { keepDone: true });
-    for (const key of ["b", "c"]) world.run("done", key);
-    assert.equal(world.listed("done"), "ac");
-    world.do("queue.cancel", { queue, key: "a", state: "done" });
-    assert.throws(() => world.status("a"), { code: "NOTASK" });
-  });
+  test("Q73: the cap on events spares a kept task", () =>
+    withLimits({ keptEventsMaxCount: 2 }, async () => {
+      const world = new World();
+      world.run("done", "a", { keepDone: true });
+      for (const key of ["b", "c"]) world.run("done", key);
+      assert.equal(world.listed("done"), "ac");
+      world.do("queue.cancel", { queue, key: "a", state: "done" });
+      assert.throws(() => world.status("a"), { code: "NOTASK" });
+    }));
 
   test("Q76: a removed dead task reaches its hook, also after a loss or while the hook runs", () => {
     const world = new World({ onDead: true });

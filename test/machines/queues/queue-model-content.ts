@@ -14,6 +14,8 @@ export interface ModelQueue {
   paused: boolean;
 }
 
+export type ModelRule = Readonly<Record<"forMs" | "count", number | undefined>> | false | undefined;
+
 export interface ModelTask {
   readonly number: number;
   queue: number;
@@ -27,6 +29,8 @@ export interface ModelTask {
   state: TaskState;
   readonly name: string | undefined;
   readonly maxDeliveries: number | undefined;
+  readonly keepDone: ModelRule;
+  readonly keepDead: ModelRule;
   deliveries: number;
   losses: number;
   lossesInRow: number;
@@ -51,8 +55,9 @@ export interface ModelDeath {
   readonly lastLease: number;
   readonly payload: string;
   readonly deliveries: number;
-  /** The task has become a dead letter, so only the hook still needs this. */
+  /** The task has become a dead letter or was removed, so only the hook still needs this. */
   readonly isCopy: boolean;
+  readonly wasRemoved?: boolean;
   /** Not recorded below feature level 4. */
   atMs: number | undefined;
   starts: number;
@@ -77,6 +82,8 @@ export interface Dedup {
 export interface Content {
   queues: ModelQueue[];
   tasks: ModelTask[];
+  /** In the order of their ends. */
+  done: (ModelTask & { readonly atMs: number })[];
   dedup: Dedup[];
   deaths: ModelDeath[];
   /** The notices of the current batch that ask for unstarted tasks. */

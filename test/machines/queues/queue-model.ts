@@ -41,6 +41,7 @@ import {
   nextDeathDue,
 } from "./queue-model-deaths.ts";
 import { freeId, hasRule, recordId, takenId } from "./queue-model-dedup.ts";
+import { applyRule, keeperOf, removeKept, ruleOf } from "./queue-model-keeping.ts";
 import type { AnyQueueRequest, Step } from "./queue-world.ts";
 
 const sweepRows = 1_024;
@@ -49,7 +50,15 @@ export class QueueModel {
   number = 0;
   timestamp = 0;
   isUpgraded = false;
-  content: Content = { queues: [], tasks: [], dedup: [], deaths: [], recalls: [], lastQueue: 0 };
+  content: Content = {
+    queues: [],
+    tasks: [],
+    done: [],
+    dedup: [],
+    deaths: [],
+    recalls: [],
+    lastQueue: 0,
+  };
 
   apply(timestamp: number, steps: readonly Step[]): Outcome[] {
     this.timestamp = Math.max(this.timestamp, timestamp);
@@ -66,6 +75,10 @@ export class QueueModel {
     return tasks.sort((a, b) =>
       state === "waiting" ? this.#inOrder(queue, a, b) : a.number - b.number,
     );
+  }
+
+  doneOf(name: string): ModelTask[] {
+    return this.content.done.filter(({ queue }) => queue === this.#named(name)?.number);
   }
 
   lettersOf(name: string): ModelTask[] {
@@ -90,13 +103,16 @@ export class QueueModel {
       .flatMap((state) =>
         state === "dead" ? this.#deadOf(queue).toReversed() : this.tasksOf(queue, state),
       );
+    if (only === "done") all.push(...this.doneOf(queue));
+    const keeper = keeperOf(this.content, this.#named(queue)?.number, key);
+    if (keeper && (only === undefined || all.includes(keeper))) return keeper;
     if (key === undefined) return all.find((task) => task.number === number);
     return all.find((task) => this.#hasKey(task, queue, key));
   }
 
   get nextDue(): number {
-    const { tasks, dedup } = this.content;
-    const rows = this.isUpgraded ? [...tasks, ...dedup] : tasks;
+    const { tasks, dedup, done } = this.content;
+    const rows = this.isUpgraded ? [...tasks, ...dedup, ...done] : tasks;
     if (rows.some((row) => this.#isGone(row))) return this.timestamp;
     const dues = tasks.flatMap((task) => [
       ...(task.due > 0 && task.waitsFor === undefined ? [task.due] : []),
@@ -265,7 +281,8 @@ export class QueueModel {
     if (known !== undefined && !hasRule(push))
       return { kind: "pushed", task: known.task, duplicate: true };
     const { queued, running } = this.#holders(queue.number, request.key);
-    const holder = queued ?? running;
+    const keeper = keeperOf(this.content, queue.number, request.key);
+    const holder = queued ?? running ?? keeper;
     if (holder !== undefined && request.ifExists !== "replace")
       return { kind: "pushed", task: holder.number, duplicate: true };
     const replaced = this.tasksOf(request.queue, "delayed").find(
@@ -284,6 +301,7 @@ export class QueueModel {
     else if (replaced === undefined && this.#isFull(queue)) return error("QUEUEFULL");
     if (replaced !== undefined) this.#drop(replaced);
     recordId(this.content, push, this.number, known);
+    if (keeper !== undefined) removeKept(this.content, keeper.number);
     if (running !== undefined) this.#recall(request.queue, running);
     const delayMs = request.delayMs ?? 0;
     this.content.tasks.push({
@@ -298,6 +316,8 @@ export class QueueModel {
       state: delayMs > 0 || running !== undefined ? "delayed" : "waiting",
       name: request.name,
       maxDeliveries: request.maxDeliveries,
+      keepDone: ruleOf(request.keepDone, request.keepDoneForMs, request.keepDoneCount),
+      keepDead: ruleOf(request.keepDead, request.keepDeadForMs, request.keepDeadCount),
       deliveries: 0,
       ...noLosses,
       due: delayMs > 0 ? this.timestamp + delayMs : 0,
@@ -367,7 +387,7 @@ export class QueueModel {
     for (const lease of leases) {
       const task = this.#held(queue, lease);
       if (task === undefined) lost.push(lease.task);
-      else if (asked.verb === "queue.ack") this.#drop(task);
+      else if (asked.verb === "queue.ack") this.#ack(task);
       else if (asked.verb === "queue.nack") this.#nack(task, asked.request);
       else if (asked.verb === "queue.extend") {
         task.due = end;
@@ -387,6 +407,11 @@ export class QueueModel {
         each.state === "leased" &&
         each.lease === lease,
     );
+  }
+
+  #ack(task: ModelTask): void {
+    this.#drop(task);
+    applyRule(this.content, task, this.timestamp);
   }
 
   #nack(task: ModelTask, { delayMs, uncounted, unstarted, dead }: RequestOf<"queue.nack">): void {
@@ -432,6 +457,7 @@ export class QueueModel {
     const atMs = this.isUpgraded ? this.timestamp : undefined;
     const hook = { lastLease, starts: 0, failures: 0, isReported: false };
     this.content.deaths.push({ queue, task: number, payload, deliveries, isCopy, atMs, ...hook });
+    applyRule(this.content, task, this.timestamp);
   }
 
   #report({ queue: name, step, leases }: RequestOf<"queue.report">): Outcome {
@@ -468,6 +494,9 @@ export class QueueModel {
   #purge({ queue: name, state, keepDelayed }: RequestOf<"queue.purge">): Outcome {
     if (this.#named(name) === undefined)
       return name === "default" ? { kind: "count", count: 0 } : error("NOQUEUE");
+    if (state === "done") return { kind: "count", count: this.#dropDone(this.doneOf(name)) };
+    const withdrawn = this.deathsOf(name).filter((death) => state === "dead" && death.wasRemoved);
+    this.content.deaths = this.content.deaths.filter((death) => !withdrawn.includes(death));
     const all =
       state === "dead"
         ? this.tasksOf(name, "dead")
@@ -486,7 +515,7 @@ export class QueueModel {
       return name === "default" ? { kind: "count", count: 0 } : error("NOQUEUE");
     const { number: queue } = must(this.#named(name));
     const newest = (of: string | undefined) =>
-      this.#deadOf(name).findLast((task) => this.#hasKey(task, name, of));
+      of === undefined ? undefined : this.find({ queue: name, key: of, state: "dead" });
     const named = key === undefined ? one : (newest(key)?.number ?? 0);
     const dead = this.#deadOf(name).filter(
       ({ number, state }) => state !== "leased" && number === (named ?? number),
@@ -494,7 +523,7 @@ export class QueueModel {
     let count = 0;
     for (const task of dead.slice(0, sweepRows)) {
       if (named === undefined && (newest(task.key)?.number ?? 0) > task.number) continue;
-      if (this.#hasKey(task, name, task.key) && this.#isTaken(queue, task.key)) {
+      if (this.#hasKey(task, name, task.key) && this.#isTaken(queue, task)) {
         if (named === undefined) continue;
         return error("EXISTS");
       }
@@ -515,6 +544,8 @@ export class QueueModel {
     if (replaced !== undefined && request.key !== undefined && request.state === undefined)
       this.#drop(replaced, "removed");
     if (task === undefined) return changed(false);
+    if (!this.content.tasks.includes(task))
+      return changed(request.state === "done" && this.#dropDone([task]) > 0);
     this.#withdrawHooks(task, queue.number);
     this.#drop(task, "removed");
     return changed(true);
@@ -525,7 +556,7 @@ export class QueueModel {
     const to = this.#orDefault(request.queue) && this.#named(request.to ?? request.queue);
     if (to === undefined) return error("NOQUEUE");
     const task = this.find(request);
-    if (task === undefined) return error("NOTASK");
+    if (task === undefined || !this.content.tasks.includes(task)) return error("NOTASK");
     if (task.state === "leased") return error("TASKLEASED");
     const stays = task.queue === to.number;
     const priority = BigInt(must(request.priority));
@@ -536,7 +567,7 @@ export class QueueModel {
     const due = request.delayMs === 0 ? 0 : this.timestamp + must(request.delayMs);
     if (this.isUpgraded && due >= (task.expiresAtMs || Infinity)) return error("BADVALUE");
     const takesKey = !stays || (task.state === "dead" && task.origin === undefined);
-    if (takesKey && this.#isTaken(to.number, task.key)) return error("EXISTS");
+    if (takesKey && this.#isTaken(to.number, task)) return error("EXISTS");
     this.#withdrawHooks(task, to.number);
     if (!stays) freeId(this.content, task.number, "ended");
     if (!stays || task.state === "dead") task.deliveries = 0;
@@ -571,6 +602,7 @@ export class QueueModel {
       (each) => isFree(each) && each.expiresAtMs > 0 && each.expiresAtMs <= now,
     ))
       this.#drop(task);
+    this.content.done = this.content.done.filter((task) => !this.#isGone(task));
     this.content.dedup = this.content.dedup.filter(
       (id) => id.end > now && !(this.isUpgraded && this.#isGone(id)),
     );
@@ -604,7 +636,8 @@ export class QueueModel {
     };
   }
 
-  #isTaken(queue: number, key: string | undefined): boolean {
+  #isTaken(queue: number, { key, number }: ModelTask): boolean {
+    if ((keeperOf(this.content, queue, key)?.number ?? number) !== number) return true;
     const { queued, running } = this.#holders(queue, key);
     return (queued ?? running) !== undefined;
   }
@@ -636,6 +669,14 @@ export class QueueModel {
     this.#unblock(task);
     this.#withdrawHooks(task);
     this.content.tasks = this.content.tasks.filter((each) => each !== task);
+  }
+
+  #dropDone(tasks: readonly ModelTask[]): number {
+    for (const { number } of tasks) {
+      freeId(this.content, number, "removed");
+      removeKept(this.content, number);
+    }
+    return tasks.length;
   }
 
   #make(name: string, settings: QueueSettings): ModelQueue {

@@ -8,6 +8,7 @@ import { must } from "../../../src/base/assert.ts";
 import { without } from "../../../src/base/present.ts";
 import type { Outcome } from "../../../src/machines/outcome.ts";
 import type { TaskState } from "../../../src/protocol/results/queue-results.ts";
+import { isPending } from "../../../src/protocol/verbs/requests.ts";
 import { pluck } from "../../support/checks.ts";
 import { type Draws, forSeedsAsync } from "../../state/draws.ts";
 import type { SortedFileRow } from "../../state/table-world.ts";
@@ -16,6 +17,7 @@ import { QueueModel } from "./queue-model.ts";
 import { ownLimitOf } from "./queue-model-attempts.ts";
 import { short } from "./queue-model-content.ts";
 import { dayMs, hookLease, mayStartHook } from "./queue-model-deaths.ts";
+import { keepFieldsOf } from "./queue-model-keeping.ts";
 import { WorkerCallers } from "./worker-callers.ts";
 import { QueueReplica, type Step, pictureOf, start, textOf } from "./queue-world.ts";
 import { byRound } from "../../support/round.ts";
@@ -70,6 +72,7 @@ function compareReads(replica: QueueReplica, model: QueueModel): void {
             key: task.key,
             name: task.name,
             maxDeliveries: ownLimitOf(task),
+            ...keepFieldsOf(task),
             losses: task.losses || undefined,
             ...deathFields(task.number),
             waitsFor: task.waitsFor,
@@ -86,6 +89,10 @@ function compareReads(replica: QueueReplica, model: QueueModel): void {
         queues.read("queue.count", { queue, priority }).waiting,
         model.tasksOf(queue, "waiting").filter((task) => task.priority === priority).length,
       );
+    assert.deepEqual(
+      pluck(queues.read("queue.peek", { queue, state: "done", count: 1_000 }).tasks, "task"),
+      pluck(model.doneOf(queue), "number").sort((a, b) => a - b),
+    );
     assert.equal(stats.payloadBytes, bytes, `bytes in ${queue}`);
     assert.equal(stats.nextPushedAtMs, model.tasksOf(queue, "waiting")[0]?.pushedAtMs ?? 0);
     assert.equal(queues.readyCount(queue), stats.paused ? 0 : stats.waiting);
@@ -121,7 +128,7 @@ function checkKeys({ queues }: QueueReplica, model: QueueModel): void {
   )) {
     const { tasks } = queues.read("queue.peek", { queue, state: "any", count: 1_000 });
     for (const key of keys) {
-      const pending = tasks.filter((task) => task.key === key && task.state !== "dead");
+      const pending = tasks.filter((task) => task.key === key && isPending(task.state));
       const [running, ...alsoRunning] = pending.filter(({ state }) => state === "leased");
       const [queued, ...alsoQueued] = pending.filter(({ state }) => state !== "leased");
       assert.deepEqual([alsoRunning, alsoQueued], [[], []]);

@@ -22,6 +22,8 @@ export class WorkerCallers {
   readonly #hookSteps: readonly HookStep[];
   /** Whether this history has dedup rules, and changes that depend on a state. */
   readonly #selects: boolean;
+  /** Whether its tasks have keep rules. */
+  readonly #keeps: boolean;
   #pushed = 0;
 
   constructor(others: Callers, model: QueueModel) {
@@ -29,6 +31,7 @@ export class WorkerCallers {
     this.#model = model;
     this.#draws = others.draws;
     this.#selects = others.draws.seed % 2 === 0;
+    this.#keeps = others.draws.seed % 4 >= 2;
     this.#hookSteps = others.draws.pick<readonly HookStep[]>([
       reportSteps,
       reportSteps,
@@ -72,6 +75,7 @@ export class WorkerCallers {
     if (draws.oneIn(12)) return this.#admin(queue);
     if (this.#selects && draws.oneIn(2))
       return draws.oneIn(3) ? this.#selection(queue) : this.#dedupPush(queue);
+    if (this.#keeps && draws.oneIn(3)) return this.#keeping(queue);
     const aimed = draws.oneIn(2) ? this.#settle(queue) : this.#report(queue);
     if (aimed !== undefined && !draws.oneIn(3)) return aimed;
     return draws.oneIn(2) ? this.#pop(queue) : this.#push(queue);
@@ -84,6 +88,7 @@ export class WorkerCallers {
       payload: Buffer.from(`w${++this.#pushed}`),
       ...(draws.oneIn(4) && { name: "resize" }),
       ...(draws.oneIn(4) && { maxDeliveries: draws.pick([0, 1, 3]) }),
+      ...this.#keepRules(),
     });
   }
 
@@ -99,12 +104,49 @@ export class WorkerCallers {
       dedup: draws.pick([...keys, `id${this.#pushed >> 3}`]),
       ...(draws.oneIn(2) ? timed : { dedupUntilEnd: true }),
       dedupReplace: draws.oneIn(2),
+      ...this.#keepRules(),
       ...draws.pick([{}, { delayMs: 500 }, { delayMs: 60_000 }, { expiryMs: 400 }]),
       ...(draws.oneIn(4) && {
         key: draws.pick(keys),
         ifExists: draws.oneIn(2) ? "keep" : "replace",
       }),
     });
+  }
+
+  #keepRules() {
+    if (!this.#keeps) return {};
+    const draws = this.#draws;
+    const ruleOf = (name: string): object => {
+      const age = { [`${name}ForMs`]: draws.pick([0, 1_000, 60_000]) };
+      const count = { [`${name}Count`]: draws.below(4) };
+      return draws.pick([
+        {},
+        { [name]: false },
+        { [name]: true },
+        age,
+        count,
+        { ...age, ...count },
+      ]);
+    };
+    const keyed = { key: draws.pick(keys), ifExists: draws.pick(["keep", "replace"] as const) };
+    return { ...ruleOf("keepDone"), ...ruleOf("keepDead"), ...(draws.oneIn(2) && keyed) };
+  }
+
+  /** Ends a task, or removes ended ones. */
+  #keeping(queue: string): AnyQueueRequest {
+    const draws = this.#draws;
+    const [leased] = this.#model.tasksOf(queue, "leased");
+    if (leased !== undefined)
+      return ask("queue.ack", { queue, leases: [{ task: leased.number, lease: leased.lease }] });
+    if (!draws.oneIn(4)) return draws.oneIn(2) ? this.#pop(queue) : this.#push(queue);
+    const state = draws.pick(["done", "dead"] as const);
+    const task = draws.pick([1, ...this.#model.content.done.map(({ number }) => number)]);
+    return draws.pick([
+      ask("queue.cancel", { queue, state, task }),
+      ask("queue.cancel", { queue, state, key: draws.pick(keys) }),
+      ask("queue.revive", { queue }),
+      ask("queue.purge", { queue, state }),
+    ]);
   }
 
   #selection(queue: string): AnyQueueRequest {

@@ -80,6 +80,7 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
       await jobs.pushMany(["c"], { tx, ...options });
       await jobs.push("replaced", { tx, delay: "1h", dedup: { id: "d" } });
       await tx.query(`${push}('jobs', 'd', name => 'mail', max_deliveries => 3, backoff => '2s',
+        metadata => 'm', keep_done_for => '1s', keep_done_count => 2, keep_dead => false,
         dedup => 'd', dedup_for => '90d', dedup_extend => true, dedup_replace => true)`);
       await tx.query(`${push}('jobs', 'ignored', dedup => 'd', dedup_until_end => true)`);
       // No call may be ambiguous among the overloads.
@@ -103,6 +104,11 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
         task.backoffMs,
       ]),
       ["a\0", "", "c", "d"].map((text) => [text, "mail", 3, 2_000]),
+    );
+    const last = (await jobs.peek()).at(-1);
+    assert.deepEqual(
+      [last?.metadata, last?.keepDoneForMs, last?.keepDoneCount, last?.keepDead],
+      ["m", 1_000, 2, false],
     );
   });
 
@@ -356,6 +362,9 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
       ["'q', 'x', backoff => '2 s', backoff_max => '1 s'", /above backoff_max/],
       ["'q', 'x', key => 'k', if_exists => 'skip'", /if_exists is 'skip'; it must be keep or/],
       ["'q', 'x', if_exists => 'keep'", /if_exists is given, but key is NULL/],
+      ["'q', 'x', keep_done => false, keep_done_count => 1", /keep_done is false, but/],
+      ["'q', 'x', keep_dead_count => -1", /keep_dead_count is -1/],
+      ["'q', 'x', metadata => repeat('x', 2049)", /it must be 1 to 2048 bytes/],
       ["'q', 'x', dedup_for => '1s'", /require dedup/],
       ["'q', 'x', dedup => 'd', dedup_extend => true", /dedup_extend requires dedup_for/],
       ["'q', 'x', dedup => 'd', dedup_replace => true", /dedup_replace requires/],
