@@ -43,7 +43,7 @@ export function taskOptionsOf(name: string | undefined, opts: JobsOptions): Task
     priority: priority ? priorityOf(priority) : undefined,
     maxDeliveries: clamped(attempts || 1, "attempts", 1, limits.deliveriesMaxCount),
     backoff: backoff ? backoffOf(backoff as BackoffOptions) : undefined,
-    dedup: deduplication ? dedupOf(deduplication) : undefined,
+    ...(deduplication && dedupOf(deduplication)),
     keepDone: keepOf(opts.removeOnComplete ?? removes, "removeOnComplete"),
     keepDead: keepOf(opts.removeOnFail ?? removes, "removeOnFail"),
     metadata: metadata === "{}" ? undefined : metadata,
@@ -103,16 +103,13 @@ function backoffOf(backoff: BackoffOptions): TaskOptions["backoff"] {
   return { first, max: type === "fixed" ? first : limits.delayMaxMs };
 }
 
-function dedupOf(deduplication: DeduplicationOptions): TaskOptions["dedup"] {
+function dedupOf(deduplication: DeduplicationOptions): Pick<TaskOptions, "dedup" | "dedupRule"> {
   checkOptions(deduplication, ["id", "ttl", "extend", "replace"], "deduplication");
   const { id, ttl = 0, extend, replace } = deduplication;
   if (!id) throw badValue("deduplication.id", id, "text that is not empty");
   const forMs = clamped(ttl, "deduplication.ttl", 0, limits.delayMaxMs);
-  return {
-    id: `${id as string | number}`,
-    ...(forMs > 0 && present({ for: forMs, extend })),
-    ...present({ replace }),
-  };
+  const flags = present({ extend: forMs > 0 ? extend : undefined, replace });
+  return { dedup: `${id as string | number}`, dedupRule: { for: forMs || "pending", ...flags } };
 }
 
 function keepOf(remove: JobsOptions["removeOnFail"], name: string): TaskOptions["keepDone"] {

@@ -5,7 +5,7 @@ export const counterparts = Symbol("counterparts");
 
 export type Counterparts = Readonly<Record<string, string>>;
 
-const ofDedup = "use dedup: { id, for, extend, replace } of push()";
+const ofDedup = "use dedup of push(), with dedupRule: { for, extend, replace }";
 
 /** For a push, a queue and a worker alike, since an option often belongs to another of them. */
 export const taskCounterparts: Counterparts = {
@@ -44,6 +44,7 @@ export const backoffCounterparts: Counterparts = {
 };
 
 export const dedupCounterparts: Counterparts = {
+  id: "use dedup, beside dedupRule",
   ttl: "use for",
   keepLastIfActive: 'use key of push(), with ifExists: "replace"',
   reschedule: "use replace, or the queue's move()",

@@ -66,8 +66,7 @@ function featuresOf({ verb, request }: AnyRequest): [Feature, string][] {
     used.push(["runGroups", "a group of runs needs"]);
   if ("queue" in request && "key" in request && isLongKey(request.key))
     used.push(["longKeys", `a key of more than ${limits.shortKeyMaxBytes} bytes needs`]);
-  if (verb === "queue.push" && hasDedupRule(request))
-    used.push(["dedupRules", "dedup: { id } needs"]);
+  if (verb === "queue.push" && hasDedupRule(request)) used.push(["dedupRules", "dedupRule needs"]);
   if ("dedup" in request && isLongKey(request.dedup))
     used.push(["longKeys", `a dedup id of more than ${limits.shortKeyMaxBytes} bytes needs`]);
   for (const { name, feature } of verbs[verb].fields)

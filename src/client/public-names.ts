@@ -58,7 +58,7 @@ export type {
   TaskName,
   TaskOptions,
 } from "./queues/queue-options.ts";
-export type { DedupOptions } from "./queues/dedup-options.ts";
+export type { DedupRule } from "./queues/dedup-rule.ts";
 export type { EventsOptions, SeenEvent, SeenEvents } from "./queues/queue-events.ts";
 export type { DeadTaskHandler } from "./queues/dead-hooks.ts";
 export type { KeepDead, QueueChanges, Rate } from "./queues/queue-policies.ts";

@@ -10,7 +10,7 @@ import { type CallLimits, limitNames, writeNames, type WriteOptions } from "../c
 import { type Duration, momentMs, optionalDelayMs, optionalMs } from "../duration.ts";
 import { type NamesOf, optionsOf, nameGiven } from "../options.ts";
 import { keepNames } from "./queue-policies.ts";
-import { type DedupOptions, dedupFields } from "./dedup-options.ts";
+import { type DedupRule, dedupRuleFields } from "./dedup-rule.ts";
 import { type InTransaction, transactionNames } from "./transaction.ts";
 import { counterparts, taskCounterparts } from "../counterparts.ts";
 
@@ -53,10 +53,12 @@ export type TaskOptions = {
    */
   readonly expiry?: Duration;
   /**
-   * A second push with this id adds nothing and returns the first task. Text lasts for the queue's
-   * window, and `DedupOptions` have their own rule.
+   * A second push with this id adds nothing and returns the first task. The id lasts for the
+   * queue's window, unless it has a `dedupRule`.
    */
-  readonly dedup?: string | DedupOptions;
+  readonly dedup?: string;
+  /** How long `dedup` stays taken, and what a push onto it does. Not for `pushMany`. */
+  readonly dedupRule?: DedupRule;
   /**
    * Your identifier for the task, up to 1 KiB. It is unique in the queue until the task ends or
    * dies, and while its `keepDone` or `keepDead` keeps it. Not for `pushMany`.
@@ -88,6 +90,7 @@ export const taskNames: NamesOf<TaskOptions> = {
   delay: true,
   expiry: true,
   dedup: true,
+  dedupRule: true,
   key: true,
   ifExists: true,
   at: true,
@@ -256,8 +259,9 @@ export function pushFields<Request extends object>(
   if (delayMs !== undefined) fields.delayMs = delayMs;
   if (at !== undefined) fields.atMs = momentMs(at, "at");
   if (expiryMs !== undefined) fields.expiryMs = expiryMs;
-  if (typeof dedup === "object") Object.assign(fields, dedupFields(dedup));
-  else if (dedup !== undefined) fields.dedup = dedup;
+  if (dedup !== undefined) fields.dedup = dedup;
+  if (options.dedupRule !== undefined)
+    Object.assign(fields, dedupRuleFields(options.dedupRule, dedup));
   if (group !== undefined) fields.group = group;
   if (traceparent !== undefined) fields.traceparent = traceparent;
   if (key !== undefined) fields.key = key;

@@ -96,19 +96,14 @@ export function targetOf({ task, key }: { task?: number; key?: string }): number
   throw new TrubaError("BADVALUE", "task is missing; specify a task number or a key");
 }
 
-/** Throws TrubaError BADVALUE if a push of several tasks has the options of a key. */
-export function checkBulkPush({
-  key,
-  ifExists,
-  dedup,
-}: {
-  key?: string;
-  ifExists?: string;
-  dedup?: unknown;
-}): void {
-  if (typeof dedup === "object")
-    throw new TrubaError("BADVALUE", "dedup of pushMany must be text; use pushEach for { id }");
-  if ((key ?? ifExists) === undefined) return;
+/** Throws TrubaError BADVALUE if a push of several tasks has an option for a single one. */
+export function checkBulkPush(push: { key?: string; ifExists?: string; dedupRule?: object }): void {
+  if (push.dedupRule !== undefined)
+    throw new TrubaError(
+      "BADVALUE",
+      "a dedupRule follows one task, so pushMany has none; use pushEach",
+    );
+  if ((push.key ?? push.ifExists) === undefined) return;
   const text =
     "a key names one task, so pushMany has neither key nor ifExists; use pushEach, or push in an atomic group";
   throw new TrubaError("BADVALUE", text);

@@ -83,26 +83,27 @@ for (const way of ways)
 
     test("a dedup id follows its own rule, and a wrong rule is refused by name", async () => {
       const jobs = await here.queue(definition);
-      const dedup = { id: key, for: "90d", extend: true, replace: true } as const;
-      await jobs.push(1, { dedup, delay: "1h" });
-      const pushed = await jobs.pushEach([2, 3].map((value) => ({ value, dedup })));
+      const timed = { dedup: key, dedupRule: { for: "90d", extend: true, replace: true } } as const;
+      await jobs.push(1, { ...timed, delay: "1h" });
+      const pushed = await jobs.pushEach([2, 3].map((value) => ({ value, ...timed })));
       assert.deepEqual(pluck(pushed, "duplicate"), [false, true]);
       assert.equal(await jobs.purge(), 1);
       for (const value of [4, 5]) {
-        await jobs.push(value, { dedup: { id: key } });
+        await jobs.push(value, { dedup: key, dedupRule: { for: "pending" } });
         await must(await jobs.pop()).ack();
       }
       for (const [wrong, message] of [
-        [{}, /dedup.id is undefined/],
-        [{ id: "a", ttl: 5 }, /use for/],
-        [{ id: "a", for: 0 }, /dedup.for is 0/],
-        [{ id: "a", extend: true }, /requires dedup.for/],
+        [{}, /dedupRule.for is undefined; it must be "pending", or/],
+        [{ ttl: 5 }, /use for/],
+        [{ for: 0 }, /dedupRule.for is 0/],
+        [{ for: "pending", extend: true }, /must be a duration/],
       ] as const)
-        await assert.rejects(jobs.push(6, { dedup: wrong as never }), {
+        await assert.rejects(jobs.push(6, { dedup: "a", dedupRule: wrong as never }), {
           code: "BADVALUE",
           message,
         });
-      await assert.rejects(jobs.pushMany([6], { dedup }), /use pushEach/);
+      await assert.rejects(jobs.pushMany([6], timed), /use pushEach/);
+      await assert.rejects(jobs.push(6, { dedupRule: { for: 1 } }), /dedupRule requires dedup/);
       assert.deepEqual(await jobs.count(), noTasks);
     });
 

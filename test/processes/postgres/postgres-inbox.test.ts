@@ -78,7 +78,7 @@ suite("a push with tx", { skip: noPostgres, concurrency: 4 }, () => {
       ];
       assert.equal((await jobs.pushEach(items, { tx })).length, 2);
       await jobs.pushMany(["c"], { tx, ...options });
-      await jobs.push("replaced", { tx, delay: "1h", dedup: { id: "d" } });
+      await jobs.push("replaced", { tx, delay: "1h", dedup: "d", dedupRule: { for: "pending" } });
       await tx.query(`${push}('jobs', 'd', name => 'mail', max_deliveries => 3, backoff => '2s',
         metadata => 'm', keep_done_for => '1s', keep_done_count => 2, keep_dead => false,
         dedup => 'd', dedup_for => '90d', dedup_extend => true, dedup_replace => true)`);

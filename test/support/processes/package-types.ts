@@ -45,6 +45,9 @@ const json: truba.Json[] = [
 ];
 for await (const event of orders.events("id")) loose.push(event);
 
+// A program may read options, so their types cannot become wider.
+const dedupOf = (options: truba.PushOptions): string | undefined => options.dedup;
+
 // Options and callbacks that several workers share.
 const work: truba.WorkOptions = { onError: (_, task) => task?.task };
 const handle: truba.HandleOptions = { onError: (_, session) => session?.records };
