@@ -17,6 +17,8 @@ export type {
   DeduplicationOptions,
   DefaultJobOptions,
   JobProgress,
+  JobSchedulerJson,
+  JobSchedulerTemplateOptions,
   JobsOptions,
   JobState,
   JobType,
@@ -24,5 +26,6 @@ export type {
   QueueEventsOptions,
   QueueOptions,
   RateLimiterOptions,
+  RepeatOptions,
   WorkerOptions,
 } from "./bullmq/types.ts";

@@ -19,9 +19,14 @@ export class CallOrder {
   clean<T>(type: string, call: () => Promise<T>): Promise<T> {
     const isFinished = type === "completed" || type === "failed";
     return this.#run(call, {
-      after: [],
+      after: isFinished ? [] : ["schedulers"],
       marks: isFinished ? ["clean"] : ["clean", "clean unfinished"],
     });
+  }
+
+  scheduler<T>(id: string, call: () => Promise<T>): Promise<T> {
+    const own = `scheduler ${id}`;
+    return this.#run(call, { after: [own, "clean unfinished"], marks: [own, "schedulers"] });
   }
 
   #run<T>(

@@ -36,6 +36,11 @@ export function lockedJob(id: string | undefined): Error {
   return new Error(`Job ${id} could not be removed because it is locked by another worker`);
 }
 
+export function scheduledJob(id: string | undefined): Error {
+  const text = `Job ${id} belongs to a job scheduler and cannot be removed directly. removeJob`;
+  return Object.assign(new Error(text), { code: -8 });
+}
+
 export function waitTimedOut(id: string | undefined, name: string, ttl: number): Error {
   return new Error(
     `Job wait ${name} timed out before finishing, no finish notification arrived after ${ttl}ms (id=${id})`,

@@ -83,9 +83,9 @@ export async function listJobs(
 }
 
 /** Like `Promise.all` over `map`, with a bounded number of calls at a time. */
-export async function forEach<T>(
-  listed: Listed[],
-  call: (task: Listed) => Promise<T>,
+export async function forEach<Item, T>(
+  listed: Item[],
+  call: (item: Item) => Promise<T>,
 ): Promise<T[]> {
   const results: T[] = [];
   for (let at = 0; at < listed.length; at += callsInFlight)

@@ -8,7 +8,7 @@ import { present } from "../base/present.ts";
 import { shown } from "../base/shown-value.ts";
 import type { TaskOptions } from "../client/queues/queue-options.ts";
 import { checkOptions, notSupported, ways } from "./refusals.ts";
-import type { BackoffOptions, DeduplicationOptions, JobsOptions } from "./types.ts";
+import type { BackoffOptions, DeduplicationOptions, JobsOptions, StoredOptions } from "./types.ts";
 
 const jobOptionNames: readonly (keyof JobsOptions)[] = [
   "jobId",
@@ -51,7 +51,7 @@ export function taskOptionsOf(name: string | undefined, opts: JobsOptions): Task
 }
 
 /** The task may come from a native producer, with any metadata or none. */
-export function storedOptions(metadata = "{}", maxDeliveries = 1): JobsOptions {
+export function storedOptions(metadata = "{}", maxDeliveries = 1): StoredOptions {
   const attempts = maxDeliveries === 1 ? 0 : maxDeliveries || Infinity;
   try {
     return { attempts, ...(metadata.startsWith("{") && (JSON.parse(metadata) as JobsOptions)) };

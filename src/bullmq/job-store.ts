@@ -92,19 +92,6 @@ export class JobStore {
     return typeof id === "string" && idOf(task) !== id ? undefined : (task as StoredTask);
   }
 
-  /** Returns false if the job is running, and true once it is gone. */
-  remove(id: string | undefined): Promise<boolean> {
-    return this.use((tasks) =>
-      this.order.remove(id, async () => {
-        for (let found = await this.find(id); found !== undefined; found = await this.find(id)) {
-          if (found.state === "leased") return false;
-          if (await tasks.cancel(found.task, { state: found.state })) break;
-        }
-        return true;
-      }),
-    );
-  }
-
   /** It writes only what is missing, so a queue that is set up needs no admin's token. */
   async #prepare(): Promise<Tasks> {
     try {

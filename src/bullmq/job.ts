@@ -5,15 +5,17 @@ import {
   failedReasonOf,
   lockedJob,
   missingJob,
+  scheduledJob,
   stalledReason,
   waitTimedOut,
   wrongState,
 } from "./job-errors.ts";
 import { stateOf } from "./job-lists.ts";
 import { clamped, storedOptions } from "./job-options.ts";
+import { scheduleOf } from "./job-schedulers.ts";
 import { hasCode, idOf, JobStore, type StoredTask, taskNameOf } from "./job-store.ts";
 import { checkOptions, defineRefusals, notSupported, refusedMembers, ways } from "./refusals.ts";
-import type { JobProgress, JobsOptions, JobState, Untyped } from "./types.ts";
+import type { JobProgress, JobsOptions, JobState, RepeatOptions, Untyped } from "./types.ts";
 
 /** The Queue or Worker that has made a job. */
 export interface JobOwner {
@@ -34,7 +36,7 @@ export class Job<Data = Untyped, Result = Untyped, Name extends string = string>
 
   name: Name;
   data: Data;
-  opts: JobsOptions;
+  opts: JobsOptions & { repeat?: RepeatOptions };
   /** The `jobId`, or else the task's number. */
   id?: string;
   progress: JobProgress = 0;
@@ -51,6 +53,8 @@ export class Job<Data = Untyped, Result = Untyped, Name extends string = string>
   declare processedOn?: number;
   declare finishedOn?: number;
   declare deduplicationId?: string;
+  /** The id of the job scheduler that has added it. */
+  declare repeatJobKey?: string;
   declare token?: string;
   /** The `name` of the Worker. Only its processor and its events have it. */
   declare processedBy?: string;
@@ -118,7 +122,7 @@ export class Job<Data = Untyped, Result = Untyped, Name extends string = string>
 
   /** Rejects if the job is running. */
   async remove(_options?: { removeChildren?: boolean }): Promise<void> {
-    if (!(await this.#owner.store.remove(this.id))) throw lockedJob(this.id);
+    if (!(await removeJob(this.#owner.store, this.id))) throw lockedJob(this.id);
     this.#owner.onRemoved?.(this);
   }
 
@@ -164,6 +168,21 @@ export class Job<Data = Untyped, Result = Untyped, Name extends string = string>
   }
 }
 
+/** Returns false if the job is running, and true once it is gone. */
+export function removeJob(store: JobStore, id: string | undefined): Promise<boolean> {
+  return store.use((tasks) =>
+    store.order.remove(id, async () => {
+      for (let found = await store.find(id); found !== undefined; found = await store.find(id)) {
+        if (found.state === "leased") return false;
+        const schedule = await scheduleOf(tasks, found);
+        if (schedule?.unfinished === String(found.task)) throw scheduledJob(id);
+        if (await tasks.cancel(found.task, { state: found.state })) break;
+      }
+      return true;
+    }),
+  );
+}
+
 /** The fields that a listed task and a delivered one share. */
 export function jobOf(
   owner: JobOwner,
@@ -178,6 +197,10 @@ export function jobOf(
   job.id = idOf(task);
   if (job.id === task.key) opts.jobId = job.id;
   job.priority = Number(task.priority);
+  if (opts.repeatJobKey !== undefined) {
+    job.repeatJobKey = opts.repeatJobKey;
+    delete opts.repeatJobKey;
+  }
   return job;
 }
 

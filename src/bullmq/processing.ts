@@ -66,7 +66,8 @@ export async function processJob(
   let result: string | undefined;
   try {
     // A retry resets the node's count of stalls, but not BullMQ's.
-    if (task.losses > 0 && job.stalledCounter > Math.max(task.losses, opts.maxStalledCount ?? 1))
+    const countsStalls = task.losses > 0 && job.repeatJobKey === undefined;
+    if (countsStalls && job.stalledCounter > Math.max(task.losses, opts.maxStalledCount ?? 1))
       throw new UnrecoverableError(stalledReason);
     // Creating a signal costs more than the rest of a quick job.
     const signal = processor.length > 2 ? task.signal : undefined;

@@ -1,5 +1,6 @@
 /** The methods of Queue that read jobs. */
 import { countJobs, forEach, listJobs, stateOf, typesOf } from "./job-lists.ts";
+import { listSchedules } from "./job-schedulers.ts";
 import { type Job, type JobOwner, storedJobOf } from "./job.ts";
 import { QueueBase } from "./queue-base.ts";
 import { notSupported, ways } from "./refusals.ts";
@@ -74,10 +75,13 @@ export abstract class QueueGetters<J extends Job> extends QueueBase<
   }
 
   async getJobCounts(...types: JobType[]): Promise<{ [type: string]: number }> {
-    if (types.includes("repeat"))
-      throw notSupported("the count of the type repeat", ways.schedulers);
     const counts = await this.jobStore.use(countJobs);
+    if (types.includes("repeat")) counts.repeat = await this.getJobSchedulersCount();
     return Object.fromEntries(typesOf(types).map((type) => [type, counts[type] ?? 0]));
+  }
+
+  async getJobSchedulersCount(): Promise<number> {
+    return (await this.jobStore.use(listSchedules)).length;
   }
 
   async getJobCountByTypes(...types: JobType[]): Promise<number> {

@@ -3,11 +3,27 @@ import type { Pushed } from "../protocol/results/queue-results.ts";
 import { activeJobs } from "./job-errors.ts";
 import { forEach, lastChangeMs, listJobs } from "./job-lists.ts";
 import { clamped, mergedOptions, taskOptionsOf } from "./job-options.ts";
+import {
+  dueJobTest,
+  getScheduler,
+  getSchedulers,
+  listSchedules,
+  removeScheduler,
+  upsertScheduler,
+} from "./job-schedulers.ts";
 import { idOf, type Tasks } from "./job-store.ts";
-import { Job } from "./job.ts";
+import { Job, removeJob } from "./job.ts";
 import { QueueGetters } from "./queue-getters.ts";
 import { checkOptions, defineRefusals, notSupported, refusedMembers, ways } from "./refusals.ts";
-import type { JobsOptions, JobType, QueueOptions, Untyped } from "./types.ts";
+import type {
+  JobSchedulerJson,
+  JobSchedulerTemplateOptions,
+  JobsOptions,
+  JobType,
+  QueueOptions,
+  RepeatOptions,
+  Untyped,
+} from "./types.ts";
 
 export class Queue<
   Data = Untyped,
@@ -57,9 +73,37 @@ export class Queue<
     return jobs;
   }
 
+  /** Resolves with the scheduler's next job, which is stored only if it is due. */
+  async upsertJobScheduler(
+    id: Name,
+    repeat: RepeatOptions,
+    template?: { name?: Name; data?: Data; opts?: JobSchedulerTemplateOptions },
+  ): Promise<Job<Data, Result, Name>> {
+    const name = String(template?.name ?? id) as Name;
+    const data = template?.data ?? ({} as Data);
+    const opts = mergedOptions(this.jobsOpts, template?.opts);
+    const given = { repeat: { ...repeat }, name, value: dataText(data), opts };
+    const next = await this.#onScheduler(id, (tasks, key) => upsertScheduler(tasks, key, given));
+    return Object.assign(new Job<Data, Result, Name>(this.jobOwner, name, data, next.opts), next);
+  }
+
+  getJobScheduler(id: string): Promise<JobSchedulerJson<Data> | undefined> {
+    return this.#onScheduler(id, getScheduler);
+  }
+
+  /** By the due time of their next jobs, by default the latest first. */
+  getJobSchedulers(start = 0, end = -1, asc = false): Promise<JobSchedulerJson<Data>[]> {
+    return this.jobStore.use((tasks) => getSchedulers(tasks, { start, end, asc }));
+  }
+
+  /** False if there is no such scheduler. */
+  removeJobScheduler(id: string): Promise<boolean> {
+    return this.#onScheduler(id, removeScheduler);
+  }
+
   /** Resolves with 0 if the job is running, and otherwise with 1. */
   async remove(jobId: string, _options?: { removeChildren?: boolean }): Promise<number> {
-    const isGone = await this.jobStore.remove(jobId);
+    const isGone = await removeJob(this.jobStore, jobId);
     if (isGone) this.emit("removed", jobId);
     return Number(isGone);
   }
@@ -80,7 +124,16 @@ export class Queue<
 
   /** Removes the waiting jobs, and with `delayed` those too. */
   async drain(delayed = false): Promise<void> {
-    await this.jobStore.use((tasks) => tasks.purge({ keepDelayed: !delayed }));
+    const drain = async (tasks: Tasks): Promise<void> => {
+      if ((await tasks.schedules.list({ count: 1 })).length === 0)
+        return void (await tasks.purge({ keepDelayed: !delayed }));
+      // A purge would take the schedulers' due jobs. Listing backwards spares what is added meanwhile.
+      const all = { count: Infinity, beforeMs: Infinity, asc: false };
+      const types: JobType[] = ["waiting", "prioritized"];
+      if (delayed) types.push("delayed");
+      await Promise.all(types.map((type) => removeJobs(tasks, type, all)));
+    };
+    await this.jobStore.use((tasks) => this.jobStore.order.clean("waiting", () => drain(tasks)));
   }
 
   /** Removes up to `limit` jobs (0 = all) that are older than `grace`. Running jobs stay. */
@@ -88,15 +141,8 @@ export class Queue<
     const graceMs = clamped(grace, "grace", 0, Infinity);
     // The node's clock may be ahead.
     const beforeMs = graceMs === 0 ? Infinity : Date.now() - graceMs;
-    const clean = async (tasks: Tasks): Promise<string[]> => {
-      const listed = await listJobs(tasks, type, {
-        count: limit > 0 ? limit : Infinity,
-        asc: true,
-        accepts: (task) => task.state !== "leased" && lastChangeMs(task) <= beforeMs,
-      });
-      const wasRemoved = await forEach(listed, ({ task, state }) => tasks.cancel(task, { state }));
-      return listed.filter((_, index) => wasRemoved[index]).map(idOf);
-    };
+    const count = limit > 0 ? limit : Infinity;
+    const clean = (tasks: Tasks) => removeJobs(tasks, type, { count, beforeMs, asc: true });
     const { jobStore } = this;
     const removed = await jobStore.use((tasks) => jobStore.order.clean(type, () => clean(tasks)));
     this.emit("cleaned", removed, type === "waiting" ? "wait" : type);
@@ -121,12 +167,13 @@ export class Queue<
     });
   }
 
-  /** Deletes the queue with all its jobs. Without `force`, a running job leaves it paused instead. */
+  /** Deletes the queue with its jobs and schedulers. Without `force`, a running job only pauses it. */
   async obliterate(options: { force?: boolean; count?: number } = {}): Promise<void> {
     checkOptions(options, ["force", "count"], "obliterate");
     await this.pause();
     await this.jobStore.use(async (tasks) => {
       if (!options.force && (await tasks.count()).leased > 0) throw activeJobs();
+      await forEach(await listSchedules(tasks), ({ schedule }) => tasks.schedules.delete(schedule));
       await tasks.delete();
     });
   }
@@ -143,6 +190,11 @@ export class Queue<
     return job;
   }
 
+  #onScheduler<T>(id: string | number, call: (tasks: Tasks, id: string) => Promise<T>): Promise<T> {
+    const { jobStore } = this;
+    return jobStore.use((tasks) => jobStore.order.scheduler(`${id}`, () => call(tasks, `${id}`)));
+  }
+
   #push<T>(jobs: readonly Job[], push: (tasks: Tasks) => Promise<T>): Promise<T> {
     const jobIds = jobs.map(({ opts }) => opts.jobId).filter((id) => id !== undefined);
     return this.jobStore.use((tasks) => this.jobStore.order.add(jobIds, () => push(tasks)));
@@ -152,6 +204,23 @@ export class Queue<
     if (!pushed.duplicate || !opts.deduplication) return opts.jobId || idOf(pushed);
     return this.jobStore.use(async (tasks) => idOf((await tasks.task(pushed.task)) ?? pushed));
   }
+}
+
+/** Spares running jobs and the due jobs of schedulers. Resolves with the removed ids. */
+async function removeJobs(
+  tasks: Tasks,
+  type: JobType,
+  { count, beforeMs, asc }: { count: number; beforeMs: number; asc: boolean },
+): Promise<string[]> {
+  const mayBeDue = ["wait", "waiting", "prioritized"].includes(type);
+  const isDueJob = dueJobTest(mayBeDue ? await listSchedules(tasks) : []);
+  const listed = await listJobs(tasks, type, {
+    count,
+    asc,
+    accepts: (task) => task.state !== "leased" && lastChangeMs(task) <= beforeMs && !isDueJob(task),
+  });
+  const wasRemoved = await forEach(listed, ({ task, state }) => tasks.cancel(task, { state }));
+  return listed.filter((_, index) => wasRemoved[index]).map(idOf);
 }
 
 function dataText(data: unknown): string {

@@ -68,6 +68,45 @@ export interface JobsOptions extends DefaultJobOptions {
 
 export type BulkJobOptions = JobsOptions;
 
+/** A task's metadata. */
+export interface StoredOptions extends JobsOptions {
+  repeat?: RepeatOptions;
+  repeatJobKey?: string;
+}
+
+/** Give either `pattern` or `every`. */
+export interface RepeatOptions {
+  /** A cron pattern: `[second] minute hour day month weekday`. */
+  pattern?: string;
+  /** The pattern's IANA time zone. Default: that of the process which upserts. */
+  tz?: string;
+  /** With a pattern, each upsert also adds a job now. */
+  immediately?: boolean;
+  /** At least 1,000. A new or changed interval begins with a job. */
+  every?: number;
+}
+
+export type JobSchedulerTemplateOptions = Omit<DefaultJobOptions, "delay">;
+
+export interface JobSchedulerJson<Data = Untyped> {
+  /** The scheduler's id. */
+  key: string;
+  /** The name of its jobs. */
+  name: string;
+  /** Never set: use `key`. */
+  id?: string | null;
+  /** The due time of the next job to begin. */
+  next?: number;
+  /** The number of that job, from 1. */
+  iterationCount?: number;
+  pattern?: string;
+  tz?: string;
+  every?: number;
+  /** The due times modulo `every`. */
+  offset?: number;
+  template?: { data?: Data; opts?: JobSchedulerTemplateOptions };
+}
+
 /** Ignored: `withTruba` gives the classes their database. */
 export type ConnectionOptions = object;
 

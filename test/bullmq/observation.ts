@@ -53,7 +53,7 @@ export function normalized(observed: readonly Observation[]): Observation[] {
     const text = value.replaceAll(/queue-[\da-f-]{36}/g, "QUEUE");
 
     // Accepted: generated ids are not consecutive.
-    return text.replaceAll(/^[1-9]\d*$|(?<=\bjob |QUEUE:|\bid=)[1-9]\d*\b/gi, idOf);
+    return text.replaceAll(/repeat:\w+:\d+|^[1-9]\d*$|(?<=\bjob |QUEUE:|\bid=)[1-9]\d*\b/gi, idOf);
   }
 }
 
@@ -65,7 +65,16 @@ function commonFields(job: Partial<Job>): object {
     delay: Math.max(0, job.delay ?? 0),
     returnvalue: job.returnvalue || null,
     stacktrace: (job.stacktrace ?? []).map(commonStack),
+    ...(job.repeatJobKey !== undefined && { opts: templateOptions(job.opts ?? {}) }),
   };
+}
+
+/** Accepted: the options of a scheduler's job lack what differs between its jobs. */
+function templateOptions(opts: Job["opts"]): unknown {
+  const perJob = ["jobId", "delay", "timestamp", "prevMillis", "count", "offset"];
+  return JSON.parse(JSON.stringify(opts), (key, value) =>
+    perJob.includes(key) ? undefined : value,
+  );
 }
 
 /** Accepted: stored stacks are shortened, and an earlier error or a stall has only its message. */

@@ -4,6 +4,7 @@ import { deduplication } from "./scenarios/deduplication.ts";
 import { failing } from "./scenarios/failing.ts";
 import { reading } from "./scenarios/reading.ts";
 import { removing } from "./scenarios/removing.ts";
+import { schedulers } from "./scenarios/schedulers.ts";
 import { working } from "./scenarios/working.ts";
 import type { Scenarios } from "./stage.ts";
 
@@ -13,5 +14,6 @@ export const scenarios: Scenarios = {
   ...failing,
   ...reading,
   ...removing,
+  ...schedulers,
   ...working,
 };

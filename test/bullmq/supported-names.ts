@@ -44,7 +44,7 @@ export const options = {
   retry: words("resetAttemptsMade resetAttemptsStarted"),
   retryJobs: words("count state timestamp"),
   obliterate: words("force count"),
-  upsertJobScheduler: words("pattern every tz"),
+  upsertJobScheduler: words("pattern every tz immediately"),
 };
 
 const ofConnection = "connection blockingConnection skipVersionCheck skipWaitingForReady";
