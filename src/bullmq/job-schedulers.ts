@@ -39,6 +39,8 @@ export async function upsertScheduler(
     ...timingOf(given.repeat),
     metadata: JSON.stringify({ ...opts, repeatJobKey: id }),
     overlap: "coalesce",
+    // BullMQ exempts these jobs from `maxStalledCount`, as long as their scheduler exists.
+    maxLosses: limits.deliveriesMaxCount,
   });
   const { initialTask, nextAtMs = 0 } = (await read(tasks, scheduleNameOf(id))) ?? {};
   if (initialTask !== undefined)
@@ -94,17 +96,10 @@ export function dueJobTest(schedules: readonly ScheduleInfo[]): (task: Candidate
   };
 }
 
-/** The schedule that has pushed this task, if it still exists. */
-export async function scheduleOf(tasks: Tasks, task: Candidate): Promise<Schedule | undefined> {
-  const { repeatJobKey } = storedOptions(task.metadata);
+/** The schedule that has pushed a task with this metadata, if it still exists. */
+export async function scheduleOf(tasks: Tasks, metadata?: string): Promise<Schedule | undefined> {
+  const { repeatJobKey } = storedOptions(metadata);
   return repeatJobKey === undefined ? undefined : read(tasks, scheduleNameOf(repeatJobKey));
-}
-
-/** BullMQ sets no limit to the stalls of a job whose scheduler exists. */
-export async function maybeRevive(tasks: Tasks, stalled: SeenTask<unknown>): Promise<boolean> {
-  if ((await scheduleOf(tasks, stalled)) === undefined) return false;
-  await tasks.revive({ task: stalled.task, keepDeliveries: true });
-  return true;
 }
 
 /**

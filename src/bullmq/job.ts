@@ -174,7 +174,7 @@ export function removeJob(store: JobStore, id: string | undefined): Promise<bool
     store.order.remove(id, async () => {
       for (let found = await store.find(id); found !== undefined; found = await store.find(id)) {
         if (found.state === "leased") return false;
-        const schedule = await scheduleOf(tasks, found);
+        const schedule = await scheduleOf(tasks, found.metadata);
         if (schedule?.unfinished === String(found.task)) throw scheduledJob(id);
         if (await tasks.cancel(found.task, { state: found.state })) break;
       }

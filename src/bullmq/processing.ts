@@ -7,6 +7,7 @@ import type { Task } from "../client/queues/task.ts";
 import { leaseExpired, saysLoss } from "../protocol/reason.ts";
 import { isUnrecoverable, stalledReason, UnrecoverableError } from "./job-errors.ts";
 import { retryDelayMs } from "./job-options.ts";
+import { scheduleOf } from "./job-schedulers.ts";
 import { hasCode, type JobStore } from "./job-store.ts";
 import { type Job, type JobOwner, jobOf, storedJobOf } from "./job.ts";
 import type { JobProgress, Untyped, WorkerOptions } from "./types.ts";
@@ -65,9 +66,7 @@ export async function processJob(
   emit("active", job, "waiting");
   let result: string | undefined;
   try {
-    // A retry resets the node's count of stalls, but not BullMQ's.
-    const countsStalls = task.losses > 0 && job.repeatJobKey === undefined;
-    if (countsStalls && job.stalledCounter > Math.max(task.losses, opts.maxStalledCount ?? 1))
+    if (task.losses > 0 && (await hasStalledTooOften(worker, job, task)))
       throw new UnrecoverableError(stalledReason);
     // Creating a signal costs more than the rest of a quick job.
     const signal = processor.length > 2 ? task.signal : undefined;
@@ -97,6 +96,19 @@ export function reportStalled({ store, emit }: Processing, task: SeenTask<unknow
   emit("active", job, "waiting");
   Object.assign(job, storedJobOf({ store }, task));
   emit("failed", job, new UnrecoverableError(stalledReason), "active");
+}
+
+/** The two cases in which BullMQ's limit of stalls is stricter than the node's. */
+async function hasStalledTooOften(
+  { store, opts }: Processing,
+  job: Job,
+  task: Delivered,
+): Promise<boolean> {
+  if (job.stalledCounter <= (opts.maxStalledCount ?? 1)) return false;
+  // A retry resets the node's count of stalls, but not BullMQ's.
+  if (job.repeatJobKey === undefined) return job.stalledCounter > task.losses;
+  // A failed read must not fail the job.
+  return store.use(async (tasks) => !(await scheduleOf(tasks, task.metadata))).catch(() => false);
 }
 
 function firstRun(owner: JobOwner, task: Delivered): Job {

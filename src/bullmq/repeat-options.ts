@@ -35,7 +35,7 @@ export function timingOf(repeat: RepeatOptions): ScheduleOptions {
 }
 
 /** Spells out what Truba refuses as ambiguous. What both accept has the same meaning. */
-export function cronOf(pattern: string): string {
+function cronOf(pattern: string): string {
   if (typeof pattern !== "string") throw badValue("pattern", pattern, "text");
   if (/\bH\b/.test(pattern)) throw notSupported("H in a pattern", "write a number in its place");
   const openWeekdayStep = /(?<=[\s,]\w+)\/(?=\S+\s*$)/g;

@@ -6,7 +6,6 @@ import type { SeenTask } from "../client/queues/seen-task.ts";
 import type { Worker as NativeWorker } from "../client/queues/worker.ts";
 import { saysTooManyLosses } from "../protocol/reason.ts";
 import { alreadyRunning } from "./job-errors.ts";
-import { maybeRevive } from "./job-schedulers.ts";
 import { hasCode } from "./job-store.ts";
 import { keepRunning } from "./keep-running.ts";
 import {
@@ -180,11 +179,8 @@ export class Worker<
   }
 
   /** The worker of any other dead job has emitted its failure. */
-  async #onDead(task: SeenTask<unknown>, reason: string): Promise<void> {
-    if (!saysTooManyLosses(reason)) return;
-    if (await this.jobStore.use((tasks) => maybeRevive(tasks, task)))
-      this.emit("stalled", String(task.task), "active");
-    else reportStalled(this.#processing, task);
+  #onDead(task: SeenTask<unknown>, reason: string): void {
+    if (saysTooManyLosses(reason)) reportStalled(this.#processing, task);
   }
 
   /** The node does not tell a worker that nothing waits, so it asks if somebody listens. */

@@ -59,6 +59,8 @@ export interface ScheduleOptions extends WriteOptions {
   readonly keepDead?: KeepRule;
   /** Overrides the queue's `maxDeliveries` for these tasks. */
   readonly maxDeliveries?: number;
+  /** Overrides the queue's `maxLosses` for these tasks. */
+  readonly maxLosses?: number;
   /** Overrides the worker's `backoff` for these tasks. */
   readonly backoff?: BackoffOptions;
   /**
@@ -85,6 +87,7 @@ const createNames: NamesOf<ScheduleOptions> = {
   keepDone: true,
   keepDead: true,
   maxDeliveries: true,
+  maxLosses: true,
   backoff: true,
   group: true,
   ...writeNames,

@@ -21,10 +21,14 @@ export const profileNames = [
   "keepDead",
   "keepDeadForMs",
   "keepDeadCount",
+  "maxLosses",
 ] as const;
 
 /** A task's name and metadata, and the settings in which it overrides its queue and its worker. */
-export type Profile = Pick<PushFields, (typeof profileNames)[number]>;
+export type Profile = Pick<PushFields & ScheduledFields, (typeof profileNames)[number]>;
+
+/** What only the pushes of a schedule can have. */
+type ScheduledFields = Pick<RequestOf<"schedule.create">, "maxLosses">;
 
 /** Throws TrubaError BADVALUE if the options contradict each other. */
 export function checkPush(push: PushFields): void {
@@ -93,7 +97,7 @@ export function earlyExpiryText(expiryMs: number, waitMs: number): string {
 
 /** Spells out the names, because every push calls it. */
 export function hasProfile(push: Profile): boolean {
-  const retries = push.maxDeliveries ?? push.backoffMs ?? push.backoffMaxMs;
+  const retries = push.maxDeliveries ?? push.backoffMs ?? push.backoffMaxMs ?? push.maxLosses;
   const done = push.keepDone ?? push.keepDoneForMs ?? push.keepDoneCount;
   const dead = push.keepDead ?? push.keepDeadForMs ?? push.keepDeadCount;
   return (push.name ?? push.metadata ?? retries ?? done ?? dead) !== undefined;

@@ -128,6 +128,16 @@ suite("schedules that skip overlaps", () => {
     assert.equal(await waitingNames(), "new,restarted,changed");
   });
 
+  test("Q50: a schedule's maxLosses overrides that of the queue", async () => {
+    await world.call("queue.alter", { queue, maxLosses: 0 });
+    await world.call("schedule.create", { ...coalescing, everyMs: 60_000, maxLosses: 2 });
+    for (const dead of [0, 0, 1]) {
+      await world.call("queue.pop", { queue, leaseMs: 100 });
+      await later();
+      assert.equal((await world.call("queue.count", { queue })).dead, dead);
+    }
+  });
+
   test("an immediate firing waits for capacity in a full queue", async () => {
     await world.call("queue.alter", { queue, maxSize: 1 });
     await world.call("queue.push", { queue, payload: Buffer.from("x") });

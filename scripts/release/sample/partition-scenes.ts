@@ -229,7 +229,7 @@ export const partitionScenes: Readonly<Record<string, Scene>> = {
     log.needLevel(4);
     const name = { schedule: "s", queue };
     const timing = { cron: "0 2,14 * * *", fixedTimes: true, immediately: true };
-    for (const change of [{}, {}, { name: "other" }, { restart: true }])
+    for (const change of [{}, {}, { maxLosses: 3 }, { restart: true }])
       log.call("schedule.create", { ...name, ...timing, overlap: "coalesce", ...change });
     log.refuse("EXISTS", "schedule.run", name);
   },

@@ -59,6 +59,8 @@ export interface ScheduleFields extends ScheduleInfo, KeepRuleFields {
   readonly metadata?: string;
   /** Their own limit of deliveries. */
   readonly maxDeliveries?: number;
+  /** Their own limit of lost workers or leases. */
+  readonly maxLosses?: number;
   /** The first delay of their own back-off, in ms. */
   readonly backoffMs?: number;
   /** Its longest delay, in ms. */

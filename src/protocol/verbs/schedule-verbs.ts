@@ -55,6 +55,9 @@ const payload = bytes(
 );
 const placeholder = text("text in the payload to replace with the due time of each firing", short);
 const priority = int64("priority of the tasks (default: 0)");
+const maxLosses = count("overrides the queue's MAXLOSSES for the tasks", {
+  max: limits.deliveriesMaxCount,
+});
 const changed = flag("false if the schedule was already in that state");
 
 const target = {
@@ -132,6 +135,7 @@ export const scheduleVerbs = defineVerbs(common, {
       ),
       ...taskProfile,
       ...keepRules,
+      maxLosses: maxLosses.featureOption("taskLosses", "MAXLOSSES"),
     },
     response: { created: flag("false if an existing schedule was replaced") },
     errors: [...targetErrors, "TOOLARGE", "TOOMANY"],
@@ -149,6 +153,7 @@ export const scheduleVerbs = defineVerbs(common, {
       payload,
       ...profile,
       ...keepRules,
+      maxLosses: maxLosses.optional(),
       fixedTimes: fixedTimes.optional(),
       initialTask: count("task that the last create pushed, or left waiting").optional(),
     },

@@ -145,23 +145,16 @@ export const schedulers: Scenarios = {
 
   async "a job does not fail by stalling while its scheduler exists"(s) {
     const queue = s.queue();
-    const options = { maxStalledCount: 0, stalledInterval: 50, connection: s.connection };
-    for (const id of ["kept", "removed"]) {
+    const options = { maxStalledCount: 0, stalledInterval: 50 };
+    for (const [at, id] of ["kept", "removed"].entries()) {
       await queue.upsertJobScheduler(id, hourly, { opts: { removeOnFail: true } });
-      // The counters of such a job differ, so the stage does not record these workers.
-      const lost = new s.classes.Worker(s.name, () => new Promise(() => {}), {
-        ...options,
-        lockDuration: 1_000,
-      });
-      await new Promise((resolve) => lost.once("active", resolve));
+      const lost = s.worker(() => new Promise(() => {}), { ...options, lockDuration: 1_000 });
+      await s.emitted(2 * at + 1, "Worker active");
       if (id === "removed") await queue.removeJobScheduler(id);
       await lost.close(true);
-      const next = new s.classes.Worker(s.name, byName, options);
-      const events: string[] = [];
-      for (const name of ["stalled", "error", "completed", "failed"] as const)
-        next.on(name, () => events.push(name));
-      await until(() => events.length > 1).finally(() => next.close());
-      s.see(id, events.toSorted());
+      const next = s.worker(byName, options);
+      await s.attempts(at + 1);
+      await next.close();
     }
   },
 };

@@ -6,16 +6,21 @@ import { supports } from "../../../base/feature-level.ts";
 import { limits } from "../../../base/limits.ts";
 import type { QueueTables } from "../queue-tables.ts";
 import type { QueueState } from "../queue.ts";
-import { limitIn } from "../rows/task-profile.ts";
+import { limitIn, maxLossesIn } from "../rows/task-profile.ts";
 
 /** 0 = unlimited. */
 export function maxDeliveriesOf(tables: QueueTables, queue: QueueState, number: number): number {
   return limitIn(tables.overridesOf(number)) ?? queue.rules.maxDeliveries;
 }
 
+/** `null` if each loss counts as a delivery. */
+export function maxLossesOf(tables: QueueTables, queue: QueueState, number: number): number | null {
+  return maxLossesIn(tables.overridesOf(number)) ?? queue.rules.maxLosses;
+}
+
 /** How many losses in a row a waiting task would survive. */
 export function survivedLosses(tables: QueueTables, queue: QueueState, number: number): number {
-  const { maxLosses } = queue.rules;
+  const maxLosses = maxLossesOf(tables, queue, number);
   if (maxLosses === null) return survivedFailures(tables, queue, number);
   return Math.max(0, maxLosses - tables.notes.lossesOf(number).losses);
 }

@@ -16,7 +16,7 @@ import { haveSameFrames } from "../../../protocol/stack.ts";
 import type { TaskReply } from "../../../protocol/workflow-history.ts";
 import { ownedValue } from "../../../values/reference.ts";
 import type { Moment } from "../../machine.ts";
-import { maxDeliveriesOf } from "./attempts.ts";
+import { maxDeliveriesOf, maxLossesOf } from "./attempts.ts";
 import { dropCopy, keepCopy, removeDeadTask } from "./dead-tasks.ts";
 import { newDeath } from "../rows/delivery-row.ts";
 import { noLosses } from "../rows/note-rows.ts";
@@ -140,11 +140,12 @@ export function giveBack(
 
 /** Updates the task's losses, and returns what `maxLosses` makes of this end of its delivery. */
 function countLoss(
-  { notes, context }: QueueTables,
-  { rules: { maxLosses } }: QueueState,
+  tables: QueueTables,
+  queue: QueueState,
   number: number,
   end: GiveBackOptions,
 ): GiveBackOptions {
+  const { notes, context } = tables;
   if (end.uncounted || !supports(context.level(), "taskLosses")) return end;
   const { losses, lossesInRow } = notes.lossesOf(number);
   if (end.cause === undefined) {
@@ -153,6 +154,7 @@ function countLoss(
   }
   notes.setLosses(number, { losses: losses + 1, lossesInRow: lossesInRow + 1 });
   const cause = end === holderDisconnected ? workerLost : end.cause;
+  const maxLosses = maxLossesOf(tables, queue, number);
   if (maxLosses === null) return { ...end, cause };
   if (losses < maxLosses) return { ...end, cause, uncounted: true };
   return { ...end, cause: tooManyLossesText(cause, losses + 1, maxLosses), dead: true };

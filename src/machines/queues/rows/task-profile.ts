@@ -3,9 +3,11 @@
  * worker. Many tasks have the same profile, so a bundle stores it once. Profiles exist from feature
  * level 4 on.
  *
- *     0  u8   flags: 1 has a limit, 2 a back-off, 4 `keepDone`, 8 `keepDead`, 16 metadata
+ *     0  u8   flags: 1 has a limit, 2 a back-off, 4 `keepDone`, 8 `keepDead`, 16 metadata,
+ *             32 `maxLosses`
  *     1       [u24 most deliveries], [u40 first and u40 longest delay, ms],
- *             [rule], [rule] and [metadata] as in `short-text.ts`, name (empty = none)
+ *             [rule], [rule], [metadata] and [most losses, in decimal] as in `short-text.ts`,
+ *             name (empty = none)
  *
  * A rule is empty for `false`, one byte for `true`, or u40 ms and u40 count (all ones = no limit).
  */
@@ -19,6 +21,7 @@ const flagBackoff = 2;
 const firstTextFlag = 4;
 const ruleFlags = { done: 4, dead: 8 } as const;
 const flagMetadata = 16;
+const flagLosses = 32;
 /** A pseudo-flag that locates the name, which follows all optional parts. */
 const flagName = 256;
 const limitBytes = 3;
@@ -36,13 +39,14 @@ type Fields = { -readonly [Name in keyof Profile]: Profile[Name] };
 /** Returns `undefined` if no field is given. */
 export function encodeProfile(profile: Profile): Buffer | undefined {
   if (!hasProfile(profile)) return undefined;
-  const { name = "", maxDeliveries, metadata } = profile;
+  const { name = "", maxDeliveries, metadata, maxLosses } = profile;
   const backoff = backoffOfPush(profile);
   // In the order of their flags.
   const texts = [
     encodeRule(profile.keepDone, profile.keepDoneForMs, profile.keepDoneCount),
     encodeRule(profile.keepDead, profile.keepDeadForMs, profile.keepDeadCount),
     metadata === undefined ? undefined : Buffer.from(metadata),
+    maxLosses === undefined ? undefined : Buffer.from(String(maxLosses)),
   ];
   let flags = (maxDeliveries === undefined ? 0 : flagLimit) | (backoff ? flagBackoff : 0);
   const nameAt = texts.reduce((sum, text) => sum + textBytes(text), textsOffset(flags));
@@ -73,7 +77,7 @@ export function descriptionOf(bytes: Buffer): Fields {
   return fields;
 }
 
-/** What a consumer receives: all but the keep rules. */
+/** What a consumer receives: all but the keep rules and `maxLosses`. */
 export function profileOf(bytes: Buffer): Profile {
   const flags = bytes.readUInt8(0);
   const profile = descriptionOf(bytes);
@@ -103,6 +107,11 @@ export function keepFieldsOf(profile: Buffer | undefined): Profile {
 export function limitIn(profile: Buffer | undefined): number | undefined {
   if (profile === undefined || (profile.readUInt8(0) & flagLimit) === 0) return undefined;
   return profile.readUIntLE(1, limitBytes);
+}
+
+export function maxLossesIn(profile: Buffer | undefined): number | undefined {
+  const digits = profile && textIn(profile, flagLosses);
+  return digits && Number(digits.toString());
 }
 
 /** The task's own `keepDone` or `keepDead`, if it has one. */
