@@ -80,7 +80,6 @@ async function measure({ count, isBacklog, isTypical }: Workload): Promise<Run> 
     [await queue.count(), await queue.getActiveCount(), await queue.getCompletedCount()],
     [0, 0, isTypical ? 1_000 : count],
   );
-  await queue.obliterate();
   await queue.close();
   return run;
 }

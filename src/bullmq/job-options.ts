@@ -33,7 +33,10 @@ export function mergedOptions(defaults?: JobsOptions, given?: JobsOptions): Jobs
 export function taskOptionsOf(name: string | undefined, opts: JobsOptions): TaskOptions {
   checkOptions(opts, jobOptionNames, "a job");
   const { jobId, attempts, delay, priority, backoff, deduplication } = opts;
-  const metadata = JSON.stringify({ ...opts, jobId: undefined, attempts: attempts || undefined });
+  const stored: Record<string, unknown> = {};
+  for (const option of Object.keys(opts) as (keyof JobsOptions)[])
+    if (option !== "jobId" && (option !== "attempts" || attempts)) stored[option] = opts[option];
+  const metadata = JSON.stringify(stored);
   // Only a task that is kept by its own rule keeps its key.
   const removes = jobId ? false : undefined;
   return present({
@@ -43,10 +46,10 @@ export function taskOptionsOf(name: string | undefined, opts: JobsOptions): Task
     priority: priority ? priorityOf(priority) : undefined,
     maxDeliveries: clamped(attempts || 1, "attempts", 1, limits.deliveriesMaxCount),
     backoff: backoff ? backoffOf(backoff as BackoffOptions) : undefined,
-    ...(deduplication && dedupOf(deduplication)),
     keepDone: keepOf(opts.removeOnComplete ?? removes, "removeOnComplete"),
     keepDead: keepOf(opts.removeOnFail ?? removes, "removeOnFail"),
     metadata: metadata === "{}" ? undefined : metadata,
+    ...(deduplication && dedupOf(deduplication)),
   });
 }
 

@@ -1,6 +1,7 @@
 /** Runs a processor for the jobs of a queue, on a native worker. */
 import { randomUUID } from "node:crypto";
 import { limits } from "../base/limits.ts";
+import { type Placed, PlacedSet } from "../base/placed-set.ts";
 import { present } from "../base/present.ts";
 import type { SeenTask } from "../client/queues/seen-task.ts";
 import type { Worker as NativeWorker } from "../client/queues/worker.ts";
@@ -41,7 +42,9 @@ export class Worker<
   readonly #settings: WorkerSettings;
   readonly #closed = new AbortController();
   /** The running jobs. After `obliterate`, some may belong to an earlier native worker. */
-  readonly #jobs = new Map<Promise<void>, NativeWorker<unknown>>();
+  readonly #jobs = new PlacedSet<
+    Placed & { ended: Promise<void>; native: NativeWorker<unknown> }
+  >();
   #native: NativeWorker<unknown> | undefined;
   #concurrency: number;
   #isRunning = false;
@@ -105,7 +108,7 @@ export class Worker<
     if (this.#isPaused) return;
     this.#isPaused = true;
     this.#applyCapacity();
-    if (!doNotWaitActive) await Promise.allSettled(this.#jobs.keys());
+    if (!doNotWaitActive) await Promise.allSettled(this.#jobEnds());
     this.emit("paused");
   }
 
@@ -126,7 +129,7 @@ export class Worker<
     this.#closed.abort();
     this.emit("closing", "closing queue");
     if (force) this.#native?.close();
-    else await Promise.allSettled([this.#native?.stop(), ...this.#jobs.keys()]);
+    else await Promise.allSettled([this.#native?.stop(), ...this.#jobEnds()]);
     this.#isRunning = false;
     this.emit("closed");
   }
@@ -158,11 +161,16 @@ export class Worker<
     });
   }
 
-  async #track(native: NativeWorker<unknown>, job: Promise<void>): Promise<void> {
-    this.#jobs.set(job, native);
+  #jobEnds(): Promise<void>[] {
+    return Array.from(this.#jobs, ({ ended }) => ended);
+  }
+
+  async #track(native: NativeWorker<unknown>, ended: Promise<void>): Promise<void> {
+    const job = { place: 0, ended, native };
+    this.#jobs.add(job);
     this.#isDrained = false;
     try {
-      await job;
+      await ended;
     } finally {
       this.#jobs.delete(job);
       if (native !== this.#native) this.#applyCapacity();
@@ -171,7 +179,7 @@ export class Worker<
   }
 
   #applyCapacity(): void {
-    const earlier = [...this.#jobs.values()].filter((native) => native !== this.#native);
+    const earlier = [...this.#jobs].filter(({ native }) => native !== this.#native);
     const free = Math.min(Math.ceil(this.#concurrency), limits.creditMaxCount) - earlier.length;
     if (this.#isPaused || free < 1) return this.#native?.pause();
     this.#native?.setConcurrency(free);

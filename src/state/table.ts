@@ -173,6 +173,16 @@ export class Table {
     return address;
   }
 
+  /** Like {@link prepare}, with the key and the body of a row of any table of this state. */
+  prepareCopy(row: number): number {
+    const source = this.slab.buffer(row);
+    const start = this.bodyStart(row);
+    const end = this.bodyEnd(row);
+    const address = this.prepare(source, this.keyStart(row), this.keyBytes(row), end - start);
+    source.copy(this.slab.buffer(address), this.bodyStart(address), start, end);
+    return address;
+  }
+
   /** Inserts a prepared row, replacing any row with the same key. */
   put(address: number, slot = this.#slotOfKey(address)): void {
     hashRow(this.slab, address, this.id);

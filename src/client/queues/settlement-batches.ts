@@ -85,7 +85,7 @@ export class SettlementBatches {
   }
 
   ackWithResult(held: HeldTask, result: Uint8Array): Promise<void> {
-    return this.#add(this.#open({ ...acknowledge, result }), held);
+    return this.#add(this.#open({ verb: "queue.ack", result }), held);
   }
 
   nack(held: HeldTask, fields: NackFields): Promise<void> {
@@ -134,10 +134,9 @@ export class SettlementBatches {
   async #sendPart(manner: Manner, batch: readonly Settlement[]): Promise<void> {
     const { verb, leaseMs } = manner;
     const leases: Lease[] = batch.map(({ held }) => leaseOf(held));
-    const plain = { queue: this.#queue, leases };
     this.#inFlight++;
     try {
-      const request = manner === acknowledge ? plain : { ...plain, ...fieldsOf(manner) };
+      const request = requestOf(this.#queue, leases, manner);
       let extraMs = 0;
       for (const { held } of batch) extraMs = Math.max(extraMs, held.extraRetryMs);
       const response = await this.#caller.call(verb, request, { extraMs });
@@ -196,9 +195,11 @@ function meansLoss({ verb }: Manner, held: HeldTask): boolean {
   return verb !== "queue.extend" || held.fate === "held";
 }
 
-function fieldsOf(manner: Manner): Omit<Manner, "verb"> {
+function requestOf(queue: string, leases: Lease[], manner: Manner): RequestOf<SettleVerb> {
+  if (manner === acknowledge) return { queue, leases };
+  if (manner.result !== undefined) return { queue, leases, result: manner.result };
   const { verb: _, ...fields } = manner;
-  return fields;
+  return { queue, leases, ...fields };
 }
 
 function sameManner(a: Manner, b: Manner): boolean {

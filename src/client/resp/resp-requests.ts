@@ -43,12 +43,13 @@ export function writeRequest(
   const request: Readonly<Record<string, unknown>> = asked.request;
   const { name, fields } = must(plans[asked.verb]);
   let words = requestId === undefined ? 1 : 3;
-  for (const { field, word } of fields) words += wordsOf(field, word, request[field.name]);
+  // A push has few of its many fields, and looking for an absent one is slow.
+  const given = fields.filter(({ field }) => !isOmitted(field, request[field.name]));
+  for (const { field, word } of given) words += wordsOf(field, word, request[field.name]);
   out.begin(words);
   out.fixed(name);
-  for (const { field, word } of fields) {
+  for (const { field, word } of given) {
     const value = request[field.name];
-    if (isOmitted(field, value)) continue;
     if (word !== undefined) out.fixed(word);
     if (field.type === "leases") writeLeases(out, value as readonly Lease[]);
     else if (field.type === "payloads") writePayloads(out, value as readonly Uint8Array[]);
@@ -64,7 +65,6 @@ function isOmitted(field: VerbField, value: unknown): boolean {
 }
 
 function wordsOf(field: VerbField, word: Buffer | undefined, value: unknown): number {
-  if (isOmitted(field, value)) return 0;
   const own = word === undefined ? 0 : 1;
   if (field.type === "flag") return own;
   if (field.type === "leases") return own + (value as readonly Lease[]).length * 2;

@@ -19,7 +19,7 @@ const bytesFields = responseNames("bytes");
 
 /** Frequent field names, cached because decoding them for every reply is expensive. */
 const frequentNames =
-  "task lease priority deliveries pushedAtMs leaseEndsAtMs leaseMs payload tasks duplicate settled lost session epoch kind repeats createdAtMs records recordsCount bytes dueAtMs status copies version value deleted events last missed number type step attempt first data"
+  "task lease priority deliveries pushedAtMs leaseEndsAtMs leaseMs payload tasks duplicate settled lost session epoch kind repeats createdAtMs records recordsCount bytes dueAtMs status copies version value deleted events last missed number type step attempt first data key name metadata maxDeliveries backoffMs backoffMaxMs"
     .split(" ")
     .map((text) => ({ text, bytes: Buffer.from(text) }));
 

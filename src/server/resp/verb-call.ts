@@ -100,9 +100,10 @@ export class VerbParser {
 
   #optionAt(call: Call, at: number): Plan | undefined {
     const options = this.#options;
+    const length = call.end(at) - call.start(at);
     for (let i = 0; i < options.length; i++) {
       const plan = options[i] as Plan;
-      if (isWord(call, at, plan.label)) return plan;
+      if (plan.label.length === length && isWord(call, at, plan.label)) return plan;
     }
     return undefined;
   }

@@ -37,6 +37,7 @@ export function deliveryFlags(
     lossesInRow >= limits.taskLossesBeforeIsolationCount ||
     (losses > 0 && survivedLosses(tables, queue, number) === 0);
   if (!(last || losses > 0) || !supports(tables.context.level(), "taskLosses")) return undefined;
+  if (losses === 0 && !alone) return { last: true };
   return { ...(last && { last }), ...(alone && { alone }), ...(losses > 0 && { losses }) };
 }
 

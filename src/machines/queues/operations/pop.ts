@@ -93,7 +93,7 @@ export function popTasks(
       tables.notes.set(number, { provisionalLease: terms.lease });
       Object.assign(delivered, { provisional: true });
     }
-    if (queue.rules.keepValues) tables.notes.set(number, { startedAtMs: moment.timestamp });
+    if (queue.rules.keepValues) tables.notes.setStart(number, moment.timestamp);
   }
   if (tasks.length > 0) tables.breakers.delivered(queue.number, moment.timestamp);
   if (queue.rules.rate !== null && tasks.length > 0) {

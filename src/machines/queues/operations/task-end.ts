@@ -42,10 +42,14 @@ export function endTask(
     tables.activity.count(tables.queueOf(task), "done");
   }
   const isKept = end.type === "done" && applyKeepRule(tables, moment, task, "done");
-  announceEnd(tables, moment, number, task, isKept ? { ...end, isPinned: true } : end);
-  if (isKept ?? tables.queueOf(task).rules.keepValues) tables.done.add(tables.tasks, task);
+  announceEnd(tables, moment, number, task, isKept ? pinned(end) : end);
+  if (isKept ?? tables.queueOf(task).rules.keepValues) tables.done.add(task);
   else tables.notes.remove(number);
   tables.removeTask(number, task);
+}
+
+function pinned({ type, detail }: TaskEventDetails): TaskEventDetails {
+  return { type, detail, isPinned: true };
 }
 
 export function notifyHolder(

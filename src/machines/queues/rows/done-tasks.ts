@@ -51,8 +51,8 @@ export class DoneTasks {
   }
 
   /** Copies a row of the table of tasks. */
-  add(tasks: TaskRows, task: number): void {
-    this.rows.put(tasks.read(task), tasks.payload(task));
+  add(task: number): void {
+    this.rows.table.put(this.rows.table.prepareCopy(task));
   }
 
   /** Returns whether the task was kept. */

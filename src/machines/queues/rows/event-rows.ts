@@ -17,6 +17,7 @@
  * The row with event number 0 holds the queue's last event number, as f64.
  */
 import { must } from "../../../base/assert.ts";
+import { viewOf } from "../../../base/bytes.ts";
 import { limits } from "../../../base/limits.ts";
 import type { QueueEvent } from "../../../protocol/verbs/requests.ts";
 import { CountedMap } from "../../../state/heap-meter.ts";
@@ -112,6 +113,7 @@ export class EventRows implements RowsOfQueues {
   readonly #deadlines: SortedRows;
   readonly #byQueue: CountedMap<number, QueueEvents>;
   readonly #key = Buffer.alloc(keyBytes);
+  readonly #keyView = viewOf(this.#key);
   readonly #onDoneRemoved: (task: number) => void;
 
   constructor(state: State, onDoneRemoved: (task: number) => void) {
@@ -177,9 +179,7 @@ export class EventRows implements RowsOfQueues {
     const untilMs = deadlineOf(table.f64(pinned, 14), this.#hasFlag(pinned, flagDetail));
     if (untilMs <= nowMs || number <= this.lastOf(queue) - limits.keptEventsMaxCount)
       return table.removeAt(pinned);
-    const body = table.slab.buffer(pinned).subarray(table.bodyStart(pinned), table.bodyEnd(pinned));
-    const address = table.prepare(this.#keyOf(queue, number), 0, keyBytes, body.length);
-    table.slab.buffer(address).set(body, table.bodyStart(address));
+    const address = table.prepareCopy(pinned);
     table.slab.buffer(address).writeDoubleLE(untilMs, table.bodyStart(address) + 22);
     table.put(address);
   }
@@ -478,8 +478,8 @@ export class EventRows implements RowsOfQueues {
   }
 
   #keyOf(queue: number, event: number): Buffer {
-    this.#key.writeDoubleLE(queue);
-    this.#key.writeDoubleLE(event, 8);
+    this.#keyView.setFloat64(0, queue, true);
+    this.#keyView.setFloat64(8, event, true);
     return this.#key;
   }
 }

@@ -39,6 +39,7 @@ export class NoteRows {
   readonly failures: FailureRows;
   readonly #rows: NumberedRows;
   readonly #context: MachineContext;
+  #lastStart: { readonly startedAtMs: number; readonly body: Buffer } | undefined;
 
   constructor(state: State, context: MachineContext) {
     this.#rows = new NumberedRows(state, tableId);
@@ -88,6 +89,14 @@ export class NoteRows {
   /** The other notes stay. */
   set(number: number, notes: Omit<TaskNotes, "failures">): void {
     this.#write(number, { ...this.#read(number), ...notes });
+  }
+
+  /** Most tasks of a pop have no other note, so their rows are equal. */
+  setStart(number: number, startedAtMs: number): void {
+    if (this.#rows.has(number)) return this.set(number, { startedAtMs });
+    if (this.#lastStart?.startedAtMs !== startedAtMs)
+      this.#lastStart = { startedAtMs, body: Buffer.from(JSON.stringify({ startedAtMs })) };
+    this.#rows.put(number, this.#lastStart.body);
   }
 
   setFailures(number: number, failures: readonly TaskFailure[]): void {
