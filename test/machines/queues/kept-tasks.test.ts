@@ -5,6 +5,7 @@ import { withLimits } from "../../../simulator/cluster/small-limits.ts";
 import { must } from "../../../src/base/assert.ts";
 import { limits } from "../../../src/base/limits.ts";
 import { fullPressure, pressureFlags, pressureOperation } from "../../../src/machines/pressure.ts";
+import { purgeOperation } from "../../../src/machines/queues/queue-operation.ts";
 import type { PushFields } from "../../../src/protocol/push-rules.ts";
 import type { QueuePolicies } from "../../../src/protocol/verbs/requests.ts";
 import { write } from "../base-replica.ts";
@@ -218,5 +219,26 @@ suite("kept tasks", () => {
     world.advance(keepMs);
     world.end("done");
     assert.equal(world.stats(queue).done, 1);
+  });
+
+  test("Q80: a key names its newest done task, also if another has ended since", () => {
+    const world = new World();
+    const [older] = (["done", "done", "dead"] as const).map((end) => world.run(end, "a"));
+    const cancel = () => world.do("queue.cancel", { queue, key: "a", state: "done" });
+    assert.deepEqual(cancel(), changed(true));
+    assert.equal(world.peek(queue, { state: "done" }).at(-1)?.task, older);
+    assert.deepEqual([cancel(), cancel()], [changed(true), changed(false)]);
+  });
+
+  test("Q83: a purge of done tasks spares the id of a task that ends while it runs", () => {
+    const world = new World();
+    const timed = { queue, dedup: "d", dedupForMs: keepMs, maxDeliveries: 2 };
+    const task = world.push(timed);
+    world.nack(queue, world.popOne(queue));
+    const { last } = world.queues.read("queue.events", { queue });
+    world.end("done");
+    write(world.replica.writer, purgeOperation({ queue, state: "done" }, task, last));
+    assert.deepEqual(world.replica.commit(world.now), [counted(0)]);
+    assert.equal(world.push(timed), task);
   });
 });

@@ -143,7 +143,11 @@ function taskOfKeyIn(
   key: Buffer,
   state: ListedState,
 ): number {
-  if (state === "done") return done.keys.find(number, key) || events.lastEndedWith(number, key);
+  if (state === "done")
+    return (
+      done.keys.find(number, key) ||
+      events.lastEndedWith(number, key, (task) => done.has(number, task))
+    );
   return state === "leased" || state === "dead"
     ? keys[state](number, key)
     : keys.queued(number, key);

@@ -69,7 +69,8 @@ export function purgeDone(
     // The task number protects a new queue of the same name, whose event numbers start again.
     if (first === undefined || first.event > lastEvent || first.task > upTo)
       return { kind: "count", count };
-    if (first.type === "done") count++;
+    if (first.type !== "done") continue;
+    count++;
     if (tables.done.has(queue.number, first.task)) tables.dedup.release(first.task, "removed");
   }
   return { kind: "count", count, next: lastEvent };

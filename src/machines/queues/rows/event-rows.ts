@@ -258,11 +258,12 @@ export class EventRows implements RowsOfQueues {
     return last === 0 ? undefined : this.#read(this.#rowOf(queue, last), last);
   }
 
-  /** Returns the task with this key whose end is the last retained one, or 0. */
-  lastEndedWith(queue: number, key: Buffer): number {
+  /** Of the tasks with this key that pass `check`, returns the one whose end is the last, or 0. */
+  lastEndedWith(queue: number, key: Buffer, check?: (task: number) => boolean): number {
     const fieldsOf = (event: number) => this.#fieldsOf(this.#rowOf(queue, event), event);
-    const hasKey = (event: number) => must(fieldsOf(event).key).equals(key);
-    const event = this.#byQueue.get(queue)?.byTaskKey?.find(queue, key, hasKey) ?? 0;
+    const fits = (event: number) =>
+      must(fieldsOf(event).key).equals(key) && (check?.(fieldsOf(event).task) ?? true);
+    const event = this.#byQueue.get(queue)?.byTaskKey?.find(queue, key, fits) ?? 0;
     return event === 0 ? 0 : fieldsOf(event).task;
   }
 
