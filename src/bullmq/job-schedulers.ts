@@ -70,10 +70,10 @@ export async function listSchedules(tasks: Tasks): Promise<ScheduleInfo[]> {
 
 export async function getSchedulers(
   tasks: Tasks,
-  { start, end, asc }: { start: number; end: number; asc: boolean },
+  { start, end, asc }: { start: number; end: number | string; asc: boolean },
 ): Promise<JobSchedulerJson[]> {
   const all = await listSchedules(tasks);
-  const wanted = (asc ? all : all.reverse()).slice(start, +end + 1 || Infinity);
+  const wanted = (asc ? all : all.toReversed()).slice(start, +end + 1 || Infinity);
   const found = await forEach(wanted, ({ schedule }) => read(tasks, schedule));
   return found.filter((schedule) => schedule !== undefined).map(schedulerOf);
 }

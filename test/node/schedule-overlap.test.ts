@@ -104,16 +104,17 @@ suite("schedules that skip overlaps", () => {
     }
   });
 
+  const recreate = async (change: object) => {
+    await world.call("schedule.create", { ...coalescing, name: "a", ...change });
+    const { initialTask, firings } = await world.call("schedule.get", named);
+    return [initialTask, firings, await waitingNames()];
+  };
+
   test("with coalesce, a create keeps, replaces or cancels the task that has not begun", async () => {
-    const create = async (change: object) => {
-      await world.call("schedule.create", { ...coalescing, name: "a", ...change });
-      const { initialTask, firings } = await world.call("schedule.get", named);
-      return [initialTask, firings, await waitingNames()];
-    };
-    assert.deepEqual(await create({}), await create({}));
-    assert.deepEqual((await create({ name: "b" })).slice(1), [1, "b"]);
-    assert.deepEqual((await create({ everyMs: 2_000 })).slice(1), [1, "a"]);
-    assert.deepEqual(await create({ immediately: false }), [undefined, 0, ""]);
+    assert.deepEqual(await recreate({}), await recreate({}));
+    assert.deepEqual((await recreate({ name: "b" })).slice(1), [1, "b"]);
+    assert.deepEqual((await recreate({ everyMs: 2_000 })).slice(1), [1, "a"]);
+    assert.deepEqual(await recreate({ immediately: false }), [undefined, 0, ""]);
   });
 
   test("immediately fires only when the timing starts, unless paused or overlapping", async () => {

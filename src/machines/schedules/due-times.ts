@@ -75,9 +75,12 @@ function patternOf(timing: Pick<Definition, "cron" | "timeZone" | "fixedTimes">)
 /** Croner treats lists as fixed times, and wildcards as intervals, which only "every hour" stays. */
 function withListedTimes(cron: string): string {
   const { second, minute, hour } = new CronPattern(cron);
-  const listed = (marks: number[]) => [...marks.keys()].filter((value) => marks[value]).join();
   const days = cron.trim().split(/\s+/).slice(-3);
   return [listed(second), listed(minute), hour.includes(0) ? listed(hour) : "*", ...days].join(" ");
+}
+
+function listed(marks: number[]): string {
+  return [...marks.keys()].filter((value) => marks[value]).join();
 }
 
 function after(pattern: Cron, timeMs: number): number {

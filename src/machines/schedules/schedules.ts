@@ -292,7 +292,8 @@ function hasSameTiming(a: Definition, b: Definition): boolean {
 }
 
 function hasSameTask(a: Definition, b: Definition): boolean {
-  const options = (of: Definition) =>
-    JSON.stringify([of.priority, of.group, of.placeholder, profileIn(of)]);
-  return a.payload.equals(b.payload) && options(a) === options(b);
+  const [first, second] = [a, b].map((of) =>
+    JSON.stringify([of.priority, of.group, of.placeholder, profileIn(of)]),
+  );
+  return a.payload.equals(b.payload) && first === second;
 }
