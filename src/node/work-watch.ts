@@ -48,7 +48,7 @@ export class WorkWatch {
     if (pinning.size > 0)
       warnings.set(
         "pinning",
-        `memory or disk is full, and the done tasks that keepDone keeps in ${listed(pinning)} do not expire; tasks that would add to them may wait. Add capacity, or drop them and free their keys with "truba queue purge NAME --state done"`,
+        `memory or disk is full, and the done tasks that keepDone keeps in ${listed(pinning)} do not expire; tasks that would add to them may wait. Add capacity, or drop them and free their keys with "truba queue purge NAME --state done", and give keepDone (or removeOnComplete) a count`,
       );
     if (held.size > 0)
       warnings.set(

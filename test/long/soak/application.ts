@@ -87,7 +87,7 @@ async function startLoads(): Promise<void> {
 function createLane({ name, tag, lane }: LanePlan): Promise<Lane> {
   return checked(
     name,
-    loads[name]({ truba, db, tag, lane, onError: (error) => fail(name, error) }),
+    loads[name]({ build, truba, db, tag, lane, onError: (error) => fail(name, error) }),
   );
 }
 

@@ -1,14 +1,16 @@
 /**
  * The loads of the soak, written as an application would use the library. Each operation leaves
- * nothing behind for longer than `keep`, except for the history of documents and the last dead
- * tasks. It resolves only when its work has been done and checked.
+ * nothing behind for longer than `keep`, except for the history of documents and the last done or
+ * dead tasks. It resolves only when its work has been done and checked.
  */
 import assert from "node:assert/strict";
 import { randomBytes, randomInt, randomUUID } from "node:crypto";
 import { EventEmitter, once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Ticker } from "../../../bench/harness/workflows/ticker.ts";
+import type * as front from "../../../src/bullmq.ts";
 import type * as library from "../../../src/index.ts";
+import { libraryBeside, programIn } from "../../support/build.ts";
 import type { LoadName } from "./scenarios.ts";
 
 /** What each operation writes to the log. Few large operations turn the log over cheaply. */
@@ -18,6 +20,8 @@ const keep = "10s";
 const ticker = new Ticker();
 
 export interface LoadContext {
+  /** The checkout under test. */
+  readonly build: string;
   /** The library of the build under test. */
   readonly truba: typeof library;
   readonly db: library.Truba;
@@ -39,6 +43,7 @@ export interface Lane {
 
 export const loads: Record<LoadName, (context: LoadContext) => Promise<Lane>> = {
   tasks,
+  bullmq,
   workflows,
   streams,
   sessions,
@@ -87,6 +92,54 @@ async function tasks({ truba, db, tag, lane, onError }: LoadContext): Promise<La
     operate: () =>
       count++ % 10 === 0 ? die(randomUUID(), payload(1)) : succeed(randomUUID(), payload(1 / 2)),
     stop: () => worker.stop(),
+  };
+}
+
+/** Jobs with ids and deduplication, removed by count, by age or at once. Every fifth one fails. */
+async function bullmq({ build, db, tag, lane, onError }: LoadContext): Promise<Lane> {
+  const entry = new URL("bullmq.js", libraryBeside(programIn(build)));
+  const { Queue, Worker, QueueEvents } = ((await import(entry.href)) as typeof front).withTruba(db);
+  const name = `${tag}jobs`;
+  const queue = new Queue<string, string>(name);
+  const events = new QueueEvents(name).on("error", onError);
+  await events.waitUntilReady();
+  // With the default of an hour, the events would grow throughout the run.
+  await db.queue(name).alter({ keep });
+  const worker = new Worker<string, string>(name, (job) =>
+    job.name === "invalid"
+      ? Promise.reject(new Error("the job is invalid"))
+      : Promise.resolve(job.data),
+  ).on("error", onError);
+  const limit = lane % 2 === 0 ? 3 : { age: 10 };
+  let count = lane;
+  return {
+    async operate() {
+      const fails = ++count % 5 === 0;
+      const removal = count % 3 === 0 || limit;
+      const jobId = randomUUID();
+      const data = payload(fails ? 1 : 1 / 2);
+      const deduplication = { id: jobId, ...(count % 2 === 0 && { ttl: 10_000 }) };
+      const opts = {
+        jobId,
+        deduplication,
+        attempts: 2,
+        removeOnComplete: removal,
+        removeOnFail: removal,
+      };
+      const [[end], [, duplicate]] = await Promise.all([
+        once(events, fails ? "failed" : "completed") as Promise<[Record<string, unknown>]>,
+        queue.addBulk([
+          { name: fails ? "invalid" : "echo", data, opts },
+          { name: "duplicate", data: "", opts: { deduplication } },
+        ]),
+      ]);
+      assert.deepEqual([end["jobId"], duplicate?.id], [jobId, jobId]);
+      assert.ok(fails || end["returnvalue"] === data, "a job has a wrong result");
+      assert.equal((await queue.getJob(jobId)) === undefined, removal === true);
+    },
+    async stop() {
+      for (const each of [worker, events, queue]) await each.close();
+    },
   };
 }
 
