@@ -30,7 +30,7 @@ import {
   writerLeft,
 } from "../../../src/partition/own-operations.ts";
 import type { RequestOf } from "../../../src/protocol/verbs/requests.ts";
-import { keeping } from "./queue-scenes.ts";
+import { keptProfile } from "./queue-scenes.ts";
 import { type Scene, type SceneLog, hourMs, large, small } from "./scene-log.ts";
 
 const queue = "q";
@@ -223,7 +223,7 @@ export const partitionScenes: Readonly<Record<string, Scene>> = {
   "named firings"(log) {
     const profile = { name: "digest", maxDeliveries: 2, backoffMs: 500, backoffMaxMs: 900 };
     fire(log, { schedule: "s", queue, cron: "@hourly", ...profile });
-    fire(log, { schedule: "kept", queue, cron: "@hourly", ...keeping });
+    fire(log, { schedule: "kept", queue, cron: "@hourly", ...keptProfile });
   },
   "immediate firings"(log) {
     log.needLevel(4);

@@ -45,7 +45,7 @@ function revive(log: SceneLog): void {
   log.call("queue.revive", { queue, key: "k" });
 }
 
-export const keeping = {
+export const keptProfile = {
   metadata: "m".repeat(300),
   keepDone: true,
   keepDoneForMs: hourMs,
@@ -297,11 +297,11 @@ export const queueScenes: Readonly<Record<string, Scene>> = {
         state === "done"
           ? log.call("queue.ack", { ...pop(log), result: large })
           : log.call("queue.nack", pop(log));
-      log.call("queue.pushmany", { queue, payloads: [large], ...keeping });
+      log.call("queue.pushmany", { queue, payloads: [large], ...keptProfile });
       end();
       for (const [index, rules] of [
-        keeping,
-        keeping,
+        keptProfile,
+        keptProfile,
         { keepDone: false, keepDead: false },
       ].entries()) {
         push(log, { ...rules, key: `k${index}` });

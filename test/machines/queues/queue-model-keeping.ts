@@ -9,12 +9,13 @@ export function ruleOf(keeps?: boolean, forMs?: number, count?: number): ModelRu
 
 /** The rules as `peek` shows them. */
 export function keepFieldsOf(task: ModelTask): object {
-  const fieldsOf = (name: string, rule: ModelRule) =>
-    rule
-      ? { [name]: true, [`${name}ForMs`]: rule.forMs, [`${name}Count`]: rule.count }
-      : { [name]: rule };
   if (task.origin !== undefined) return {};
   return { ...fieldsOf("keepDone", task.keepDone), ...fieldsOf("keepDead", task.keepDead) };
+}
+
+function fieldsOf(name: string, rule: ModelRule): object {
+  if (!rule) return { [name]: rule };
+  return { [name]: true, [`${name}ForMs`]: rule.forMs, [`${name}Count`]: rule.count };
 }
 
 /** The done or dead task that keeps the key. */
