@@ -79,7 +79,7 @@ export class Queue<
     repeat: RepeatOptions,
     template?: { name?: Name; data?: Data; opts?: JobSchedulerTemplateOptions },
   ): Promise<Job<Data, Result, Name>> {
-    const name = `${template?.name ?? id}` as Name;
+    const name = template?.name ?? (`${id as string | number}` as Name);
     const data = template?.data ?? ({} as Data);
     const opts = mergedOptions(this.jobsOpts, template?.opts);
     const given = { repeat: { ...repeat }, name, value: dataText(data), opts };
