@@ -133,6 +133,8 @@ export const featureLevels = {
   taskDeaths: 4,
   /** A stop awaits the handler of a run's task. The reply has its error, and says if it has acted. */
   taskStops: 4,
+  /** One acknowledgement with a result for each of its tasks. */
+  resultBatches: 4,
   /** Rules 3 of histories, and the delivery of such runs only to workers that know them. */
   runRules3: 4,
   /** A retry keeps the calls that it need not repeat: `only`, dry runs, and unreceived failures. */

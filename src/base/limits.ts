@@ -122,6 +122,8 @@ export const limits = {
   keptEventsMaxCount: 1_000_000,
   /** Maximum tasks or sessions in one pop, take or acknowledgement. */
   takeMaxCount: 1_024,
+  /** The library sends the results of tasks in one request if each has at most this size. */
+  batchedResultMaxBytes: 1_024,
   /** Maximum total payload size of one pop. The first task is returned regardless of its size. */
   takeMaxBytes: 4_194_304,
   /** Handlers in a row that must be quick before a worker prefetches by default. */

@@ -57,7 +57,9 @@ export function taskOptionsOf(name: string | undefined, opts: JobsOptions): Task
 export function storedOptions(metadata = "{}", maxDeliveries = 1): StoredOptions {
   const attempts = maxDeliveries === 1 ? 0 : maxDeliveries || Infinity;
   try {
-    return { attempts, ...(metadata.startsWith("{") && (JSON.parse(metadata) as JobsOptions)) };
+    const opts: JobsOptions = metadata.startsWith("{") ? JSON.parse(metadata) : {};
+    if (opts.attempts === undefined) opts.attempts = attempts;
+    return opts;
   } catch {
     return { attempts };
   }

@@ -128,6 +128,7 @@ export const operationCodes = {
   queueReviveCounted: define(171, { effect: "drains", level: 4 }),
   queueReviveFoundCounted: define(172, { effect: "drains", level: 4 }),
   queueAlterPriorities: define(176, { effect: "configures", level: 4 }),
+  queueResults: define(178, "queue.ackmany"),
 } as const;
 
 /** The codes of one machine. Their names begin with its noun. */

@@ -289,6 +289,11 @@ export const queueScenes: Readonly<Record<string, Scene>> = {
       log.apply(log.operation("queue.pushmany", { queue, payloads, ...profile, name }));
     log.call("queue.purge", { queue });
   },
+  "a result for each task"(log) {
+    log.needLevel(4);
+    log.call("queue.pushmany", { queue, payloads: [small, small] });
+    log.call("queue.ackmany", { ...pop(log, { count: 2 }), results: [small, large] });
+  },
   "metadata and keep rules"(log) {
     log.needLevel(4);
     log.call("queue.alter", { queue, keepMs: hourMs, maxDeliveries: 1, onDead: true });

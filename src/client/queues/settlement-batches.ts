@@ -1,14 +1,16 @@
 /**
  * Sends the acks, nacks and extensions of one queue. Those of one event loop turn share a request
- * if all their fields are equal. Each gets its own outcome, since a response lists the lost leases.
+ * if all their fields are equal, apart from small results. Each gets its own outcome, since a
+ * response lists the lost leases.
  */
+import { must } from "../../base/assert.ts";
 import { TrubaError } from "../../base/errors.ts";
 import { limits } from "../../base/limits.ts";
 import type { Lease, RequestOf } from "../../protocol/verbs/requests.ts";
-import { type Caller, isDiskFull, isNodeFull } from "../caller.ts";
+import { type Caller, isDiskFull, isNodeFull, isUnstorable } from "../caller.ts";
 import { type HeldTask, leaseLost, leaseOf } from "./held-task.ts";
 
-type SettleVerb = "queue.ack" | "queue.nack" | "queue.extend";
+type SettleVerb = "queue.ack" | "queue.ackmany" | "queue.nack" | "queue.extend";
 
 export type NackFields = Omit<RequestOf<"queue.nack">, "queue" | "leases">;
 
@@ -31,6 +33,8 @@ interface Manner extends NackFields {
 
 interface Settlement {
   readonly held: HeldTask;
+  /** Only in a batch of results. */
+  readonly result?: Uint8Array | undefined;
   readonly resolve: () => void;
   readonly reject: (error: unknown) => void;
 }
@@ -41,6 +45,7 @@ interface SettlementBatch {
 }
 
 const acknowledge: Manner = { verb: "queue.ack" };
+const withResults: Manner = { verb: "queue.ackmany" };
 const bareDeath: Manner = { verb: "queue.nack", dead: true };
 
 export class SettlementBatches {
@@ -85,6 +90,8 @@ export class SettlementBatches {
   }
 
   ackWithResult(held: HeldTask, result: Uint8Array): Promise<void> {
+    if (result.length <= limits.batchedResultMaxBytes && this.#caller.supports("resultBatches"))
+      return this.#add(this.#batchOf(withResults), held, result);
     return this.#add(this.#open({ verb: "queue.ack", result }), held);
   }
 
@@ -114,9 +121,9 @@ export class SettlementBatches {
     return batch;
   }
 
-  #add(batch: SettlementBatch, held: HeldTask): Promise<void> {
+  #add(batch: SettlementBatch, held: HeldTask, result?: Uint8Array): Promise<void> {
     return new Promise((resolve, reject) => {
-      batch.settlements.push({ held, resolve, reject });
+      batch.settlements.push({ held, result, resolve, reject });
       // After a stall, the request must reach the node before its timers fire.
       if (held.leaseEndsAtMs <= this.#turnMs) this.#send();
     });
@@ -133,10 +140,10 @@ export class SettlementBatches {
 
   async #sendPart(manner: Manner, batch: readonly Settlement[]): Promise<void> {
     const { verb, leaseMs } = manner;
-    const leases: Lease[] = batch.map(({ held }) => leaseOf(held));
+    if (manner === withResults && batch.length === 1) return this.#sendEach(batch);
     this.#inFlight++;
     try {
-      const request = requestOf(this.#queue, leases, manner);
+      const request = requestOf(this.#queue, batch, manner);
       let extraMs = 0;
       for (const { held } of batch) extraMs = Math.max(extraMs, held.extraRetryMs);
       const response = await this.#caller.call(verb, request, { extraMs });
@@ -152,6 +159,11 @@ export class SettlementBatches {
     }
     if (--this.#inFlight > 0 || this.#batches.length > 0) return;
     while (this.#idle.length > 0) this.#idle.shift()?.();
+  }
+
+  #sendEach(batch: readonly Settlement[]): void {
+    for (const one of batch)
+      void this.#sendPart({ verb: "queue.ack", result: must(one.result) }, [one]);
   }
 
   #answer(
@@ -174,6 +186,9 @@ export class SettlementBatches {
   }
 
   #fail(manner: Manner, batch: readonly Settlement[], error: unknown): void {
+    // A full node admits a single result by what it frees, and one bad result must not fail others.
+    if (manner === withResults && (isNodeFull(error) || isUnstorable(error)))
+      return this.#sendEach(batch);
     const mustWait = manner.verb === "queue.ack" && isNodeFull(error);
     const isLost = error instanceof TrubaError && error.code === "LEASELOST";
     for (const { held, resolve, reject } of batch) {
@@ -195,7 +210,14 @@ function meansLoss({ verb }: Manner, held: HeldTask): boolean {
   return verb !== "queue.extend" || held.fate === "held";
 }
 
-function requestOf(queue: string, leases: Lease[], manner: Manner): RequestOf<SettleVerb> {
+function requestOf(
+  queue: string,
+  batch: readonly Settlement[],
+  manner: Manner,
+): RequestOf<SettleVerb> {
+  const leases: Lease[] = batch.map(({ held }) => leaseOf(held));
+  if (manner === withResults)
+    return { queue, leases, results: batch.map(({ result }) => must(result)) };
   if (manner === acknowledge) return { queue, leases };
   if (manner.result !== undefined) return { queue, leases, result: manner.result };
   const { verb: _, ...fields } = manner;

@@ -49,6 +49,7 @@ const builders: Builders<Exclude<QueueVerb, VerbOf<"queue", "read">>> = {
   "queue.pushmany": (request) => pushOperation(request, request.payloads.map(asBuffer)),
   "queue.pop": popOperation,
   "queue.ack": ackOperation,
+  "queue.ackmany": ackManyOperation,
   "queue.nack": nackOperation,
   "queue.extend": extendOperation,
   "queue.reclaim": (request, owner) =>
@@ -338,6 +339,22 @@ function ackOperation(request: RequestOf<"queue.ack">): Operation {
   return onLeases(request, operationCodes.queueResult, (writer) =>
     writeDetail(writer, asBuffer(result)),
   );
+}
+
+function ackManyOperation(request: RequestOf<"queue.ackmany">): Operation {
+  const { leases, results = [] } = request;
+  if (results.length !== leases.length) {
+    const text = `results has ${results.length} items; it must have one for each lease, which is ${leases.length}`;
+    throw new TrubaError("BADVALUE", text);
+  }
+  return named(request.queue, operationCodes.queueResults, (writer) => {
+    writer.u16(leases.length);
+    leases.forEach(({ task, lease }, index) => {
+      writer.f64(task);
+      writer.f64(lease);
+      writeDetail(writer, asBuffer(results[index] as Uint8Array));
+    });
+  });
 }
 
 function progressOperation(request: RequestOf<"queue.progress">): Operation {

@@ -206,6 +206,7 @@ export class QueueMachine implements TimedMachine, Holder {
       case operationCodes.queueReclaim:
       case operationCodes.queueCheck:
       case operationCodes.queueResult:
+      case operationCodes.queueResults:
       case operationCodes.queueProgress:
         return settleTasks(tables, operation, moment);
       case operationCodes.queuePushTraced:

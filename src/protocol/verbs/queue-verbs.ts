@@ -214,6 +214,21 @@ export const queueVerbs = defineVerbs(common, {
     response: settled,
     errors: ["NOQUEUE", "LEASELOST"],
   },
+  "queue.ackmany": {
+    kind: "write",
+    traits: { partition: "queue", effect: "advances", waits: false, traced: false, level: 4 },
+    since: "0.7.0",
+    help: "For workers: acknowledge leased tasks as done, each with its own result. A full node that refuses this may still accept them one by one.",
+    request: {
+      queue,
+      leases,
+      results: payloads
+        .with({ max: limits.takeMaxCount })
+        .option("RESULTS", "number of results, followed by one for each lease; required"),
+    },
+    response: settled,
+    errors: ["NOQUEUE", "LEASELOST", "NOTSUPPORTED"],
+  },
   "queue.nack": {
     kind: "write",
     traits: { partition: "queue", effect: "settles", waits: false, traced: false, level: 1 },

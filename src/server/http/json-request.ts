@@ -17,7 +17,7 @@ export function jsonFieldsOf(verb: Verb): Fields {
     // The payload of a workflow's schedule must be JSON.
     example: verb === "schedule.create" ? '{"report":"daily"}' : "hello",
   });
-  const texts = list(asText).with({ example: ["hello", "world"] });
+  const texts = list(asText).with({ example: ["hello"] });
   const alternative =
     field.type === "payloads" ? { texts: texts.optional() } : { text: asText.optional() };
   return { ...request, [field.name]: inBase64, ...alternative };

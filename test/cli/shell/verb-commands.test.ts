@@ -30,6 +30,7 @@ describe("shell commands for verbs", () => {
       partitionVerbs.filter((name) => !offered.includes(name)),
       [
         "record.check",
+        "queue.ackmany",
         "queue.reclaim",
         "queue.check",
         "queue.ondead",

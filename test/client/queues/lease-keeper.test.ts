@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { must } from "../../../src/base/assert.ts";
+import { type ErrorCode, TrubaError } from "../../../src/base/errors.ts";
 import { limits } from "../../../src/base/limits.ts";
 import { SeededRandom } from "../../../src/base/seeded-random.ts";
 import { VirtualClock } from "../../../src/base/time/virtual-clock.ts";
@@ -15,7 +16,7 @@ import { pluck } from "../../support/checks.ts";
 
 const hourMs = 3_600_000;
 
-function scripted() {
+function scripted(level = 3) {
   const clock = new VirtualClock();
   const sent: object[] = [];
   const answers: ((response: object) => void)[] = [];
@@ -24,7 +25,7 @@ function scripted() {
     sent.push({ verb, tasks: pluck(leases, "task"), ...fields });
     return new Promise((resolve) => answers.push(resolve));
   };
-  const channel = { call, level: 3, serverNowMs: () => 0 } as unknown as Channel;
+  const channel = { call, level, serverNowMs: () => 0 } as unknown as Channel;
   const caller = new Caller({ channel, clock, random: new SeededRandom(1), timeoutMs: hourMs });
   const keeper = new LeaseKeeper(caller, "q");
   return {
@@ -34,6 +35,10 @@ function scripted() {
     hold: (task: number) =>
       keeper.hold({ task, lease: 10 + task, leaseEndsAtMs: hourMs } as DeliveredTask, undefined),
     disconnect: () => keeper.disconnected({ reclaim: call as unknown as SendReclaim }),
+    refuse: (code: ErrorCode) => {
+      must(answers.shift())(Promise.reject(new TrubaError(code, "refused")));
+      return clock.advance(0);
+    },
     /** Answers the oldest open request, and lets the pause before a repeat pass. */
     answer: (lost: number[] = []) => {
       must(answers.shift())({ lost });
@@ -86,6 +91,43 @@ suite("the batching of settlements", () => {
         { verb: "queue.nack", tasks: [1, 3], ...usual },
         { verb: "queue.nack", tasks: [2], ...other },
       ]);
+    });
+});
+
+suite("the batching of results", () => {
+  const results = [1, limits.batchedResultMaxBytes].map((bytes) => Buffer.alloc(bytes));
+  const together = { verb: "queue.ackmany", tasks: [1, 2], results };
+  const apart = results.map((result, at) => ({ verb: "queue.ack", tasks: [at + 1], result }));
+
+  async function acknowledged(level: number, given = results) {
+    const script = scripted(level);
+    const acks = given.map((result, at) => script.keeper.ack(script.hold(at + 1), result));
+    const codes = Promise.all(acks.map((ack) => ack.catch(({ code }) => code)));
+    await script.clock.advance(0);
+    return { ...script, codes };
+  }
+
+  test("small results share a request, and each gets its own outcome", async () => {
+    const result = Buffer.alloc(limits.batchedResultMaxBytes + 1);
+    const { sent, answer, codes } = await acknowledged(4, [...results, result]);
+    assert.deepEqual(sent, [together, { verb: "queue.ack", tasks: [3], result }]);
+    await answer([2]);
+    await answer();
+    assert.deepEqual(await codes, [undefined, "LEASELOST", undefined]);
+  });
+
+  test("results are sent apart below level 4", async () => {
+    assert.deepEqual((await acknowledged(3)).sent, apart);
+  });
+
+  for (const code of ["MEMORYFULL", "DISKFULL", "TOOLARGE"] as const)
+    test(`results are sent apart after ${code}`, async () => {
+      const { sent, refuse, answer, codes } = await acknowledged(4);
+      await refuse(code);
+      assert.deepEqual(sent, [together, ...apart]);
+      await answer();
+      await answer();
+      assert.deepEqual(await codes, [undefined, undefined]);
     });
 });
 

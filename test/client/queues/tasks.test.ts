@@ -36,6 +36,14 @@ for (const way of ways) {
       assert.equal((await jobs.count()).waiting, 5_003);
     });
 
+    test("tasks that are acknowledged in one turn keep their own results", async () => {
+      const { jobs, other } = await make({ result: z.number() });
+      await jobs.pushMany(["a", "bb", "ccc"]);
+      const held = [must(await jobs.pop()), must(await jobs.pop()), must(await jobs.pop())];
+      await Promise.all(held.map((task) => task.ack({ result: task.value.length })));
+      assert.deepEqual(await Promise.all(held.map(({ task }) => other.result(task))), [1, 2, 3]);
+    });
+
     test("a traceparent is delivered with its task, and does not affect request deduplication", async () => {
       const { jobs } = await make();
       const first = await jobs.push("a", { traceparent: trace(1), group: "é", requestId: "t" });

@@ -192,6 +192,8 @@ export class QueueModel {
       case "queue.extend":
       case "queue.check":
         return this.#settle(asked);
+      case "queue.ackmany":
+        return this.#settle({ verb: "queue.ack", request: asked.request });
       case "queue.purge":
         return this.#purge(asked.request);
       case "queue.revive":

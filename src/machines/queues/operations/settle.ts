@@ -37,6 +37,7 @@ export const nackUnstarted = 64;
  *     extend    f64 lease ms, 0 = the queue's default
  *     reclaim   the new owner
  *     all       u16 count, then that many pairs of f64 task and f64 lease
+ *     results   after each pair: u32 bytes, result
  *     extend    [u8 1: provisional deliveries begin]
  */
 export function settleTasks(
@@ -50,7 +51,7 @@ export function settleTasks(
   if (queue === undefined && !isMissingDefault(tables, name)) return noQueue(nameText(name));
   const options = code === operationCodes.queueNack ? readNack(operation) : undefined;
   const hasDetail = code === operationCodes.queueResult || code === operationCodes.queueProgress;
-  const detail = hasDetail ? operation.bytes(operation.u32()) : undefined;
+  let detail = hasDetail ? operation.bytes(operation.u32()) : undefined;
   const leaseMs = code === operationCodes.queueExtend ? operation.f64() : 0;
   const leaseEndsAtMs =
     code === operationCodes.queueExtend && queue !== undefined
@@ -59,9 +60,8 @@ export function settleTasks(
   const owner = code === operationCodes.queueReclaim ? readOwner(operation) : undefined;
   const count = operation.u16();
   const begins = code === operationCodes.queueExtend && operation.at + count * 16 < operation.end;
-  const earnsCredit =
-    tables.breakers.count > 0 &&
-    (code === operationCodes.queueAck || code === operationCodes.queueResult);
+  const hasResult = code === operationCodes.queueResult || code === operationCodes.queueResults;
+  const earnsCredit = tables.breakers.count > 0 && (code === operationCodes.queueAck || hasResult);
   const lost: number[] = [];
   // A notice does not reach a holder that has no connection.
   const reportsStops = tables.replies.stopDeadlines.size > 0 && code !== operationCodes.queueCheck;
@@ -69,6 +69,7 @@ export function settleTasks(
   for (let i = 0; i < count; i++) {
     const number = operation.f64();
     const lease = operation.f64();
+    if (code === operationCodes.queueResults) detail = operation.bytes(operation.u32());
     const task = tables.tasks.find(number);
     const isOwn = task !== 0 && tables.tasks.queueOf(task) === queue?.number;
     const delivery = isOwn ? heldDelivery(tables, number, lease) : 0;
@@ -83,8 +84,7 @@ export function settleTasks(
     else if (code === operationCodes.queueExtend)
       tables.deliveries.putExtended(delivery, leaseEndsAtMs);
     else if (owner !== undefined) tables.deliveries.putOwner(delivery, owner);
-    else if (code === operationCodes.queueResult)
-      endTask(tables, moment, number, { type: "done", detail });
+    else if (hasResult) endTask(tables, moment, number, { type: "done", detail });
     else if (detail !== undefined) {
       tables.notes.set(number, { progress: detail.toString("utf8") });
       announce(tables, moment, must(queue), number, { type: "progress", detail });
