@@ -92,7 +92,7 @@ export class JobStore {
     return typeof id === "string" && idOf(task) !== id ? undefined : (task as StoredTask);
   }
 
-  /** It writes only what is missing, so a queue that is set up needs no admin's token. */
+  /** It writes only what is missing, so a token with the role `read` can list jobs. */
   async #prepare(): Promise<Tasks> {
     try {
       const db = await this.#db;
