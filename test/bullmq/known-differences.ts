@@ -38,6 +38,17 @@ export const knownDifferences: Readonly<Record<string, Difference>> = {
     bullmq: "bad,last,promoted,bad",
     truba: "promoted,bad,bad,last",
   },
+  "retryJobs respects a job's priority": {
+    async play(s) {
+      const queue = s.queue();
+      const job = await queue.add("bad", 1, { priority: 1 });
+      await s.work(1);
+      await queue.retryJobs();
+      return job.getState();
+    },
+    bullmq: "waiting",
+    truba: "prioritized",
+  },
   "a delay ends without a worker": {
     async play(s) {
       const queue = s.queue();

@@ -60,7 +60,7 @@ class RandomCaller {
       [6, () => this.#onJob("retry", "failed")],
       [6, () => this.#onJob("promote", "delayed")],
       [5, () => this.#clean()],
-      [2, () => ["retryJobs", () => queue.retryJobs()]],
+      [2, () => this.#retryJobs()],
       [1, () => ["drain", () => queue.drain()]],
       [1, () => ["drain with delayed", () => queue.drain(true)]],
       [1, () => ["pause", () => queue.pause()]],
@@ -170,6 +170,12 @@ class RandomCaller {
     if ((state === "waiting" || state === "prioritized") && !this.#isOrderShared())
       return undefined;
     return [`clean ${limit} ${state}`, () => this.#queue.clean(0, limit, state)];
+  }
+
+  /** In BullMQ, this call ignores priorities. */
+  #retryJobs(): Call | undefined {
+    if (this.#stored.failed?.some((job) => job.priority > 0)) return undefined;
+    return ["retryJobs", () => this.#queue.retryJobs()];
   }
 
   #ready(): Job[] {

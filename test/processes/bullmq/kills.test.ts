@@ -7,11 +7,12 @@ import { open } from "../../../src/index.ts";
 import { assertObserves, recordOf } from "../../bullmq/comparison.ts";
 import type { Observation } from "../../bullmq/observation.ts";
 import { noRedis, onRedis } from "../../bullmq/redis-system.ts";
-import { byName, hourMs, type Scenario, type Stage } from "../../bullmq/stage.ts";
+import { byName, clockPasses, hourMs, type Scenario, type Stage } from "../../bullmq/stage.ts";
 import { onPostgres, onServer, systemOn } from "../../bullmq/truba-systems.ts";
 import { LossyProxy } from "../../client/lossy-proxy.ts";
 import { builtLibrary } from "../../support/build.ts";
 import { Gate } from "../../support/checks.ts";
+import { withoutStall } from "../../support/durations.ts";
 import { noPostgres } from "../../support/postgres/postgres-server.ts";
 import { Program } from "../../support/processes/library-program.ts";
 import { notBuilt } from "../../support/processes/program.ts";
@@ -109,6 +110,13 @@ function cutting(port: number, headFor: (address: string) => string): Scenario {
   };
 }
 
+async function outlasting(s: Stage): Promise<void> {
+  const options = { lockDuration: 2_000, stalledInterval: 100, concurrency: 2 };
+  s.worker(() => clockPasses(Date.now() + 2_500), options);
+  await s.queue().add("long", 1);
+  await s.attempts(1);
+}
+
 suite("a BullMQ worker is lost in the middle of a job", { skip: noRedis || notBuilt }, () => {
   let bullmq: Awaited<ReturnType<typeof onRedis>>;
   let server: Awaited<ReturnType<typeof onServer>>;
@@ -124,6 +132,11 @@ suite("a BullMQ worker is lost in the middle of a job", { skip: noRedis || notBu
     const head = (address = `127.0.0.1:${server.port}`): string => trubaHead("connect", address);
     for (const [at, kill] of kills.entries())
       test(kill.title, () => assertObserves(killing(kill, head()), server, expected[at] ?? []));
+
+    test("a worker that lives keeps its job beyond lockDuration", () =>
+      withoutStall(async () =>
+        assertObserves(outlasting, server, await recordOf(outlasting, bullmq)),
+      ));
 
     test("a cut connection does not repeat the job", async () => {
       const onBullmq = await recordOf(cutting(bullmq.port, redisHead), bullmq);
