@@ -1,5 +1,5 @@
 /** Scenarios in which Truba differs from BullMQ, with the result on each. */
-import type { Job, Processor } from "bullmq";
+import type { Job, Processor, Queue } from "bullmq";
 import { must } from "../../src/base/assert.ts";
 import { pluck } from "../support/checks.ts";
 import { byName, clockPasses, hourMs, type Stage } from "./stage.ts";
@@ -17,6 +17,14 @@ async function ended(s: Stage, processor: Processor, attempts = 1): Promise<Job>
   s.worker(processor, { name: "mailer" });
   await s.attempts(attempts);
   return must(await queue.getJob("a"));
+}
+
+async function withIdOfRemovedJob(s: Stage): Promise<Queue> {
+  const queue = s.queue();
+  const deduplication = { id: "d", ttl: hourMs };
+  await queue.add("first", 1, { jobId: "a", deduplication, removeOnComplete: true });
+  await s.work(1);
+  return queue;
 }
 
 async function statusOf(calls: Promise<unknown>[]): Promise<string[]> {
@@ -48,6 +56,26 @@ export const knownDifferences: Readonly<Record<string, Difference>> = {
     },
     bullmq: "waiting",
     truba: "prioritized",
+  },
+  "obliterate also frees the deduplication id of a job that is gone": {
+    async play(s) {
+      const queue = await withIdOfRemovedJob(s);
+      await queue.obliterate();
+      await queue.add("second", 1, { deduplication: { id: "d" } });
+      return queue.count();
+    },
+    bullmq: 0,
+    truba: 1,
+  },
+  "replace spares a later job that has only the same jobId": {
+    async play(s) {
+      const queue = await withIdOfRemovedJob(s);
+      await queue.add("unrelated", 1, { jobId: "a", delay: hourMs });
+      await queue.add("duplicate", 1, { deduplication: { id: "d", replace: true } });
+      return pluck(await queue.getJobs(), "name");
+    },
+    bullmq: ["duplicate"],
+    truba: ["unrelated"],
   },
   "a delay ends without a worker": {
     async play(s) {

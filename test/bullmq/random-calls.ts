@@ -26,8 +26,8 @@ class RandomCaller {
   #named = 0;
   #started = 0;
   #ended = 0;
-  /** BullMQ then repeats its generated ids, so every further job gets a `jobId`. */
-  #wasObliterated = false;
+  /** After `obliterate`, BullMQ repeats generated ids and keeps some deduplication ids. */
+  #obliterations = 0;
 
   constructor(stage: Stage, random: Random) {
     this.#stage = stage;
@@ -65,7 +65,7 @@ class RandomCaller {
       [1, () => ["drain with delayed", () => queue.drain(true)]],
       [1, () => ["pause", () => queue.pause()]],
       [5, () => ["resume", () => queue.resume()]],
-      [1, () => ["obliterate", () => queue.obliterate().then(() => (this.#wasObliterated = true))]],
+      [1, () => ["obliterate", () => queue.obliterate().then(() => this.#obliterations++)]],
     ];
     return this.#pick(weighted.flatMap(([length, make]) => Array.from({ length }, () => make)))();
   }
@@ -106,13 +106,18 @@ class RandomCaller {
       delay: [hourMs, 2 * hourMs],
       attempts: [2, 3],
       backoff: [hourMs, { type: "exponential", delay: hourMs }],
-      deduplication: modes.flatMap((mode) => ["x", "y"].map((id) => ({ id, ...mode }))),
+      deduplication: modes.flatMap((mode) =>
+        ["x", "y"].map((id) => ({ id: id + this.#obliterations, ...mode })),
+      ),
       removeOnComplete: retention,
       removeOnFail: retention,
     };
-    const opts: Record<string, unknown> = this.#wasObliterated ? { jobId: `id-${data}` } : {};
+    const opts: Record<string, unknown> = this.#obliterations > 0 ? { jobId: `id-${data}` } : {};
     for (const [option, values] of Object.entries(choices))
       if (chance(this.#random, 0.3)) opts[option] = this.#pick<unknown>(values);
+    // In BullMQ, an id with a ttl would pass to the next job with this jobId.
+    if (opts["deduplication"] && choices.jobId.includes(String(opts["jobId"])))
+      opts["deduplication"] = { id: "z", replace: chance(this.#random, 0.5) };
     return { name: `job-${data}`, data, opts };
   }
 

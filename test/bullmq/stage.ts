@@ -225,7 +225,7 @@ export class Stage {
     for (let before = -1; before < this.#seen.length;) {
       before = this.#seen.length;
       const over = new Gate();
-      using _ = new Deadline(Number(process.env["STUCK"] ?? 15_000), over.open);
+      using _ = new Deadline(15_000, over.open);
       if (await Promise.race([work.then(() => true), over.opened])) return;
     }
     const last = this.#events.slice(-8).map(({ name }) => name);

@@ -1,6 +1,7 @@
 /** Scenarios of a worker's life, its options, and progress. */
 import { type EventEmitter, once } from "node:events";
 import type { Queue, Worker } from "bullmq";
+import type { Redis } from "ioredis6";
 import { byName, endless, hourMs, type Scenarios, type Stage } from "../stage.ts";
 
 function addMany(queue: Queue, count: number): Promise<unknown> {
@@ -275,7 +276,9 @@ export const working: Scenarios = {
   },
 
   async "all three classes are emitters, and can disconnect"(s) {
-    for (const made of [s.queue(), s.worker(), await s.queueEvents()]) {
+    // BullMQ's `disconnect` would end the connection that all scenarios share.
+    const own = () => ({ connection: (s.connection as Partial<Redis>).duplicate?.() ?? {} });
+    for (const made of [s.queue(own()), s.worker(byName, own()), await s.queueEvents()]) {
       const emitter = made as EventEmitter;
       const listener = (error: Error) => s.see("heard", error);
       emitter.on("error", listener);
