@@ -94,6 +94,7 @@ export const featureLevels = {
   sharedFailures: 4,
   /** The events of a purge or of a mass expiry share rows. */
   eventBundles: 4,
+  maxEvents: 4,
   purgeDone: 4,
   /** A pop that prefetches only tasks that would survive two losses, within a size limit. */
   cautiousPrefetch: 4,

@@ -120,6 +120,10 @@ export const limits = {
   keepMaxMs: 2_592_000_000,
   /** Maximum events kept per queue. Older ones are dropped, unless `keepDone` keeps their task. */
   keptEventsMaxCount: 1_000_000,
+  /** Lowest `maxEvents`. The `empty` event of an ack must not displace its `done` event. */
+  keptEventsMinCount: 2,
+  /** The `maxEvents` that `truba/bullmq` gives a queue, unless `streams.events.maxLen` is higher. */
+  jobEventsDefaultCount: 20_000,
   /** Maximum tasks or sessions in one pop, take or acknowledgement. */
   takeMaxCount: 1_024,
   /** The library sends the results of tasks in one request if each has at most this size. */

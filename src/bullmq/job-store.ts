@@ -9,8 +9,9 @@ import type { Truba } from "../client/truba.ts";
 import type { ValueCodec } from "../client/values.ts";
 import type { QueueStats } from "../protocol/results/queue-results.ts";
 import { CallOrder } from "./call-order.ts";
-import { badValue, isInteger } from "./job-options.ts";
+import { badValue, clamped, isInteger } from "./job-options.ts";
 import { notSupported } from "./refusals.ts";
+import type { QueueBaseOptions } from "./types.ts";
 
 /** Values and results go in as JSON text, because BullMQ accepts all that `JSON.stringify` does. */
 export type Tasks = Queue<string, unknown, unknown, string>;
@@ -26,6 +27,7 @@ const settings = {
   maxLosses: 1,
   keepValues: true,
   keepMs: limits.keepDefaultMs,
+  maxEvents: limits.jobEventsDefaultCount,
 } as const;
 const decoder = new TextDecoder();
 const values: ValueCodec<string, unknown> = {
@@ -48,17 +50,21 @@ export class JobStore {
   /** Call it inside {@link use}, so that a call that waits counts as under way. */
   readonly order = new CallOrder();
   readonly #db: Promise<Truba>;
+  /** The number of events that the program has asked for, or 0. */
+  readonly #maxLen: number;
   #ready: Promise<Tasks> | undefined;
   #callCount = 0;
   readonly #onIdle: (() => void)[] = [];
 
-  constructor(db: Promise<Truba>, name: string, prefix: string) {
+  constructor(db: Promise<Truba>, name: string, { prefix, streams }: QueueBaseOptions) {
     if (typeof name !== "string" || !/^[^:]+$/.test(name))
       throw badValue("the name of a queue", name, "text without a colon, and not empty");
     this.#db = db;
     this.name = name;
-    this.prefix = prefix;
-    this.qualifiedName = `${prefix}:${name}`;
+    this.prefix = prefix ?? "bull";
+    this.qualifiedName = `${this.prefix}:${name}`;
+    const maxLen = streams?.events?.maxLen ?? 0;
+    this.#maxLen = clamped(maxLen, "streams.events.maxLen", 0, limits.keptEventsMaxCount);
   }
 
   /** Calls start in order. One that finds the queue obliterated creates it, and is repeated. */
@@ -101,8 +107,9 @@ export class JobStore {
       const stats = await tasks.stats().catch(async (error: unknown) => {
         if (!hasCode(error, "NOQUEUE")) throw error;
         await tasks.create();
+        if (this.#maxLen > settings.maxEvents) await tasks.alter({ maxEvents: this.#maxLen });
       });
-      if (stats !== undefined) await adopt(tasks, stats);
+      if (stats !== undefined) await adopt(tasks, stats, this.#maxLen);
       return tasks;
     } catch (error) {
       this.#ready = undefined;
@@ -132,7 +139,7 @@ function printable(name: string): string {
 }
 
 /** Adds what jobs need to a queue that native code has created or altered. */
-async function adopt(tasks: Tasks, stats: QueueStats): Promise<void> {
+async function adopt(tasks: Tasks, stats: QueueStats, maxLen: number): Promise<void> {
   if (stats.deadLetter !== null || stats.order !== "lowest")
     throw notSupported(
       `queue "${tasks.name}", which has a dead-letter queue or the order "highest"`,
@@ -143,6 +150,7 @@ async function adopt(tasks: Tasks, stats: QueueStats): Promise<void> {
     ...(stats.maxLosses === undefined && { maxLosses: settings.maxLosses }),
     ...(stats.keepMs === undefined && { keep: settings.keepMs }),
     ...(stats.keepValues !== true && { keepValues: true }),
+    ...((stats.maxEvents ?? -1) < maxLen && { maxEvents: Math.max(settings.maxEvents, maxLen) }),
   };
   if (Object.keys(changes).length > 0) await tasks.alter(changes);
 }

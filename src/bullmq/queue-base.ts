@@ -19,6 +19,7 @@ const optionNames = [
   "maxStalledCount",
   "name",
   "prefix",
+  "streams",
   ...redisOptions,
   // NestJS passes its own options along.
   "configKey",
@@ -52,7 +53,7 @@ export abstract class QueueBase<
     super();
     checkOptions(opts, optionNames, new.target.name);
     const db = Reflect.get(new.target, database) as Promise<Truba>;
-    this.jobStore = new JobStore(db, name, opts.prefix ?? "bull");
+    this.jobStore = new JobStore(db, name, opts);
     this.name = name;
     this.qualifiedName = this.jobStore.qualifiedName;
     this.opts = opts;

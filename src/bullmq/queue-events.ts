@@ -1,4 +1,5 @@
 /** Reports how the jobs of a queue end, whichever process runs them. */
+import { TrubaError } from "../base/errors.ts";
 import type { SeenEvent } from "../client/queues/queue-events.ts";
 import { alreadyRunning, failedReasonOf } from "./job-errors.ts";
 import { hasCode, idOf } from "./job-store.ts";
@@ -47,7 +48,7 @@ export class QueueEvents<Result = Untyped> extends QueueBase<
     if (opts?.autorun !== false) this.run().catch(this.reportError);
   }
 
-  /** No event is missed after this has resolved. */
+  /** Every event after this has resolved is emitted, or else `error` is. */
   override async waitUntilReady(): Promise<void> {
     await (this.#started ?? super.waitUntilReady());
   }
@@ -79,8 +80,17 @@ export class QueueEvents<Result = Untyped> extends QueueBase<
     this.#started = started;
     const events = await started;
     this.#from = { after: 0 };
+    let last = await events.ready;
+    let isBehind = false;
     try {
-      for await (const event of events) this.#report(event);
+      for await (const event of events) {
+        const hasGap = event.event > last + 1;
+        // Old kept jobs may each have a gap before their event. Those are all one loss.
+        if (hasGap && !isBehind) this.reportError(missedEvents(this.name, last));
+        isBehind = hasGap;
+        last = event.event;
+        this.#report(event);
+      }
     } catch (error) {
       // The queue was created again between two reads, so the cursor is beyond its last event.
       if (!hasCode(error, "BADVALUE")) throw error;
@@ -100,4 +110,11 @@ export class QueueEvents<Result = Untyped> extends QueueBase<
       report("failed", { failedReason: failedReasonOf(event.reason), prev });
     if (event.type === "progress") report("progress", { data: event.progress });
   }
+}
+
+function missedEvents(queue: string, after: number): TrubaError {
+  return new TrubaError(
+    "NOEVENTS",
+    `QueueEvents of queue "${queue}" has missed events after number ${after}, which were dropped before it read them; raise streams.events.maxLen of the Queue`,
+  );
 }

@@ -124,12 +124,13 @@ export const redisOptions = [
   "skipVersionCheck",
   "skipWaitingForReady",
   "stalledInterval",
-  "streams",
 ] as const;
 
 export interface QueueBaseOptions extends Partial<Record<(typeof redisOptions)[number], Untyped>> {
   /** Unless it is `"bull"`, Truba's queue is named `prefix:name`. */
   prefix?: string;
+  /** Above 20,000, `maxLen` raises the queue's `maxEvents`, to at most a million. */
+  streams?: { events: { maxLen: number } };
 }
 
 export interface QueueOptions extends QueueBaseOptions {

@@ -99,6 +99,11 @@ export interface QueueOptions<
   readonly keep?: Duration;
   /** Keeps done tasks with their values, for `keep`, which then defaults to 1 h. Default false. */
   readonly keepValues?: boolean;
+  /**
+   * How many of the newest events and results are kept, besides those of kept done tasks. From 2 to
+   * a million, which is the default.
+   */
+  readonly maxEvents?: number;
 }
 
 const queueNames: NamesOf<QueueOptions> = {

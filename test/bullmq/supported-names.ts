@@ -32,7 +32,7 @@ export const events = {
 
 /** By the constructor, method or option that takes them. */
 export const options = {
-  Queue: words("prefix defaultJobOptions"),
+  Queue: words("prefix defaultJobOptions streams"),
   Worker: words("prefix name autorun concurrency limiter lockDuration maxStalledCount"),
   QueueEvents: words("prefix autorun"),
   limiter: words("max duration"),
@@ -51,7 +51,7 @@ const ofConnection = "connection blockingConnection skipVersionCheck skipWaiting
 
 /** Accepted without effect, because they only tune how BullMQ uses Redis. */
 export const ignoredOptions: Partial<typeof options> = {
-  Queue: words(`${ofConnection} streams skipMetasUpdate`),
+  Queue: words(`${ofConnection} skipMetasUpdate`),
   Worker: words(`${ofConnection} drainDelay lockRenewTime maximumRateLimitDelay runRetryDelay
     stalledInterval`),
   QueueEvents: words(`${ofConnection} blockingTimeout`),

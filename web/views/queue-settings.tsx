@@ -145,6 +145,12 @@ function fieldsOf(stats: Stats, level: number | undefined): Fields {
         "With their payloads, as long as the history or else 1h.",
       ),
     }),
+    ...(supports(level, "maxEvents") && {
+      maxEvents: wholeNumberField(
+        "Max events",
+        detailsOf(stats.maxEvents, "The oldest are deleted, except those of kept done tasks."),
+      ),
+    }),
     maxSize: wholeNumberField(
       "Max tasks",
       detailsOf(stats.maxSize, "Further pushes are rejected."),

@@ -264,6 +264,16 @@ export const queueScenes: Readonly<Record<string, Scene>> = {
     }
     log.pass(1);
   },
+  "a limit on events"(log) {
+    log.needLevel(4);
+    log.call("queue.create", { queue: "brief", maxEvents: 100 });
+    log.call("queue.alter", { queue, keepMs: hourMs, keepValues: true, maxEvents: 2 });
+    for (const rule of [{}, { keepDone: true }, { keepDone: false }, { keepDoneCount: 1 }]) {
+      push(log, rule);
+      log.call("queue.ack", pop(log));
+    }
+    log.call("queue.alter", { queue, maxEvents: null });
+  },
   "bundles with expiries and trace contexts"(log) {
     log.needLevel(3);
     const payloads = Array.from({ length: 1_100 }, () => large);

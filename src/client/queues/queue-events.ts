@@ -32,8 +32,8 @@ export interface SeenEvent<Result, Out = unknown> extends QueueEventFields {
 export interface SeenEvents<Result, Out = unknown> extends AsyncIterableIterator<
   SeenEvent<Result, Out>
 > {
-  /** Resolves once the start is fixed, so that no later event is missed. */
-  readonly ready: Promise<void>;
+  /** Resolves once the start is fixed, with the number of the event before it. */
+  readonly ready: Promise<number>;
 }
 
 /** Retries a read through outages of any length, as a worker does. */
@@ -75,11 +75,11 @@ export function eventsOf<Result, Out>(
     after === undefined
       ? readWithRetry(caller, "queue.events", { queue }, { signal })
       : Promise.resolve({ last: after });
-  const ready = start.then(() => {});
+  const ready = start.then(({ last }) => last);
   ready.catch(() => {});
   async function* iterate(): AsyncGenerator<SeenEvent<Result, Out>> {
     try {
-      const from = { queue, after: (await start).last };
+      const from = { queue, after: await ready };
       for await (const { events } of eventPages(caller, from, { signal })) {
         for (const event of events) {
           signal?.throwIfAborted();

@@ -53,6 +53,7 @@ export interface QueueChanges {
   readonly rate?: Rate | null;
   readonly keep?: Duration | null;
   readonly keepValues?: boolean;
+  readonly maxEvents?: number | null;
   readonly maxLosses?: number | null;
   /** Replaces both limits. */
   readonly keepDead?: KeepDead | null;
@@ -74,6 +75,7 @@ export const policyOptionNames: NamesOf<QueueChanges> = {
   rate: "nullable",
   keep: "nullable",
   keepValues: true,
+  maxEvents: "nullable",
   maxLosses: "nullable",
   keepDead: "nullable",
   onDead: true,
@@ -82,7 +84,7 @@ export const policyOptionNames: NamesOf<QueueChanges> = {
 /** Throws TrubaError BADVALUE for a wrong duration or rate. */
 export function policiesOf(changes: QueueChanges, queue: string): QueuePolicies {
   const { maxSize, maxPayload, lease, maxDeliveries, deadLetter, dedupWindow } = changes;
-  const { concurrency, rate, keep, keepValues, maxLosses, keepDead, onDead } = changes;
+  const { concurrency, rate, keep, keepValues, maxEvents, maxLosses, keepDead, onDead } = changes;
   const of = `of queue "${queue}"`;
   return present({
     maxSize,
@@ -95,6 +97,7 @@ export function policiesOf(changes: QueueChanges, queue: string): QueuePolicies 
     ...(rate === undefined ? {} : rateOf(rate, `the rate ${of}`)),
     keepMs: keep === null ? null : optionalMs(keep, `keep ${of}`),
     keepValues,
+    maxEvents,
     maxLosses,
     ...(keepDead === undefined ? {} : keepDeadOf(keepDead, of)),
     onDead,

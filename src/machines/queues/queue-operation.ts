@@ -272,15 +272,17 @@ function alterOperation(request: RequestOf<"queue.alter">): Operation {
   const operation = named(request.queue, code, (writer) => {
     if (setsPriorities) writer.u8(order === undefined ? 0 : 1);
     writer.u8(mask < 0x80 ? mask : 0x80 | (mask & 0x7f));
-    if (mask >= 0x80) writer.u8(mask >> 7);
+    if (mask >= 0x80) writer.u8((mask >> 7) & 0xff);
     writer.bytesOf(rules);
+    if (mask >= 0x8000) writer.u8(mask >> 15);
   });
   return needingIf(setsPriorities, "gainedPriorities", needingPolicies(request, operation));
 }
 
 function needingPolicies(policies: QueuePolicies, operation: Operation): Operation {
   const keeping = needingIf(policies.keepValues === true, "keepValues", operation);
-  return needingIf(hasDeathRules(rulesOf(policies)), "taskDeaths", keeping);
+  const limiting = needingIf(typeof policies.maxEvents === "number", "maxEvents", keeping);
+  return needingIf(hasDeathRules(rulesOf(policies)), "taskDeaths", limiting);
 }
 
 function cancelOperation(request: RequestOf<"queue.cancel">): Operation {

@@ -229,7 +229,7 @@ export class QueueReader {
 
   #optionalStats({ rules, groups, number }: QueueState): Partial<QueueStats> {
     const { concurrency, rate, ratePeriodMs, keepMs, keepValues } = rules;
-    const { maxLosses, keepDeadMs, keepDeadCount, onDead } = rules;
+    const { maxLosses, keepDeadMs, keepDeadCount, onDead, maxEvents } = rules;
     const deadLetters = this.#tables.deadLetters.get(number)?.size;
     return {
       ...(concurrency === null ? {} : { concurrency }),
@@ -243,6 +243,7 @@ export class QueueReader {
       ...(keepDeadMs !== null && { keepDeadMs }),
       ...(keepDeadCount !== null && { keepDeadCount }),
       ...(onDead && { onDead }),
+      ...(maxEvents !== null && { maxEvents }),
     };
   }
 }

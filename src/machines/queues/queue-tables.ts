@@ -124,8 +124,11 @@ export class QueueTables {
     });
     this.rates = new RateRows(state, (queue) => this.#limitLifted(this.#byNumber.get(queue)));
     this.replies = new ReplyRows(state, context.messages);
-    this.events = new EventRows(state, (task) => {
-      if (this.done.maybeRemove(task)) this.notes.remove(task);
+    this.events = new EventRows(state, {
+      has: (queue, task) => this.done.has(queue, task),
+      remove: (task) => {
+        if (this.done.maybeRemove(task)) this.notes.remove(task);
+      },
     });
     this.done = new DoneTasks(state, this.events);
     this.deaths = new Deaths(state, {

@@ -74,6 +74,8 @@ export type QueueStats = {
   readonly keepDeadCount?: number;
   /** Whether a worker has had an `onDead` hook, so that dead tasks are kept for it. */
   readonly onDead?: boolean;
+  /** How many of the newest events are kept, if the queue sets a limit. */
+  readonly maxEvents?: number;
 };
 
 /** The settings in a queue's definition, named as in {@link QueueStats}; absent = the default. */
@@ -97,6 +99,7 @@ export type QueueSettings = {
   readonly keepDeadMs?: number | null;
   readonly keepDeadCount?: number | null;
   readonly onDead?: boolean;
+  readonly maxEvents?: number | null;
 };
 
 /** A delivery that ended without an acknowledgement. */

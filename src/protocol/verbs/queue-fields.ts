@@ -134,6 +134,10 @@ const keepMs = duration("how long events and results are kept", {
 const keepValues = onOff(
   "whether done tasks keep their payloads, for the keep time or else one hour (default: no)",
 );
+const maxEvents = count(
+  "how many of the newest events are kept, besides those of kept done tasks (default: a million)",
+  { min: limits.keptEventsMinCount, max: limits.keptEventsMaxCount, example: 10_000 },
+);
 
 const maxLosses = count(
   "number of lost workers or leases that cost a task no delivery; one more makes it dead (default: each counts as a delivery)",
@@ -167,6 +171,7 @@ export const policies = {
   keepDeadMs: keepDeadMs.orNull().featureOption("taskDeaths", "KEEPDEAD"),
   keepDeadCount: keepDeadCount.orNull().featureOption("taskDeaths", "KEEPDEADCOUNT"),
   onDead: onDead.featureOption("taskDeaths", "ONDEAD"),
+  maxEvents: maxEvents.orNull().featureOption("maxEvents", "MAXEVENTS"),
 };
 
 /** The options with which an existing queue gains priorities. */
@@ -233,6 +238,7 @@ export const stats = {
   keepDeadMs: keepDeadMs.optional(),
   keepDeadCount: keepDeadCount.optional(),
   onDead: onDead.optional(),
+  maxEvents: maxEvents.optional(),
 };
 
 const backoffMs = duration("delay after the first failure; it doubles with each further one", {

@@ -75,6 +75,7 @@ export const policyDefaults: Required<QueuePolicies> = {
   keepDeadMs: null,
   keepDeadCount: null,
   onDead: false,
+  maxEvents: null,
 };
 
 /** Whether a task in this state is unfinished and not dead. */

@@ -1,7 +1,7 @@
 /**
  * The loads of the soak, written as an application would use the library. Each operation leaves
- * nothing behind for longer than `keep`, except for the history of documents and the last done or
- * dead tasks. It resolves only when its work has been done and checked.
+ * nothing behind for longer than `keep`, except for the history of documents and the last events
+ * and done or dead tasks. It resolves only when its work has been done and checked.
  */
 import assert from "node:assert/strict";
 import { randomBytes, randomInt, randomUUID } from "node:crypto";
@@ -103,8 +103,8 @@ async function bullmq({ build, db, tag, lane, onError }: LoadContext): Promise<L
   const queue = new Queue<string, string>(name);
   const events = new QueueEvents(name).on("error", onError);
   await events.waitUntilReady();
-  // With the default of an hour, the events would grow throughout the run.
-  await db.queue(name).alter({ keep });
+  // The only change to the defaults: a lane is too slow to reach 20,000 events early in the run.
+  await db.queue(name).alter({ maxEvents: 20 });
   const worker = new Worker<string, string>(name, (job) =>
     job.name === "invalid"
       ? Promise.reject(new Error("the job is invalid"))

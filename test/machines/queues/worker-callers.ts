@@ -219,7 +219,7 @@ export class WorkerCallers {
     const draws = this.#draws;
     const change = draws.pick([
       { maxLosses: draws.oneIn(4) ? null : draws.pick([0, 1, 2, 5]) },
-      { maxDeliveries: draws.pick([1, 2, 3, 6]) },
+      { maxDeliveries: draws.pick([1, 2, 3, 6]), maxEvents: draws.oneIn(3) ? null : 2 },
       { keepDeadCount: draws.oneIn(4) ? null : draws.pick([0, 1, 3]) },
       { keepDeadMs: draws.oneIn(4) ? null : draws.pick([1_500, 60_000, 2 * dayMs]) },
       { onDead: !draws.oneIn(3), leaseMs: draws.pick([1_000, 60_000]) },

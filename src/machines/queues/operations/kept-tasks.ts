@@ -29,7 +29,7 @@ export function applyKeepRule(
   return !isReplaced && rule.forMs > 0;
 }
 
-/** Removes a done or dead task. Its last event stays for the usual time, and none is added. */
+/** Removes a done or dead task. Its last event stays as long as any other, and none is added. */
 export function removeKeptTask(
   tables: QueueTables,
   { timestamp }: Moment,
@@ -38,8 +38,8 @@ export function removeKeptTask(
 ): void {
   if (!tables.done.maybeRemove(number)) return removeDeadTask(tables, queue, number);
   tables.notes.remove(number);
-  const { keepMs, keepValues } = queue.rules;
-  tables.events.unpin(queue.number, number, timestamp, (atMs, hasResult) =>
+  const { keepMs, keepValues, maxEvents } = queue.rules;
+  tables.events.release(queue.number, maxEvents, number, timestamp, (atMs, hasResult) =>
     keepMs !== null || keepValues || hasResult ? eventDeadline(atMs, keepMs) : 0,
   );
 }

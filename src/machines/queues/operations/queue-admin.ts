@@ -105,7 +105,8 @@ export function createQueue(
 
 /**
  * Body: name, bit mask of the policies to change, rules with their new values. The mask's low 7
- * bits are in a u8. If the top bit of that byte is set, a second u8 with the higher bits follows.
+ * bits are in a u8. If the top bit of that byte is set, a second u8 with the next 8 bits follows.
+ * Any higher bits are in a u8 after the rules, where older versions ignore them.
  *
  * With the code `queueAlterPriorities`, the queue also takes the type and range of these rules. The
  * name is then followed by a u8, which is 1 if it takes their order too.
@@ -119,10 +120,12 @@ export function alterQueue(
   const setsPriorities = operation.code === operationCodes.queueAlterPriorities;
   const setsOrder = setsPriorities && operation.u8() === 1;
   const low = operation.u8();
-  const mask = low < 0x80 ? low : (low & 0x7f) | (operation.u8() << 7);
+  let mask = low < 0x80 ? low : (low & 0x7f) | (operation.u8() << 7);
   const queue = queueFor(tables, moment, place);
   if ("kind" in queue) return queue;
   const changes = decodeRules(operation.buffer, operation.at);
+  operation.skip(encodeRules(changes).length);
+  if (operation.at < operation.end) mask |= operation.u8() << 15;
   const { order } = setsOrder ? changes : queue.rules;
   const { implementation, priorityMin, priorityMax } = setsPriorities ? changes : queue.rules;
   const priorities = { implementation, order, priorityMin, priorityMax };

@@ -142,7 +142,7 @@ export function announce(
   { type, detail, isPinned }: TaskEventDetails,
 ): void {
   tables.onEvent?.(queue.name, task);
-  const { keepMs, keepValues } = queue.rules;
+  const { keepMs, keepValues, maxEvents } = queue.rules;
   if (keepMs === null && !(type === "done" && (detail || keepValues || isPinned))) return;
   const untilMs = isPinned ? Infinity : eventDeadline(atMs, keepMs);
   const deliveries = tables.deliveries.deliveriesAt(tables.deliveries.find(task));
@@ -150,7 +150,7 @@ export function announce(
   const key = row === 0 ? undefined : tables.tasks.keyOf(row);
   const name = row === 0 ? undefined : tables.tasks.nameOf(row);
   const stored = type === "done" && detail ? tables.context.values.toStore(detail) : detail;
-  tables.events.add(queue.number, {
+  tables.events.add(queue.number, maxEvents, {
     type,
     task,
     deliveries,

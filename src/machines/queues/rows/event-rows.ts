@@ -94,6 +94,12 @@ export function eventDeadline(atMs: number, keepMs: number | null): number {
   return Math.ceil((atMs + (keepMs ?? limits.keepDefaultMs)) / 1_000) * 1_000;
 }
 
+/** The kept done tasks. None may outlast its `done` event. */
+interface KeptTasks {
+  has(queue: number, task: number): boolean;
+  remove(task: number): void;
+}
+
 interface QueueEvents {
   count: number;
   pinnedCount: number;
@@ -114,15 +120,15 @@ export class EventRows implements RowsOfQueues {
   readonly #byQueue: CountedMap<number, QueueEvents>;
   readonly #key = Buffer.alloc(keyBytes);
   readonly #keyView = viewOf(this.#key);
-  readonly #onDoneRemoved: (task: number) => void;
+  readonly #keptTasks: KeptTasks;
 
-  constructor(state: State, onDoneRemoved: (task: number) => void) {
+  constructor(state: State, keptTasks: KeptTasks) {
     this.#deadlines = new SortedRows(3, state.heap);
     this.#byQueue = new CountedMap(state.heap, numberSetBytes + 2 * sortedRowsBytes);
     this.#table = state.addMovableTable(tableId);
-    this.#onDoneRemoved = onDoneRemoved;
+    this.#keptTasks = keptTasks;
     this.#table.onChange = (before, after) => {
-      // Only `unpin` rewrites an event, and it changes nothing but the deadline.
+      // Only `release` rewrites an event, and it changes nothing but the deadline.
       if (before !== 0 && after !== 0) return this.#deadlineChanged(before, after);
       if (before !== 0) this.#index(before, "delete");
       if (after !== 0) this.#index(after, "add");
@@ -154,32 +160,35 @@ export class EventRows implements RowsOfQueues {
     return this.#byQueue.get(queue)?.pinnedCount ?? 0;
   }
 
-  add(queue: number, event: NewEvent): void {
+  add(queue: number, maxEvents: number | null, event: NewEvent): void {
     const table = this.#table;
     const number = this.lastOf(queue) + 1;
     const counted = table.prepare(this.#keyOf(queue, counter), 0, keyBytes, 8);
     table.slab.buffer(counted).writeDoubleLE(number, table.bodyStart(counted));
     table.put(counted);
     this.#put(queue, number, event);
+    if (maxEvents !== null && number > maxEvents) this.#displace(queue, number - maxEvents);
     const surplus = number - limits.keptEventsMaxCount;
     if (surplus > 0 && !this.#isPinned(this.#find(queue, surplus))) this.#remove(queue, surplus);
   }
 
-  /** Treats the `done` event of a task that was just removed as if it had never been pinned. */
-  unpin(
+  /** Treats the `done` event of a task that was just removed as if the task had never been kept. */
+  release(
     queue: number,
+    maxEvents: number | null,
     task: number,
     nowMs: number,
     deadlineOf: (atMs: number, hasResult: boolean) => number,
   ): void {
     const table = this.#table;
     const number = this.lastEndRow(queue, task);
-    const pinned = this.#find(queue, number);
-    if (!this.#isPinned(pinned)) return;
-    const untilMs = deadlineOf(table.f64(pinned, 14), this.#hasFlag(pinned, flagDetail));
-    if (untilMs <= nowMs || number <= this.lastOf(queue) - limits.keptEventsMaxCount)
-      return table.removeAt(pinned);
-    const address = table.prepareCopy(pinned);
+    const row = this.#find(queue, number);
+    if (number <= this.lastOf(queue) - (maxEvents ?? limits.keptEventsMaxCount))
+      return table.removeAt(row);
+    if (!this.#isPinned(row)) return;
+    const untilMs = deadlineOf(table.f64(row, 14), this.#hasFlag(row, flagDetail));
+    if (untilMs <= nowMs) return table.removeAt(row);
+    const address = table.prepareCopy(row);
     table.slab.buffer(address).writeDoubleLE(untilMs, table.bodyStart(address) + 22);
     table.put(address);
   }
@@ -395,12 +404,21 @@ export class EventRows implements RowsOfQueues {
     return (kept.byTaskKey ??= new KeyIndex(this.#table, this.#byQueue.heap));
   }
 
+  /** Drops an event that has passed `maxEvents` (Q79). A bundle goes with its last event. */
+  #displace(queue: number, event: number): void {
+    const address = this.#find(queue, event);
+    if (address === 0) return;
+    const isKept =
+      this.#typeAt(address) === "done" && this.#keptTasks.has(queue, this.#table.f64(address, 6));
+    if (!isKept) this.#table.removeAt(address);
+  }
+
   /** Removes the row with this number, if there is one. Returns the number of its events. */
   #remove(queue: number, event: number): number {
     const address = this.#find(queue, event);
     if (address === 0) return 0;
     const count = this.#countAt(address);
-    if (this.#typeAt(address) === "done") this.#onDoneRemoved(this.#table.f64(address, 6));
+    if (this.#typeAt(address) === "done") this.#keptTasks.remove(this.#table.f64(address, 6));
     this.#table.removeAt(address);
     return count;
   }

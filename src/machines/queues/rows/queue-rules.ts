@@ -1,7 +1,7 @@
 /**
  * A queue's type and policies, with all defaults filled in. The layout in operations and rows:
  *
- *      0  u8   0 fifo, 1 priority, 2 range
+ *      0  u8   0 fifo, 1 priority, 2 range; plus 128 if it has the third optional part
  *      1  u8   flags: 1 highest first, 2 has a priority range, 4 has a maximum size,
  *              8 has a maximum payload, 16 marks its dead letters, 32 has the first optional part,
  *              64 keeps values, 128 has the second optional part
@@ -12,6 +12,7 @@
  *     47       that name
  *              [u32 concurrency, u32 rate, f64 period of the rate in ms, f64 keep in ms; 0 = none]
  *              [f64 each: maximum losses, ms and count of kept dead tasks, -1 = none; u8 onDead]
+ *              [u32 maximum events]
  */
 import { must } from "../../../base/assert.ts";
 import type { QueueImplementation, QueueOrder } from "../../../protocol/results/queue-results.ts";
@@ -43,6 +44,7 @@ export interface QueueRules {
   readonly keepDeadMs: number | null;
   readonly keepDeadCount: number | null;
   readonly onDead: boolean;
+  readonly maxEvents: number | null;
   /** Whether dead letters record this queue as origin. False if version ≤ 0.4 set `deadLetter`. */
   readonly marksDead: boolean;
 }
@@ -73,6 +75,7 @@ export const policyNames = [
   "keepMs",
   "keepValues",
   ...deathNames,
+  "maxEvents",
 ] as const satisfies readonly (keyof QueuePolicies)[];
 
 const flagHighest = 1;
@@ -83,6 +86,7 @@ const flagMarksDead = 16;
 const flagTail = 32;
 const flagKeepValues = 64;
 const flagDeathRules = 128;
+const typeFlagMaxEvents = 128;
 const fixedBytes = 47;
 const tailBytes = 24;
 const deathBytes = 25;
@@ -98,7 +102,8 @@ export function encodeRules(rules: QueueRules): Buffer {
   const hasTail = tailNames.some((policy) => rules[policy] !== defaultRules[policy]);
   const tail = fixedBytes + name.length;
   const deaths = tail + (hasTail ? tailBytes : 0);
-  const bytes = Buffer.alloc(deaths + (hasDeathRules(rules) ? deathBytes : 0));
+  const events = deaths + (hasDeathRules(rules) ? deathBytes : 0);
+  const bytes = Buffer.alloc(events + (rules.maxEvents === null ? 0 : 4));
   bytes[0] = implementations.indexOf(rules.implementation);
   bytes[1] =
     (rules.order === "highest" ? flagHighest : 0) |
@@ -124,6 +129,10 @@ export function encodeRules(rules: QueueRules): Buffer {
     bytes.writeDoubleLE(rules.keepDeadCount ?? -1, deaths + 16);
     bytes[deaths + 24] = Number(rules.onDead);
   }
+  if (rules.maxEvents !== null) {
+    bytes[0] |= typeFlagMaxEvents;
+    bytes.writeUInt32LE(rules.maxEvents, events);
+  }
   if (!hasTail) return bytes;
   bytes.writeUInt32LE(rules.concurrency ?? 0, tail);
   bytes.writeUInt32LE(rules.rate ?? 0, tail + 4);
@@ -133,6 +142,7 @@ export function encodeRules(rules: QueueRules): Buffer {
 }
 
 export function decodeRules(bytes: Buffer, at: number): QueueRules {
+  const type = must(bytes[at]);
   const flags = must(bytes[at + 1]);
   const hasRange = (flags & flagRange) !== 0;
   const nameBytes = must(bytes[at + 46]);
@@ -141,12 +151,13 @@ export function decodeRules(bytes: Buffer, at: number): QueueRules {
   const hasTail = (flags & flagTail) !== 0;
   const hasDeaths = (flags & flagDeathRules) !== 0;
   const deaths = tail + (hasTail ? tailBytes : 0);
+  const events = deaths + (hasDeaths ? deathBytes : 0);
   const limitAt = (offset: number): number | null => {
     const limit = hasDeaths ? bytes.readDoubleLE(deaths + offset) : -1;
     return limit < 0 ? null : limit;
   };
   return {
-    implementation: must(implementations[must(bytes[at])]),
+    implementation: must(implementations[type & ~typeFlagMaxEvents]),
     order: (flags & flagHighest) === 0 ? "lowest" : "highest",
     priorityMin: hasRange ? int64At(bytes, at + 2) : null,
     priorityMax: hasRange ? int64At(bytes, at + 10) : null,
@@ -165,6 +176,7 @@ export function decodeRules(bytes: Buffer, at: number): QueueRules {
     keepDeadMs: limitAt(8),
     keepDeadCount: limitAt(16),
     onDead: hasDeaths && bytes[deaths + 24] === 1,
+    maxEvents: (type & typeFlagMaxEvents) === 0 ? null : bytes.readUInt32LE(events),
     marksDead: (flags & flagMarksDead) !== 0,
   };
 }
