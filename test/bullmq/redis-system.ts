@@ -20,7 +20,13 @@ export async function onRedis(): Promise<System & { port: number }> {
     () => server.stdout.includes("Ready to accept"),
     () => server.stdout,
   );
-  const connection = new Redis({ host: "127.0.0.1", port, maxRetriesPerRequest: null });
+  // BullMQ leaves some copies of this connection open. They must end with the server.
+  const connection = new Redis({
+    host: "127.0.0.1",
+    port,
+    maxRetriesPerRequest: null,
+    retryStrategy: () => null,
+  });
   return {
     classes: bullmq,
     connection,
