@@ -38,7 +38,8 @@ export abstract class QueueGetters<J extends Job> extends QueueBase<
   /** The range applies to each type, and includes `end`. A negative index counts from the end. */
   async getJobs(types?: JobType[] | JobType, start = 0, end = -1, asc = false): Promise<J[]> {
     const jobs = new Map<number, J>();
-    const stop = +end + 1 || Infinity;
+    // A query string gives the range as text.
+    const stop = Math.trunc(end) + 1 || Infinity;
     const count = start < 0 || end < 0 ? Infinity : stop;
     for (const type of typesOf(types)) {
       if (type === "repeat") throw notSupported("the list of the type repeat", ways.schedulers);

@@ -35,7 +35,7 @@ function differences(bullmq: unknown, truba: unknown, path: string): string[] {
   if (isDeepStrictEqual(bullmq, truba)) return [];
   const inner =
     bullmq instanceof Object && truba instanceof Object
-      ? Object.keys({ ...bullmq, ...truba }).flatMap((key) =>
+      ? [...new Set([bullmq, truba].flatMap(Object.keys))].flatMap((key) =>
           differences(Reflect.get(bullmq, key), Reflect.get(truba, key), `${path}.${key}`),
         )
       : [];

@@ -68,7 +68,10 @@ suite("the public names of BullMQ", () => {
   for (const owner of ["Queue", "Worker", "QueueEvents", "Job"] as const)
     test(`each member of ${owner} is supported or refused`, async () => {
       const declared = declaredIn(owner);
-      for (const name of [...inheritedNames(bullmq[owner].prototype), ...members[owner]])
+      for (const name of [
+        ...inheritedNames(Reflect.get(bullmq, owner).prototype),
+        ...members[owner],
+      ])
         assert.ok(pluck(declared, "name").includes(name), `${name} is not declared`);
       for (const member of declared.filter(({ isPublic }) => isPublic)) {
         const { name, kind, isStatic } = member;

@@ -191,4 +191,16 @@ export const removing: Scenarios = {
     await Promise.all([add("removed"), nextTurn().then(() => queue.remove("a"))]);
     await s.seeQueue("add, remove", queue);
   },
+
+  async "a short stream of events leaves the kept jobs and their ids"(s) {
+    const queue = s.queue({ streams: { events: { maxLen: 2 } } });
+    const jobs = ["a", "b", "c", "d", "bad"].map((name) => ({
+      name,
+      data: 1,
+      opts: { jobId: name },
+    }));
+    await queue.addBulk(jobs);
+    await s.work(jobs.length);
+    for (const job of await queue.addBulk(jobs)) await s.seeJob(job.name, queue, job);
+  },
 };

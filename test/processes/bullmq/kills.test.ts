@@ -35,6 +35,10 @@ function trubaHead(call: "open" | "connect", ...values: unknown[]): string {
     const connection = {};`;
 }
 
+function serverHead(address: string): string {
+  return trubaHead("connect", address);
+}
+
 /** Starts a process that adds the job "a" unless it exists, and works on it until SIGUSR2. */
 async function midJob(
   s: Stage,
@@ -129,9 +133,14 @@ suite("a BullMQ worker is lost in the middle of a job", { skip: noRedis || notBu
   after(() => Promise.all([bullmq, server].map((system) => system[Symbol.asyncDispose]())));
 
   suite("on a server", { concurrency: true }, () => {
-    const head = (address = `127.0.0.1:${server.port}`): string => trubaHead("connect", address);
     for (const [at, kill] of kills.entries())
-      test(kill.title, () => assertObserves(killing(kill, head()), server, expected[at] ?? []));
+      test(kill.title, () =>
+        assertObserves(
+          killing(kill, serverHead(`127.0.0.1:${server.port}`)),
+          server,
+          expected[at] ?? [],
+        ),
+      );
 
     test("a worker that lives keeps its job beyond lockDuration", () =>
       withoutStall(async () =>
@@ -140,7 +149,7 @@ suite("a BullMQ worker is lost in the middle of a job", { skip: noRedis || notBu
 
     test("a cut connection does not repeat the job", async () => {
       const onBullmq = await recordOf(cutting(bullmq.port, redisHead), bullmq);
-      await assertObserves(cutting(server.port, head), server, onBullmq);
+      await assertObserves(cutting(server.port, serverHead), server, onBullmq);
     });
   });
 
