@@ -1,6 +1,6 @@
 /** Moves `@nestjs/bullmq` to Truba. The rest of the application is written for BullMQ. */
 import { BullModule, QueueEventsHost } from "@nestjs/bullmq";
-import { Global, Module } from "@nestjs/common";
+import { Global, Inject, Module } from "@nestjs/common";
 import { DiscoveryModule, DiscoveryService } from "@nestjs/core";
 import { Queue as RedisQueue } from "bullmq";
 import { open } from "truba";
@@ -16,7 +16,7 @@ BullModule.flowProducerClass = FlowProducer;
 @Global()
 @Module({ imports: [DiscoveryModule] })
 export class TrubaModule {
-  constructor(private readonly discovery: DiscoveryService) {}
+  constructor(@Inject(DiscoveryService) private readonly discovery: DiscoveryService) {}
 
   /** These providers would go on using Redis, without any error. */
   onModuleInit() {
