@@ -122,6 +122,8 @@ export const limits = {
   keptEventsMaxCount: 1_000_000,
   /** Lowest `maxEvents`. The `empty` event of an ack must not displace its `done` event. */
   keptEventsMinCount: 2,
+  /** How long events beyond `maxEvents` stay around a purge, so that readers can catch up. */
+  displacedEventsGraceMs: 10_000,
   /** The `maxEvents` that `truba/bullmq` gives a queue, unless `streams.events.maxLen` is higher. */
   jobEventsDefaultCount: 20_000,
   /** Maximum tasks or sessions in one pop, take or acknowledgement. */

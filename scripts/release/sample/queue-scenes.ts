@@ -272,6 +272,11 @@ export const queueScenes: Readonly<Record<string, Scene>> = {
       push(log, rule);
       log.call("queue.ack", pop(log));
     }
+    log.call("queue.alter", { queue, maxEvents: 100 });
+    const payloads = Array.from({ length: 200 }, () => small);
+    log.apply(log.operation("queue.pushmany", { queue, payloads }));
+    log.call("queue.purge", { queue });
+    log.pass(2 * limits.displacedEventsGraceMs);
     log.call("queue.alter", { queue, maxEvents: null });
   },
   "bundles with expiries and trace contexts"(log) {

@@ -54,17 +54,22 @@ suite("maxEvents", () => {
       }
     }));
 
-  test("Q79: drops a bundle with its last event", () => {
+  test("Q79: gives readers time after a purge, and drops a bundle with its last event", () => {
     const payloads = Array.from({ length: 5 * 64 }, () => Buffer.from("x"));
-    for (const [maxEvents, count] of [
-      [10, 10],
-      [65, 65],
-      [66, 129],
+    for (const [maxEvents, atOnce, later] of [
+      [10, 10, 10],
+      [129, 323, 129],
+      [130, 323, 193],
     ] as const) {
       const world = worldWith({ maxEvents });
+      world.push({ queue, keepDone: false });
+      world.do("queue.ack", { queue, leases: world.pop(queue) });
       world.do("queue.pushmany", { queue, payloads });
       world.do("queue.purge", { queue });
-      assert.equal(eventsOf(world).events.length, count);
+      assert.equal(eventsOf(world).events.length, atOnce);
+      world.restart();
+      world.advance(limits.displacedEventsGraceMs + 1_000);
+      assert.equal(eventsOf(world).events.length, later);
     }
   });
 

@@ -128,7 +128,7 @@ export class EventRows implements RowsOfQueues {
     this.#table = state.addMovableTable(tableId);
     this.#keptTasks = keptTasks;
     this.#table.onChange = (before, after) => {
-      // Only `release` rewrites an event, and it changes nothing but the deadline.
+      // Only `#putDeadline` rewrites an event, and it changes nothing but the deadline.
       if (before !== 0 && after !== 0) return this.#deadlineChanged(before, after);
       if (before !== 0) this.#index(before, "delete");
       if (after !== 0) this.#index(after, "add");
@@ -167,7 +167,8 @@ export class EventRows implements RowsOfQueues {
     table.slab.buffer(counted).writeDoubleLE(number, table.bodyStart(counted));
     table.put(counted);
     this.#put(queue, number, event);
-    if (maxEvents !== null && number > maxEvents) this.#displace(queue, number - maxEvents);
+    if (maxEvents !== null && number > maxEvents)
+      this.#displace(queue, number - maxEvents, event.atMs);
     const surplus = number - limits.keptEventsMaxCount;
     if (surplus > 0 && !this.#isPinned(this.#find(queue, surplus))) this.#remove(queue, surplus);
   }
@@ -183,14 +184,13 @@ export class EventRows implements RowsOfQueues {
     const table = this.#table;
     const number = this.lastEndRow(queue, task);
     const row = this.#find(queue, number);
-    if (number <= this.lastOf(queue) - (maxEvents ?? limits.keptEventsMaxCount))
-      return table.removeAt(row);
+    const newerCount = this.lastOf(queue) - number;
+    if (newerCount >= limits.keptEventsMaxCount) return table.removeAt(row);
+    if (maxEvents !== null && newerCount >= maxEvents) return this.#displace(queue, number, nowMs);
     if (!this.#isPinned(row)) return;
     const untilMs = deadlineOf(table.f64(row, 14), this.#hasFlag(row, flagDetail));
-    if (untilMs <= nowMs) return table.removeAt(row);
-    const address = table.prepareCopy(row);
-    table.slab.buffer(address).writeDoubleLE(untilMs, table.bodyStart(address) + 22);
-    table.put(address);
+    if (untilMs <= nowMs) table.removeAt(row);
+    else this.#putDeadline(row, untilMs);
   }
 
   /**
@@ -405,12 +405,24 @@ export class EventRows implements RowsOfQueues {
   }
 
   /** Drops an event that has passed `maxEvents` (Q79). A bundle goes with its last event. */
-  #displace(queue: number, event: number): void {
+  #displace(queue: number, event: number, nowMs: number): void {
     const address = this.#find(queue, event);
     if (address === 0) return;
     const isKept =
       this.#typeAt(address) === "done" && this.#keptTasks.has(queue, this.#table.f64(address, 6));
-    if (!isKept) this.#table.removeAt(address);
+    if (isKept) return;
+    // Bundles mark a purge or a mass expiry, which adds events faster than any client reads them.
+    const hasBundles = (this.#byQueue.get(queue)?.bundles?.first() ?? Infinity) !== Infinity;
+    if (!hasBundles) return this.#table.removeAt(address);
+    const untilMs = eventDeadline(nowMs, limits.displacedEventsGraceMs);
+    if (untilMs < this.#table.f64(address, 22)) this.#putDeadline(address, untilMs);
+  }
+
+  #putDeadline(row: number, untilMs: number): void {
+    const table = this.#table;
+    const address = table.prepareCopy(row);
+    table.slab.buffer(address).writeDoubleLE(untilMs, table.bodyStart(address) + 22);
+    table.put(address);
   }
 
   /** Removes the row with this number, if there is one. Returns the number of its events. */
