@@ -3,19 +3,24 @@
  * an `add` could overtake it, count as a duplicate, and be lost. Only calls that conflict wait.
  */
 import { type Placed, PlacedSet } from "../base/placed-set.ts";
+import type { JobsOptions } from "./types.ts";
 
 export class CallOrder {
   /** The calls that are under way, by their marks. */
-  readonly #pending = new Map<string, Set<Promise<unknown>>>();
+  readonly #pending = new Map<string, { count: number; ended?: Promise<unknown> }>();
   /** Adds are frequent and marks are costly, so an add gets them only if a removal follows. */
   readonly #adds = new PlacedSet<
     Placed & { jobIds: readonly string[]; result: Promise<unknown> }
   >();
 
-  add<T>(jobIds: readonly string[], call: () => Promise<T>): Promise<T> {
+  add<T>(jobs: readonly { opts: JobsOptions }[], call: () => Promise<T>): Promise<T> {
+    const jobIds = jobs.map(({ opts }) => opts.jobId).filter((id) => id !== undefined);
     const after = jobIds.map((id) => `remove ${id}`);
     after.push(jobIds.length > 0 ? "clean" : "clean unfinished");
-    const result = this.#run(call, { after, marks: [] });
+    // Any job may hold the deduplication id.
+    if (jobs.some(({ opts }) => opts.deduplication)) after.push("remove", "clean");
+    const isLate = this.#pending.size > 0 && after.some((mark) => this.#pending.has(mark));
+    const result = isLate ? this.#run(call, { after, marks: ["late add"] }) : call();
     if (jobIds.length === 0) return result;
     const add = { place: 0, jobIds, result };
     const forget = () => this.#adds.delete(add);
@@ -30,13 +35,26 @@ export class CallOrder {
       const marks = add.jobIds.map((jobId) => `add ${jobId}`);
       void this.#run(() => Promise.allSettled([add.result]), { after: [], marks });
     }
-    return this.#run(call, { after: [`add ${id}`], marks: [`remove ${id}`] });
+    return this.#run(call, { after: [`add ${id}`], marks: ["remove", `remove ${id}`] });
+  }
+
+  /** A retry or a promotion, which changes the cleans that the job falls under. */
+  move<T>(call: () => Promise<T>): Promise<T> {
+    return this.#run(call, { after: ["clean"], marks: ["move"] });
+  }
+
+  pause<T>(call: () => Promise<T>): Promise<T> {
+    return this.#run(call, { after: ["resume"], marks: ["pause"] });
+  }
+
+  resume<T>(call: () => Promise<T>): Promise<T> {
+    return this.#run(call, { after: ["pause", "remove", "clean unfinished"], marks: ["resume"] });
   }
 
   clean<T>(type: string, call: () => Promise<T>): Promise<T> {
     const isFinished = type === "completed" || type === "failed";
     return this.#run(call, {
-      after: isFinished ? [] : ["schedulers"],
+      after: isFinished ? ["move"] : ["move", "late add", "schedulers"],
       marks: isFinished ? ["clean"] : ["clean", "clean unfinished"],
     });
   }
@@ -51,16 +69,19 @@ export class CallOrder {
     { after, marks }: Record<"after" | "marks", string[]>,
   ): Promise<T> {
     const pending = this.#pending;
-    const earlier =
-      pending.size === 0 ? [] : after.flatMap((mark) => [...(pending.get(mark) ?? [])]);
-    const result = earlier.length === 0 ? call() : Promise.allSettled(earlier).then(call);
-    if (marks.length === 0) return result;
-    for (const mark of marks) pending.set(mark, (pending.get(mark) ?? new Set()).add(result));
-    return result.finally(() => {
-      for (const mark of marks) {
-        const calls = pending.get(mark);
-        if (calls?.delete(result) && calls.size === 0) pending.delete(mark);
-      }
-    });
+    const earlier = after.flatMap((mark) => pending.get(mark)?.ended ?? []);
+    const result = earlier.length === 0 ? call() : Promise.all(earlier).then(call);
+    for (const mark of marks) {
+      const calls = pending.get(mark) ?? { count: 0 };
+      const { ended } = calls;
+      const end = () => {
+        if (--calls.count === 0) pending.delete(mark);
+        return ended;
+      };
+      calls.count++;
+      calls.ended = result.then(end, end);
+      pending.set(mark, calls);
+    }
+    return result;
   }
 }

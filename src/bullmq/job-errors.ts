@@ -1,5 +1,6 @@
 /** Errors that applications recognize by name or text. The texts must therefore be BullMQ's. */
 import { saysTooManyLosses } from "../protocol/reason.ts";
+import { notSupported, ways } from "./refusals.ts";
 
 /** Fails a job without further attempts, as does any error of this name. */
 export class UnrecoverableError extends Error {
@@ -15,6 +16,16 @@ export function isUnrecoverable(thrown: unknown): boolean {
   for (let each: Partial<Error> | null = Object(thrown); each; each = Object.getPrototypeOf(each))
     if ([each.name, each.constructor?.name].includes("UnrecoverableError")) return true;
   return false;
+}
+
+/** Refuses the errors by which BullMQ moves a job. Other libraries use their names for failures. */
+export function failureOf(thrown: unknown): unknown {
+  if (!(thrown instanceof Error && /^bullmq:(movedTo|rateLimit)/.test(thrown.message)))
+    return thrown;
+  return notSupported(
+    thrown.name,
+    thrown.name === "WaitingChildrenError" ? ways.flows : ways.postpone,
+  );
 }
 
 export const stalledReason = "job stalled more than allowable limit";

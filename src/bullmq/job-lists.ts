@@ -74,7 +74,8 @@ export async function listJobs(
     for (const task of page)
       if (stateOf(task) === wanted && accepts?.(task) !== false) found.set(task.task, task);
     after = page.at(-1)?.task ?? 0;
-    if (after === 0) break;
+    if (after === 0 || (found.size === 0 && state === "waiting" && (await lacks(tasks, wanted))))
+      break;
   }
   const listed = [...found.values()];
   if (count === Infinity || listed.length <= search.count)
@@ -96,6 +97,13 @@ export async function forEach<Item, T>(
 /** When the job has ended, or else last started, or else was added. */
 export function lastChangeMs({ endedAtMs, startedAtMs, pushedAtMs }: Listed): number {
   return endedAtMs ?? startedAtMs ?? pushedAtMs;
+}
+
+/** Waiting and prioritized jobs share one list. The third read shows whether jobs have moved. */
+async function lacks(tasks: Tasks, type: JobType): Promise<boolean> {
+  const reads = [{ priority: 0 }, {}, { priority: 0 }].map((only) => tasks.count(only));
+  const counts = (await Promise.all(reads)).map(({ waiting }) => waiting);
+  return type === "waiting" ? counts[0] === 0 : new Set(counts).size === 1;
 }
 
 function rankOf(task: Listed): number {

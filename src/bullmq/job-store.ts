@@ -1,10 +1,11 @@
 /** The Truba queue behind a BullMQ queue, which exists as soon as anything uses it. */
-import { type ErrorCode, TrubaError } from "../base/errors.ts";
+import { type ErrorCode, errorText, TrubaError } from "../base/errors.ts";
 import { limits } from "../base/limits.ts";
 import type { TaskName } from "../client/queues/queue-options.ts";
 import type { QueueChanges } from "../client/queues/queue-policies.ts";
 import type { Queue } from "../client/queues/queue.ts";
 import type { TaskStatus } from "../client/queues/seen-task.ts";
+import type { Records } from "../client/records.ts";
 import type { Truba } from "../client/truba.ts";
 import type { ValueCodec } from "../client/values.ts";
 import type { QueueStats } from "../protocol/results/queue-results.ts";
@@ -47,6 +48,8 @@ export class JobStore {
   readonly name: string;
   readonly prefix: string;
   readonly qualifiedName: string;
+  /** The record of the limiter: see shared-settings.ts. */
+  readonly claimKey: string;
   /** Call it inside {@link use}, so that a call that waits counts as under way. */
   readonly order = new CallOrder();
   readonly #db: Promise<Truba>;
@@ -65,9 +68,10 @@ export class JobStore {
     this.qualifiedName = `${this.prefix}:${name}`;
     const maxLen = streams?.events?.maxLen ?? 0;
     this.#maxLen = clamped(maxLen, "streams.events.maxLen", 0, limits.keptEventsMaxCount);
+    this.claimKey = `truba/bullmq:limiter:${this.qualifiedName}`;
   }
 
-  /** Calls start in order. One that finds the queue obliterated creates it, and is repeated. */
+  /** Calls start in order. One that finds the queue deleted or reset mends it, and is repeated. */
   async use<T>(call: (tasks: Tasks) => T | Promise<T>): Promise<T> {
     this.#callCount++;
     try {
@@ -76,7 +80,7 @@ export class JobStore {
         try {
           return await call(await ready);
         } catch (error) {
-          if (!hasCode(error, "NOQUEUE")) throw error;
+          if (!hasCode(error, "NOQUEUE") && !hasCode(error, "NOEVENTS")) throw error;
           if (this.#ready === ready) this.#ready = undefined;
         }
       }
@@ -90,6 +94,10 @@ export class JobStore {
     if (this.#callCount > 0) await new Promise<void>((resolve) => this.#onIdle.push(resolve));
   }
 
+  async records(): Promise<Records<string, Uint8Array>> {
+    return (await this.#db).records();
+  }
+
   async find(id: string | number | undefined): Promise<StoredTask | undefined> {
     const name = taskNameOf(id);
     const task = name && (await this.use((tasks) => tasks.task(name)));
@@ -101,7 +109,7 @@ export class JobStore {
   /** It writes only what is missing, so a token with the role `read` can list jobs. */
   async #prepare(): Promise<Tasks> {
     try {
-      const db = await this.#db;
+      const db = await this.#db.catch(refuseUnopened);
       const name = printable(this.prefix === "bull" ? this.name : this.qualifiedName);
       const tasks = db.queue({ name, settings, values, results: values });
       const stats = await tasks.stats().catch(async (error: unknown) => {
@@ -109,11 +117,14 @@ export class JobStore {
         await tasks.create();
         if (this.#maxLen > settings.maxEvents) await tasks.alter({ maxEvents: this.#maxLen });
       });
-      if (stats !== undefined) await adopt(tasks, stats, this.#maxLen);
+      if (stats !== undefined) await adopt(tasks, stats, { maxLen: this.#maxLen });
       return tasks;
     } catch (error) {
       this.#ready = undefined;
-      throw error;
+      if (!hasCode(error, "NOTSUPPORTED")) throw error;
+      // The message would name a setting that the program has never given.
+      const text = error.message.replace(/^.*(?= needs feature level)/, "truba/bullmq");
+      throw new TrubaError(error.code, text);
     }
   }
 }
@@ -138,8 +149,19 @@ function printable(name: string): string {
   return name.replace(/[^!-$&-~]+/g, encodeURIComponent);
 }
 
+/** A promise stays rejected, so no retry can succeed. */
+function refuseUnopened(cause: unknown): never {
+  if (!(cause instanceof TrubaError && cause.retryable)) throw cause;
+  const text = `the database of withTruba did not open: ${errorText(cause)}; restart the program once it is available`;
+  throw new TrubaError(cause.code, text, { cause, retryable: false });
+}
+
 /** Adds what jobs need to a queue that native code has created or altered. */
-async function adopt(tasks: Tasks, stats: QueueStats, maxLen: number): Promise<void> {
+export async function adopt(
+  tasks: Tasks,
+  stats: QueueStats,
+  { maxLen = 0, maxLosses = settings.maxLosses }: { maxLen?: number; maxLosses?: number } = {},
+): Promise<void> {
   if (stats.deadLetter !== null || stats.order !== "lowest")
     throw notSupported(
       `queue "${tasks.name}", which has a dead-letter queue or the order "highest"`,
@@ -147,7 +169,7 @@ async function adopt(tasks: Tasks, stats: QueueStats, maxLen: number): Promise<v
     );
   const changes: QueueChanges = {
     ...((stats.implementation === "fifo" || stats.priorityMin !== null) && { priorities: "any" }),
-    ...(stats.maxLosses === undefined && { maxLosses: settings.maxLosses }),
+    ...(stats.maxLosses === undefined && { maxLosses }),
     ...(stats.keepMs === undefined && { keep: settings.keepMs }),
     ...(stats.keepValues !== true && { keepValues: true }),
     ...((stats.maxEvents ?? -1) < maxLen && { maxEvents: Math.max(settings.maxEvents, maxLen) }),

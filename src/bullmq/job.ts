@@ -13,7 +13,15 @@ import {
 import { stateOf } from "./job-lists.ts";
 import { clamped, storedOptions } from "./job-options.ts";
 import { scheduleOf } from "./job-schedulers.ts";
-import { hasCode, idOf, JobStore, type StoredTask, taskNameOf } from "./job-store.ts";
+import {
+  adopt,
+  hasCode,
+  idOf,
+  JobStore,
+  type StoredTask,
+  taskNameOf,
+  type Tasks,
+} from "./job-store.ts";
 import { checkOptions, defineRefusals, notSupported, refusedMembers, ways } from "./refusals.ts";
 import type { JobProgress, JobsOptions, JobState, RepeatOptions, Untyped } from "./types.ts";
 
@@ -129,8 +137,11 @@ export class Job<Data = Untyped, Result = Untyped, Name extends string = string>
   /** Ends the delay of a delayed job. */
   async promote(): Promise<void> {
     const task = taskNameOf(this.id) ?? 0;
+    const { store } = this.#owner;
     try {
-      await this.#owner.store.use((tasks) => tasks.move(task, { state: "delayed", delay: 0 }));
+      await store.use((tasks) =>
+        store.order.move(() => tasks.move(task, { state: "delayed", delay: 0 })),
+      );
     } catch (error) {
       throw hasCode(error, "NOTASK") ? wrongState(this.id, "delayed", "promote") : error;
     }
@@ -146,11 +157,13 @@ export class Job<Data = Untyped, Result = Untyped, Name extends string = string>
     const resets = options.resetAttemptsMade ? ["resetAttemptsStarted"] : [];
     checkOptions(options, ["resetAttemptsMade", ...resets], "retry");
     const { store } = this.#owner;
-    const found = await store.find(this.id);
-    if (found === undefined) throw missingJob(this.id, "reprocessJob");
-    const revive = { task: found.task, keepDeliveries: !options.resetAttemptsMade };
-    if ((await store.use((tasks) => tasks.revive(revive))) === 0)
-      throw wrongState(this.id, state, "reprocessJob");
+    const retry = async (tasks: Tasks): Promise<void> => {
+      const found = await store.find(this.id);
+      if (found === undefined) throw missingJob(this.id, "reprocessJob");
+      const revive = { task: found.task, keepDeliveries: !options.resetAttemptsMade };
+      if ((await tasks.revive(revive)) === 0) throw wrongState(this.id, state, "reprocessJob");
+    };
+    await store.use((tasks) => store.order.move(() => retry(tasks)));
     Object.assign(this, { failedReason: null, finishedOn: null, processedOn: null });
     if (options.resetAttemptsMade) this.attemptsMade = this.attemptsStarted = 0;
   }
@@ -160,11 +173,14 @@ export class Job<Data = Untyped, Result = Untyped, Name extends string = string>
     const signal = ttl ? AbortSignal.timeout(clamped(ttl, "ttl", 1, timerMaxMs)) : undefined;
     // `Queue.close` waits for what runs inside `use`.
     const tasks = await this.#owner.store.use((ready) => ready);
-    try {
-      return ((await tasks.result(taskNameOf(this.id) ?? 0, { signal })) ?? null) as Result;
-    } catch (error) {
-      throw ttl && signal?.aborted ? waitTimedOut(this.id, this.name, ttl) : waitError(this, error);
-    }
+    for (;;)
+      try {
+        return ((await tasks.result(taskNameOf(this.id) ?? 0, { signal })) ?? null) as Result;
+      } catch (error) {
+        if (ttl && signal?.aborted) throw waitTimedOut(this.id, this.name, ttl);
+        if (!hasCode(error, "NOEVENTS")) throw waitError(this, error);
+        await adopt(tasks, await tasks.stats());
+      }
   }
 }
 

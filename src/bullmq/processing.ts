@@ -5,11 +5,12 @@ import type { HandlerContext } from "../client/attempt.ts";
 import type { SeenTask } from "../client/queues/seen-task.ts";
 import type { Task } from "../client/queues/task.ts";
 import { leaseExpired, saysLoss } from "../protocol/reason.ts";
-import { isUnrecoverable, stalledReason, UnrecoverableError } from "./job-errors.ts";
+import { failureOf, isUnrecoverable, stalledReason, UnrecoverableError } from "./job-errors.ts";
 import { retryDelayMs } from "./job-options.ts";
 import { scheduleOf } from "./job-schedulers.ts";
 import { hasCode, type JobStore } from "./job-store.ts";
 import { type Job, type JobOwner, jobOf, storedJobOf } from "./job.ts";
+import { notSupported } from "./refusals.ts";
 import type { JobProgress, Untyped, WorkerOptions } from "./types.ts";
 
 /** The signal aborts when the job is cancelled, or its lock is lost. */
@@ -63,6 +64,7 @@ export async function processJob(
   const job = isFirst ? firstRun(owner, task) : await laterRun(worker, owner, task);
   if (opts.name) job.processedBy = opts.name;
   job.token = `${task.task}:${task.lease}`;
+  const hadAttempts = hasAttemptsLeft(job);
   emit("active", job, "waiting");
   let result: string | undefined;
   try {
@@ -72,10 +74,16 @@ export async function processJob(
     const signal = processor.length > 2 ? task.signal : undefined;
     job.returnvalue = await processor(job, job.token, signal);
     result = JSON.stringify(job.returnvalue ?? undefined);
-  } catch (error) {
+  } catch (thrown) {
     // A job that fails because its process shuts down must keep its attempt.
-    if (context.signal.aborted) throw error;
-    await storeFailure(job, task, error);
+    if (context.signal.aborted) throw thrown;
+    const error = failureOf(thrown);
+    // Processors end their retries by changing `opts.attempts` or `attemptsMade`.
+    const hasAttempts = hasAttemptsLeft(job);
+    if (hasAttempts && !hadAttempts)
+      emit("error", notSupported("raising attempts in a processor", "pass them to queue.add()"));
+    const dead = task.isLast || isUnrecoverable(error) || (hadAttempts && !hasAttempts);
+    await storeFailure(job, task, error, dead);
     return emit("failed", job, error, "active");
   }
   await task.ack({ result: result && storable(worker, job, result) });
@@ -146,11 +154,19 @@ async function storeProgress(
   });
 }
 
-async function storeFailure(job: Job, task: Delivered, error: unknown): Promise<void> {
+function hasAttemptsLeft({ attemptsMade, opts }: Job): boolean {
+  return attemptsMade + 1 < (opts.attempts ?? 0);
+}
+
+async function storeFailure(
+  job: Job,
+  task: Delivered,
+  error: unknown,
+  dead: boolean,
+): Promise<void> {
   // The library would add an error's causes to its message.
   const { name, message, stack } = Object(error) as Error;
   const reason = typeof message === "string" ? { name, message, stack } : (error ?? "no reason");
-  const dead = task.isLast || isUnrecoverable(error);
   const delay = dead ? undefined : retryDelayMs(job.opts, task.deliveries);
   await task.nack({ reason, dead, ...(delay !== undefined && { delay }) });
   job.attemptsMade++;

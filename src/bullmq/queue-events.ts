@@ -92,8 +92,13 @@ export class QueueEvents<Result = Untyped> extends QueueBase<
         this.#report(event);
       }
     } catch (error) {
+      if (hasCode(error, "NOEVENTS")) {
+        // Native code has turned the events off, so some may be missed.
+        this.#from = {};
+        this.reportError(error);
+      }
       // The queue was created again between two reads, so the cursor is beyond its last event.
-      if (!hasCode(error, "BADVALUE")) throw error;
+      else if (!hasCode(error, "BADVALUE")) throw error;
       await this.#follow();
     }
   }

@@ -1,4 +1,5 @@
 /** Adds and manages the jobs of a queue. */
+import { limits } from "../base/limits.ts";
 import type { Pushed } from "../protocol/results/queue-results.ts";
 import { activeJobs } from "./job-errors.ts";
 import { forEach, lastChangeMs, listJobs } from "./job-lists.ts";
@@ -109,12 +110,12 @@ export class Queue<
   }
 
   async pause(): Promise<void> {
-    await this.jobStore.use((tasks) => tasks.pause());
+    await this.jobStore.use((tasks) => this.jobStore.order.pause(() => tasks.pause()));
     this.emit("paused");
   }
 
   async resume(): Promise<void> {
-    await this.jobStore.use((tasks) => tasks.resume());
+    await this.jobStore.use((tasks) => this.jobStore.order.resume(() => tasks.resume()));
     this.emit("resumed");
   }
 
@@ -125,12 +126,19 @@ export class Queue<
   /** Removes the waiting jobs, and with `delayed` those too. */
   async drain(delayed = false): Promise<void> {
     const drain = async (tasks: Tasks): Promise<void> => {
-      if ((await tasks.schedules.list({ count: 1 })).length === 0)
+      const [schedules, counts] = await Promise.all([
+        tasks.schedules.list({ count: 1 }),
+        tasks.count(),
+      ]);
+      // A purge is far quicker, but takes the due job of a scheduler, also of one that is new by then.
+      const isLong = counts.waiting + (delayed ? counts.delayed : 0) > limits.listMaxCount;
+      if (isLong && schedules.length === 0)
         return void (await tasks.purge({ keepDelayed: !delayed }));
-      // A purge would take the schedulers' due jobs. Listing backwards spares what is added meanwhile.
+      // Listing backwards spares what is added meanwhile.
       const all = { count: Infinity, beforeMs: Infinity, asc: false };
       const types: JobType[] = ["waiting", "prioritized"];
-      if (delayed) types.push("delayed");
+      // A job that becomes due meanwhile is then found among the waiting ones.
+      if (delayed) await removeJobs(tasks, "delayed", all);
       await Promise.all(types.map((type) => removeJobs(tasks, type, all)));
     };
     await this.jobStore.use((tasks) => this.jobStore.order.clean("waiting", () => drain(tasks)));
@@ -156,7 +164,7 @@ export class Queue<
     checkOptions(options, ["count", "state", "timestamp"], "retryJobs");
     const { state = "failed", timestamp = Infinity } = options;
     if (state !== "failed") throw notSupported("a retry of completed jobs", ways.addAgain);
-    await this.jobStore.use(async (tasks) => {
+    const retry = async (tasks: Tasks): Promise<void> => {
       // The list is complete first, so that a job that fails again meanwhile is not retried twice.
       const listed = await listJobs(tasks, state, {
         count: Infinity,
@@ -164,18 +172,23 @@ export class Queue<
         accepts: (task) => lastChangeMs(task) <= timestamp,
       });
       await forEach(listed, ({ task }) => tasks.revive({ task, keepDeliveries: true }));
-    });
+    };
+    await this.jobStore.use((tasks) => this.jobStore.order.move(() => retry(tasks)));
   }
 
   /** Deletes the queue with its jobs and schedulers. Without `force`, a running job only pauses it. */
   async obliterate(options: { force?: boolean; count?: number } = {}): Promise<void> {
     checkOptions(options, ["force", "count"], "obliterate");
-    await this.pause();
-    await this.jobStore.use(async (tasks) => {
+    const { jobStore } = this;
+    const obliterate = async (tasks: Tasks): Promise<void> => {
+      await tasks.pause();
+      this.emit("paused");
       if (!options.force && (await tasks.count()).leased > 0) throw activeJobs();
       await forEach(await listSchedules(tasks), ({ schedule }) => tasks.schedules.delete(schedule));
+      await (await jobStore.records()).delete(jobStore.claimKey);
       await tasks.delete();
-    });
+    };
+    await jobStore.use((tasks) => jobStore.order.clean("all", () => obliterate(tasks)));
   }
 
   /** Waits for the calls that are under way. The database stays open. */
@@ -196,8 +209,7 @@ export class Queue<
   }
 
   #push<T>(jobs: readonly Job[], push: (tasks: Tasks) => Promise<T>): Promise<T> {
-    const jobIds = jobs.map(({ opts }) => opts.jobId).filter((id) => id !== undefined);
-    return this.jobStore.use((tasks) => this.jobStore.order.add(jobIds, () => push(tasks)));
+    return this.jobStore.use((tasks) => this.jobStore.order.add(jobs, () => push(tasks)));
   }
 
   #idOf({ opts }: Job, pushed: Pushed): string | Promise<string> {
@@ -213,13 +225,19 @@ async function removeJobs(
   { count, beforeMs, asc }: { count: number; beforeMs: number; asc: boolean },
 ): Promise<string[]> {
   const mayBeDue = ["wait", "waiting", "prioritized"].includes(type);
-  const isDueJob = dueJobTest(mayBeDue ? await listSchedules(tasks) : []);
+  const readTest = async () => dueJobTest(mayBeDue ? await listSchedules(tasks) : []);
+  const isDueJob = await readTest();
   const listed = await listJobs(tasks, type, {
     count,
     asc,
     accepts: (task) => task.state !== "leased" && lastChangeMs(task) <= beforeMs && !isDueJob(task),
   });
-  const wasRemoved = await forEach(listed, ({ task, state }) => tasks.cancel(task, { state }));
+  // Another client may have added a scheduler meanwhile.
+  const isNewDueJob = await readTest();
+  const wasRemoved = await forEach(
+    listed,
+    async (each) => !isNewDueJob(each) && tasks.cancel(each.task, { state: each.state }),
+  );
   return listed.filter((_, index) => wasRemoved[index]).map(idOf);
 }
 

@@ -1,11 +1,14 @@
 /** What BullMQ has and this front refuses, each with Truba's way to do it. */
 import { TrubaError } from "../base/errors.ts";
 
+const taskOfJob = "where task is Number(job.id), or { key: jobId }";
+const jsonQueue = "db.queue(name, { schema: json() })";
+
 export const ways = {
   flows: "use a workflow that awaits a ctx.task for each child",
   sandboxes: "pass a function, and start a worker thread or a process in it",
-  manual: "use db.queue(name).pop(), and ack, nack or extend its task",
-  postpone: "use db.queue(name).work(), whose tasks have nack({ delay, uncounted: true })",
+  manual: `use ${jsonQueue}.pop(), and ack, nack or extend its task`,
+  postpone: `use ${jsonQueue}.work(), whose tasks have nack({ delay, uncounted: true })`,
   events: "use the events of the Worker, or db.queue(name).events()",
   addAgain: "remove the job, and add it again",
   redis: "there is no Redis; use db.queue(name) for the queue, and db.records() for other data",
@@ -14,8 +17,8 @@ export const ways = {
   tracing: "pass the option opentelemetry to open() or connect()",
   alter: "use db.queue(name).alter({ concurrency, rate })",
   stats: "use db.queue(name).stats()",
-  keys: "use db.queue(name).push(data, { key, ifExists }), and task or cancel with that key",
-  move: "use db.queue(name).move(task, { delay, priority })",
+  keys: `use ${jsonQueue}.push(data, { key, ifExists }), and task or cancel with that key`,
+  move: `use db.queue(name).move(task, { delay, priority }), ${taskOfJob}`,
   schedulers: "use upsertJobScheduler, getJobSchedulers and removeJobScheduler of the Queue",
   automatic: "leave it out, since Truba does that by itself",
   progress: "call job.updateProgress() in the job's processor, or use db.records()",
@@ -33,7 +36,8 @@ export const refusedMembers = {
     [ways.postpone, "rateLimit()"],
   ],
   queue: [
-    [ways.redis, "token metaValues getVersion() getRanges() removeDeprecatedPriorityKey()"],
+    ["Bull Board and similar tools need Redis, so use Truba's console", "metaValues"],
+    [ways.redis, "token getVersion() getRanges() removeDeprecatedPriorityKey()"],
     [ways.alter, "setGlobalConcurrency() removeGlobalConcurrency()"],
     [ways.alter, "setGlobalRateLimit() removeGlobalRateLimit() removeRateLimitKey()"],
     [ways.stats, "getGlobalConcurrency() getGlobalRateLimit() getRateLimitTtl()"],
@@ -53,7 +57,10 @@ export const refusedMembers = {
     [ways.manual, "getNextJob() processJob() extendJobLocks()"],
     [ways.redis, "minimumBlockTimeout maximumBlockTimeout"],
     [ways.automatic, "startStalledCheckTimer() delay()"],
-    ["use db.queue(name).cancel(task), which aborts the signal", "cancelJob! cancelAllJobs!"],
+    [
+      `db.queue(name).cancel(task) aborts and removes a job, ${taskOfJob}`,
+      "cancelJob! cancelAllJobs!",
+    ],
   ],
   workerClass: [[ways.postpone, "RateLimitError!"]],
   job: [

@@ -1,7 +1,6 @@
 /** Turns a Worker's options into those of a native worker, and into settings of its queue. */
 import { limits } from "../base/limits.ts";
 import { badValue, clamped } from "./job-options.ts";
-import type { Tasks } from "./job-store.ts";
 import { checkOptions } from "./refusals.ts";
 import type { RateLimiterOptions, WorkerOptions } from "./types.ts";
 
@@ -36,17 +35,6 @@ export function checkedConcurrency(concurrency: number | undefined): number {
   if (concurrency !== undefined && Number.isFinite(concurrency) && concurrency >= 1)
     return concurrency;
   throw badValue("concurrency", concurrency, "a finite number of 1 or more");
-}
-
-/** The worker that has started last decides, so that a deploy can also remove a limiter. */
-export async function applySettings(
-  tasks: Tasks,
-  { maxLosses, rate }: WorkerSettings,
-): Promise<Tasks> {
-  const stats = await tasks.stats();
-  const hasRate = stats.rate === rate?.max && stats.ratePeriodMs === rate?.per;
-  if (!hasRate || stats.maxLosses !== maxLosses) await tasks.alter({ maxLosses, rate });
-  return tasks;
 }
 
 function rateOf(limiter: RateLimiterOptions): WorkerSettings["rate"] {

@@ -18,9 +18,9 @@ import {
 } from "./processing.ts";
 import { QueueBase } from "./queue-base.ts";
 import { defineRefusals, notSupported, refusedMembers, ways } from "./refusals.ts";
+import { settingsCheckMs, SharedSettings } from "./shared-settings.ts";
 import type { Untyped, WorkerOptions } from "./types.ts";
 import {
-  applySettings,
   checkedConcurrency,
   settingsOf,
   workerDefaults,
@@ -40,6 +40,7 @@ export class Worker<
   readonly id: string = randomUUID();
   readonly #processing: Processing;
   readonly #settings: WorkerSettings;
+  readonly #shared: SharedSettings;
   readonly #closed = new AbortController();
   /** The running jobs. After `obliterate`, some may belong to an earlier native worker. */
   readonly #jobs = new PlacedSet<
@@ -61,11 +62,12 @@ export class Worker<
     if (!processor) throw notSupported("a Worker without a processor", ways.manual);
     if (typeof processor !== "function") throw notSupported("sandboxed processors", ways.sandboxes);
     this.#settings = settingsOf(this.opts);
+    this.#shared = new SharedSettings(this.jobStore, this.#settings);
     this.#concurrency = checkedConcurrency(this.opts.concurrency);
     this.#processing = {
       store: this.jobStore,
       opts: this.opts,
-      processor,
+      processor: processor.bind(this),
       emit: (...event) => this.emit(...event),
     };
     this.waitUntilReady().then(
@@ -96,9 +98,11 @@ export class Worker<
   async run(): Promise<void> {
     if (this.#isRunning) throw alreadyRunning("Worker");
     this.#isRunning = true;
+    const checks = setInterval(() => this.closing ?? this.#shared.check(), settingsCheckMs).unref();
     try {
       await keepRunning(() => this.#work(), this.#closed.signal, this.reportError);
     } finally {
+      clearInterval(checks);
       this.#isRunning = false;
     }
   }
@@ -108,13 +112,17 @@ export class Worker<
     if (this.#isPaused) return;
     this.#isPaused = true;
     this.#applyCapacity();
-    if (!doNotWaitActive) await Promise.allSettled(this.#jobEnds());
+    // A processor may call this before its own job is tracked.
+    if (!doNotWaitActive) await Promise.resolve().then(() => Promise.allSettled(this.#jobEnds()));
     this.emit("paused");
   }
 
   async resume(): Promise<void> {
     if (this.isRunning()) return;
     this.#isPaused = false;
+    // A paused worker may not have noticed `obliterate`.
+    if (this.#settings.rate !== null && this.#isRunning)
+      await this.#shared.apply().catch(this.reportError);
     this.#applyCapacity();
     if (!this.#isRunning) this.run().catch(this.reportError);
     this.emit("resumed");
@@ -136,7 +144,7 @@ export class Worker<
 
   /** Rejects with NOQUEUE as soon as the queue is deleted, since a running job may never end. */
   async #work(): Promise<void> {
-    const tasks = await this.jobStore.use((ready) => applySettings(ready, this.#settings));
+    const tasks = await this.#shared.apply();
     await new Promise<void>((resolve, reject) => {
       const options = {
         lease: this.#settings.lease,

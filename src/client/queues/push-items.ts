@@ -47,6 +47,10 @@ export function itemRequests<In>(
   });
 }
 
+export function areEncoded(requests: ReturnType<typeof itemRequests>): requests is PushRequest[] {
+  return !requests.some((request) => request instanceof Promise);
+}
+
 /** Like `Promise.all`, without a promise for each request that is ready. */
 export async function whenEncoded(
   requests: ReturnType<typeof itemRequests>,

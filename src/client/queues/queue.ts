@@ -66,7 +66,7 @@ import type { AnyTransaction } from "./transaction-libraries.ts";
 import { pooledBytes } from "../values.ts";
 import { type TaskHandler, Worker, workNames, type WorkOptions } from "./worker.ts";
 import { pushInParts } from "./push-each.ts";
-import { itemRequests, type PushItem, whenEncoded } from "./push-items.ts";
+import { areEncoded, itemRequests, type PushItem, whenEncoded } from "./push-items.ts";
 
 export interface QueueParts {
   readonly caller: Caller;
@@ -245,7 +245,9 @@ export class Queue<In, Out = In, Result = unknown, ResultInput = unknown> {
       "; give a task's options in its item",
     );
     const tx = transactionOf(given);
-    const requests = await whenEncoded(itemRequests(this.#definition, items));
+    const encoded = itemRequests(this.#definition, items);
+    // A needless `await` would let a later `push` go first.
+    const requests = areEncoded(encoded) ? encoded : await whenEncoded(encoded);
     if (requests.length === 0) return [];
     if (tx !== undefined) return this.#caller.insertEach(tx, requests, this.#definition.settings);
     return pushInParts(this.#caller, { queue: this.name, requests }, given);

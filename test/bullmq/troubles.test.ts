@@ -1,0 +1,174 @@
+/** What the comparison with BullMQ cannot show: shared settings, a missing database, refusals. */
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { after, before, suite, test, type TestContext } from "node:test";
+import { DelayedError, RateLimitError, WaitingChildrenError, WaitingError } from "bullmq";
+import { type BullMq, type Worker, withTruba } from "../../src/bullmq.ts";
+import { Queue as NativeQueue } from "../../src/client/queues/queue.ts";
+import { open, type Truba, TrubaError } from "../../src/index.ts";
+import { TestNode } from "../client/test-node.ts";
+import { clientOf, ways } from "../client/ways.ts";
+import { until } from "../support/checks.ts";
+
+const idle = async (): Promise<void> => {};
+const limiter = { max: 7, duration: 3_600_000 };
+
+/** Returns a function that fires the intervals, and waits for them. */
+function manualIntervals(t: TestContext): (times: number) => Promise<void> {
+  const { mock } = t.mock.method(globalThis, "setInterval");
+  const cleared = t.mock.method(globalThis, "clearInterval").mock;
+  return async (times) => {
+    for (let time = 0; time < times; time++)
+      for (const { result, arguments: given } of mock.calls)
+        if (cleared.calls.every((call) => call.arguments[0] !== result))
+          await (given[0] as () => unknown)();
+  };
+}
+
+suite("truba/bullmq in trouble", { timeout: 60_000 }, () => {
+  let db: Truba;
+  let front: BullMq;
+  before(async () => (front = withTruba((db = await open({ memory: true })))));
+  after(() => db.close());
+
+  const rateOf = async (name: string) => (await db.queue(name).stats()).rate;
+  async function started(name: string, options = {}): Promise<Worker> {
+    const worker = new front.Worker(name, idle, options);
+    await once(worker, "drained");
+    return worker;
+  }
+
+  test("a limiter holds while its worker lives, and is lifted after it", async (t) => {
+    const check = manualIntervals(t);
+    const limited = await started("mixed", { limiter });
+    await started("mixed");
+    for (let time = 0; time < 6; time++, await check(1)) assert.equal(await rateOf("mixed"), 7);
+    await limited.close();
+    await check(4);
+    assert.equal(await rateOf("mixed"), undefined);
+  });
+
+  test("of two limiters, the later one holds while its worker lives", async (t) => {
+    const check = manualIntervals(t);
+    await started("two", { limiter });
+    const later = await started("two", { limiter: { ...limiter, max: 9 } });
+    await check(6);
+    assert.equal(await rateOf("two"), 9);
+    await later.close();
+    await check(5);
+    assert.equal(await rateOf("two"), 7);
+  });
+
+  test("a worker without a limiter leaves a rate that alter has set", async (t) => {
+    const check = manualIntervals(t);
+    await new front.Queue("altered").waitUntilReady();
+    await db.queue("altered").alter({ rate: { max: 3, per: "1s" } });
+    await started("altered");
+    await check(6);
+    assert.equal(await rateOf("altered"), 3);
+  });
+
+  test("a worker that was paused during obliterate keeps its limiter", async () => {
+    const worker = await started("obliterated", { limiter });
+    const queue = new front.Queue("obliterated");
+    await worker.pause();
+    await queue.obliterate();
+    await queue.add("a", 1);
+    await Promise.all([once(worker, "active"), worker.resume()]);
+    assert.equal(await rateOf("obliterated"), 7);
+  });
+
+  test("a worker restores the settings that a native create has reset", async (t) => {
+    const check = manualIntervals(t);
+    await started("reset", { limiter, maxStalledCount: 3 });
+    await db.queue("reset").create({ alter: true });
+    await check(1);
+    const { rate, maxLosses, keepValues } = await db.queue("reset").stats();
+    assert.deepEqual([rate, maxLosses, keepValues], [7, 3, true]);
+  });
+
+  test("waiters, events and kept jobs outlast a native create", async () => {
+    const queue = new front.Queue("native");
+    await started("native");
+    const run = async (jobId: string) => (await queue.add("a", 1, { jobId })).waitUntilFinished({});
+    await run("first");
+    const job = await queue.add("a", 1, { delay: 3_600_000 });
+    await db.queue("native").create({ alter: true });
+    await assert.rejects(job.waitUntilFinished({}, 20), /timed out/);
+    assert.equal(await queue.getJobState("first"), "completed");
+
+    const ids: string[] = [];
+    const events = new front.QueueEvents("native").on("completed", ({ jobId }) => ids.push(jobId));
+    await events.waitUntilReady();
+    await Promise.all([once(events, "error"), db.queue("native").create({ alter: true })]);
+    await events.waitUntilReady();
+    await run("second");
+    await until(() => ids.length > 0);
+    assert.deepEqual(ids, ["second"]);
+  });
+
+  test("a worker ends if the database did not open", async () => {
+    const failed = withTruba(Promise.reject(new TrubaError("NOCONNECTION", "refused")));
+    const worker = new failed.Worker("q", idle, { autorun: false });
+    worker.on("error", () => void worker.close());
+    await assert.rejects(worker.run(), { retryable: false, message: /refused; restart/ });
+  });
+
+  test("feature level 3 is refused by the front's name, and no queue is created", async () => {
+    await using node = await TestNode.start({ maxLevel: 3 });
+    for (const way of ways) {
+      await using old = await clientOf(node, way);
+      const queue = new (withTruba(old).Queue)("q").on("error", () => {});
+      await assert.rejects(queue.add("a", 1), { message: /^truba\/bullmq needs feature level 4/ });
+      await assert.rejects(old.queue("q").count(), { code: "NOQUEUE" });
+    }
+  });
+
+  test("BullMQ's errors that move a job are refused, unlike others of their names", async () => {
+    const foreign = Object.assign(new Error("429"), { name: "RateLimitError" });
+    const own = [DelayedError, RateLimitError, WaitingChildrenError, WaitingError];
+    const errors = [foreign, ...own.map((Class) => new Class())];
+    const worker = new front.Worker("thrown", (job) => Promise.reject(errors[job.data]));
+    for (const [at, { name }] of errors.entries()) {
+      const job = await new front.Queue(worker.name).add("a", at);
+      const message = at === 0 ? "429" : new RegExp(`does not support ${name}; use`);
+      await assert.rejects(job.waitUntilFinished({}), { message });
+    }
+  });
+
+  test("a processor can give up its attempts, and is told that it cannot add any", async () => {
+    const seen: string[] = [];
+    new front.Worker("attempts", async (job) => {
+      seen.push(job.name);
+      if (job.name === "made") job.attemptsMade = 3;
+      else job.opts.attempts = job.name === "fewer" ? 1 : 5;
+      throw new Error("broken");
+    }).on("error", (error) => seen.push((error as TrubaError).code));
+    for (const [name, attempts] of Object.entries({ fewer: 3, made: 3, more: 1 })) {
+      const job = await new front.Queue("attempts").add(name, 1, { attempts });
+      await assert.rejects(job.waitUntilFinished({}), /broken/);
+    }
+    assert.deepEqual(seen, ["fewer", "made", "more", "NOTSUPPORTED"]);
+  });
+
+  test("a processor's this is its worker, whose pause waits for that job", async () => {
+    const seen: string[] = [];
+    const worker = new front.Worker("pausing", async function (this: Worker) {
+      void this.pause();
+    });
+    for (const event of ["completed", "paused"] as const) worker.on(event, () => seen.push(event));
+    await (await new front.Queue("pausing").add("a", 1)).waitUntilFinished({});
+    await until(() => seen.length === 2);
+    assert.deepEqual(seen, ["completed", "paused"]);
+  });
+
+  test("a backlog is not searched for a type that it lacks, nor for a drain", async (t) => {
+    const queue = new front.Queue("backlog");
+    await queue.waitUntilReady();
+    await db.queue("backlog").pushMany(Array.from({ length: 1_001 }, () => "1"));
+    const { mock } = t.mock.method(NativeQueue.prototype, "peek");
+    assert.deepEqual(await queue.getPrioritized(), []);
+    await queue.drain();
+    assert.deepEqual([mock.callCount(), await queue.count()], [1, 0]);
+  });
+});
