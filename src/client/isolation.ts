@@ -76,6 +76,9 @@ export class Isolation {
   #round = 0;
   #isServing = false;
   #isPaused = false;
+  /** Since when other work has waited for suspects, and when the end of a line last resumed it. */
+  #drainedAtMs = 0;
+  #resumedAtMs = -Infinity;
 
   constructor(clock: Clock, logger: Logger) {
     this.#clock = clock;
@@ -151,12 +154,14 @@ export class Isolation {
 
   async #serveLine(): Promise<void> {
     this.#isServing = true;
-    let drainedAtMs = 0;
+    // A pause sends further suspects back, so each may form a line of its own. They share one limit.
+    let continues = this.#clock.monotonicMs() - this.#resumedAtMs < limits.isolationBreakMs;
     for (let [turn] = this.#line; turn !== undefined; [turn] = this.#line) {
       if (!this.#isPaused) {
         await this.#pauseFor(turn);
-        drainedAtMs = this.#clock.monotonicMs();
-      } else if (this.#clock.monotonicMs() - drainedAtMs < limits.isolationPauseMaxMs) {
+        if (!continues) this.#drainedAtMs = this.#clock.monotonicMs();
+        continues = false;
+      } else if (this.#clock.monotonicMs() - this.#drainedAtMs < limits.isolationPauseMaxMs) {
         await this.#serve(turn);
         if (this.#isPaused) await this.#settled();
       } else {
@@ -165,6 +170,7 @@ export class Isolation {
       }
     }
     this.#isServing = false;
+    if (this.#isPaused) this.#resumedAtMs = this.#clock.monotonicMs();
     this.#pause(false);
   }
 

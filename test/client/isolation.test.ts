@@ -89,6 +89,16 @@ function allWorkers(concurrency: number): Program {
 }
 
 suite("work that keeps losing its worker runs alone", () => {
+  test("suspects that arrive one after another hold other work up for about a minute", async (t) => {
+    await using it = await farm(t);
+    await it.a.pushMany(Array.from({ length: 12 }, () => "good 15000"));
+    await it.startAndKill(allWorkers(12));
+    await it.clock.advance("1s");
+    await it.b.pushMany(Array.from({ length: 120 }, () => "other 200"));
+    await it.clock.advance("80s");
+    assert.equal((await it.b.count()).waiting, 0);
+  });
+
   for (const [settings, processes, crashMs] of [
     [oneLoss, 1, 0],
     [oneLoss, 3, 20],
