@@ -1,5 +1,6 @@
 /** Runs a processor for the jobs of a queue, on a native worker. */
 import { randomUUID } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
 import { limits } from "../base/limits.ts";
 import { type Placed, PlacedSet } from "../base/placed-set.ts";
 import { present } from "../base/present.ts";
@@ -26,6 +27,8 @@ import {
   workerDefaults,
   type WorkerSettings,
 } from "./worker-options.ts";
+
+const deliveryMs = 100;
 
 export class Worker<
   Data = Untyped,
@@ -205,8 +208,13 @@ export class Worker<
     for (let asked = 0; asked < this.#drainChecks && !this.closing && !this.#isPaused;) {
       asked = this.#drainChecks;
       const counts = await this.jobStore.use((tasks) => tasks.count()).catch(this.reportError);
-      if (counts?.waiting !== 0 || this.#isDrained || this.#jobs.size >= this.#concurrency)
-        continue;
+      if (counts?.waiting !== 0) continue;
+      if (counts.leased > this.#jobs.size) {
+        // The count can overtake the delivery of the last job to this worker.
+        await sleep(deliveryMs);
+        if (asked < this.#drainChecks || this.#closed.signal.aborted) continue;
+      }
+      if (this.#isDrained || this.#jobs.size >= this.#concurrency) continue;
       this.#isDrained = true;
       this.emit("drained");
     }
