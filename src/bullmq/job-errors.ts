@@ -1,4 +1,5 @@
 /** Errors that applications recognize by name or text. The texts must therefore be BullMQ's. */
+import { isError } from "../base/realm.ts";
 import { saysTooManyLosses } from "../protocol/reason.ts";
 import { notSupported, ways } from "./refusals.ts";
 
@@ -20,8 +21,7 @@ export function isUnrecoverable(thrown: unknown): boolean {
 
 /** Refuses the errors by which BullMQ moves a job. Other libraries use their names for failures. */
 export function failureOf(thrown: unknown): unknown {
-  if (!(thrown instanceof Error && /^bullmq:(movedTo|rateLimit)/.test(thrown.message)))
-    return thrown;
+  if (!(isError(thrown) && /^bullmq:(movedTo|rateLimit)/.test(thrown.message))) return thrown;
   return notSupported(
     thrown.name,
     thrown.name === "WaitingChildrenError" ? ways.flows : ways.postpone,

@@ -21,7 +21,7 @@ function manualIntervals(t: TestContext): (times: number) => Promise<void> {
     for (let time = 0; time < times; time++)
       for (const { result, arguments: given } of mock.calls)
         if (cleared.calls.every((call) => call.arguments[0] !== result))
-          await (given[0] as () => unknown)();
+          await Promise.resolve(given[0]());
   };
 }
 
